@@ -22,6 +22,25 @@ export function unreachable(mayWrite: boolean): ApiError {
   });
 }
 
+/** An action that the console itself refuses. */
+export function rejection(title: string, detail: string, hint: string): ApiError {
+  return new ApiError({ code: "USAGE", title, detail, hint, outcome: "not_applied" });
+}
+
+/** The Query API reports a statement's error in Neo4j's form instead of a problem document. */
+function statementProblem(status: number, body: unknown): Problem | undefined {
+  const { code, message } = Object(Object(body).errors?.[0]) as Record<string, string | undefined>;
+  if (code === undefined || message === undefined) return undefined;
+  const outcome = "not_applied";
+  if (status === 404) {
+    const detail = "It was idle for too long, was terminated, or its node restarted.";
+    return { code: "NOT_FOUND", title: "The transaction has ended", detail, outcome };
+  }
+  const [, offset] = /\(offset: (\d+)\)/.exec(message) ?? [];
+  const position = offset === undefined ? {} : { position: { offset: Number(offset) } };
+  return { code: "INVALID", title: "Invalid", detail: message, hint: code, outcome, ...position };
+}
+
 export function basicAuthorization(user: string, password: string): string {
   // `btoa` takes one character per byte, and the server decodes UTF-8.
   const bytes = new TextEncoder().encode(`${user}:${password}`);
@@ -55,7 +74,7 @@ export class Api {
     const mayWrite = init.method === "POST";
     const headers = new Headers(init.headers);
     if (this.#authorization !== undefined) headers.set("authorization", this.#authorization);
-    if (mayWrite) headers.set("content-type", "application/json");
+    if (mayWrite && !headers.has("content-type")) headers.set("content-type", "application/json");
     // Without "omit", the browser answers a 401 with its own password dialog.
     const response = await fetch(path, {
       ...init,
@@ -64,9 +83,12 @@ export class Api {
       cache: "no-store",
     }).catch(() => Promise.reject(unreachable(mayWrite)));
     if (response.ok) return response;
-    const problem: Problem | undefined = await response.json().catch(() => undefined);
+    const body = await response.json().catch(() => undefined);
+    const problem: Problem | undefined = body?.code
+      ? body
+      : statementProblem(response.status, body);
     // A proxy in front of a stopped node responds with its own error page.
-    if (problem?.code === undefined) throw unreachable(mayWrite);
+    if (problem === undefined) throw unreachable(mayWrite);
     if (problem.code === "UNAUTHENTICATED") this.#onUnauthenticated(problem);
     throw new ApiError(problem);
   }

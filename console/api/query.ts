@@ -6,14 +6,19 @@ import type { Json, JsonMap, Transactions } from "./types.js";
 const CANCEL_WAIT_MS = 5_000;
 const CANCEL_RETRY_MS = 250;
 
+const afterParameter = (bookmark: string | undefined): string =>
+  bookmark === undefined ? "" : `&after=${encodeURIComponent(bookmark)}`;
+
 /** Runs a small read-only query for the console itself. */
 export async function readRows<Row extends readonly Json[]>(
   api: Api,
   statement: string,
   parameters: JsonMap = {},
+  bookmark?: string,
 ): Promise<readonly Row[]> {
   const body = { statement, parameters, mode: "read" };
-  return (await api.post<{ rows: Row[] }>("query?types=exact&timeout=30s", body)).rows;
+  const path = `query?types=exact&timeout=30s${afterParameter(bookmark)}`;
+  return (await api.post<{ rows: Row[] }>(path, body)).rows;
 }
 
 export interface QueryRequest {
@@ -27,9 +32,11 @@ export class QueryRun {
   readonly #api: Api;
   readonly #tag = `console-${crypto.getRandomValues(new BigUint64Array(2)).join("-")}`;
   readonly #connection = new AbortController();
+  readonly #bookmark: string | undefined;
   #isDone = false;
 
-  constructor(api: Api) {
+  constructor(api: Api, bookmark: string | undefined) {
+    this.#bookmark = bookmark;
     this.#api = api;
   }
 
@@ -37,12 +44,14 @@ export class QueryRun {
   async execute(request: QueryRequest, onProgress: (rows: number) => void): Promise<QueryResult> {
     const result = new ResultReader();
     try {
-      const response = await this.#api.send(`query?types=exact&tag=${this.#tag}`, {
+      const path = `query?types=exact&tag=${this.#tag}${afterParameter(this.#bookmark)}`;
+      const response = await this.#api.send(path, {
         method: "POST",
         headers: { accept: "application/x-ndjson", ...this.#idempotency(request) },
         body: JSON.stringify(request),
         signal: this.#connection.signal,
       });
+      result.bookmark = response.headers.get("nornic-bookmark") ?? undefined;
       const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
       const next = () => reader.read().catch(() => Promise.reject(unreachable(true)));
       for (let chunk = await next(); !chunk.done; chunk = await next()) {

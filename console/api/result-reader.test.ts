@@ -18,6 +18,7 @@ it("counts the rows past its limits, and still reads the summary", () => {
   const many = new ResultReader();
   many.push(`${"[1]\n".repeat(ROWS_MAX + 5)}{"summary":{}}\n`);
   expect([many.rows.length, many.rowCount, many.summary]).toEqual([ROWS_MAX, ROWS_MAX + 5, {}]);
+  expect(many.unparsedRows).toEqual(Array(5).fill("[1]"));
   const large = new ResultReader();
   large.push(`["${"x".repeat(9_000_000)}"]\n`.repeat(3));
   expect([large.rows.length, large.rowCount]).toEqual([2, 3]);

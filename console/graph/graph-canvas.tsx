@@ -1,7 +1,7 @@
 import { useLayoutEffect, useState } from "preact/hooks";
 import { shorten } from "../ui/format.js";
 import { IconButton } from "../ui/icon.js";
-import { captionOf } from "./caption.js";
+import { type CaptionChoices, captionOf } from "./caption.js";
 import { colorOf } from "./colors.js";
 import { edgeShape, NODE_RADIUS } from "./geometry.js";
 import type { Layout, PlacedEdge, PlacedNode } from "./layout.js";
@@ -11,6 +11,7 @@ export type Selection = PlacedNode | PlacedEdge;
 
 interface CanvasProps {
   readonly layout: Layout;
+  readonly captions: CaptionChoices;
   readonly selected: Selection | undefined;
   onSelect(selection: Selection | undefined): void;
   onExpand(node: PlacedNode): void;
@@ -55,7 +56,7 @@ function useAnimation(layout: Layout): void {
     };
     step();
     return () => cancelAnimationFrame(request);
-  }, [layout.nodes.size, layout.edges.size]);
+  }, [layout, layout.nodes.size, layout.edges.size]);
 }
 
 /** The drawing is one tab stop: arrow keys move between nodes, Enter expands, Escape deselects. */
@@ -148,8 +149,8 @@ interface NodeProps extends CanvasProps {
   readonly isTabStop: boolean;
 }
 
-function Node({ node, camera, isTabStop, selected, onSelect, onExpand }: NodeProps) {
-  const caption = captionOf(node);
+function Node({ node, camera, isTabStop, captions, selected, onSelect, onExpand }: NodeProps) {
+  const caption = captionOf(node, captions);
   const onFocus = (event: Event) => {
     // Selecting opens the inspector and resizes the drawing, which must not happen mid-click.
     if (!(event.currentTarget as Element).matches(":focus-visible")) return;

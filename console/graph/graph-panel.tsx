@@ -3,10 +3,13 @@ import { type Api, problemOf } from "../api/client.js";
 import { readRows } from "../api/query.js";
 import { useSession } from "../app/session.js";
 import { count, number } from "../ui/format.js";
+import { Failure } from "../ui/states.js";
 import { entitiesIn, type Subgraph } from "../values/entities.js";
 import { GraphCanvas, type Selection } from "./graph-canvas.js";
 import { type Expansion, Inspector } from "./inspector.js";
 import { Layout, type PlacedNode } from "./layout.js";
+import { useGraphPreferences } from "./preferences.js";
+import { type Connections, useConnections } from "./use-connections.js";
 
 /** Fewer than the layout holds, which leaves capacity for expanding nodes. */
 const INITIAL_NODES_MAX = 300;
@@ -29,20 +32,24 @@ async function expand(api: Api, layout: Layout, node: PlacedNode): Promise<numbe
   return degree[0]?.[0] ?? 0;
 }
 
-/** Stays mounted while it is hidden, so that a look at the table does not undo the expansions. */
-export function GraphPanel({
-  initial,
-  isHidden,
-}: {
+interface PanelProps {
   readonly initial: Subgraph;
+  readonly bookmark: string | undefined;
+  /** False in an uncommitted transaction, whose relationships another query would not see. */
+  readonly isCommitted: boolean;
   readonly isHidden: boolean;
-}) {
+}
+
+/** Stays mounted while it is hidden, so that a look at the table does not undo the expansions. */
+export function GraphPanel({ initial, bookmark, isCommitted, isHidden }: PanelProps) {
   const { api } = useSession();
+  const { captions, chooseCaption, connects, setConnects } = useGraphPreferences();
   const layout = useMemo(() => {
     const created = new Layout();
     created.add({ ...initial, nodes: initial.nodes.slice(0, INITIAL_NODES_MAX) });
     return created;
-  }, [initial]);
+  }, [initial, connects]);
+  const connections = useConnections(api, layout, bookmark, connects && isCommitted);
   const [selected, setSelected] = useState<Selection>();
   const [expansions, setExpansions] = useState<ReadonlyMap<Selection, Expansion>>(new Map());
   const onExpand = async (node: PlacedNode) => {
@@ -59,21 +66,50 @@ export function GraphPanel({
       ),
     );
   };
-  const actions = { layout, onSelect: setSelected, onExpand };
+  const actions = { layout, captions, onCaption: chooseCaption, onSelect: setSelected, onExpand };
+  const onConnect = (event: Event) => {
+    setSelected(undefined);
+    setConnects((event.currentTarget as HTMLInputElement).checked);
+  };
   return (
     <div class="graph" hidden={isHidden}>
+      {connections?.problem && (
+        <Failure
+          problem={{
+            ...connections.problem,
+            title: "The relationships among the nodes could not be read",
+          }}
+        />
+      )}
       <div class="stage">
         <GraphCanvas {...actions} selected={selected} />
         {selected && (
           <Inspector {...actions} selected={selected} expansion={expansions.get(selected)} />
         )}
       </div>
-      <Totals layout={layout} initial={initial} />
+      <footer>
+        <Totals layout={layout} initial={initial} connections={connections} />
+        {connects && isCommitted && connections === undefined && <span class="spinner" />}
+        <span class="grow" />
+        <span class="keys">Click a node to add up to {number(EXPAND_EDGES_MAX)} relationships</span>
+        {isCommitted && (
+          <label class="check" title="Also draw the relationships among the nodes of the result">
+            <input type="checkbox" checked={connects} onChange={onConnect} />
+            Connect nodes
+          </label>
+        )}
+      </footer>
     </div>
   );
 }
 
-function Totals({ layout, initial }: { readonly layout: Layout; readonly initial: Subgraph }) {
+interface TotalsProps {
+  readonly layout: Layout;
+  readonly initial: Subgraph;
+  readonly connections: Connections | undefined;
+}
+
+function Totals({ layout, initial, connections }: TotalsProps) {
   const nodes = initial.nodes.filter(({ id }) => !layout.nodes.has(id)).length;
   const edges = initial.edges.filter(({ id }) => !layout.edges.has(id)).length;
   const omitted = [
@@ -81,17 +117,15 @@ function Totals({ layout, initial }: { readonly layout: Layout; readonly initial
     edges > 0 && count(edges, "relationship"),
   ].filter(Boolean);
   return (
-    <footer>
-      <span role="status">
-        {count(layout.nodes.size, "node")} · {count(layout.edges.size, "relationship")}
-        {omitted.length > 0 && (
-          <span class="omitted"> · not drawn: {omitted.join(" and ")} of the result</span>
-        )}
-      </span>
-      <span class="grow" />
-      <span class="keys">
-        Click a node, or press Enter on it, to add up to {number(EXPAND_EDGES_MAX)} relationships
-      </span>
-    </footer>
+    <span role="status">
+      {count(layout.nodes.size, "node")} · {count(layout.edges.size, "relationship")}
+      {!!connections?.added && ` (${number(connections.added)} not in the result)`}
+      {omitted.length > 0 && (
+        <span class="omitted"> · not drawn: {omitted.join(" and ")} of the result</span>
+      )}
+      {connections?.isTruncated && (
+        <span class="omitted"> · more relationships connect these nodes</span>
+      )}
+    </span>
   );
 }

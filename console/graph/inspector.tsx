@@ -5,7 +5,8 @@ import { IconButton } from "../ui/icon.js";
 import { Failure } from "../ui/states.js";
 import { plainKey } from "../values/entities.js";
 import { literal } from "../values/literal.js";
-import { captionOf } from "./caption.js";
+import { type CaptionChoice, type CaptionChoices, captionLabels, captionOf } from "./caption.js";
+import { CaptionPicker } from "./caption-picker.js";
 import { colorOf } from "./colors.js";
 import type { Selection } from "./graph-canvas.js";
 import { EDGES_MAX, type Layout, NODES_MAX, type PlacedNode } from "./layout.js";
@@ -23,18 +24,20 @@ interface InspectorProps {
   readonly layout: Layout;
   readonly selected: Selection;
   readonly expansion: Expansion | undefined;
+  readonly captions: CaptionChoices;
+  onCaption(label: string, choice: CaptionChoice | undefined): void;
   onSelect(selection: Selection | undefined): void;
   onExpand(node: PlacedNode): void;
 }
 
 export function Inspector(props: InspectorProps) {
-  const { selected, onSelect } = props;
+  const { selected, captions, onSelect } = props;
   const isNode = "labels" in selected;
   const properties = Object.entries(selected.properties);
   return (
     <aside class="inspector" aria-label="Details">
       <header>
-        <h2>{isNode ? captionOf(selected) : selected.type}</h2>
+        <h2>{isNode ? captionOf(selected, captions) : selected.type}</h2>
         <IconButton icon="close" label="Close the details" onClick={() => onSelect(undefined)} />
       </header>
       <div class="chips">
@@ -45,7 +48,7 @@ export function Inspector(props: InspectorProps) {
                 <span>{label}</span>
               </span>
             ))
-          : `${captionOf(selected.source)} → ${captionOf(selected.target)}`}
+          : `${captionOf(selected.source, captions)} → ${captionOf(selected.target, captions)}`}
       </div>
       <Facts
         facts={[
@@ -60,6 +63,11 @@ export function Inspector(props: InspectorProps) {
           {count(properties.length - PROPERTIES_MAX, "more property", "more properties")}
         </p>
       )}
+      {isNode && <h3>Caption</h3>}
+      {isNode &&
+        captionLabels(selected).map((label) => (
+          <CaptionPicker key={label} {...props} label={label} />
+        ))}
       {isNode && <Relationships {...props} node={selected} />}
     </aside>
   );
@@ -68,6 +76,7 @@ export function Inspector(props: InspectorProps) {
 function Relationships({
   node,
   layout,
+  captions,
   expansion = {},
   onSelect,
   onExpand,
@@ -99,7 +108,7 @@ function Relationships({
             <span class="muted">
               {edge.source === node ? `${edge.type} → ` : `← ${edge.type} `}
             </span>
-            {captionOf(edge.source === node ? edge.target : edge.source)}
+            {captionOf(edge.source === node ? edge.target : edge.source, captions)}
           </button>
         ))}
       </div>

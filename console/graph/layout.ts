@@ -31,6 +31,12 @@ export interface PlacedEdge extends GraphEdge {
   readonly lane: number;
 }
 
+function onSpiral(origin: Point, at: number): Point {
+  const radius = 24 * Math.sqrt(at + 1);
+  const angle = at * GOLDEN_ANGLE;
+  return { x: origin.x + radius * Math.cos(angle), y: origin.y + radius * Math.sin(angle) };
+}
+
 /** The drawn part of a graph, with a force-directed layout. It holds a bounded number of entities. */
 export class Layout {
   readonly nodes = new Map<string, PlacedNode>();
@@ -54,12 +60,7 @@ export class Layout {
     for (const [at, node] of nodes.entries()) {
       if (this.nodes.size >= NODES_MAX) break;
       if (this.nodes.has(node.id)) continue;
-      const [radius, angle] = [24 * Math.sqrt(at + 1), at * GOLDEN_ANGLE];
-      this.nodes.set(node.id, {
-        ...node,
-        x: origin.x + radius * Math.cos(angle),
-        y: origin.y + radius * Math.sin(angle),
-      });
+      this.nodes.set(node.id, { ...node, ...onSpiral(origin, at) });
     }
     for (const edge of edges) {
       const [source, target] = [this.nodes.get(edge.from), this.nodes.get(edge.to)];
@@ -77,6 +78,13 @@ export class Layout {
       .nodes([...this.nodes.values()])
       .force("link", forceLink(links).distance(100))
       .alpha(before === 0 ? 1 : 0.6);
+  }
+
+  /** Starts from scratch, because a layout that settled without its relationships stays tangled. */
+  restart(): void {
+    for (const [at, node] of [...this.nodes.values()].entries())
+      Object.assign(node, onSpiral({ x: 0, y: 0 }, at), { vx: 0, vy: 0 });
+    this.#simulation.alpha(1);
   }
 
   edgesOf(id: string): readonly PlacedEdge[] {

@@ -25,6 +25,12 @@ it.each([
   expect([found?.typed, found?.options.map(({ apply }) => apply)]).toEqual([typed, texts]);
 });
 
+it("completes a command only where a statement could begin", () => {
+  const first = (before: string) => suggest(before, known, false)?.options[0]?.apply;
+  expect([":", "RETURN 1;\n:p", ":begin\n  :p"].map(first)).toEqual(Array(3).fill(":param"));
+  expect(first("MATCH (n\n  :P")).toBe("Person");
+});
+
 it.each([
   "RETURN 'n.",
   'RETURN "a\\" n:',

@@ -1,3 +1,4 @@
+import { COMMAND_NAMES } from "../script/commands.js";
 import { quoteName } from "../values/literal.js";
 import { KEYWORDS, openBracket, QUOTED } from "./cypher-syntax.js";
 import type { Schema } from "./schema.js";
@@ -37,6 +38,9 @@ export function suggest(
   const bracket = openBracket(code);
   const typed = word.length;
   if (/^\d/.test(dotted)) return undefined;
+  // A command begins its line, after a complete statement or another command.
+  if (/(?:^|(?:;|(?:^|\n)[ \t]*:\w.*)\s*\n)\s*:$/.test(lead))
+    return { typed: typed + 1, options: named("command", COMMAND_NAMES, verbatim) };
   if (lead.endsWith("$")) return { typed, options: named("parameter", known.parameters) };
   if (/\bCALL\s+[\w.]*$/i.test(tail) && (dotted !== "" || isExplicit))
     return { typed: dotted.length, options: named("procedure", known.procedures, verbatim) };

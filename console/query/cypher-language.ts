@@ -5,6 +5,7 @@ import {
   syntaxHighlighting,
 } from "@codemirror/language";
 import { tags } from "@lezer/highlight";
+import { COMMAND_NAMES } from "../script/commands.js";
 import { KEYWORDS } from "./cypher-syntax.js";
 
 interface State {
@@ -18,6 +19,7 @@ const OPENERS: readonly (readonly [string, NonNullable<State["open"]>])[] = [
   ["/*", { end: /^.*?\*\//, style: "comment" }],
 ];
 const NAME = /^(?:[\p{L}_][\p{L}\d_]*|(?:`[^`]*`)+)/u;
+const COMMAND = new RegExp(`^(?:${COMMAND_NAMES.join("|")})s?\\b`);
 
 function token(stream: StringStream, state: State): string | null {
   state.open ??= OPENERS.find(([opener]) => stream.match(opener))?.[1];
@@ -30,6 +32,7 @@ function token(stream: StringStream, state: State): string | null {
   const previous = stream.string[stream.pos - 1];
   if (stream.match(/^\/\/.*/)) return "comment";
   if (stream.match(/^(?:\$\w+|0x[\da-f]+|\d+(?:\.\d+)?(?:e[+-]?\d+)?)/i)) return "number";
+  if (stream.sol() && stream.match(COMMAND)) return "keyword";
   if (!stream.match(NAME)) {
     stream.next();
     return null;

@@ -1,24 +1,29 @@
 import { useState } from "preact/hooks";
-import { readStored, writeStored } from "../app/web-storage.js";
+import { readStoredList, writeStored } from "../app/web-storage.js";
+import { historyEntryOf } from "../script/passwords.js";
 
 const ENTRIES_MAX = 50;
 const CHARS_MAX = 20_000;
 
-/** A user's recent statements in this browser, newest first. Parameters are not kept. */
+/** A user's recent statements in this browser, newest first, without parameters and passwords. */
 export function useHistory(user: string) {
   const key = `history.${user}`;
-  const read = (): readonly string[] => JSON.parse(readStored("localStorage", key) ?? "[]");
-  const [statements, setStatements] = useState(read);
-  const write = (next: readonly string[]) => {
+  const read = () => readStoredList(key).filter((one) => typeof one === "string");
+  const store = (next: readonly string[]) => {
     writeStored("localStorage", key, JSON.stringify(next));
-    setStatements(next);
+    return next;
   };
+  // Earlier versions recognized fewer passwords, so their entries are checked again.
+  const [statements, setStatements] = useState(() =>
+    store(read().filter((old) => historyEntryOf(old) === old)),
+  );
   return {
     statements,
-    clear: () => write([]),
-    add(statement: string): void {
-      if (statement.length > CHARS_MAX || /password/i.test(statement)) return;
-      write([statement, ...read().filter((old) => old !== statement)].slice(0, ENTRIES_MAX));
+    clear: () => setStatements(store([])),
+    add(script: string): void {
+      const entry = script.length > CHARS_MAX ? undefined : historyEntryOf(script);
+      if (entry === undefined) return;
+      setStatements(store([entry, ...read().filter((old) => old !== entry)].slice(0, ENTRIES_MAX)));
     },
   };
 }

@@ -1,13 +1,14 @@
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { hasRole, useSession } from "../app/session.js";
 import { Badge } from "../ui/card.js";
-import { count, duration } from "../ui/format.js";
+import { count, duration, number } from "../ui/format.js";
 import { Icon } from "../ui/icon.js";
 import { Empty, Loading } from "../ui/states.js";
-import { ResultPanel } from "./result-panel.js";
 import { OVERVIEW } from "./sample-graph.js";
+import { SaveButton } from "./save-button.js";
+import { ScriptPanel } from "./script-panel.js";
 import { Sidebar } from "./sidebar.js";
-import type { Running } from "./use-execution.js";
+import type { Execution } from "./use-execution.js";
 import { useWorkbench, type Workbench } from "./use-workbench.js";
 
 const RUN_KEYS = /Mac|iP/.test(navigator.userAgent) ? "⌘ Enter" : "Ctrl+Enter";
@@ -18,7 +19,7 @@ export function QueryView() {
   const { state } = workbench.execution;
   // Typing parameters must not render a large result again.
   const result = useMemo(
-    () => state?.kind === "finished" && <ResultPanel key={state.startedMs} {...state} />,
+    () => state?.isRunning === false && <ScriptPanel key={state.startedMs} run={state.run} />,
     [state],
   );
   return (
@@ -29,9 +30,10 @@ export function QueryView() {
           {workbench.parameters.isShown && <Parameters {...workbench.parameters} />}
           <Toolbar workbench={workbench} />
         </section>
+        {workbench.execution.isInTransaction && <OpenTransaction workbench={workbench} />}
         <section class="card result" aria-label="Result">
           {state === undefined && <Welcome workbench={workbench} />}
-          {state?.kind === "running" && <Progress {...state} />}
+          {state?.isRunning && <Progress {...state} />}
           {result}
         </section>
       </div>
@@ -57,8 +59,26 @@ function Parameters({ text, setText, error }: Workbench["parameters"]) {
   );
 }
 
-function Toolbar({ workbench: { execution, parameters, run } }: { readonly workbench: Workbench }) {
-  const isRunning = execution.state?.kind === "running";
+function OpenTransaction({ workbench: { endTransaction } }: { readonly workbench: Workbench }) {
+  return (
+    <section class="notice warn transaction" aria-label="Open transaction">
+      <Icon name="lock" />
+      <div>
+        <strong>A transaction is open.</strong> It is rolled back after 60 s without a statement.
+      </div>
+      <button type="button" class="small" onClick={() => endTransaction(":rollback")}>
+        Roll back
+      </button>
+      <button type="button" class="small primary" onClick={() => endTransaction(":commit")}>
+        Commit
+      </button>
+    </section>
+  );
+}
+
+function Toolbar({ workbench }: { readonly workbench: Workbench }) {
+  const { execution, parameters, run } = workbench;
+  const isRunning = execution.state?.isRunning === true;
   const canWrite = hasRole(useSession().identity, "write");
   return (
     <footer>
@@ -66,7 +86,7 @@ function Toolbar({ workbench: { execution, parameters, run } }: { readonly workb
         <Icon name="play" />
         Run
       </button>
-      <button type="button" onClick={isRunning ? execution.cancel : () => run("EXPLAIN ")}>
+      <button type="button" onClick={isRunning ? execution.cancel : () => run("explain")}>
         {isRunning && <Icon name="stop" />}
         {isRunning ? "Cancel" : "Explain"}
       </button>
@@ -79,6 +99,7 @@ function Toolbar({ workbench: { execution, parameters, run } }: { readonly workb
         Parameters
         {parameters.count > 0 && <Badge tone="accent">{parameters.count}</Badge>}
       </button>
+      <SaveButton workbench={workbench} />
       <span class="grow" />
       {!canWrite && <Badge>read-only</Badge>}
       <span class="muted keys">
@@ -94,7 +115,10 @@ function Welcome({ workbench: { schema, browse, loadSample } }: { readonly workb
   if (schema.data?.nodes !== 0) {
     return (
       <Empty icon="graph" title="Run a statement to see its result">
-        <p>Nodes and relationships appear as a graph, other values as a table.</p>
+        <p>
+          Nodes and relationships appear as a graph, other values as a table. Separate statements
+          with semicolons; <code>:help</code> lists the commands.
+        </p>
         <button type="button" onClick={() => browse(OVERVIEW)}>
           Show part of the graph
         </button>
@@ -117,7 +141,7 @@ function Welcome({ workbench: { schema, browse, loadSample } }: { readonly workb
   );
 }
 
-function Progress({ startedMs, progress }: Running) {
+function Progress({ startedMs, run }: Execution) {
   const [nowMs, setNowMs] = useState(startedMs);
   useEffect(() => {
     const timer = setInterval(() => setNowMs(performance.now()), PROGRESS_MS);
@@ -126,10 +150,12 @@ function Progress({ startedMs, progress }: Running) {
   return (
     <div class="empty">
       <span class="spinner" />
-      <strong role="status">{progress.isCancelling ? "Cancelling" : "Running"}</strong>
+      <strong role="status">{run.isCancelled ? "Cancelling" : "Running"}</strong>
       <p>
         {duration(nowMs - startedMs)}
-        {progress.rows > 0 && ` · ${count(progress.rows, "row")} received`}
+        {run.inputCount > 1 &&
+          ` · ${number(run.steps.length)} of ${count(run.inputCount, "statement")} completed`}
+        {run.rowCount > 0 && ` · ${count(run.rowCount, "row")} received`}
       </p>
     </div>
   );

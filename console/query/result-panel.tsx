@@ -1,20 +1,29 @@
 import { useMemo, useState } from "preact/hooks";
-import type { QueryResult } from "../api/result-reader.js";
-import type { Problem, Summary } from "../api/types.js";
+import { keptRowCount, type QueryResult } from "../api/result-reader.js";
+import { DownloadButtons } from "../download/download-buttons.js";
 import { GraphPanel } from "../graph/graph-panel.js";
-import { count, duration, number } from "../ui/format.js";
+import type { Step } from "../script/script-run.js";
+import { capitalize, count, duration, number } from "../ui/format.js";
 import { Pager } from "../ui/pager.js";
 import { Empty, Failure, Notice, OUTCOMES } from "../ui/states.js";
 import { Tabs } from "../ui/tabs.js";
 import { entitiesIn } from "../values/entities.js";
+import { changesOf } from "./changes.js";
+import { CommandOutput } from "./command-output.js";
 import { PlanTree } from "./plan-tree.js";
 import { RowsJson, RowsTable } from "./rows.js";
-import type { Finished } from "./use-execution.js";
 
 const PAGE_ROWS = 100;
 const NOTICES_MAX = 3;
 
-export function ResultPanel({ result, elapsedMs, wasCancelled }: Finished) {
+interface ResultProps {
+  readonly step: Step;
+  readonly wasCancelled: boolean;
+  readonly isInScript: boolean;
+}
+
+export function ResultPanel(props: ResultProps) {
+  const { result, elapsedMs, output, transaction } = props.step;
   const { columns, rows, rowCount, summary, problem } = result;
   const graph = useMemo(() => entitiesIn(rows), [rows]);
   const tabs = [
@@ -25,7 +34,8 @@ export function ResultPanel({ result, elapsedMs, wasCancelled }: Finished) {
   const [tab, setTab] = useState(tabs[0]);
   const [first, setFirst] = useState(0);
   const page = rows.slice(first, first + PAGE_ROWS);
-  const failure = problem && <QueryFailure problem={problem} wasCancelled={wasCancelled} />;
+  const failure = problem && <QueryFailure {...props} />;
+  if (output !== undefined) return <CommandOutput output={output} />;
   if (failure && tab === undefined) return failure;
   return (
     <>
@@ -41,59 +51,66 @@ export function ResultPanel({ result, elapsedMs, wasCancelled }: Finished) {
             onNext={first + PAGE_ROWS < rows.length ? () => setFirst(first + PAGE_ROWS) : undefined}
           />
         )}
+        {rows.length > 0 && <DownloadButtons result={result} />}
       </header>
       {failure}
       <Warnings result={result} />
-      {graph.nodes.length > 0 && <GraphPanel initial={graph} isHidden={tab !== "Graph"} />}
+      {graph.nodes.length > 0 && (
+        <GraphPanel
+          initial={graph}
+          bookmark={result.bookmark ?? transaction?.bookmark}
+          isCommitted={(transaction?.state ?? "committed") === "committed"}
+          isHidden={tab !== "Graph"}
+        />
+      )}
       {tab === "Table" && <RowsTable key={first} columns={columns} rows={page} first={first} />}
       {tab === "JSON" && <RowsJson key={first} columns={columns} rows={page} />}
       {tab === "Plan" && summary?.plan && <PlanTree plan={summary.plan} />}
-      {tab === undefined && (
-        <Empty icon="check" title={changesOf(summary).length > 0 ? "Committed" : "No rows"} />
-      )}
+      {tab === undefined && <Empty icon="check" title={titleOf(props.step)} />}
     </>
   );
 }
 
-/** Turns `nodesCreated: 2` into "2 nodes created". */
-function changesOf(summary: Summary | undefined): readonly string[] {
-  return Object.entries(summary?.counters ?? {})
-    .filter(([, value]) => value > 0)
-    .map(([name, value]) => {
-      const [many = "", verb = ""] = name.split(/(?=[A-Z])/);
-      const one = many.replace(/ies$/, "y").replace(/(?<=x)es$|s$/, "");
-      return `${count(value, one, many)} ${verb.toLowerCase()}`;
-    });
+function titleOf({ result, transaction }: Step): string {
+  if (changesOf(result.summary).length === 0) return result.rowCount > 0 ? "Completed" : "No rows";
+  const state = transaction?.state ?? "committed";
+  return state === "open" ? "Not committed yet" : capitalize(state);
 }
 
-function QueryFailure({
-  problem,
-  wasCancelled,
-}: {
-  readonly problem: Problem;
-  readonly wasCancelled: boolean;
-}) {
+function QueryFailure({ step, wasCancelled, isInScript }: ResultProps) {
+  const problem = step.result.problem!;
+  let outcome = OUTCOMES[problem.outcome];
+  if (step.transaction?.state === "rolled back") outcome = "The transaction was rolled back.";
+  else if (problem.outcome === "not_applied" && isInScript)
+    outcome = "This statement changed nothing. The earlier ones were not undone.";
   if (wasCancelled) {
     return (
       <Notice tone="warn">
-        <strong>Cancelled.</strong> {OUTCOMES[problem.outcome]}
+        <strong>Cancelled.</strong> {outcome}
       </Notice>
     );
   }
   const title = problem.code === "INVALID" ? "The statement failed" : problem.title;
-  return <Failure problem={{ ...problem, title }} isWrite />;
+  return <Failure problem={{ ...problem, title }} outcomeText={outcome} isWrite />;
 }
 
-function Warnings({ result: { rows, rowCount, summary } }: { readonly result: QueryResult }) {
+function truncationOf(result: QueryResult): string {
+  const { rows, rowCount } = result;
+  const kept = keptRowCount(result);
+  if (kept === 0)
+    return "The rows were dropped to make room for later results. Run the statement alone to see them.";
+  const shown = `Showing the first ${number(rows.length)} of ${number(rowCount)} rows.`;
+  return kept === rowCount
+    ? `${shown} A download has all of them.`
+    : `${shown} A download has the first ${number(kept)}; nornicctl export --query writes all.`;
+}
+
+function Warnings({ result }: { readonly result: QueryResult }) {
+  const { rows, rowCount, summary } = result;
   const notices = summary?.notices ?? [];
   return (
     <>
-      {rowCount > rows.length && (
-        <Notice tone="info">
-          Showing the first {number(rows.length)} of {number(rowCount)} rows. Use SKIP and LIMIT to
-          see the other {number(rowCount - rows.length)}.
-        </Notice>
-      )}
+      {rowCount > rows.length && <Notice tone="info">{truncationOf(result)}</Notice>}
       {notices.length > 0 && (
         <Notice tone="warn">
           {notices.slice(0, NOTICES_MAX).map(({ description }) => (

@@ -1,18 +1,17 @@
 import { colorOf } from "../graph/colors.js";
+import { useConfirm } from "../ui/confirm.js";
 import { count, number, shorten } from "../ui/format.js";
 import { IconButton } from "../ui/icon.js";
 import { Loaded } from "../ui/states.js";
 import { quoteName } from "../values/literal.js";
+import type { SavedQuery } from "./saved-queries.js";
 import type { Schema } from "./schema.js";
 import type { Workbench } from "./use-workbench.js";
 
 const NAMES_MAX = 40;
 
-export function Sidebar({
-  workbench: { schema, history, browse, recall },
-}: {
-  readonly workbench: Workbench;
-}) {
+export function Sidebar({ workbench }: { readonly workbench: Workbench }) {
+  const { schema, history, browse, recall } = workbench;
   return (
     <aside class="sidebar">
       <section aria-label="Schema">
@@ -22,6 +21,7 @@ export function Sidebar({
         </header>
         <Loaded resource={schema}>{(data) => <SchemaNames schema={data} browse={browse} />}</Loaded>
       </section>
+      <SavedQueries workbench={workbench} />
       <section aria-label="History">
         <header>
           <h2>History</h2>
@@ -45,6 +45,40 @@ export function Sidebar({
         ))}
       </section>
     </aside>
+  );
+}
+
+function SavedQueries({ workbench: { saved, recall } }: { readonly workbench: Workbench }) {
+  const [dialog, confirm] = useConfirm();
+  const remove = ({ name, text }: SavedQuery) =>
+    confirm({
+      title: `Delete the saved query ${name}?`,
+      body: <pre class="quote">{shorten(text, 2_000)}</pre>,
+      verb: "Delete",
+      isDestructive: true,
+      action: async () => saved.remove(name),
+    });
+  return (
+    <section aria-label="Saved queries">
+      <header>
+        <h2>Saved queries</h2>
+      </header>
+      {saved.queries.length === 0 && <p class="muted">None yet.</p>}
+      {saved.queries.map((query) => (
+        <div key={query.name} class="saved">
+          <button
+            type="button"
+            class="recall"
+            title={shorten(query.text, 500)}
+            onClick={() => recall(query.text)}
+          >
+            {query.name}
+          </button>
+          <IconButton icon="close" label={`Delete ${query.name}`} onClick={() => remove(query)} />
+        </div>
+      ))}
+      {dialog}
+    </section>
   );
 }
 

@@ -1,55 +1,51 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { Api } from "../api/client.js";
-import { type QueryRequest, QueryRun } from "../api/query.js";
-import type { QueryResult } from "../api/result-reader.js";
+import type { ExplicitTransaction } from "../api/transaction.js";
+import { type Script, ScriptRun } from "../script/script-run.js";
 
-export interface Finished {
-  readonly kind: "finished";
-  readonly startedMs: number;
-  readonly elapsedMs: number;
-  readonly result: QueryResult;
-  readonly wasCancelled: boolean;
-}
-
-export interface Running {
-  readonly kind: "running";
+export interface Execution {
+  readonly isRunning: boolean;
   readonly startedMs: number;
   /** Updated in place, so that a fast stream does not render once per chunk. */
-  readonly progress: { rows: number; isCancelling: boolean };
+  readonly run: ScriptRun;
 }
 
-/** The statement that is running, or the result of the last one. One runs at a time. */
+/** The script that is running, or the last one, and the open transaction. One runs at a time. */
 export function useExecution(api: Api) {
-  const [state, setState] = useState<Running | Finished>();
-  const active = useRef<{ run: QueryRun; progress: Running["progress"] } | undefined>(undefined);
-  const cancel = () => {
-    if (active.current === undefined || active.current.progress.isCancelling) return;
-    active.current.progress.isCancelling = true;
-    void active.current.run.cancel();
-  };
-  useEffect(() => cancel, []);
+  const [state, setState] = useState<Execution>();
+  const active = useRef<ScriptRun | undefined>(undefined);
+  const transaction = useRef<ExplicitTransaction | undefined>(undefined);
+  const cancel = () => active.current?.cancel();
+  useEffect(() => {
+    // An abandoned transaction would hold its locks until its idle timeout.
+    const abandon = () => {
+      cancel();
+      void (active.current?.transaction ?? transaction.current)?.rollback();
+    };
+    addEventListener("pagehide", abandon);
+    return () => {
+      removeEventListener("pagehide", abandon);
+      abandon();
+    };
+  }, []);
 
-  /** @returns undefined if another statement is running */
-  const execute = async (request: QueryRequest): Promise<QueryResult | undefined> => {
+  /** @returns undefined if another script is running */
+  const execute = async (script: Script): Promise<ScriptRun | undefined> => {
     if (active.current !== undefined) return undefined;
-    const run = new QueryRun(api);
-    const progress = { rows: 0, isCancelling: false };
+    // The open transaction may write, so a read-only script runs outside it.
+    const isOutside = script.mode === "read";
+    const run = new ScriptRun(api, {
+      ...script,
+      transaction: isOutside ? undefined : transaction.current,
+    });
     const startedMs = performance.now();
-    active.current = { run, progress };
-    setState({ kind: "running", startedMs, progress });
-    const result = await run.execute(request, (rows) => {
-      progress.rows = rows;
-    });
+    active.current = run;
+    setState({ isRunning: true, startedMs, run });
+    await run.execute();
     active.current = undefined;
-    const elapsedMs = performance.now() - startedMs;
-    setState({
-      kind: "finished",
-      startedMs,
-      elapsedMs,
-      result,
-      wasCancelled: progress.isCancelling,
-    });
-    return result;
+    if (!isOutside) transaction.current = run.transaction;
+    setState({ isRunning: false, startedMs, run });
+    return run;
   };
-  return { state, execute, cancel };
+  return { state, execute, cancel, isInTransaction: transaction.current?.state === "open" };
 }

@@ -2,11 +2,15 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { JsonMap } from "../api/types.js";
 import { useResource } from "../api/use-resource.js";
 import { useSession } from "../app/session.js";
+import { inputsOf } from "../script/inputs.js";
+import type { Step } from "../script/script-run.js";
 import { isMap, plainKey } from "../values/entities.js";
-import { parseExactJson } from "../values/exact-json.js";
+import { exactJsonText, parseExactJson } from "../values/exact-json.js";
+import { changesOf } from "./changes.js";
 import { Editor, type EditorHost } from "./editor.js";
 import { useHistory } from "./history.js";
 import { OVERVIEW, SAMPLE_GRAPH } from "./sample-graph.js";
+import { useSavedQueries } from "./saved-queries.js";
 import { loadSchema } from "./schema.js";
 import { useExecution } from "./use-execution.js";
 
@@ -18,6 +22,19 @@ function parseParameters(text: string): JsonMap | string {
   } catch (error) {
     return (error as Error).message;
   }
+}
+
+function formatParameters(parameters: JsonMap): string {
+  const members = Object.entries(parameters).map(
+    ([key, value]) => `${JSON.stringify(key)}: ${exactJsonText(value)}`,
+  );
+  return members.length === 0 ? "" : `{${members.join(", ")}}`;
+}
+
+function mayHaveWritten({ input, result, transaction }: Step): boolean {
+  if (result.problem !== undefined) return result.problem.outcome !== "not_applied";
+  if (transaction === undefined) return changesOf(result.summary).length > 0;
+  return input.kind === "command" && transaction.state === "committed";
 }
 
 function useEditor(host: EditorHost) {
@@ -44,6 +61,7 @@ export function useWorkbench() {
   const { api, identity } = useSession();
   const schema = useResource("schema", () => loadSchema(api));
   const history = useHistory(identity.name);
+  const saved = useSavedQueries(identity.name);
   const execution = useExecution(api);
   const [parameterText, setParameterText] = useState("");
   const [showsParameters, setShowsParameters] = useState(false);
@@ -54,19 +72,21 @@ export function useWorkbench() {
     vocabulary: () => ({ ...schema.data, parameters: names }),
   });
 
-  async function run(prefix = ""): Promise<void> {
+  async function runScript(text: string, mode: "write" | "explain", given: JsonMap) {
+    const onParameters = (values: JsonMap) => setParameterText(formatParameters(values));
+    const inputs = inputsOf(text);
+    const done = await execution.execute({ inputs, parameters: given, mode, onParameters });
+    if (done?.steps.some(mayHaveWritten) || schema.problem) schema.reload();
+    return done?.steps.at(-1);
+  }
+
+  async function run(mode: "write" | "explain" = "write"): Promise<void> {
     const { text } = editor();
-    if (text.trim() === "") return editor().focus();
+    if (inputsOf(text).length === 0) return editor().focus();
     if (typeof parameters === "string") return setShowsParameters(true);
-    const added = /^\s*(EXPLAIN|PROFILE)\b/i.test(text) ? "" : prefix;
     history.add(text);
-    const result = await execution.execute({ statement: added + text, parameters, mode: "write" });
-    const offset = result?.problem?.position?.offset;
-    if (offset !== undefined && editor().text === text) editor().markError(offset - added.length);
-    const mayHaveWritten = result?.problem
-      ? result.problem.outcome !== "not_applied"
-      : Object.values(result?.summary?.counters ?? {}).some(Boolean);
-    if (mayHaveWritten || schema.problem) schema.reload();
+    const offset = (await runScript(text, mode, parameters))?.errorOffset;
+    if (offset !== undefined && editor().text === text) editor().markError(offset);
   }
 
   const recall = (statement: string) => {
@@ -76,23 +96,20 @@ export function useWorkbench() {
   /** Runs a statement that the console composed. It may contain names from the data, so it cannot write. */
   const browse = (statement: string) => {
     recall(statement);
-    void execution.execute({ statement, parameters: {}, mode: "read" });
+    void execution.execute({ inputs: inputsOf(statement), parameters: {}, mode: "read" });
   };
   const loadSample = async () => {
-    const result = await execution.execute({
-      statement: SAMPLE_GRAPH,
-      parameters: {},
-      mode: "write",
-    });
-    schema.reload();
-    if (result?.summary !== undefined) browse(OVERVIEW);
+    if ((await runScript(SAMPLE_GRAPH, "write", {}))?.result.summary) browse(OVERVIEW);
   };
   return {
     schema,
     history,
+    saved,
     execution,
     element,
+    editor,
     run,
+    endTransaction: (command: ":commit" | ":rollback") => runScript(command, "write", {}),
     recall,
     browse,
     loadSample,

@@ -1,6 +1,7 @@
 const PATHS = {
   play: "M5 3.2v9.6L12.6 8z",
   stop: "M4 4h8v8H4z",
+  download: "M8 2.5v7.5M4.8 7L8 10.2 11.2 7M3 13h10",
   plus: "M8 3.5v9M3.5 8h9",
   minus: "M3.5 8h9",
   fit: "M2.5 6V2.5H6M10 2.5h3.5V6M13.5 10v3.5H10M6 13.5H2.5V10",

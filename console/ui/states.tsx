@@ -41,10 +41,12 @@ interface FailureProps {
   readonly problem: Problem;
   /** The request could have changed something, so its outcome is shown. */
   readonly isWrite?: boolean;
+  /** Replaces the usual description of the outcome. */
+  readonly outcomeText?: string;
   readonly onRetry?: () => void;
 }
 
-export function Failure({ problem, isWrite, onRetry }: FailureProps) {
+export function Failure({ problem, isWrite, outcomeText, onRetry }: FailureProps) {
   const { title, detail, hint, outcome, position } = problem;
   return (
     <div class="notice bad" role="alert">
@@ -53,7 +55,7 @@ export function Failure({ problem, isWrite, onRetry }: FailureProps) {
         <strong>{title}</strong>
         {position ? <pre>{detail}</pre> : <p>{capitalize(detail)}</p>}
         {hint && <p class="muted">{hint}</p>}
-        {isWrite && <p class="muted">{OUTCOMES[outcome]}</p>}
+        {isWrite && <p class="muted">{outcomeText ?? OUTCOMES[outcome]}</p>}
       </div>
       {onRetry && (
         <button type="button" onClick={onRetry}>

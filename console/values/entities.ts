@@ -34,6 +34,8 @@ export function tagOf(value: JsonMap): readonly [string, unknown] | undefined {
 /** The `exact` format doubles the leading `$` of a key, to tell it from a type tag. */
 export const plainKey = (key: string): string => (key.startsWith("$$") ? key.slice(1) : key);
 
+export const escapedKey = (key: string): string => (key.startsWith("$") ? `$${key}` : key);
+
 /** Returns the distinct nodes and relationships anywhere in a value, in order of appearance. */
 export function entitiesIn(root: Json): Subgraph {
   const nodes = new Map<string, GraphNode>();

@@ -15,6 +15,15 @@ export function parseExactJson(text: string): Json {
   );
 }
 
+/** The inverse of `parseExactJson`. A large FLOAT gets an exponent, or it would read as an INTEGER. */
+export function exactJsonText(value: Json): string {
+  return JSON.stringify(value).replace(STRING_OR_NUMBER, (token) =>
+    token.startsWith('"') || Math.abs(Number(token)) <= Number.MAX_SAFE_INTEGER
+      ? token
+      : Number(token).toExponential(),
+  );
+}
+
 function tagged(token: string): string {
   const value = Number(token);
   if (/[.eE]/.test(token)) {

@@ -69,10 +69,14 @@ export async function signIn(page: Page, user: string, secret: string): Promise<
   await page.keyboard.press("Enter");
 }
 
-/** Replaces the statement in the editor and runs it. */
-export async function runStatement(page: Page, statement: string): Promise<void> {
+/** Replaces the statement in the editor. */
+export async function typeStatement(page: Page, statement: string): Promise<void> {
   await page.getByLabel("Cypher statement").focus();
   await page.keyboard.press("Control+A");
   await page.keyboard.insertText(statement);
+}
+
+export async function runStatement(page: Page, statement: string): Promise<void> {
+  await typeStatement(page, statement);
   await page.keyboard.press("Control+Enter");
 }

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import type { Locator, Page } from "playwright-core";
@@ -10,6 +10,7 @@ import {
   runStatement,
   sees,
   signIn,
+  typeStatement,
 } from "../../harness/browser.js";
 import { HaPair } from "../../harness/ha-pair.js";
 import { httpRequest } from "../../harness/http-request.js";
@@ -44,6 +45,22 @@ async function openAs(role: keyof typeof TOKENS): Promise<Page> {
   await button(page, "Sign out").waitFor();
   return page;
 }
+
+async function download(page: Page, format: "CSV" | "JSON") {
+  const [file] = await Promise.all([
+    page.waitForEvent("download"),
+    button(page, `Download ${format}`).click(),
+  ]);
+  return { name: file.suggestedFilename(), text: readFileSync(await file.path(), "utf8") };
+}
+
+async function saveAs(page: Page, name: string): Promise<void> {
+  await button(region(page, "Editor"), "Save").click();
+  await page.getByLabel("Name", { exact: true }).fill(name);
+  await page.keyboard.press("Enter");
+}
+
+const stored = (page: Page) => page.evaluate<string>("JSON.stringify(localStorage)");
 
 async function tabTo(page: Page, target: Locator): Promise<void> {
   await target.waitFor();
@@ -127,6 +144,24 @@ describe("the console in Chromium", requires("chromium"), () => {
       await button(page, "Sign in").waitFor();
     });
 
+    it("draws the relationships among the returned nodes, unless that is turned off", async () => {
+      const page = await openAs("read");
+      await runStatement(page, "MATCH (n) RETURN n");
+      await sees(page, "15 nodes · 17 relationships (17 not in the result)");
+      expect(await page.locator(".edge").count()).toBe(17);
+      await runStatement(
+        page,
+        "MATCH (g:God) OPTIONAL MATCH (g)-[r]->(:God {name: 'Thor'}) RETURN g, r",
+      );
+      await sees(page, "5 nodes · 3 relationships (2 not in the result)");
+      await page.getByLabel("Connect nodes").uncheck();
+      await sees(page, /^5 nodes · 1 relationship$/);
+      await page.reload();
+      await runStatement(page, "MATCH (n) RETURN n");
+      await sees(page, "15 nodes · 0 relationships");
+      expect(await page.getByLabel("Connect nodes").isChecked()).toBe(false);
+    });
+
     it("lets a new user choose a password, and signs the user out when dropped", async () => {
       await rowsOf("CREATE USER grace SET PASSWORD 'first-password'");
       await rowsOf("GRANT ROLE read TO grace");
@@ -175,6 +210,171 @@ describe("the console in Chromium", requires("chromium"), () => {
       await runStatement(page, "MATCH (g:God)\nRETURN g.name, missing.name");
       await sees(page, "Nothing was changed.");
       expect(await page.locator(".cm-line .error").textContent()).toBe("missing");
+    });
+
+    it("captions a node with a name, or with the property chosen for its label", async () => {
+      await rowsOf("CREATE (:Customer {companyName: 'A', active: true, city: 'Oslo'})");
+      const page = await openAs("read");
+      const statement = "MATCH (n) WHERE n:Customer OR n.name = 'Odin' RETURN n";
+      const graph = page.getByLabel("Graph", { exact: true });
+      await runStatement(page, statement);
+      await button(graph, "A").press("Enter");
+      await page.getByLabel("Caption of Customer").selectOption({ label: "city" });
+      await button(graph, "Oslo").waitFor();
+      await page.reload();
+      await runStatement(page, statement);
+      await button(graph, "Odin").waitFor();
+      await button(graph, "Oslo").press("Enter");
+      await page.getByLabel("Caption of Customer").selectOption({ label: "Automatic" });
+      await button(graph, "A").waitFor();
+    });
+
+    it("runs a script with commands up to its first error, and explains one without writing", async () => {
+      const page = await openAs("admin");
+      const script = region(page, "Script");
+      const count = () => rowsOf("MATCH (n:A|B|C) RETURN count(n)");
+      await runStatement(page, "CREATE (:A); CREATE (:B);");
+      await sees(script, "2 statements completed");
+      await runStatement(
+        page,
+        ":param zip=01234\n:param day => date('2026-01-31')\n:params {n: 1e20}\n// ;\n" +
+          "CREATE (c:C {s: ';'}) RETURN $zip, $day, $n; RETURN missing;\nCREATE (:C)",
+      );
+      await sees(script, "Stopped at line 5 · 4 completed · 1 not run");
+      expect(await page.locator(".cm-line .error").textContent()).toBe("missing");
+      await script.getByRole("button", { name: /1 node created/ }).click();
+      const values = ['"01234"', 'date("2026-01-31")', "1e+20"];
+      expect(await page.getByRole("cell").allTextContents()).toEqual(values);
+      await runStatement(page, ":param");
+      await sees(region(page, "Parameters"), "1e+20");
+
+      await runStatement(
+        page,
+        "CREATE INDEX by_s FOR (c:C) ON (c.s);\n:schema\n:exit\nCREATE (:C)",
+      );
+      await sees(region(page, "Indexes"), "by_s");
+      await sees(region(page, "Relationship types"), "PARENT_OF");
+      await runStatement(page, "help");
+      await sees(region(page, "Commands"), ":rollback");
+      await runStatement(page, ":source a.cypher\nCREATE (:C)");
+      await sees(page.getByRole("alert"), "The console does not support :source");
+      await typeStatement(page, "// EXPLAIN\nCREATE (:C);\nPROFILE CREATE (:C)");
+      await button(page, "Explain").click();
+      await sees(script, "2 statements completed");
+      await region(page, "Plan").waitFor();
+      await runStatement(page, `${ENDLESS}; CREATE (:C)`);
+      await button(page, "Cancel").click();
+      await sees(script, "Cancelled at line 1 · 0 completed · 1 not run");
+      expect(await count()).toEqual([[3]]);
+    });
+
+    it("keeps a transaction open between runs, and rolls it back on an error or at sign-out", async () => {
+      const page = await openAs("admin");
+      const banner = region(page, "Open transaction");
+      const count = () => rowsOf("MATCH (n:Order) RETURN count(n)");
+      await runStatement(page, ":begin\nCREATE (:Order)");
+      await sees(region(page, "Script"), "not committed");
+      await runStatement(page, "MATCH (n:Order) RETURN 'own ' + count(n)");
+      await sees(page.getByRole("cell"), "own 1");
+      expect(await count()).toEqual([[0]]);
+      await button(banner, "Commit").click();
+      await sees(page, "Transaction committed");
+
+      await runStatement(page, ":begin\nCREATE (:Order);\nRETURN missing;\n:commit");
+      await sees(page.getByRole("alert"), "The transaction was rolled back.");
+      expect(await page.locator(".cm-line .error").textContent()).toBe("missing");
+      await runStatement(page, ":begin\nCREATE (:Order);\n:comit");
+      await sees(page.getByRole("alert"), "Unknown command :comit");
+      expect(await banner.count()).toBe(0);
+      await runStatement(page, ":begin\nCREATE (:Order);\n:rollback");
+      await sees(page, "Transaction rolled back");
+
+      const running = async () => (await rowsOf("SHOW TRANSACTIONS YIELD transactionId")).length;
+      await runStatement(page, ":begin\nCREATE (:Order)");
+      await banner.waitFor();
+      const rollback = page.context().waitForEvent("request", (one) => one.method() === "DELETE");
+      await button(page, "Sign out").click();
+      await rollback;
+      await until("only the listing runs", async () => (await running()) === 1);
+      expect(await count()).toEqual([[1]]);
+    });
+
+    it("downloads every row and value, in a transaction too, and keeps formulas as text", async () => {
+      const page = await openAs("admin");
+      await runStatement(
+        page,
+        `RETURN 9223372036854775807 AS i, -2.0 AS f, null AS n, '' AS e, '=1+1' AS \`@x\`,
+          'ä,"b"\\nc' AS s, datetime('2026-01-31T10:00:01.000000001[Europe/Oslo]') AS t`,
+      );
+      const time = "2026-01-31T10:00:01.000000001+01:00[Europe/Oslo]";
+      expect(await download(page, "CSV")).toEqual({
+        name: "result.csv",
+        text: `\uFEFFi,f,n,e,'@x,s,t\r\n9223372036854775807,-2.0,,"",'=1+1,"ä,""b""\nc",${time}\r\n`,
+      });
+      const exact = {
+        i: { $int: "9223372036854775807" },
+        f: { $float: -2 },
+        t: { $datetime: time },
+      };
+      expect(JSON.parse((await download(page, "JSON")).text)).toEqual([
+        { ...exact, n: null, e: "", "@x": "=1+1", s: 'ä,"b"\nc' },
+      ]);
+
+      // A transaction uses another encoding in both directions.
+      const all = `[1, -9007199254740993, 2.0, -0.0, 0.0 / 0.0, 1e20, 0.5, true, null, {\`$int\`: 'a'},
+        date('2026-01-31'), localtime('10:00:01'), time('10:00:01Z'), duration('P1DT2S'),
+        localdatetime('2026-01-31T10:00:01'), datetime('2026-01-31T10:00:01Z'), datetime('${time}'),
+        point({x: -1e-7, y: 2}), point({longitude: 1, latitude: 2, height: 3})]`;
+      const match = "MATCH p = (a {name: 'Odin'})-[r:RIDES]->() RETURN a, r, p";
+      await runStatement(page, `:param all => ${all}\n:begin\n${match}, $all AS all;\n:commit`);
+      await sees(page, "4 statements completed");
+      const { body } = await asAdmin("/query?types=exact", { statement: `${match}, ${all}` });
+      const [received] = JSON.parse((await download(page, "JSON")).text);
+      expect([Object.values(received)]).toEqual(body.rows);
+
+      await runStatement(page, "UNWIND range(1, 10005) AS i RETURN i");
+      await sees(page, "A download has all of them.");
+      const numbers = Array.from({ length: 10_005 }, (_, at) => `${at + 1}\r\n`);
+      expect((await download(page, "CSV")).text).toBe(`\uFEFFi\r\n${numbers.join("")}`);
+    });
+
+    it("saves, replaces and deletes queries, and stores no password, however it was typed", async () => {
+      const page = await openAs("admin");
+      const saved = region(page, "Saved queries");
+      const editor = page.getByLabel("Cypher statement");
+      const old = JSON.stringify(["CREATE USER bob SET PASWORD 'long-secret'", "RETURN 'old'"]);
+      await page.evaluate(`localStorage["nornic.history.alice"] = ${JSON.stringify(old)}`);
+      for (const text of ["RETURN 1", "RETURN 2"]) {
+        await typeStatement(page, text);
+        await saveAs(page, MARKUP);
+        await page.getByRole("dialog").waitFor({ state: "detached" });
+      }
+      await page.reload();
+      await sees(region(page, "History"), "RETURN 'old'");
+      await button(saved, MARKUP).click();
+      expect(await editor.textContent()).toBe("RETURN 2");
+
+      for (const [statement, shown] of [
+        ["CREATE USER bob SET PASWORD 'long-secret'", "The statement failed"],
+        [":param p => 'long-secret'", "$p"],
+        ["RETURN 1; CREATE USER bob IDENTIFIED BY 'long-secret'", "Stopped at line 1"],
+      ] as const) {
+        await runStatement(page, statement);
+        await sees(region(page, "Result"), shown);
+      }
+      await saveAs(page, "bob");
+      await sees(page.getByRole("dialog"), "It may contain a password");
+      await confirm(page, "Cancel");
+      expect(await stored(page)).not.toContain("long-secret");
+
+      await button(saved, `Delete ${MARKUP}`).click();
+      await confirm(page, "Delete");
+      await sees(saved, "None yet.");
+      expect(await stored(page)).not.toContain("RETURN 2");
+      await page.evaluate("Storage.prototype.setItem = () => { throw new Error('full') }; 0");
+      await typeStatement(page, "RETURN 3");
+      await saveAs(page, "three");
+      await sees(page.getByRole("dialog"), "local storage is full or blocked");
     });
 
     it("applies a write once if the browser resends it, and still runs batched statements", async () => {
@@ -279,41 +479,81 @@ describe("the console in Chromium", requires("chromium"), () => {
     });
   });
 
-  it("transfers leadership, shows a failover without a reload, and links to the others when its node dies", async () => {
+  // These tests share one cluster, and the last one kills two of its nodes.
+  describe("on a Raft cluster", () => {
     const ids = ["n1", "n2", "n3"];
-    const cluster = await RaftCluster.make(path.join(folder, "raft"), ids, {
-      NORNICDB_AUTH: "alice:pässword",
-      NORNICDB_BACKUP_URL: `file://${folder}/backup`,
-      NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "2s",
-      NORNICDB_CLUSTER_VERIFY_INTERVAL: "1s",
+    let cluster: RaftCluster;
+
+    beforeAll(async () => {
+      cluster = await RaftCluster.make(path.join(folder, "raft"), ids, {
+        NORNICDB_AUTH: "alice:pässword",
+        NORNICDB_BACKUP_URL: `file://${folder}/backup`,
+        NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "2s",
+        NORNICDB_CLUSTER_VERIFY_INTERVAL: "1s",
+      });
+      await Promise.all(ids.map((id) => cluster.start(id, ids)));
     });
-    onTestFinished(() => cluster.close());
-    await Promise.all(ids.map((id) => cluster.start(id, ids)));
-    const first = await cluster.leader();
-    const [target, last] = ids.filter((id) => id !== first) as [string, string];
-    const page = await browser.open(`${cluster.node(first).url}/#cluster`);
-    await signIn(page, "alice", "pässword");
-    await sees(region(page, "Verification"), "equal");
-    await sees(region(page, "Backup"), "archiving");
 
-    await button(page.getByLabel(`Member ${target}`), "Make leader").click();
-    await sees(page.getByRole("dialog"), `Transfer leadership to ${target}?`);
-    expect(await cluster.leader()).toBe(first);
-    await confirm(page, "Transfer leadership");
-    await sees(region(page, "Timeline"), `${target} became leader ${first} handed over`);
+    afterAll(() => cluster?.close());
 
-    await cluster.kill(target);
-    const elected = await cluster.leader();
-    await sees(region(page, "Leader"), elected);
-    await sees(page, "2 of 3 healthy");
-    await sees(region(page, "Timeline"), new RegExp(`${elected} became leader .*${target}`));
+    it("manages a user, runs a transaction and connects its nodes through a follower", async () => {
+      const { url } = cluster.node(await cluster.follower());
+      const page = await browser.open(url);
+      const authorization = `Basic ${btoa("ann:long-secret")}`;
+      const whoami = () => httpRequest(`${url}/whoami`, "GET", undefined, { authorization });
+      /** The scripts are idempotent, because an election may interrupt one. */
+      const complete = async (script: string) => {
+        await until("the script completes", async () => {
+          const shown = await page.locator(".result > *").first().elementHandle();
+          await runStatement(page, script);
+          await shown?.waitForElementState("hidden");
+          const outcome = await region(page, "Script").getByRole("status").textContent();
+          return outcome?.endsWith("statements completed");
+        });
+      };
+      await signIn(page, "alice", "pässword");
+      await sees(page, /The graph is empty|Run a statement/);
+      await complete(
+        "CREATE USER ann IF NOT EXISTS SET PASSWORD 'long-secret' CHANGE NOT REQUIRED;\n" +
+          "GRANT ROLE read TO ann;\nSHOW USERS",
+      );
+      await sees(page.getByRole("row").filter({ hasText: '"ann"' }), '"read"');
+      await until("ann can read", async () => (await whoami()).body.role === "read");
+      await complete(
+        "DROP USER ann IF EXISTS;\n:begin\nMERGE (a:From)-[:TO]->(b:To) RETURN a, b;\n:commit",
+      );
+      await sees(page, "2 nodes · 1 relationship (1 not in the result)");
+      await until("ann is refused", async () => (await whoami()).status === 401);
+      expect(await stored(page)).not.toContain("long-secret");
+    });
 
-    await cluster.kill(first);
-    await sees(page.getByRole("alert"), `${first} does not respond`);
-    await page.getByRole("link", { name: `Open ${last}` }).click();
-    await signIn(page, "alice", "pässword");
-    await sees(page, "writes are blocked");
-    expect(page.url()).toBe(`${cluster.node(last).url}/#cluster`);
+    it("transfers leadership, shows a failover without a reload, and links to the others when its node dies", async () => {
+      const first = await cluster.leader();
+      const [target, last] = ids.filter((id) => id !== first) as [string, string];
+      const page = await browser.open(`${cluster.node(first).url}/#cluster`);
+      await signIn(page, "alice", "pässword");
+      await sees(region(page, "Verification"), "equal");
+      await sees(region(page, "Backup"), "archiving");
+
+      await button(page.getByLabel(`Member ${target}`), "Make leader").click();
+      await sees(page.getByRole("dialog"), `Transfer leadership to ${target}?`);
+      expect(await cluster.leader()).toBe(first);
+      await confirm(page, "Transfer leadership");
+      await sees(region(page, "Timeline"), `${target} became leader ${first} handed over`);
+
+      await cluster.kill(target);
+      const elected = await cluster.leader();
+      await sees(region(page, "Leader"), elected);
+      await sees(page, "2 of 3 healthy");
+      await sees(region(page, "Timeline"), new RegExp(`${elected} became leader .*${target}`));
+
+      await cluster.kill(first);
+      await sees(page.getByRole("alert"), `${first} does not respond`);
+      await page.getByRole("link", { name: `Open ${last}` }).click();
+      await signIn(page, "alice", "pässword");
+      await sees(page, "writes are blocked");
+      expect(page.url()).toBe(`${cluster.node(last).url}/#cluster`);
+    });
   });
 
   it("resolves conflicts between two regions", async () => {

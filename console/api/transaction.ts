@@ -1,0 +1,133 @@
+import { type Api, ApiError, problemOf, unreachable } from "./client.js";
+import type { QueryRequest } from "./query.js";
+import { type QueryResult, ResultReader } from "./result-reader.js";
+import { fromTyped, type Typed, toTypedMap } from "./typed-json.js";
+import type { PlanStep } from "./types.js";
+
+const BEGIN = "db/neo4j/query/v2/tx";
+const TYPED_JSON = "application/vnd.neo4j.query";
+const AFFINITY = "neo4j-cluster-affinity";
+
+interface Operator {
+  readonly operatorType: string;
+  readonly arguments: { readonly Details: string; readonly EstimatedRows?: number };
+  readonly records?: number;
+  readonly dbHits?: number;
+  readonly children: readonly Operator[];
+}
+
+interface StatementResponse {
+  readonly data: { readonly fields: readonly string[]; readonly values: readonly Typed[][] };
+  readonly counters: Readonly<Record<string, number | boolean>>;
+  readonly notifications?: readonly { readonly description: string }[];
+  readonly queryPlan?: Operator;
+  readonly profiledQueryPlan?: Operator;
+}
+
+/** An explicit transaction of the Query API. Any failure rolls it back. */
+export class ExplicitTransaction {
+  state: "open" | "committed" | "rolled back" | "outcome unknown" = "open";
+  /** Set by the commit. */
+  bookmark: string | undefined;
+  readonly #api: Api;
+  readonly #path: string;
+  readonly #headers: Readonly<Record<string, string>>;
+
+  private constructor(api: Api, id: string, affinity: string) {
+    this.#api = api;
+    this.#path = `${BEGIN}/${id}`;
+    this.#headers = { [AFFINITY]: affinity, accept: TYPED_JSON, "content-type": TYPED_JSON };
+  }
+
+  static async begin(api: Api, bookmark: string | undefined): Promise<ExplicitTransaction> {
+    const body = JSON.stringify({ bookmarks: bookmark === undefined ? [] : [bookmark] });
+    try {
+      const response = await api.send(BEGIN, { method: "POST", body });
+      const { transaction } = await bodyOf<{ transaction: { id: string } }>(response);
+      return new ExplicitTransaction(api, transaction.id, response.headers.get(AFFINITY) ?? "");
+    } catch (error) {
+      throw notApplied(error);
+    }
+  }
+
+  /** @throws ApiError, also if `signal` aborts the statement */
+  async run({ statement, parameters }: QueryRequest, signal: AbortSignal): Promise<QueryResult> {
+    const request = { statement, parameters: toTypedMap(parameters), includeCounters: true };
+    return resultOf(await this.#continue<StatementResponse>(request, signal));
+  }
+
+  async commit(): Promise<void> {
+    // A browser may resend the commit, so its "not found" proves nothing. That of this request does.
+    await this.#continue({}, null);
+    try {
+      const { bookmarks } = await this.#post<{ bookmarks: string[] }>("/commit", {}, null);
+      this.state = "committed";
+      this.bookmark = bookmarks[0];
+    } catch (error) {
+      const problem = problemOf(error);
+      const outcome = problem.code === "NOT_FOUND" ? "unknown" : problem.outcome;
+      this.state = outcome === "not_applied" ? "rolled back" : "outcome unknown";
+      throw new ApiError({ ...problem, outcome });
+    }
+  }
+
+  /** Never rejects: if the request fails, the idle timeout ends the transaction. */
+  async rollback(): Promise<void> {
+    if (this.state !== "open") return;
+    this.state = "rolled back";
+    const headers = { [AFFINITY]: this.#headers[AFFINITY]! };
+    // With `keepalive`, the request outlives a page that is closing.
+    await this.#api
+      .send(this.#path, { method: "DELETE", headers, keepalive: true })
+      .catch(() => {});
+  }
+
+  async #continue<T>(request: object, signal: AbortSignal | null): Promise<T> {
+    try {
+      return await this.#post<T>("", request, signal);
+    } catch (error) {
+      await this.rollback();
+      throw notApplied(error);
+    }
+  }
+
+  async #post<T>(suffix: string, request: object, signal: AbortSignal | null): Promise<T> {
+    const init = { method: "POST", headers: this.#headers, body: JSON.stringify(request), signal };
+    return bodyOf(await this.#api.send(this.#path + suffix, init));
+  }
+}
+
+const bodyOf = <T>(response: Response): Promise<T> =>
+  response.json().catch(() => Promise.reject(unreachable(true)));
+
+/** Only a commit applies anything, whatever happened to an earlier request. */
+const notApplied = (error: unknown): ApiError =>
+  new ApiError({ ...problemOf(error), outcome: "not_applied" });
+
+function resultOf(response: StatementResponse): QueryResult {
+  const { data, counters, notifications = [] } = response;
+  const plan = response.profiledQueryPlan ?? response.queryPlan;
+  const counts = Object.entries(counters).filter(
+    (entry): entry is [string, number] => typeof entry[1] === "number",
+  );
+  const result = new ResultReader();
+  result.columns = data.fields;
+  for (const row of data.values) result.push(`${JSON.stringify(row.map(fromTyped))}\n`);
+  result.summary = {
+    counters: Object.fromEntries(counts),
+    notices: notifications,
+    ...(plan && { plan: planOf(plan) }),
+  };
+  return result;
+}
+
+function planOf(step: Operator): PlanStep {
+  const { Details: details, EstimatedRows: estimatedRows } = step.arguments;
+  return {
+    operator: step.operatorType,
+    details,
+    ...(estimatedRows !== undefined && { estimatedRows }),
+    ...(step.records !== undefined && { rows: step.records, dbHits: step.dbHits ?? 0 }),
+    children: step.children.map(planOf),
+  };
+}

@@ -1,0 +1,102 @@
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { redactPasswords } from "../../pkg/base/redact-passwords.js";
+import type { ScriptRun, Step } from "../script/script-run.js";
+import { Badge } from "../ui/card.js";
+import { count, number, shorten } from "../ui/format.js";
+import { Icon } from "../ui/icon.js";
+import { Pager } from "../ui/pager.js";
+import { changesOf } from "./changes.js";
+import { ResultPanel } from "./result-panel.js";
+
+const PAGE_STEPS = 100;
+
+/** Lists the steps of a script above the result of the selected one. */
+export function ScriptPanel({ run }: { readonly run: ScriptRun }) {
+  const { steps, inputCount, isCancelled } = run;
+  const [selected, setSelected] = useState(() => initialStep(steps));
+  const [first, setFirst] = useState(selected - (selected % PAGE_STEPS));
+  const list = useRef<HTMLOListElement>(null);
+  useLayoutEffect(() => {
+    list.current?.querySelector("[aria-current=true]")?.scrollIntoView({ block: "nearest" });
+  }, []);
+  const step = steps[selected]!;
+  const isInScript = inputCount > 1;
+  const result = (
+    <ResultPanel key={selected} step={step} wasCancelled={isCancelled} isInScript={isInScript} />
+  );
+  if (!isInScript) return result;
+  const page = steps.slice(first, first + PAGE_STEPS);
+  const next = first + PAGE_STEPS;
+  return (
+    <>
+      <section class="steps" aria-label="Script">
+        <header>
+          <h2>Script</h2>
+          <span class="muted grow" role="status">
+            {outcomeOf(run)}
+          </span>
+          <Pager
+            label={`${number(first + 1)}–${number(first + page.length)} of ${number(steps.length)}`}
+            onPrevious={first > 0 ? () => setFirst(first - PAGE_STEPS) : undefined}
+            onNext={next < steps.length ? () => setFirst(next) : undefined}
+          />
+        </header>
+        <ol ref={list}>
+          {page.map((one, at) => (
+            <li key={first + at}>
+              <button
+                type="button"
+                aria-current={one === step}
+                onClick={() => setSelected(first + at)}
+              >
+                <StepLine step={one} wasCancelled={isCancelled} />
+              </button>
+            </li>
+          ))}
+        </ol>
+      </section>
+      {result}
+    </>
+  );
+}
+
+/** The step that failed, else the last one with something to show. */
+function initialStep(steps: readonly Step[]): number {
+  const found = steps.findLastIndex(
+    ({ result, output }) =>
+      result.problem || result.columns.length > 0 || result.summary?.plan || Array.isArray(output),
+  );
+  return found < 0 ? steps.length - 1 : found;
+}
+
+function outcomeOf({ steps, inputCount, isCancelled }: ScriptRun): string {
+  const last = steps.at(-1)!;
+  const hasFailed = last.result.problem !== undefined;
+  const remaining = inputCount - steps.length;
+  if (!hasFailed && remaining === 0) return `${count(inputCount, "statement")} completed`;
+  return [
+    `${isCancelled ? "Cancelled" : "Stopped"} at line ${number(last.input.line)}`,
+    `${number(steps.length - Number(hasFailed))} completed`,
+    ...(remaining > 0 ? [`${number(remaining)} not run`] : []),
+  ].join(" · ");
+}
+
+function StepLine({ step, wasCancelled }: { readonly step: Step; readonly wasCancelled: boolean }) {
+  const { input, result, transaction } = step;
+  const rows = result.columns.length > 0 ? [count(result.rowCount, "row")] : [];
+  const state = input.kind === "statement" ? transaction?.state : undefined;
+  return (
+    <>
+      <span class={result.problem ? "failed" : "completed"}>
+        <Icon name={result.problem ? "warning" : "check"} />
+      </span>
+      <span class="muted line">{input.line}</span>
+      <code class="grow">{redactPasswords(shorten(input.oneLine, 300))}</code>
+      <span class="muted">{[...rows, ...changesOf(result.summary)].join(" · ")}</span>
+      {result.problem && <Badge tone="bad">{wasCancelled ? "cancelled" : "failed"}</Badge>}
+      {!result.problem && state !== undefined && state !== "committed" && (
+        <Badge tone="warn">{state === "open" ? "not committed" : state}</Badge>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,31 @@
+import {
+  CypherStatementSplitter,
+  type ShellInput,
+} from "../../pkg/transfer/script/cypher-splitter.js";
+import { withAliases } from "../../pkg/transfer/script/shell-commands.js";
+
+export interface ScriptInput extends ShellInput {
+  /** Where `text` begins in the script. */
+  readonly offset: number;
+}
+
+/** Splits a script into statements and commands, as `nornicctl cypher` does. */
+export function inputsOf(script: string): readonly ScriptInput[] {
+  const splitter = new CypherStatementSplitter();
+  const inputs: ShellInput[] = [];
+  const lineStarts = [0];
+  for (const line of script.split("\n")) {
+    lineStarts.push(lineStarts.at(-1)! + line.length + 1);
+    for (const input of splitter.push(splitter.isOpen ? line : withAliases(line)))
+      inputs.push(input);
+  }
+  let end = 0;
+  return [...inputs, ...splitter.end()].map((input) => {
+    const from = Math.max(end, lineStarts[input.line - 1]!);
+    // A command may have been rewritten from an alias, but it always begins its line.
+    if (input.kind === "command") return { ...input, offset: from };
+    const offset = script.indexOf(input.text, from);
+    end = offset + input.text.length;
+    return { ...input, offset };
+  });
+}

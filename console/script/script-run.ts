@@ -1,0 +1,182 @@
+import { type Api, ApiError, problemOf } from "../api/client.js";
+import { type QueryRequest, QueryRun } from "../api/query.js";
+import { KEPT_CHARS_MAX, type QueryResult, ResultReader } from "../api/result-reader.js";
+import { ExplicitTransaction } from "../api/transaction.js";
+import type { JsonMap, Problem } from "../api/types.js";
+import { QUOTED } from "../query/cypher-syntax.js";
+import { type CommandTarget, commandError, type Output, runCommand } from "./commands.js";
+import type { ScriptInput } from "./inputs.js";
+
+export interface Script {
+  readonly inputs: readonly ScriptInput[];
+  readonly parameters: JsonMap;
+  /** With `explain`, statements are only planned, and no transaction begins or ends. */
+  readonly mode: "read" | "write" | "explain";
+  /** The transaction that an earlier script left open. */
+  readonly transaction?: ExplicitTransaction | undefined;
+  onParameters?(parameters: JsonMap): void;
+}
+
+/** The outcome of one statement or command. */
+export interface Step {
+  readonly input: ScriptInput;
+  readonly elapsedMs: number;
+  readonly result: QueryResult;
+  readonly output?: Output;
+  /** The explicit transaction in which the step ran. */
+  readonly transaction: ExplicitTransaction | undefined;
+  /** The position of the error in the script. */
+  readonly errorOffset?: number;
+}
+
+/** Runs statements and commands in order, up to the first failure. */
+export class ScriptRun implements CommandTarget {
+  readonly steps: Step[] = [];
+  /** The rows that the running statement has received. */
+  rowCount = 0;
+  parameters: JsonMap;
+  readonly #api: Api;
+  readonly #script: Script;
+  readonly #cancellation = new AbortController();
+  #transaction: ExplicitTransaction | undefined;
+  #query: QueryRun | undefined;
+  /** Lets each statement read the writes of the earlier ones, on any node and at any read level. */
+  #bookmark: string | undefined;
+  #hasExited = false;
+  #keptChars = 0;
+  #oldestKept = 0;
+
+  constructor(api: Api, script: Script) {
+    this.#api = api;
+    this.#script = script;
+    this.parameters = script.parameters;
+    this.#transaction = script.transaction;
+  }
+
+  get inputCount(): number {
+    return this.#script.inputs.length;
+  }
+
+  get isCancelled(): boolean {
+    return this.#cancellation.signal.aborted;
+  }
+
+  /** The transaction that is open. */
+  get transaction(): ExplicitTransaction | undefined {
+    return this.#transaction?.state === "open" ? this.#transaction : undefined;
+  }
+
+  /** Never rejects: a failure is the `problem` of the last step. */
+  async execute(): Promise<void> {
+    const { inputs, mode } = this.#script;
+    for (const input of inputs) {
+      const step = await this.#step(input);
+      this.#keep(step);
+      if (this.#hasExited) return;
+      if (step.result.problem === undefined && !this.isCancelled) continue;
+      // A later :commit must not apply a part of the script.
+      if (inputs.length > 1 && mode === "write") await this.transaction?.rollback();
+      return;
+    }
+  }
+
+  cancel(): void {
+    if (this.isCancelled) return;
+    this.#cancellation.abort();
+    void this.#query?.cancel();
+  }
+
+  setParameters(parameters: JsonMap): void {
+    this.parameters = parameters;
+    this.#script.onParameters?.(parameters);
+  }
+
+  async read(statement: string): Promise<QueryResult> {
+    const result = await this.#run(statement, "read");
+    if (result.problem !== undefined) throw new ApiError(result.problem);
+    return result;
+  }
+
+  async begin(): Promise<void> {
+    if (this.transaction !== undefined)
+      throw commandError("A transaction is already open.", "End it with :commit or :rollback.");
+    this.#transaction = await ExplicitTransaction.begin(this.#api, this.#bookmark);
+  }
+
+  async end(how: "commit" | "rollback"): Promise<void> {
+    const { transaction } = this;
+    if (transaction === undefined)
+      throw commandError("No transaction is open.", "Begin one with :begin.");
+    await transaction[how]();
+    this.#bookmark = transaction.bookmark ?? this.#bookmark;
+  }
+
+  exit(): void {
+    this.#hasExited = true;
+  }
+
+  async #step(input: ScriptInput): Promise<Step> {
+    const { mode, inputs } = this.#script;
+    const { transaction } = this;
+    const startedMs = performance.now();
+    const stepOf = (result: QueryResult): Step => {
+      return { input, result, transaction, elapsedMs: performance.now() - startedMs };
+    };
+    this.rowCount = 0;
+    if (input.kind === "command") {
+      const isSkipped = mode === "explain" && /^:(begin|commit|rollback)\b/.test(input.text);
+      try {
+        const output = isSkipped ? "Skipped by Explain" : await runCommand(this, input.text);
+        return { ...stepOf(new ResultReader()), output };
+      } catch (error) {
+        return stepOf(failed(problemOf(error)));
+      }
+    }
+    // Blank lines in place of leading comments give an error the line number that the editor shows.
+    const padding = inputs.length === 1 ? "\n".repeat(input.line - 1) : "";
+    const statement = padding + (mode === "explain" ? explained(input.text) : input.text);
+    const step = stepOf(await this.#run(statement, mode === "read" ? "read" : "write"));
+    const offset = step.result.problem?.position?.offset;
+    if (offset === undefined) return step;
+    const added = statement.length - input.text.length;
+    return { ...step, errorOffset: input.offset + Math.max(0, offset - added) };
+  }
+
+  async #run(statement: string, mode: QueryRequest["mode"]): Promise<QueryResult> {
+    const request = { statement, parameters: this.parameters, mode };
+    if (this.transaction !== undefined) {
+      const running = this.transaction.run(request, this.#cancellation.signal);
+      return running.catch((error: unknown) => failed(problemOf(error)));
+    }
+    this.#query = new QueryRun(this.#api, this.#bookmark);
+    const result = await this.#query.execute(request, (rows) => {
+      this.rowCount = rows;
+    });
+    this.#query = undefined;
+    this.#bookmark = result.bookmark ?? this.#bookmark;
+    return result;
+  }
+
+  /** Bounds the memory of a script by dropping the rows of its oldest steps. */
+  #keep(step: Step): void {
+    this.steps.push(step);
+    this.#keptChars += step.result.keptChars;
+    while (this.#keptChars > KEPT_CHARS_MAX && this.#oldestKept < this.steps.length - 1) {
+      const oldest = this.steps[this.#oldestKept]!;
+      const result = { ...oldest.result, rows: [], unparsedRows: [], keptChars: 0 };
+      this.steps[this.#oldestKept] = { ...oldest, result };
+      this.#keptChars -= oldest.result.keptChars;
+      this.#oldestKept += 1;
+    }
+  }
+}
+
+const failed = (problem: Problem): QueryResult => Object.assign(new ResultReader(), { problem });
+
+/** `PROFILE` would execute the statement, so it is replaced. Both words have seven letters. */
+function explained(statement: string): string {
+  const code = statement.replace(QUOTED, (text) => " ".repeat(text.length));
+  const [found] = /^\s*(?:EXPLAIN|PROFILE)\b/i.exec(code) ?? [];
+  if (found === undefined) return `EXPLAIN ${statement}`;
+  return `${statement.slice(0, found.length - 7)}EXPLAIN${statement.slice(found.length)}`;
+}
