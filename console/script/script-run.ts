@@ -173,10 +173,13 @@ export class ScriptRun implements CommandTarget {
 
 const failed = (problem: Problem): QueryResult => Object.assign(new ResultReader(), { problem });
 
+/** The mode may follow query options, as in `CYPHER 5 runtime=slotted PROFILE`. */
+const MODE_PREFIX = /^\s*(?:CYPHER(?:\s+[\d.]+)?(?:\s+\w+\s*=\s*\w+)*\s+)?(?:EXPLAIN|PROFILE)\b/i;
+
 /** `PROFILE` would execute the statement, so it is replaced. Both words have seven letters. */
 function explained(statement: string): string {
   const code = statement.replace(QUOTED, (text) => " ".repeat(text.length));
-  const [found] = /^\s*(?:EXPLAIN|PROFILE)\b/i.exec(code) ?? [];
+  const [found] = MODE_PREFIX.exec(code) ?? [];
   if (found === undefined) return `EXPLAIN ${statement}`;
   return `${statement.slice(0, found.length - 7)}EXPLAIN${statement.slice(found.length)}`;
 }
