@@ -16,7 +16,11 @@ interface Operator {
   readonly children: readonly Operator[];
 }
 
-interface StatementResponse {
+interface TransactionResponse {
+  readonly transaction: { readonly id: string; readonly expires: string };
+}
+
+interface StatementResponse extends Partial<TransactionResponse> {
   readonly data: { readonly fields: readonly string[]; readonly values: readonly Typed[][] };
   readonly counters: Readonly<Record<string, number | boolean>>;
   readonly notifications?: readonly { readonly description: string }[];
@@ -29,13 +33,16 @@ export class ExplicitTransaction {
   state: "open" | "committed" | "rolled back" | "outcome unknown" = "open";
   /** Set by the commit. */
   bookmark: string | undefined;
+  /** When the server rolls the transaction back if it stays idle, in ISO 8601. */
+  expires: string;
   readonly #api: Api;
   readonly #path: string;
   readonly #headers: Readonly<Record<string, string>>;
 
-  private constructor(api: Api, id: string, affinity: string) {
+  private constructor(api: Api, { transaction }: TransactionResponse, affinity: string) {
+    this.expires = transaction.expires;
     this.#api = api;
-    this.#path = `${BEGIN}/${id}`;
+    this.#path = `${BEGIN}/${transaction.id}`;
     this.#headers = { [AFFINITY]: affinity, accept: TYPED_JSON, "content-type": TYPED_JSON };
   }
 
@@ -43,8 +50,8 @@ export class ExplicitTransaction {
     const body = JSON.stringify({ bookmarks: bookmark === undefined ? [] : [bookmark] });
     try {
       const response = await api.send(BEGIN, { method: "POST", body });
-      const { transaction } = await bodyOf<{ transaction: { id: string } }>(response);
-      return new ExplicitTransaction(api, transaction.id, response.headers.get(AFFINITY) ?? "");
+      const begun = await bodyOf<TransactionResponse>(response);
+      return new ExplicitTransaction(api, begun, response.headers.get(AFFINITY) ?? "");
     } catch (error) {
       throw notApplied(error);
     }
@@ -53,7 +60,9 @@ export class ExplicitTransaction {
   /** @throws ApiError, also if `signal` aborts the statement */
   async run({ statement, parameters }: QueryRequest, signal: AbortSignal): Promise<QueryResult> {
     const request = { statement, parameters: toTypedMap(parameters), includeCounters: true };
-    return resultOf(await this.#continue<StatementResponse>(request, signal));
+    const response = await this.#continue<StatementResponse>(request, signal);
+    this.expires = response.transaction?.expires ?? this.expires;
+    return resultOf(response);
   }
 
   async commit(): Promise<void> {

@@ -1,7 +1,7 @@
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { hasRole, useSession } from "../app/session.js";
 import { Badge } from "../ui/card.js";
-import { count, duration, number } from "../ui/format.js";
+import { count, duration, number, time } from "../ui/format.js";
 import { Icon } from "../ui/icon.js";
 import { Empty, Loading } from "../ui/states.js";
 import { OVERVIEW } from "./sample-graph.js";
@@ -30,7 +30,7 @@ export function QueryView() {
           {workbench.parameters.isShown && <Parameters {...workbench.parameters} />}
           <Toolbar workbench={workbench} />
         </section>
-        {workbench.execution.isInTransaction && <OpenTransaction workbench={workbench} />}
+        <OpenTransaction workbench={workbench} />
         <section class="card result" aria-label="Result">
           {state === undefined && <Welcome workbench={workbench} />}
           {state?.isRunning && <Progress {...state} />}
@@ -59,12 +59,15 @@ function Parameters({ text, setText, error }: Workbench["parameters"]) {
   );
 }
 
-function OpenTransaction({ workbench: { endTransaction } }: { readonly workbench: Workbench }) {
+function OpenTransaction({ workbench }: { readonly workbench: Workbench }) {
+  const { execution, endTransaction } = workbench;
+  if (execution.transaction === undefined) return null;
   return (
     <section class="notice warn transaction" aria-label="Open transaction">
       <Icon name="lock" />
       <div>
-        <strong>A transaction is open.</strong> It is rolled back after 60 s without a statement.
+        <strong>A transaction is open.</strong> If it stays idle, it is rolled back on{" "}
+        {time(execution.transaction.expires)}.
       </div>
       <button type="button" class="small" onClick={() => endTransaction(":rollback")}>
         Roll back

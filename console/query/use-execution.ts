@@ -47,5 +47,6 @@ export function useExecution(api: Api) {
     setState({ isRunning: false, startedMs, run });
     return run;
   };
-  return { state, execute, cancel, isInTransaction: transaction.current?.state === "open" };
+  const open = transaction.current?.state === "open" ? transaction.current : undefined;
+  return { state, execute, cancel, transaction: open };
 }

@@ -258,9 +258,12 @@ describe("the console in Chromium", requires("chromium"), () => {
       await sees(region(page, "Commands"), ":rollback");
       await runStatement(page, ":source a.cypher\nCREATE (:C)");
       await sees(page.getByRole("alert"), "The console does not support :source");
-      await typeStatement(page, "// EXPLAIN\nCREATE (:C);\nPROFILE CREATE (:C)");
+      await typeStatement(
+        page,
+        "// EXPLAIN\nCREATE (:C);\nPROFILE CREATE (:C);\nCYPHER 5 PROFILE CREATE (:C)",
+      );
       await button(page, "Explain").click();
-      await sees(script, "2 statements completed");
+      await sees(script, "3 statements completed");
       await region(page, "Plan").waitFor();
       await runStatement(page, `${ENDLESS}; CREATE (:C)`);
       await button(page, "Cancel").click();
@@ -274,8 +277,11 @@ describe("the console in Chromium", requires("chromium"), () => {
       const count = () => rowsOf("MATCH (n:Order) RETURN count(n)");
       await runStatement(page, ":begin\nCREATE (:Order)");
       await sees(region(page, "Script"), "not committed");
+      const response = page.waitForResponse(/\/tx\//);
       await runStatement(page, "MATCH (n:Order) RETURN 'own ' + count(n)");
       await sees(page.getByRole("cell"), "own 1");
+      const { expires } = (await (await response).json()).transaction;
+      await sees(banner, new Date(expires).toTimeString().slice(0, "00:00:00".length));
       expect(await count()).toEqual([[0]]);
       await button(banner, "Commit").click();
       await sees(page, "Transaction committed");
@@ -297,6 +303,24 @@ describe("the console in Chromium", requires("chromium"), () => {
       await rollback;
       await until("only the listing runs", async () => (await running()) === 1);
       expect(await count()).toEqual([[1]]);
+    });
+
+    it("reports a commit whose response is lost as unknown, and a terminated transaction as rolled back", async () => {
+      const page = await openAs("admin");
+      const commit = button(region(page, "Open transaction"), "Commit");
+      await page.route(/commit$/, (route) => route.fetch().then(() => route.abort()), { times: 1 });
+      await runStatement(page, ":begin\nCREATE (:Payment)");
+      await commit.click();
+      await sees(page.getByRole("alert"), "The outcome is unknown");
+
+      await runStatement(page, ":begin\nCREATE (:Payment)");
+      await commit.waitFor();
+      await rowsOf(
+        "SHOW TRANSACTIONS YIELD transactionId AS id, currentQuery WHERE NOT currentQuery STARTS WITH 'SHOW' TERMINATE TRANSACTIONS id YIELD message RETURN message",
+      );
+      await commit.click();
+      await sees(page.getByRole("alert"), "The transaction was rolled back.");
+      expect(await rowsOf("MATCH (n:Payment) RETURN count(n)")).toEqual([[1]]);
     });
 
     it("downloads every row and value, in a transaction too, and keeps formulas as text", async () => {
