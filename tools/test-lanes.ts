@@ -25,6 +25,7 @@ export const SLOW_UNITS = [
   "pkg/cypher/graph/linear-writes.test.ts",
   "pkg/cypher/graph/write-indexes.test.ts",
   "pkg/cypher/graph/write-set.test.ts",
+  "pkg/cypher/path-predicates.test.ts",
   "pkg/cypher/path-selection.test.ts",
   "pkg/cypher/planner/equivalent-costs.test.ts",
   "pkg/cypher/tck.test.ts",

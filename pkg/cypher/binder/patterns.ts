@@ -281,8 +281,9 @@ class PatternReader {
       const one = inner.declare(pattern.variable ?? " edge", EDGE, "edge");
       const predicates = this.#elementPredicates(one, tested, pattern);
       if (pattern.where !== undefined) predicates.push(this.#b.predicate(pattern.where, inner));
-      if (predicates.length > 0)
-        this.#parts[position] = { ...part, each: { edge: one, predicates } };
+      const first = inner.frame.variable("", NODE, "node");
+      const last = inner.frame.variable("", NODE, "node");
+      this.#parts[position] = { ...part, each: { edge: one, first, last, predicates } };
     });
   }
 

@@ -50,6 +50,8 @@ export class ExecutionState {
   readonly cleanups: (() => void)[] = [];
   /** The rows that have reached each presorted sort, by the slot of its index range. */
   readonly sortedRows: number[] = [];
+  /** A lenient test has failed with an error. */
+  hasDeferredError = false;
   /** Set before a pause in which the caller commits the write set. */
   commitWanted = false;
   /** Why that commit did not happen. */

@@ -17,6 +17,7 @@ interface List {
  * direction, the outgoing ones come first, and a self-loop comes once.
  */
 export class Neighbors {
+  node: Key = 0;
   /** The current relationship and the node at its other end, after `next` has returned true. */
   edge: Key = 0;
   end: Key = 0;
@@ -27,7 +28,6 @@ export class Neighbors {
   readonly #links: Links = { edges: NONE, ends: NONE, from: 0, to: 0, next: undefined };
   #epoch = -1;
   #keyed: KeyedGraph | undefined;
-  #node: Key = 0;
   #other: Key | undefined;
   #list = 0;
   /** The end that is passed over in the current list. */
@@ -49,7 +49,7 @@ export class Neighbors {
   /** @param other - only the relationships that lead to this node */
   start(node: Key, other?: Key): void {
     if (this.#epoch !== this.#writeSet.epoch) this.#resolveTypes();
-    this.#node = node;
+    this.node = node;
     this.#other = other;
     this.#list = -1;
     this.#hasDeleted = this.#writeSet.edges.deletedCount > 0;
@@ -108,7 +108,7 @@ export class Neighbors {
     if (this.#list >= this.#lists.length) return false;
     const list = this.#lists[this.#list] as List;
     const keyed = this.#keyed as KeyedGraph;
-    const node = this.#node;
+    const node = this.node;
     const other = this.#other;
     this.#skipped = this.#isUndirected && !list.isOutgoing ? node : 0;
     if (other === undefined && node > 0) keyed.links(node, list.key, list.isOutgoing, links);
@@ -127,7 +127,7 @@ export class Neighbors {
   }
 
   #incidence({ isOutgoing, type }: List): Incidence {
-    return { node: this.#node, isOutgoing, type, other: this.#other };
+    return { node: this.node, isOutgoing, type, other: this.#other };
   }
 
   #isDeleted(): boolean {

@@ -19,7 +19,7 @@ export function mergeMatches(pipeline: Pipeline): Pipeline {
 
 function canMerge(first: Pattern, second: Pattern): boolean {
   const isPlain = (one: Connection): boolean =>
-    one.kind === "relationship" && one.each === undefined;
+    one.kind === "relationship" && (one.each?.predicates.length ?? 0) === 0;
   return (
     first.nodes.length + second.nodes.length <= NODES_MAX &&
     !isVolatile(first) &&

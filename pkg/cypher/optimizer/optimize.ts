@@ -12,10 +12,12 @@ import { indexOrder } from "./index-order.js";
 import { mapSortKeys } from "./map-sort-keys.js";
 import { mergeCreates } from "./merge-creates.js";
 import { mergeMatches } from "./merge-matches.js";
+import { pathPredicates } from "./path-predicates.js";
 import { planMatches } from "./plan-matches.js";
 import { pruneVariables } from "./prune-variables.js";
 import { pruningExpand } from "./pruning-expand.js";
 import { pushPredicates } from "./push-predicates.js";
+import { singleHopGroups } from "./single-hop-groups.js";
 import { topK } from "./top-k.js";
 
 /** A rewrite of one pipeline that keeps its result. */
@@ -25,6 +27,8 @@ type Rule = (pipeline: Pipeline) => Pipeline;
 export const LOGICAL_RULES = {
   "merge-creates": mergeCreates,
   "push-predicates": pushPredicates,
+  "single-hop-groups": singleHopGroups,
+  "path-predicates": pathPredicates,
   "merge-matches": mergeMatches,
   "count-store": countStore,
   "top-k": topK,

@@ -1,5 +1,8 @@
-import type { Pipeline, Step } from "../planner/plan.js";
-import { forEachBackwards, isVolatile } from "../planner/traversal.js";
+import type { LengthRange, Pipeline, Step } from "../planner/plan.js";
+import { forEachBackwards, isVolatile, transform } from "../planner/traversal.js";
+
+/** The search for the nearest nodes recurses as deep as the minimum length. */
+const MINIMUM_MAX = 64;
 
 /** Aggregates whose result does not depend on how often a value occurs. */
 const IGNORE_DUPLICATES: ReadonlySet<string> = new Set(["min", "max"]);
@@ -27,18 +30,21 @@ const PER_ROW: ReadonlySet<Step["op"]> = new Set([
 
 /**
  * Where only the distinct end nodes of a variable-length pattern count, visits each node once
- * instead of enumerating every path. With a minimum above 1, a breadth-first search cannot tell
- * which nodes a path reaches, so such a pattern is left alone.
+ * instead of enumerating every path.
  */
 export function pruningExpand(pipeline: Pipeline): Pipeline {
   const steps = [...pipeline.steps];
   let isSet = pipeline.isSet === true;
-  forEachBackwards(pipeline, (at, usedLater) => {
+  const withoutRechecks = transform(pipeline, (part) => (part.kind === "recheck" ? {} : undefined));
+  forEachBackwards(withoutRechecks, (at, usedLater) => {
     const step = steps[at] as Step;
     if (isSet && step.op === "var-expand") {
       const { edge, range, isRepeatable } = step.relationship;
       const canPrune =
-        !usedLater.has(edge.slot) && (range?.min ?? 1) <= 1 && !isRepeatable && !isVolatile(step);
+        !usedLater.has(edge.slot) &&
+        pays(range as LengthRange) &&
+        !isRepeatable &&
+        !isVolatile(step);
       if (canPrune) steps[at] = { ...step, op: "pruning-expand" };
     }
     if (isSet && step.op === "optional") steps[at] = { ...step, body: { ...step.body, isSet } };
@@ -48,6 +54,10 @@ export function pruningExpand(pipeline: Pipeline): Pipeline {
   });
   return { ...pipeline, steps };
 }
+
+/** Above a minimum of 1, the nearest nodes need further searches, which cost more than a few short paths. */
+const pays = ({ min, max }: LengthRange): boolean =>
+  min <= 1 || (min <= MINIMUM_MAX && max > Math.max(min, 3));
 
 /** @param isOutputSet - duplicates among the step's own rows are ignored */
 function ignoresDuplicates(step: Step, isOutputSet: boolean): boolean {

@@ -29,6 +29,8 @@ export function describe(expression: Expr): string {
       return `${describe(expression.target)}[${describe(expression.index)}]`;
     case "not":
       return `NOT ${operand(expression.operand)}`;
+    case "lenient":
+      return operand(expression.operand);
     case "negate":
       return `-${operand(expression.operand)}`;
     case "binary":

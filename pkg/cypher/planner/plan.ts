@@ -73,6 +73,10 @@ type Computation =
     }
   | { readonly kind: "not"; readonly operand: Expr }
   | { readonly kind: "negate"; readonly operand: Expr }
+  /** A test during a search. If it fails with an error, it is true, and the error is deferred. */
+  | { readonly kind: "lenient"; readonly operand: Expr }
+  /** The predicate that lenient tests imply. It is evaluated only once an error has been deferred. */
+  | { readonly kind: "recheck"; readonly operand: Expr }
   | {
       readonly kind: "binary";
       readonly operator: BinaryOperator;
@@ -175,13 +179,21 @@ interface Ends {
   readonly to: Variable;
 }
 
+/** The predicates on each relationship of a variable-length pattern, and on the nodes before and after it. */
+export interface Hop {
+  readonly edge: Variable;
+  readonly first: Variable;
+  readonly last: Variable;
+  readonly predicates: readonly Expr[];
+}
+
 export interface Relationship extends Ends, Adjacency {
   readonly kind: "relationship";
   /** A list if there is a range. */
   readonly edge: Variable;
   readonly range: LengthRange | undefined;
-  /** With a range: the predicates on each relationship, which `edge` stands for in them. */
-  readonly each: { readonly edge: Variable; readonly predicates: readonly Expr[] } | undefined;
+  /** Defined if there is a range. */
+  readonly each: Hop | undefined;
   readonly isRepeatable: boolean;
 }
 
@@ -526,7 +538,7 @@ type PatternStep =
       readonly lookups?: readonly Lookup[];
     } & Traversal)
   | ({ readonly op: "var-expand"; readonly relationship: Relationship } & Traversal)
-  /** Yields each end node once, and no relationships. */
+  /** Yields each end node once. Only a `recheck` may read its relationships. */
   | ({ readonly op: "pruning-expand"; readonly relationship: Relationship } & Traversal)
   | ({ readonly op: "repeat"; readonly repetition: Repetition } & Traversal)
   /** `endPredicates` test the far end node before any path to it is enumerated. */

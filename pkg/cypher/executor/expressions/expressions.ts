@@ -6,6 +6,7 @@ import { ListBuilder } from "../memory.js";
 import type { ExecutionState } from "../state.js";
 import { compileCall } from "./calls.js";
 import { compileCollection } from "./collections.js";
+import { compileLenient, compileRecheck } from "./deferred-errors.js";
 import {
   compileDegree,
   compileDisjoint,
@@ -35,6 +36,10 @@ export function compileExpression(expression: Expr, c: Compiler): Evaluate {
       return compileNot(expression, c);
     case "negate":
       return compileNegate(expression, c);
+    case "lenient":
+      return compileLenient(expression, c);
+    case "recheck":
+      return compileRecheck(expression, c);
     case "binary":
       return compileBinary(expression, c);
     case "comparison":

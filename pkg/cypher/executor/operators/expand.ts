@@ -7,9 +7,7 @@ import {
   type Relationship,
   type StepOf,
 } from "../../planner/plan.js";
-import type { Compiler } from "../compiler.js";
 import { END, flatMap, type Operator, PAUSE, ROW } from "../cursor.js";
-import type { ExecutionState } from "../state.js";
 
 /** The slots of the known and of the other end of a traversal. */
 export function endsOf(
@@ -44,18 +42,5 @@ export function compileExpand({ relationship, isForward, isInto }: StepOf<"expan
       row[far] = neighbors.end;
       return ROW;
     });
-  };
-}
-
-/** Tests one relationship of a variable-length pattern; undefined if there is nothing to test. */
-export function compileEach(
-  { each }: Relationship,
-  c: Compiler,
-): ((edge: Key, run: ExecutionState) => boolean) | undefined {
-  if (each === undefined) return undefined;
-  const test = c.test(each.predicates);
-  return (edge, run) => {
-    run.row[each.edge.slot] = edge;
-    return test(run.row, run);
   };
 }

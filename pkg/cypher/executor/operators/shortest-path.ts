@@ -4,8 +4,9 @@ import type { LengthRange, StepOf } from "../../planner/plan.js";
 import type { Compiler } from "../compiler.js";
 import { type Operator, PAUSE, type Pauses, perRow, ROW } from "../cursor.js";
 import { Reservation } from "../memory.js";
+import { compileHopTest } from "../paths/hops.js";
 import type { ExecutionState } from "../state.js";
-import { adjacencyOf, compileEach } from "./expand.js";
+import { adjacencyOf } from "./expand.js";
 import { KEY_BYTES } from "./key-scan.js";
 
 /** A breadth-first search from one end. */
@@ -23,7 +24,7 @@ export function compileShortestPath(
 ): Operator {
   const { from, to, edge } = relationship;
   const { min, max } = relationship.range as LengthRange;
-  const allows = compileEach(relationship, c);
+  const allows = compileHopTest(relationship, c);
   const setPaths = c.assign(paths);
 
   function* search(
@@ -51,7 +52,7 @@ export function compileShortestPath(
         for (neighbors.start(node); neighbors.next(); ) {
           const { end } = neighbors;
           if (run.isDue()) yield PAUSE;
-          if (parents.has(end) || allows?.(neighbors.edge, run) === false) continue;
+          if (parents.has(end) || allows?.(neighbors, side === forward, run) === false) continue;
           memory.grow(3 * KEY_BYTES);
           parents.set(end, [neighbors.edge, node]);
           if (other.parents.has(end))

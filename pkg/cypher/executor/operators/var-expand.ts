@@ -3,7 +3,8 @@ import { Neighbors } from "../../graph/neighbors.js";
 import type { LengthRange, StepOf } from "../../planner/plan.js";
 import type { Compiler, Live } from "../compiler.js";
 import { END, flatMap, type Operator, PAUSE, ROW } from "../cursor.js";
-import { adjacencyOf, compileEach, endsOf } from "./expand.js";
+import { compileHopTest } from "../paths/hops.js";
+import { adjacencyOf, endsOf } from "./expand.js";
 
 /** Up to this length, a path is searched for a relationship instead of keeping a set. */
 const SHORT_PATH = 32;
@@ -18,7 +19,7 @@ export function compileVarExpand(
   const { edge, isRepeatable } = relationship;
   const { min, max } = relationship.range as LengthRange;
   const adjacency = adjacencyOf(relationship, isForward);
-  const allows = compileEach(relationship, c);
+  const allows = compileHopTest(relationship, c);
   const isListUsed = live.after().includes(edge);
   return (input, run) => {
     const { row } = run;
@@ -58,7 +59,10 @@ export function compileVarExpand(
           path.length > SHORT_PATH ? deep.delete(path.pop() as Key) : path.pop();
         const level = levels[depth] as Neighbors;
         if (!level.next()) depth -= 1;
-        else if ((isRepeatable || !isUsed(level.edge)) && (allows?.(level.edge, run) ?? true)) {
+        else if (
+          (isRepeatable || !isUsed(level.edge)) &&
+          (allows?.(level, isForward, run) ?? true)
+        ) {
           if (path.push(level.edge) > SHORT_PATH) deep.add(level.edge);
           end = level.end;
         }

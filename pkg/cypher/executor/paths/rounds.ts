@@ -4,8 +4,9 @@ import { Neighbors } from "../../graph/neighbors.js";
 import type { Expr, Relationship, Repetition, Variable } from "../../planner/plan.js";
 import type { Compiler } from "../compiler.js";
 import { drain } from "../cursor.js";
-import { adjacencyOf, compileEach } from "../operators/expand.js";
+import { adjacencyOf } from "../operators/expand.js";
 import type { ExecutionState } from "../state.js";
+import { compileHopTest } from "./hops.js";
 
 /** One repetition of a part of a pattern. */
 export interface Round {
@@ -30,14 +31,14 @@ export function compileRounds(
   c: Compiler,
 ): Rounds {
   if (part.kind === "repetition") return compileGroup(part, c);
-  const [allows, test] = [compileEach(part, c), c.test(predicates)];
+  const [allows, test] = [compileHopTest(part, c), c.test(predicates)];
   return function* (node, isForward, run) {
     const neighbors = new Neighbors(run.writeSet, adjacencyOf(part, isForward));
     for (neighbors.start(node); neighbors.next(); ) {
       const { edge, end } = neighbors;
       if (run.isDue()) yield null;
       if (predicates.length > 0) run.row[part.edge.slot] = edge;
-      if (test(run.row, run) && (allows?.(edge, run) ?? true))
+      if (test(run.row, run) && (allows?.(neighbors, isForward, run) ?? true))
         yield { end, edges: [edge], values: undefined };
     }
   };
