@@ -114,11 +114,12 @@ export class CostModel {
    * are assumed to be spread over the nodes of its larger end.
    */
   degree(
-    { types, direction, range }: Relationship,
+    relationship: Relationship,
     isForward: boolean,
     near: LabelSets,
     far: LabelSets,
   ): { readonly visited: number; readonly matching: number } {
+    const { types, direction, range } = relationship;
     const stored = (types ?? [undefined]).map((type) => [type, this.count("edge", type)] as const);
     const all = this.rows("edge", types);
     const assumed = all - stored.reduce((sum, [, count]) => sum + count, 0);
@@ -135,7 +136,11 @@ export class CostModel {
     }
     const starts = this.nodes(near);
     if (range === undefined) return { visited: visited / starts, matching: matching / starts };
-    const growth = Math.max(1, (ENDS[direction].length * all) / Math.max(starts, this.nodes(far)));
+    // The growth must not depend on the end at which the plan starts.
+    const nodesAt = (labels: LabelSets, isFrom: boolean): number =>
+      this.nodes(labels.length > 0 ? labels : this.endLabels(relationship, isFrom));
+    const spread = Math.max(nodesAt(near, isForward), nodesAt(far, !isForward));
+    const growth = Math.max(1, (ENDS[direction].length * all) / spread);
     const longest = Math.min(range.max, range.min + LENGTHS_ESTIMATED);
     let paths = 0;
     for (let length = Math.max(1, range.min); length <= longest; length += 1)
