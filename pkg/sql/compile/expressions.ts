@@ -52,6 +52,7 @@ import {
 import type { Column, Typed } from "./typed.js";
 import { unified } from "./unify.js";
 import { perRow, withOperandsOnce } from "./volatile.js";
+import { rowArgument } from "./whole-rows.js";
 
 /** A compiled query. Its outputs are named `c1`, `c2`, … */
 export interface Query {
@@ -422,10 +423,12 @@ export abstract class ExpressionCompiler {
 
   argumentsOf({ name, arguments: given }: FunctionCall, scope: Scope): readonly Typed[] {
     return given.map((one) => {
-      const isRow = OF_ROWS.has(name) && (one.kind === "column" || one.kind === "all");
-      const path = one.kind === "all" ? one.of : one.kind === "column" ? one.path : [];
-      const fields = isRow ? scope.row(path, one.position) : undefined;
-      return fields === undefined ? this.compile(one, scope) : rowAsJson(fields);
+      const table = rowArgument(name, one);
+      const row = table && scope.row(table, one.position, one.kind === "all");
+      // `row_to_json` accepts only a row.
+      if (row?.isScalar && name !== "row_to_json") return row.fields[0] as Typed;
+      if (row !== undefined) return rowAsJson(row);
+      return this.compile(one, scope);
     });
   }
 
@@ -455,5 +458,3 @@ function placed<T>(position: number, run: () => T): T {
 }
 
 const ROW_OPERATORS = new Set(["=", "<>", "<", "<=", ">", ">="]);
-/** Functions that accept a whole row, given by the name of its table. */
-const OF_ROWS = new Set(["row_to_json", "to_json", "to_jsonb", "json_agg", "jsonb_agg", "count"]);

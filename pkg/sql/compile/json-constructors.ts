@@ -2,9 +2,10 @@
 import { SqlError } from "../errors.js";
 import type { SqlType } from "../types/types.js";
 import { cast, decide, type SpecialForm } from "./casts.js";
-import type { Field } from "./scope.js";
-import { call, list, literal, type Sql, sql } from "./tree.js";
+import type { Table } from "./scope.js";
+import { call, literal, type Sql, sql } from "./tree.js";
 import type { Typed } from "./typed.js";
+import { ifPresent } from "./whole-rows.js";
 
 /** A value as JSON text, in which NULL is `null`. */
 export const jsonItem = ({ sql: value, type }: Typed): Sql =>
@@ -23,18 +24,14 @@ function concatenated(parts: readonly Sql[]): Sql {
   return call("concat", concatenated(head), concatenated(rest));
 }
 
-/** A whole row as an object. The missing row of an outer join is NULL. */
-export function rowAsJson(fields: readonly Field[]): Typed {
+/** A whole row as an object. */
+export function rowAsJson({ fields, markers }: Pick<Table, "fields" | "markers">): Typed {
   const members = fields.flatMap((field, at) => [
     literal(`${at === 0 ? "" : ","}${JSON.stringify(field.name)}:`),
     jsonItem(field),
   ]);
-  const exists = list(
-    fields.map((field) => sql`${field.sql} IS NOT NULL`),
-    " OR ",
-  );
   const object = concatenated([literal("{"), ...members, literal("}")]);
-  return { sql: sql`iif(${exists}, ${object}, NULL)`, type: "json", isRow: true };
+  return { sql: ifPresent(markers, object), type: "json", isRow: true };
 }
 
 const builtObject =

@@ -63,6 +63,15 @@ export interface Table {
   };
   /** Places of the columns of its primary key, from 0. */
   readonly primary?: readonly number[] | undefined;
+  /** For a function that returns one column. Its name stands for that value, not for a row. */
+  readonly isScalar?: boolean | undefined;
+  /** For a function or a lateral subquery: the number of the row. */
+  readonly ordinal?: Sql | undefined;
+  /**
+   * Columns that are all NULL exactly where an outer join has found no row. They are set if that can
+   * happen and the query uses the whole row.
+   */
+  markers?: readonly Sql[] | undefined;
 }
 
 /** What the names of one select mean, and of those around it. */
@@ -130,15 +139,25 @@ export class Scope {
     return this.#groups.some((group) => isSameSql(group, value));
   }
 
-  /** The columns of the table whose name stands where a value does; undefined: it is none. */
-  row(path: readonly Name[], position: number): readonly Field[] | undefined {
-    const [name] = path;
-    if (path.length !== 1 || name === undefined) return undefined;
+  /**
+   * The row of the table that is named as a value; undefined if the name is no table's.
+   * @param isStarred - as in `t.*`, where a column of that name does not hide the table
+   */
+  row(
+    name: Name,
+    position: number,
+    isStarred: boolean,
+  ): Pick<Table, "fields" | "markers" | "isScalar"> | undefined {
+    const path = [name];
     for (let scope: Scope | undefined = this; scope !== undefined; scope = scope.outer) {
-      if (scope.#own(path, position) !== undefined) return undefined;
+      if (!isStarred && scope.#own(path, position) !== undefined) return undefined;
       const table = scope.#table(name);
       if (table === undefined) continue;
-      return scope.all(path, position);
+      return {
+        fields: scope.all(path, position),
+        markers: table.markers,
+        isScalar: table.isScalar,
+      };
     }
     return undefined;
   }
@@ -217,7 +236,14 @@ export const isNamed = ({ name }: Column): boolean => !name.startsWith("\0");
 const isListed = ({ isSystem }: Field) => isSystem !== true;
 const isShown = (field: Field) => field.isHidden !== true && isNamed(field);
 
-const SYSTEM_COLUMNS = new Set(["ctid", "xmin", "xmax", "cmin", "cmax", "tableoid"]);
+export const SYSTEM_COLUMNS: ReadonlySet<string> = new Set([
+  "ctid",
+  "xmin",
+  "xmax",
+  "cmin",
+  "cmax",
+  "tableoid",
+]);
 
 /** The columns that `*` stands for. */
 export const shownFields = (tables: readonly Table[]): readonly Field[] =>

@@ -4,6 +4,7 @@ import type {
   CommonTableExpression,
   Expression,
   Lock,
+  Name,
   Select,
   SelectCore,
   SetOperation,
@@ -18,7 +19,7 @@ import { ExpressionCompiler, type Query } from "./expressions.js";
 import { lockedRows, withKeyed, withoutAggregates } from "./locked-rows.js";
 import { checkSortable, sortable } from "./operators.js";
 import { inStoredView, type Relations } from "./relations.js";
-import { Scope } from "./scope.js";
+import { isSpelled, Scope } from "./scope.js";
 import { type CoreInput, compileCore, outputIndex } from "./select-core.js";
 import { compileFrom, type KnownQuery } from "./sources.js";
 import {
@@ -36,6 +37,7 @@ import {
 import { type Column, columnOf, type Typed } from "./typed.js";
 import { resolvedType, unified } from "./unify.js";
 import { isVolatile } from "./volatile.js";
+import { rowArgumentsIn } from "./whole-rows.js";
 import {
   checkRecursiveTerm,
   definitionsOf,
@@ -293,6 +295,7 @@ export class SelectCompiler extends ExpressionCompiler {
   #core(core: SelectCore, select: Select, outer: Scope | undefined, coerce: Coerce): Query {
     const scope = new Scope(outer, core.windows);
     const nextAlias = () => this.#nextName("r");
+    let rowNames: readonly Name[] | undefined;
     const from = compileFrom(core.from, scope, {
       compiler: this,
       relations: this.#relations,
@@ -301,6 +304,10 @@ export class SelectCompiler extends ExpressionCompiler {
       subquery: (inner, around) => this.select(inner, around),
       view: (inner) => this.#view(inner),
       nextName: nextAlias,
+      isRowValue: (table) => {
+        rowNames ??= rowArgumentsIn(select);
+        return rowNames.some((name) => isSpelled(table, name));
+      },
     });
     const limits = () => this.#limits(select, outer);
     const { order } = select;

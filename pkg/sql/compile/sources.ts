@@ -32,6 +32,7 @@ import {
   outputName,
   type Sql,
   sql,
+  tableOfColumn,
   verbatim,
 } from "./tree.js";
 import { type Column, columnOf, type Typed } from "./typed.js";
@@ -82,6 +83,10 @@ export interface SourceParts {
   readonly view: (select: Select) => Query;
   /** A name that nothing else has in the statement. */
   readonly nextName: () => string;
+  /** Whether the query may use the whole row of the table with this name. */
+  readonly isRowValue: (table: string) => boolean;
+  /** Set on the side of an outer join that can lack a row. */
+  readonly isNullable?: boolean | undefined;
 }
 
 /** Says a FROM clause in SQLite. The scope gets the tables one after the other, for functions. */
@@ -128,8 +133,31 @@ function compileSource(
   parts: SourceParts,
   isEnclosed: boolean,
 ): From {
+  // As in PostgreSQL 15, the row of an aliased join is never NULL.
   if (source.kind === "join")
     return compileJoin(source, scope, parts, isEnclosed || hasFullJoin(source));
+  const from = compileTable(source, scope, parts);
+  const [table] = from.tables as [Table];
+  if (!parts.isNullable || !parts.isRowValue(table.name)) return from;
+  // A function may be lateral, so it cannot move into a subquery. Its rows have an ordinal.
+  if (table.ordinal !== undefined || table.primary?.length) {
+    table.markers = table.ordinal
+      ? [table.ordinal]
+      : table.fields.filter(isStored).map((one) => one.sql);
+    return from;
+  }
+  const alias = tableOfColumn(table.anchor);
+  table.markers = [columnRef(alias, "present")];
+  return { ...from, sql: sql`(SELECT *, 1 AS present FROM ${from.sql}) AS ${verbatim(alias)}` };
+}
+
+const isStored = (field: Field): boolean => field.isSystem !== true && isNamed(field);
+
+function compileTable(
+  source: Exclude<Source, { readonly kind: "join" }>,
+  scope: Scope,
+  parts: SourceParts,
+): From {
   if (source.kind === "call") return compileCall(source, scope, parts);
   const alias = parts.nextName();
   if (source.kind === "select") {
@@ -230,7 +258,12 @@ function compileLateral(
     from: sql`(${unflattened(query)})`,
   });
   const anchor = columnRef(sqlName, "value");
-  return single(sql`json_each((${rows}))`, sqlName, { ...table, fields, anchor });
+  return single(sql`json_each((${rows}))`, sqlName, {
+    ...table,
+    fields,
+    anchor,
+    ordinal: columnRef(sqlName, "key"),
+  });
 }
 
 /** Numbers stay what they are. */
@@ -316,7 +349,13 @@ function compileCall(
     const name = names[columns.length] ?? "ordinality";
     fields.push({ name, type: "int8", sql: sql`(${columnRef(sqlName, ordinality)})` });
   }
-  const table = { name: alias?.name ?? call.name, fields, anchor: columnRef(sqlName, "value") };
+  const table = {
+    name: alias?.name ?? call.name,
+    fields,
+    anchor: columnRef(sqlName, "value"),
+    ordinal: columnRef(sqlName, ordinality),
+    isScalar: columns.length === 1 && !hasOrdinality,
+  };
   return single(rows, sqlName, table);
 }
 
@@ -364,9 +403,18 @@ function compileJoin(
 ): From {
   const before = scope.tables;
   const isSwapped = join.join === "right";
-  const left = compileSource(join.left, scope, parts, isEnclosed || isSwapped);
+  const sideOf = (isNullable: boolean): SourceParts => ({
+    ...parts,
+    isNullable: parts.isNullable || isNullable || join.join === "full",
+  });
+  const left = compileSource(join.left, scope, sideOf(isSwapped), isEnclosed || isSwapped);
   scope.tables = [...before, ...left.tables];
-  const right = compileSource(join.right, scope, parts, isEnclosed || !isSwapped);
+  const right = compileSource(
+    join.right,
+    scope,
+    sideOf(join.join === "left"),
+    isEnclosed || !isSwapped,
+  );
   if ((join.join === "right" || join.join === "full") && namesAny(right.sql, left.items)) {
     const message = "the combining JOIN type must be INNER or LEFT for a LATERAL reference";
     throw new SqlError("42P10", message, { position: join.position });
