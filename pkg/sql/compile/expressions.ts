@@ -428,7 +428,10 @@ export abstract class ExpressionCompiler {
       // `row_to_json` accepts only a row.
       if (row?.isScalar && name !== "row_to_json") return row.fields[0] as Typed;
       if (row !== undefined) return rowAsJson(row);
-      return this.compile(one, scope);
+      const value = this.compile(one, scope);
+      // The cast rejects what `json` allows and `jsonb` does not, such as `\u0000`.
+      const isConverted = value.type === "json" && JSONB_CONSTRUCTORS.test(name);
+      return isConverted ? cast(value, "jsonb", this.context) : value;
     });
   }
 
@@ -457,4 +460,5 @@ function placed<T>(position: number, run: () => T): T {
   }
 }
 
+const JSONB_CONSTRUCTORS = /^(?:to_jsonb|jsonb_(?:build_array|build_object|agg|object_agg))$/;
 const ROW_OPERATORS = new Set(["=", "<>", "<", "<=", ">", ">="]);

@@ -9,6 +9,7 @@ import {
 } from "../tables/definition.js";
 import { UPDATED_MARKER } from "../tables/relation.js";
 import {
+  checkNoNul,
   ENCODED_NULL,
   encodeRow,
   encodeValue,
@@ -184,8 +185,10 @@ class DmlExecutor {
     const row = columns.map((_, ordinal) => before[ordinal] ?? ENCODED_NULL);
     for (const [index, ordinal] of ordinals.entries()) {
       const column = columns[ordinal];
-      if (column !== undefined)
-        row[ordinal] = encodeValue(cells[index] ?? null, column, hasExactNumerics);
+      if (column === undefined) continue;
+      const cell = cells[index] ?? null;
+      if (typeof cell === "string") checkNoNul(cell, column);
+      row[ordinal] = encodeValue(cell, column, hasExactNumerics);
     }
     return row;
   }

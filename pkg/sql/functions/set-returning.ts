@@ -1,7 +1,7 @@
 import { SqlError } from "../errors.js";
 import type { Cell } from "../types/arrays.js";
 import { add, toNumeric } from "../types/decimal.js";
-import { jsonKind, jsonMembers, toJsonb } from "../types/json.js";
+import { checkEscapes, jsonKind, jsonMembers, toJsonb } from "../types/json.js";
 import { isFiniteNumeric, numericSign } from "../types/numeric.js";
 import { timeSeries } from "./datetime.js";
 import { scalarText } from "./json.js";
@@ -56,6 +56,7 @@ function* jsonRows(
   if (kind !== expected)
     throw new SqlError("22023", `cannot expand a JSON ${kind}: an ${expected} is expected`);
   let ordinality = 1n;
+  if (isObject === 1n || isText === 1n) checkEscapes(json);
   for (const [key, item] of jsonMembers(json)) {
     yield [isText === 1n ? scalarText(item, "json") : item, ordinality, key];
     ordinality += 1n;

@@ -80,6 +80,20 @@ export function encodeValue(cell: Cell, column: TableColumn, isExact: boolean): 
   return String(storedInteger(cell, column, isExact));
 }
 
+const NUL_ESCAPE = /(?<!\\)(?:\\\\)*\\u0000/;
+
+/**
+ * A string of the graph may contain NUL, which PostgreSQL cannot restore from a dump.
+ * @throws SqlError `22021`
+ */
+export function checkNoNul(text: string, { name, type }: TableColumn): void {
+  if (!(isArray(type) ? NUL_ESCAPE.test(text) : text.includes("\0"))) return;
+  throw new SqlError("22021", `column "${name}" cannot store NUL; nothing was written`, {
+    hint: "remove it with regexp_replace(value, '\\x00', '', 'g'), or use the type bytea",
+    column: name,
+  });
+}
+
 /** Encodes the value of a referenced column for a referencing column, whose scale may differ. */
 export function recodeValue(
   encoded: EncodedValue,

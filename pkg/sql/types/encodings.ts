@@ -8,7 +8,7 @@ import { SqlError } from "../errors.js";
 export interface Encoding {
   /** PostgreSQL's name for the encoding. */
   readonly name: string;
-  /** @throws SqlError `22021` for invalid bytes, `22P05` for a byte without a character */
+  /** @throws SqlError `22021` for NUL or invalid bytes, `22P05` for a byte without a character */
   decode(bytes: Buffer): string;
   /**
    * @param substitute - replaces characters that the encoding lacks
@@ -25,6 +25,11 @@ function invalidUtf8(bytes: Uint8Array, hint?: string): SqlError {
   return new SqlError("22021", message, { hint });
 }
 
+function withoutNul(bytes: Buffer): Buffer {
+  if (!bytes.includes(0)) return bytes;
+  throw invalidUtf8(Buffer.of(0), "text cannot contain NUL: remove it, or use the type bytea");
+}
+
 function firstInvalidSequence(bytes: Buffer): Buffer {
   for (let at = 0; ; ) {
     const lead = bytes[at] as number;
@@ -38,7 +43,7 @@ function firstInvalidSequence(bytes: Buffer): Buffer {
 export const UTF8: Encoding = {
   name: "UTF8",
   decode: (bytes) => {
-    if (isUtf8(bytes)) return bytes.toString();
+    if (isUtf8(bytes)) return withoutNul(bytes).toString();
     const hint = "convert the input to UTF-8, or set client_encoding to LATIN1 or WIN1252";
     throw invalidUtf8(firstInvalidSequence(bytes), hint);
   },
@@ -58,11 +63,13 @@ function singleByte(name: string, controls: string): Encoding {
   return {
     name,
     decode: (bytes) =>
-      bytes.toString("latin1").replace(/[\x80-\x9f]/g, (raw) => {
-        const character = controls[raw.charCodeAt(0) - 0x80] as string;
-        if (character === " ") throw untranslatable(Buffer.from(raw, "latin1"), name, "UTF8");
-        return character;
-      }),
+      withoutNul(bytes)
+        .toString("latin1")
+        .replace(/[\x80-\x9f]/g, (raw) => {
+          const character = controls[raw.charCodeAt(0) - 0x80] as string;
+          if (character === " ") throw untranslatable(Buffer.from(raw, "latin1"), name, "UTF8");
+          return character;
+        }),
     encode: (text, substitute) => {
       const raw = text.replace(/[\x80-\x9f\u0100-\u{10ffff}]/gu, (character) => {
         const at = controls.indexOf(character);
