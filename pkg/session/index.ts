@@ -60,5 +60,10 @@ export type {
   SqlColumn,
   SqlStatement,
 } from "./sql/protocol.js";
-export type { ParsedText, SqlWarning, StatementSettings } from "./sql/session-context.js";
+export type {
+  ParsedText,
+  SqlClient,
+  SqlWarning,
+  StatementSettings,
+} from "./sql/session-context.js";
 export type { SqlSession } from "./sql/sql-session.js";

@@ -32,10 +32,10 @@ beforeEach(async () => {
 });
 afterEach(() => room.close());
 
-it("reports unknown relation sizes as NULL, not 0", () => {
+it("reports the size of a graph view as NULL, not 0", () => {
   const size = "select pg_size_pretty(pg_total_relation_size('nodes'::regclass))";
   expect(room.show(size)).toBe("NULL");
-  expect(room.show("select pg_database_size(current_database())")).toBe("NULL");
+  expect(room.show("select pg_database_size(current_database()) > 0")).toBe("t");
 });
 
 describe("views", () => {

@@ -1,11 +1,12 @@
 import type { Duplex } from "node:stream";
 import { type Deferred, deferred, InvariantViolation } from "../../base/index.js";
 import type { Cancel, Clock, Logger, Random, Timers } from "../../runtime/index.js";
-import type { Authenticator } from "../../service/index.js";
+import { type Authenticator, mayWrite } from "../../service/index.js";
 import {
   type NoticeListener,
   SQL_LIMITS,
   type Sql,
+  type SqlClient,
   type SqlNotice,
   type SqlRows,
   type SqlSession,
@@ -33,6 +34,7 @@ export interface ConnectionDeps {
   readonly startedMs: number;
   readonly processId: number;
   readonly remote: string;
+  readonly endpoints?: SqlClient["socket"];
   /** Called once the client has authenticated. */
   readonly onAuthenticated: () => void;
 }
@@ -304,6 +306,8 @@ export class PostgresConnection {
       },
       expectsLeader: !isStandby,
       channels: () => this.#listener.channels,
+      socket: this.#deps.endpoints,
+      role: () => (principal.role === "admin" ? "admin" : mayWrite(principal) ? "write" : "read"),
       authorizeWrite: () => authenticator.authorize(principal, "write"),
       onTerminate: (reason) => this.#terminate(reason),
     });

@@ -133,12 +133,14 @@ export class PostgresServer {
 
   #startConnection(socket: Socket, cancel: Cancel): void {
     const processId = this.#newProcessId();
+    const { localAddress = "", localPort = 0, remoteAddress = "", remotePort = 0 } = socket;
     const connection = new PostgresConnection(socket, {
       ...this.#deps,
       limits: this.#limits,
       startedMs: this.#startedMs,
       processId,
-      remote: socket.remoteAddress ?? "",
+      remote: remoteAddress,
+      endpoints: { localAddress, localPort, remoteAddress, remotePort },
       onAuthenticated: cancel,
     });
     this.#connections.set(processId, connection);

@@ -83,6 +83,7 @@ export class NumericConversion {
       viewer: { user, isAdmin: false },
       expectsLeader: true,
       channels: () => [],
+      role: () => "write",
       authorizeWrite: () => {},
       onTerminate: () => session.close(),
     });

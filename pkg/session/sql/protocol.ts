@@ -8,6 +8,7 @@ import type {
   Counter,
   DdlCommand,
   Format,
+  FunctionContext,
   LockTable,
   SessionCall,
   SqlErrorDetails,
@@ -22,6 +23,8 @@ export interface SqlEnvironment {
   readonly database: string;
   readonly processId: number;
   readonly isReplica: boolean;
+  readonly role?: FunctionContext["role"];
+  readonly socket?: FunctionContext["socket"];
   /** What its session listens to; missing: nothing. */
   readonly channels?: readonly string[];
   readonly startedMs: number;

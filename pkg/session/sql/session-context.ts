@@ -52,13 +52,14 @@ export interface SqlSessionDeps {
 
 /** The connection that a session serves. */
 export interface SqlClient
-  extends Pick<SqlEnvironment, "user" | "database" | "processId" | "startedMs"> {
+  extends Pick<SqlEnvironment, "user" | "database" | "processId" | "startedMs" | "socket"> {
   readonly address: string;
   readonly viewer: Viewer;
   /** The client was told at startup that this node is the leader. */
   readonly expectsLeader: boolean;
   /** The channels that it listens on. */
   channels(): readonly string[];
+  role(): NonNullable<SqlEnvironment["role"]>;
   /** @throws if its role may not write */
   authorizeWrite(): void;
   /** Must close the connection and the session. */

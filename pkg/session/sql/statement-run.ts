@@ -416,6 +416,8 @@ export class StatementRun {
       processId,
       startedMs,
       isReplica: !deps.replicator.isLeader(),
+      role: client.role(),
+      socket: client.socket,
       channels: client.channels(),
       nowMs: this.#nowMs,
       statementMs: this.#statementMs,

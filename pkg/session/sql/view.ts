@@ -254,6 +254,12 @@ export class View {
       get isReplica() {
         return view.#now().isReplica;
       },
+      get role() {
+        return view.#now().role ?? "read";
+      },
+      get socket() {
+        return view.#now().socket;
+      },
       get channels() {
         return view.#now().channels ?? [];
       },
@@ -269,9 +275,10 @@ export class View {
       setConfig: (name, value, isLocal) => view.#setConfig(name, value, isLocal),
       nameOf: (type, oid) => view.#catalog.nameOf(type, oid),
       oidOf: (type, name) => view.#catalog.oidOf(type, name),
+      describe: (reference) => view.#catalog.describe(reference),
       viewDefinition: (oid) => view.#catalog.viewDefinition(oid),
       objectDefinition: (oid, column) => view.#catalog.objectDefinition(oid, column),
-      comment: (oid, column) => view.#catalog.comment(oid, column),
+      comment: (oid, column, catalog) => view.#catalog.comment(oid, column, catalog),
       sequenceOfColumn: (table, column) => view.#catalog.sequenceOfColumn(table, column),
       lastValue: (id, data) => view.#catalog.lastValue(id, data),
       setval: (name, value, isCalled) => {

@@ -2,6 +2,7 @@ import { DEFAULT_PATH, type Relation, type Relations } from "../compile/relation
 import { oneNamed } from "../compile/scope.js";
 import { quoteText } from "../compile/typed.js";
 import { SqlError, unsupported } from "../errors.js";
+import type { RelationInfo } from "../functions/function.js";
 import type { Name } from "../parser/ast.js";
 import {
   type RelationName,
@@ -123,7 +124,7 @@ function contentsOf(relations: readonly Relation[], others: OtherDefinitions): C
  */
 export class Catalog implements Relations, Naming {
   readonly #contents: Contents;
-  #comments: ReadonlyMap<string, string> | undefined;
+  #comments: ReadonlyMap<string, { classoid: number; description: string }> | undefined;
   /** The schemas of the search path that exist, in its order. */
   readonly searchPath: readonly string[];
 
@@ -309,6 +310,36 @@ export class Catalog implements Relations, Naming {
     return owned && qualifiedName(owned);
   }
 
+  /** @throws SqlError `42P01` for an unknown name */
+  describe(reference: number | string): RelationInfo | undefined {
+    if (typeof reference === "number") return this.#describeOid(reference);
+    // System views have no OID.
+    const { last, schema } = splitName(reference);
+    const name = unquoted(last);
+    const isHidden = schema === undefined && this.#oidIn(this.searchPath, name) !== undefined;
+    const system = isHidden ? undefined : catalogTable(schema ?? "pg_catalog", name);
+    if (system !== undefined) return { kind: "built-in", columns: system.columns };
+    return this.#describeOid(this.oidOf("regclass", reference));
+  }
+
+  #describeOid(oid: number): RelationInfo | undefined {
+    const { byOid, objects, sequenceBy, counters } = this.#contents;
+    const object = objects.get(oid);
+    if (object?.kind === "index")
+      return { kind: "index", table: object.table, index: object.index, columns: [] };
+    const sequence = sequenceBy.get(oid);
+    if (sequence !== undefined)
+      return { kind: "sequence", columns: sequenceRelation(sequence, oid, counters).columns };
+    const relation = byOid.get(oid);
+    if (relation !== undefined) {
+      const { table, view, columns } = relation;
+      return { kind: table ? "table" : view ? "view" : "built-in", table, columns };
+    }
+    const name = CATALOG_NAMES.get(oid);
+    if (name === undefined) return undefined;
+    return { kind: "built-in", columns: catalogTable("pg_catalog", name)?.columns ?? [] };
+  }
+
   get sequences(): readonly Sequence[] {
     return this.#contents.sequences.map(({ sequence }) => sequence);
   }
@@ -353,14 +384,13 @@ export class Catalog implements Relations, Naming {
    * Returns the `COMMENT ON` text of an object or column, if it has one.
    * @param column - from 1; 0 for the comment on the object itself
    */
-  comment(oid: number, column: number): string | undefined {
+  comment(oid: number, column: number, catalog?: string): string | undefined {
     this.#comments ??= new Map(
-      Array.from(descriptions(this.#source()), (row) => [
-        `${row.objoid} ${row.objsubid}`,
-        row.description,
-      ]),
+      Array.from(descriptions(this.#source()), (row) => [`${row.objoid} ${row.objsubid}`, row]),
     );
-    return this.#comments.get(`${oid} ${column}`);
+    const row = this.#comments.get(`${oid} ${column}`);
+    const isListed = catalog === undefined || row?.classoid === CATALOG_OIDS.get(catalog);
+    return isListed ? row?.description : undefined;
   }
 
   /** The definition of an index or constraint. With `column` (from 1), only that key. */

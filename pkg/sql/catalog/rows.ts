@@ -1,6 +1,6 @@
 import type { Relation } from "../compile/relations.js";
 import type { Column } from "../compile/typed.js";
-import { FUNCTION_NAMES } from "../functions/signatures.js";
+import { FIRST_FUNCTION_OID, FUNCTION_NAMES } from "../functions/signatures.js";
 import { type TableColumn, type TableIndex, unqualifiedName } from "../tables/definition.js";
 import { typeModifier } from "../types/modifiers.js";
 import { BASE_TYPES, elementOf, isArray, type SqlType, typeInfo } from "../types/types.js";
@@ -415,7 +415,7 @@ export const CATALOG_ROWS: Readonly<Record<string, Rows>> = {
   "pg_catalog.pg_description": descriptions,
   "pg_catalog.pg_proc": () =>
     FUNCTION_NAMES.map((proname, at) => ({
-      oid: 100_000 + at,
+      oid: FIRST_FUNCTION_OID + at,
       proname,
       pronamespace: PG_CATALOG_OID,
       proowner: USER_OID,

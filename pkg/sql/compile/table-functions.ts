@@ -130,13 +130,14 @@ const READERS: Readonly<Record<string, Reader>> = {
     const columns = [{ name: "n", type: "int4", read: "key + 1" } as const];
     return { sql: sql`json_each(_expand_vector(${list.sql}))`, columns, ordinality: "key + 1" };
   },
-  // No object has options.
-  pg_options_to_table: (given) => {
-    const columns = ["option_name", "option_value"].map(
-      (name) => ({ name, type: "text", read: "value" }) as const,
-    );
-    if (given.length !== 1 || given[0]?.sql.kind !== "column") return undefined;
-    return { sql: sql`json_each('[]')`, columns, ordinality: "key + 1" };
+  pg_options_to_table: ([list, ...others], context) => {
+    if (list === undefined || others.length > 0) return undefined;
+    const object = call("_options_object", cast(list, "text[]", context).sql);
+    const columns = [
+      { name: "option_name", type: "text", read: "key" },
+      { name: "option_value", type: "text", read: "value" },
+    ] as const;
+    return { sql: call("_json_rows", object, 1, 1, literal("json")), columns, ordinality: "place" };
   },
   // Drivers ask which words they must quote.
   pg_get_keywords: (given) => {

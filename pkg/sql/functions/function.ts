@@ -1,4 +1,6 @@
+import type { Column } from "../compile/typed.js";
 import type { StatementMemory } from "../statement-memory.js";
+import type { TableDefinition, TableIndex } from "../tables/definition.js";
 import type { Cell } from "../types/arrays.js";
 import type { TextContext } from "../types/text.js";
 
@@ -63,6 +65,17 @@ export interface ActivityRow {
   readonly stateChangedMs: number;
 }
 
+/** A relation, as the inquiry functions see it. */
+export interface RelationInfo {
+  /** Graph views and system catalogs are `built-in`. */
+  readonly kind: "table" | "index" | "view" | "sequence" | "built-in";
+  /** In the order of their attribute numbers, including dropped ones. */
+  readonly columns: readonly Column[];
+  /** Set for a table and for its indexes. */
+  readonly table?: TableDefinition | undefined;
+  readonly index?: TableIndex | undefined;
+}
+
 /** The session and catalog state that SQL functions can access. */
 export interface FunctionContext extends TextContext {
   readonly user: string;
@@ -73,6 +86,22 @@ export interface FunctionContext extends TextContext {
   readonly statementStart: bigint;
   clock(): bigint;
   readonly isReplica: boolean;
+  /** The user's highest role. */
+  readonly role: "read" | "write" | "admin";
+  /** Undefined for a session without a network connection. */
+  readonly socket:
+    | {
+        readonly localAddress: string;
+        readonly localPort: number;
+        readonly remoteAddress: string;
+        readonly remotePort: number;
+      }
+    | undefined;
+  /**
+   * Finds a relation by OID or name.
+   * @throws SqlError `42P01` for an unknown name
+   */
+  describe(reference: number | string): RelationInfo | undefined;
   readonly memory: StatementMemory;
   /** The channels that the session listens on. */
   readonly channels: readonly string[];
@@ -93,8 +122,9 @@ export interface FunctionContext extends TextContext {
   /**
    * Returns the `COMMENT ON` text of a relation or column, if it has one.
    * @param column - from 1; 0 for the comment on the relation itself
+   * @param catalog - the system catalog that must list the object
    */
-  comment(oid: number, column: number): string | undefined;
+  comment(oid: number, column: number, catalog?: string): string | undefined;
   /**
    * The sequence of a serial or identity column.
    * @throws SqlError if the table or column does not exist

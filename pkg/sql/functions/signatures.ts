@@ -9,6 +9,8 @@ import type { Typed } from "../compile/typed.js";
 import { SqlError } from "../errors.js";
 import { elementOf, isArray, type SqlType, typeInfo } from "../types/types.js";
 import { DATETIME_SIGNATURES } from "./datetime-signatures.js";
+import { PRIVILEGE_SIGNATURES } from "./privileges.js";
+import { SIZE_SIGNATURES } from "./sizes.js";
 import { VALUE_AGGREGATES, VALUE_SCALARS } from "./value-signatures.js";
 
 /**
@@ -17,7 +19,8 @@ import { VALUE_AGGREGATES, VALUE_SCALARS } from "./value-signatures.js";
  * to the function `_name`, implemented in this directory. The types `any`, `anyarray`,
  * `ordered` (any sortable type) and `element` are polymorphic, and `item` is the element type of
  * the array argument. The placeholder after the last argument is the name of the first argument's
- * type, or of the element type if the function takes an array.
+ * type, or of the element type if the function takes an array. A lookup in a catalog that is always
+ * empty, such as that of triggers, is NULL.
  */
 const SCALARS = `
 lower(text) text
@@ -129,13 +132,13 @@ pg_backend_pid() int4
 pg_is_in_recovery() bool
 pg_postmaster_start_time() timestamptz
 pg_conf_load_time() timestamptz = _pg_postmaster_start_time()
-inet_server_port() int4 = NULL
-inet_server_addr() text = NULL
-inet_client_port() int4 = NULL
-inet_client_addr() text = NULL
+inet_server_port() int4
+inet_server_addr() text
+inet_client_port() int4
+inet_client_addr() text
 pg_get_userbyid(oid) name
-pg_encoding_to_char(int4) name = iif($1 = 6, 'UTF8', '')
-pg_char_to_encoding(name) int4 = iif(lower($1) IN ('utf8', 'utf-8', 'unicode'), 6, -1)
+pg_encoding_to_char(int4) name
+pg_char_to_encoding(name) int4
 pg_client_encoding() name
 getdatabaseencoding() name = 'UTF8'
 format_type(oid, int4) text = _format_type($1, coalesce($2, -1))
@@ -143,18 +146,18 @@ to_regclass(text) regclass
 to_regtype(text) regtype
 pg_typeof(any) regtype = _type_oid($1)
 pg_table_is_visible(oid) bool
-pg_type_is_visible(oid) bool = ($1 IS NOT NULL)
-pg_function_is_visible(oid) bool = ($1 IS NOT NULL)
-pg_opclass_is_visible(oid) bool = ($1 IS NOT NULL)
-pg_opfamily_is_visible(oid) bool = ($1 IS NOT NULL)
-pg_conversion_is_visible(oid) bool = ($1 IS NOT NULL)
-pg_operator_is_visible(oid) bool = ($1 IS NOT NULL)
-pg_collation_is_visible(oid) bool = ($1 IS NOT NULL)
-pg_ts_config_is_visible(oid) bool = ($1 IS NOT NULL)
-pg_ts_dict_is_visible(oid) bool = ($1 IS NOT NULL)
-pg_ts_parser_is_visible(oid) bool = ($1 IS NOT NULL)
-pg_ts_template_is_visible(oid) bool = ($1 IS NOT NULL)
-pg_statistics_obj_is_visible(oid) bool = ($1 IS NOT NULL)
+pg_type_is_visible(oid) bool
+pg_function_is_visible(oid) bool
+pg_opclass_is_visible(oid) bool = NULL
+pg_opfamily_is_visible(oid) bool = NULL
+pg_conversion_is_visible(oid) bool = NULL
+pg_operator_is_visible(oid) bool = NULL
+pg_collation_is_visible(oid) bool
+pg_ts_config_is_visible(oid) bool = NULL
+pg_ts_dict_is_visible(oid) bool = NULL
+pg_ts_parser_is_visible(oid) bool = NULL
+pg_ts_template_is_visible(oid) bool = NULL
+pg_statistics_obj_is_visible(oid) bool = NULL
 pg_get_viewdef(oid) text
 pg_get_viewdef(oid, bool) text = _pg_get_viewdef($1)
 pg_get_viewdef(oid, int4) text = _pg_get_viewdef($1)
@@ -166,46 +169,25 @@ pg_get_indexdef(oid) text = _part_text($1, 0)
 pg_get_indexdef(oid, int4, bool) text = _part_text($1, $2)
 pg_get_constraintdef(oid) text = _part_text($1, 0)
 pg_get_constraintdef(oid, bool) text = _constraint_text($1, $2)
-pg_get_ruledef(oid) text = NULL
-pg_get_ruledef(oid, bool) text = NULL
+pg_get_ruledef(oid) text
+pg_get_ruledef(oid, bool) text = _pg_get_ruledef($1)
 pg_get_triggerdef(oid, bool) text = NULL
 pg_get_triggerdef(oid) text = NULL
 pg_get_partkeydef(oid) text = NULL
-pg_get_function_result(oid) text = NULL
-pg_get_function_arguments(oid) text = NULL
-pg_get_function_identity_arguments(oid) text = NULL
-pg_get_functiondef(oid) text = NULL
+pg_get_function_result(oid) text
+pg_get_function_arguments(oid) text
+pg_get_function_identity_arguments(oid) text = _pg_get_function_arguments($1)
+pg_get_functiondef(oid) text
 pg_get_serial_sequence(text, text) text
 pg_get_statisticsobjdef_columns(oid) text = NULL
-pg_relation_is_publishable(regclass) bool = 0
+pg_relation_is_publishable(regclass) bool
 _expanded_field(text, text) int4 = _expanded_field($1, $2)
 acldefault(char, oid) text[] = NULL
 pg_tablespace_location(oid) text = ''
 obj_description(oid) text = _comment($1, 0)
-obj_description(oid, name) text = _comment($1, 0)
+obj_description(oid, name) text = _comment($1, 0, $2)
 shobj_description(oid, name) text = NULL
 col_description(oid, int4) text = _comment($1, $2)
-has_table_privilege(text, text) bool = (lower($2) = 'select')
-has_table_privilege(oid, text) bool = (lower($2) = 'select')
-has_table_privilege(name, text, text) bool = (lower($3) = 'select')
-has_table_privilege(name, oid, text) bool = (lower($3) = 'select')
-has_schema_privilege(text, text) bool = (lower($2) = 'usage')
-has_schema_privilege(oid, text) bool = (lower($2) = 'usage')
-has_schema_privilege(name, text, text) bool = (lower($3) = 'usage')
-has_database_privilege(text, text) bool = (lower($2) = 'connect')
-has_database_privilege(oid, text) bool = (lower($2) = 'connect')
-has_column_privilege(oid, int2, text) bool = (lower($3) = 'select')
-has_any_column_privilege(oid, text) bool = (lower($2) = 'select')
-pg_has_role(oid, text) bool = 1
-pg_has_role(name, text) bool = 1
-pg_has_role(name, oid, text) bool = 1
-pg_relation_size(regclass) int8 = NULL
-pg_table_size(regclass) int8 = NULL
-pg_indexes_size(regclass) int8 = NULL
-pg_total_relation_size(regclass) int8 = NULL
-pg_database_size(name) int8 = NULL
-pg_database_size(oid) int8 = NULL
-pg_size_pretty(int8) text
 pg_advisory_lock(int4, int4) void
 pg_advisory_lock(int8) void
 pg_advisory_lock_shared(int4, int4) void
@@ -272,7 +254,10 @@ interface Signature {
 const SIGNATURES = new Map<string, Signature[]>();
 
 for (const [text, kind] of [
-  [SCALARS + DATETIME_SIGNATURES + VALUE_SCALARS, "scalar"],
+  [
+    SCALARS + PRIVILEGE_SIGNATURES + SIZE_SIGNATURES + DATETIME_SIGNATURES + VALUE_SCALARS,
+    "scalar",
+  ],
   [AGGREGATES + VALUE_AGGREGATES, "aggregate"],
   [WINDOWS, "window"],
 ] as const) {
@@ -441,3 +426,19 @@ export const isAggregate = (name: string): boolean =>
 export const FUNCTION_NAMES: readonly string[] = [...SIGNATURES.keys()]
   .filter((name) => !name.startsWith("_"))
   .sort();
+
+/** The OID of the first of `FUNCTION_NAMES`. */
+export const FIRST_FUNCTION_OID = 100_000;
+
+/** The types of the function with this OID. `pg_proc` has only the first overload of each name. */
+export function describeFunction(oid: number): { arguments: string; result: string } | undefined {
+  const [signature] = SIGNATURES.get(FUNCTION_NAMES[oid - FIRST_FUNCTION_OID] ?? "") ?? [];
+  const nameOf = (type: string): string => {
+    if (type === "any") return '"any"';
+    if (["element", "item", "ordered"].includes(type)) return "anyelement";
+    return type === "anyarray" ? type : typeInfo(type as SqlType).displayName;
+  };
+  if (signature === undefined) return undefined;
+  const { parameterTypes, resultType } = signature;
+  return { arguments: parameterTypes.map(nameOf).join(", "), result: nameOf(resultType) };
+}

@@ -1,31 +1,71 @@
-import { DATABASE_OWNER_OID } from "../catalog/oids.js";
-import { SqlError } from "../errors.js";
+import { COLLATION_OIDS, DATABASE_OWNER_OID, USER_OID } from "../catalog/oids.js";
+import { SqlError, unsupported } from "../errors.js";
 import { withoutParentheses } from "../parser/lexer.js";
 import { missingParameter } from "../settings/postgres-parameters.js";
+import { elementsOf, unpackItems } from "../types/arrays.js";
+import { encodingNamed } from "../types/encodings.js";
 import { modifierText } from "../types/modifiers.js";
 import { typeInfo, typeOfOid } from "../types/types.js";
 import { POSTGRES_VERSION } from "../version.js";
 import type { FunctionContext, SqlFunction } from "./function.js";
+import { privilegeFunctions } from "./privileges.js";
+import { describeFunction } from "./signatures.js";
+import { sizeFunctions } from "./sizes.js";
 
-/** Implements `pg_size_pretty`. */
-function sizeText(bytes: bigint): string {
-  const units = ["bytes", "kB", "MB", "GB", "TB"];
-  let size = Number(bytes);
-  let unit = 0;
-  while (size >= 10_240 && unit < units.length - 1) {
-    size = Math.round(size / 1024);
-    unit += 1;
-  }
-  return `${size} ${units[unit]}`;
-}
+/** PostgreSQL's encodings, in the order of their numbers. */
+const ENCODING_NAMES = `SQL_ASCII EUC_JP EUC_CN EUC_KR EUC_TW EUC_JIS_2004 UTF8 MULE_INTERNAL LATIN1
+  LATIN2 LATIN3 LATIN4 LATIN5 LATIN6 LATIN7 LATIN8 LATIN9 LATIN10 WIN1256 WIN1258 WIN866 WIN874 KOI8R
+  WIN1251 WIN1252 ISO_8859_5 ISO_8859_6 ISO_8859_7 ISO_8859_8 WIN1250 WIN1253 WIN1254 WIN1255 WIN1257
+  KOI8U SJIS BIG5 GBK UHC GB18030 JOHAB SHIFT_JIS_2004`.split(/\s+/);
+
+/** Built-in objects are in `pg_catalog`, so those that exist are visible. */
+const BUILT_IN_LOOKUPS: Readonly<Record<string, SqlFunction>> = {
+  pg_type_is_visible: (oid: bigint) => (oid !== 0n && typeOfOid(Number(oid)) !== undefined) || null,
+  pg_function_is_visible: (oid: bigint) => describeFunction(Number(oid)) !== undefined || null,
+  pg_collation_is_visible: (oid: bigint) =>
+    Object.values<number>(COLLATION_OIDS).includes(Number(oid)) || null,
+  pg_get_function_result: (oid: bigint) => describeFunction(Number(oid))?.result,
+  pg_get_function_arguments: (oid: bigint) => describeFunction(Number(oid))?.arguments,
+  pg_get_functiondef: (oid: bigint) => {
+    if (describeFunction(Number(oid)) === undefined) return null;
+    throw unsupported("The definition of a built-in function");
+  },
+  pg_encoding_to_char: (number: bigint) => ENCODING_NAMES[Number(number)] ?? "",
+  pg_char_to_encoding: (name: string) => {
+    const plain = (text: string) => text.toUpperCase().replace(/[^A-Z0-9]/g, "");
+    const wanted = plain(encodingNamed(name)?.name ?? name);
+    return BigInt(ENCODING_NAMES.findIndex((known) => plain(known) === wanted));
+  },
+};
 
 /** The catalog information functions, such as `pg_get_viewdef`. */
 function catalogFunctions(context: FunctionContext): Readonly<Record<string, SqlFunction>> {
   return {
     pg_get_viewdef: (oid: bigint) => context.viewDefinition(Number(oid)) ?? null,
+    // A view's rule has the OID of the view.
+    pg_get_ruledef: (oid: bigint) => {
+      if (context.describe(Number(oid))?.kind !== "view") return null;
+      const view = context.nameOf("regclass", Number(oid));
+      const query = context.viewDefinition(Number(oid));
+      return `CREATE RULE "_RETURN" AS\n    ON SELECT TO ${view} DO INSTEAD ${query}`;
+    },
+    pg_relation_is_publishable: (oid: bigint) => {
+      const kind = context.describe(Number(oid))?.kind;
+      return kind && kind === "table";
+    },
+    /** For `pg_options_to_table`: `name=value` items as a JSON object, which may repeat a key. */
+    options_object: (list: string) => {
+      const members = elementsOf(unpackItems(list, "text")).map((item) => {
+        if (item === null) throw new SqlError("22004", "an option must not be null");
+        const [, name, value = null] = /^([^=]*)(?:=(.*))?$/s.exec(item as string) ?? [];
+        return `${JSON.stringify(name)}:${JSON.stringify(value)}`;
+      });
+      return `{${members.join()}}`;
+    },
     part_text: (oid: bigint, column: bigint) =>
       context.objectDefinition(Number(oid), Number(column)) ?? null,
-    comment: (oid: bigint, column: bigint) => context.comment(Number(oid), Number(column)) ?? null,
+    comment: (oid: bigint, column: bigint, catalog?: string) =>
+      context.comment(Number(oid), Number(column), catalog) ?? null,
     /** `pg_get_constraintdef`; the pretty form omits the outer parentheses of a CHECK. */
     constraint_text: (oid: bigint, isPretty: bigint) => {
       const text = context.objectDefinition(Number(oid)) ?? null;
@@ -39,11 +79,14 @@ function catalogFunctions(context: FunctionContext): Readonly<Record<string, Sql
     pg_get_serial_sequence: (table: string, column: string) =>
       context.sequenceOfColumn(table, column) ?? null,
     pg_table_is_visible: (oid: bigint) =>
-      !context
-        .nameOf("regclass", Number(oid))
-        .replace(/"[^"]*"/g, "")
-        .includes("."),
+      context.describe(Number(oid))
+        ? !context
+            .nameOf("regclass", Number(oid))
+            .replace(/"[^"]*"/g, "")
+            .includes(".")
+        : null,
     format_type: (oid: bigint, modifier: bigint) => {
+      if (oid === 0n) return "-";
       const type = typeOfOid(Number(oid));
       if (type === undefined || type === "unknown") return "???";
       const [name = "", ...more] = typeInfo(type).displayName.split(/(?= with)/);
@@ -109,9 +152,17 @@ export function systemFunctions(context: FunctionContext): Readonly<Record<strin
     pg_backend_pid: () => BigInt(context.processId),
     pg_is_in_recovery: () => context.isReplica,
     pg_postmaster_start_time: () => context.startedMicros,
-    pg_get_userbyid: (oid: bigint) =>
-      Number(oid) === DATABASE_OWNER_OID ? "pg_database_owner" : context.user,
-    pg_size_pretty: sizeText,
+    pg_get_userbyid: (oid: bigint) => {
+      if (Number(oid) === DATABASE_OWNER_OID) return "pg_database_owner";
+      return Number(oid) === USER_OID ? context.user : `unknown (OID=${oid})`;
+    },
+    inet_client_addr: () => context.socket?.remoteAddress,
+    inet_client_port: () => context.socket && BigInt(context.socket.remotePort),
+    inet_server_addr: () => context.socket?.localAddress,
+    inet_server_port: () => context.socket && BigInt(context.socket.localPort),
+    ...BUILT_IN_LOOKUPS,
+    ...privilegeFunctions(context),
+    ...sizeFunctions(context),
     ...catalogFunctions(context),
   };
 }

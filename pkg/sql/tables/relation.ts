@@ -12,7 +12,7 @@ import {
  * column expressions of `itemOf` must exactly match the tables and index expressions that the
  * storage layer creates, or SQLite does not use the indexes.
  */
-const tableOf = (keyspace: string) => `rows_${keyspace}`;
+export const tableOf = (keyspace: string): string => `rows_${keyspace}`;
 const itemOf = (data: string, ordinal: number) =>
   `iif(json_valid(${data}), json_extract(${data}, '$[${ordinal}]'), NULL)`;
 
