@@ -193,7 +193,9 @@ export class PostgresConnection {
       case "end":
         return this.#flush();
       case "challenge":
-        return authenticator.challenge(effect.user);
+        return effect.isAnonymous && !authenticator.required
+          ? "anonymous"
+          : authenticator.challenge(effect.user);
       case "authenticate":
         return authenticator.signIn(effect.credentials, { protocol: "sql", address: remote });
       case "prove":

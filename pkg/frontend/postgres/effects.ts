@@ -24,7 +24,7 @@ export type Effect =
   | { readonly kind: "send"; readonly bytes: Uint8Array }
   /** Flushes the output before the connection closes. */
   | { readonly kind: "end" }
-  | { readonly kind: "challenge"; readonly user: string }
+  | { readonly kind: "challenge"; readonly user: string; readonly isAnonymous: boolean }
   | { readonly kind: "authenticate"; readonly credentials: Credentials }
   | {
       readonly kind: "prove";
@@ -121,7 +121,7 @@ export interface WriteResult {
 /** The result type of each kind of effect. */
 interface EffectResults {
   readonly read: Frame;
-  readonly challenge: ScramChallenge | "password" | "none";
+  readonly challenge: ScramChallenge | "password" | "none" | "anonymous";
   readonly authenticate: Principal;
   readonly prove: { readonly principal: Principal; readonly signature: Buffer };
   readonly nonce: string;

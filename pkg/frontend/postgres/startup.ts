@@ -39,7 +39,10 @@ export function* startup({ preAuthBytesMax }: PostgresLimits): Routine<Settings>
     throw new PostgresError("28000", "no PostgreSQL user name specified in startup packet");
   if (options.has("replication") && !/^(false|off|no|0)$/.test(options.get("replication") ?? ""))
     throw new PostgresError("0A000", "Replication connections: not supported");
-  const principal = yield* authenticate(user, preAuthBytesMax);
+  const isAnonymous = commandLine(options.get("options") ?? "").some(
+    ([name, value]) => name === "nornic.anonymous" && value === "on",
+  );
+  const principal = yield* authenticate(user, isAnonymous, preAuthBytesMax);
   const database = options.get("database") || user;
   return yield* completeStartup({ principal, user, database }, options);
 }
@@ -53,8 +56,11 @@ function readOptions(fields: FieldReader): ReadonlyMap<string, string> {
   }
 }
 
-function* authenticate(user: string, bytesMax: number): Routine<Principal> {
-  const challenge = yield* perform({ kind: "challenge", user });
+/** @param isAnonymous - the client has no credentials; the protocol requires a name nonetheless */
+function* authenticate(user: string, isAnonymous: boolean, bytesMax: number): Routine<Principal> {
+  const challenge = yield* perform({ kind: "challenge", user, isAnonymous });
+  if (challenge === "anonymous")
+    return yield* perform({ kind: "authenticate", credentials: { kind: "none" } });
   if (typeof challenge !== "string") return yield* authenticateScram(challenge, bytesMax);
   let password = "";
   if (challenge === "password") {

@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { promisify } from "node:util";
+import pg from "pg";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { logged, testDirectory } from "../../harness/access.js";
 import { type LogLine, recordingLogger } from "../../harness/embedded-cluster.js";
@@ -212,6 +213,13 @@ it("accepts from psql, as from other clients, passwords that SASLprep changes or
   }
 });
 
+it("admits no anonymous SQL client while authentication is on", async () => {
+  const { hostname: host, port } = new URL((await http("GET", "/")).body.sql);
+  const options = "-c nornic.anonymous=on";
+  const client = new pg.Client({ host, port: Number(port), user: "x", password: "x", options });
+  await expect(client.connect()).rejects.toMatchObject({ code: expect.stringMatching(/^(28|53)/) });
+});
+
 it("SV-9 refuses the last user after a drop, a restart and a restore, without authentication", async () => {
   const start = async (directory: string) => {
     const started = await startNornicd({ dataDir: directory, environment: ALL_PROTOCOLS });
@@ -234,6 +242,7 @@ it("SV-9 refuses the last user after a drop, a restart and a restore, without au
   await ctl(["user", "remove", "ann"]);
   expect(await open.error).toMatchObject({ code: "57P01" });
   expect(await signIn(first, "ann", SECRET)).toEqual(REJECTED);
+  expect(await ctl(["sql"], "select 6 * 7;")).toContain("42");
   expect((await httpRequest(`${first.url}/admin/users`)).body.users).toEqual([]);
   await ctl(["snapshot", "save", file]);
   await ctl(["snapshot", "restore", file, "--data-dir", restored]);

@@ -171,7 +171,7 @@ export function configOf(
     database: "nornic",
     application_name: "nornicctl",
     // Makes a follower forward writes to the leader; its sessions are read-only by default.
-    options: "-c default_transaction_read_only=off",
+    options: `-c default_transaction_read_only=off${token ? "" : " -c nornic.anonymous=on"}`,
     connectionTimeoutMillis: CONNECT_TIMEOUT_MS,
     ssl: trust === undefined ? false : trust === true ? true : { ca: trust },
   };
