@@ -34,6 +34,7 @@ import type {
 import { encodeRows } from "../storage/tables/row-command.js";
 import type { TransactionManager } from "../txn/index.js";
 import { type AdminServiceDeps, NodeAdminService } from "./admin-service.js";
+import { auditSignals } from "./auth/audit-signals.js";
 import type { Principal } from "./auth/principal.js";
 import { parseBookmark, toBookmark } from "./bookmark.js";
 import { ByteSemaphore } from "./byte-semaphore.js";
@@ -74,7 +75,7 @@ export interface ServiceDeps extends AdminServiceDeps {
   readonly storage: ServiceStorage;
   readonly random: Random;
   /** Makes writes wait for the locks of transactions. Without it, they pass those locks. */
-  readonly transactions?: Pick<TransactionManager, "write"> | undefined;
+  readonly transactions?: Pick<TransactionManager, "write" | "registry"> | undefined;
   /** The default read consistency level. */
   readonly readLevel?: ReadLevel | undefined;
 }
@@ -108,6 +109,7 @@ class NodeService extends NodeAdminService implements Service {
     this.#readLevel = deps.readLevel ?? "ONE";
     this.#adminActions = hasConflicts(storage) ? conflictActions(storage, replicator) : {};
     this.#levels = new FormatLevels(deps);
+    deps.transactions?.registry.onSignal(auditSignals(this.audit));
   }
 
   bookmark(position: Position): string {

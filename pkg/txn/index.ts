@@ -35,6 +35,7 @@ export {
   type Protocol,
   type Registry,
   type SessionClient,
+  type SignalListener,
   type Viewer,
 } from "./registry.js";
 export { nodeOfSession } from "./remote-sessions.js";

@@ -63,6 +63,8 @@ export interface Signal {
 /** An unavailable node may run the session, and may have received the signal. */
 export type SignalOutcome = "signaled" | "not_found" | "forbidden" | UnavailableNode;
 
+export type SignalListener = (signal: Signal, outcome: SignalOutcome) => void;
+
 /** A statement that has ended and took at least the slow-query threshold. */
 export interface SlowStatement extends SessionClient, Pick<Activity, "id" | "statement"> {
   readonly endedMs: number;
@@ -111,6 +113,7 @@ export class Registry {
   readonly #count: Counter;
   readonly #duration: Histogram;
   readonly #slow: SlowStatement[] = [];
+  readonly #signalListeners: SignalListener[] = [];
   /** Statements that take at least this long are kept for `slowStatements`. */
   readonly slowThresholdMs: number;
 
@@ -182,8 +185,15 @@ export class Registry {
     viewer: Viewer,
   ): Promise<SignalOutcome> {
     const signal = { target, action, viewer };
-    const outcome = this.#signalLocal(signal);
-    return outcome === "not_found" && this.#remote ? this.#remote.signal(signal) : outcome;
+    let outcome = this.#signalLocal(signal);
+    if (outcome === "not_found" && this.#remote) outcome = await this.#remote.signal(signal);
+    for (const listener of this.#signalListeners) listener(signal, outcome);
+    return outcome;
+  }
+
+  /** Reports the signals that this node's clients send. */
+  onSignal(listener: SignalListener): void {
+    this.#signalListeners.push(listener);
   }
 
   #signalLocal({ target, action, viewer }: Signal): SignalOutcome {

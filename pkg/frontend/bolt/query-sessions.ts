@@ -190,6 +190,7 @@ class Session implements QuerySession {
         principal,
         isAdmin: principal.role === "admin",
         address: remote,
+        origin: { protocol: "bolt", address: remote },
         connectionId,
       },
       metadata: metadata.size === 0 ? undefined : toStoredMap(metadata),

@@ -302,6 +302,7 @@ export class PostgresConnection {
       address: this.#deps.remote,
       viewer: {
         user: authenticator.required || principal.stored ? principal.name : "",
+        origin: { protocol: "sql", address: this.#deps.remote },
         get isAdmin() {
           return principal.role === "admin";
         },

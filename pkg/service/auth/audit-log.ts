@@ -21,6 +21,11 @@ const MESSAGES = {
 
 type AuditEvent = keyof typeof MESSAGES;
 
+/** The actor of a client without credentials. */
+export const ANONYMOUS = "everybody";
+/** The program that embeds the node. */
+export const EMBEDDER = { actor: "application", protocol: "library" } as const;
+
 /** Where a request came from. The embedding program has no address. */
 export interface Origin {
   readonly protocol: string;

@@ -2,7 +2,7 @@ import { createHash, createHmac, timingSafeEqual } from "node:crypto";
 import { type Awaitable, andThen, invariant } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { type Clock, type Logger, silentLogger } from "../../runtime/index.js";
-import type { AuditEntry, AuditLog, Origin } from "./audit-log.js";
+import { ANONYMOUS, type AuditEntry, type AuditLog, type Origin } from "./audit-log.js";
 import { Grant } from "./grant.js";
 import { accessError, includesRole, type Principal, ROLES, type Role } from "./principal.js";
 import {
@@ -219,7 +219,6 @@ function entriesOf(policy: AuthenticationPolicy): readonly TokenEntry[] {
     : [{ name: policy.user, role: "admin", token: policy.password }];
 }
 
-const ANONYMOUS = "everybody";
 /** In the audit log. A name that no user has may be a password that was typed in the wrong field. */
 const UNKNOWN_NAME = "(unknown)";
 const USERS_HINT =

@@ -1,5 +1,5 @@
 import type { Receipt } from "../../replication/index.js";
-import type { AuditEntry, AuditLog } from "../auth/audit-log.js";
+import { type AuditEntry, type AuditLog, EMBEDDER } from "../auth/audit-log.js";
 import type { Principal } from "../auth/principal.js";
 import type { UserRequest } from "./user-request.js";
 import {
@@ -20,11 +20,11 @@ export class AuditedUserTransaction extends UserTransaction {
     options: UserTransactionOptions,
   ) {
     super(deps, actor, options);
-    const { protocol = "library", address } = options.origin ?? {};
+    const { protocol = EMBEDDER.protocol, address } = options.origin ?? {};
     this.#audit = deps.audit;
     this.#client = {
       event: "user_command",
-      actor: actor?.name ?? "application",
+      actor: actor?.name ?? EMBEDDER.actor,
       protocol,
       address,
     };

@@ -13,7 +13,7 @@ export class UserChanges {
 
   constructor(begin: Service["beginUsers"], options: TransactionOptions) {
     const { client, requestId, timeoutMs, signal } = options;
-    const origin = client?.origin ?? client;
+    const origin = client?.origin;
     this.#transaction = begin(client?.principal, { requestId, timeoutMs, signal, origin });
     this.#options = options;
   }

@@ -113,6 +113,30 @@ describe("SV-10 the audit log", { timeout: 60_000 }, () => {
     ]);
   });
 
+  it("has the cancellation and termination of sessions on every protocol", async () => {
+    const { client: victim, error } = await sqlClient(node, ...ROOT);
+    const { client: reader } = await sqlClient(node, "ann", SECRET);
+    const { client: admin } = await sqlClient(node, ...ROOT);
+    const session = (await boltDriver(node, ...ROOT)).session();
+    const [{ pid }] = (await victim.query("SELECT pg_backend_pid() AS pid")).rows;
+    await victim.query("BEGIN; SELECT 'victim'");
+    const { id } = (await http("GET", "/admin/transactions")).body.transactions.find(
+      ({ statement }: { statement: string }) => statement.includes("victim"),
+    );
+    await expectAudit(async () => {
+      await expect(reader.query(`SELECT pg_terminate_backend(${pid})`)).rejects.toThrow();
+      await admin.query(`SELECT pg_cancel_backend(${pid})`);
+      await http("POST", `/admin/transactions/${id}/cancel`);
+      await session.run("TERMINATE TRANSACTION $id", { id });
+      await error;
+    }, [
+      `admin_command ann sql terminate ${pid} FORBIDDEN`,
+      `admin_command root sql cancel ${pid} ok`,
+      `admin_command root http cancel ${id} ok`,
+      `admin_command root bolt terminate ${id} ok`,
+    ]);
+  });
+
   it("has failed sign-ins on every protocol, without a password typed as the name", async () => {
     for (const [user, actor] of [
       ["ann", "ann"],

@@ -1,6 +1,7 @@
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import { ReplicationError } from "../../../service/index.js";
 import type { ListedActivity, Registry, Viewer } from "../../../txn/index.js";
+import { originOf } from "../audit.js";
 import type { HttpContext } from "../context.js";
 import { principalOf } from "../principal.js";
 import { sendJson } from "../response.js";
@@ -57,7 +58,8 @@ export function addTransactionRoutes(
       problems: [404, 504],
       handle: async ({ request, reply }) => {
         const { id } = request.params as { readonly id: string };
-        const outcome = await registry.signal(id, action, viewerOf(request));
+        const viewer = { ...viewerOf(request), origin: originOf(context, request.raw) };
+        const outcome = await registry.signal(id, action, viewer);
         if (typeof outcome !== "string")
           throw new ReplicationError("COMMIT_UNKNOWN", `${id} may still run: ${outcome.reason}`, {
             hint: `repeat the request, or send it to node ${outcome.node}`,
