@@ -34,6 +34,10 @@ export interface KeyedGraph {
   labels(node: Key): readonly string[];
   /** The type of a relationship, as a list of one. Equal lists are usually the same object. */
   types(edge: Key): readonly string[];
+  /** The key of a relationship's source or target. */
+  end(edge: Key, end: "source" | "target"): Key;
+  /** The id of that node. */
+  endId(edge: Key, end: "source" | "target"): string;
   /** The number that stands for a relationship type; 0 if the store has never had it. */
   typeKey(type: string): number;
   /** The nodes with a label, or all nodes, in key order. */

@@ -15,9 +15,13 @@ const node = { name: "node", kinds: ["node"] } as const;
 const relationship = { name: "relationship", kinds: ["edge"] } as const;
 const path = { name: "path", kinds: ["path"] } as const;
 
-function endOf(edge: Value, end: "from" | "to", { graph, writeSet }: ExecutionState): Value {
-  const key = writeSet.findNode((edge as EdgeValue)[end]);
-  return key === undefined || graph.isDeleted("node", key) ? null : graph.handle("node", key);
+function endOf(edge: EdgeValue, end: "source" | "target", { graph, writeSet }: ExecutionState): Value {
+  const own = graph.keyOf(edge);
+  const key =
+    own === undefined
+      ? (writeSet.findNode(end === "source" ? edge.from : edge.to) ?? null)
+      : graph.livingEnd(own, end);
+  return key === null || graph.isDeleted("node", key) ? null : graph.handle("node", key);
 }
 
 function propertiesOf(value: Value, run: ExecutionState): ReadonlyMap<string, Value> {
@@ -49,7 +53,7 @@ export const GRAPH_FUNCTIONS: readonly FunctionDefinition[] = [
     description: "The labels of a node.",
     parameters: [node],
     returns: listOf(STRING),
-    call: ([value], run) => run.graph.living(value as NodeValue).labels,
+    call: ([value], run) => run.graph.labelsOf(value as NodeValue),
   },
   {
     name: "type",
@@ -65,7 +69,7 @@ export const GRAPH_FUNCTIONS: readonly FunctionDefinition[] = [
     description: "The start node of a relationship.",
     parameters: [relationship],
     returns: NODE,
-    call: ([value], run) => endOf(value as Value, "from", run),
+    call: ([value], run) => endOf(value as EdgeValue, "source", run),
   },
   {
     name: "endNode",
@@ -73,7 +77,7 @@ export const GRAPH_FUNCTIONS: readonly FunctionDefinition[] = [
     description: "The end node of a relationship.",
     parameters: [relationship],
     returns: NODE,
-    call: ([value], run) => endOf(value as Value, "to", run),
+    call: ([value], run) => endOf(value as EdgeValue, "target", run),
   },
   {
     name: "properties",

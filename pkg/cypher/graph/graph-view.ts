@@ -2,7 +2,6 @@ import type {
   ColumnReader,
   EntityKind,
   Key,
-  KeyedEdge,
   KeyedGraph,
 } from "../../storage/keyed-graph.js";
 import {
@@ -52,12 +51,20 @@ class LazyProperties implements PropertySource {
 
 const NOTHING: ValueMap = new Map();
 
+/**
+ * A property whose name is computed gets a column once a statement has read it this often. The
+ * number of such columns is limited too, because each is loaded for all entities of a page.
+ */
+const READS_TO_ADD_COLUMN = 8;
+const COMPUTED_NAMES_MAX = 32;
+
 /** The entities as one statement sees them: the transaction's writes over the snapshot. */
 export class GraphView {
   keyed: KeyedGraph;
   readonly #writeSet: WriteSet;
   #columns: readonly PropertyColumn[];
   #readers: readonly ColumnReader[] = [];
+  #computed: Record<EntityKind, Map<string, { reads: number; column: number }>> | undefined;
 
   constructor(writeSet: WriteSet, columns: readonly PropertyColumn[]) {
     this.#writeSet = writeSet;
@@ -94,6 +101,21 @@ export class GraphView {
     return (this.#readers[column] as ColumnReader).get(key);
   }
 
+  /** Like `property`, for a name that is known only at run time. */
+  propertyNamed(kind: EntityKind, key: Key, name: string): Value {
+    this.#computed ??= { node: new Map(), edge: new Map() };
+    const names = this.#computed[kind];
+    let known = names.get(name);
+    if (known === undefined && names.size < COMPUTED_NAMES_MAX) {
+      known = { reads: 0, column: -1 };
+      names.set(name, known);
+    }
+    if (known !== undefined && ++known.reads === READS_TO_ADD_COLUMN)
+      known.column = this.addColumn({ entity: kind, name });
+    if (known !== undefined && known.column >= 0) return this.property(key, known.column);
+    return (this.content(kind, key) ?? this.refuseDeleted(kind, key)).properties.get(name) ?? null;
+  }
+
   /** Undefined for a deleted node. */
   labels(node: Key): readonly string[] | undefined {
     this.#writeSet.hits += 1;
@@ -112,7 +134,22 @@ export class GraphView {
 
   /** A relationship's source and target. */
   ends(edge: Key): { readonly source: Key; readonly target: Key } {
-    return this.#writeSet.edges.byKey.get(edge) ?? (this.keyed.edges.record(edge) as KeyedEdge);
+    return { source: this.end(edge, "source"), target: this.end(edge, "target") };
+  }
+
+  end(edge: Key, end: "source" | "target"): Key {
+    return (this.#entry("edge", edge) as EdgeEntry | undefined)?.[end] ?? this.keyed.end(edge, end);
+  }
+
+  /** Like `end`, but null if that node has been deleted. */
+  livingEnd(edge: Key, end: "source" | "target"): Key | null {
+    const written = this.#entry("edge", edge)?.value as EdgeValue | undefined;
+    // Another transaction may have deleted the end of a relationship that this one has written.
+    const node =
+      written === undefined
+        ? this.keyed.end(edge, end)
+        : this.#writeSet.findNode(end === "source" ? written.from : written.to);
+    return node === undefined || this.isDeleted("node", node) ? null : node;
   }
 
   id(kind: EntityKind, key: Key): string {
@@ -135,9 +172,14 @@ export class GraphView {
         properties,
       );
     } else {
-      const { id, type, from, to } = (this.#entry(kind, key)?.value ??
-        this.keyed.edges.record(key)) as EdgeValue | KeyedEdge;
-      handle = new EdgeHandle(id, type, from, to, properties);
+      const written = this.#entry(kind, key)?.value as EdgeValue | undefined;
+      handle = new EdgeHandle(
+        this.id(kind, key),
+        written?.type ?? (this.keyed.types(key)[0] as string),
+        written?.from ?? this.keyed.endId(key, "source"),
+        written?.to ?? this.keyed.endId(key, "target"),
+        properties,
+      );
     }
     handle.key = key;
     handle.epoch = this.#writeSet.epoch;
@@ -174,6 +216,13 @@ export class GraphView {
     if (key !== undefined) return this.content(entity.kind, key) as E | undefined;
     // A procedure may return an entity that is in no graph.
     return entity instanceof NodeHandle || entity instanceof EdgeHandle ? undefined : entity;
+  }
+
+  /** @throws CypherError `EntityNotFound` if the node has been deleted */
+  labelsOf(node: NodeValue): readonly string[] {
+    const key = this.keyOf(node);
+    const labels = key === undefined ? this.living(node).labels : this.labels(key);
+    return labels ?? this.refuseDeleted("node", node.id);
   }
 
   /** @throws CypherError `EntityNotFound` if the entity has been deleted */

@@ -14,6 +14,7 @@ import { mergeCreates } from "./merge-creates.js";
 import { mergeMatches } from "./merge-matches.js";
 import { pathPredicates } from "./path-predicates.js";
 import { planMatches } from "./plan-matches.js";
+import { pathLength } from "./path-length.js";
 import { pruneVariables } from "./prune-variables.js";
 import { pruningExpand } from "./pruning-expand.js";
 import { pushPredicates } from "./push-predicates.js";
@@ -37,6 +38,7 @@ export const LOGICAL_RULES = {
 
 /** Applied in this order once the patterns are planned. */
 export const PHYSICAL_RULES = {
+  "path-length": pathLength,
   "prune-variables": pruneVariables,
   "pruning-expand": pruningExpand,
   "bidirectional-search": bidirectionalSearch,

@@ -87,6 +87,16 @@ export class KeyedReadRecorder implements KeyedGraph {
     return this.#graph.types(edge);
   }
 
+  end(edge: Key, end: "source" | "target"): Key {
+    this.#edge(edge);
+    return this.#graph.end(edge, end);
+  }
+
+  endId(edge: Key, end: "source" | "target"): string {
+    this.#edge(edge);
+    return this.#graph.endId(edge, end);
+  }
+
   typeKey(type: string): number {
     return this.#graph.typeKey(type);
   }

@@ -4,16 +4,25 @@ import type { ColumnReader, EntityTable, Key } from "../keyed-graph.js";
 import { PageView } from "./page-view.js";
 import type { PropertyReader } from "./property-reader.js";
 import type { ReadCache, RecordTable } from "./read-cache.js";
-import { type Cell, Column, ID, LABELS, RecordPage } from "./record-page.js";
+import { type Cell, Column, FIRST_PROPERTY, ID, LABELS, RecordPage, SOURCE, TARGET } from "./record-page.js";
 
 /** What the columns are made from. A relationship's labels are its type. */
 export interface Entity {
   readonly id: string;
   readonly labels?: readonly string[];
   readonly properties: string;
+  readonly from?: string | undefined;
+  readonly to?: string | undefined;
+  readonly source?: Key | undefined;
+  readonly target?: Key | undefined;
   /** If present, it reads a property by its stored name much faster than parsing `properties`. */
   readonly packed?: { get(name: string): JsonValue | undefined };
 }
+
+/** The fields that the columns before `FIRST_PROPERTY` hold. */
+const FIELDS = ["labels", "id", "from", "to", "source", "target"] as const;
+
+export type Visitor = (key: Key, entity: Entity | undefined) => void;
 
 /** The verified records of one snapshot in the store. */
 export interface RecordSource<E> {
@@ -22,9 +31,10 @@ export interface RecordSource<E> {
   record(key: Key): E | undefined;
   /**
    * Visits the records of a range of keys; with undefined for one that is corrupt or large.
+   * @param withEnds - the visitor needs `source` and `target`
    * @returns false if the range cannot be read, perhaps after some visits
    */
-  visit(from: Key, to: Key, visitor: (key: Key, entity: Entity | undefined) => void): boolean;
+  visit(from: Key, to: Key, visitor: Visitor, withEnds?: boolean): boolean;
 }
 
 /** A record that was read from the store, with its properties parsed on first use. */
@@ -39,7 +49,7 @@ class Loaded<E extends Entity> {
   value(column: number, readers: readonly PropertyReader[]): Value {
     const { entity } = this;
     if (entity === undefined) return null;
-    if (column <= ID) return column === ID ? entity.id : (entity.labels ?? null);
+    if (column < FIRST_PROPERTY) return entity[FIELDS[column] as (typeof FIELDS)[number]] ?? null;
     const reader = readers[column] as PropertyReader;
     if (entity.packed !== undefined) return fromStored(entity.packed.get(reader.name) ?? null);
     const simple = this.#properties === undefined ? reader.read(entity.properties) : undefined;
@@ -120,12 +130,13 @@ export class CachedRecords<E extends Entity> implements EntityTable<E> {
     const page = pages[number];
     if (page === undefined) return;
     let cellOf: (column: number) => Cell = () => null;
-    const visitor = (_: Key, entity: Entity | undefined): void => {
+    const withEnds = (page.columns[SOURCE] ?? page.columns[TARGET]) !== undefined;
+    const visitor: Visitor = (_, entity) => {
       const loaded = entity && new Loaded(key, entity);
       cellOf = (column) => this.#cell(loaded, column);
     };
     // Replaced values stay accounted for, so a page is rebuilt once in a while.
-    if (page.patches >= page.size || !this.#source.visit(key, key + 1, visitor))
+    if (page.patches >= page.size || !this.#source.visit(key, key + 1, visitor, withEnds))
       this.#cache.drop(page);
     else this.#cache.put(this.#table, number, page, page.patch(key & mask, sequence, cellOf));
   }
@@ -139,6 +150,7 @@ export class CachedRecords<E extends Entity> implements EntityTable<E> {
   #getSlowly(column: number, key: Key): Value {
     const { view } = this;
     const [number, offset] = [(key * view.scale) | 0, key & view.mask];
+    this.#want(column);
     const cached = view.pages[number];
     const isCached = cached?.columns[column] !== undefined;
     const page =
@@ -146,7 +158,7 @@ export class CachedRecords<E extends Entity> implements EntityTable<E> {
     let cells = page?.columns[column];
     const isRecent = this.#recent?.[key % RECENT]?.key === key;
     if (cells === undefined && !isRecent && view.miss(number))
-      cells = this.#build(number, column)?.columns[column];
+      cells = this.#build(number)?.columns[column];
     const cell = cells?.get(offset);
     return cell === undefined ? this.#load(key).value(column, this.#table.properties) : cell;
   }
@@ -166,10 +178,9 @@ export class CachedRecords<E extends Entity> implements EntityTable<E> {
   }
 
   /** Builds a page, or adds the wanted columns to it. */
-  #build(number: number, column: number): RecordPage | undefined {
+  #build(number: number): RecordPage | undefined {
     const { view } = this;
     const size = view.mask + 1;
-    this.#want(column);
     if (this.#hasLabels) this.#want(LABELS);
     const isCurrent = view.isCurrent(number);
     const known = isCurrent ? view.pages[number] : undefined;
@@ -178,15 +189,16 @@ export class CachedRecords<E extends Entity> implements EntityTable<E> {
     // A new page of nodes also pays for the key lists of label scans.
     let bytes = known === undefined ? (this.#hasLabels ? 8 * size : 0) + PAGE_BYTES : 0;
     const columns = missing.map(() => new Column());
-    const isRead = this.#source.visit(number * size, (number + 1) * size, (key, entity) => {
+    const visitor: Visitor = (key, entity) => {
       const loaded = entity && new Loaded(key, entity);
       for (let at = 0; at < missing.length; at += 1) {
         const one = missing[at] as number;
         const cell = this.#cell(loaded, one);
         bytes += (columns[at] as Column).set(key & view.mask, cell, size, one === LABELS);
       }
-    });
-    if (!isRead) {
+    };
+    const withEnds = missing.includes(SOURCE) || missing.includes(TARGET);
+    if (!this.#source.visit(number * size, (number + 1) * size, visitor, withEnds)) {
       view.giveUp(number);
       return undefined;
     }

@@ -3,7 +3,7 @@ import type { HashedIdPage } from "./hashed-id-page.js";
 import type { LinkPage } from "./link-page.js";
 import type { Page } from "./page.js";
 import { PropertyReader } from "./property-reader.js";
-import { ID, type RecordPage } from "./record-page.js";
+import { FIRST_PROPERTY, type RecordPage } from "./record-page.js";
 import type { SeekPage } from "./seek-page.js";
 import type { VectorPage } from "./vector-page.js";
 
@@ -63,8 +63,8 @@ export class PageTable<P extends Page> {
 }
 
 export class RecordTable extends PageTable<RecordPage> {
-  /** The stored property of each column. The first two are not properties. */
-  readonly properties: PropertyReader[] = new Array(ID + 1).fill(new PropertyReader(""));
+  /** The stored property of each column. The first ones are not properties. */
+  readonly properties: PropertyReader[] = new Array(FIRST_PROPERTY).fill(new PropertyReader(""));
   readonly #numbers = new Map<string, number>();
 
   columnOf(property: string): number {

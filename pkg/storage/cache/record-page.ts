@@ -9,9 +9,15 @@ const COLUMN_BYTES = 128;
 /** A cached value; undefined if it must be read from the store. */
 export type Cell = Value | undefined;
 
-/** The columns that every node or relationship has. Properties follow them. */
+/** The columns that every node or relationship has. */
 export const LABELS = 0;
 export const ID = 1;
+/** The ids and the keys of a relationship's ends. */
+export const FROM = 2;
+export const TO = 3;
+export const SOURCE = 4;
+export const TARGET = 5;
+export const FIRST_PROPERTY = 6;
 
 /** One column of a page. Numbers are stored unboxed until it gets any other value. */
 export class Column {

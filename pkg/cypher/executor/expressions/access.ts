@@ -7,8 +7,12 @@ import type { ExecutionState } from "../state.js";
 /** `value.key` for everything that has keys: entities, maps, dates, durations, points. */
 export function propertyOf(value: Value, key: string, run: ExecutionState): Value {
   if (value === null) return null;
-  if (value instanceof NodeValue || value instanceof EdgeValue)
-    return run.graph.living(value).properties.get(key) ?? null;
+  if (value instanceof NodeValue || value instanceof EdgeValue) {
+    const entity = run.graph.keyOf(value);
+    return entity === undefined
+      ? (run.graph.living(value).properties.get(key) ?? null)
+      : run.graph.propertyNamed(value.kind, entity, key);
+  }
   if (isMap(value)) return value.get(key) ?? null;
   const component = componentOf(value, key);
   if (component === undefined) throw wrongType("Map, Node or Relationship", value);

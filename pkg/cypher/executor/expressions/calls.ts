@@ -5,18 +5,25 @@ import { runtimeError } from "../../errors.js";
 import { located } from "../../failures.js";
 import type { FunctionDefinition } from "../../functions/definition.js";
 import type { GraphView } from "../../graph/graph-view.js";
-import type { Expr, ExprOf, Variable } from "../../planner/plan.js";
-import { isEntity } from "../../planner/seeks.js";
+import type { Expr, ExprOf } from "../../planner/plan.js";
 import { canBe, describeKinds, type StaticType } from "../../types.js";
 import type { Compiler, Evaluate } from "../compiler.js";
+import { compileKey } from "./entities.js";
 
 export function compileCall(call: ExprOf<"call">, c: Compiler): Evaluate {
   const definition = c.functions.find(call.name) as FunctionDefinition;
   const [first] = call.arguments;
-  const accessor = isEntity(first) ? ACCESSORS[`${call.name} ${first.holds}`] : undefined;
-  if (accessor !== undefined) {
-    const { slot } = first as Variable;
-    return (row, run) => (row[slot] === null ? null : accessor(row[slot] as Key, run.graph));
+  const entity = compileKey(first);
+  const accessor = entity && ACCESSORS[`${call.name} ${entity.kind}`];
+  if (entity !== undefined && accessor !== undefined) {
+    return (row, run) => {
+      const key = entity.keyOf(row, run);
+      return key === null ? null : accessor(key, run.graph);
+    };
+  }
+  if (call.name === "size" && first?.kind === "variable" && first.holds === "edges") {
+    const { slot } = first;
+    return (row) => (row[slot] as readonly Key[] | null)?.length ?? null;
   }
   const values = call.arguments.map((argument, at) => {
     // range() declares no types, because openCypher requires it to check them at run time.

@@ -6,16 +6,15 @@ import { ListBuilder } from "../memory.js";
 import type { ExecutionState, Row } from "../state.js";
 import { elementOf, sliceOf } from "./access.js";
 import { asInteger } from "./calls.js";
+import { compileKey } from "./entities.js";
 
 export function compileCollection(
   expression: ExprOf<"index" | "slice" | "list" | "map" | "map-projection">,
   c: Compiler,
 ): Evaluate {
   switch (expression.kind) {
-    case "index": {
-      const [target, index] = [c.expression(expression.target), asInteger(expression.index, c)];
-      return (row, run) => elementOf(target(row, run), index(row, run), run);
-    }
+    case "index":
+      return compileIndex(expression, c);
     case "slice": {
       const target = c.expression(expression.target);
       const [from, to] = [expression.from, expression.to].map(
@@ -37,6 +36,19 @@ export function compileCollection(
     case "map-projection":
       return compileMapProjection(expression, c);
   }
+}
+
+function compileIndex(expression: ExprOf<"index">, c: Compiler): Evaluate {
+  const [target, index] = [c.expression(expression.target), asInteger(expression.index, c)];
+  const owner = compileKey(expression.target);
+  if (owner === undefined) return (row, run) => elementOf(target(row, run), index(row, run), run);
+  return (row, run) => {
+    const key = owner.keyOf(row, run);
+    const name = index(row, run);
+    return key !== null && typeof name === "string"
+      ? run.graph.propertyNamed(owner.kind, key, name)
+      : elementOf(target(row, run), name, run);
+  };
 }
 
 type Entries = (row: Row, run: ExecutionState) => Iterable<readonly [string, Value]>;

@@ -11,7 +11,7 @@ import {
 import { runtimeError } from "../../errors.js";
 import { wrongType } from "../../failures.js";
 import { Neighbors } from "../../graph/neighbors.js";
-import type { ExprOf, LabelList, Labels, Variable } from "../../planner/plan.js";
+import type { Expr, ExprOf, LabelList, Labels, Variable } from "../../planner/plan.js";
 import { isEntity } from "../../planner/seeks.js";
 import { contains } from "../../planner/traversal.js";
 import type { Compiler, Evaluate } from "../compiler.js";
@@ -27,12 +27,41 @@ export function compileVariable({ slot, holds }: Variable): Evaluate {
   return (row, { graph }) => (row[slot] === null ? null : graph.handle(holds, row[slot] as Key));
 }
 
+/** An expression that gives an entity, evaluated to its key without building the value. */
+export interface KeyExpression {
+  readonly kind: EntityKind;
+  readonly keyOf: (row: Row, run: ExecutionState) => Key | null;
+}
+
+export function compileKey(expression: Expr | undefined): KeyExpression | undefined {
+  if (expression?.kind === "call") {
+    const [edge] = expression.arguments;
+    const end = expression.name === "startNode" ? "source" : "target";
+    if ((end === "target" && expression.name !== "endNode") || !isEntity(edge)) return undefined;
+    const { slot, holds } = edge;
+    const keyOf: KeyExpression["keyOf"] = (row, { graph }) =>
+      row[slot] === null ? null : graph.livingEnd(row[slot] as Key, end);
+    return holds === "edge" ? { kind: "node", keyOf } : undefined;
+  }
+  if (!isEntity(expression)) return undefined;
+  const { slot } = expression;
+  return { kind: expression.holds, keyOf: (row) => row[slot] as Key | null };
+}
+
 export function compileProperty({ target, key }: ExprOf<"property">, c: Compiler): Evaluate {
   if (isEntity(target)) {
     const { slot } = target;
     const column = c.column(target.holds, key);
     return (row, run) => {
       const entity = row[slot] as Key | null;
+      return entity === null ? null : run.graph.property(entity, column);
+    };
+  }
+  const owner = compileKey(target);
+  if (owner !== undefined) {
+    const column = c.column(owner.kind, key);
+    return (row, run) => {
+      const entity = owner.keyOf(row, run);
       return entity === null ? null : run.graph.property(entity, column);
     };
   }
@@ -77,9 +106,7 @@ export function compileHasLabels(
     if (value === null) return null;
     if (value instanceof EdgeValue) return test([value.type], row, run);
     if (!(value instanceof NodeValue)) throw wrongType("Node or Relationship", value, at);
-    const key = run.graph.keyOf(value);
-    const names = key === undefined ? run.graph.living(value).labels : run.graph.labels(key);
-    return test(names ?? run.graph.refuseDeleted("node", value.id), row, run);
+    return test(run.graph.labelsOf(value), row, run);
   };
 }
 
@@ -175,8 +202,8 @@ export function compilePath({ start, edges }: ExprOf<"path">): Evaluate {
     const path = { nodes: [graph.handle("node", node) as NodeValue], edges: [] as EdgeValue[] };
     for (const { slot } of edges) {
       for (const edge of edgeKeys(row[slot] as Value)) {
-        const { source, target } = graph.ends(edge);
-        node = source === node ? target : source;
+        const source = graph.end(edge, "source");
+        node = source === node ? graph.end(edge, "target") : source;
         path.edges.push(graph.handle("edge", edge) as EdgeValue);
         path.nodes.push(graph.handle("node", node) as NodeValue);
       }

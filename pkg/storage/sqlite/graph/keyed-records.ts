@@ -1,9 +1,10 @@
-import type { Entity, RecordSource } from "../../cache/cached-records.js";
+import type { Entity, RecordSource, Visitor } from "../../cache/cached-records.js";
 import { contentHash } from "../../canonical.js";
 import { verifyEdge, verifyNode } from "../../graph/records.js";
 import { corruptionError, guardRead, isCorruption } from "../../integrity/corruption.js";
 import type { Key, KeyedEdge, SourceNode } from "../../keyed-graph.js";
 import type { Connection, Statement } from "../connection.js";
+import { keyList, parseKeys } from "./key-list.js";
 import { linkChecksum } from "./link-checksum.js";
 import { type PackedProperties, unseal } from "./sealed-properties.js";
 import { propertiesText, SEALED_MARKER, type StoredProperties } from "./stored-properties.js";
@@ -33,6 +34,9 @@ interface Table {
 
 /** A record as the text that its hash covers: kind, id, …, labels, properties and version. */
 class HashedText implements Entity {
+  source: Key | undefined;
+  target: Key | undefined;
+
   constructor(
     readonly text: string,
     readonly labels: readonly string[],
@@ -40,7 +44,22 @@ class HashedText implements Entity {
   ) {}
 
   get id(): string {
-    return copyOf(this.text.slice(2, this.text.indexOf("\0", 2)));
+    return this.#field(1);
+  }
+
+  get from(): string {
+    return this.#field(2);
+  }
+
+  get to(): string {
+    return this.#field(3);
+  }
+
+  #field(number: number): string {
+    const { text } = this;
+    let start = 2;
+    for (let at = 1; at < number; at += 1) start = text.indexOf("\0", start) + 1;
+    return copyOf(text.slice(start, text.indexOf("\0", start)));
   }
 }
 
@@ -85,7 +104,7 @@ abstract class KeyedRecords<Row, Found extends Entity> implements RecordSource<F
     return guardRead(() => this.#read(key));
   }
 
-  visit(from: Key, to: Key, visitor: (key: Key, entity: Entity | undefined) => void): boolean {
+  visit(from: Key, to: Key, visitor: Visitor): boolean {
     const text = unlessCorrupt(() => this.#range.get(from, to) as string | null);
     if (text === undefined) return false;
     for (let at = 0; text !== null && at < text.length; ) {
@@ -188,13 +207,43 @@ export class KeyedNodes extends KeyedRecords<NodeRow, SourceNode> {
   }
 }
 
+const ENDS = keyList(
+  "source, token, target, link",
+  "SELECT source, token, target, link FROM edges WHERE key >= ? AND key < ? ORDER BY key",
+);
+const END_FIELDS = 4;
+
 export class KeyedEdges extends KeyedRecords<EdgeRow, KeyedEdge> {
+  readonly #connection: Connection;
+  #ends: Statement | undefined;
+
   constructor(connection: Connection) {
     super(connection, {
       name: "edges",
       columns: "from_id, to_id, type, source, token, target, link",
       hashed: "'e', id, from_id, to_id, type",
       parseLabels: (type) => [type],
+    });
+    this.#connection = connection;
+  }
+
+  /** The hash does not cover the keys of the ends, which have their own checksum. */
+  override visit(from: Key, to: Key, visitor: Visitor, withEnds = false): boolean {
+    if (!withEnds) return super.visit(from, to, visitor);
+    const links = unlessCorrupt(() => {
+      this.#ends ??= this.#connection.prepare(ENDS).pluck();
+      return parseKeys(this.#ends.get(from, to));
+    });
+    if (links === undefined) return false;
+    let at = 0;
+    return super.visit(from, to, (key, entity) => {
+      const [source = 0, token = 0, target = 0, link] = links.slice(at, at + END_FIELDS);
+      at += END_FIELDS;
+      if (entity instanceof HashedText) {
+        entity.source = source;
+        entity.target = target;
+      }
+      visitor(key, linkChecksum(key, source, token, target) === link ? entity : undefined);
     });
   }
 

@@ -5,7 +5,7 @@ import { CachedRecords } from "../../cache/cached-records.js";
 import { CachedSeeks } from "../../cache/cached-seeks.js";
 import { CachedVectors } from "../../cache/cached-vectors.js";
 import type { ReadCache } from "../../cache/read-cache.js";
-import { LABELS } from "../../cache/record-page.js";
+import { FROM, LABELS, SOURCE, TARGET, TO } from "../../cache/record-page.js";
 import { valueKeyOfText } from "../../canonical.js";
 import type { GraphSource, RangeEntry, RangeSeek, SourceNode } from "../../graph-source.js";
 import { dimensionsOf, similarityOf } from "../../index/index-config.js";
@@ -146,6 +146,14 @@ export class SqliteKeyedGraph implements KeyedGraph {
 
   types(edge: Key): readonly string[] {
     return (this.edges.get(LABELS, edge) as readonly string[] | null) ?? NO_LABELS;
+  }
+
+  end(edge: Key, end: "source" | "target"): Key {
+    return this.edges.get(end === "source" ? SOURCE : TARGET, edge) as Key;
+  }
+
+  endId(edge: Key, end: "source" | "target"): string {
+    return this.edges.get(end === "source" ? FROM : TO, edge) as string;
   }
 
   typeKey(type: string): number {
