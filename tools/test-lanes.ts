@@ -20,6 +20,7 @@ export const SLOW_UNITS = [
   "cmd/nornicctl/commands/offline.test.ts",
   "cmd/testing/simulate.test.ts",
   "pkg/cypher/engine.test.ts",
+  "pkg/cypher/executor/batches/batches.test.ts",
   "pkg/cypher/executor/memory.test.ts",
   "pkg/cypher/functions/fulltext.test.ts",
   "pkg/cypher/graph/linear-writes.test.ts",

@@ -44,6 +44,8 @@ export interface KeyedGraph {
   scanNodes(label: string | undefined, after: Key, limit: number): KeyPage<Key>;
   /** Relationships in key order, as three keys each: relationship, source and target. */
   scanEdges(type: string | undefined, after: Key, limit: number): KeyPage<Key>;
+  /** Like `scanEdges`, without the ends, for a statement that reads the properties of them all. */
+  scanEdgeKeys(type: string | undefined, after: Key, limit: number): KeyPage<Key>;
   /**
    * Sets `into` to a node's relationships in one direction, ordered by type, other end and key.
    * If `into.next` is then set, a further call continues there.
@@ -99,11 +101,23 @@ export interface EntityTable<Entity> {
   id(key: Key): string;
   /** Ask for all columns of a statement first, so that they are loaded in one pass. */
   column(property: string): ColumnReader;
+  /** The lists that `labels` or `types` gives. */
+  readonly labelColumn: ColumnReader;
+  /** Counts the records that have been read singly from the store. */
+  loads(): number;
 }
+
+/** A larger value is not cached, but read from the store each time. */
+export const COLUMN_VALUE_BYTES_MAX = 1_024;
 
 export interface ColumnReader {
   /** Null if the entity lacks the property. */
   get(key: Key): Value;
+  /**
+   * Reads the values of the first `count` keys. A null key gives null.
+   * @returns false, having read only some, if one exceeds `COLUMN_VALUE_BYTES_MAX`
+   */
+  getAll(keys: readonly (Key | null)[], count: number, into: Value[]): boolean;
 }
 
 export interface VectorColumn {

@@ -5,8 +5,9 @@ import type { PropertyColumn } from "../graph/graph-view.js";
 import type { Expr, Pipeline, Step, StepOf, Variable } from "../planner/plan.js";
 import { isEntity } from "../planner/seeks.js";
 import { contains, forEachBackwards, variablesIn } from "../planner/traversal.js";
+import { type BatchedStep, compileSegment } from "./batches/segment.js";
 import type { Compiler, CursorFactory, Evaluate, Live, Test } from "./compiler.js";
-import { argument, type Operator, ROW } from "./cursor.js";
+import { argument, type Operator, ROW, type Signal } from "./cursor.js";
 import { compileExpression } from "./expressions/expressions.js";
 import { comparedProperties, withPackedVectors } from "./expressions/vectors.js";
 import { compileAggregation } from "./operators/aggregation.js";
@@ -57,7 +58,7 @@ export interface CompiledPlan extends PlanShape {
 }
 
 type OperatorCompilers = {
-  readonly [Op in Exclude<Step["op"], "match">]: (
+  readonly [Op in Exclude<Step["op"], "match" | "type-scan" | "intersect" | "expand-count">]: (
     step: StepOf<Op>,
     c: Compiler,
     live: Live,
@@ -189,6 +190,7 @@ function compilePipeline(pipeline: Pipeline, c: Compiler, afterEach?: Operator):
       if (!firsts.has(slot)) firsts.set(slot, { variable, at });
   });
   const operators: Operator[] = [];
+  let segment: BatchedStep[] = [];
   forEachBackwards(pipeline, (at, usedLater) => {
     const step = steps[at] as Step;
     const boundBefore = (end: number, slots: Iterable<number>): Variable[] =>
@@ -200,17 +202,32 @@ function compilePipeline(pipeline: Pipeline, c: Compiler, afterEach?: Operator):
       before: () => boundBefore(at, [...usedLater, ...variablesIn(step).keys()]),
       after: () => boundBefore(at + 1, usedLater),
     };
-    operators[at] = OPERATORS[step.op as keyof OperatorCompilers](step as never, c, live);
+    if (!step.isBatched) {
+      const compile = OPERATORS[step.op as keyof OperatorCompilers];
+      const own = compile(step as never, c, live);
+      const operator: Operator = afterEach ? (input, run) => afterEach(own(input, run), run) : own;
+      operators.unshift(profiled(step, operator));
+      return;
+    }
+    segment.unshift({ step, before: live.before(), after: live.after() });
+    const previous = steps[at - 1];
+    if (previous?.isBatched && previous.op !== "aggregation") return;
+    const end = at + segment.length;
+    const last = steps[end - 1] as Step;
+    const consumer = steps.slice(end).find(({ op }) => op !== "projection");
+    const operator = compileSegment(segment, consumer, c);
+    operators.unshift(last.op === "aggregation" ? profiled(last, operator) : operator);
+    segment = [];
   });
-  return (run) =>
-    operators.reduce((input, operator, at) => {
-      const own = operator(input, run);
-      const cursor = afterEach?.(own, run) ?? own;
-      const { profiler } = run;
-      if (profiler === undefined) return cursor;
-      return {
-        open: cursor.open,
-        next: () => profiler.measure(steps[at] as Step, () => cursor.next(), ROW),
-      };
-    }, argument());
+  return (run) => operators.reduce((input, operator) => operator(input, run), argument());
+}
+
+function profiled(step: Step, operator: Operator): Operator {
+  return (input, run) => {
+    const cursor = operator(input, run);
+    const { profiler } = run;
+    if (profiler === undefined) return cursor;
+    const rowsOf = (signal: Signal): number => (signal === ROW ? 1 : 0);
+    return { open: cursor.open, next: () => profiler.measure(step, () => cursor.next(), rowsOf) };
+  };
 }

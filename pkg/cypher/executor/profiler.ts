@@ -13,9 +13,9 @@ export class Profiler {
 
   /**
    * Runs a call of a step's cursor. Its hits exclude those of the cursors that it calls.
-   * @param row - the result that stands for a row
+   * @param rowsOf - the rows that a result stands for
    */
-  measure<T>(step: Step, next: () => T, row: T): T {
+  measure<T>(step: Step, next: () => T, rowsOf: (result: T) => number): T {
     const counts = this.steps.get(step) ?? { rows: 0, dbHits: 0 };
     this.steps.set(step, counts);
     const before = this.#reads.hits - this.#assigned;
@@ -23,7 +23,7 @@ export class Profiler {
     const own = this.#reads.hits - this.#assigned - before;
     this.#assigned += own;
     counts.dbHits += own;
-    if (signal === row) counts.rows += 1;
+    counts.rows += rowsOf(signal);
     return signal;
   }
 }

@@ -5,6 +5,7 @@ import { runtimeError } from "../errors.js";
 import { GraphView, type PropertyColumn } from "../graph/graph-view.js";
 import type { WriteSet } from "../graph/write-set.js";
 import { CYPHER_LIMITS } from "../limits.js";
+import type { Step } from "../planner/plan.js";
 import { MemoryTracker, Reservation } from "./memory.js";
 import { Profiler } from "./profiler.js";
 
@@ -52,6 +53,8 @@ export class ExecutionState {
   readonly sortedRows: number[] = [];
   /** A lenient test has failed with an error. */
   hasDeferredError = false;
+  /** For a running sort or join: false for a value of its `runtimeFilter` that it would discard. */
+  runtimeFilters: Map<Step, (value: Value) => boolean> | undefined;
   /** Set before a pause in which the caller commits the write set. */
   commitWanted = false;
   /** Why that commit did not happen. */
@@ -82,13 +85,24 @@ export class ExecutionState {
     return this.#earlierSteps + this.#steps + this.probes + this.writeSet.work - this.#workBefore;
   }
 
+  setRuntimeFilter(step: Step, accepts: (value: Value) => boolean): void {
+    this.runtimeFilters ??= new Map();
+    this.runtimeFilters.set(step, accepts);
+  }
+
   random(): Value {
     return float(this.context.random());
   }
 
-  /** Counts a step. True once in a while, when the caller should pause. */
-  isDue(): boolean {
-    if (++this.#steps < CYPHER_LIMITS.stepsPerPause) return false;
+  /** Counts steps for a caller that cannot pause itself. True if it should return to one that can. */
+  addSteps(steps: number): boolean {
+    this.#steps += steps;
+    return this.#steps >= CYPHER_LIMITS.stepsPerPause;
+  }
+
+  /** Counts steps. True once in a while, when the caller should pause. */
+  isDue(steps = 1): boolean {
+    if (!this.addSteps(steps)) return false;
     this.#earlierSteps += this.#steps;
     this.#steps = 0;
     return true;

@@ -15,7 +15,11 @@ const node = { name: "node", kinds: ["node"] } as const;
 const relationship = { name: "relationship", kinds: ["edge"] } as const;
 const path = { name: "path", kinds: ["path"] } as const;
 
-function endOf(edge: EdgeValue, end: "source" | "target", { graph, writeSet }: ExecutionState): Value {
+function endOf(
+  edge: EdgeValue,
+  end: "source" | "target",
+  { graph, writeSet }: ExecutionState,
+): Value {
   const own = graph.keyOf(edge);
   const key =
     own === undefined

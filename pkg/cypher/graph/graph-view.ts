@@ -1,12 +1,14 @@
-import type {
-  ColumnReader,
-  EntityKind,
-  Key,
-  KeyedGraph,
+import {
+  COLUMN_VALUE_BYTES_MAX,
+  type ColumnReader,
+  type EntityKind,
+  type Key,
+  type KeyedGraph,
 } from "../../storage/keyed-graph.js";
 import {
   EdgeValue,
   edgeFromStored,
+  estimateBytes,
   isList,
   isMap,
   NodeValue,
@@ -99,6 +101,51 @@ export class GraphView {
       if (entry !== undefined) return entry.value.properties.get(name) ?? null;
     }
     return (this.#readers[column] as ColumnReader).get(key);
+  }
+
+  /**
+   * Like `property`, for the first `count` keys.
+   * @returns false if an entity has been deleted, or a value is too large to hold many like it
+   */
+  properties(keys: readonly (Key | null)[], count: number, column: number, into: Value[]): boolean {
+    if (this.#writeSet.isPassThrough) {
+      this.#writeSet.hits += count;
+      return (this.#readers[column] as ColumnReader).getAll(keys, count, into);
+    }
+    const { entity } = this.#columns[column] as PropertyColumn;
+    for (let at = 0; at < count; at += 1) {
+      const key = keys[at] as Key | null;
+      if (key !== null && this.isDeleted(entity, key)) return false;
+      const value = key === null ? null : this.property(key, column);
+      if (estimateBytes(value) > COLUMN_VALUE_BYTES_MAX) return false;
+      into[at] = value;
+    }
+    return true;
+  }
+
+  /** Like `labels` or `types`, for the first `count` keys. @returns false if a node has been deleted */
+  labelLists(
+    kind: EntityKind,
+    keys: readonly (Key | null)[],
+    count: number,
+    into: Value[],
+  ): boolean {
+    if (this.#writeSet.isPassThrough) {
+      this.#writeSet.hits += kind === "node" ? count : 0;
+      return this.#table(kind).labelColumn.getAll(keys, count, into);
+    }
+    for (let at = 0; at < count; at += 1) {
+      const key = keys[at] as Key | null;
+      const names = key === null ? null : kind === "node" ? this.labels(key) : this.types(key);
+      if (names === undefined) return false;
+      into[at] = names;
+    }
+    return true;
+  }
+
+  /** The records that the snapshot has read singly, because the cache did not have them. */
+  get loads(): number {
+    return this.keyed.nodes.loads() + this.keyed.edges.loads();
   }
 
   /** Like `property`, for a name that is known only at run time. */

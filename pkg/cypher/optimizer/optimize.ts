@@ -4,6 +4,7 @@ import type { Pipeline, Step, Variable } from "../planner/plan.js";
 import { PLANNING_RULES } from "../planner/rules.js";
 import { hasEffects, slotsIn, transform } from "../planner/traversal.js";
 import { automaticIndex } from "./automatic-index.js";
+import { BATCH_RULES, inBatches } from "./batches.js";
 import { bidirectionalSearch } from "./bidirectional-search.js";
 import { countDegree } from "./count-degree.js";
 import { countStore } from "./count-store.js";
@@ -12,9 +13,9 @@ import { indexOrder } from "./index-order.js";
 import { mapSortKeys } from "./map-sort-keys.js";
 import { mergeCreates } from "./merge-creates.js";
 import { mergeMatches } from "./merge-matches.js";
+import { pathLength } from "./path-length.js";
 import { pathPredicates } from "./path-predicates.js";
 import { planMatches } from "./plan-matches.js";
-import { pathLength } from "./path-length.js";
 import { pruneVariables } from "./prune-variables.js";
 import { pruningExpand } from "./pruning-expand.js";
 import { pushPredicates } from "./push-predicates.js";
@@ -55,6 +56,7 @@ export const RULE_NAMES = [
   ...PLANNING_RULES,
   "count-degree",
   "automatic-index",
+  ...BATCH_RULES,
 ] as const;
 
 export type RuleName = (typeof RULE_NAMES)[number];
@@ -110,7 +112,12 @@ export function optimize(
   };
   const planned = planPipeline(logical, { runs: 1, isInWrite: false, outer: () => [] });
   const plan = disabled.has("automatic-index") ? planned : automaticIndex(planned);
-  return disabled.has("count-degree") ? plan : countDegree(plan);
+  const counted = disabled.has("count-degree") ? plan : countDegree(plan);
+  if (disabled.has("batches")) return counted;
+  return inBatches(counted, {
+    uses: (rule) => !disabled.has(rule),
+    relationships: () => model.count("edge"),
+  });
 }
 
 /** @param rows - the estimated input rows of the step */

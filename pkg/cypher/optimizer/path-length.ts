@@ -49,12 +49,19 @@ function withLengths(step: Step, paths: Paths): Step {
   // A path is null exactly if its relationships are.
   const calls = replaced.calls.map((call) => {
     const path = call.name === "count" && !call.isDistinct ? pathOf(call.value) : undefined;
-    return path === undefined ? call : { ...call, value: path.isOptional ? path.edges[0] : undefined };
+    return path === undefined
+      ? call
+      : { ...call, value: path.isOptional ? path.edges[0] : undefined };
   });
   return { ...replaced, calls };
 }
 
-function lengthOf(edges: readonly Variable[], added: number, isOptional: boolean, at: number): Expr {
+function lengthOf(
+  edges: readonly Variable[],
+  added: number,
+  isOptional: boolean,
+  at: number,
+): Expr {
   const common = { type: INTEGER, at };
   const lists = edges.filter(({ holds }) => holds !== "edge");
   const fixed: Expr = { ...common, kind: "literal", value: added + edges.length - lists.length };
@@ -69,7 +76,13 @@ function lengthOf(edges: readonly Variable[], added: number, isOptional: boolean
     fixed,
   );
   if (!isOptional) return length;
-  const when: Expr = { kind: "is-null", operand: edges[0] as Variable, negated: true, type: BOOLEAN, at };
+  const when: Expr = {
+    kind: "is-null",
+    operand: edges[0] as Variable,
+    negated: true,
+    type: BOOLEAN,
+    at,
+  };
   const branches = [{ when, result: length }];
   return { ...common, kind: "case", subject: undefined, branches, otherwise: undefined };
 }

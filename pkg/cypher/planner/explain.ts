@@ -260,6 +260,25 @@ function describePatternStep(step: Step): readonly [operator: string, details: s
       return ["ProjectEndpoints", describeConnection(step.relationship)];
     case "expand":
       return [`Expand(${mode})`, describeConnection(step.relationship, step.isForward)];
+    case "type-scan":
+      return step.types === undefined
+        ? ["AllRelationshipsScan", nameOf(step.edge)]
+        : ["RelationshipTypeScan", `${nameOf(step.edge)}:${step.types.join("|")}`];
+    case "intersect":
+      return [
+        "Expand(Intersect)",
+        list([step.first, step.second], (hop) =>
+          describeConnection(hop.relationship, hop.isForward),
+        ),
+      ];
+    case "expand-count":
+      return [
+        "Expand(Count)",
+        [
+          describeConnection(step.relationship, step.isForward),
+          ...step.predicates.map(operand),
+        ].join(" AND "),
+      ];
     case "var-expand":
       return [`VarLengthExpand(${mode})`, describeConnection(step.relationship, step.isForward)];
     case "pruning-expand":

@@ -378,7 +378,11 @@ export interface Traversal {
   readonly isInto: boolean;
 }
 
-export type Step = { readonly estimatedRows?: number } & (ClauseStep | PatternStep);
+export type Step = {
+  readonly estimatedRows?: number;
+  /** It passes batches of rows, together with its neighbors that do. */
+  readonly isBatched?: boolean;
+} & (ClauseStep | PatternStep | BatchStep);
 
 export type StepOf<Op extends Step["op"]> = Extract<Step, { readonly op: Op }>;
 
@@ -398,6 +402,8 @@ type ClauseStep =
   /** With `top`, only the rows that these counts let through are kept. */
   | {
       readonly op: "sort";
+      /** The first key, for the batches before it to drop the rows that cannot pass. */
+      readonly runtimeFilter?: Expr;
       readonly keys: readonly SortKey[];
       readonly top?: readonly Count[];
       /** The slot of the variable whose index range supplies the order of the first key. */
@@ -555,6 +561,8 @@ type PatternStep =
   /** `build` runs once. Each input row is joined with its rows of equal keys, in their order. */
   | {
       readonly op: "hash-join";
+      /** The probe key, for the batches before it to drop the rows without a partner. */
+      readonly runtimeFilter?: Expr;
       readonly build: Pipeline;
       readonly buildKeys: readonly Expr[];
       readonly probeKeys: readonly Expr[];
@@ -567,4 +575,26 @@ type PatternStep =
       readonly names: readonly string[] | undefined;
       readonly results: readonly Variable[];
     };
+
+/** A single relationship, traversed from a known node. */
+interface Expansion {
+  readonly relationship: Relationship;
+  readonly isForward: boolean;
+}
+
+/** The steps that exist only on batches. */
+type BatchStep =
+  /** The relationships with any of the types, or all of them, without their ends. */
+  | { readonly op: "type-scan"; readonly edge: Variable; readonly types: Adjacency["types"] }
+  /** Binds the relationships that lead from two known nodes to a common one. */
+  | { readonly op: "intersect"; readonly first: Expansion; readonly second: Expansion }
+  /** Binds nothing. It weights each row, for an aggregation, by the rows that an expansion would yield. */
+  | ({
+      readonly op: "expand-count";
+      /** They read only the relationship and its ends. */
+      readonly predicates: readonly Expr[];
+      /** The relationships that the row has used, and that are not counted. */
+      readonly excluded: readonly Relationship[];
+    } & Expansion);
+
 export const REVERSED = { out: "in", in: "out", both: "both" } as const;

@@ -113,6 +113,11 @@ export class KeyedReadRecorder implements KeyedGraph {
     return page;
   }
 
+  scanEdgeKeys(type: string | undefined, after: Key, limit: number): KeyPage<Key> {
+    this.#reads.predicate(type === undefined ? P.edgeAdded : P.type(type));
+    return this.#found("edge", this.#graph.scanEdgeKeys(type, after, limit));
+  }
+
   links(node: Key, type: number, isOutgoing: boolean, into: Links): void {
     this.#adjacency(node);
     this.#graph.links(node, type, isOutgoing, into);
@@ -238,6 +243,13 @@ function recording<Entity>(
     onRead(key);
     return result;
   };
+  const recorded = (column: ColumnReader): ColumnReader => ({
+    get: (key) => read(key, column.get(key)),
+    getAll: (keys, count, into) => {
+      for (const key of keys.slice(0, count)) if (key !== null) onRead(key);
+      return column.getAll(keys, count, into);
+    },
+  });
   return {
     find: (id) => {
       const key = table.find(id);
@@ -247,9 +259,8 @@ function recording<Entity>(
     record: (key) => read(key, table.record(key)),
     // An id never changes, and whatever produced the key has been recorded.
     id: (key) => table.id(key),
-    column: (property): ColumnReader => {
-      const column = table.column(property);
-      return { get: (key) => read(key, column.get(key)) };
-    },
+    column: (property) => recorded(table.column(property)),
+    labelColumn: recorded(table.labelColumn),
+    loads: () => table.loads(),
   };
 }

@@ -1,10 +1,25 @@
 import type { JsonObject, JsonValue } from "../../base/index.js";
-import { fromStored, storedName, type Value } from "../../values/index.js";
-import type { ColumnReader, EntityTable, Key } from "../keyed-graph.js";
+import { estimateBytes, fromStored, storedName, type Value } from "../../values/index.js";
+import {
+  COLUMN_VALUE_BYTES_MAX,
+  type ColumnReader,
+  type EntityTable,
+  type Key,
+  type KeyPage,
+} from "../keyed-graph.js";
 import { PageView } from "./page-view.js";
 import type { PropertyReader } from "./property-reader.js";
 import type { ReadCache, RecordTable } from "./read-cache.js";
-import { type Cell, Column, FIRST_PROPERTY, ID, LABELS, RecordPage, SOURCE, TARGET } from "./record-page.js";
+import {
+  type Cell,
+  Column,
+  FIRST_PROPERTY,
+  ID,
+  LABELS,
+  RecordPage,
+  SOURCE,
+  TARGET,
+} from "./record-page.js";
 
 /** What the columns are made from. A relationship's labels are its type. */
 export interface Entity {
@@ -69,6 +84,7 @@ const PAGE_BYTES = 512;
 /** The nodes or the relationships of one snapshot, read through the cache. */
 export class CachedRecords<E extends Entity> implements EntityTable<E> {
   readonly view: PageView<RecordPage>;
+  readonly labelColumn: ColumnReader = new Reader(this, LABELS);
   readonly #cache: ReadCache;
   readonly #table: RecordTable;
   readonly #source: RecordSource<E>;
@@ -76,6 +92,7 @@ export class CachedRecords<E extends Entity> implements EntityTable<E> {
   /** The columns that the snapshot's statements use. */
   #wanted: number[] = [];
   #recent: (Loaded<E> | undefined)[] | undefined;
+  #loads = 0;
 
   constructor(cache: ReadCache, table: RecordTable, source: RecordSource<E>) {
     this.view = new PageView(cache, table);
@@ -114,12 +131,60 @@ export class CachedRecords<E extends Entity> implements EntityTable<E> {
     return this.#getSlowly(column, key);
   }
 
-  /** The nodes of a page that have a label; null if the cache does not know. */
-  keysWith(label: string | undefined, number: number): readonly Key[] | null {
-    const page = this.view.pages[number];
-    if (page === undefined || page.changedAt > this.view.sequence) return null;
+  /** @param keys - of entities that exist */
+  getAll(column: number, keys: readonly (Key | null)[], count: number, into: Value[]): boolean {
+    const { pages, scale, mask, sequence } = this.view;
+    const { clock } = this.#cache;
+    let number = -1;
+    let cells: Column | undefined;
+    for (let at = 0; at < count; at += 1) {
+      const key = keys[at] as Key | null;
+      if (key === null) {
+        into[at] = null;
+        continue;
+      }
+      if (((key * scale) | 0) !== number) {
+        number = (key * scale) | 0;
+        const page = pages[number];
+        cells = page !== undefined && page.changedAt <= sequence ? page.columns[column] : undefined;
+        if (page !== undefined) page.usedAt = clock;
+      }
+      let cell: Cell = cells?.shared ?? cells?.get(key & mask);
+      if (cell === undefined) {
+        cell = this.#getSlowly(column, key);
+        if (estimateBytes(cell) > COLUMN_VALUE_BYTES_MAX) return false;
+        number = -1;
+      }
+      into[at] = cell;
+    }
+    return true;
+  }
+
+  loads(): number {
+    return this.#loads;
+  }
+
+  /** The entities with a label or type in the rest of a page; undefined if the cache does not know. */
+  scan(label: string | undefined, after: Key): KeyPage<Key> | undefined {
+    const { pages, scale, mask, sequence } = this.view;
+    const number = ((after + 1) * scale) | 0;
+    const page = pages[number];
+    if (page?.columns[LABELS] === undefined || page.changedAt > sequence) return undefined;
     page.usedAt = this.#cache.clock;
-    return page.keysWith(label, number * page.size);
+    const all = page.keysWith(label, number * page.size);
+    if (all === null) return undefined;
+    const keys = (all[0] ?? Infinity) > after ? all : all.filter((key) => key > after);
+    return { keys, after: number * page.size + mask };
+  }
+
+  /** Caches some columns of the page of a key, because all of it is about to be read. */
+  prefetch(columns: readonly number[], key: Key): void {
+    const { view } = this;
+    const number = (key * view.scale) | 0;
+    for (const column of columns) this.#want(column);
+    const page = view.buffered(number) ?? view.pages[number];
+    if (columns.every((column) => page?.columns[column] !== undefined)) return;
+    if (view.isCurrent(number) && view.miss(number, view.mask + 1)) this.#build(number);
   }
 
   /** Brings the cache's copy of a changed record up to this snapshot. */
@@ -167,6 +232,7 @@ export class CachedRecords<E extends Entity> implements EntityTable<E> {
     this.#recent ??= new Array(RECENT);
     let loaded = this.#recent[key % RECENT];
     if (loaded?.key !== key) {
+      this.#loads += 1;
       loaded = new Loaded(key, this.#source.record(key));
       this.#recent[key % RECENT] = loaded;
     }
@@ -186,8 +252,8 @@ export class CachedRecords<E extends Entity> implements EntityTable<E> {
     const known = isCurrent ? view.pages[number] : undefined;
     const page = known ?? new RecordPage(size, isCurrent ? view.validFrom(number) : view.sequence);
     const missing = this.#wanted.filter((one) => page.columns[one] === undefined);
-    // A new page of nodes also pays for the key lists of label scans.
-    let bytes = known === undefined ? (this.#hasLabels ? 8 * size : 0) + PAGE_BYTES : 0;
+    // The column of labels or types also pays for the key lists of scans.
+    let bytes = (known === undefined ? PAGE_BYTES : 0) + (missing.includes(LABELS) ? 8 * size : 0);
     const columns = missing.map(() => new Column());
     const visitor: Visitor = (key, entity) => {
       const loaded = entity && new Loaded(key, entity);
@@ -225,5 +291,9 @@ class Reader<E extends Entity> implements ColumnReader {
 
   get(key: Key): Value {
     return this.records.get(this.column, key);
+  }
+
+  getAll(keys: readonly (Key | null)[], count: number, into: Value[]): boolean {
+    return this.records.getAll(this.column, keys, count, into);
   }
 }

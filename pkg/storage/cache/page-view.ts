@@ -45,12 +45,12 @@ export class PageView<P extends Page> {
     return this.#cache.validFrom(this.#table, number);
   }
 
-  /** Counts a read from the store. @returns whether the page should be built instead */
-  miss(number: number): boolean {
+  /** Counts reads from the store. @returns whether the page should be built instead */
+  miss(number: number, reads = 1): boolean {
     const { missesToCache, missesToBuffer, buildsMax } = this.#cache.tuning;
     const isCurrent = this.isCurrent(number);
     const misses = isCurrent ? this.#table.misses : this.#misses;
-    const count = (misses[number] ?? 0) + 1;
+    const count = (misses[number] ?? 0) + reads;
     // A snapshot that has needed several pages, or the one before, is likely to read all of this one.
     const isBulk =
       (this.#buffered.size >= BULK_PAGES && !this.#hasEvicted) || number === this.#lastBuilt + 1;

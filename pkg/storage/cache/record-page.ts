@@ -1,9 +1,7 @@
 import { estimateBytes, type Value } from "../../values/index.js";
-import type { Key } from "../keyed-graph.js";
+import { COLUMN_VALUE_BYTES_MAX, type Key } from "../keyed-graph.js";
 import { Page } from "./page.js";
 
-/** A larger value is read from the store each time. */
-const VALUE_BYTES_MAX = 1_024;
 const COLUMN_BYTES = 128;
 
 /** A cached value; undefined if it must be read from the store. */
@@ -21,6 +19,8 @@ export const FIRST_PROPERTY = 6;
 
 /** One column of a page. Numbers are stored unboxed until it gets any other value. */
 export class Column {
+  /** The interned value that all entities of the page have, if there is one. Reading it misses no CPU cache. */
+  shared: Cell;
   /** NaN stands for null. */
   #numbers: Float64Array | undefined;
   #cells: Cell[] | undefined;
@@ -39,6 +39,7 @@ export class Column {
   set(offset: number, cell: Cell, size: number, isShared: boolean): number {
     const isEmpty = this.#numbers === undefined && this.#cells === undefined;
     if (isEmpty && cell === null) return 0;
+    if (isShared && cell !== null) this.shared = isEmpty || cell === this.shared ? cell : undefined;
     const allocated = isEmpty ? 8 * size + COLUMN_BYTES : 0;
     if (this.#cells === undefined && (cell === null || Number.isFinite(cell))) {
       this.#numbers ??= new Float64Array(size).fill(Number.NaN);
@@ -50,8 +51,8 @@ export class Column {
       : Array.from({ length: size }, (_, at) => this.get(at));
     this.#numbers = undefined;
     const bytes = cell === undefined || isShared ? 0 : estimateBytes(cell);
-    this.#cells[offset] = bytes > VALUE_BYTES_MAX ? undefined : cell;
-    return allocated + (bytes > VALUE_BYTES_MAX ? 0 : bytes);
+    this.#cells[offset] = bytes > COLUMN_VALUE_BYTES_MAX ? undefined : cell;
+    return allocated + (bytes > COLUMN_VALUE_BYTES_MAX ? 0 : bytes);
   }
 }
 
@@ -73,9 +74,9 @@ export class RecordPage extends Page {
   }
 
   /**
-   * The page's nodes with a label, or all of them.
+   * The page's entities with a label or type, or all of them.
    * @param first - the key at offset 0
-   * @returns null if the labels of some node are not cached
+   * @returns null if the labels of some entity are not cached
    */
   keysWith(label: string | undefined, first: Key): readonly Key[] | null {
     let keys = this.#keysByLabel.get(label);

@@ -120,7 +120,7 @@ function remembered(test: LabelTest): LabelTest {
   };
 }
 
-function labelTest(expression: Labels, c: Compiler): LabelTest {
+export function labelTest(expression: Labels, c: Compiler): LabelTest {
   switch (expression.kind) {
     case "name":
       return (labels) => labels.includes(expression.name);

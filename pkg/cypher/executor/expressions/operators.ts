@@ -19,7 +19,7 @@ import type { Compiler, Evaluate } from "../compiler.js";
 import { compileIn } from "./membership.js";
 import { type Matches, toMatches } from "./regular-expression.js";
 
-type Combine = (left: Value, right: Value) => Value;
+export type Combine = (left: Value, right: Value) => Value;
 
 export function compileNot({ operand, at }: ExprOf<"not">, c: Compiler): Evaluate {
   const evaluate = c.expression(operand);
@@ -101,7 +101,7 @@ function combined(one: Evaluate, other: Evaluate, combine: Combine, at: number):
   };
 }
 
-const ARITHMETIC: Readonly<Partial<Record<BinaryOperator, Combine>>> = {
+export const ARITHMETIC: Readonly<Partial<Record<BinaryOperator, Combine>>> = {
   "+": add,
   "||": concatenate,
   "-": subtract,
@@ -135,7 +135,7 @@ const text =
   (left, right) =>
     typeof left === "string" && typeof right === "string" ? holds(left, right) : null;
 
-const TESTS: Readonly<Partial<Record<BinaryOperator, Combine>>> = {
+export const TESTS: Readonly<Partial<Record<BinaryOperator, Combine>>> = {
   "=": isEqual,
   "<>": (left, right) => {
     const equal = isEqual(left, right);

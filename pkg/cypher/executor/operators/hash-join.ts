@@ -26,10 +26,8 @@ interface Table {
 }
 
 /** The join's predicates are tested again on each pair, so keys only have to agree for equal values. */
-export function compileHashJoin(
-  { build, buildKeys, probeKeys, isReused }: StepOf<"hash-join">,
-  c: Compiler,
-): Operator {
+export function compileHashJoin(step: StepOf<"hash-join">, c: Compiler): Operator {
+  const { build, buildKeys, probeKeys, isReused } = step;
   const create = c.local(c.pipeline(build));
   const [keyOf, probe] = [compileKey(buildKeys, c), compileKey(probeKeys, c)];
   const fill = function* (table: Table, run: ExecutionState): Pauses {
@@ -45,6 +43,8 @@ export function compileHashJoin(
       rows.push();
     });
     table.isBuilt = true;
+    if (step.runtimeFilter !== undefined)
+      run.setRuntimeFilter(step, (value) => positions.has(groupingKey(value)));
   };
   const join = function* (table: Table, input: Cursor, run: ExecutionState): Signals {
     const { rows, positions } = table;
@@ -66,6 +66,7 @@ export function compileHashJoin(
     } finally {
       if (!(isReused && table.isBuilt)) {
         table.isBuilt = false;
+        run.runtimeFilters?.delete(step);
         positions.clear();
         rows.clear();
         table.memory.release();

@@ -4,7 +4,7 @@ import { compileLookup } from "../automatic-index.js";
 import type { Compiler } from "../compiler.js";
 import type { Operator } from "../cursor.js";
 import type { ExecutionState } from "../state.js";
-import { distinctKeys, keyScan, paged, withWrites } from "./key-scan.js";
+import { distinctKeys, keyScan, type Pages, paged, withWrites } from "./key-scan.js";
 
 export function compileNodeScan(
   { node, labels, lookup }: StepOf<"node-scan">,
@@ -17,13 +17,14 @@ export function compileNodeScan(
       return prepared?.index.find(prepared.values) ?? scanNodes(labels[0], run);
     });
   }
-  return keyScan(node, (run) =>
-    labels.length < 2
-      ? scanNodes(labels[0], run)
-      : distinctKeys(
-          labels.map((label) => scanNodes(label, run)),
-          run,
-        ),
+  return keyScan(node, (run) => scanLabels(labels, run));
+}
+
+export function scanLabels(labels: readonly string[], run: ExecutionState): Pages {
+  if (labels.length < 2) return scanNodes(labels[0], run);
+  return distinctKeys(
+    labels.map((label) => scanNodes(label, run)),
+    run,
   );
 }
 

@@ -1,5 +1,5 @@
 import { order, type Value } from "../../../values/index.js";
-import type { StepOf } from "../../planner/plan.js";
+import type { SortKey, StepOf } from "../../planner/plan.js";
 import type { Compiler, Evaluate, Live } from "../compiler.js";
 import { drain, generated, type Operator, PAUSE, ROW } from "../cursor.js";
 import { Reservation } from "../memory.js";
@@ -13,11 +13,8 @@ const SORTABLE_BYTES = 48;
 const SLACK_ROWS = 16;
 
 /** A stable sort. With `top` it keeps only the rows that can still be among the first. */
-export function compileSort(
-  { keys, top, presortedBy }: StepOf<"sort">,
-  c: Compiler,
-  live: Live,
-): Operator {
+export function compileSort(step: StepOf<"sort">, c: Compiler, live: Live): Operator {
+  const { keys, top, presortedBy } = step;
   const evaluates = keys.map(({ value }) => c.expression(value));
   const slots = live.after().map(({ slot }) => slot);
   const counts = top?.map((count) => compileCount(count, c));
@@ -47,6 +44,8 @@ export function compileSort(
         if (rows.length < 2 * most + SLACK_ROWS) return true;
         rows.sort(compare).length = most;
         worst = rows.at(-1);
+        if (worst !== undefined && step.runtimeFilter !== undefined)
+          run.setRuntimeFilter(step, notAfter(worst[0] as Value, keys[0] as SortKey));
         memory.release();
         rows.forEach(account);
         return true;
@@ -58,9 +57,19 @@ export function compileSort(
         yield ROW;
       }
     } finally {
+      run.runtimeFilters?.delete(step);
       memory.release();
     }
   });
+}
+
+function notAfter(bound: Value, { isDescending }: SortKey): (value: Value) => boolean {
+  const sign = isDescending ? -1 : 1;
+  return (value) => {
+    const difference =
+      typeof value === "number" && typeof bound === "number" ? value - bound : Number.NaN;
+    return (Number.isNaN(difference) ? order(value, bound) : difference) * sign <= 0;
+  };
 }
 
 function comparator(signs: readonly number[]): (left: Sortable, right: Sortable) => number {

@@ -161,13 +161,8 @@ export class SqliteKeyedGraph implements KeyedGraph {
   }
 
   scanNodes(label: string | undefined, after: Key, limit: number): KeyPage<Key> {
-    const { scale, mask } = this.nodes.view;
-    const number = ((after + 1) * scale) | 0;
-    const cached = this.nodes.keysWith(label, number);
-    if (cached !== null) {
-      const keys = (cached[0] ?? Infinity) > after ? cached : cached.filter((key) => key > after);
-      return { keys, after: number * (mask + 1) + mask };
-    }
+    const cached = this.nodes.scan(label, after);
+    if (cached !== undefined) return cached;
     const keys = guardRead(() =>
       parseKeys(
         label === undefined
@@ -199,6 +194,18 @@ export class SqliteKeyedGraph implements KeyedGraph {
       }
       return { keys, after: rows.length < limit ? last : (keys.at(-3) as Key) };
     });
+  }
+
+  scanEdgeKeys(type: string | undefined, after: Key, limit: number): KeyPage<Key> {
+    const cached = this.edges.scan(type, after);
+    if (cached !== undefined) return cached;
+    const first = guardRead(() => this.#prepared(NEXT_EDGE).pluck().get(after) as Key | null);
+    if (first === null) return END;
+    this.edges.prefetch([LABELS, SOURCE, TARGET], this.#advanced(first, after));
+    const built = this.edges.scan(type, first - 1);
+    if (built !== undefined) return built;
+    const page = this.scanEdges(type, after, limit);
+    return { keys: page.keys.filter((_, at) => at % 3 === 0), after: page.after };
   }
 
   links(node: Key, type: number, isOutgoing: boolean, into: Links): void {

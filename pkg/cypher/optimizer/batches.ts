@@ -1,0 +1,92 @@
+import type { Pipeline, Step } from "../planner/plan.js";
+import { contains, isVolatile, transform } from "../planner/traversal.js";
+import { countLastHop } from "./count-last-hop.js";
+import { intersectLists } from "./intersect-lists.js";
+import { withRuntimeFilter } from "./runtime-filter.js";
+import { scanRelationships } from "./scan-relationships.js";
+
+/** The first enables the others. */
+export const BATCH_RULES = [
+  "batches",
+  "scan-relationships",
+  "intersect-lists",
+  "count-last-hop",
+  "runtime-filter",
+] as const;
+
+export interface BatchOptions {
+  uses(rule: (typeof BATCH_RULES)[number]): boolean;
+  /** The number of all relationships. */
+  relationships(): number;
+}
+
+/** Setting up batches costs about as much as passing this many rows one at a time. */
+const ROWS_MIN = 100;
+
+/**
+ * Marks the scans, expansions, filters and aggregations that run on batches of rows. A batch reads
+ * ahead, so this applies only where all rows are consumed.
+ * @param isConsumed - the pipeline's consumer takes all of its rows
+ */
+export function inBatches(pipeline: Pipeline, options: BatchOptions, isConsumed = true): Pipeline {
+  const given = pipeline.steps.map((step, at) => {
+    // Its turns are counted in single rows.
+    if (step.op === "race") return step;
+    const passesOn = step.op === "union" && consumesAll(pipeline.steps.slice(at + 1), isConsumed);
+    return transform(step, (part) => {
+      if (part.kind !== "pipeline") return undefined;
+      return inBatches(part, options, passesOn || (step.op === "hash-join" && part === step.build));
+    });
+  });
+  // No key survives a commit.
+  if (contains(given, ({ op }) => op === "transactions")) return { ...pipeline, steps: given };
+  const steps: Step[] = [];
+  for (let rest: readonly Step[] = given; rest.length > 0; ) {
+    const end = rest.findIndex((step) => !canBatch(step));
+    const run = rest.slice(0, end < 0 ? rest.length : Math.max(1, end));
+    rest = rest.slice(run.length);
+    const batched = end !== 0 && consumesAll(rest, isConsumed) && batch(steps, run, rest, options);
+    steps.push(...(batched ? batched.run : run));
+    if (batched) rest = batched.rest;
+  }
+  return { ...pipeline, steps };
+}
+
+/** A step with an automatic index has its own operator. A recheck must directly follow its search. */
+function canBatch(step: Step): boolean {
+  const isKnown = step.op === "node-scan" || step.op === "expand" || step.op === "filter";
+  if (!isKnown || "lookup" in step || "lookups" in step) return false;
+  return !isVolatile(step) && !contains(step, ({ kind }) => kind === "recheck");
+}
+
+function consumesAll(later: readonly Step[], isConsumed: boolean): boolean {
+  for (const step of later) {
+    if (step.op === "aggregation") return true;
+    if (step.op === "sort") return step.presortedBy === undefined;
+    if (step.op === "limit" && step.limit !== undefined) return false;
+  }
+  return isConsumed;
+}
+
+/** @returns undefined if the run is not worth it */
+function batch(
+  before: readonly Step[],
+  given: readonly Step[],
+  later: readonly Step[],
+  { uses, relationships }: BatchOptions,
+): { readonly run: readonly Step[]; readonly rest: readonly Step[] } | undefined {
+  let run = uses("intersect-lists") ? intersectLists(given) : given;
+  if (uses("scan-relationships") && before.length === 0)
+    run = scanRelationships(run, later, relationships);
+  let rest = later;
+  const [next] = later;
+  if (next?.op === "aggregation" && !isVolatile(next)) {
+    run = (uses("count-last-hop") && countLastHop(before, run, next)) || [...run, next];
+    rest = later.slice(1);
+  } else if (uses("runtime-filter")) rest = withRuntimeFilter(later);
+  const hasWork = run.length > 1 || rest !== later || run[0]?.op === "intersect";
+  const isLarge = ({ op, estimatedRows = 1 }: Step): boolean =>
+    op === "expand" ? estimatedRows >= ROWS_MIN : op !== "filter" && op !== "aggregation";
+  if (!hasWork || !run.some(isLarge)) return undefined;
+  return { run: run.map((step) => ({ ...step, isBatched: true })), rest };
+}
