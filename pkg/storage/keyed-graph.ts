@@ -202,6 +202,10 @@ export interface Statistics {
   endShare(type: string | undefined, end: "source" | "target", label: string): number;
   /** The labels that the source or target of a type's relationships seems always to have. */
   endLabels(type: string, end: "source" | "target"): readonly string[];
+  /** The estimated probability that two relationships of a type have the same source or target. */
+  concentration(type: string, end: "source" | "target"): number;
+  /** The `sampleKey` of a property in some nodes of a label, or that of null where it is missing. */
+  values(label: string, property: string): readonly string[];
 }
 
 export interface SourceNode {

@@ -40,7 +40,7 @@ export { UNPACK_DEPTH_MAX, Unpacker } from "./packstream/unpacker.js";
 export { fromPlain, type Plain, toPlain } from "./plain.js";
 export { PointValue } from "./point.js";
 export { estimateBytes } from "./size.js";
-export { SORT_KEY_BYTES_KEPT, sortKey } from "./sort-key.js";
+export { SORT_KEY_BYTES_KEPT, sampleKey, sortKey } from "./sort-key.js";
 export {
   edgeFromStored,
   fromStored,

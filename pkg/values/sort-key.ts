@@ -21,6 +21,10 @@ export function sortKey(value: Value): Buffer {
  */
 export const SORT_KEY_BYTES_KEPT = 128;
 
+/** The beginning of a value's sort key, as a string that compares like it. Statistics keep these. */
+export const sampleKey = (value: Value): string =>
+  sortKey(value).toString("latin1", 0, SORT_KEY_BYTES_KEPT);
+
 /** Terminates a string or list. It sorts before any byte that could continue one. */
 const END = Buffer.of(0);
 

@@ -1,54 +1,28 @@
 import type { Key } from "../../keyed-graph.js";
 import type { Connection } from "../connection.js";
 import { unlessCorrupt } from "./keyed-records.js";
+import { type Counts, isCurrent, positions, type Remembered, sampleNodes } from "./sampling.js";
 
 const EDGES_SAMPLED = 256;
 /** Fewer sampled relationships than this say little about their share. */
 const HITS_MIN = 4;
-/** A label's nodes are sampled in this many runs of consecutive keys. */
-const RUNS = 16;
-const RUN_LENGTH = 4;
 /** The relationships that are counted at the sampled nodes. */
 const COUNTED_MAX = 10_000;
 const ESTIMATES_MAX = 1_000;
+
+type EdgeRow = [type: string, sourceLabels: string, targetLabels: string, source: Key, target: Key];
 
 interface SampledEdge {
   readonly type: string;
   readonly source: readonly string[];
   readonly target: readonly string[];
-}
-
-interface Counts {
-  count(entity: "node" | "edge", name?: string): number;
-}
-
-/** A result, with the counts from which it was computed. */
-interface Remembered<T> {
-  readonly counts: readonly number[];
-  readonly value: T;
-}
-
-const isCurrent = <T>(
-  known: Remembered<T> | undefined,
-  counts: readonly number[],
-): known is Remembered<T> =>
-  known?.counts.every((then, at) => {
-    const now = counts[at] as number;
-    return now <= 2 * then && then <= 2 * now;
-  }) ?? false;
-
-/** Multiples of the golden ratio are spread evenly, but coincide with no period of the data. */
-function positions(count: number, first: Key, last: Key): Key[] {
-  const size = last - first + 1;
-  return Array.from({ length: Math.min(count, size) }, (_, at) =>
-    size <= count ? first + at : first + Math.floor(((at * 0.618_033_988_75) % 1) * size),
-  );
+  readonly keys: Readonly<Record<"source" | "target", Key>>;
 }
 
 /**
  * Estimates how the relationships of a type are distributed over labels. A sample of relationships
- * finds the hubs that a sample of nodes misses, and a sample of nodes finds the rare types. Each is
- * taken again when a count has doubled or halved. Corrupt data is left out of the samples.
+ * finds the hubs that a sample of nodes misses, and a sample of nodes finds the rare types.
+ * Corrupt data is left out of the samples.
  */
 export class DegreeSamples {
   readonly #connection: Connection;
@@ -96,6 +70,16 @@ export class DegreeSamples {
     return labels.filter((label) => sampled.every((edge) => edge[end].includes(label)));
   }
 
+  /** The probability that two relationships share an end; 0 unless the sample has found a hub. */
+  concentration(type: string, end: "source" | "target"): number {
+    const sampled = this.#sampledEdges(type);
+    const degrees = new Map<Key, number>();
+    for (const { keys } of sampled) degrees.set(keys[end], (degrees.get(keys[end]) ?? 0) + 1);
+    const hubs = [...degrees.values()].filter((hits) => hits >= HITS_MIN);
+    const pairs = hubs.reduce((sum, hits) => sum + hits * (hits - 1), 0);
+    return pairs === 0 ? 0 : pairs / (sampled.length * (sampled.length - 1));
+  }
+
   #sampledEdges(type: string | undefined): readonly SampledEdge[] {
     const counts = [this.#counts.count("edge")];
     const known = this.#edges;
@@ -110,9 +94,10 @@ export class DegreeSamples {
     const [first, last] = this.#connection.prepare(EDGE_KEYS).raw().get() as [Key | null, Key];
     if (first === null) return [];
     const keys = JSON.stringify(positions(EDGES_SAMPLED, first, last));
-    const rows = this.#connection.prepare(EDGES).raw().all(keys) as [string, string, string][];
-    return rows.map(([type, source, target]) => ({
+    const rows = this.#connection.prepare(EDGES).raw().all(keys) as EdgeRow[];
+    return rows.map(([type, source, target, from, to]) => ({
       type,
+      keys: { source: from, target: to },
       source: parseLabels(source),
       target: parseLabels(target),
     }));
@@ -124,7 +109,7 @@ export class DegreeSamples {
     label: string,
   ): number | undefined {
     return unlessCorrupt(() => {
-      const nodes = this.#sampledNodes(label);
+      const nodes = sampleNodes(this.#connection, this.#tokenKey("label", label));
       const sql = `SELECT count(*) FROM (SELECT 1 FROM json_each(?)
         CROSS JOIN edges INDEXED BY ${end === "source" ? "edges_out" : "edges_in"}
         WHERE ${end} = value ${type === undefined ? "" : "AND token = ?"} LIMIT ${COUNTED_MAX})`;
@@ -132,16 +117,6 @@ export class DegreeSamples {
       const statement = this.#connection.prepare(sql).pluck();
       return (statement.get(JSON.stringify(nodes), ...token) as number) / Math.max(1, nodes.length);
     });
-  }
-
-  #sampledNodes(name: string): readonly Key[] {
-    const label = this.#tokenKey("label", name);
-    const run = this.#connection.prepare(NODES).pluck();
-    const all = run.all(label, 0, RUNS * RUN_LENGTH + 1) as Key[];
-    if (all.length <= RUNS * RUN_LENGTH) return all;
-    const last = this.#connection.prepare(LAST_NODE).pluck().get(label) as Key;
-    const starts = positions(RUNS, all[0] as Key, last);
-    return [...new Set(starts.flatMap((start) => run.all(label, start, RUN_LENGTH) as Key[]))];
   }
 }
 
@@ -155,8 +130,6 @@ function parseLabels(text: string): readonly string[] {
 }
 
 const EDGE_KEYS = "SELECT (SELECT min(key) FROM edges), (SELECT max(key) FROM edges)";
-const EDGES = `SELECT edges.type, s.labels, t.labels FROM edges
+const EDGES = `SELECT edges.type, s.labels, t.labels, source, target FROM edges
   CROSS JOIN nodes s ON s.key = source CROSS JOIN nodes t ON t.key = target
   WHERE edges.key IN (SELECT (SELECT min(key) FROM edges WHERE key >= value) FROM json_each(?))`;
-const NODES = "SELECT node FROM node_labels WHERE label = ? AND node >= ? ORDER BY node LIMIT ?";
-const LAST_NODE = "SELECT max(node) FROM node_labels WHERE label = ?";

@@ -8,6 +8,7 @@ import type { Connection } from "../connection.js";
 import { DegreeSamples } from "./degree-samples.js";
 import { IndexList, type ReadableEntries } from "./index-entries.js";
 import type { TokenKind } from "./tokens.js";
+import { ValueSamples } from "./value-samples.js";
 
 /** Index entries that are read to estimate how many share a key. */
 const SAMPLE = 2_000;
@@ -18,6 +19,7 @@ export class GraphStatistics implements Statistics {
   readonly #source: Pick<GraphSource, "countNodes" | "countEdges">;
   readonly #list: IndexList;
   readonly #degrees: DegreeSamples;
+  readonly #values: ValueSamples;
   #isStale = true;
   #listed = "";
   #indexes: readonly SearchIndex[] = [];
@@ -33,6 +35,7 @@ export class GraphStatistics implements Statistics {
     this.#source = source;
     this.#list = new IndexList(connection);
     this.#degrees = new DegreeSamples(connection, this, tokenKey);
+    this.#values = new ValueSamples(connection, this, (label) => tokenKey("label", label));
   }
 
   /** Call when the snapshot has changed. */
@@ -78,6 +81,14 @@ export class GraphStatistics implements Statistics {
 
   endLabels(type: string, end: "source" | "target"): readonly string[] {
     return this.#degrees.commonLabels(type, end);
+  }
+
+  concentration(type: string, end: "source" | "target"): number {
+    return this.#degrees.concentration(type, end);
+  }
+
+  values(label: string, property: string): readonly string[] {
+    return this.#values.of(label, property);
   }
 
   #refresh(): void {
