@@ -12,6 +12,7 @@ export function automaticIndex(plan: Pipeline): Pipeline {
 }
 
 function withLookups(pipeline: Pipeline, isRepeated: boolean, isMerge: boolean): Pipeline {
+  const firstSource = pipeline.steps.findIndex(({ op }) => op !== "filter" && op !== "projection");
   const steps = pipeline.steps.map((own, at): Step => {
     // The branches of a UNION and the build side of a join run as often as their pipeline.
     const repeats = isRepeated || (own.op !== "union" && own.op !== "hash-join");
@@ -21,7 +22,9 @@ function withLookups(pipeline: Pipeline, isRepeated: boolean, isMerge: boolean):
         : undefined,
     );
     const next = pipeline.steps[at + 1];
-    if (!isRepeated || next?.op !== "filter" || isVolatile(next)) return step;
+    // The planner takes a scan instead of a hash join if it expects few input rows.
+    const isFirst = at <= firstSource && !isRepeated;
+    if (isFirst || next?.op !== "filter" || isVolatile(next)) return step;
     return withLookup(step, next.predicates, isMerge);
   });
   return { ...pipeline, steps };

@@ -17,7 +17,7 @@ export function mergeMatches(pipeline: Pipeline): Pipeline {
   return { ...pipeline, steps };
 }
 
-function canMerge(first: Pattern, second: Pattern): boolean {
+export function canMerge(first: Pattern, second: Pattern): boolean {
   const isPlain = (one: Connection): boolean =>
     one.kind === "relationship" && (one.each?.predicates.length ?? 0) === 0;
   return (
@@ -29,7 +29,7 @@ function canMerge(first: Pattern, second: Pattern): boolean {
   );
 }
 
-function merged(first: Pattern, second: Pattern): Pattern {
+export function merged(first: Pattern, second: Pattern): Pattern {
   return {
     binds: [...first.binds, ...second.binds],
     nodes: [...new Set([...first.nodes, ...second.nodes])],

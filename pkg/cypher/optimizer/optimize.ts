@@ -19,6 +19,7 @@ import { planMatches } from "./plan-matches.js";
 import { pruneVariables } from "./prune-variables.js";
 import { pruningExpand } from "./pruning-expand.js";
 import { pushPredicates } from "./push-predicates.js";
+import { relationshipTypes } from "./relationship-types.js";
 import { singleHopGroups } from "./single-hop-groups.js";
 import { topK } from "./top-k.js";
 
@@ -32,6 +33,7 @@ export const LOGICAL_RULES = {
   "single-hop-groups": singleHopGroups,
   "path-predicates": pathPredicates,
   "merge-matches": mergeMatches,
+  "relationship-types": relationshipTypes,
   "count-store": countStore,
   "top-k": topK,
   "map-sort-keys": mapSortKeys,

@@ -4,6 +4,7 @@ import { type PatternPlan, planInOrder, planPattern } from "../planner/join-orde
 import type { PlanningContext } from "../planner/partial-plan.js";
 import type { Pattern, Pipeline, Step } from "../planner/plan.js";
 import { contains, hasEffects, isVolatile, variablesIn } from "../planner/traversal.js";
+import { withUnwindFirst } from "./hoist-unwind.js";
 import { wantedOrder } from "./index-order.js";
 
 /** A plain plan that is expected to win a race takes turns this many times as long. */
@@ -15,7 +16,7 @@ export interface MatchOptions extends Omit<PlanningContext, "rows"> {
 
 /** Replaces each MATCH of a pipeline, but not of its nested ones, by the steps that find its rows. */
 export function planMatches(pipeline: Pipeline, options: MatchOptions): Pipeline {
-  const given = pipeline.steps;
+  const given = [...pipeline.steps];
   const varying = new Set(options.varying);
   const steps: Step[] = [];
   let rows = 1;
@@ -34,6 +35,14 @@ export function planMatches(pipeline: Pipeline, options: MatchOptions): Pipeline
     }
     const context = { ...options, varying, rows: Math.max(1, rows) };
     const plain = planPattern(step.pattern, context);
+    const hoisted =
+      options.model.uses("hoist-unwind") && withUnwindFirst(given, at, plain, context);
+    if (hoisted) {
+      append([hoisted.unwind]);
+      at += 1;
+      given[at + 1] = { op: "match", pattern: hoisted.pattern };
+      continue;
+    }
     const ordered = options.usesIndexOrder && orderedPlan(step.pattern, given, at, plain, context);
     if (!ordered) append(plain.steps);
     else if (ordered.isSafe) append(ordered.steps);

@@ -1,5 +1,5 @@
 import type { EntityKind, SearchIndex } from "../../storage/keyed-graph.js";
-import { COST, type CostModel, listLength, selectivity } from "./cost-model.js";
+import { COST, type CostModel, listLength } from "./cost-model.js";
 import type {
   Connection,
   DynamicLabels,
@@ -42,6 +42,7 @@ export interface Target {
   readonly seeks: readonly UsableSeek[];
   /** One seek of each list holds. */
   readonly either: readonly (readonly UsableSeek[])[];
+  readonly selectivity: (predicate: Expr) => number;
   readonly order: WantedOrder | undefined;
 }
 
@@ -163,7 +164,7 @@ function indexSeek(
 
 /** Uses as many leading properties as have listed values, and the bounds of the next. */
 function indexRange(
-  { variable, entity, seeks, order }: Target,
+  { variable, entity, seeks, selectivity, order }: Target,
   index: SearchIndex,
   model: CostModel,
 ): Move[] {

@@ -2,6 +2,7 @@ import type { EntityKind, SearchIndex, Statistics } from "../../storage/keyed-gr
 import { isList } from "../../values/index.js";
 import type { Count, Expr, Pipeline, Relationship, Step } from "./plan.js";
 import type { PlanningRule } from "./rules.js";
+import { isEntity } from "./seeks.js";
 
 /** The relative cost of each kind of work. Testing a predicate on a cached row costs 1. */
 export const COST = {
@@ -24,6 +25,9 @@ const SELECTIVITY = { equality: 0.05, list: 0.15, range: 0.3, other: 0.5 } as co
 export const LIST_LENGTH = 10;
 /** A variable-length expansion is estimated up to this many steps beyond its minimum. */
 const LENGTHS_ESTIMATED = 3;
+
+/** A smaller skew of degrees is within the error of its sample. */
+const SKEW_MIN = 16;
 
 /** A node has one label of each list. */
 export type LabelSets = readonly (readonly string[])[];
@@ -104,6 +108,14 @@ export class CostModel {
     return this.#statistics.rowsPerValue(index);
   }
 
+  /** A sample of a property among the nodes of the rarest label that a node must have. */
+  values(labels: LabelSets, property: string): readonly string[] {
+    const [rarest] = labels
+      .flatMap((names) => (names.length === 1 ? names : []))
+      .sort((one, other) => this.count("node", one) - this.count("node", other));
+    return rarest === undefined ? [] : this.#statistics.values(rarest, property);
+  }
+
   nodes(labels: LabelSets): number {
     return Math.min(this.rows("node", undefined), ...labels.map((one) => this.rows("node", one)));
   }
@@ -149,6 +161,24 @@ export class CostModel {
     return { visited: empty + visited * paths, matching: empty + matching * paths };
   }
 
+  /**
+   * How many times its mean degree a node has if it is reached through one of these relationships;
+   * 1 unless a few hubs have most of them.
+   */
+  skew({ types, direction }: Relationship, isFrom: boolean, labels: LabelSets): number {
+    if (types === undefined || !this.uses("degree-statistics")) return 1;
+    const nodes = this.nodes(labels);
+    const skews = types.flatMap((type) =>
+      ENDS[direction].map((ends) => {
+        const end = ends[isFrom ? 0 : 1];
+        const isThere = labels.length > 0 && this.#share(type, end, labels) >= 0.5;
+        return isThere ? nodes * this.#statistics.concentration(type, end) : 1;
+      }),
+    );
+    const skew = Math.max(...skews);
+    return skew < SKEW_MIN ? 1 : skew;
+  }
+
   /** The labels of which the node at one end of a relationship seems to have one, if there are any. */
   endLabels({ types, direction, range }: Relationship, isFrom: boolean): LabelSets {
     if (types === undefined || range?.min === 0 || !this.uses("degree-statistics")) return [];
@@ -178,6 +208,8 @@ export function selectivity(predicate: Expr): number {
     case "has-labels":
     case "disjoint":
       return 1;
+    case "is-null":
+      return predicate.negated && isEntity(predicate.operand) ? 1 : SELECTIVITY.other;
     case "comparison":
       return SELECTIVITY.range ** predicate.operators.length;
     case "binary":

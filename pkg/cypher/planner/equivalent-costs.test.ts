@@ -15,7 +15,7 @@ const session = sampleGraph(SIZE);
 // A label of two nodes, whose mean degree suggests that an ordered scan ends early.
 session.run("MATCH (h:H) WHERE h.id < 2 SET h:Feed");
 
-const PARAMETERS: Parameters = { label: "P", labels: ["P", "H"], none: null, last: 100 };
+const PARAMETERS: Parameters = { label: "P", labels: ["P", "H"], status: "on", last: 100 };
 const PAGE = "RETURN p.id ORDER BY p.ts LIMIT 10";
 const FIRST_PAGE = `MATCH (p:P) WHERE p.ts > 100 ${PAGE}`;
 const feed = (start: string, key: string): string =>
@@ -107,6 +107,31 @@ const CASES: Readonly<Record<string, readonly [RuleName | RuleName[], string, st
     `MATCH (:P {id: 9})<-[:HAS]-(h) UNWIND range(1, 100) AS i MATCH (p:P {id: i})
      OPTIONAL MATCH (h)-[:HAS]->(f)<-[:KNOWS]-(p) RETURN count(f)`,
     FROM_P,
+  ],
+  "an UNWIND between two patterns": [
+    "hoist-unwind",
+    "MATCH (a:P)-[:KNOWS]->(b:P) UNWIND [5, 6] AS i MATCH (b)-[:KNOWS]->(:P {id: i}) RETURN count(a)",
+    "MATCH (a:P)-[:KNOWS]->(b:P) MATCH (b)-[:KNOWS]->(c:P) WHERE c.id IN [5, 6] RETURN count(a)",
+  ],
+  "a hub among nodes without relationships": [
+    "degree-statistics",
+    "MATCH (h:H)-[:HAS]->(p:P) WHERE h.id IN [0, 2] AND p.id IN [4, 278, 2, 9, 11] RETURN count(*)",
+    "UNWIND [4, 278, 2, 9, 11] AS i MATCH (h:H)-[:HAS]->(:P {id: i}) WHERE h.id IN [0, 2] RETURN count(*)",
+  ],
+  "a join with more rows than were estimated": [
+    "automatic-index",
+    "UNWIND range(1, 300) AS i WITH i WHERE i + 0 = i AND i * 1 = i MATCH (p:P {u: i}) RETURN count(p)",
+    JOIN,
+  ],
+  "a type in WHERE": [
+    "relationship-types",
+    "MATCH (a)-[r]->(b) WHERE type(r) IN ['ROAD', 'RAIL'] AND a <> b RETURN count(*)",
+    "MATCH (a)-[:ROAD]->(b) WHERE a <> b RETURN count(*)",
+  ],
+  "a frequent value at one end and a rare one at the other": [
+    "value-statistics",
+    "MATCH (a:P {status: $status})-[:KNOWS]->()-[:KNOWS]->(b:P {u: $last}) RETURN count(*)",
+    "MATCH (b:P {u: $last})<-[:KNOWS]-()<-[:KNOWS]-(a:P) RETURN count(*)",
   ],
   "an outer join": [
     ["outer-hash-join", "automatic-index"],

@@ -1,4 +1,4 @@
-import { COST, selectivity } from "./cost-model.js";
+import { COST } from "./cost-model.js";
 import { openNodes } from "./moves.js";
 import { boundBy, type PartialPlan, type PlanningContext } from "./partial-plan.js";
 import type { Connection, Expr, Pattern, Pipeline, Step } from "./plan.js";
@@ -43,7 +43,7 @@ export function hashJoins(
     next.cost += (built.cost + built.rows * COST.hashedRow) / runs;
     const counted = keys.map(({ predicate }) => predicate);
     const rows = Math.min(
-      counted.reduce((matching, one) => matching * selectivity(one), built.rows),
+      counted.reduce((matching, one) => matching * plan.graph.selectivity(one), built.rows),
       Math.sqrt(built.rows),
     );
     const step: Step = {

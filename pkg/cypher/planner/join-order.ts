@@ -52,8 +52,8 @@ export function planInOrder(
 const cheapest = <Plan extends PatternPlan>(plans: readonly Plan[]): Plan =>
   plans.reduce((best, plan) => (plan.cost < best.cost ? plan : best));
 
-const start = (pattern: Pattern, { rows, carried }: PlanningContext): PartialPlan =>
-  new PartialPlan(new QueryGraph(pattern, carried), rows).filter();
+const start = (pattern: Pattern, context: PlanningContext): PartialPlan =>
+  new PartialPlan(new QueryGraph(pattern, context), context.rows).filter();
 
 /** Completes each promising first move greedily. */
 function planJoins(pattern: Pattern, context: PlanningContext): PartialPlan {

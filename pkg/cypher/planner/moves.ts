@@ -50,7 +50,7 @@ function expansion(
   const [near, far] = isForward
     ? [connection.from, connection.to]
     : [connection.to, connection.from];
-  const farLabels = likelyLabels(plan, far, model);
+  const farLabels = likelyLabels(plan, far);
   const ends = model.nodes(farLabels);
   if (connection.kind === "selection") {
     // A search for one end node can stop early, so an end that can be looked up is found first.
@@ -71,8 +71,13 @@ function expansion(
       cost: 10 * REPEATED_ROWS,
       rows: rowsOf(REPEATED_ROWS),
     };
-  const nearLabels = likelyLabels(plan, near, model);
-  const { visited, matching } = model.degree(connection, isForward, nearLabels, farLabels);
+  const nearLabels = likelyLabels(plan, near);
+  const mean = model.degree(connection, isForward, nearLabels, farLabels);
+  const bias = isInto
+    ? 1
+    : hubBias(plan, near, connection, model.skew(connection, isForward, nearLabels));
+  const visited = mean.visited * bias;
+  const matching = mean.matching * bias;
   const op = connection.range === undefined ? "expand" : "var-expand";
   const work = visited * COST.expandedRow + (visited - matching) * COST.predicate;
   return {
@@ -82,16 +87,28 @@ function expansion(
   };
 }
 
-/** A node without labels is assumed to have those of the ends of its relationships, unless it is scanned. */
-function likelyLabels(plan: PartialPlan, node: Variable, model: CostModel): LabelSets {
-  const known = plan.graph.knownLabels(node);
-  const isScanned = plan.steps.some((step) => step.op === "node-scan" && step.node === node);
-  if (known.length > 0 || isScanned) return known;
-  return plan.graph.pattern.connections.flatMap((one) =>
-    one.kind === "relationship" && (one.from === node || one.to === node)
-      ? model.endLabels(one, one.from === node)
-      : [],
+/**
+ * The mean degree holds only for a scan of a label. A node that was reached through the same type is
+ * probably a hub, and one that the statement has selected may be.
+ */
+function hubBias(plan: PartialPlan, node: Variable, { types }: Relationship, skew: number): number {
+  if (skew === 1) return 1;
+  const arrivals = plan.graph.pattern.connections.filter(
+    (one) => !plan.connections.includes(one) && (one.from === node || one.to === node),
   );
+  const isOfType = (one: Connection): boolean =>
+    one.kind === "relationship" && one.types?.some((type) => types?.includes(type)) === true;
+  if (arrivals.some(isOfType)) return skew;
+  const last = plan.steps.findLast(({ op }) => op !== "filter");
+  const isScanned = last?.op === "node-scan" && last.node === node;
+  const kept = isScanned ? plan.rows / (last.estimatedRows as number) : 0;
+  return Math.min(Math.sqrt(skew), 1 / kept);
+}
+
+/** A scan of all nodes also yields those that are not at the end of any relationship. */
+function likelyLabels({ graph, steps }: PartialPlan, node: Variable): LabelSets {
+  const isScanned = steps.some((step) => step.op === "node-scan" && step.node === node);
+  return isScanned ? graph.knownLabels(node) : graph.likelyLabels(node);
 }
 
 function endPredicates(plan: PartialPlan, end: Variable, isKnown: boolean): readonly Expr[] {
@@ -189,6 +206,7 @@ function targetOf(
     labels,
     seeks,
     either,
+    selectivity: (predicate) => plan.graph.selectivity(predicate),
     order: order?.variable === variable ? order : undefined,
   };
 }

@@ -1,6 +1,7 @@
 import type { Move, Target } from "./access-paths.js";
 import { COST, type CostModel, type LabelSets, selectivity } from "./cost-model.js";
 import type { Assignment, Connection, Expr, Pattern, Step, Variable } from "./plan.js";
+import { sampledSelectivity } from "./sampled-selectivity.js";
 import { requiredLabels, type Sargable, seeksOf } from "./seeks.js";
 import { isVolatile, slotsIn, variablesIn } from "./traversal.js";
 
@@ -23,14 +24,15 @@ export interface PlanningContext {
 /** Facts about a pattern that do not depend on the order in which it is matched. */
 export class QueryGraph {
   readonly pattern: Pattern;
-  readonly #carried: PlanningContext["carried"];
+  readonly #context: PlanningContext;
+  readonly #selectivities = new Map<Expr, number>();
   readonly #binds: ReadonlySet<number>;
   readonly #needs = new Map<object, readonly number[]>();
   readonly #seeks = new Map<Expr, Sargable>();
   readonly #labels = new Map<Variable, Target["labels"]>();
 
-  constructor(pattern: Pattern, carried: PlanningContext["carried"]) {
-    this.#carried = carried;
+  constructor(pattern: Pattern, context: PlanningContext) {
+    this.#context = context;
     this.pattern = pattern;
     this.#binds = new Set(pattern.binds.map(({ slot }) => slot));
   }
@@ -75,7 +77,33 @@ export class QueryGraph {
 
   /** The labels that this pattern or an earlier clause requires of a node. */
   knownLabels(node: Variable): LabelSets {
-    return [...this.labels(node).map(({ names }) => names), ...this.#carried(node)];
+    return [...this.labels(node).map(({ names }) => names), ...this.#context.carried(node)];
+  }
+
+  /** A node without labels is assumed to have those of the ends of its relationships. */
+  likelyLabels(node: Variable): LabelSets {
+    const known = this.knownLabels(node);
+    if (known.length > 0) return known;
+    return this.pattern.connections.flatMap((one) =>
+      one.kind === "relationship" && (one.from === node || one.to === node)
+        ? this.#context.model.endLabels(one, one.from === node)
+        : [],
+    );
+  }
+
+  /** The share of rows that a predicate keeps. Values are sampled only if there is a join order to choose. */
+  selectivity(predicate: Expr): number {
+    const { model } = this.#context;
+    if (this.pattern.nodes.length < 2 || !model.uses("value-statistics"))
+      return selectivity(predicate);
+    let share = this.#selectivities.get(predicate);
+    if (share === undefined) {
+      share = sampledSelectivity(predicate, ({ target, key }) =>
+        target.holds === "node" ? model.values(this.likelyLabels(target), key) : [],
+      );
+      this.#selectivities.set(predicate, share);
+    }
+    return share;
   }
 
   /** The ends of a connection that its inner predicates read, and so need before it starts. */
@@ -182,7 +210,8 @@ export class PartialPlan {
     if (predicates.length === 0) return;
     this.predicates = this.predicates.filter((one) => !predicates.includes(one));
     this.cost += this.rows * predicates.length * COST.predicate;
-    for (const one of predicates) if (!counted.includes(one)) this.rows *= selectivity(one);
+    for (const one of predicates)
+      if (!counted.includes(one)) this.rows *= this.graph.selectivity(one);
     this.#append({ op: "filter", predicates });
   }
 

@@ -2,7 +2,9 @@
 export const PLANNING_RULES = [
   "join-order",
   "degree-statistics",
+  "value-statistics",
   "carry-labels",
+  "hoist-unwind",
   "hash-join",
   "multi-key-join",
   "outer-hash-join",

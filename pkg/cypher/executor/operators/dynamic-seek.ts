@@ -1,6 +1,6 @@
 import type { EntityKind } from "../../../storage/keyed-graph.js";
 import { seekMoves } from "../../planner/access-paths.js";
-import { CostModel } from "../../planner/cost-model.js";
+import { CostModel, selectivity } from "../../planner/cost-model.js";
 import type { Step, StepOf } from "../../planner/plan.js";
 import type { Compiler } from "../compiler.js";
 import type { Operator } from "../cursor.js";
@@ -46,7 +46,8 @@ function choose(
   const entity = variable.holds as EntityKind;
   const model = new CostModel(graph.keyed.statistics);
   const labels = how === "any" ? [{ names }] : names.map((name) => ({ names: [name] }));
-  const moves = seekMoves({ variable, entity, labels, seeks, either: [], order: undefined }, model);
+  const target = { variable, entity, labels, seeks, either: [], selectivity, order: undefined };
+  const moves = seekMoves(target, model);
   const [best] = moves.sort((one, other) => one.cost - other.cost);
   const [smallest] = labels.sort(
     (one, other) => model.rows(entity, one.names) - model.rows(entity, other.names),

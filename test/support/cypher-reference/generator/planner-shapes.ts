@@ -40,11 +40,17 @@ function pattern(source: Source, outer: Scope, percent: number): readonly [Chain
 /** Clauses that bind a value `c` in one or several rows, and perhaps its node `o`. */
 function outerRows(source: Source): readonly [Clause[], Scope] {
   const scope = new Map<string, Type>([["c", "value"]]);
-  if (source.percent(50))
-    return [[{ kind: "unwind", variable: "c", list: valueList(source, new Map(), "num") }], scope];
+  const unwind: Clause = {
+    kind: "unwind",
+    variable: "c",
+    list: valueList(source, new Map(), "num"),
+  };
+  const match = matchOf(undefined, { first: { variable: "o" }, steps: [] });
+  if (source.percent(35)) return [[unwind], scope];
+  if (source.percent(35)) return [[match, unwind], scope.set("o", "node")];
   const items = [{ alias: "c", value: property("o", source.pick(KEYS)) }];
   const clauses: Clause[] = [
-    matchOf(undefined, { first: { variable: "o" }, steps: [] }),
+    match,
     { kind: "with", projection: { distinct: false, star: true, items, orderBy: [] } },
   ];
   return [clauses, scope.set("o", "node")];
