@@ -169,6 +169,9 @@ function buildConsole(dist, root) {
   });
 }
 
+/** Loaded on demand for settings that a simulated node never has. */
+const NOT_SIMULATED = ["../server/admin-listener.js", "./restore/restore-if-empty.js"];
+
 /**
  * On most versions of Node, Jest loads only CommonJS. The server stays an ES module: this bundle
  * imports or spawns it by its relative path.
@@ -186,7 +189,7 @@ function buildCommonJs(dist, root) {
     lineLimit: 200,
     platform: "node",
     target: "node20.19",
-    external: [...EXTERNAL, "./serve-node.js"],
+    external: [...EXTERNAL, ...NOT_SIMULATED, "./serve-node.js"],
     banner: { js: 'const ownUrl = require("node:url").pathToFileURL(__filename).href;' },
     define: { "import.meta.url": "ownUrl" },
     metafile: true,
