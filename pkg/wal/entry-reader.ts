@@ -74,6 +74,9 @@ export class EntryReader {
       resume = record.offset + RECORD_BYTES + record.payload.length;
       return next <= last;
     });
+    // A buffer that grew for a large entry would otherwise stay for the life of the process.
+    if (this.#buffer.bytes.length > LOG_LIMITS.tailBytesMax)
+      this.#buffer.resize(LOG_LIMITS.readBytes);
     if (full || next > last) {
       this.#cursor = { sequence, index: next, offset: resume };
       return full ? undefined : next;

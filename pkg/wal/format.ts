@@ -206,6 +206,11 @@ export function decodeRecord(
   return RECORD_BYTES + length;
 }
 
+/** The bytes needed to decode the first record of a buffer, for which `decodeRecord` was `SHORT`. */
+export function shortRecordBytes(view: DataView, end: number): number {
+  return RECORD_BYTES + (end < RECORD_BYTES ? 0 : view.getUint32(4, true));
+}
+
 /**
  * Encodes the payload of a hard state record: the fencing epoch and the vote. The commit index and
  * the term go in the record's index and term fields.

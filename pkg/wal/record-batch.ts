@@ -3,6 +3,8 @@ import { encodeRecord, RECORD_BYTES } from "./format.js";
 import { LOG_LIMITS } from "./limits.js";
 
 const FIRST_BYTES = 1024 * 1024;
+/** Only a single large record makes the buffer larger than this. */
+const RETAINED_BYTES_MAX = 2 * LOG_LIMITS.writeBytesMax;
 
 /** A reusable buffer in which records are encoded before they are written. */
 export class RecordBatch {
@@ -16,6 +18,7 @@ export class RecordBatch {
 
   clear(): void {
     this.#used = 0;
+    if (this.#bytes.length > RETAINED_BYTES_MAX) this.#replace(new Uint8Array(FIRST_BYTES));
   }
 
   /** @returns the encoded records, valid until the next `add` or `clear` */
@@ -48,6 +51,10 @@ export class RecordBatch {
     );
     const bytes = new Uint8Array(Math.max(needed, this.#bytes.length * 2));
     bytes.set(this.bytes());
+    this.#replace(bytes);
+  }
+
+  #replace(bytes: Uint8Array<ArrayBuffer>): void {
     this.#bytes = bytes;
     this.#target = { bytes, view: new DataView(bytes.buffer) };
   }

@@ -6,6 +6,7 @@ import {
   RecordView,
   type SegmentHeader,
   SHORT,
+  shortRecordBytes,
 } from "./format.js";
 import { LOG_LIMITS } from "./limits.js";
 
@@ -21,7 +22,11 @@ export class ScanBuffer {
   }
 
   ensure(sizeBytes: number): void {
-    if (this.bytes.length >= sizeBytes) return;
+    if (this.bytes.length < sizeBytes) this.resize(sizeBytes);
+  }
+
+  resize(sizeBytes: number): void {
+    this.record.payload = new Uint8Array(0);
     this.bytes = new Uint8Array(sizeBytes);
     this.view = new DataView(this.bytes.buffer);
   }
@@ -65,7 +70,8 @@ export function scanRecords(
     }
     if (at === 0) {
       if (buffer.bytes.length >= LOG_LIMITS.payloadBytesMax * 2) return position;
-      buffer.ensure(buffer.bytes.length * 4);
+      const needed = shortRecordBytes(buffer.view, filled);
+      buffer.ensure(needed > buffer.bytes.length ? needed : buffer.bytes.length * 4);
     }
     position += at;
   }
