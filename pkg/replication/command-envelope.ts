@@ -35,6 +35,12 @@ export interface Refusal {
 export type Fields = { readonly [key: string]: unknown };
 
 const NO_DATA = Buffer.alloc(0);
+const DATA_CHARS_MAX = Math.ceil(COMMAND_DATA_BYTES_MAX / 3) * 4;
+const LARGE_BYTES = 1024 * 1024;
+/** A multiple of 4. */
+const CHUNK_CHARS = 64 * 1024;
+const CANONICAL_HEAD = /^\{"Type":\d+,"Data":"/;
+const CANONICAL_TAIL = /^","Timestamp":"[^"\\]*","RequestID":"(?:[^"\\]|\\.)*"\}$/;
 
 /** The text before the value of `Data`. */
 export function envelopeHead(type: number): string {
@@ -115,7 +121,8 @@ export function envelopeFields(payload: Uint8Array): Fields | undefined {
  * an error result that is identical on every replica.
  */
 export function decodeEnvelope(payload: Uint8Array): Envelope {
-  const envelope = envelopeFields(payload);
+  const large = payload.length < LARGE_BYTES ? undefined : splitLarge(asBuffer(payload));
+  const envelope = large?.fields ?? envelopeFields(payload);
   if (envelope === undefined) return refused("", 0, invalid("the entry is not a JSON object"));
   const timestampMs = parseTimestamp(envelope.Timestamp);
   const requestId = envelope.RequestID ?? "";
@@ -125,7 +132,7 @@ export function decodeEnvelope(payload: Uint8Array): Envelope {
   ) {
     return refused("", timestampMs, invalid("RequestID must be 1-128 printable characters"));
   }
-  const data = decodeBase64(envelope.Data ?? "");
+  const data = large?.data ?? decodeBase64(envelope.Data ?? "");
   if (data instanceof ReplicationError) return refused(requestId, timestampMs, data);
   return { requestId, timestampMs, type: envelope.Type, data };
 }
@@ -166,9 +173,36 @@ function parseTimestamp(text: unknown): number {
   return lastTimestamp.ms;
 }
 
+/**
+ * Decodes the data of a payload in chunks, which spares two strings of the payload's size.
+ * @returns undefined unless the payload is canonical and its data is within the limit
+ */
+function splitLarge(
+  payload: Buffer,
+): { readonly fields: Fields; readonly data: Buffer } | undefined {
+  const head = CANONICAL_HEAD.exec(payload.toString("latin1", 0, 32))?.[0] ?? "";
+  const end = payload.indexOf(QUOTE, head.length);
+  const chars = end - head.length;
+  if (head === "" || end < 0 || chars > DATA_CHARS_MAX || payload.length - end > CHUNK_CHARS)
+    return undefined;
+  const tail = payload.toString("utf8", end);
+  const fields = CANONICAL_TAIL.test(tail) ? parseObject(head + tail) : undefined;
+  if (fields === undefined) return undefined;
+  const data = Buffer.allocUnsafeSlow(Math.ceil(chars / 4) * 3);
+  let used = 0;
+  for (let at = head.length; at < end; at += CHUNK_CHARS) {
+    const chunk = payload.toString("latin1", at, Math.min(at + CHUNK_CHARS, end));
+    const start = used;
+    used += data.write(chunk, start, "base64");
+    // Only the last chunk may be padded.
+    if (start % 3 !== 0 || data.toString("base64", start, used) !== chunk) return undefined;
+  }
+  return { fields, data: data.subarray(0, used) };
+}
+
 function decodeBase64(text: unknown): Buffer | ReplicationError {
   if (typeof text !== "string") return invalid("Data must be a base64 text");
-  if (text.length > Math.ceil(COMMAND_DATA_BYTES_MAX / 3) * 4) {
+  if (text.length > DATA_CHARS_MAX) {
     return new ReplicationError("TOO_LARGE", "Data is larger than a command may be");
   }
   const data = Buffer.from(text, "base64");
