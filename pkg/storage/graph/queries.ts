@@ -302,6 +302,8 @@ export function toChanges<E = Effect>(
       });
       if (changes.length === limit) return changes;
     }
+    // The next row may be large too, so it is not read only to find that it does not fit.
+    if (changes.length > 0 && chars > STORAGE_LIMITS.pageCharsMax) return changes;
   }
   return changes;
 }

@@ -94,6 +94,22 @@ export class SqliteRows implements AppliedRows {
 }
 
 const SLICE_ROWS_MAX = 17;
+const SLICE_BYTES_MAX = 4 * 1024 * 1024;
+
+/** A slice that is not the last has at least two rows. */
+function readSlice(rows: Iterable<StoredRow>): {
+  readonly rows: StoredRow[];
+  readonly isEnd: boolean;
+} {
+  const slice: StoredRow[] = [];
+  let bytes = 0;
+  for (const row of rows) {
+    slice.push(row);
+    bytes += row.results.length + row.effects.length;
+    if (slice.length > 1 && bytes > SLICE_BYTES_MAX) return { rows: slice, isEnd: false };
+  }
+  return { rows: slice, isEnd: slice.length < SLICE_ROWS_MAX };
+}
 
 /**
  * Scans all rows in batches, verifying their checksums and their links to the previous row.
@@ -102,20 +118,19 @@ const SLICE_ROWS_MAX = 17;
 export function* checkedRows(
   connection: Connection,
   { floor, lastRow }: RetainedRange,
-): Iterable<readonly AppliedRow[]> {
+): Iterable<void> {
   const slice = connection.prepare(
     `SELECT ${COLUMNS} FROM applied WHERE last_index >= ? ORDER BY last_index LIMIT ${SLICE_ROWS_MAX}`,
   );
   // Batches overlap by one row, so that a row lost between two batches is detected.
   let from = -1;
   for (;;) {
-    const rows = slice.all(from) as StoredRow[];
-    const isEnd = rows.length < SLICE_ROWS_MAX;
+    const { rows, isEnd } = readSlice(slice.iterate(from) as Iterable<StoredRow>);
     const retained = { floor: Math.max(floor, from), lastRow: isEnd ? lastRow : undefined };
-    const verified = [...verifyRows(rows, retained)];
-    yield verified;
+    // Rows are expanded one at a time, because each may be large.
+    for (const { lastIndex } of verifyRows(rows, retained)) from = lastIndex;
+    yield;
     if (isEnd) return;
-    from = verified.at(-1)?.lastIndex ?? from;
   }
 }
 
