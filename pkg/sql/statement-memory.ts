@@ -101,7 +101,7 @@ function statementTooLarge(bytesMax: number): SqlError {
 }
 
 function totalExhausted(bytesMax: number): SqlError {
-  const message = `out of memory: the running statements together need more than ${bytesMax} bytes (NORNICDB_QUERY_MEMORY_TOTAL_BYTES)`;
+  const message = `out of memory: the running statements together need more than ${bytesMax} bytes (NORNICDB_QUERY_MEMORY_TOTAL_BYTES), or than the memory budget has left`;
   const hint = "run fewer large statements at once, or raise that setting";
   return new SqlError("53200", message, { hint });
 }

@@ -4,8 +4,9 @@
  * when the group ends, even if HAVING discards the group.
  */
 
+import type { CastContext } from "./casts.js";
 import { aggregateCall, selectSql } from "./clauses.js";
-import { call, NULL, type Sql } from "./tree.js";
+import { call, countNodes, NULL, type Sql, tableOfColumn } from "./tree.js";
 
 /** The value loses SQLite's JSON subtype: apply `json()` outside. */
 export const meteredInput = (value: Sql): Sql => call("_input", value);
@@ -30,3 +31,26 @@ export const meteredArray = (item: Sql, from: Sql): Sql =>
     outputs: [meteredGroup(aggregateCall("json_group_array", [meteredInput(item)]))],
     from,
   });
+
+/** Counts the result of SQLite's `||` on a node with a memory budget. */
+export const meteredConcatenation = (value: Sql, { text }: CastContext): Sql =>
+  text.metersConcatenation ? call("_concatenated", value) : value;
+
+/** Counts an argument of `concat` or `concat_ws`, before SQLite joins all of them. */
+export const meteredOperand = (value: Sql, { text }: CastContext): Sql =>
+  text.metersConcatenation ? call("_operand", value) : value;
+
+/**
+ * Counts a string column of a recursive term if it can double in each step, which needs two
+ * references to one table. A path that grows by one name per step is not slowed down.
+ */
+export function meteredRecursion(value: Sql): Sql {
+  const tables = new Set<string>();
+  const repeated = countNodes(value, (node) => {
+    if (node.kind !== "column") return false;
+    const isRepeated = tables.has(tableOfColumn(node));
+    tables.add(tableOfColumn(node));
+    return isRepeated;
+  });
+  return repeated > 0 ? call("_concatenated", value) : value;
+}

@@ -13,6 +13,7 @@ import {
 } from "../types/types.js";
 import { bitwise, calculate, operandType, prefixed, raise } from "./arithmetic.js";
 import { type CastContext, cast, decide } from "./casts.js";
+import { meteredConcatenation } from "./metering.js";
 import { missingOperator } from "./missing.js";
 import { temporalComparand } from "./temporal-casts.js";
 import { isTemporal, temporalArithmetic } from "./temporal-operators.js";
@@ -185,7 +186,7 @@ const joined: Family = (left, right, context) => {
   }
   if (type === "bytea") {
     const [a, b] = [decide(left, type, context).sql, decide(right, type, context).sql];
-    return { sql: sql`CAST(${a} || ${b} AS BLOB)`, type };
+    return { sql: meteredConcatenation(sql`CAST(${a} || ${b} AS BLOB)`, context), type };
   }
   if (type === "jsonb") {
     const [a, b] = [decide(left, type, context).sql, decide(right, type, context).sql];
@@ -205,7 +206,7 @@ const joined: Family = (left, right, context) => {
   const isTextual = isText(left.type) || isText(right.type);
   if (!isTextual && left.type !== "unknown" && right.type !== "unknown") return undefined;
   const [a, b] = [cast(left, "text", context).sql, cast(right, "text", context).sql];
-  return { sql: sql`(${a} || ${b})`, type: "text" };
+  return { sql: meteredConcatenation(sql`(${a} || ${b})`, context), type: "text" };
 };
 
 const textMatch =

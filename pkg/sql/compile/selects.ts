@@ -17,6 +17,7 @@ import { outputNames, type SelectClauses, selectSql } from "./clauses.js";
 import { setOperationSql, withCollations } from "./duplicates.js";
 import { ExpressionCompiler, type Query } from "./expressions.js";
 import { lockedRows, withKeyed, withoutAggregates } from "./locked-rows.js";
+import { meteredRecursion } from "./metering.js";
 import { checkSortable, sortable } from "./operators.js";
 import { inStoredView, type Relations } from "./relations.js";
 import { isSpelled, Scope } from "./scope.js";
@@ -179,9 +180,10 @@ export class SelectCompiler extends ExpressionCompiler {
       define(columns);
       const next = this.select(body.right, outer, (value, at) => {
         const wanted = columns[at]?.type ?? "unknown";
-        return resolvedType(wanted, value.type) === wanted
-          ? cast(value, wanted, this.context)
-          : value;
+        if (resolvedType(wanted, value.type) !== wanted) return value;
+        const result = cast(value, wanted, this.context);
+        const isString = wanted === "text" || wanted === "varchar" || wanted === "bytea";
+        return isString ? { ...result, sql: meteredRecursion(result.sql) } : result;
       });
       isRecursive = referencesIn(next.sql, sqlName) > 0;
       if (!isRecursive) return first;

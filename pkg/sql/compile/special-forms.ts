@@ -3,6 +3,7 @@ import { SqlError, unsupported } from "../errors.js";
 import { isArray, isInteger, isNumber, isText, typeInfo } from "../types/types.js";
 import { type CastContext, cast, decide, type SpecialForm } from "./casts.js";
 import { JSON_FORMS } from "./json-constructors.js";
+import { meteredOperand } from "./metering.js";
 import { checkSortable, comparable, comparisonType, sortable } from "./operators.js";
 import { call, chain, hasTrait, isSameSql, list, literal, type Sql, sql, TRAIT } from "./tree.js";
 import type { Typed } from "./typed.js";
@@ -65,12 +66,15 @@ const FORMS: Readonly<Record<string, SpecialForm>> = {
   greatest: extreme("max"),
   least: extreme("min"),
   concat: ({ given, context }) => {
-    const texts = outputTexts(given, context).map((text) => sql`coalesce(${text}, '')`);
+    const texts = outputTexts(given, context).map(
+      (text) => sql`coalesce(${meteredOperand(text, context)}, '')`,
+    );
     return { sql: chain("||", texts), type: "text" };
   },
   concat_ws: ({ given, context, position }) => {
     checkSeparator("concat_ws", given[0], position);
-    return { sql: call("concat_ws", ...outputTexts(given, context)), type: "text" };
+    const texts = outputTexts(given, context).map((text) => meteredOperand(text, context));
+    return { sql: call("concat_ws", ...texts), type: "text" };
   },
   array_to_string: ({ given, context, position }) => {
     const [array, separator, nullText] = given;

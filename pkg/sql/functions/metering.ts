@@ -8,6 +8,11 @@ const COUNTED_BYTES_MIN = 64 * 1024;
 /** Most functions split or parse their arguments, which takes this many bytes per character. */
 const PARSED_BYTES = 16;
 const COPIED_BYTES = 2;
+/** SQLite holds the operands, the result and its copy in a row; counting it takes two more copies. */
+const CONCATENATED_BYTES = 6;
+
+const lengthOf = (value: Cell): number =>
+  typeof value === "string" || value instanceof Uint8Array ? value.length : 0;
 
 /** Functions that only read or copy their arguments. */
 const COPYING: ReadonlySet<string> = new Set(
@@ -60,6 +65,16 @@ export function meteringFunctions(memory: StatementMemory): Readonly<Record<stri
   return {
     input: (value: Cell) => {
       memory.holdInput(cellBytes(value));
+      return value;
+    },
+    concatenated: (value: Cell) => {
+      const bytes = CONCATENATED_BYTES * lengthOf(value);
+      if (bytes >= COUNTED_BYTES_MIN) memory.checkPeak(bytes);
+      return value;
+    },
+    operand: (value: Cell) => {
+      const bytes = CONCATENATED_BYTES * lengthOf(value);
+      if (bytes >= COUNTED_BYTES_MIN) memory.holdForRow(bytes);
       return value;
     },
     window_row: () => {

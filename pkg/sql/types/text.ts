@@ -30,6 +30,8 @@ export interface TextContext {
   /** The client encoding. */
   readonly encoding: Encoding;
   readonly style: TextStyle;
+  /** Whether a compiled statement counts the memory of every concatenation, which slows it down. */
+  readonly metersConcatenation?: boolean;
   /** Present during DDL. @returns whether the literal is new, and so is read in `style` */
   readonly observeStoredLiteral?: (literal: StoredLiteral, text: string, type: SqlType) => boolean;
   nameOf(type: BaseType, oid: number): string;
