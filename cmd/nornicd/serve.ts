@@ -131,7 +131,9 @@ function banner(server: RunningServer, config: Config): string {
  */
 async function start(config: Config, logger: Logger): Promise<RunningServer> {
   if (config.witness) return (await import("./witness.js")).startWitness(config, logger);
-  return (await import("../../pkg/server/server.js")).startServer(config, logger);
+  return (await import("../../pkg/server/server.js")).startServer(config, logger, {
+    ownsProcess: true,
+  });
 }
 
 /** Exits explicitly, so that a handle leaked by a dependency cannot keep the process alive. */

@@ -7,6 +7,8 @@ x-node: &node
   restart: unless-stopped
   stop_grace_period: 20s
   read_only: true
+  # Each node takes this limit as its memory budget, which also bounds its temporary files.
+  mem_limit: 1g
   tmpfs: [/tmp]
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]

@@ -122,6 +122,7 @@ spec:
             timeoutSeconds: 3
           resources:
             # The memory request equals the limit, so that the pod is not evicted under memory pressure.
+            # The node takes the limit as its memory budget.
             requests: {cpu: "1", memory: 2Gi}
             limits: {memory: 2Gi}
           securityContext:
@@ -135,7 +136,8 @@ spec:
       volumes:
         #tls - {name: tls, secret: {secretName: nornicdb-tls}}
         - name: tmp
-          emptyDir: {}
+          # Above the limit of SQL's temporary files, which is 4 times the memory budget.
+          emptyDir: {sizeLimit: 10Gi}
   volumeClaimTemplates:
     - metadata:
         name: data

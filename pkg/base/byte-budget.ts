@@ -11,6 +11,8 @@ export interface QueryMemory {
   readonly queryBytesMax: number;
   /** Shared by all running queries. */
   readonly total: ByteBudget;
+  /** Creates the error for a refusal by `total`, if only other work can be its cause. */
+  readonly overloaded?: (() => Error) | undefined;
 }
 
 /** A budget for the users in one thread. */
@@ -44,5 +46,22 @@ export function partOfBudget(whole: ByteBudget, bytesMax: number): ByteBudget {
       part.release(bytes);
       whole.release(bytes);
     },
+  };
+}
+
+/** A budget that undoes a reservation unless `isAllowed` holds once it has been made. */
+export function conditionalBudget(
+  budget: ByteBudget,
+  isAllowed: (bytes: number) => boolean,
+): ByteBudget {
+  return {
+    bytesMax: budget.bytesMax,
+    reserve(bytes) {
+      if (!budget.reserve(bytes)) return false;
+      if (isAllowed(bytes)) return true;
+      budget.release(bytes);
+      return false;
+    },
+    release: (bytes) => budget.release(bytes),
   };
 }

@@ -6,7 +6,13 @@
 
 export { andThen, isPromiseLike } from "./awaitable.js";
 export { BoundedQueue } from "./bounded-queue.js";
-export { type ByteBudget, byteBudget, partOfBudget, type QueryMemory } from "./byte-budget.js";
+export {
+  type ByteBudget,
+  byteBudget,
+  conditionalBudget,
+  partOfBudget,
+  type QueryMemory,
+} from "./byte-budget.js";
 export { ByteReader } from "./byte-reader.js";
 export { type Deferred, deferred } from "./deferred.js";
 export { closeAllInOrder } from "./disposal.js";
@@ -38,6 +44,7 @@ export {
   stringifyJson,
   withCanonicalIntegers,
 } from "./json-integers.js";
+export type { MemoryPlan } from "./memory-plan.js";
 export {
   beginsHistory,
   belongsToHistory,
@@ -52,6 +59,7 @@ export {
   type BudgetLedger,
   budgetLedger,
   clearLedgerSlot,
+  ledgerBytes,
   sharedByteBudget,
 } from "./shared-byte-budget.js";
 export { TransientMap } from "./transient-map.js";

@@ -12,6 +12,13 @@ export function budgetLedger(slots: number): BudgetLedger {
   return new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT * slots));
 }
 
+/** The reservations of all threads. */
+export function ledgerBytes(ledger: BudgetLedger): number {
+  let kib = 0;
+  for (let slot = 0; slot < ledger.length; slot += 1) kib += Atomics.load(ledger, slot);
+  return kib * KIB;
+}
+
 /** Releases all reservations of a thread that has ended. */
 export function clearLedgerSlot(ledger: BudgetLedger, slot: number): void {
   Atomics.store(ledger, slot, 0);

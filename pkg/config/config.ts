@@ -198,6 +198,8 @@ export interface Config {
   readonly auth: Auth;
   readonly authTokensFile: string | null;
   readonly importDir: string | null;
+  /** The memory budget; 0 for none. If absent, `nornicd` uses the limit of its container. */
+  readonly memoryBytes?: number | undefined;
   readonly query: {
     /** The server-wide statement timeout; null for none. */
     readonly timeoutMs: number | null;
@@ -209,6 +211,8 @@ export interface Config {
     readonly memoryBytes: number | null;
     readonly memoryTotalBytes: number | null;
     readonly readCacheBytes: number | null;
+    /** The limit of temporary files. If absent, it derives from the memory budget. */
+    readonly tempFileBytes?: number | undefined;
   };
   readonly log: {
     readonly level: "debug" | "info" | "warn" | "error";
@@ -262,6 +266,7 @@ function queryConfig(v: Values): Config["query"] {
     memoryBytes: v["query.memory_bytes"],
     memoryTotalBytes: v["query.memory_total_bytes"],
     readCacheBytes: v.read_cache_bytes,
+    tempFileBytes: v["query.temp_file_bytes"] ?? undefined,
   };
 }
 
@@ -318,6 +323,7 @@ export function buildConfig(v: Values, derived: Derived): Config {
     auth: v.auth,
     authTokensFile: v.auth_tokens_file,
     importDir: v.import_dir,
+    memoryBytes: v.memory_bytes ?? undefined,
     query: queryConfig(v),
     backup: backupConfig(v),
     log: { level: v["log.level"], format: v["log.format"] },

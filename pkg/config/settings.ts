@@ -119,6 +119,11 @@ export const SETTINGS = {
     duration({ minMs: 1, maxMs: DAY }),
     "Statements that take at least this long are logged with their text, but without parameter values. If unset, none are.",
   ),
+  memory_bytes: optional(
+    count(0, 1e13),
+    "Memory budget of the node in bytes, at least 256 MiB; 0 for none. Work beyond it waits or gets a retryable error.",
+    { defaultNote: "(the container's limit, if any)" },
+  ),
   "query.memory_bytes": optional(
     count(1, 1e12),
     "Memory in bytes that one Cypher or SQL statement may hold. A statement that needs more fails.",
@@ -128,6 +133,11 @@ export const SETTINGS = {
     count(1, 1e12),
     "Memory in bytes that all running statements may hold together. The statement that would exceed it fails.",
     { defaultNote: "(1/2 of the heap limit, at most 2 GiB)" },
+  ),
+  "query.temp_file_bytes": optional(
+    count(1, 1e15),
+    "Size in bytes of the temporary files of all SQL statements together. A statement that exceeds it fails.",
+    { defaultNote: "(4 times the memory budget, 1/16 of it on a tmpfs; otherwise no limit)" },
   ),
   read_cache_bytes: optional(
     count(0, 1e12),

@@ -4,16 +4,11 @@ import { type Config, formatHostPort } from "../config/index.js";
 import type { HttpTls } from "../frontend/http/index.js";
 import type { ListenerDeps } from "../frontend/http/listener.js";
 import { type Logger, type Network, noMetrics } from "../runtime/index.js";
+import { setProcessMemoryPlan } from "../runtime/node/process-memory.js";
 import { systemRandom } from "../runtime/node/random.js";
 import { systemClock, systemTimers } from "../runtime/node/time.js";
 import { createService, type Service } from "../service/index.js";
-import {
-  createQueryPool,
-  createSharedBudgets,
-  openQueries,
-  type Queries,
-  type QueryPool,
-} from "../session/index.js";
+import { createQueryPool, openQueries, type Queries, type QueryPool } from "../session/index.js";
 import { TransactionManager } from "../txn/index.js";
 import { toPeerCredentials } from "../wiring/modes/node-setup.js";
 import { type PreparedNode, prepareNode } from "../wiring/prepare-node.js";
@@ -26,6 +21,7 @@ import { type HttpListener, listenAdmin, listenHttp } from "./listeners/listen-h
 import { listenSql } from "./listeners/listen-sql.js";
 import { LocalSql } from "./local-sql.js";
 import type { Monitoring } from "./monitoring.js";
+import { memoryPlanOf, NodeMemory, type NodeMemoryDeps } from "./node-memory.js";
 import { nodeServiceDeps } from "./service-deps.js";
 
 /** A handle on a running database node or witness (a failover arbiter that stores no data). */
@@ -51,6 +47,8 @@ export interface RunningServer {
 export interface ServerOptions extends BoltOptions {
   /** A custom transport to use instead of TCP between the members of a cluster. */
   readonly network?: Network | undefined;
+  /** The process runs only this node, whose memory budget then covers all of it. */
+  readonly ownsProcess?: boolean | undefined;
 }
 
 /** @throws if a component fails to start, after closing those that had started */
@@ -64,6 +62,9 @@ export async function startServer(
   // Import the HTTP server while the storage threads start; both take about as long.
   if (loaded.http.enabled) loadHttp().catch(() => {});
   let adminUrl: string | null = null;
+  const { ownsProcess = false } = options;
+  const plan = memoryPlanOf(loaded, ownsProcess, parent);
+  if (plan !== undefined && ownsProcess) setProcessMemoryPlan(plan);
   const node = await prepareNode(loaded, {
     logger: parent,
     labelsLog: !options.isEmbedded,
@@ -80,7 +81,7 @@ export async function startServer(
     return closing;
   };
   try {
-    const components = await openComponents(node, monitoring, opened);
+    const components = await openComponents(node, monitoring, { plan, ownsProcess }, opened);
     if (servesClients(config)) components.service.watchUsers();
     const tls = servesClients(config) ? clientTlsOf(config) : undefined;
     const bolt = await startBolt(config, { ...components, tls }, logger, options);
@@ -156,6 +157,7 @@ interface Components extends Pick<PreparedNode, "replicator" | "storage"> {
   readonly workers: QueryPool;
   readonly localSql: LocalSql;
   readonly monitor: ReturnType<Monitoring["start"]> | undefined;
+  readonly memory: NodeMemory;
   readonly addresses: FrontEndAddresses;
   readonly failed: Promise<string>;
 }
@@ -166,6 +168,7 @@ const loadHttp = () => import("../frontend/http/index.js");
 async function openComponents(
   { config, logger, replicator, storage }: PreparedNode,
   monitoring: Monitoring | null,
+  budget: Pick<NodeMemoryDeps, "plan" | "ownsProcess">,
   opened: Closer[],
 ): Promise<Components> {
   const failed = new Promise<string>((resolve) => {
@@ -184,7 +187,10 @@ async function openComponents(
     ...ports,
     ...txnSettings(config),
   });
-  const shared = { importDir: config.importDir, budgets: createSharedBudgets(config.query) };
+  const memory = new NodeMemory({ config, ...budget, ...ports });
+  opened.push(() => memory.close());
+  const { budgets, tempFileBytesMax } = memory;
+  const shared = { importDir: config.importDir, budgets, tempFileBytesMax };
   const workers = createQueryPool({ path: storage.path, ...shared }, ports);
   opened.push(() => workers.close());
   const service = createService({
@@ -195,6 +201,8 @@ async function openComponents(
     authentication: servesClients(config) ? authenticationOf(config) : { kind: "none" },
     readLevel: config.cluster.readConsistency,
     workers,
+    memory: memory.requests,
+    limits: memory.serviceLimits,
     ...nodeServiceDeps(config, replicator, storage, "graph"),
   });
   const readLevel = config.cluster.readConsistency;
@@ -223,6 +231,7 @@ async function openComponents(
     workers,
     localSql,
     monitor,
+    memory,
     addresses,
     failed,
   };
@@ -257,7 +266,11 @@ async function startHttp(
 ): Promise<{ readonly http: HttpListener | null; readonly admin: HttpListener | null }> {
   const { monitor, service, addresses } = components;
   if (monitor === undefined) return { http: null, admin: null };
-  const deps = { service, addresses, logger, tls, metricsText: monitor.readText };
+  const metricsText = (): Promise<string> => {
+    components.memory.measure();
+    return monitor.readText();
+  };
+  const deps = { service, addresses, logger, tls, metricsText };
   const createServer = async (common: ListenerDeps) =>
     (await loadHttp()).createHttpServer({
       ...common,

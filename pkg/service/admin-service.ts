@@ -16,6 +16,7 @@ import { Admission } from "./admission.js";
 import { AuditLog } from "./auth/audit-log.js";
 import { type AuthenticationPolicy, Authenticator } from "./auth/authentication.js";
 import { SERVICE_LIMITS, type ServiceLimits } from "./limits.js";
+import type { RequestMemory } from "./memory/request-memory.js";
 import { EventBroadcaster } from "./monitoring/event-broadcaster.js";
 import {
   CHECK_NAMES,
@@ -46,6 +47,8 @@ export interface AdminServiceDeps {
   readonly metrics: Metrics;
   readonly authentication: AuthenticationPolicy;
   readonly limits?: Partial<ServiceLimits> | undefined;
+  /** Absent if the node has no memory budget. */
+  readonly memory?: RequestMemory | undefined;
   /** Returns the free bytes on the data volume, for the `disk` health check. */
   readonly freeBytes?: (() => Awaitable<number>) | undefined;
   /** The threads that run statements, for the `queries` health check. */
@@ -71,6 +74,7 @@ export class NodeAdminService implements AdminService {
   readonly audit: AuditLog;
   readonly authenticator: Authenticator;
   readonly limits: ServiceLimits;
+  readonly memory: RequestMemory | undefined;
   readonly nodeId: string;
   protected readonly writeMetrics: WriteMetrics;
   readonly #deps: AdminServiceDeps;
@@ -85,6 +89,7 @@ export class NodeAdminService implements AdminService {
     const { replicator, clock, metrics } = deps;
     const limits = { ...SERVICE_LIMITS, ...deps.limits };
     this.limits = limits;
+    this.memory = deps.memory;
     this.#deps = deps;
     this.nodeId = deps.nodeId ?? replicator.nodeId();
     this.admission = new Admission({

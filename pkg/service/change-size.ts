@@ -4,6 +4,7 @@ import type { Timers } from "../runtime/index.js";
 import { edgeKey, nodeKey } from "../storage/graph/command-keys.js";
 import type { Operation } from "../storage/index.js";
 import { STORAGE_LIMITS } from "../storage/limits.js";
+import { MEMORY_LIMITS, type RequestMemory } from "./memory/request-memory.js";
 import type { ServiceStorage } from "./service-storage.js";
 
 /**
@@ -20,6 +21,9 @@ const ENTITIES_MIN = Math.floor(
 const STRING_LENGTH_MAX = 536_870_888;
 /** Entities looked up before yielding to the event loop. */
 const BATCH_SIZE = 500;
+/** The copies that the writer holds of an entity that it updates, and of one that it discards. */
+const COPIES_OF_CHANGED = 7;
+const COPIES_OF_DISCARDED = 2;
 
 /**
  * Refuses a command that is itself small but would rewrite too much stored data, before it enters
@@ -35,11 +39,8 @@ export async function checkChangeSize(
   if (operations.length < ENTITIES_MIN || storage.storedBytes === undefined) return;
   const keys = [...new Set(operations.flatMap(changedKey))];
   if (keys.length < ENTITIES_MIN) return;
-  let bytes = 0;
   let bytesMax = STORAGE_LIMITS.changedCharsMax / 2;
-  for (let at = 0; at < keys.length; at += BATCH_SIZE) {
-    if (at > 0) await new Promise<void>((resolve) => timers.soon(resolve));
-    bytes += await storage.storedBytes(keys.slice(at, at + BATCH_SIZE), NO_POSITION);
+  for await (const bytes of runningTotals(keys, storage, timers)) {
     if (bytes > bytesMax && !(await isBounded())) bytesMax = STRING_LENGTH_MAX;
     if (bytes <= bytesMax) continue;
     throw new ReplicationError(
@@ -48,6 +49,53 @@ export async function checkChangeSize(
       { hint: "split it into several commands" },
     );
   }
+}
+
+/**
+ * Refuses a command whose stored entities the writer could not hold within the memory budget. The
+ * writer applies one command at a time, so nothing is reserved.
+ * @throws ReplicationError `TOO_LARGE`
+ */
+export async function checkChangeMemory(
+  operations: readonly Operation[],
+  storage: Pick<ServiceStorage, "storedBytes">,
+  timers: Timers,
+  memory: RequestMemory,
+): Promise<void> {
+  let needed = 0;
+  for (const [keyOf, copies] of [
+    [changedKey, COPIES_OF_CHANGED],
+    [discardedKey, COPIES_OF_DISCARDED],
+  ] as const) {
+    const before = needed;
+    const keys = [...new Set(operations.flatMap(keyOf))];
+    for await (const bytes of runningTotals(keys, storage, timers)) {
+      needed = before + copies * bytes;
+      memory.checkFits(needed);
+    }
+  }
+  if (needed > MEMORY_LIMITS.mediumBytes) await memory.makeRoom(needed);
+}
+
+/** Yields the stored size of the entities so far, after each batch of keys. */
+async function* runningTotals(
+  keys: readonly string[],
+  storage: Pick<ServiceStorage, "storedBytes">,
+  timers: Timers,
+): AsyncGenerator<number> {
+  let bytes = 0;
+  for (let at = 0; at < keys.length; at += BATCH_SIZE) {
+    if (at > 0) await new Promise<void>((resolve) => timers.soon(resolve));
+    bytes += (await storage.storedBytes?.(keys.slice(at, at + BATCH_SIZE), NO_POSITION)) ?? 0;
+    yield bytes;
+  }
+}
+
+/** Returns the key of the node or edge that the operation replaces or deletes, if any. */
+function discardedKey(operation: Operation): string[] {
+  if (operation.op === "put_node" || operation.op === "delete_node") return [nodeKey(operation.id)];
+  if (operation.op === "put_edge" || operation.op === "delete_edge") return [edgeKey(operation.id)];
+  return [];
 }
 
 /**

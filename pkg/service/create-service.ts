@@ -1,4 +1,4 @@
-import { type JsonValue, NO_POSITION, type Position } from "../base/index.js";
+import { byteBudget, type JsonValue, NO_POSITION, type Position } from "../base/index.js";
 import type { AdminAction } from "../replication/admin/commands.js";
 import {
   type Command,
@@ -37,11 +37,11 @@ import { type AdminServiceDeps, NodeAdminService } from "./admin-service.js";
 import { auditSignals } from "./auth/audit-signals.js";
 import type { Principal } from "./auth/principal.js";
 import { parseBookmark, toBookmark } from "./bookmark.js";
-import { ByteSemaphore } from "./byte-semaphore.js";
 import { ChangeFeed } from "./change-feed.js";
-import { checkChangeSize } from "./change-size.js";
+import { checkChangeMemory, checkChangeSize } from "./change-size.js";
 import { conflictActions } from "./conflict-actions.js";
 import { FormatLevels } from "./format-levels.js";
+import { BudgetQueue, type Release } from "./memory/budget-queue.js";
 import { ConflictMetrics } from "./monitoring/conflict-metrics.js";
 import { normalizeOperations } from "./normalize-operations.js";
 import { toRequestId } from "./request-id.js";
@@ -89,7 +89,7 @@ export function createService(deps: ServiceDeps): Service & Pick<NodeAdminServic
 
 class NodeService extends NodeAdminService implements Service {
   readonly #deps: ServiceDeps;
-  readonly #largeCommands: ByteSemaphore;
+  readonly #largeCommands: BudgetQueue;
   readonly #users: UserDirectory;
   readonly #feed: ChangeFeed;
   readonly #conflictMetrics: ConflictMetrics | undefined;
@@ -103,7 +103,7 @@ class NodeService extends NodeAdminService implements Service {
     super(deps, users);
     this.#deps = deps;
     this.#users = users;
-    this.#largeCommands = new ByteSemaphore(this.limits.largeCommandsBytesMax, timers);
+    this.#largeCommands = new BudgetQueue(byteBudget(this.limits.largeCommandsBytesMax), timers);
     this.#feed = new ChangeFeed(storage, timers, this.limits);
     if (hasConflicts(storage)) this.#conflictMetrics = new ConflictMetrics(storage, metrics);
     this.#readLevel = deps.readLevel ?? "ONE";
@@ -283,6 +283,8 @@ class NodeService extends NodeAdminService implements Service {
     if (level > LEVEL_FIRST) await this.#levels.check(plain, level, options.signal);
     const { storage, timers, transactions } = this.#deps;
     await checkChangeSize(valid, storage, timers, () => this.allows("changesBound"));
+    if (this.memory !== undefined && valid.length > 1)
+      await checkChangeMemory(valid, storage, timers, this.memory);
     const requestId = toRequestId(options.requestId);
     const form = requestId === undefined ? "plain" : options.isQuery ? "query" : "canonical";
     const packs = mayHaveFloats(valid) && (await this.allows("packedVectors"));
@@ -308,13 +310,23 @@ class NodeService extends NodeAdminService implements Service {
     this.admission.enter(bytes);
     let release = () => {};
     try {
-      if (bytes >= this.limits.largeCommandBytes)
-        release = await this.#largeCommands.acquire(bytes, options);
+      if (bytes >= this.limits.largeCommandBytes) release = await this.#admitLarge(bytes, options);
       return await this.#deps.replicator.apply(command, { timeoutMs, durability, signal, claim });
     } finally {
       release();
       this.admission.leave(bytes);
     }
+  }
+
+  /** Without this limit, large commands would starve small ones and exceed their own timeouts. */
+  async #admitLarge(bytes: number, options: WriteOptions): Promise<Release> {
+    const release = await this.#largeCommands.acquire(bytes, options);
+    if (release !== undefined) return release;
+    throw new ReplicationError(
+      "OVERLOADED",
+      "the write was not applied: it timed out waiting for memory held by other large writes",
+      { retryAfterMs: 1000, hint: "send smaller writes, or raise the timeout: ?timeout=60s" },
+    );
   }
 
   async #read<T>(

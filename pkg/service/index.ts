@@ -71,6 +71,13 @@ export { latestBookmark, parseBookmark, toBookmark } from "./bookmark.js";
 export { createService, type ServiceDeps } from "./create-service.js";
 export { SERVICE_LIMITS, type ServiceLimits } from "./limits.js";
 export {
+  executionBytes,
+  MEMORY_LIMITS,
+  type RequestMemory,
+  type RequestSize,
+} from "./memory/request-memory.js";
+export { Reservation } from "./memory/reservation.js";
+export {
   CHECK_NAMES,
   type CheckName,
   type CheckResult,

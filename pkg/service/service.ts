@@ -28,6 +28,7 @@ import type { AuditLog } from "./auth/audit-log.js";
 import type { Authenticator } from "./auth/authentication.js";
 import type { Principal } from "./auth/principal.js";
 import type { ServiceLimits } from "./limits.js";
+import type { RequestMemory } from "./memory/request-memory.js";
 import type { CheckName, CheckResult } from "./monitoring/health-checks.js";
 import type { HistoryEntry } from "./monitoring/history.js";
 import type { UserTransaction, UserTransactionOptions } from "./users/user-transaction.js";
@@ -177,6 +178,8 @@ export interface Service {
   readonly audit: AuditLog;
   readonly authenticator: Authenticator;
   readonly limits: ServiceLimits;
+  /** Undefined if the node has no memory budget. */
+  readonly memory: RequestMemory | undefined;
   readonly nodeId: string;
 
   /** Returns the bookmark of a write, a read or a change of this node. */
@@ -278,6 +281,7 @@ export type AdminService = Pick<
   | "audit"
   | "authenticator"
   | "limits"
+  | "memory"
   | "nodeId"
   | "onEvent"
   | "health"

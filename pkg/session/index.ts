@@ -46,7 +46,6 @@ export type {
 } from "./cypher/query-transaction.js";
 export type { QueriesParts } from "./cypher/transaction.js";
 export { QUERY_LIMITS } from "./limits.js";
-export { createSharedBudgets } from "./memory-budgets.js";
 export { createQueryPool, type QueryPool } from "./query-pool.js";
 export { SQL_LIMITS } from "./sql/limits.js";
 export type { NoticeListener, SqlNotice } from "./sql/notice-feed.js";

@@ -1,5 +1,11 @@
 import { expect, it } from "vitest";
-import { createSharedBudgets, openBudgets, releaseBudgets } from "./memory-budgets.js";
+import { planMemory } from "../base/memory-plan.js";
+import {
+  createSharedBudgets,
+  openBudgets,
+  openRequestBudget,
+  releaseBudgets,
+} from "./memory-budgets.js";
 
 const MIB = 1024 * 1024;
 const SETTINGS = { memoryBytes: MIB, memoryTotalBytes: 4 * MIB, readCacheBytes: 2 * MIB };
@@ -41,4 +47,25 @@ it("returns the reservations of a worker that has ended, and only those", () => 
   const { memory, readCache } = openBudgets(shared, 1);
   expect([memory.total.reserve(2 * MIB), memory.total.reserve(1)]).toEqual([true, false]);
   expect([readCache.reserve(MIB), readCache.reserve(1)]).toEqual([true, false]);
+});
+
+it("under a plan, refuses what the other uses have taken, and everything under pressure", () => {
+  const plan = planMemory(512 * MIB);
+  const shared = createSharedBudgets(undefined, plan);
+  const { memory, readCache, connections } = openBudgets(shared, 1, 4_096 * MIB);
+  const requests = openRequestBudget(shared, plan);
+  expect([memory.queryBytesMax, readCache.bytesMax]).toEqual([64 * MIB, 32 * MIB]);
+  expect(requests.reserve(plan.requestsBytes)).toBe(true);
+  expect(readCache.reserve(32 * MIB)).toBe(true);
+  expect(memory.total.reserve(memory.total.bytesMax)).toBe(false);
+  expect(memory.overloaded?.()).toMatchObject({ code: "OVERLOADED" });
+  requests.release(plan.requestsBytes);
+  expect(memory.total.reserve(MIB)).toBe(true);
+  shared.pressure[0] = 1;
+  const admitted = [
+    memory.total.reserve(MIB),
+    requests.reserve(MIB),
+    connections?.admitsTransaction(),
+  ];
+  expect(admitted).toEqual([false, false, false]);
 });

@@ -1,6 +1,7 @@
 import type { Clock, Logger, Timers } from "../runtime/index.js";
+import { heapLimitBytes } from "../runtime/node/thread-limits.js";
 import { threadProgram } from "../runtime/node/threads.js";
-import { WorkerPool } from "../threads/index.js";
+import { POOL_LIMITS, WorkerPool } from "../threads/index.js";
 import { TransactionError } from "../txn/errors.js";
 import type { LocalHost } from "./cypher/local-host.js";
 import { releaseBudgets, type SharedBudgets } from "./memory-budgets.js";
@@ -18,6 +19,8 @@ export interface QueryWorkerSettings {
   /** The directory that LOAD CSV reads, if any. */
   readonly importDir: string | null;
   readonly budgets: SharedBudgets;
+  /** The limit of the temporary files of all workers, if any. */
+  readonly tempFileBytesMax?: number | undefined;
 }
 
 export type QueryPool = WorkerPool<QueryEngines, QueryWorkerSettings>;
@@ -30,5 +33,10 @@ export function createQueryPool(
   const program = () => threadProgram("query-worker", import.meta.url);
   const onWorkerExit = (slot: number): void => releaseBudgets(settings.budgets, slot);
   const canceledError = (): Error => new TransactionError("canceled");
-  return new WorkerPool({ ...deps, canceledError, program, settings, onWorkerExit });
+  const { plan } = settings.budgets;
+  const sizes = plan && {
+    limits: { workersMax: Math.min(plan.workersMax, POOL_LIMITS.workersMax) },
+    heapBytes: Math.min(plan.workerHeapBytes, heapLimitBytes()),
+  };
+  return new WorkerPool({ ...deps, ...sizes, canceledError, program, settings, onWorkerExit });
 }

@@ -55,6 +55,7 @@ export interface PoolThreadDeps {
   readonly slot: number;
   readonly preload: readonly string[];
   readonly limits: PoolLimits;
+  readonly heapBytes?: number | undefined;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
@@ -114,7 +115,12 @@ export class PoolThread {
       workerData,
       transferList: [port2],
       name: "query",
-      resourceLimits: WIDE_THREAD_LIMITS,
+      resourceLimits: {
+        ...WIDE_THREAD_LIMITS,
+        ...(deps.heapBytes === undefined
+          ? {}
+          : { maxOldGenerationSizeMb: deps.heapBytes / 2 ** 20 }),
+      },
     });
     port1.on("message", (reply: Reply) => this.#onReply(reply));
     // The port closes before the worker exits, and only after its last reply.
@@ -353,7 +359,7 @@ function outOfMemory(): ReplicationError {
   const message =
     "the statement exhausted the heap of its worker thread; the transaction was rolled back";
   const hint =
-    "process fewer rows at once, or raise the heap limit (--max-old-space-size); keep NORNICDB_QUERY_MEMORY_BYTES well below it";
+    "process fewer rows at once, or raise the heap limit (--max-old-space-size, or NORNICDB_MEMORY_BYTES); keep NORNICDB_QUERY_MEMORY_BYTES well below it";
   return new ReplicationError("TOO_LARGE", message, { hint });
 }
 

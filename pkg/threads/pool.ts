@@ -15,6 +15,8 @@ export interface WorkerPoolDeps<Settings> {
   /** Creates the error of a canceled call that the pool withdraws or abandons. */
   readonly canceledError: () => Error;
   readonly limits?: Partial<PoolLimits> | undefined;
+  /** The heap limit of each worker. The default is that of the process. */
+  readonly heapBytes?: number | undefined;
   /** Called when a worker has exited, before its `EngineContext.slot` is reused. */
   readonly onWorkerExit?: ((slot: number) => void) | undefined;
 }

@@ -1,7 +1,10 @@
 import { type MessagePort, workerData } from "node:worker_threads";
+import { collectOnRequest } from "../runtime/node/garbage-collection.js";
 import type { WriterWorkerData } from "../storage/index.js";
 import { serveSharedWriter } from "../storage/threads/serve-shared-writer.js";
 import type { ReplicationSetup } from "./worker-messages.js";
+
+collectOnRequest();
 
 /**
  * Entry point of the worker thread that runs the state machine and, once the node starts, the

@@ -1,9 +1,12 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { invariant } from "../base/index.js";
+import { collectOnRequest } from "../runtime/node/garbage-collection.js";
 import { connectStateMachine } from "../state-machine/state-machine-port.js";
 import { AcknowledgedCalls, callsOver } from "./application-state-machine.js";
 import { runReplication } from "./run-replication.js";
 import type { ReplicationWorkerData } from "./worker-messages.js";
+
+collectOnRequest();
 
 /**
  * Entry point of the replication thread. It runs the WAL, the replication protocol and its I/O, so

@@ -48,9 +48,9 @@ const LONG = "timeout=60s";
 
 type Case = readonly [name: string, run: (server: Server) => Promise<ResponseSummary>];
 
-const LARGE_NODES = 64;
+export const LARGE_NODES = 64;
 const PATCHED = 31;
-const large = (server: Server, at: number) =>
+export const putLargeNode = (server: Server, at: number) =>
   request(
     server,
     "PUT",
@@ -58,7 +58,7 @@ const large = (server: Server, at: number) =>
     JSON.stringify({ labels: ["Large"], properties: { t: text(2 * MIB - 1_000), n: at } }),
   );
 
-const CASES: readonly Case[] = [
+export const CASES: readonly Case[] = [
   [
     "largest request: a node of 16 MiB",
     (server) =>
@@ -147,7 +147,7 @@ export async function run(): Promise<void> {
   const folder = mkdtempSync(path.join(tmpdir(), "bench-sizes-"));
   const server = await startStandalone(folder);
   try {
-    for (let at = 0; at < LARGE_NODES; at += 1) await large(server, at);
+    for (let at = 0; at < LARGE_NODES; at += 1) await putLargeNode(server, at);
     const idle = `${mebibytes(memory(server, "VmRSS"))} MiB before`;
     const head = ["case", "seconds", "CPU seconds", "memory, MiB", "answer", "longest stall, s"];
     process.stdout.write(`| ${head.join(" | ")} |\n${"|---".repeat(head.length)}|\n`);

@@ -127,7 +127,11 @@ const SECTIONS: Readonly<Record<string, readonly Row[]>> = {
     ["`where.` predicates per HTTP search", count(http.conditionsMax), "`INVALID`"],
     ["`?timeout=`", seconds(service.timeoutMsMax), "`INVALID`"],
     ["requests in flight per node", count(service.requestsInFlightMax), "`OVERLOADED`"],
-    ["bytes in flight per node", bytes(service.bytesInFlightMax), "`OVERLOADED`"],
+    [
+      "bytes in flight per node; less under a [memory budget](#memory)",
+      bytes(service.bytesInFlightMax),
+      "`OVERLOADED`",
+    ],
     ["change streams per node", count(service.changeStreamsMax), "`OVERLOADED`"],
     ["listeners on `/events`", count(service.eventListenersMax), "closed with 1013"],
     ["time to send an HTTP request", seconds(http.requestTimeoutMs), "408"],

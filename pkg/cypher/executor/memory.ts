@@ -31,13 +31,16 @@ export class MemoryTracker {
     if (used > this.#bytesMax)
       throw exceeded("The query needs", this.#bytesMax, "NORNICDB_QUERY_MEMORY_BYTES");
     if (used > this.#granted) {
-      const { total } = this.#limits ?? {};
+      const { total, overloaded } = this.#limits ?? {};
       const more = Math.ceil((used - this.#granted) / GRANT_BYTES) * GRANT_BYTES;
       if (total?.reserve(more) === false)
-        throw exceeded(
-          "The running queries together need",
-          total.bytesMax,
-          "NORNICDB_QUERY_MEMORY_TOTAL_BYTES",
+        throw (
+          overloaded?.() ??
+          exceeded(
+            "The running queries together need",
+            total.bytesMax,
+            "NORNICDB_QUERY_MEMORY_TOTAL_BYTES",
+          )
         );
       this.#granted += more;
     }

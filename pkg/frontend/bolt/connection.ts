@@ -1,10 +1,11 @@
 import type { Duplex } from "node:stream";
 import { BoundedQueue, type Deferred, deferred, InvariantViolation } from "../../base/index.js";
 import type { Clock, Logger, Timers } from "../../runtime/index.js";
-import type { ReplicationError } from "../../service/index.js";
+import type { ReplicationError, RequestMemory } from "../../service/index.js";
 import { toFailure } from "../../session/index.js";
 import { Dechunker, TOO_LARGE } from "./dechunker.js";
 import { BoltError } from "./failures.js";
+import { admitMessage, MessageMemory } from "./message-memory.js";
 import { BoltProtocol, type BoltProtocolDeps } from "./protocol.js";
 import { isReset, readRequest } from "./requests.js";
 import {
@@ -19,6 +20,7 @@ export interface ConnectionDeps extends Omit<BoltProtocolDeps, "flush" | "onRevo
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
+  readonly memory?: RequestMemory | undefined;
 }
 
 type QueuedMessage = Buffer | typeof TOO_LARGE;
@@ -45,6 +47,7 @@ export class BoltConnection {
   readonly #stream: Duplex;
   readonly #dechunker = new Dechunker();
   readonly #queue: BoundedQueue<QueuedMessage>;
+  readonly #memory: MessageMemory | undefined;
   #queuedBytes = 0;
   /** Bytes received before the handshake completed. */
   #handshake = Buffer.alloc(0);
@@ -68,6 +71,7 @@ export class BoltConnection {
   constructor(stream: Duplex, deps: ConnectionDeps) {
     this.#stream = stream;
     this.#deps = deps;
+    this.#memory = deps.memory && new MessageMemory(deps.memory);
     this.#queue = new BoundedQueue(deps.limits.waitingMessagesMax + MESSAGES_PER_READ);
     this.#openedMs = deps.clock.monotonicMs();
     this.#lastReceivedMs = this.#openedMs;
@@ -115,6 +119,7 @@ export class BoltConnection {
   stop(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
+    this.#memory?.close();
     this.#onDrain();
     this.#stream.destroy();
     void this.#protocol?.close().catch((error: unknown) => this.#handleUnexpected(error));
@@ -180,18 +185,25 @@ export class BoltConnection {
     const sizeLimit = protocol.isAuthenticated ? messageBytesMax : preAuthBytesMax;
     this.#dechunker.read(bytes, sizeLimit, (message) => {
       if (!this.#queue.push(message)) return this.stop();
+      this.#memory?.onComplete(message === TOO_LARGE ? undefined : message);
       if (message !== TOO_LARGE) {
         this.#queuedBytes += message.length;
         if (isReset(message)) this.#interrupt(protocol);
       }
     });
+    if (!this.#isClosed) this.#memory?.onProgress(this.#dechunker.size, sizeLimit, this.#resume);
     if (this.#isFull) this.#stream.pause();
     if (!this.#isProcessing) void this.#processQueue(protocol);
     // The size limit of pipelined requests depends on the outcome of authentication.
     if (this.#isProcessing && !protocol.isAuthenticated) this.#stream.pause();
   }
 
+  readonly #resume = (): void => {
+    if (!this.#isFull) this.#stream.resume();
+  };
+
   get #isFull(): boolean {
+    if (this.#memory?.isBlocked) return true;
     const { waitingMessagesMax, waitingBytesMax } = this.#deps.limits;
     return this.#queue.length >= waitingMessagesMax || this.#queuedBytes >= waitingBytesMax;
   }
@@ -218,15 +230,24 @@ export class BoltConnection {
       if (mayRead && this.#stream.isPaused()) this.#stream.resume();
     }
     cancel();
+    this.#memory?.onIdle();
     this.#isProcessing = false;
     if (this.#revoked !== undefined && protocol.isIdle) this.#closeGracefully();
   }
 
   async #handleMessage(message: QueuedMessage, protocol: BoltProtocol): Promise<void> {
+    const reservation = message === TOO_LARGE ? undefined : this.#memory?.dequeue(message);
     if (message !== TOO_LARGE && isReset(message)) return this.#reset(protocol);
     if (this.#pendingResets > 0) return protocol.ignored();
     try {
       if (message === TOO_LARGE) throw tooLarge(this.#deps.limits.messageBytesMax);
+      if (reservation !== undefined) {
+        if (this.#hasFailed) return protocol.ignored();
+        // A RESET must be seen while this message waits or runs.
+        this.#resume();
+        await admitMessage(reservation, message);
+        if (this.#isClosed || this.#pendingResets > 0) return protocol.ignored();
+      }
       const request = readRequest(message);
       if (request.name === "GOODBYE") return this.stop();
       if (this.#hasFailed) return protocol.ignored();

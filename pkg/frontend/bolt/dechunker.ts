@@ -11,6 +11,11 @@ export class Dechunker {
   #headerHighByte: number | undefined;
   #isTooLarge = false;
 
+  /** The bytes held of the incomplete message. */
+  get size(): number {
+    return this.#isTooLarge ? 0 : this.#size;
+  }
+
   /**
    * Consumes bytes from the socket and extracts the messages that they complete.
    * @param bytes retained without copying until the messages in the buffer are complete

@@ -3,7 +3,7 @@ import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { createWebSocketStream, WebSocketServer } from "ws";
 import type { Address, Cancel, Clock, Logger, Timers } from "../../runtime/index.js";
-import type { Authenticator, ReplicationError } from "../../service/index.js";
+import type { Authenticator, ReplicationError, RequestMemory } from "../../service/index.js";
 import { OriginGuard, type OriginPolicy, type ServerTls, SocketServer } from "../socket/index.js";
 import { BoltConnection } from "./connection.js";
 import { BOLT_LIMITS, type BoltLimits } from "./limits.js";
@@ -26,6 +26,8 @@ export interface BoltServerDeps extends OriginPolicy {
    */
   readonly tlsLevel?: "required" | "optional" | undefined;
   readonly limits?: Partial<BoltLimits> | undefined;
+  /** Absent if the node has no memory budget. */
+  readonly memory?: RequestMemory | undefined;
 }
 
 const TLS_HANDSHAKE = 0x16;

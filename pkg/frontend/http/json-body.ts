@@ -2,7 +2,7 @@ import { isAscii, isUtf8 } from "node:buffer";
 import type { IncomingHttpHeaders } from "node:http";
 import { promisify } from "node:util";
 import { brotliDecompress, gunzip, inflate } from "node:zlib";
-import { endOfJsonString, findRoundedInteger } from "../../base/index.js";
+import { type Awaitable, andThen, endOfJsonString, findRoundedInteger } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { HttpLimits } from "./limits.js";
 import { HttpError } from "./problem.js";
@@ -23,6 +23,7 @@ type BodyLimits = Pick<HttpLimits, "bodyBytesMax" | "jsonDepthMax">;
 /**
  * Decompresses, decodes and parses a JSON request body.
  * @param parse - receives text that is within the depth limit
+ * @param admit - receives the decompressed body, which is parsed once the result has resolved
  * @returns undefined for an empty body
  * @throws ReplicationError `INVALID` or `TOO_LARGE`; `field` is `body` or the offending header
  */
@@ -31,14 +32,15 @@ export function readJsonBody(
   bytes: Buffer,
   limits: BodyLimits,
   parse: (text: string) => unknown = parseDoubles,
+  admit: (plain: Buffer) => Awaitable<void> = () => {},
 ): unknown {
   const coding = headers["content-encoding"]?.trim().toLowerCase() ?? "identity";
   const charset = charsetOf(headers["content-type"]);
-  if (coding === "identity" || bytes.length === 0) return parseBytes(bytes, charset, limits, parse);
+  const read = (plain: Buffer): unknown =>
+    andThen(admit(plain), () => parseBytes(plain, charset, limits, parse));
+  if (coding === "identity" || bytes.length === 0) return read(bytes);
   if (Object.hasOwn(DECOMPRESSORS, coding)) {
-    return decompress(bytes, coding as keyof typeof DECOMPRESSORS, limits).then((plain) =>
-      parseBytes(plain, charset, limits, parse),
-    );
+    return decompress(bytes, coding as keyof typeof DECOMPRESSORS, limits).then(read);
   }
   throw new HttpError(415, "INVALID", "Content-Encoding: must be one of gzip, deflate and br", {
     field: "content-encoding",

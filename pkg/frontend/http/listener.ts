@@ -7,6 +7,7 @@ import { ReplicationError } from "../../replication/errors.js";
 import type { Address, Logger, Random, Timers } from "../../runtime/index.js";
 import type { AdminService } from "../../service/service.js";
 import { isBrowserNavigation, OriginGuard, type OriginPolicy } from "../socket/index.js";
+import { admitExecution } from "./body-memory.js";
 import { clientAddresses } from "./client-address.js";
 import { ConnectionSignals } from "./connection-signals.js";
 import { ConsoleFiles } from "./console-files.js";
@@ -300,8 +301,8 @@ function tlsOptions({ cert, key, ca, minVersion }: HttpTls) {
 }
 
 /**
- * Parses a request body and passes the result to `done`: synchronously if the body is uncompressed,
- * otherwise after decompression on the thread pool.
+ * Parses a request body and passes the result to `done`: synchronously, unless the body is
+ * compressed or waits for memory.
  */
 function readBody(
   { limits }: AdminContext,
@@ -310,7 +311,13 @@ function readBody(
   done: (error: Error | null, body?: unknown) => void,
 ): void {
   try {
-    const body = readJsonBody(request.raw.headers, bytes, limits, dialectOf(request)?.parseBody);
+    const body = readJsonBody(
+      request.raw.headers,
+      bytes,
+      limits,
+      dialectOf(request)?.parseBody,
+      (plain) => admitExecution(request, plain),
+    );
     if (body instanceof Promise) body.then((read) => done(null, read), done);
     else done(null, body);
   } catch (error) {

@@ -3,6 +3,7 @@ import { InvariantViolation, withCanonicalIntegers } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { ReadResult, Receipt } from "../../service/index.js";
 import type { JsonFormat } from "../../values/index.js";
+import { admitResponse } from "./body-memory.js";
 import { ClientDisconnected } from "./connection-signals.js";
 import type { AdminContext } from "./context.js";
 import { dialectOf } from "./dialect.js";
@@ -45,10 +46,12 @@ export function sendRead<T>(
     jsonFormat = "readable",
   }: { body?: unknown; jsonFormat?: JsonFormat } = {},
 ): void {
+  const text = serializeResponse(body, jsonFormat);
+  admitResponse(context, reply, text.length);
   reply
     .header("nornic-bookmark", result.bookmark)
     .header("nornic-served-by", context.service.nodeId);
-  sendJsonText(reply, 200, serializeResponse(body, jsonFormat));
+  sendJsonText(reply, 200, text);
 }
 
 /**

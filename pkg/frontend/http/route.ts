@@ -10,6 +10,7 @@ import { type Awaitable, andThen } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { Credentials, Principal, Role } from "../../service/index.js";
 import { originOf } from "./audit.js";
+import { admitBody } from "./body-memory.js";
 import type { AdminContext } from "./context.js";
 import { type Dialect, setDialect } from "./dialect.js";
 import { orRevocation, revocationOf, setPrincipal } from "./principal.js";
@@ -129,7 +130,7 @@ export function addRoute(app: FastifyInstance, context: AdminContext, route: Rou
   });
 }
 
-/** @returns a promise only while a password is being verified */
+/** @returns a promise only while a password is being verified, or a large body waits for memory */
 function admit(
   context: AdminContext,
   { method, url, role, admitsStoredUsers }: Route,
@@ -143,7 +144,7 @@ function admit(
     });
   }
   if (role === "open") return admitBody(context, request, reply);
-  const authorize = (principal: Principal): void => {
+  const authorize = (principal: Principal): Awaitable<void> => {
     if (!admitsStoredUsers || principal.stored === undefined)
       context.service.authenticator.authorize(principal, role, () => ({
         ...originOf(context, request.raw),
@@ -151,7 +152,7 @@ function admit(
       }));
     setPrincipal(request, principal);
     // A reservation for a closed connection would never be released.
-    if (!request.raw.socket.destroyed) admitBody(context, request, reply);
+    if (!request.raw.socket.destroyed) return admitBody(context, request, reply);
   };
   return andThen(authenticate(context, request.raw), authorize);
 }
@@ -165,39 +166,6 @@ export function authenticate(
   const credentials = toCredentials(request.headers.authorization, authenticator.required);
   if (credentials.kind === "none") return authenticator.authenticate(credentials, "");
   return authenticator.signIn(credentials, originOf(context, request));
-}
-
-function admitBody(context: AdminContext, request: FastifyRequest, reply: FastifyReply): void {
-  const { limits } = context;
-  const { headers } = request.raw;
-  if (headers["transfer-encoding"] !== undefined) {
-    reserveBody(context, request, reply, limits.bodyBytesMax);
-  } else if (headers["content-length"] !== undefined) {
-    const bytes = Number(headers["content-length"]);
-    if (bytes > limits.largeBodyBytes && bytes <= limits.bodyBytesMax) {
-      reserveBody(context, request, reply, bytes);
-    }
-  }
-}
-
-/**
- * Reserves memory from admission control until the request body has been read. From then on,
- * admission control counts the size of the command built from the body.
- */
-function reserveBody(
-  { service: { admission } }: AdminContext,
-  request: FastifyRequest,
-  reply: FastifyReply,
-  bytes: number,
-): void {
-  admission.reserve(bytes);
-  let isHeld = true;
-  const release = () => {
-    if (isHeld) admission.unreserve(bytes);
-    isHeld = false;
-  };
-  request.raw.once("end", release);
-  reply.raw.once("close", release);
 }
 
 /** @throws ReplicationError `UNAUTHENTICATED` for an unknown scheme, if `isStrict` */

@@ -6,6 +6,7 @@ import {
   latestBookmark,
   mayWrite,
   ReplicationError,
+  Reservation,
 } from "../../service/index.js";
 import {
   type DatabaseName,
@@ -138,7 +139,20 @@ export function toHttpError(error: unknown): unknown {
   return new ReplicationError(code, error.message, details, cause);
 }
 
-export async function allRows(source: QueryResult, { limits }: HttpContext) {
+export async function allRows(source: QueryResult, { limits, service: { memory } }: HttpContext) {
+  const reservation = memory && new Reservation(memory);
+  try {
+    return await bufferRows(source, limits.bodyBytesMax, reservation);
+  } finally {
+    reservation?.release();
+  }
+}
+
+async function bufferRows(
+  source: QueryResult,
+  bytesMax: number,
+  reservation: Reservation | undefined,
+) {
   const rows: string[] = [];
   let size = 0;
   for (;;) {
@@ -146,12 +160,16 @@ export async function allRows(source: QueryResult, { limits }: HttpContext) {
     rows.push(...rowTexts(batch));
     size += batch.rows.length;
     if (batch.summary !== undefined) return { rows, summary: batch.summary };
-    if (size > limits.bodyBytesMax) {
+    if (size > bytesMax) {
       await source.discard();
-      const message = `the result is larger than ${limits.bodyBytesMax} bytes`;
+      const message = `the result is larger than ${bytesMax} bytes`;
       const hint = "stream it with Accept: application/x-ndjson, or return fewer rows";
       throw new ReplicationError("TOO_LARGE", message, { hint });
     }
+    await reservation?.respond(size, bytesMax)?.catch(async (error: unknown) => {
+      await source.discard();
+      throw error;
+    });
   }
 }
 

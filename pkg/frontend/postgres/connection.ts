@@ -1,7 +1,7 @@
 import type { Duplex } from "node:stream";
 import { type Deferred, deferred, InvariantViolation } from "../../base/index.js";
 import type { Cancel, Clock, Logger, Random, Timers } from "../../runtime/index.js";
-import { type Authenticator, mayWrite } from "../../service/index.js";
+import { type Authenticator, MEMORY_LIMITS, mayWrite, type RequestMemory } from "../../service/index.js";
 import {
   type NoticeListener,
   SQL_LIMITS,
@@ -15,6 +15,7 @@ import type { TerminateReason } from "../../txn/index.js";
 import type { AuthenticatedClient, Effect, StartupInfo } from "./effects.js";
 import { type Frame, FrameDecoder } from "./frames.js";
 import type { PostgresLimits } from "./limits.js";
+import { MessageMemory } from "./message-memory.js";
 import { errorResponse } from "./messages.js";
 import { runProtocol } from "./protocol.js";
 
@@ -31,6 +32,7 @@ export interface ConnectionDeps {
   readonly random: Random;
   readonly logger: Logger;
   readonly limits: PostgresLimits;
+  readonly memory?: RequestMemory | undefined;
   readonly startedMs: number;
   readonly processId: number;
   readonly remote: string;
@@ -51,6 +53,9 @@ export class PostgresConnection {
   readonly #deps: ConnectionDeps;
   readonly #stream: Duplex;
   readonly #frames = new FrameDecoder();
+  readonly #memory: MessageMemory | undefined;
+  /** The socket is paused at this many buffered bytes, unless a larger message is awaited. */
+  readonly #waitingBytesMax: number;
   /** Undefined until the client has authenticated. */
   #opened: SqlSession | undefined;
   readonly #listener: NoticeListener;
@@ -71,6 +76,8 @@ export class PostgresConnection {
   constructor(stream: Duplex, deps: ConnectionDeps) {
     this.#stream = stream;
     this.#deps = deps;
+    this.#memory = deps.memory && new MessageMemory(deps.memory);
+    this.#waitingBytesMax = deps.memory ? MEMORY_LIMITS.smallBytes : deps.limits.waitingBytesMax;
     this.#listener = deps.sql.notices.listener(() => this.#onNotification());
     this.secret = Buffer.from(deps.random.bytes(4)).readInt32BE();
     stream.on("data", (bytes: Buffer) => this.#onData(bytes));
@@ -126,6 +133,7 @@ export class PostgresConnection {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
+    this.#memory?.release();
     this.#unsubscribe();
     this.#opened?.close();
     this.#listener.close();
@@ -137,7 +145,7 @@ export class PostgresConnection {
 
   #onData(bytes: Buffer): void {
     this.#frames.push(bytes);
-    if (this.#frames.size >= this.#deps.limits.waitingBytesMax) this.#stream.pause();
+    if (this.#frames.size >= this.#waitingBytesMax) this.#stream.pause();
     this.#wakeup?.resolve();
   }
 
@@ -188,6 +196,10 @@ export class PostgresConnection {
         return this.#read(effect.isFirst, effect.bytesMax);
       case "read-buffered":
         return this.#frames.take(false, effect.bytesMax);
+      case "admit":
+        return this.#memory?.admit(effect.content, effect.isSql);
+      case "copy-progress":
+        return this.#memory?.onCopyProgress(effect.bytes, this.#deps.limits.waitingBytesMax);
       case "send":
         return this.#send(effect.bytes);
       case "end":
@@ -213,6 +225,7 @@ export class PostgresConnection {
       case "warnings":
         return this.#session.takeWarnings();
       case "idle":
+        this.#memory?.release();
         this.#isInTransaction = effect.isInTransaction;
         this.#isReadyForQuery = true;
         return this.#session.idle(effect.timeoutMs);
@@ -331,7 +344,7 @@ export class PostgresConnection {
     if (frame === undefined) return this.#awaitFrame(isFirst, bytesMax);
     const isResponseComplete = this.#isReadyForQuery;
     this.#onRequest();
-    if (this.#stream.isPaused()) this.#stream.resume();
+    if (this.#stream.isPaused() && this.#frames.size < this.#waitingBytesMax) this.#stream.resume();
     // Flush the completed response first, because the next request may block on a lock.
     return isResponseComplete && this.#output.length > 0 ? this.#flush().then(() => frame) : frame;
   }
@@ -346,7 +359,8 @@ export class PostgresConnection {
         this.#onRequest();
         return frame;
       }
-      await this.#awaitWakeup();
+      const reserving = isFirst ? undefined : this.#memory?.receive(this.#frames.awaitedSize);
+      await (reserving ?? this.#awaitWakeup());
     }
   }
 

@@ -21,6 +21,10 @@ export type Effect =
   | { readonly kind: "read"; readonly isFirst: boolean; readonly bytesMax: number }
   /** Returns the next message only if it has already arrived. */
   | { readonly kind: "read-buffered"; readonly bytesMax: number }
+  /** Waits for the memory to execute a large message, or the data of a COPY. */
+  | { readonly kind: "admit"; readonly content: Buffer; readonly isSql: boolean }
+  /** Waits for the memory to receive more data of a COPY, which has this size so far. */
+  | { readonly kind: "copy-progress"; readonly bytes: number }
   | { readonly kind: "send"; readonly bytes: Uint8Array }
   /** Flushes the output before the connection closes. */
   | { readonly kind: "end" }

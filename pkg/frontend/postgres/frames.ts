@@ -16,6 +16,11 @@ export class FrameDecoder {
     return this.#size;
   }
 
+  /** The size of the incomplete message that `take` has found; 0 if its header is incomplete. */
+  get awaitedSize(): number {
+    return this.#size < 5 ? 0 : this.#contiguous(5).readInt32BE(1) + 1;
+  }
+
   push(bytes: Buffer): void {
     this.#parts.push(bytes);
     this.#size += bytes.length;

@@ -1,3 +1,4 @@
+import { MEMORY_LIMITS } from "../../service/index.js";
 import type {
   SqlAction,
   SqlArguments,
@@ -163,6 +164,8 @@ class PostgresProtocol {
       const { type, content } = yield* this.#read();
       if (type === "X") return;
       try {
+        if (content.length > MEMORY_LIMITS.smallBytes && type !== "d")
+          yield* perform({ kind: "admit", content, isSql: type !== "B" });
         yield* this.#handle(readRequest(type, content, this.#settings.encoding));
       } catch (error) {
         this.#isBindExpected = false;
@@ -638,7 +641,12 @@ class PostgresProtocol {
     let size = 0;
     for (;;) {
       const { type, content } = yield* this.#read();
-      if (type === "c") return Buffer.concat(parts);
+      if (type === "c") {
+        const data = Buffer.concat(parts.splice(0));
+        if (size > MEMORY_LIMITS.smallBytes)
+          yield* perform({ kind: "admit", content: data, isSql: false });
+        return data;
+      }
       if (type === "f") {
         const why = content.toString().replace(/\0.*$/s, "");
         throw new PostgresError("57014", `COPY from stdin failed: ${why}`);
@@ -649,6 +657,7 @@ class PostgresProtocol {
         throw protocolViolation(`unexpected message type "${type}" during COPY from stdin`);
       parts.push(Buffer.from(content));
       size += content.length;
+      yield* perform({ kind: "copy-progress", bytes: size });
       if (size > this.#limits.waitingBytesMax)
         throw new PostgresError(
           "54000",

@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 import type { Address, Cancel, Clock, Logger, Random, Timers } from "../../runtime/index.js";
-import type { Authenticator } from "../../service/index.js";
+import type { Authenticator, RequestMemory } from "../../service/index.js";
 import type { Sql } from "../../session/index.js";
 import { type ServerTls, SocketServer } from "../socket/index.js";
 import { PostgresConnection } from "./connection.js";
@@ -25,6 +25,8 @@ export interface PostgresServerDeps {
   /** Requires TLS: a plaintext client is refused before authentication. */
   readonly tls?: ServerTls | undefined;
   readonly limits?: Partial<PostgresLimits> | undefined;
+  /** Absent if the node has no memory budget. */
+  readonly memory?: RequestMemory | undefined;
 }
 
 /** Serves the PostgreSQL wire protocol on one port, with or without TLS. */

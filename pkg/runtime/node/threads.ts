@@ -1,5 +1,6 @@
 import { existsSync } from "node:fs";
 import { Worker, type WorkerOptions } from "node:worker_threads";
+import { processMemoryPlan } from "./process-memory.js";
 import { systemError } from "./system-error.js";
 
 /**
@@ -24,7 +25,18 @@ export function threadProgram(name: string, moduleUrl: string | undefined): URL 
  */
 export function startThread(program: URL, options: WorkerOptions): Worker {
   const source = `import ${JSON.stringify(program.href)};`;
-  return new Worker(new URL(`data:text/javascript,${encodeURIComponent(source)}`), options);
+  return new Worker(
+    new URL(`data:text/javascript,${encodeURIComponent(source)}`),
+    withinPlan(options),
+  );
+}
+
+function withinPlan(options: WorkerOptions): WorkerOptions {
+  const plan = processMemoryPlan();
+  if (plan === undefined) return options;
+  const { maxYoungGenerationSizeMb: wanted = Infinity, ...limits } = options.resourceLimits ?? {};
+  const maxYoungGenerationSizeMb = Math.min(wanted, plan.youngGenerationBytes / 2 ** 20);
+  return { ...options, resourceLimits: { ...limits, maxYoungGenerationSizeMb } };
 }
 
 /** Under `node --watch`, Node.js posts the modules that a worker loads to the worker's parent. */

@@ -48,6 +48,7 @@ export async function listenBolt(
       routes: async () => ({ ...(await routes()), ttlSeconds: ROUTES_TTL_SECONDS }),
     }),
     authenticator: service.authenticator,
+    memory: service.memory,
     ...originPolicyOf(config),
     address: config.bolt.address,
     clock: systemClock,

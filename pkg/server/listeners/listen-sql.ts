@@ -32,6 +32,7 @@ export async function listenSql(config: Config, deps: SqlListenerDeps): Promise<
   const server = new PostgresServer({
     sql,
     authenticator: service.authenticator,
+    memory: service.memory,
     isReplica: async () => !(await service.health()).isLeader,
     isLeader: () => deps.replicator.isLeader(),
     version: POSTGRES_VERSION,

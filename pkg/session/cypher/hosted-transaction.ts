@@ -274,7 +274,7 @@ export class HostedTransaction {
   #openSnapshot(): QuerySource {
     if (this.#keepsSnapshot && this.#reads !== undefined) return this.#reads;
     this.#snapshot?.close();
-    this.#snapshot = this.#deps.snapshots.open();
+    this.#snapshot = this.#deps.snapshots.open(this.#keepsSnapshot);
     const { source } = this.#snapshot;
     if (this.#start.isolation !== "read committed") this.#reads = new ReadRecorder(source);
     return this.#reads ?? source;

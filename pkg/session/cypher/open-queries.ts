@@ -139,8 +139,8 @@ async function localHost({
   timers,
 }: OpenQueriesParts): Promise<LocalHost> {
   const { LocalHost } = await import("./local-host.js");
-  const { memory, readCache } = openBudgets(budgets, CALLER_SLOT);
-  const snapshots = new GraphSnapshots(storage.path, readCache);
+  const { memory, readCache, connections } = openBudgets(budgets, CALLER_SLOT);
+  const snapshots = new GraphSnapshots(storage.path, readCache, undefined, connections);
   storage.onRelease(() => snapshots.release());
   return new LocalHost({ snapshots, memory, clock, timers, importDir });
 }

@@ -1,4 +1,5 @@
 import type { RowOverlay } from "../../storage/index.js";
+import { admitTransaction } from "../../storage/sqlite/connection-memory.js";
 import type { Catalogs } from "./catalogs.js";
 import { dataRestored } from "./errors.js";
 import type { BufferedWrites, TransactionRef } from "./protocol.js";
@@ -19,6 +20,8 @@ export class Snapshots {
   readonly #catalogs: Catalogs;
   readonly #idle: View[] = [];
   readonly #transactions = new Map<number, PinnedTransaction>();
+  /** The savepoints of the transactions that got no snapshot. Their next call tries again. */
+  readonly #refused = new Map<number, readonly number[]>();
 
   constructor(parts: SqlHostParts, catalogs: Catalogs) {
     this.#parts = parts;
@@ -55,6 +58,27 @@ export class Snapshots {
     return transaction.view.reader.rows;
   }
 
+  releaseSavepoint(ref: TransactionRef, number: number): void {
+    const savepoints = this.#refused.get(ref.id);
+    if (savepoints === undefined) this.overlayOf(ref).release(number);
+    else
+      this.#refused.set(
+        ref.id,
+        savepoints.filter((one) => one < number),
+      );
+  }
+
+  /** A transaction without a snapshot has no writes to undo. */
+  rollBackTo(ref: TransactionRef, number: number): void {
+    const savepoints = this.#refused.get(ref.id);
+    if (savepoints === undefined) this.overlayOf(ref).rollBackTo(number);
+    else
+      this.#refused.set(
+        ref.id,
+        savepoints.filter((one) => one <= number),
+      );
+  }
+
   /** Closes a transaction's snapshot, but keeps its writes. */
   rest(id: number): void {
     this.#transactions.get(id)?.view.reader.rest();
@@ -63,20 +87,25 @@ export class Snapshots {
   end(id: number): void {
     const transaction = this.#transactions.get(id);
     this.#transactions.delete(id);
+    this.#refused.delete(id);
     if (transaction !== undefined) this.leave(transaction.view);
   }
 
   /** Closes all connections. No statement may be running, and no cursor open. */
   release(): void {
     for (const id of [...this.#transactions.keys()]) this.end(id);
+    this.#refused.clear();
     for (const view of this.#idle.splice(0)) view.reader.close();
   }
 
-  #resolve({ id, savepoints }: TransactionRef): PinnedTransaction {
+  #resolve({ id, savepoints = this.#refused.get(id) }: TransactionRef): PinnedTransaction {
     const known = this.#transactions.get(id);
     if (known !== undefined) return known;
     if (savepoints === undefined) throw dataRestored();
+    this.#refused.set(id, savepoints);
+    admitTransaction(this.#parts.connections);
     const transaction = { view: this.#take(), pending: undefined };
+    this.#refused.delete(id);
     for (const number of savepoints) transaction.view.reader.rows.savepoint(number);
     this.#transactions.set(id, transaction);
     return transaction;
@@ -89,6 +118,7 @@ export class Snapshots {
       view.renew();
       return;
     }
+    admitTransaction(this.#parts.connections);
     transaction.view = this.#take();
     transaction.view.reader.rows.takeOver(view.reader.rows);
     this.leave(view);

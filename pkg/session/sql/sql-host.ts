@@ -145,11 +145,11 @@ export class SqlHost {
   }
 
   releaseSavepoint(transaction: TransactionRef, number: number): SqlAnswer<void> {
-    return answer(() => this.#snapshots.overlayOf(transaction).release(number));
+    return answer(() => this.#snapshots.releaseSavepoint(transaction, number));
   }
 
   rollBackTo(transaction: TransactionRef, number: number): SqlAnswer<void> {
-    return answer(() => this.#snapshots.overlayOf(transaction).rollBackTo(number));
+    return answer(() => this.#snapshots.rollBackTo(transaction, number));
   }
 
   /** @param rowsMax - 0 for as many as a batch holds */

@@ -18,6 +18,10 @@ import {
   valueAt,
 } from "../../sql/index.js";
 import { isFeatureEnabled } from "../../storage/apply/format-level.js";
+import {
+  type ConnectionBudgets,
+  withConnectionMemory,
+} from "../../storage/sqlite/connection-memory.js";
 import { SqlReader } from "../../storage/sqlite/tables/sql-reader.js";
 import type { CallReplay } from "./call-replay.js";
 import type { Catalogs, KnownCatalog } from "./catalogs.js";
@@ -26,6 +30,7 @@ import { canceled } from "./errors.js";
 import type { Notices } from "./notices.js";
 import type { Numbers } from "./numbers.js";
 import type { SettingChange, SqlEnvironment } from "./protocol.js";
+import type { ResourceGuard } from "./resource-guard.js";
 import {
   parseSettings,
   resetValueOf,
@@ -39,6 +44,9 @@ export interface SqlHostParts {
   readonly random: Random;
   /** Omitted for an inline host, whose plans are bounded. */
   readonly memory?: QueryMemory | undefined;
+  /** Omitted if the node has no memory budget. */
+  readonly connections?: ConnectionBudgets | undefined;
+  readonly guard?: ResourceGuard | undefined;
   /**
    * Called at each cancellation check. It may run other calls of the host before it returns.
    * @param chars - the size of the table row that was read, if any
@@ -69,6 +77,8 @@ export class View {
   readonly isInline: boolean;
   readonly #catalogs: Catalogs;
   readonly #checkpoint: SqlHostParts["checkpoint"];
+  readonly #guard: ResourceGuard | undefined;
+  #enteredMs = 0;
   #known: KnownCatalog | undefined;
   /** What `#known` was derived from. */
   #lastLook:
@@ -94,9 +104,10 @@ export class View {
     this.isInline = isInline;
     this.#catalogs = catalogs;
     this.#checkpoint = checkpoint;
-    this.context = this.#newContext(random, parts.clock);
+    this.#guard = parts.guard;
+    this.context = this.#newContext(random, parts.clock, parts.connections !== undefined);
     const tables = { ...TABLE_FUNCTIONS, catalog: this.#catalogTable() };
-    this.reader = new SqlReader(path, {
+    const extensions = {
       functions: [
         ...functionLibrary(this.context, propertyFunctions()),
         ...rowLockFunctions(() => this.effects?.chosen),
@@ -104,12 +115,17 @@ export class View {
       aggregates: aggregateFunctions(this.memory),
       tables,
       watch: this.watch,
-    });
+    };
+    this.reader = withConnectionMemory(
+      parts.connections,
+      (memory) => new SqlReader(path, extensions, memory),
+    );
   }
 
   readonly watch = (chars?: number): void => {
     this.#checkCanceled();
     this.memory.nextRow();
+    this.#guard?.check(this.#enteredMs);
     this.#checkpoint?.(chars);
   };
 
@@ -137,6 +153,7 @@ export class View {
   enter(environment: SqlEnvironment, cancel: Int32Array): void {
     this.#environment = environment;
     this.#cancel = cancel;
+    this.#enteredMs = this.#guard?.nowMs() ?? 0;
     this.effects = undefined;
     this.replay = undefined;
     this.#checkCanceled();
@@ -225,10 +242,11 @@ export class View {
     return this.#environment as SqlEnvironment;
   }
 
-  #newContext(random: Random, clock: Clock): FunctionContext {
+  #newContext(random: Random, clock: Clock, metersConcatenation: boolean): FunctionContext {
     const view = this;
     return {
       memory: this.memory,
+      metersConcatenation,
       get now() {
         return BigInt(view.#now().nowMs) * MICROS;
       },

@@ -4,6 +4,7 @@
  */
 import type { Entry } from "../../replication/ports/index.js";
 import type { Cancel, Timers } from "../../runtime/index.js";
+import { processMemoryPlan } from "../../runtime/node/process-memory.js";
 import { type Connection, WRITE_CACHE_KIB } from "./connection.js";
 
 const BULK_ENTRY_BYTES = 32 * 1024;
@@ -15,6 +16,13 @@ const QUIET_MS = 3_000;
 
 export function hasBulkEntry(entries: readonly Entry[]): boolean {
   return entries.some(({ payload }) => payload.length >= BULK_ENTRY_BYTES);
+}
+
+function bulkCacheKib(): number {
+  return Math.min(
+    BULK_CACHE_KIB,
+    Math.floor((processMemoryPlan()?.bulkCacheBytes ?? Infinity) / 1024),
+  );
 }
 
 /** Enlarges the writer's page cache for the duration of a bulk load. */
@@ -31,7 +39,7 @@ export class BulkCache {
 
   onBatch(entries: readonly Entry[]): void {
     if (this.#timers === undefined || !hasBulkEntry(entries)) return;
-    if (this.#cancelShrink === undefined) this.#resize(BULK_CACHE_KIB);
+    if (this.#cancelShrink === undefined) this.#resize(bulkCacheKib());
     else this.#cancelShrink();
     this.#cancelShrink = this.#timers.after(QUIET_MS, () => {
       this.#cancelShrink = undefined;

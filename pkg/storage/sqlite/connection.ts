@@ -12,7 +12,7 @@ export type Statement = Database.Statement<unknown[]>;
 const VERSION_MIN = [3, 51, 3] as const;
 
 /** Page cache of each read connection. A node has two or more of them. */
-const READ_CACHE_KIB = 4 * 1024;
+export const READ_CACHE_KIB = 4 * 1024;
 /** Page cache of the writer. It can be small because the OS page cache serves misses. */
 export const WRITE_CACHE_KIB = 4 * 1024;
 /**

@@ -1,6 +1,7 @@
 import { workerData } from "node:worker_threads";
 import type { LogIndex, Position } from "../../base/index.js";
 import type { ContentQuery } from "../../replication/ports/index.js";
+import { collectOnRequest } from "../../runtime/node/garbage-collection.js";
 import { systemClock, systemTimers } from "../../runtime/node/time.js";
 import { serveCalls } from "../../threads/thread-calls.js";
 import type { EdgeQuery, NodeQuery } from "../graph/graph.js";
@@ -13,6 +14,8 @@ import { copyDatabase } from "../sqlite/snapshot-file.js";
 import { toStateMachineError } from "../sqlite/sqlite-error.js";
 import { threadModel, threadReader, threadRegionReader } from "./thread-models.js";
 import type { ReaderWorkerData } from "./worker-messages.js";
+
+collectOnRequest();
 
 /**
  * A worker thread for long-running database operations. The storage starts two: one runs scans, and

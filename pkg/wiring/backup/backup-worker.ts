@@ -5,11 +5,14 @@ import { Repository } from "../../backup/repository.js";
 import { openStore } from "../../backup/stores/open-store.js";
 import { invariant } from "../../base/index.js";
 import type { Logger } from "../../runtime/index.js";
+import { collectOnRequest } from "../../runtime/node/garbage-collection.js";
 import { systemRandom } from "../../runtime/node/random.js";
 import { systemClock, systemTimers } from "../../runtime/node/time.js";
 import { openRemoteSnapshot } from "../../threads/remote-snapshots.js";
 import { connectCalls, serveCalls } from "../../threads/thread-calls.js";
 import type { ArchiverCalls, ArchiverWorkerData, SourceCalls } from "./archiver-thread.js";
+
+collectOnRequest();
 
 /** Entry point of the thread that uploads the continuous backup. */
 invariant(parentPort !== null, "this file runs as a worker thread");

@@ -24,6 +24,7 @@ import type {
   WriteRequest,
 } from "../../../pkg/session/sql/protocol.js";
 import { SqlHost } from "../../../pkg/session/sql/sql-host.js";
+import type { SqlHostParts } from "../../../pkg/session/sql/view.js";
 import { typeInfo, typeOfOid } from "../../../pkg/sql/index.js";
 import { LEVEL_NEWEST } from "../../../pkg/storage/apply/format-level.js";
 import {
@@ -60,6 +61,7 @@ export async function openSqlFixture(
   operations: readonly Operation[] = [],
   memory?: QueryMemory,
   level = LEVEL_NEWEST,
+  limits: Pick<SqlHostParts, "connections" | "guard"> = {},
 ) {
   const folder = mkdtempSync(join(tmpdir(), "sql-"));
   const storage = await openSqliteStorage({ path: join(folder, "graph.db"), threads: "single" });
@@ -73,6 +75,7 @@ export async function openSqlFixture(
   const host = new SqlHost({
     path: storage.path,
     memory,
+    ...limits,
     clock: systemClock,
     random: systemRandom,
   });

@@ -3,6 +3,12 @@ import { ReplicationError } from "../../../replication/errors.js";
 import { type CacheTuning, ReadCache } from "../../cache/read-cache.js";
 import type { GraphSource } from "../../graph-source.js";
 import { type Connection, openConnection, type Statement } from "../connection.js";
+import {
+  admitTransaction,
+  type ConnectionBudgets,
+  type ConnectionMemory,
+  withConnectionMemory,
+} from "../connection-memory.js";
 import { SqliteSource } from "./sqlite-source.js";
 
 /** A read snapshot of the graph at `position`, valid until it is closed. */
@@ -15,6 +21,7 @@ export interface GraphSnapshot {
 
 interface PooledConnection {
   readonly connection: Connection;
+  readonly memory: ConnectionMemory | undefined;
   readonly source: SqliteSource;
   readonly begin: Statement;
   readonly commit: Statement;
@@ -33,18 +40,31 @@ export class GraphSnapshots {
   readonly #used = new Set<PooledConnection>();
 
   readonly #cache: ReadCache;
+  readonly #budgets: ConnectionBudgets | undefined;
 
   /** @param cacheBudget - the memory of the read cache; without it there is none */
-  constructor(path: string, cacheBudget?: ByteBudget, tuning?: Partial<CacheTuning>) {
+  constructor(
+    path: string,
+    cacheBudget?: ByteBudget,
+    tuning?: Partial<CacheTuning>,
+    budgets?: ConnectionBudgets,
+  ) {
+    this.#budgets = budgets;
     this.#path = path;
     this.#cache = new ReadCache(cacheBudget, tuning);
   }
 
-  /** Opens a snapshot of the latest committed state. */
-  open(): GraphSnapshot {
+  /**
+   * Opens a snapshot of the latest committed state.
+   * @param isTransaction - whether it stays open between statements
+   * @throws ReplicationError `OVERLOADED`
+   */
+  open(isTransaction = false): GraphSnapshot {
+    if (isTransaction) admitTransaction(this.#budgets);
     const pooled = this.#idle.pop() ?? this.#connect();
     this.#used.add(pooled);
     const { source } = pooled;
+    pooled.memory?.sizeCaches(pooled.connection);
     pooled.begin.run();
     source.begin();
     const position = source.state?.position;
@@ -62,9 +82,9 @@ export class GraphSnapshots {
 
   /** Closes all connections before the file is replaced. Open snapshots fail at their next read. */
   release(): void {
-    for (const { connection, source } of [...this.#idle, ...this.#used]) {
-      source.end();
-      connection.close();
+    for (const pooled of [...this.#idle, ...this.#used]) {
+      pooled.source.end();
+      disconnect(pooled);
     }
     this.#cache.startGeneration();
     this.#idle.length = 0;
@@ -72,9 +92,17 @@ export class GraphSnapshots {
   }
 
   #connect(): PooledConnection {
-    const connection = openConnection(this.#path, "read");
-    const [begin, commit] = [connection.prepare("BEGIN"), connection.prepare("COMMIT")];
-    return { connection, source: new SqliteSource(connection, this.#cache), begin, commit };
+    return withConnectionMemory(this.#budgets, (memory) => {
+      const connection = openConnection(this.#path, "read");
+      const [begin, commit] = [connection.prepare("BEGIN"), connection.prepare("COMMIT")];
+      return {
+        connection,
+        memory,
+        source: new SqliteSource(connection, this.#cache),
+        begin,
+        commit,
+      };
+    });
   }
 
   /** Returns a connection to the pool, unless `release` has closed it. */
@@ -83,6 +111,11 @@ export class GraphSnapshots {
     pooled.source.end();
     pooled.commit.run();
     if (this.#idle.length < IDLE_MAX) this.#idle.push(pooled);
-    else pooled.connection.close();
+    else disconnect(pooled);
   }
+}
+
+function disconnect({ connection, memory }: PooledConnection): void {
+  memory?.release();
+  connection.close();
 }

@@ -5,6 +5,7 @@ import type { GraphSource } from "../../graph-source.js";
 import { corruptionError, guardRead } from "../../integrity/corruption.js";
 import { rowHash } from "../../tables/row.js";
 import { type Connection, limitedBy, openConnection, type Statement } from "../connection.js";
+import type { ConnectionMemory } from "../connection-memory.js";
 import { SqliteSource } from "../graph/sqlite-source.js";
 import { PROPERTIES, propertiesSql } from "../graph/stored-properties.js";
 import { labelKey } from "../graph/tokens.js";
@@ -67,6 +68,7 @@ const TEMPORARY_FILES = 1;
  */
 export class SqlReader {
   readonly #connection: Connection;
+  readonly #memory: ConnectionMemory | undefined;
   readonly #prepared = new Map<string, Statement>();
   readonly #open = new Set<SqlRows>();
   readonly #begin: Statement;
@@ -77,7 +79,9 @@ export class SqlReader {
    */
   readonly rows: RowOverlay;
 
-  constructor(path: string, extensions: SqlExtensions) {
+  /** @param memory - released by `close` */
+  constructor(path: string, extensions: SqlExtensions, memory?: ConnectionMemory) {
+    this.#memory = memory;
     this.#connection = openConnection(path, "read");
     this.#connection.pragma("query_only = 1");
     this.#connection.pragma(`temp_store = ${TEMPORARY_FILES}`);
@@ -94,6 +98,7 @@ export class SqlReader {
 
   /** Opens a read snapshot, which lasts until the `rest` or `end` method is called. */
   begin(): Position {
+    this.#memory?.sizeCaches(this.#connection);
     this.#begin.run();
     if (this.#source.begin()) this.rows.begin();
     const position = this.#source.state?.position;
@@ -170,6 +175,7 @@ export class SqlReader {
   }
 
   close(): void {
+    this.#memory?.release();
     this.end();
     this.#connection.close();
   }

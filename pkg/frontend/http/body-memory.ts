@@ -1,0 +1,128 @@
+/** Admission control for the bodies of requests and responses. */
+import type { IncomingMessage } from "node:http";
+import type { FastifyReply, FastifyRequest } from "fastify";
+import type { Awaitable } from "../../base/index.js";
+import {
+  executionBytes,
+  MEMORY_LIMITS,
+  type RequestSize,
+} from "../../service/memory/request-memory.js";
+import { Reservation } from "../../service/memory/reservation.js";
+import type { AdminContext } from "./context.js";
+
+const QUOTE = 0x22;
+const COMMA = 0x2c;
+const COLON = 0x3a;
+const OPEN_BRACKET = 0x5b;
+const BACKSLASH = 0x5c;
+const OPEN_BRACE = 0x7b;
+
+const RESERVATIONS = new WeakMap<FastifyRequest, Reservation>();
+
+/**
+ * Reserves memory for a large body before it is read.
+ * @throws ReplicationError `OVERLOADED`, also as a rejection
+ */
+export function admitBody(
+  context: AdminContext,
+  request: FastifyRequest,
+  reply: FastifyReply,
+): Awaitable<void> {
+  const { largeBodyBytes, bodyBytesMax } = context.limits;
+  const { memory } = context.service;
+  const { headers } = request.raw;
+  const isChunked = headers["transfer-encoding"] !== undefined;
+  if (!isChunked && headers["content-length"] === undefined) return;
+  const isCompressed = memory !== undefined && headers["content-encoding"] !== undefined;
+  const bytes = isChunked || isCompressed ? bodyBytesMax : Number(headers["content-length"]);
+  if (bytes <= largeBodyBytes || bytes > bodyBytesMax) return;
+  if (memory === undefined) return reserveInFlight(context, request, reply, bytes);
+  const reservation = new Reservation(memory);
+  RESERVATIONS.set(request, reservation);
+  reply.raw.once("close", () => reservation.release());
+  if (isChunked && !isCompressed) return meterChunks(request.raw, reservation, bodyBytesMax);
+  return reservation.receive(bytes, bytes, MEMORY_LIMITS.waitMs);
+}
+
+/**
+ * Without a memory budget, a body counts as bytes in flight until it has been read. From then on,
+ * the command built from it does.
+ */
+function reserveInFlight(
+  { service: { admission } }: AdminContext,
+  request: FastifyRequest,
+  reply: FastifyReply,
+  bytes: number,
+): void {
+  admission.reserve(bytes);
+  let isHeld = true;
+  const release = () => {
+    if (isHeld) admission.unreserve(bytes);
+    isHeld = false;
+  };
+  request.raw.once("end", release);
+  reply.raw.once("close", release);
+}
+
+/** Most bodies of unknown length are small, so they reserve memory only as they grow. */
+function meterChunks(body: IncomingMessage, reservation: Reservation, bytesMax: number): void {
+  let bytes = 0;
+  const onData = (chunk: Buffer | string): void => {
+    bytes += chunk.length;
+    const reserving = bytes > bytesMax ? undefined : reservation.receive(bytes, bytesMax);
+    if (reserving === undefined) return;
+    body.pause();
+    const resume = (): void => void body.resume();
+    reserving.then(resume, resume);
+  };
+  // Listening earlier would start the stream before the parser reads it.
+  body.once("resume", () => body.on("data", onData));
+}
+
+/**
+ * Reserves the memory for parsing and executing a large body, until the response has been sent.
+ * @throws ReplicationError `TOO_LARGE` or `OVERLOADED`, as a rejection
+ */
+export function admitExecution(request: FastifyRequest, body: Buffer): Awaitable<void> {
+  if (body.length <= MEMORY_LIMITS.smallBytes) return;
+  return RESERVATIONS.get(request)?.execute(executionBytes(jsonSize(body)));
+}
+
+/** Counts the values of a JSON text without building them. */
+export function jsonSize(json: Buffer): RequestSize {
+  let containers = 0;
+  let items = 0;
+  for (let at = 0; at < json.length; at += 1) {
+    const byte = json[at];
+    if (byte === QUOTE) at = endOfString(json, at);
+    else if (byte === COMMA || byte === COLON) items += 1;
+    else if (byte === OPEN_BRACE || byte === OPEN_BRACKET) containers += 1;
+  }
+  return { bytes: json.length, containers, items };
+}
+
+function endOfString(json: Buffer, start: number): number {
+  let at = start + 1;
+  while (at < json.length && json[at] !== QUOTE) at += json[at] === BACKSLASH ? 2 : 1;
+  return at;
+}
+
+/**
+ * Counts the large response of a read until its client has received it.
+ * @throws ReplicationError `OVERLOADED`
+ */
+export function admitResponse(
+  { service: { memory } }: AdminContext,
+  reply: FastifyReply,
+  bytes: number,
+): void {
+  if (memory === undefined || bytes <= MEMORY_LIMITS.smallBytes || reply.raw.destroyed) return;
+  const { medium, large } = memory.output;
+  const release = (bytes <= MEMORY_LIMITS.mediumBytes ? medium : large).tryAcquire(bytes);
+  if (release === undefined) throw memory.exhausted("the result was not sent");
+  const cancel = memory.timers.after(MEMORY_LIMITS.transferMs, release);
+  reply.raw.once("close", () => {
+    cancel();
+    release();
+  });
+}

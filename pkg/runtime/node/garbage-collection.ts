@@ -1,0 +1,63 @@
+/**
+ * Garbage collection in all threads of the process. V8 collects a heap only when that heap grows,
+ * so each thread would keep the garbage of its largest task, and these add up.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+import { BroadcastChannel } from "node:worker_threads";
+import { processMemoryPlan } from "./process-memory.js";
+
+const CHANNEL = "nornic-replication:garbage-collection";
+const POLL_MS = 10;
+/** A thread that is still collecting after this many polls is not waited for. */
+const POLLS_MAX = 100;
+
+interface Request {
+  readonly sentNs: bigint;
+  /** Element 0 counts the threads that are collecting. */
+  readonly active: Int32Array;
+}
+
+let gc: ((options?: { readonly type: "minor" }) => void) | undefined;
+
+function collectThisThread(): void {
+  gc ??= runInNewContext("gc") as NonNullable<typeof gc>;
+  gc();
+  // Dead buffers are freed in the background; the next collection waits for that.
+  gc({ type: "minor" });
+}
+
+/** Makes the calling worker thread take part in the collections of `collectAllThreads`. */
+export function collectOnRequest(): void {
+  if (processMemoryPlan() === undefined) return;
+  const channel = new BroadcastChannel(CHANNEL);
+  let collectedNs = 0n;
+  channel.onmessage = (event) => {
+    const { sentNs, active } = (event as { readonly data: Request }).data;
+    // Requests accumulate while the thread is busy.
+    if (sentNs < collectedNs) return;
+    collectedNs = process.hrtime.bigint();
+    Atomics.add(active, 0, 1);
+    collectThisThread();
+    Atomics.sub(active, 0, 1);
+  };
+  channel.unref();
+}
+
+/**
+ * Collects in this thread and in every worker that is not busy. It changes a flag of V8, so use it
+ * only in a process that this package owns.
+ */
+export async function collectAllThreads(): Promise<void> {
+  if (gc === undefined) setFlagsFromString("--expose-gc");
+  const active = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+  const channel = new BroadcastChannel(CHANNEL);
+  channel.postMessage({ sentNs: process.hrtime.bigint(), active } satisfies Request);
+  channel.close();
+  collectThisThread();
+  for (let polls = 0; polls < POLLS_MAX; polls += 1) {
+    await sleep(POLL_MS);
+    if (Atomics.load(active, 0) === 0) return;
+  }
+}

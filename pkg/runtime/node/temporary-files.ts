@@ -1,0 +1,63 @@
+/**
+ * SQLite's temporary files. It unlinks each one at once and reports nothing about them, so they can
+ * be found only among the process's file descriptors.
+ */
+import {
+  accessSync,
+  constants,
+  fstatSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  statfsSync,
+} from "node:fs";
+
+const IS_LINUX = process.platform === "linux";
+const DESCRIPTORS = IS_LINUX ? "/proc/self/fd" : "/dev/fd";
+const SQLITE_PREFIX = "/etilqs_";
+const TMPFS_MAGIC = 0x01021994;
+
+function orUndefined<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
+}
+
+/** The total size of the temporary files of all threads; 0 on Windows. */
+export function temporaryFileBytes(): number {
+  let bytes = 0;
+  // Another thread may close a descriptor at any time.
+  for (const name of orUndefined(() => readdirSync(DESCRIPTORS)) ?? [])
+    bytes += orUndefined(() => sizeIfTemporary(name)) ?? 0;
+  return bytes;
+}
+
+function sizeIfTemporary(descriptor: string): number {
+  if (IS_LINUX && !readlinkSync(`${DESCRIPTORS}/${descriptor}`).includes(SQLITE_PREFIX)) return 0;
+  const stats = fstatSync(Number(descriptor));
+  return stats.isFile() && stats.nlink === 0 ? stats.size : 0;
+}
+
+/** The bytes that the calling thread has written so far; undefined if the system does not say. */
+export function threadWrittenBytes(): number | undefined {
+  const text = orUndefined(() => readFileSync("/proc/thread-self/io", "latin1"));
+  const bytes = /^wchar: (\d+)/m.exec(text ?? "")?.[1];
+  return bytes === undefined ? undefined : Number(bytes);
+}
+
+/** Whether SQLite's temporary directory is a tmpfs, whose files count as a container's memory. */
+export function areTemporaryFilesInMemory(): boolean {
+  const { SQLITE_TMPDIR, TMPDIR } = process.env;
+  // SQLite takes the first of these that it can write to.
+  for (const directory of [SQLITE_TMPDIR, TMPDIR, "/var/tmp", "/usr/tmp", "/tmp", "."]) {
+    if (directory === undefined) continue;
+    const type = orUndefined(() => {
+      accessSync(directory, constants.W_OK | constants.X_OK);
+      return statfsSync(directory).type;
+    });
+    if (type !== undefined) return type === TMPFS_MAGIC;
+  }
+  return false;
+}

@@ -1,0 +1,148 @@
+import { ledgerBytes, type MemoryPlan } from "../base/index.js";
+import { MEMORY_BUDGET_BYTES_MIN, planMemory } from "../base/memory-plan.js";
+import type { Config } from "../config/index.js";
+import type { Clock, Logger, Metrics, Timers } from "../runtime/index.js";
+import { collectAllThreads } from "../runtime/node/garbage-collection.js";
+import { anonymousBytes, containerLimitBytes } from "../runtime/node/process-memory.js";
+import { areTemporaryFilesInMemory } from "../runtime/node/temporary-files.js";
+import { SERVICE_LIMITS, type ServiceLimits } from "../service/limits.js";
+import { RequestMemory } from "../service/memory/request-memory.js";
+import {
+  createSharedBudgets,
+  isUnderPressure,
+  openRequestBudget,
+  type SharedBudgets,
+  settingsMax,
+} from "../session/memory-budgets.js";
+import { MemoryMonitor } from "./memory-monitor.js";
+
+const SETTING_NAMES = {
+  memoryBytes: "NORNICDB_QUERY_MEMORY_BYTES",
+  memoryTotalBytes: "NORNICDB_QUERY_MEMORY_TOTAL_BYTES",
+  readCacheBytes: "NORNICDB_READ_CACHE_BYTES",
+} as const;
+
+/**
+ * @param ownsProcess - false in an application, which may need most of the container for itself
+ * @returns undefined if the node has no memory budget
+ */
+export function memoryPlanOf(
+  { memoryBytes, query }: Pick<Config, "memoryBytes" | "query">,
+  ownsProcess: boolean,
+  logger: Logger,
+  limitBytes: number | null = containerLimitBytes(),
+): MemoryPlan | undefined {
+  const wanted = memoryBytes ?? (ownsProcess ? limitBytes : null);
+  if (wanted === null || wanted === 0) return undefined;
+  const plan = planMemory(Math.max(wanted, MEMORY_BUDGET_BYTES_MIN));
+  const warn = (text: string): void => logger.log("warn", "configuration_doubtful", text);
+  if (memoryBytes !== undefined && memoryBytes < plan.budgetBytes)
+    warn(`NORNICDB_MEMORY_BYTES is raised to its minimum of ${plan.budgetBytes} bytes`);
+  if (limitBytes !== null && plan.budgetBytes > limitBytes)
+    warn(
+      `The memory budget of ${plan.budgetBytes} bytes (NORNICDB_MEMORY_BYTES, at least ${MEMORY_BUDGET_BYTES_MIN}) exceeds the container's limit of ${limitBytes}: the kernel may kill the node`,
+    );
+  for (const [name, bytesMax] of Object.entries(settingsMax(plan))) {
+    const setting = name as keyof typeof SETTING_NAMES;
+    if ((query[setting] ?? 0) > bytesMax)
+      warn(
+        `${SETTING_NAMES[setting]} is reduced to ${bytesMax} bytes by the memory budget (NORNICDB_MEMORY_BYTES)`,
+      );
+  }
+  return plan;
+}
+
+export interface NodeMemoryDeps {
+  readonly config: Pick<Config, "query">;
+  readonly plan: MemoryPlan | undefined;
+  /** Whether the memory of the process is that of the node, and so can be measured. */
+  readonly ownsProcess: boolean;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly logger: Logger;
+  readonly metrics: Metrics;
+}
+
+/** The parts of one node's memory budget, and their metrics. */
+export class NodeMemory {
+  readonly budgets: SharedBudgets;
+  /** Undefined without a budget. */
+  readonly requests: RequestMemory | undefined;
+  readonly tempFileBytesMax: number | undefined;
+  readonly serviceLimits: Partial<ServiceLimits> = {};
+  readonly #deps: NodeMemoryDeps;
+  readonly #monitor: MemoryMonitor | undefined;
+
+  constructor(deps: NodeMemoryDeps) {
+    const { config, plan, ownsProcess, clock, timers } = deps;
+    this.#deps = deps;
+    this.budgets = createSharedBudgets(config.query, plan);
+    this.tempFileBytesMax = config.query.tempFileBytes ?? defaultTempFileBytes(plan);
+    if (plan === undefined) return;
+    const bytesInFlight = plan.inputBytes + SERVICE_LIMITS.largeCommandsBytesMax;
+    this.serviceLimits = {
+      bytesInFlightMax: Math.min(bytesInFlight, SERVICE_LIMITS.bytesInFlightMax),
+    };
+    if (ownsProcess)
+      this.#monitor = new MemoryMonitor({
+        budgetBytes: plan.budgetBytes,
+        clock,
+        timers,
+        measure: anonymousBytes,
+        collect: collectAllThreads,
+        onPressure: (isOn) => this.#onPressure(isOn),
+      });
+    this.requests = new RequestMemory({
+      plan,
+      budget: openRequestBudget(this.budgets, plan),
+      timers,
+      isUnderPressure: () => isUnderPressure(this.budgets),
+      makeRoom: this.#monitor?.makeRoom ?? (async () => {}),
+    });
+  }
+
+  /** Call before each scrape. */
+  measure(): void {
+    const { metrics } = this.#deps;
+    const { requests, budgets } = this;
+    const gauge = (name: string, help: string, labels?: readonly string[]) =>
+      metrics.gauge(name, help, labels);
+    gauge("nornicdb_memory_used_bytes", "Anonymous resident memory of the process").set(
+      anonymousBytes(),
+    );
+    const reserved = gauge("nornicdb_memory_reserved_bytes", "Reserved memory, by use", ["use"]);
+    for (const [use, ledger] of Object.entries(budgets.ledgers))
+      reserved.set(ledgerBytes(ledger), { use });
+    if (requests === undefined) return;
+    const { plan, input, execution, output } = requests;
+    reserved.set(input.medium.bytes + input.large.bytes, { use: "input" });
+    reserved.set(output.medium.bytes + output.large.bytes, { use: "output" });
+    gauge("nornicdb_memory_budget_bytes", "The node's memory budget").set(plan.budgetBytes);
+    gauge("nornicdb_memory_waiting_requests", "Requests that wait for memory").set(
+      [execution, ...Object.values(input), ...Object.values(output)].reduce(
+        (sum, { waiting }) => sum + waiting,
+        0,
+      ),
+    );
+    gauge("nornicdb_memory_pressure", "1 while the process is close to its memory budget").set(
+      Number(isUnderPressure(budgets)),
+    );
+  }
+
+  close(): void {
+    this.#monitor?.stop();
+  }
+
+  #onPressure(isOn: boolean): void {
+    Atomics.store(this.budgets.pressure, 0, Number(isOn));
+    if (!isOn) return;
+    const text =
+      "The process is close to its memory budget (NORNICDB_MEMORY_BYTES): large statements and new transactions get a retryable error";
+    this.#deps.logger.log("warn", "memory_pressure", text, { usedBytes: anonymousBytes() });
+  }
+}
+
+function defaultTempFileBytes(plan: MemoryPlan | undefined): number | undefined {
+  if (plan === undefined) return undefined;
+  return Math.floor(plan.budgetBytes * (areTemporaryFilesInMemory() ? 1 / 16 : 4));
+}

@@ -1,0 +1,110 @@
+import {
+  type ByteBudget,
+  byteBudget,
+  conditionalBudget,
+  type MemoryPlan,
+} from "../../base/index.js";
+import { ReplicationError } from "../../replication/errors.js";
+import type { Timers } from "../../runtime/index.js";
+import { BudgetQueue } from "./budget-queue.js";
+
+export const MEMORY_LIMITS = {
+  /** A request or response of at most this size never waits for memory. */
+  smallBytes: 64 * 1024,
+  /** A transfer of at most this size does not queue behind larger ones. */
+  mediumBytes: 1024 * 1024,
+  /** How long a request waits for memory before it gets `OVERLOADED`. */
+  waitMs: 20_000,
+  /** A slow client loses its reservation after this long, so that others do not time out. */
+  transferMs: 10_000,
+  /** The same for a request that waits for a lock, or that its client does not complete. */
+  executionMs: 60_000,
+} as const;
+
+/** The copies of a large value on its way through the threads, the log and SQLite. */
+const COPIES = 11;
+/** Many small values are processed one after the other, so fewer of their copies coexist. */
+const COPIES_OF_SMALL_VALUES = 6;
+const CONTAINER_BYTES = 200;
+const ITEM_BYTES = 24;
+
+/** What the memory use of a request depends on. */
+export interface RequestSize {
+  readonly bytes: number;
+  /** Its lists and maps. */
+  readonly containers?: number;
+  /** The values in them. */
+  readonly items?: number;
+}
+
+/** Estimates the peak memory of executing a request, in all threads. */
+export function executionBytes({ bytes, containers = 0, items = 0 }: RequestSize): number {
+  const structure = containers * CONTAINER_BYTES + items * ITEM_BYTES;
+  return Math.max(COPIES * bytes, COPIES_OF_SMALL_VALUES * bytes + structure);
+}
+
+export interface RequestMemoryDeps {
+  readonly plan: MemoryPlan;
+  /** The part of the node's budget for executing requests. */
+  readonly budget: ByteBudget;
+  readonly timers: Timers;
+  readonly isUnderPressure: () => boolean;
+  /** Collects garbage if the process could not grow by this much. */
+  readonly makeRoom: (bytes: number) => Promise<void>;
+}
+
+/** The memory for the buffers of one direction. A transfer that grows moves from `medium` to `large`. */
+export interface TransferQueues {
+  readonly medium: BudgetQueue;
+  readonly large: BudgetQueue;
+}
+
+const mib = (bytes: number): string => `${Math.ceil(bytes / 2 ** 20)} MiB`;
+
+/** The queues of a node's large requests and responses. Each uses them through a `Reservation`. */
+export class RequestMemory {
+  readonly plan: MemoryPlan;
+  readonly timers: Timers;
+  readonly input: TransferQueues;
+  readonly execution: BudgetQueue;
+  readonly output: TransferQueues;
+  readonly makeRoom: RequestMemoryDeps["makeRoom"];
+
+  constructor({ plan, budget, timers, isUnderPressure, makeRoom }: RequestMemoryDeps) {
+    const queue = (bytes: number): BudgetQueue =>
+      new BudgetQueue(
+        conditionalBudget(byteBudget(bytes), () => !isUnderPressure()),
+        timers,
+      );
+    const queues = (bytes: number): TransferQueues => ({
+      medium: queue(bytes / 2),
+      large: queue(bytes),
+    });
+    this.plan = plan;
+    this.timers = timers;
+    this.input = queues(plan.inputBytes);
+    this.execution = new BudgetQueue(budget, timers);
+    this.output = queues(plan.outputBytes);
+    this.makeRoom = makeRoom;
+  }
+
+  /** @throws ReplicationError `TOO_LARGE` if a request that needs this much can never run */
+  checkFits(bytes: number): void {
+    const { requestsBytes, budgetBytes } = this.plan;
+    if (bytes <= requestsBytes) return;
+    throw new ReplicationError(
+      "TOO_LARGE",
+      `the request was not executed: it needs at least ${mib(bytes)}, and a memory budget of ${mib(budgetBytes)} (NORNICDB_MEMORY_BYTES) allows it ${mib(requestsBytes)}`,
+      { hint: "split it into smaller requests, or raise that setting and the container's limit" },
+    );
+  }
+
+  /** @param outcome - what became of the request */
+  exhausted(outcome: string): ReplicationError {
+    return new ReplicationError(
+      "OVERLOADED",
+      `${outcome}: other work holds the memory budget of ${mib(this.plan.budgetBytes)} (NORNICDB_MEMORY_BYTES)`,
+      { retryAfterMs: 1_000, hint: "retry shortly, or send fewer large requests at once" },
+    );
+  }
+}
