@@ -16,6 +16,8 @@ import {
 } from "../session/memory-budgets.js";
 import { MemoryMonitor } from "./memory-monitor.js";
 
+const LOG_INTERVAL_MS = 60_000;
+
 const SETTING_NAMES = {
   memoryBytes: "NORNICDB_QUERY_MEMORY_BYTES",
   memoryTotalBytes: "NORNICDB_QUERY_MEMORY_TOTAL_BYTES",
@@ -72,6 +74,7 @@ export class NodeMemory {
   readonly serviceLimits: Partial<ServiceLimits> = {};
   readonly #deps: NodeMemoryDeps;
   readonly #monitor: MemoryMonitor | undefined;
+  #loggedMs = -Infinity;
 
   constructor(deps: NodeMemoryDeps) {
     const { config, plan, ownsProcess, clock, timers } = deps;
@@ -135,7 +138,9 @@ export class NodeMemory {
 
   #onPressure(isOn: boolean): void {
     Atomics.store(this.budgets.pressure, 0, Number(isOn));
-    if (!isOn) return;
+    const nowMs = this.#deps.clock.monotonicMs();
+    if (!isOn || nowMs - this.#loggedMs < LOG_INTERVAL_MS) return;
+    this.#loggedMs = nowMs;
     const text =
       "The process is close to its memory budget (NORNICDB_MEMORY_BYTES): large statements and new transactions get a retryable error";
     this.#deps.logger.log("warn", "memory_pressure", text, { usedBytes: anonymousBytes() });

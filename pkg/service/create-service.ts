@@ -42,6 +42,7 @@ import { checkChangeMemory, checkChangeSize } from "./change-size.js";
 import { conflictActions } from "./conflict-actions.js";
 import { FormatLevels } from "./format-levels.js";
 import { BudgetQueue, type Release } from "./memory/budget-queue.js";
+import { executionBytes } from "./memory/request-memory.js";
 import { ConflictMetrics } from "./monitoring/conflict-metrics.js";
 import { normalizeOperations } from "./normalize-operations.js";
 import { toRequestId } from "./request-id.js";
@@ -321,7 +322,11 @@ class NodeService extends NodeAdminService implements Service {
   /** Without this limit, large commands would starve small ones and exceed their own timeouts. */
   async #admitLarge(bytes: number, options: WriteOptions): Promise<Release> {
     const release = await this.#largeCommands.acquire(bytes, options);
-    if (release !== undefined) return release;
+    if (release !== undefined) {
+      // The copies from which the command was built are garbage by now.
+      await this.memory?.makeRoom(executionBytes({ bytes }));
+      return release;
+    }
     throw new ReplicationError(
       "OVERLOADED",
       "the write was not applied: it timed out waiting for memory held by other large writes",

@@ -89,7 +89,7 @@ export function admitExecution(request: FastifyRequest, body: Buffer): Awaitable
 }
 
 /** Counts the values of a JSON text without building them. */
-export function jsonSize(json: Buffer): RequestSize {
+function jsonSize(json: Buffer): RequestSize {
   let containers = 0;
   let items = 0;
   for (let at = 0; at < json.length; at += 1) {

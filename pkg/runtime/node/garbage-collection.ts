@@ -9,6 +9,8 @@ import { BroadcastChannel } from "node:worker_threads";
 import { processMemoryPlan } from "./process-memory.js";
 
 const CHANNEL = "nornic-replication:garbage-collection";
+const ARENA_BYTES = 64 * 1024 * 1024;
+const BLOCK_BYTES = 4 * 1024 * 1024;
 const POLL_MS = 10;
 /** A thread that is still collecting after this many polls is not waited for. */
 const POLLS_MAX = 100;
@@ -21,8 +23,21 @@ interface Request {
 
 let gc: ((options?: { readonly type: "minor" }) => void) | undefined;
 
+/** Keeps an allocation at the end of this thread's arena. */
+const pinned: Buffer[] = [];
+
+/** `malloc_trim` skips the free end of an arena, but not free space below an allocation. */
+function pinEndOfArena(): void {
+  // The blocks are not written, so they take no memory.
+  const blocks = Array.from({ length: ARENA_BYTES / BLOCK_BYTES }, () =>
+    Buffer.allocUnsafeSlow(BLOCK_BYTES),
+  );
+  pinned[0] = blocks.at(-1) as Buffer;
+}
+
 function collectThisThread(): void {
   gc ??= runInNewContext("gc") as NonNullable<typeof gc>;
+  pinEndOfArena();
   gc();
   // Dead buffers are freed in the background; the next collection waits for that.
   gc({ type: "minor" });
@@ -46,8 +61,8 @@ export function collectOnRequest(): void {
 }
 
 /**
- * Collects in this thread and in every worker that is not busy. It changes a flag of V8, so use it
- * only in a process that this package owns.
+ * Collects in this thread and in every worker that is not busy, and returns the freed memory to the
+ * kernel. It changes a flag of V8, so use it only in a process that this package owns.
  */
 export async function collectAllThreads(): Promise<void> {
   if (gc === undefined) setFlagsFromString("--expose-gc");
@@ -58,6 +73,7 @@ export async function collectAllThreads(): Promise<void> {
   collectThisThread();
   for (let polls = 0; polls < POLLS_MAX; polls += 1) {
     await sleep(POLL_MS);
-    if (Atomics.load(active, 0) === 0) return;
+    if (Atomics.load(active, 0) === 0) break;
   }
+  (await import("./trim-allocator.js")).trimAllocator();
 }

@@ -6,7 +6,7 @@ const KIB = 1_024;
 /** Enough for the inner pages of a few B-trees. The operating system's cache serves the rest. */
 const SMALL_CACHE_KIB = 64;
 /** A connection with its schema, functions, prepared statements and small page caches. */
-export const CONNECTION_BYTES = 768 * KIB;
+const CONNECTION_BYTES = 768 * KIB;
 /** A transaction's uncommitted rows are in temporary tables, which have their own page cache. */
 const TEMP_CACHE_KIB = 1_024;
 const FULL_CACHES_BYTES = (READ_CACHE_KIB + TEMP_CACHE_KIB) * KIB;
