@@ -44,13 +44,15 @@ export class MemoryMonitor {
     this.#cancel = deps.timers.after(INTERVAL_MS, this.#tick);
   }
 
-  readonly makeRoom = async (bytes: number): Promise<void> => {
+  /** @returns how much the process can grow */
+  readonly makeRoom = async (bytes: number): Promise<number> => {
     const { budgetBytes, measure } = this.#deps;
     const used = measure();
-    if (used + bytes <= ROOM_UP_TO * budgetBytes) return;
+    if (used + bytes <= ROOM_UP_TO * budgetBytes) return budgetBytes - used;
     // A stream of moderate requests must not collect for each one.
     const isWorthwhile = used - this.#lowBytes + bytes >= GROWTH_MIN * budgetBytes;
-    if (isWorthwhile) await this.#collect();
+    if (isWorthwhile || used + bytes > budgetBytes) await this.#collect();
+    return budgetBytes - measure();
   };
 
   stop(): void {

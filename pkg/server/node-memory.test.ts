@@ -57,7 +57,7 @@ it("collects garbage once it is near the budget, or before large work", async ()
   await time.advance(5_000);
   await monitor.makeRoom(100);
   expect(state.collections).toBe(0);
-  await monitor.makeRoom(500);
+  expect(await monitor.makeRoom(500)).toBe(900);
   expect(state.collections).toBe(1);
   state.garbage = 880;
   await time.advance(5_000);

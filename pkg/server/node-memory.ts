@@ -100,7 +100,7 @@ export class NodeMemory {
       budget: openRequestBudget(this.budgets, plan),
       timers,
       isUnderPressure: () => isUnderPressure(this.budgets),
-      makeRoom: this.#monitor?.makeRoom ?? (async () => {}),
+      makeRoom: this.#monitor?.makeRoom ?? (async () => Infinity),
     });
   }
 

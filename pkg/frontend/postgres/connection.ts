@@ -1,7 +1,12 @@
 import type { Duplex } from "node:stream";
 import { type Deferred, deferred, InvariantViolation } from "../../base/index.js";
 import type { Cancel, Clock, Logger, Random, Timers } from "../../runtime/index.js";
-import { type Authenticator, MEMORY_LIMITS, mayWrite, type RequestMemory } from "../../service/index.js";
+import {
+  type Authenticator,
+  MEMORY_LIMITS,
+  mayWrite,
+  type RequestMemory,
+} from "../../service/index.js";
 import {
   type NoticeListener,
   SQL_LIMITS,

@@ -49,8 +49,11 @@ export interface RequestMemoryDeps {
   readonly budget: ByteBudget;
   readonly timers: Timers;
   readonly isUnderPressure: () => boolean;
-  /** Collects garbage if the process could not grow by this much. */
-  readonly makeRoom: (bytes: number) => Promise<void>;
+  /**
+   * Collects garbage if the process could not grow by this much.
+   * @returns how much it can grow then
+   */
+  readonly makeRoom: (bytes: number) => Promise<number>;
 }
 
 /** The memory for the buffers of one direction. A transfer that grows moves from `medium` to `large`. */

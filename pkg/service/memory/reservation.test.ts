@@ -10,13 +10,13 @@ const MIB = 1024 * 1024;
 function setUp() {
   const time = new VirtualTime();
   const plan = planMemory(512 * MIB);
-  const state = { isUnderPressure: false };
+  const state = { isUnderPressure: false, freeBytes: Infinity };
   const memory = new RequestMemory({
     plan,
     budget: byteBudget(plan.requestsBytes),
     timers: time,
     isUnderPressure: () => state.isUnderPressure,
-    makeRoom: async () => {},
+    makeRoom: async () => state.freeBytes,
   });
   const events: string[] = [];
   const start = (name: string, run: (one: Reservation) => Promise<void> | undefined) => {
@@ -45,6 +45,15 @@ it("executes in order, and refuses a request that waits too long or can never fi
   expect(events.slice(2)).toEqual(["b", "c OVERLOADED"]);
   second.release();
   expect([heldMib(), time.pending()]).toEqual([[0, 0, 0], 0]);
+});
+
+it("refuses a request for which the measured memory has no room", async () => {
+  const { state, events, start } = setUp();
+  state.freeBytes = 100 * MIB;
+  start("a", (one) => one.execute(50 * MIB));
+  start("b", (one) => one.execute(100 * MIB));
+  await settle();
+  expect(events).toEqual(["a", "b OVERLOADED"]);
 });
 
 it("runs a request alone whose uncertain estimate exceeds the budget", async () => {

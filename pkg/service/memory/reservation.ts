@@ -2,6 +2,8 @@ import type { Cancel } from "../../runtime/index.js";
 import type { BudgetQueue, Release } from "./budget-queue.js";
 import { MEMORY_LIMITS, type RequestMemory, type TransferQueues } from "./request-memory.js";
 
+/** The measured peak of a request exceeds its live data by the garbage that no thread has collected. */
+const WITH_GARBAGE = 1.4;
 const NOT_EXECUTED = "the request was not executed";
 
 /**
@@ -52,7 +54,8 @@ export class Reservation {
     this.#memory.checkFits(bytes);
     const { waitMs, executionMs } = MEMORY_LIMITS;
     this.#check(await this.#moveTo(execution, likelyBytes, waitMs, executionMs), NOT_EXECUTED);
-    await makeRoom(Math.min(likelyBytes, plan.requestsBytes));
+    const freeBytes = await makeRoom(WITH_GARBAGE * Math.min(likelyBytes, plan.requestsBytes));
+    this.#check(freeBytes >= WITH_GARBAGE * bytes, NOT_EXECUTED);
   }
 
   /** Also ends a wait. The reservation can then be used for another request. */
