@@ -171,11 +171,7 @@ async function openComponents(
   budget: Pick<NodeMemoryDeps, "plan" | "ownsProcess">,
   opened: Closer[],
 ): Promise<Components> {
-  const failed = new Promise<string>((resolve) => {
-    replicator.onEvent((event) => {
-      if (event.kind === "state" && event.state === "failed") resolve(event.reason ?? "unknown");
-    });
-  });
+  const failed = failureOf(replicator);
   const monitor = monitoring?.start(config, replicator);
   opened.push(() => monitor?.stop());
   const metrics = monitoring?.metrics ?? noMetrics;
@@ -235,6 +231,14 @@ async function openComponents(
     addresses,
     failed,
   };
+}
+
+function failureOf(replicator: PreparedNode["replicator"]): Promise<string> {
+  return new Promise((resolve) => {
+    replicator.onEvent((event) => {
+      if (event.kind === "state" && event.state === "failed") resolve(event.reason ?? "unknown");
+    });
+  });
 }
 
 function txnSettings({ nodeId, query }: Config) {
