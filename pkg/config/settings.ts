@@ -106,6 +106,11 @@ export const SETTINGS = {
     live: true,
   }),
   import_dir: optional(path, "Directory that `LOAD CSV` may read. If unset, it can read no files."),
+  memory_bytes: optional(
+    count(0, 1e12),
+    "Memory budget of the node in bytes, at least 256 MiB; 0 for none. Work beyond it waits or gets a retryable error.",
+    { defaultNote: "(the container's limit, if any)" },
+  ),
   "query.timeout": optional(
     duration({ minMs: 1, maxMs: DAY }),
     "Time after which any Cypher or SQL statement is canceled. A client's shorter timeout still applies. If unset, there is no limit.",
@@ -119,11 +124,6 @@ export const SETTINGS = {
     duration({ minMs: 1, maxMs: DAY }),
     "Statements that take at least this long are logged with their text, but without parameter values. If unset, none are.",
   ),
-  memory_bytes: optional(
-    count(0, 1e13),
-    "Memory budget of the node in bytes, at least 256 MiB; 0 for none. Work beyond it waits or gets a retryable error.",
-    { defaultNote: "(the container's limit, if any)" },
-  ),
   "query.memory_bytes": optional(
     count(1, 1e12),
     "Memory in bytes that one Cypher or SQL statement may hold. A statement that needs more fails.",
@@ -135,7 +135,7 @@ export const SETTINGS = {
     { defaultNote: "(1/2 of the heap limit, at most 2 GiB)" },
   ),
   "query.temp_file_bytes": optional(
-    count(1, 1e15),
+    count(1, 1e12),
     "Size in bytes of the temporary files of all SQL statements together. A statement that exceeds it fails.",
     { defaultNote: "(4 times the memory budget, 1/16 of it on a tmpfs; otherwise no limit)" },
   ),
