@@ -14,6 +14,7 @@ import {
   type SharedBudgets,
   settingsMax,
 } from "../session/memory-budgets.js";
+import { trimAllocator } from "../storage/sqlite/trim-allocator.js";
 import { MemoryMonitor } from "./memory-monitor.js";
 
 const LOG_INTERVAL_MS = 60_000;
@@ -92,7 +93,7 @@ export class NodeMemory {
         clock,
         timers,
         measure: anonymousBytes,
-        collect: collectAllThreads,
+        collect: () => collectAllThreads().then(trimAllocator),
         onPressure: (isOn) => this.#onPressure(isOn),
       });
     this.requests = new RequestMemory({

@@ -61,8 +61,8 @@ export function collectOnRequest(): void {
 }
 
 /**
- * Collects in this thread and in every worker that is not busy, and returns the freed memory to the
- * kernel. It changes a flag of V8, so use it only in a process that this package owns.
+ * Collects in this thread and in every worker that is not busy. It changes a flag of V8, so use it
+ * only in a process that this package owns.
  */
 export async function collectAllThreads(): Promise<void> {
   if (gc === undefined) setFlagsFromString("--expose-gc");
@@ -73,7 +73,6 @@ export async function collectAllThreads(): Promise<void> {
   collectThisThread();
   for (let polls = 0; polls < POLLS_MAX; polls += 1) {
     await sleep(POLL_MS);
-    if (Atomics.load(active, 0) === 0) break;
+    if (Atomics.load(active, 0) === 0) return;
   }
-  (await import("./trim-allocator.js")).trimAllocator();
 }
