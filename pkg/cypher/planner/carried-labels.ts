@@ -5,7 +5,7 @@ import { contains } from "./traversal.js";
 
 /**
  * The labels that a node had in the clause that bound it, followed through projections, `collect`,
- * `UNWIND` and subqueries. A later clause may remove them, so they serve only for estimates.
+ * `UNWIND`, `IN` and subqueries. A later clause may remove them, so they serve only for estimates.
  */
 export class CarriedLabels {
   readonly #statement: Pipeline;
@@ -51,13 +51,14 @@ export class CarriedLabels {
         sets.filter((names) => names !== undefined),
       );
       for (const one of predicates)
-        if (one.kind === "binary" && one.operator === "=" && one.left === node)
+        if (one.kind === "binary" && ["=", "IN"].includes(one.operator) && one.left === node)
           this.#derive(node, one.right);
     }
   }
 
   #derive(variable: Variable, value: Expr | undefined): void {
     if (value?.kind === "index" || value?.kind === "slice") this.#derive(variable, value.target);
+    else if (value?.kind === "list") this.#derive(variable, value.items[0]);
     // Slots ascend in the order of the clauses, so no chain of origins is a cycle.
     else if (value?.kind === "variable" && value.slot < variable.slot)
       this.#origins.set(variable.slot, value);

@@ -1,4 +1,4 @@
-import { isList, isMap, storedText, type Value } from "../../values/index.js";
+import { isList, isMap, scalarToString, storedText, type Value } from "../../values/index.js";
 import {
   type Adjacency,
   type Connection,
@@ -73,7 +73,7 @@ function describeValue(value: Value): string {
       ? `'${value}'`
       : isList(value) || isMap(value)
         ? storedText(value)
-        : String(value);
+        : (scalarToString(value) ?? String(value));
   return text.length > VALUE_TEXT_MAX ? `${text.slice(0, VALUE_TEXT_MAX)}…` : text;
 }
 
