@@ -11,14 +11,18 @@ import type { ExecutionState } from "../state.js";
 /** Keys, a page at a time. */
 export type Pages = Iterator<readonly Key[], void>;
 
-/** The pages of a scan of the snapshot. The first is small, so that a statement that stops early reads little. */
+const PAGE_GROWTH = 4;
+
+/** The pages of a scan of the snapshot. They start small and grow, so that a statement that stops early reads little. */
 export function* paged<C>(
   fetch: (after: C | undefined, limit: number) => KeyPage<C>,
 ): Generator<readonly Key[], void> {
-  let page = fetch(undefined, CYPHER_LIMITS.firstPageSize);
+  let limit: number = CYPHER_LIMITS.firstPageSize;
+  let page = fetch(undefined, limit);
   yield page.keys;
   while (page.after !== undefined) {
-    page = fetch(page.after, CYPHER_LIMITS.pageSize);
+    limit = Math.min(PAGE_GROWTH * limit, CYPHER_LIMITS.pageSize);
+    page = fetch(page.after, limit);
     yield page.keys;
   }
 }
