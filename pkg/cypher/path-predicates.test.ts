@@ -55,6 +55,10 @@ describe("costs at most 3 times its equivalent", () => {
       `MATCH ${CORNER} (()-[rs:ROAD]-()){1,14} (b) WHERE all(r IN rs WHERE r.open) RETURN count(DISTINCT b)`,
       REACHABLE_OPEN,
     ],
+    ...["type(r) = 'KNOWS'", "type(r) IN ['KNOWS', 'ROAD']", "r:KNOWS"].map((test) => [
+      `MATCH (:H {id: 0})-[rs*0..2]-(b) WHERE all(r IN rs WHERE ${test}) RETURN count(b)`,
+      "MATCH (:H {id: 0})-[:KNOWS*0..2]-(b) RETURN count(b)",
+    ]),
     [`MATCH ${CORNER} (()-[:ROAD]-()){1,14} (b) RETURN count(DISTINCT b)`, REACHABLE],
     [`MATCH ${CORNER} ((x)-[r:ROAD]-(y:G)){1,14} (b) RETURN count(DISTINCT b)`, REACHABLE],
     [`MATCH ${CORNER}-[:ROAD*2..16]-(b) RETURN count(DISTINCT b)`, REACHABLE],

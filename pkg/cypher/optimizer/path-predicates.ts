@@ -1,4 +1,5 @@
 import type {
+  Adjacency,
   Assignment,
   Connection,
   Expr,
@@ -9,7 +10,7 @@ import type {
   StepOf,
   Variable,
 } from "../planner/plan.js";
-import { seeksOf } from "../planner/seeks.js";
+import { requiredLabels, seeksOf } from "../planner/seeks.js";
 import { contains, isVolatile, transform, variablesIn } from "../planner/traversal.js";
 import { BOOLEAN } from "../types.js";
 import { isInfallibleTest } from "./infallible.js";
@@ -222,9 +223,28 @@ function restricted(
       return part;
     }
     const predicates = [...each.predicates, ...roles.flatMap((role) => test(each[role]))];
-    return { ...part, each: { ...each, predicates } };
+    const types = predicates.reduce((own, one) => narrowed(own, one, each.edge), part.types);
+    return { ...part, types, each: { ...each, predicates } };
   });
   return { parts, fixed: [...fixed] };
+}
+
+/** The types that a search has to read, given a predicate on each relationship. */
+function narrowed(types: Adjacency["types"], predicate: Expr, edge: Variable): Adjacency["types"] {
+  const required = requiredLabels(predicate, edge) ?? typesIn(predicate, edge) ?? [];
+  const common = required.filter((type) => types?.includes(type) ?? true);
+  return common.length > 0 ? [...new Set(common)] : types;
+}
+
+/** For `type(r) = 'A'` and `type(r) IN ['A', 'B']`. */
+function typesIn(predicate: Expr, edge: Variable): readonly string[] | undefined {
+  if (predicate.kind !== "binary") return undefined;
+  const { operator, left, right } = predicate;
+  if (left.kind !== "call" || left.name !== "type" || left.arguments[0] !== edge) return undefined;
+  const constant = (one: Expr): unknown => (one.kind === "literal" ? one.value : undefined);
+  const value = right.kind === "list" ? right.items.map(constant) : constant(right);
+  const names = operator === "=" ? [value] : operator === "IN" && value;
+  return Array.isArray(names) && names.every((one) => typeof one === "string") ? names : undefined;
 }
 
 const inlined = (tree: Expr, definitions: readonly Assignment[]): Expr =>
