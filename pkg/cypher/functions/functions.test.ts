@@ -12,6 +12,11 @@ const PARAMETERS = new Map<string, Value>([
 const evaluate = (expression: string, before = ""): Value | undefined =>
   session.run(`${before} RETURN ${expression}`, PARAMETERS).rows[0]?.[0];
 
+it("a backslash that starts no escape stands for itself", () => {
+  expect(evaluate(String.raw`'\d\t\\d'`)).toBe("\\d\t\\d");
+  expect(evaluate(String.raw`'a.1' =~ '\w\.\d'`)).toBe(true);
+});
+
 describe("exists()", () => {
   it.each<[string, Value]>([
     ["exists(n.x)", null],

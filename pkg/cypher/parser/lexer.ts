@@ -164,9 +164,6 @@ function readEscape(text: string, at: number): { value: string; length: number }
     }
     return { value: String.fromCodePoint(code), length: 2 + digits };
   }
-  throw syntaxError(
-    "UnexpectedSyntax",
-    `Unknown escape \\${letter}; a backslash is written \\\\`,
-    at,
-  );
+  // As in Neo4j, any other backslash stands for itself, so that '\d+' is a regular expression.
+  return { value: "\\", length: 1 };
 }
