@@ -16,12 +16,27 @@ export function interpret(root: RegexNode, text: string): boolean {
   return new Interpreter(text).match(root, 0, (at) => at === text.length);
 }
 
+/** The first match that starts at an offset: its text, and then its groups by number. */
+export function interpretAt(
+  root: RegexNode,
+  text: string,
+  start: number,
+): readonly (string | undefined)[] | undefined {
+  const interpreter = new Interpreter(text);
+  const whole: RegexNode = { kind: "group", body: root, capture: 0 };
+  return interpreter.match(whole, start, () => true) ? interpreter.captures : undefined;
+}
+
 class Interpreter {
   readonly #text: string;
   readonly #captures: (string | undefined)[] = [];
 
   constructor(text: string) {
     this.#text = text;
+  }
+
+  get captures(): readonly (string | undefined)[] {
+    return this.#captures;
   }
 
   match(node: RegexNode, at: number, next: Continuation): boolean {

@@ -4,7 +4,7 @@ import { literalSet } from "./case-folding.js";
 import { readClass } from "./character-class.js";
 import { readEscape } from "./escapes.js";
 import { Scanner } from "./scanner.js";
-import { invalid, type RegexNode, type Repeat, unsupported } from "./syntax.js";
+import { invalid, type ParsedPattern, type RegexNode, type Repeat, unsupported } from "./syntax.js";
 
 type Bounds = Pick<Repeat, "min" | "max">;
 
@@ -25,12 +25,18 @@ export function parsePattern(pattern: string): RegexNode {
   return new Parser(pattern).parse();
 }
 
+/** @throws PatternError */
+export function parseWithGroups(pattern: string): ParsedPattern {
+  return new Parser(pattern).parseWithGroups();
+}
+
 class Parser {
   readonly #scanner: Scanner;
   readonly #names = new Map<string, number>();
   /** Maps each literal to its form next to another literal. */
   readonly #inRun = new Map<RegexNode | undefined, RegexNode>();
   #captures = 0;
+  #continuesMatch = false;
 
   constructor(pattern: string) {
     this.#scanner = new Scanner(pattern);
@@ -40,6 +46,12 @@ class Parser {
     const root = this.#alternation();
     if (this.#scanner.peek() !== "") throw invalid("a ) has no opening (");
     return root;
+  }
+
+  parseWithGroups(): ParsedPattern {
+    const root = this.parse();
+    if (this.#continuesMatch) throw unsupported("\\G in a search", "use ^ or a lookbehind");
+    return { root, groupCount: this.#captures, names: this.#names };
   }
 
   #alternation(): RegexNode {
@@ -105,6 +117,7 @@ class Parser {
     switch (letter) {
       case "A":
       case "G":
+        this.#continuesMatch ||= letter === "G";
         return assertion("^");
       case "z":
         return assertion("$");

@@ -22,6 +22,13 @@ export type RegexNode =
   | Lookaround
   | Repeat;
 
+export interface ParsedPattern {
+  readonly root: RegexNode;
+  readonly groupCount: number;
+  /** The numbers of the named groups. */
+  readonly names: ReadonlyMap<string, number>;
+}
+
 export interface Lookaround {
   readonly kind: "lookaround";
   readonly body: RegexNode;

@@ -12,6 +12,12 @@ export function translate(root: RegexNode): RegExp | undefined {
   return new RegExp(`^${print(root, { atomicGroups: 0 })}$`, "v");
 }
 
+/** Like `translate`, but the RegExp finds the positions at which a match starts. */
+export function translateSearch(root: RegexNode): RegExp | undefined {
+  if (contains(root, differsInJavaScript)) return undefined;
+  return new RegExp(print(root, { atomicGroups: 0 }), "gv");
+}
+
 function differsInJavaScript(node: RegexNode): boolean {
   switch (node.kind) {
     // In JavaScript, a reference to an unset group matches, and each iteration unsets its groups.

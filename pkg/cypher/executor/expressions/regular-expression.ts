@@ -4,8 +4,14 @@ import { CYPHER_LIMITS } from "../../limits.js";
 import { backtrackingDegree } from "../../regex/analysis.js";
 import { interpret } from "../../regex/interpreter.js";
 import { compileAsJavaScript } from "../../regex/javascript-syntax.js";
-import { parsePattern } from "../../regex/parser.js";
-import { InvalidPattern, PatternError, type RegexNode } from "../../regex/syntax.js";
+import { parsePattern, parseWithGroups } from "../../regex/parser.js";
+import { type Match, matchFinder } from "../../regex/search.js";
+import {
+  InvalidPattern,
+  type ParsedPattern,
+  PatternError,
+  type RegexNode,
+} from "../../regex/syntax.js";
 import { translate } from "../../regex/translate.js";
 
 /** Whether the whole string matches. */
@@ -22,15 +28,54 @@ export function toMatches(pattern: string, at: number): Matches {
   try {
     matches = compile(pattern);
   } catch (error) {
-    throw toCypherError(error, "is too large or nested too deeply", at);
+    throw toCypherError(error, TOO_LARGE, at);
   }
   return (text) => {
     try {
       return matches(text);
     } catch (error) {
-      throw toCypherError(error, `is too complex for a string of ${text.length} characters`, at);
+      throw toCypherError(error, tooComplex(text), at);
     }
   };
+}
+
+const TOO_LARGE = "is too large or nested too deeply";
+const tooComplex = (text: string): string =>
+  `is too complex for a string of ${text.length} characters`;
+
+export interface Search extends ParsedPattern {
+  /** @param onProgress - called with the number of matches so far; it throws to end the search */
+  findAll(text: string, onProgress: (count: number) => void): readonly Match[];
+}
+
+/** Matches that are found under one timeout. */
+const MATCHES_PER_PART = 1_000;
+
+/** Like `toMatches`, for the matches inside a string. */
+export function toSearch(pattern: string): Search {
+  try {
+    const parsed = parseWithGroups(pattern);
+    const find = matchFinder(parsed);
+    const degree = translate(parsed.root) ? backtrackingDegree(parsed.root) + 1 : Infinity;
+    const findAll: Search["findAll"] = (text, onProgress) => {
+      const isShort = Math.max(text.length, 2) ** degree <= CYPHER_LIMITS.matchStepsMax;
+      const matches: Match[] = [];
+      for (let from = 0; from <= text.length; onProgress(matches.length)) {
+        const findPart = (): Match[] => find(text, from, MATCHES_PER_PART);
+        try {
+          const part = isShort ? findPart() : withTimeout(findPart, text);
+          matches.push(...part);
+          from = part[MATCHES_PER_PART - 1]?.next ?? Infinity;
+        } catch (error) {
+          throw toCypherError(error, tooComplex(text));
+        }
+      }
+      return matches;
+    };
+    return { ...parsed, findAll };
+  } catch (error) {
+    throw toCypherError(error, TOO_LARGE);
+  }
 }
 
 function compile(pattern: string): Matches {
@@ -54,19 +99,19 @@ function compileTree(root: RegexNode): Matches {
 }
 
 /** V8 reports an exhausted stack as a RangeError, and a RegExp beyond its limits as a SyntaxError. */
-function toCypherError(error: unknown, limitReason: string, at: number): unknown {
+function toCypherError(error: unknown, limitReason: string, at?: number): unknown {
   const isLimit = error instanceof RangeError || error instanceof SyntaxError;
   if (!isLimit && !(error instanceof PatternError)) return error;
   const message = isLimit ? `The regular expression ${limitReason}: simplify it` : error.message;
   return runtimeError("ArgumentError", "InvalidArgumentValue", message, at);
 }
 
-const sandbox = { matches: (): boolean => false };
+const sandbox = { matches: (): unknown => false };
 let context: vm.Context | undefined;
 const script = new vm.Script("matches()");
 
 /** A pause of the whole process also counts against the timeout, so a match is tried twice. */
-function withTimeout(matches: () => boolean, text: string): boolean {
+function withTimeout<T>(matches: () => T, text: string): T {
   context ??= vm.createContext(sandbox);
   sandbox.matches = matches;
   for (let attempt = 1; attempt <= 2; attempt += 1) {
