@@ -1,7 +1,7 @@
 import type { QueryMemory } from "../base/index.js";
 import type { EdgeValue, NodeValue, Value, ValueMap } from "../values/index.js";
 import type { WriteSet } from "./graph/write-set.js";
-import type { SchemaCommand } from "./parser/ast.js";
+import type { SchemaCommand, Statement } from "./parser/ast.js";
 
 /** Everything a statement cannot know by itself. The same context and graph give the same result. */
 export interface QueryContext {
@@ -46,12 +46,37 @@ export interface QueryContext {
   readonly changeSchema?: (command: SchemaCommand) => void;
   /** Yields pauses until the time has passed. */
   readonly sleep?: (ms: number) => Iterable<null>;
+  readonly monotonicMs?: () => number;
+  /** Prepares a statement that a procedure or function runs inside this one. */
+  readonly prepare?: (text: string) => NestedStatement;
+  /** The statement runs in autocommit mode, so a procedure may commit in batches. */
+  readonly commitsBatches?: boolean;
   /** What SHOW INDEXES and its relatives list. */
   readonly catalog?: Catalog;
   /**
    * Asked every thousand steps inside a nested query, where nothing can be yielded; throws to cancel.
    */
   readonly checkCancelled?: () => void;
+}
+
+/** The part of `PreparedQuery` that a procedure needs. */
+export interface NestedStatement {
+  readonly mode: Statement["mode"];
+  readonly database: Statement["database"];
+  readonly userCommand: Statement["userCommand"];
+  readonly columns: readonly string[];
+  readonly writes: boolean;
+  readonly commitsItself: boolean;
+  readonly changesSchema: boolean;
+  readonly listsTransactions: boolean;
+  readonly listsUsers: boolean;
+  readonly describesServer: boolean;
+  start(context: QueryContext): {
+    readonly row: readonly Value[];
+    readonly counters: Readonly<Counters>;
+    advance(): "row" | "pause" | "commit" | "end";
+    close(): void;
+  };
 }
 
 export interface CsvOptions {

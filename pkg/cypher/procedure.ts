@@ -10,6 +10,8 @@ export interface Procedure {
   readonly description?: string;
   /** Absent means `read`. */
   readonly mode?: "read" | "write" | "schema" | "dbms";
+  /** In autocommit mode it commits in batches, like `CALL { … } IN TRANSACTIONS`. */
+  readonly commitsBatches?: boolean;
   /** It reads no graph, so the database `system` can run it. */
   readonly worksOnSystem?: boolean;
   /**

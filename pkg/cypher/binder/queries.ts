@@ -11,7 +11,7 @@ import { bindProcedure, WRITING_MODES } from "./procedure-clause.js";
 import { bindProjection } from "./projection.js";
 import { Scope } from "./scope.js";
 import { bindShow } from "./show-clause.js";
-import { bindSubqueryCall } from "./subquery-clause.js";
+import { bindSubqueryCall, replaceKeysByValues } from "./subquery-clause.js";
 import { bindWrite, isWriteClause } from "./write-clauses.js";
 
 interface QueryPosition {
@@ -50,6 +50,16 @@ export function hasTransactions(clauses: readonly Clause[]): boolean {
       clause.kind === "subquery-call" &&
       (clause.transactions !== undefined ||
         clause.query.parts.some((part) => hasTransactions(part.clauses))),
+  );
+}
+
+/** Whether the clause is or contains a call of a procedure that commits in batches. */
+function callsBatches(b: Binder, clause: Clause): boolean {
+  if (clause.kind === "procedure")
+    return b.procedures.get(clause.name.toLowerCase())?.commitsBatches === true;
+  return (
+    clause.kind === "subquery-call" &&
+    clause.query.parts.some(({ clauses }) => clauses.some((one) => callsBatches(b, one)))
   );
 }
 
@@ -131,6 +141,10 @@ class QueryBuilder implements BoundClauses {
     else if (clause.kind === "procedure") {
       const isAlone =
         this.#clauses.length === 1 && !this.#position.isExpression && !this.#position.isCall;
+      if (callsBatches(b, clause)) {
+        steps.push(...replaceKeysByValues(scope));
+        this.#commitsBatches = true;
+      }
       this.#append(bindProcedure(b, clause, scope, isAlone), isAlone);
     } else if (clause.kind !== "finish") {
       const isReturn = clause.kind === "return";
@@ -150,7 +164,7 @@ class QueryBuilder implements BoundClauses {
   #call(clause: ClauseOf<"subquery-call">): void {
     const b = this.#b;
     const at = this.#clauses.indexOf(clause);
-    const commits = hasTransactions([clause]);
+    const commits = hasTransactions([clause]) || callsBatches(b, clause);
     const context = {
       writes: commits || isWriting(b, clause.query),
       commits,

@@ -62,7 +62,7 @@ export function bindSubqueryCall(
  * A local key does not survive a commit: a new entity gets another one, and a deleted entity's id can
  * no longer be looked up. The variables are therefore rebound to values, which carry the id.
  */
-function replaceKeysByValues(scope: Scope): Step[] {
+export function replaceKeysByValues(scope: Scope): Step[] {
   const assignments = scope.names.flatMap((name) => {
     const value = scope.peek(name) as Variable;
     return value.holds === "value" ? [] : { variable: scope.declare(name, value.type), value };

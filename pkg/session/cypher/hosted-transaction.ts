@@ -316,6 +316,9 @@ export class HostedTransaction {
       lockShared: (entity) => locks.lockShared(entity),
       isFilling: (index, secondsMax) => wait.isFilling(index, secondsMax),
       sleep: (ms) => wait.sleep(ms),
+      monotonicMs: () => this.#deps.clock.monotonicMs(),
+      prepare: (text) => this.#deps.engine.prepare(text),
+      commitsBatches: this.#start.isStatement,
       catalog: Object.assign(
         catalogOf(writeSet.source),
         listing,

@@ -44,6 +44,8 @@ export class Session {
         this.#ids += 1;
         return String(10 ** 15 + this.#ids);
       },
+      prepare: (text) => this.engine.prepare(text),
+      commitsBatches: true,
       ...this.more,
     };
   }

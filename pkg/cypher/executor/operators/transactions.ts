@@ -41,7 +41,9 @@ export function compileTransactions(
     ];
     let isBroken = false;
     function* runBatch(batch: Batch): Signals {
-      const failure = isBroken ? undefined : yield* commit(batch, body, results, run);
+      const failure = isBroken
+        ? undefined
+        : yield* commitBatch(() => runRows(batch, body, results, run), run);
       if (failure !== undefined && onError === "fail") throw failure;
       const hasResults = !isBroken && failure === undefined;
       for (let at = 0; at < (hasResults ? results.count : batch.to - batch.from); at += 1) {
@@ -87,12 +89,31 @@ function compileSize(
   };
 }
 
-/** Runs one batch until it commits or fails. @returns why it failed */
-function* commit(
-  batch: Batch,
+function* runRows(
+  { rows, from, to }: Batch,
   body: Body,
   results: RowBuffer,
   run: ExecutionState,
+): Pauses {
+  results.clear();
+  for (let at = from; at < to; at += 1) {
+    rows.restore(at);
+    for (const signal of body(run)) {
+      if (signal === PAUSE) yield PAUSE;
+      else results.push();
+    }
+  }
+}
+
+/**
+ * Runs one batch until it commits or fails.
+ * @param commits - false if the batch is only a savepoint of the transaction
+ * @returns why it failed
+ */
+export function* commitBatch(
+  work: () => Pauses,
+  run: ExecutionState,
+  commits = true,
 ): Pauses<Error | undefined> {
   const { writeSet, counters } = run;
   for (;;) {
@@ -101,10 +122,9 @@ function* commit(
       deletedNodes: [...run.deletedNodes],
       commits: writeSet.commits,
     };
-    results.clear();
-    const failure = yield* attempt(batch, body, results, run);
+    const failure = yield* attempt(work, run, commits);
     run.deletedNodes = [];
-    run.written.release();
+    if (commits) run.written.release();
     if (failure === undefined) return undefined;
     // A nested IN TRANSACTIONS has committed part of this batch: a retry would repeat that part.
     if (writeSet.commits !== before.commits) return failure === "retry" ? notRepeatable() : failure;
@@ -115,28 +135,22 @@ function* commit(
 }
 
 function* attempt(
-  { rows, from, to }: Batch,
-  body: Body,
-  results: RowBuffer,
+  work: () => Pauses,
   run: ExecutionState,
+  commits: boolean,
 ): Pauses<CommitFailure | undefined> {
   const { writeSet } = run;
   const start = { mark: writeSet.mark(), commits: writeSet.commits };
   const mark = (): number => (writeSet.commits === start.commits ? start.mark : 0);
   try {
-    for (let at = from; at < to; at += 1) {
-      rows.restore(at);
-      for (const signal of body(run)) {
-        if (signal === PAUSE) yield PAUSE;
-        else results.push();
-      }
-    }
+    yield* work();
     refuseDangling(run);
   } catch (error) {
     if (!(error instanceof CypherError) || ENDS_STATEMENT.has(error.detail)) throw error;
     writeSet.undoTo(mark());
     return error;
   }
+  if (!commits) return undefined;
   writeSet.endBatch(mark());
   run.commitWanted = true;
   yield PAUSE;
