@@ -42,7 +42,7 @@ it.each([
   ["USE other RETURN 1", "several graph databases are not supported"],
   ["CALL apoc.periodic.submit('a', 'RETURN 1')", "there are no background jobs"],
   ["CALL apoc.load.jdbc('a', 'b')", "apoc.load.jdbc is not supported"],
-  ["RETURN apoc.coll.srot([])", "did you mean apoc.coll.sort?"],
+  ["RETURN apoc.coll.sorrt([])", "did you mean apoc.coll.sort?"],
 ])("explains %s", (text, message) => {
   expect(() => engine.prepare(text)).toThrow(message);
 });

@@ -1,4 +1,12 @@
-import { integerIfWhole, isList, typeName, type Value, type ValueMap } from "../../values/index.js";
+import {
+  groupingKey,
+  integerIfWhole,
+  isList,
+  isMap,
+  typeName,
+  type Value,
+  type ValueMap,
+} from "../../values/index.js";
 import type { ProcedureField } from "../context.js";
 import { type CypherError, runtimeError } from "../errors.js";
 
@@ -15,6 +23,11 @@ export const fields = (types: Readonly<Record<string, string>>): ProcedureField[
 
 export const badArgument = (message: string): CypherError =>
   runtimeError("ArgumentError", "InvalidArgumentValue", message);
+
+export function checkName(name: Value): string {
+  if (typeof name === "string" && name !== "") return name;
+  throw badArgument("A label or relationship type must be a STRING that is not empty");
+}
 
 /** The `config` argument of a procedure. A null value counts as absent. */
 export class Config<Key extends string> {
@@ -49,15 +62,32 @@ export class Config<Key extends string> {
     return isValid ? value : this.#refuse(key, "a LIST<STRING>");
   }
 
-  /** A count or depth, for which -1 means no limit. */
-  limit(key: Key, otherwise = Infinity): number {
-    const given = this.get(key);
-    if (given === null) return otherwise;
-    const value = integerIfWhole(given);
+  map(key: Key): ValueMap {
+    const value = this.get(key) ?? new Map();
+    return isMap(value) ? value : this.#refuse(key, "a MAP");
+  }
+
+  /** Whether the list under the key has the value. */
+  includes(key: Key, value: Value): boolean {
+    const list = this.get(key) ?? [];
+    if (!isList(list)) return this.#refuse(key, "a LIST");
+    return list.map(groupingKey).includes(groupingKey(value));
+  }
+
+  count(key: Key, otherwise: number, least: number): number {
+    const value = integerIfWhole(this.get(key) ?? otherwise);
     const isInteger = typeof value === "bigint" || Number.isSafeInteger(value);
     if (!isInteger) return this.#refuse(key, "an INTEGER");
-    if (Number(value) < -1) throw badArgument(`${key} must be -1 for no limit, or 0 or more`);
-    return value === -1 ? Infinity : Number(value);
+    if (Number(value) < least) throw badArgument(`${key} must be ${least} or more`);
+    return Number(value);
+  }
+
+  /** A count or depth, for which -1 means no limit. */
+  limit(key: Key, otherwise = Infinity): number {
+    if (this.get(key) === null) return otherwise;
+    const value = this.count(key, 0, -Infinity);
+    if (value < -1) throw badArgument(`${key} must be -1 for no limit, or 0 or more`);
+    return value === -1 ? Infinity : value;
   }
 
   #refuse(key: Key, expected: string): never {

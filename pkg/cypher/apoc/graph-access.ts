@@ -1,7 +1,15 @@
 /** Reads of the graph that APOC procedures share. They see the transaction's own writes. */
 
-import type { Key } from "../../storage/keyed-graph.js";
-import { integerIfWhole, isList, NodeValue, typeName, type Value } from "../../values/index.js";
+import type { EntityKind, Key } from "../../storage/keyed-graph.js";
+import {
+  type EdgeValue,
+  integerIfWhole,
+  isList,
+  kindOf,
+  type NodeValue,
+  typeName,
+  type Value,
+} from "../../values/index.js";
 import { runtimeError } from "../errors.js";
 import type { ExecutionState } from "../executor/state.js";
 import { Neighbors } from "../graph/neighbors.js";
@@ -41,28 +49,38 @@ export const typeOf = (run: ExecutionState, edge: Key): string =>
   run.graph.types(edge)[0] as string;
 
 /**
- * Resolves an argument that is a node, an element id, an id, a list of these, or null.
- * @throws CypherError for a node that does not exist
+ * Resolves an argument that is an entity, an element id, an id, a list of these, or null.
+ * @throws CypherError for an entity that does not exist
  */
-export function* resolveNodes(run: ExecutionState, given: Value): Pausing<Key[]> {
+export function* resolveEntities(
+  run: ExecutionState,
+  kind: EntityKind,
+  given: Value,
+): Pausing<Key[]> {
   const keys: Key[] = [];
   for (const item of isList(given) ? given : [given]) {
     if (run.isDue()) yield null;
     if (item === null) continue;
-    const id = yield* elementIdOf(run, integerIfWhole(item));
-    const key = run.writeSet.findNode(id);
-    if (key === undefined || run.graph.isDeleted("node", key))
-      throw runtimeError("EntityNotFound", "DeletedEntityAccess", `Node ${id} does not exist`);
+    const id = yield* elementIdOf(run, kind, integerIfWhole(item));
+    const key = kind === "node" ? run.writeSet.findNode(id) : run.writeSet.findEdge(id);
+    if (key === undefined || run.graph.isDeleted(kind, key)) {
+      const message = `${kind === "node" ? "Node" : "Relationship"} ${id} does not exist`;
+      throw runtimeError("EntityNotFound", "DeletedEntityAccess", message);
+    }
     keys.push(key);
   }
   return keys;
 }
 
-function* elementIdOf(run: ExecutionState, item: Value): Pausing<string> {
-  if (item instanceof NodeValue) return item.id;
+export const resolveNodes = (run: ExecutionState, given: Value): Pausing<Key[]> =>
+  resolveEntities(run, "node", given);
+
+function* elementIdOf(run: ExecutionState, kind: EntityKind, item: Value): Pausing<string> {
+  if (kindOf(item) === kind) return (item as NodeValue | EdgeValue).id;
   if (typeof item === "string") return item;
+  const [noun, pattern] = kind === "node" ? ["node", "(e)"] : ["relationship", "()-[e]->()"];
   if (typeName(item) !== "INTEGER")
-    throw badArgument(`Expected a node, an element id or an id, but got ${typeName(item)}`);
-  const text = "MATCH (n) WHERE id(n) = $item RETURN elementId(n)";
+    throw badArgument(`Expected a ${noun}, an element id or an id, but got ${typeName(item)}`);
+  const text = `MATCH ${pattern} WHERE id(e) = $item RETURN elementId(e)`;
   return String((yield* nestedValue(run, text, { item })) ?? item);
 }

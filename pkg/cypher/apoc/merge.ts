@@ -3,18 +3,11 @@
 import { isMap, type Value } from "../../values/index.js";
 import type { ExecutionState } from "../executor/state.js";
 import type { Procedure } from "../procedure.js";
-import { badArgument, fields, optionalMap } from "./config.js";
-import { resolveNodes } from "./graph-access.js";
+import { checkName, fields, optionalMap } from "./config.js";
+import { NO_ENTRIES, type Rows } from "./define.js";
 import { nestedQuery, quoted } from "./nested-query.js";
 
-type Rows = Iterable<readonly Value[] | null>;
-
-const NO_PROPERTIES: Value = new Map();
-
-function nameOf(name: Value): string {
-  if (typeof name === "string" && name !== "") return `:${quoted(name)}`;
-  throw badArgument("A label or relationship type must be a STRING that is not empty");
-}
+const nameOf = (name: Value): string => `:${quoted(checkName(name))}`;
 
 const labelsOf = (labels: Value): string => ((labels ?? []) as Value[]).map(nameOf).join("");
 
@@ -28,7 +21,7 @@ function* mergeNode(values: readonly Value[], run: ExecutionState): Rows {
   const [labels = null, own = null, created, matched] = values;
   const text = `MERGE (n${labelsOf(labels)} ${identifying(own)})
     ON CREATE SET n += $created ON MATCH SET n += $matched RETURN n`;
-  const updates = { created: created ?? NO_PROPERTIES, matched: matched ?? NO_PROPERTIES };
+  const updates = { created: created ?? NO_ENTRIES, matched: matched ?? NO_ENTRIES };
   yield* yield* nestedQuery(run, text, { own, ...updates });
 }
 
@@ -36,17 +29,8 @@ function* mergeRelationship(values: readonly Value[], run: ExecutionState): Rows
   const [start = null, type = null, own = null, created, end = null, matched] = values;
   const text = `WITH $start AS a, $end AS b MERGE (a)-[r${nameOf(type)} ${identifying(own)}]->(b)
     ON CREATE SET r += $created ON MATCH SET r += $matched RETURN r`;
-  const updates = { created: created ?? NO_PROPERTIES, matched: matched ?? NO_PROPERTIES };
+  const updates = { created: created ?? NO_ENTRIES, matched: matched ?? NO_ENTRIES };
   yield* yield* nestedQuery(run, text, { start, own, end, ...updates });
-}
-
-function* addLabels([given = null, labels = null]: readonly Value[], run: ExecutionState): Rows {
-  const names = labelsOf(labels);
-  const nodes = (yield* resolveNodes(run, given)).map(
-    (key) => run.graph.content("node", key) ?? null,
-  );
-  const text = `UNWIND $nodes AS n ${names === "" ? "" : `SET n${names}`} RETURN n`;
-  yield* yield* nestedQuery(run, text, { nodes });
 }
 
 const MERGES: readonly Procedure[] = [
@@ -76,15 +60,8 @@ const MERGES: readonly Procedure[] = [
   },
 ];
 
-export const MERGE_PROCEDURES: readonly Procedure[] = [
-  // Every procedure that writes is eager here.
-  ...MERGES.flatMap((merge) => [merge, { ...merge, name: `${merge.name}.eager` }]),
-  {
-    name: "apoc.create.addLabels",
-    description: "Adds labels to nodes.",
-    arguments: fields({ nodes: "ANY", labels: "LIST<STRING>" }),
-    columns: fields({ node: "NODE" }),
-    mode: "write",
-    call: (values, _context, _counters, run) => addLabels(values, run),
-  },
-];
+/** Every procedure that writes is eager here. */
+export const MERGE_PROCEDURES: readonly Procedure[] = MERGES.flatMap((merge) => [
+  merge,
+  { ...merge, name: `${merge.name}.eager` },
+]);

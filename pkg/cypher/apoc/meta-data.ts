@@ -5,6 +5,9 @@ import type { CatalogRow } from "../context.js";
 import type { ExecutionState } from "../executor/state.js";
 import type { Procedure } from "../procedure.js";
 import { fields, optionalMap } from "./config.js";
+import { mapOf, type Rows } from "./define.js";
+import { resolveEntities } from "./graph-access.js";
+import { entitiesOf } from "./meta-graph.js";
 import { MetaSurvey, type PropertyUses, type RelationshipUse } from "./meta-survey.js";
 import { nestedValue, type Pausing, quoted } from "./nested-query.js";
 
@@ -36,9 +39,6 @@ const DEFAULTS: CatalogRow = {
   other: [],
   otherLabels: [],
 };
-
-const mapOf = (entries: Readonly<Record<string, Value>>): ValueMap =>
-  new Map(Object.entries(entries));
 
 /** Describes the properties of labels and types, with the indexes and constraints on them. */
 function propertyDescriber({ context: { catalog } }: ExecutionState) {
@@ -157,15 +157,37 @@ function* schemaOf(survey: MetaSurvey, run: ExecutionState): Pausing<ValueMap> {
   return schema;
 }
 
+function* dataOf(survey: MetaSurvey, run: ExecutionState): Rows {
+  for (const row of dataRows(yield* survey.read(), run))
+    yield COLUMNS.map(({ name }) => row[name] ?? DEFAULTS[name] ?? null);
+}
+
 export const META_DATA_PROCEDURES: readonly Procedure[] = [
   {
     name: "apoc.meta.data",
     description: "The properties and relationships of each label and type, from a sample.",
     arguments: [optionalMap("config")],
     columns: COLUMNS,
-    *call([config], _context, _counters, run) {
-      for (const row of dataRows(yield* new MetaSurvey(run, config).read(), run))
-        yield COLUMNS.map(({ name }) => row[name] ?? DEFAULTS[name] ?? null);
+    call: ([config], _context, _counters, run) => dataOf(new MetaSurvey(run, config), run),
+  },
+  {
+    name: "apoc.meta.data.of",
+    description: "Like apoc.meta.data, for the entities of a query or a map.",
+    arguments: [...fields({ graph: "ANY" }), optionalMap("config")],
+    columns: COLUMNS,
+    *call([graph = null, config], _context, _counters, run) {
+      const entities = yield* entitiesOf(graph, run);
+      const nodes = yield* resolveEntities(
+        run,
+        "node",
+        entities.filter(({ kind }) => kind === "node"),
+      );
+      const edges = yield* resolveEntities(
+        run,
+        "edge",
+        entities.filter(({ kind }) => kind === "edge"),
+      );
+      yield* dataOf(new MetaSurvey(run, config, { nodes, edges: new Set(edges) }), run);
     },
   },
   {

@@ -11,6 +11,16 @@ import type { Pausing } from "./nested-query.js";
 
 const DEFAULT_SAMPLE = 1_000;
 
+export function sampleSize(config: Pick<Config<"sample">, "limit">): number {
+  const sample = config.limit("sample", DEFAULT_SAMPLE);
+  if (sample === 0) throw badArgument("sample must be positive, or -1 for all nodes");
+  return sample;
+}
+
+/** The distance between the sampled nodes of a label. */
+export const sampleStride = (run: ExecutionState, label: string, sample: number): number =>
+  Math.max(1, Math.floor(run.graph.keyed.statistics.count("node", label) / sample));
+
 export interface PropertyUse {
   /** The type of the first value seen. */
   readonly type: string;
@@ -36,6 +46,11 @@ export interface LabelUse {
   readonly relationships: Map<string, RelationshipUse>;
 }
 
+interface Subgraph {
+  readonly nodes: readonly Key[];
+  readonly edges: ReadonlySet<Key>;
+}
+
 export class MetaSurvey {
   readonly labels = new Map<string, LabelUse>();
   /** The properties of each relationship type. */
@@ -43,13 +58,15 @@ export class MetaSurvey {
   readonly #run: ExecutionState;
   readonly #sample: number;
   readonly #maxRels: number;
+  readonly #within: Subgraph | undefined;
 
-  constructor(run: ExecutionState, given: Value | undefined) {
+  /** @param within - the entities to read; default: all */
+  constructor(run: ExecutionState, given: Value | undefined, within?: Subgraph) {
     const config = new Config(given, ["sample", "maxRels"]);
     this.#run = run;
-    this.#sample = config.limit("sample", DEFAULT_SAMPLE);
+    this.#sample = sampleSize(config);
     this.#maxRels = config.limit("maxRels");
-    if (this.#sample === 0) throw badArgument("sample must be positive, or -1 for all nodes");
+    this.#within = within;
   }
 
   /** Reads evenly spaced nodes of each label, at least `sample` of them. */
@@ -57,9 +74,11 @@ export class MetaSurvey {
     const run = this.#run;
     for (const label of run.writeSet.labels()) {
       const use: LabelUse = { count: 0, properties: new Map(), relationships: new Map() };
-      const stored = run.graph.keyed.statistics.count("node", label);
-      const stride = Math.max(1, Math.floor(stored / this.#sample));
-      for (const node of nodesWith(run, label)) {
+      const listed = this.#within?.nodes.filter((node) => run.graph.labels(node)?.includes(label));
+      const stride = listed
+        ? Math.max(1, Math.floor(listed.length / this.#sample))
+        : sampleStride(run, label, this.#sample);
+      for (const node of listed ?? nodesWith(run, label)) {
         if (run.isDue()) yield null;
         if (use.count++ % stride !== 0) continue;
         yield* this.#addRelationships(node, use.relationships);
@@ -80,11 +99,21 @@ export class MetaSurvey {
     }
   }
 
+  #countIncoming(node: Key, type: string): number {
+    const incoming = new Neighbors(this.#run.writeSet, { direction: "in", types: [type] });
+    incoming.start(node);
+    if (this.#within === undefined) return incoming.count();
+    let count = 0;
+    while (incoming.next()) count += Number(this.#within.edges.has(incoming.edge));
+    return count;
+  }
+
   *#addRelationships(node: Key, uses: LabelUse["relationships"]): Pausing<void> {
     const run = this.#run;
     const degrees = new Map<string, number>();
     for (const { edge, end } of linksOf(run, node, OUTGOING)) {
       if (run.isDue()) yield null;
+      if (this.#within?.edges.has(edge) === false) continue;
       const type = typeOf(run, edge);
       const use = uses.get(type) ?? { nodes: 0, outgoing: 0, incoming: 0, endLabels: new Set() };
       const degree = (degrees.get(type) ?? 0) + 1;
@@ -92,9 +121,7 @@ export class MetaSurvey {
       degrees.set(type, degree);
       use.outgoing += 1;
       if (degree === 1) {
-        const incoming = new Neighbors(run.writeSet, { direction: "in", types: [type] });
-        incoming.start(node);
-        use.incoming += incoming.count();
+        use.incoming += this.#countIncoming(node, type);
         use.nodes += 1;
       }
       if (degree > this.#maxRels) continue;

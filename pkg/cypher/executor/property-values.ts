@@ -12,7 +12,7 @@ import { wrongType } from "../failures.js";
 import type { ExecutionState } from "./state.js";
 
 /** @throws CypherError `InvalidPropertyType` for what no property can hold */
-export function checkProperty(value: Value, key: string, at: number): Value {
+export function checkProperty(value: Value, key: string, at: number | undefined): Value {
   if (value === null || typeof value !== "object") return value;
   const bad = isList(value) ? value.find((item) => item === null || !isScalar(item)) : value;
   if (bad === undefined || (!isList(value) && isScalar(value))) return value;
@@ -28,7 +28,11 @@ function isScalar(value: Value): boolean {
 }
 
 /** The properties that SET or CREATE takes from a map or an entity. */
-export function checkedProperties(value: Value, at: number, run: ExecutionState): ValueMap {
+export function checkedProperties(
+  value: Value,
+  at: number | undefined,
+  run: ExecutionState,
+): ValueMap {
   if (value instanceof NodeValue || value instanceof EdgeValue)
     return run.graph.current(value)?.properties ?? new Map();
   if (!isMap(value)) throw wrongType("Map, Node or Relationship", value, at);

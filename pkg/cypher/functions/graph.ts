@@ -6,6 +6,7 @@ import {
   type PathValue,
   type Value,
 } from "../../values/index.js";
+import { VirtualEdge } from "../apoc/virtual.js";
 import type { ExecutionState } from "../executor/state.js";
 import { ANY, EDGE, INTEGER, listOf, MAP, NODE, STRING } from "../types.js";
 import type { FunctionDefinition } from "./definition.js";
@@ -20,6 +21,7 @@ function endOf(
   end: "source" | "target",
   { graph, writeSet }: ExecutionState,
 ): Value {
+  if (edge instanceof VirtualEdge) return edge.ends[end === "source" ? 0 : 1];
   const own = graph.keyOf(edge);
   const key =
     own === undefined

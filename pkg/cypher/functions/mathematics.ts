@@ -134,7 +134,7 @@ export const MATHEMATICAL_FUNCTIONS: readonly FunctionDefinition[] = [
 ];
 
 /** Generates a version 4 UUID (RFC 9562), which has 122 random bits. */
-function randomUuid({ context }: ExecutionState): string {
+export function randomUuid({ context }: ExecutionState): string {
   const hex = (digits: number, fixed = 0, bits = 4 * digits) =>
     (fixed + Math.floor(context.random() * 2 ** bits)).toString(16).padStart(digits, "0");
   return `${hex(8)}-${hex(4)}-4${hex(3)}-${hex(4, 0x8000, 14)}-${hex(12)}`;

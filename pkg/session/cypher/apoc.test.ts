@@ -63,6 +63,44 @@ describe("path expanders", () => {
     }),
   );
 
+  it.each([
+    ["{}", "-[*0..3]-", "true"],
+    ["{bfs: false, minLevel: 2, relationshipFilter: 'R>|S>'}", "-[*2..3]->", "true"],
+    ["{uniqueness: 'NODE_PATH'}", "-[*0..3]-", "apoc.coll.different(nodes(p))"],
+    [
+      "{labelFilter: '>A|-B', minLevel: 1}",
+      "-[*1..3]-",
+      "n:A AND none(x IN tail(nodes(p)) WHERE x:B)",
+    ],
+  ])("expandConfig with %s equals the pattern %s where %s", (config, pattern, where) =>
+    forGraphs(async (_graph, prefix) => {
+      const paths =
+        "RETURN [r IN relationships(p) | r.j] AS js, [x IN nodes(p) | x.i] AS xs ORDER BY js, xs";
+      const found = await rows(`${prefix}MATCH (s {i: 0})
+        CALL apoc.path.expandConfig(s, apoc.map.setKey(${config}, 'maxLevel', 3)) YIELD path AS p ${paths}`);
+      expect(found).toEqual(await rows(`MATCH p = ({i: 0})${pattern}(n) WHERE ${where} ${paths}`));
+    }),
+  );
+
+  it("applies each uniqueness, and streams an endless traversal", async () => {
+    await rows("CREATE (a:S)-[:R]->(b), (a)-[:R]->(b), (b)-[:R]->(a)");
+    const lengths = (config: string) =>
+      value(`MATCH (s:S) CALL apoc.path.expandConfig(s, {relationshipFilter: '>', ${config}}) YIELD path
+        WITH path LIMIT 7 RETURN collect(length(path))`);
+    expect(await lengths("uniqueness: 'NONE'")).toEqual([0, 1, 1, 2, 2, 3, 3]);
+    expect(await lengths("uniqueness: 'NONE', bfs: false, limit: 4")).toEqual([0, 1, 2, 3]);
+    expect(await lengths("uniqueness: 'NODE_LEVEL', maxLevel: 3")).toEqual([0, 1, 2, 3]);
+    expect(await lengths("uniqueness: 'RELATIONSHIP_LEVEL'")).toEqual([0, 1, 1, 2, 3, 3, 4]);
+    expect(await lengths("uniqueness: 'RELATIONSHIP_GLOBAL'")).toEqual([0, 1, 1, 2]);
+    expect(await lengths("uniqueness: 'NODE_RECENT'")).toEqual([0, 1]);
+    expect(await lengths("denylistNodes: [s], blacklistNodes: ['absent']")).toEqual([0, 1, 1]);
+    expect(
+      await value(
+        "MATCH (s:S) CALL apoc.path.expand(s, '<R', null, 1, 2) YIELD path RETURN count(*)",
+      ),
+    ).toBe(3);
+  });
+
   it("follows sequences, and applies limit, order, terminators and optional", async () => {
     await rows(`CREATE (s:S {i: 0})-[:R]->(:A {i: 1})-[:Q]->(:B {i: 2})-[:R]->(:B {i: 3}),
       (s)-[:Q]->(:B {i: 4})`);
@@ -154,6 +192,43 @@ describe("metadata", () => {
       const data = await rows(`CALL apoc.meta.data() YIELD label, property, other, elementType
         WHERE elementType = 'node' UNWIND other AS e RETURN label, property, e ORDER BY label, property, e`);
       expect(data).toEqual(await rows(`${patterns} RETURN s, t, e ORDER BY s, t, e`));
+    }));
+
+  it("meta.stats, subGraph, the .of procedures and the property tables agree with MATCH", () =>
+    forGraphs(async (_graph, prefix) => {
+      const stats =
+        await rows(`${prefix}CALL apoc.meta.stats() YIELD nodeCount, relCount, labels, relTypes
+        RETURN nodeCount, relCount, coalesce(labels.A, 0), coalesce(relTypes['()-[:R]->(:B)'], 0)`);
+      expect(stats).toEqual(
+        await rows(
+          "RETURN COUNT { () }, COUNT { ()-->() }, COUNT { (:A) }, COUNT { ()-[:R]->(:B) }",
+        ),
+      );
+      const triples = (call: string) =>
+        rows(`CALL apoc.meta.${call} YIELD relationships UNWIND relationships AS r
+          RETURN startNode(r).name AS s, type(r), endNode(r).name AS e ORDER BY s, e`);
+      const expected = (where: string) =>
+        rows(`MATCH (a)-[:R]->(b) UNWIND labels(a) AS s UNWIND labels(b) AS e
+          WITH DISTINCT s, e WHERE ${where} RETURN s, 'R', e ORDER BY s, e`);
+      const query = "'MATCH ()-[r:R]->() RETURN r'";
+      expect(await triples("subGraph({excludeLabels: ['B'], includeRels: ['R']})")).toEqual(
+        await expected("s = 'A' = e"),
+      );
+      expect(await triples(`graph.of(${query})`)).toEqual(await expected("true"));
+      const data =
+        await rows(`CALL apoc.meta.data.of(${query}) YIELD label, property, other, elementType
+        WHERE elementType = 'node' UNWIND other AS e RETURN label, property, e ORDER BY label, e`);
+      expect(data).toEqual(await expected("true"));
+      const table = (call: string, labels: string) =>
+        rows(`CALL apoc.meta.${call} YIELD ${labels} AS l, propertyTypes, propertyObservations
+          RETURN l, propertyTypes, sum(propertyObservations) ORDER BY l`);
+      const counts = "RETURN labels(n) AS l, ['Long'], count(*) ORDER BY l";
+      expect(await table("nodeTypeProperties()", "nodeLabels")).toEqual(
+        await rows(`MATCH (n:A|B) ${counts}`),
+      );
+      expect(await table("relTypeProperties({excludeRels: ['S']})", "targetNodeLabels")).toEqual(
+        await rows(`MATCH (:A|B)-[:R]->(n) ${counts}`),
+      );
     }));
 
   it("meta.data reads as many nodes and relationships as its config allows", async () => {
@@ -260,6 +335,8 @@ it.each([
   ["CALL apoc.path.subgraphAll([], {maxLevel: -2})", "maxLevel must be -1"],
   ["CALL apoc.path.subgraphAll([], {uniqueness: 'NONE'})", "uniqueness can only be"],
   ["CALL apoc.path.subgraphAll('absent', {})", "Node absent does not exist"],
+  ["CALL apoc.path.expandConfig([], {uniqueness: 'ONCE'})", "uniqueness cannot be ONCE"],
+  ["CALL apoc.meta.subGraph({label: ['A']})", "config key label is not supported"],
   ["CALL apoc.refactor.mergeNodes([], {properties: 'first'})", "properties must be discard"],
   ["CALL apoc.refactor.mergeNodes([], {selfRel: true})", "config key selfRel"],
   ["CALL apoc.merge.node([null], {k: 1})", "must be a STRING that is not empty"],

@@ -1,5 +1,6 @@
 import type { Key } from "../../../storage/keyed-graph.js";
 import { EdgeValue, NodeValue, type Value, type ValueMap } from "../../../values/index.js";
+import { refuseVirtual } from "../../apoc/virtual.js";
 import { wrongType } from "../../failures.js";
 import type { EdgeEntry, NodeEntry } from "../../graph/entries.js";
 import type { PropertyAssignment, StepOf, Update } from "../../planner/plan.js";
@@ -36,6 +37,7 @@ function compileOne(update: Update, c: Compiler): Write {
   /** Undefined for an entity that has been deleted, to which nothing is written. */
   const entryFor = (held: Value, run: ExecutionState): NodeEntry | EdgeEntry | undefined => {
     if (isEntity(target)) return entryOf(target.holds, held as Key, run);
+    refuseVirtual(held, at);
     const isEdge = held instanceof EdgeValue && update.kind !== "labels";
     if (held instanceof NodeValue || isEdge) return entryOf(held.kind, run.graph.keyOf(held), run);
     throw wrongType(update.kind === "labels" ? "Node" : "Node or Relationship", held, at);
