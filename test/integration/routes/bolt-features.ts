@@ -54,6 +54,22 @@ export function boltFeatures(route: CurrentRoute): void {
     expect(await clientsOf(route()).rows(`MATCH (n:${label}) RETURN count(n)`)).toEqual([[31]]);
   });
 
+  it("Bolt: APOC writes in a transaction, and in batches once per request id", async () => {
+    const { session } = await connect();
+    const label = unique("B");
+    const create = "CALL apoc.create.node([$label], {i: i}) YIELD node RETURN node";
+    const values = { label, create };
+    await session.executeWrite((transaction) =>
+      transaction.run("CALL apoc.do.when(true, $create, '', {label: $label, i: 0})", values),
+    );
+    const iterate = `CALL apoc.periodic.iterate('UNWIND range(1, 30) AS i RETURN i', $create,
+      {batchSize: 10, params: {label: $label}})`;
+    const metadata = { requestId: unique("key") };
+    for (const one of [session, (await connect(route().other)).session])
+      await one.run(iterate, values, { metadata });
+    expect(await clientsOf(route()).rows(`MATCH (n:${label}) RETURN count(n)`)).toEqual([[31]]);
+  });
+
   it("TX-9 Bolt: lists and terminates a transaction of another node", async () => {
     const { driver } = await connect();
     const { id } = await openElsewhere(route(), `CREATE (:${unique("B")})`);
