@@ -6,6 +6,9 @@ import type { Json, JsonMap, Transactions } from "./types.js";
 const CANCEL_WAIT_MS = 5_000;
 const CANCEL_RETRY_MS = 250;
 
+export const newRequestId = (): string =>
+  `console-${crypto.getRandomValues(new BigUint64Array(2)).join("-")}`;
+
 const afterParameter = (bookmark: string | undefined): string =>
   bookmark === undefined ? "" : `&after=${encodeURIComponent(bookmark)}`;
 
@@ -30,7 +33,7 @@ export interface QueryRequest {
 /** One execution of a user's statement. */
 export class QueryRun {
   readonly #api: Api;
-  readonly #tag = `console-${crypto.getRandomValues(new BigUint64Array(2)).join("-")}`;
+  readonly #tag = newRequestId();
   readonly #connection = new AbortController();
   readonly #bookmark: string | undefined;
   #isDone = false;

@@ -1,5 +1,5 @@
 import { type Api, ApiError, problemOf, unreachable } from "./client.js";
-import type { QueryRequest } from "./query.js";
+import { newRequestId, type QueryRequest } from "./query.js";
 import { type QueryResult, ResultReader } from "./result-reader.js";
 import { fromTyped, type Typed, toTypedMap } from "./typed-json.js";
 import type { PlanStep } from "./types.js";
@@ -66,7 +66,7 @@ export class ExplicitTransaction {
   }
 
   async commit(): Promise<void> {
-    // A browser may resend the commit, so its "not found" proves nothing. That of this request does.
+    // "Not found" from a resent commit leaves the outcome unknown. From this request, it does not.
     await this.#continue({}, null);
     try {
       const { bookmarks } = await this.#post<{ bookmarks: string[] }>("/commit", {}, null);
@@ -101,7 +101,9 @@ export class ExplicitTransaction {
   }
 
   async #post<T>(suffix: string, request: object, signal: AbortSignal | null): Promise<T> {
-    const init = { method: "POST", headers: this.#headers, body: JSON.stringify(request), signal };
+    // A browser or proxy may resend a request, which must not run its statement twice.
+    const headers = { ...this.#headers, "idempotency-key": newRequestId() };
+    const init = { method: "POST", headers, body: JSON.stringify(request), signal };
     return bodyOf(await this.#api.send(this.#path + suffix, init));
   }
 }

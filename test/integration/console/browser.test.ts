@@ -351,7 +351,7 @@ describe("the console in Chromium", requires("chromium"), () => {
         point({x: -1e-7, y: 2}), point({longitude: 1, latitude: 2, height: 3})]`;
       const match = "MATCH p = (a {name: 'Odin'})-[r:RIDES]->() RETURN a, r, p";
       await runStatement(page, `:param all => ${all}\n:begin\n${match}, $all AS all;\n:commit`);
-      await sees(page, "4 statements completed");
+      await sees(region(page, "Script"), "4 statements completed");
       const { body } = await asAdmin("/query?types=exact", { statement: `${match}, ${all}` });
       const [received] = JSON.parse((await download(page, "JSON")).text);
       expect([Object.values(received)]).toEqual(body.rows);
@@ -409,6 +409,11 @@ describe("the console in Chromium", requires("chromium"), () => {
       expect(await rowsOf("MATCH (n:Once) RETURN count(n)")).toEqual([[1]]);
       await runStatement(page, "MATCH (n:Once) CALL (n) { DELETE n } IN TRANSACTIONS");
       await sees(page, "1 node deleted");
+
+      await page.route(/\/tx\//, (route) => route.fetch().then(() => route.continue()));
+      await runStatement(page, ":begin\nCREATE (:Once);\n:commit");
+      await sees(region(page, "Script"), "3 statements completed");
+      expect(await rowsOf("MATCH (n:Once) RETURN count(n)")).toEqual([[1]]);
     });
 
     it("draws a bounded part of 100,000 rows and of 10,000 neighbours, and says what it left out", async () => {
