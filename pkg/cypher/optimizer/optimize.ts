@@ -14,6 +14,7 @@ import { mapSortKeys } from "./map-sort-keys.js";
 import { mergeCreates } from "./merge-creates.js";
 import { mergeMatches } from "./merge-matches.js";
 import { pathLength } from "./path-length.js";
+import { normalizePatterns } from "./normalize-patterns.js";
 import { pathPredicates } from "./path-predicates.js";
 import { planMatches } from "./plan-matches.js";
 import { pruneVariables } from "./prune-variables.js";
@@ -34,6 +35,7 @@ export const LOGICAL_RULES = {
   "path-predicates": pathPredicates,
   "merge-matches": mergeMatches,
   "relationship-types": relationshipTypes,
+  "normalize-patterns": normalizePatterns,
   "count-store": countStore,
   "top-k": topK,
   "map-sort-keys": mapSortKeys,
@@ -88,6 +90,7 @@ export function optimize(
   const options = {
     model,
     carried: (node: Variable) => (model.uses("carry-labels") ? labels.of(node) : []),
+    usesUnions: model.uses("seek-union"),
     usesHashJoins: model.uses("hash-join"),
     usesIndexOrder: !disabled.has("index-order"),
   };

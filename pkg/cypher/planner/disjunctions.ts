@@ -1,7 +1,8 @@
 import { isInfallibleTest } from "../optimizer/infallible.js";
 import { BOOLEAN } from "../types.js";
+import { withoutLeaves } from "./pattern-core.js";
 import type { Expr, Pattern } from "./plan.js";
-import { seeksOf } from "./seeks.js";
+import { isSargable } from "./seeks.js";
 import { conjuncts, disjuncts, isVolatile, variablesIn } from "./traversal.js";
 
 /** Each disjunct is planned separately, and tests all earlier ones. */
@@ -18,8 +19,14 @@ export interface Branch {
   readonly test: Expr;
 }
 
-/** The ways to split a pattern at an OR, so that a disjunct can use an index. No match is in two branches. */
-export function splits(pattern: Pattern): readonly (readonly Branch[])[] {
+/** A part of a pattern, whose matches are those of the branches. No match is in two of them. */
+export interface Split {
+  readonly core: Pattern;
+  readonly branches: readonly Branch[];
+}
+
+/** The ways to split a pattern at an OR, so that a disjunct can use an index. */
+export function splits(pattern: Pattern): readonly Split[] {
   // Two branches could select different paths between the same nodes.
   if (pattern.connections.some(({ kind }) => kind === "selection")) return [];
   const splittable = pattern.predicates.filter((predicate) => {
@@ -31,8 +38,9 @@ export function splits(pattern: Pattern): readonly (readonly Branch[])[] {
   const isOuter = (part: Expr): boolean =>
     !pattern.binds.some(({ slot }) => variablesIn(part).has(slot));
   return splittable.slice(0, SPLITS_MAX).map((predicate) => {
-    const others = pattern.predicates.filter((one) => one !== predicate);
-    return disjuncts(predicate).map((own, at, all): Branch => {
+    const core = withoutLeaves(pattern, [predicate]);
+    const others = core.predicates.filter((one) => one !== predicate);
+    const branches = disjuncts(predicate).map((own, at, all): Branch => {
       const earlier = all.slice(0, at);
       // In `x = 0 OR n.id = 10 / x`, the first disjunct guards the value that is sought.
       const guard = earlier.some(isOuter) ? [firstTrue(earlier.filter(isOuter), TRUE)] : [];
@@ -40,16 +48,12 @@ export function splits(pattern: Pattern): readonly (readonly Branch[])[] {
         (one) => isOuter(one) || isInfallibleTest(one) || isSargable(one),
       );
       return {
-        pattern: { ...pattern, predicates: [...others, ...guard, ...implied] },
+        pattern: { ...core, predicates: [...others, ...guard, ...implied] },
         test: firstTrue(earlier, own),
       };
     });
+    return { core, branches };
   });
-}
-
-function isSargable(predicate: Expr): boolean {
-  const { all, either } = seeksOf(predicate);
-  return all.length + either.length > 0;
 }
 
 /** False if one of the `earlier` predicates is true, and otherwise `own`. */

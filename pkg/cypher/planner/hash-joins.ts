@@ -1,8 +1,12 @@
 import { COST } from "./cost-model.js";
 import { openNodes } from "./moves.js";
 import { boundBy, type PartialPlan, type PlanningContext } from "./partial-plan.js";
+import { withoutLeaves } from "./pattern-core.js";
 import type { Connection, Expr, Pattern, Pipeline, Step } from "./plan.js";
 import { isVolatile, slotsIn } from "./traversal.js";
+
+/** A larger table could exceed the memory of a statement, which a scan or an automatic index cannot. */
+const KEPT_ROWS_MAX = 200_000;
 
 type Component = Pick<Pattern, "nodes" | "connections">;
 
@@ -35,13 +39,15 @@ export function hashJoins(
     });
     const keys = model.uses("multi-key-join") ? equalities : equalities.slice(0, 1);
     if (keys.length === 0) return [];
-    const part = { binds, nodes, connections, paths: [], predicates: stable.filter(isInside) };
+    const counted = keys.map(({ predicate }) => predicate);
+    const whole = { binds, nodes, connections, paths: [], predicates: stable.filter(isInside) };
+    const part = withoutLeaves(whole, counted);
     const built = planPart(part);
-    const build: Pipeline = { kind: "pipeline", steps: built.steps, outputs: binds };
+    if (runs > 1 && built.rows > KEPT_ROWS_MAX) return [];
+    const build: Pipeline = { kind: "pipeline", steps: built.steps, outputs: part.binds };
     const next = plan.copy();
     next.take(part);
     next.cost += (built.cost + built.rows * COST.hashedRow) / runs;
-    const counted = keys.map(({ predicate }) => predicate);
     const rows = Math.min(
       counted.reduce((matching, one) => matching * plan.graph.selectivity(one), built.rows),
       Math.sqrt(built.rows),
@@ -53,7 +59,7 @@ export function hashJoins(
       probeKeys: keys.map((key) => key.probe),
       isReused: runs > 1,
     };
-    return next.apply({ step, cost: COST.probe + rows, rows, binds, counted });
+    return next.apply({ step, cost: COST.probe + rows, rows, binds: part.binds, counted });
   });
 }
 

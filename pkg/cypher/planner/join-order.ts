@@ -1,7 +1,7 @@
 import { syntaxError } from "../errors.js";
 import { isInOrder, type Move, type WantedOrder } from "./access-paths.js";
 import { COST } from "./cost-model.js";
-import { type Branch, splits } from "./disjunctions.js";
+import { type Split, splits } from "./disjunctions.js";
 import { hashJoins } from "./hash-joins.js";
 import { expansions, openNodes, scans, seeks } from "./moves.js";
 import { PartialPlan, type PlanningContext, QueryGraph } from "./partial-plan.js";
@@ -18,7 +18,7 @@ export function planPattern(pattern: Pattern, context: PlanningContext): Pattern
   const whole = planJoins(pattern, context);
   // A union of two seeks cannot be cheaper than this.
   const isCheap = whole.cost <= 2 * COST.seek * context.rows;
-  if (isCheap || !context.model.uses("seek-union")) return whole;
+  if (isCheap || !context.usesUnions) return whole;
   return cheapest([whole, ...splits(pattern).map((one) => planUnion(pattern, one, context))]);
 }
 
@@ -67,22 +67,26 @@ function planJoins(pattern: Pattern, context: PlanningContext): PartialPlan {
 
 /** The branches run for each input row, so a hash table helps only if it is kept between them. */
 function planUnion(
-  { binds }: Pattern,
-  branches: readonly Branch[],
+  whole: Pattern,
+  { core, branches }: Split,
   context: PlanningContext,
 ): PatternPlan {
   const runs = context.runs * context.rows;
   const usesHashJoins = context.usesHashJoins && context.keepsTables && runs > 1;
+  const inner = { ...context, rows: 1, runs, usesHashJoins, usesUnions: false };
   let cost = 0;
   let rows = 0;
   const parts = branches.map(({ pattern, test }): Pipeline => {
-    const plan = planJoins(pattern, { ...context, rows: 1, runs, usesHashJoins });
-    cost += context.rows * (plan.cost + plan.rows * COST.predicate);
-    rows += context.rows * plan.rows;
+    const plan = planJoins(pattern, inner);
+    cost += plan.cost + plan.rows * COST.predicate;
+    rows += plan.rows;
     const filter: Step = { op: "filter", predicates: [test], estimatedRows: plan.rows };
-    return { kind: "pipeline", steps: [...plan.steps, filter], outputs: binds };
+    return { kind: "pipeline", steps: [...plan.steps, filter], outputs: core.binds };
   });
-  return { steps: [{ op: "disjunction", parts, estimatedRows: rows }], cost, rows };
+  const plan = new PartialPlan(new QueryGraph(whole, context), context.rows);
+  plan.take(core);
+  plan.apply({ step: { op: "disjunction", parts }, cost, rows, binds: core.binds });
+  return complete(plan, { ...context, usesUnions: false });
 }
 
 function complete(partial: PartialPlan, context: PlanningContext): PartialPlan {

@@ -73,13 +73,17 @@ function expansion(
     };
   const nearLabels = likelyLabels(plan, near);
   const mean = model.degree(connection, isForward, nearLabels, farLabels);
-  const bias = isInto
-    ? 1
-    : hubBias(plan, near, connection, model.skew(connection, isForward, nearLabels));
+  const skew = isInto ? 1 : model.skew(connection, isForward, nearLabels);
+  const bias = skew > 1 && isReachedThrough(plan, near, connection) ? skew : 1;
   const visited = mean.visited * bias;
   const matching = mean.matching * bias;
+  // A node that the statement has selected may be a hub. That is a risk, and no estimate of rows.
+  const risk = bias === skew ? 0 : Math.min(Math.sqrt(skew), 1 / scannedShare(plan, near)) - 1;
   const op = connection.range === undefined ? "expand" : "var-expand";
-  const work = visited * COST.expandedRow + (visited - matching) * COST.predicate;
+  const work =
+    visited * COST.expandedRow +
+    (visited - matching) * COST.predicate +
+    visited * risk * (COST.expandedRow + COST.predicate + COST.expansion);
   return {
     step: { op, relationship: connection, ...traversal },
     cost: COST.expansion + (isInto && op === "expand" ? COST.expandedRow : work),
@@ -87,22 +91,21 @@ function expansion(
   };
 }
 
-/**
- * The mean degree holds only for a scan of a label. A node that was reached through the same type is
- * probably a hub, and one that the statement has selected may be.
- */
-function hubBias(plan: PartialPlan, node: Variable, { types }: Relationship, skew: number): number {
-  if (skew === 1) return 1;
-  const arrivals = plan.graph.pattern.connections.filter(
-    (one) => !plan.connections.includes(one) && (one.from === node || one.to === node),
+/** Such a node is as likely to be a hub as a relationship of the type is to have one. */
+function isReachedThrough(plan: PartialPlan, node: Variable, { types }: Relationship): boolean {
+  return plan.graph.pattern.connections.some(
+    (one) =>
+      !plan.connections.includes(one) &&
+      (one.from === node || one.to === node) &&
+      one.kind === "relationship" &&
+      one.types?.some((type) => types?.includes(type)),
   );
-  const isOfType = (one: Connection): boolean =>
-    one.kind === "relationship" && one.types?.some((type) => types?.includes(type)) === true;
-  if (arrivals.some(isOfType)) return skew;
-  const last = plan.steps.findLast(({ op }) => op !== "filter");
-  const isScanned = last?.op === "node-scan" && last.node === node;
-  const kept = isScanned ? plan.rows / (last.estimatedRows as number) : 0;
-  return Math.min(Math.sqrt(skew), 1 / kept);
+}
+
+/** The share of a node's label that the rows hold, if the last move has scanned it, and otherwise 0. */
+function scannedShare({ steps, rows }: PartialPlan, node: Variable): number {
+  const last = steps.findLast(({ op }) => op !== "filter");
+  return last?.op === "node-scan" && last.node === node ? rows / (last.estimatedRows as number) : 0;
 }
 
 /** A scan of all nodes also yields those that are not at the end of any relationship. */

@@ -18,6 +18,7 @@ export interface PlanningContext {
   readonly varying: ReadonlySet<number>;
   /** A hash table that depends on no varying slot stays valid for all runs. */
   readonly keepsTables: boolean;
+  readonly usesUnions: boolean;
   readonly usesHashJoins: boolean;
 }
 
@@ -203,6 +204,7 @@ export class PartialPlan {
   take(part: Pattern): void {
     this.connections = this.connections.filter((one) => !part.connections.includes(one));
     this.predicates = this.predicates.filter((one) => !part.predicates.includes(one));
+    this.#paths = this.#paths.filter((one) => !part.paths.includes(one));
   }
 
   #test(isDue: (predicate: Expr) => boolean, counted: readonly Expr[]): void {

@@ -33,6 +33,11 @@ export function seeksOf(predicate: Expr): Sargable {
     : { ...NOTHING, all: [...equalities(predicate), ...bounds(predicate)] };
 }
 
+export function isSargable(predicate: Expr): boolean {
+  const { all, either } = seeksOf(predicate);
+  return all.length + either.length > 0;
+}
+
 /** A range includes its bounds, so `n.k > v OR (n.k = v AND …)` lies in the range above `v`. */
 function commonSeeks(predicate: Expr): Seek[] {
   const parts = disjuncts(predicate).map((part) =>

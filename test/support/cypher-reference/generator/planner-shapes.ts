@@ -74,7 +74,13 @@ export function disjunctionQuery(source: Source): SingleQuery {
       [1, () => predicate(source, outer, 0)],
     );
   const disjunct = () => source.several(1, source.pick([1, 2]), conjunct).reduce(and);
-  const match = matchOf(source.several(2, 3, disjunct).reduce(or), chain);
+  // The OR does not test this relationship, which can therefore follow the union.
+  const leaves = source.several(0, 1, (): Chain => {
+    const relationship = { variable: "q", direction: source.pick(["out", "both"]) };
+    const node = source.percent(50) ? labeled(source, "leaf") : { variable: "leaf" };
+    return { first: { variable: "n" }, steps: [{ link: { kind: "single", relationship }, node }] };
+  });
+  const match = matchOf(source.several(2, 3, disjunct).reduce(or), chain, ...leaves);
   return {
     clauses: [...before, { ...match, optional: source.percent(15) }],
     result: projection(source, scope, true)[0],
