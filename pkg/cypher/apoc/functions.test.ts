@@ -119,6 +119,8 @@ text.format('%2$s %1$05d %<x %%', [26, [1.0]]) → '[1.0] 00026 1a %'
 text.format('%,.2f|%.2f|%-9.1e|', [-1234.5, 1.005, 99.9], 'de') → '-1.234,50|1,01|1,0e+02  |'
 text.format('%d', [1.5]) ! cannot format a value of the type FLOAT
 text.format('%tY', [1]) ! %t is not supported
+text.format('%.500e', [0.5]) → '5.' + apoc.text.repeat('0', 500) + 'e-01'
+text.format('%.2d', [1]) ! %.2d is not supported
 text.format('%s', []) ! has no value
 text.toCypher({s: "it's", d: date('2020-01-02'), n: [1, 2]}, {skipValues: [2]}) → "{d:date('2020-01-02'),n:[1],s:'it\\'s'}"
 text.toCypher(r, {start: 'x', keepKeys: ['k']}) → '(x)-[:R {}]->(:B {k:2})'
@@ -176,7 +178,8 @@ convert.fromJsonList('[{"x": 1}, {}]', '$[*].x') → [1, null]
 convert.fromJsonList('[{"x": 1}, {"y": {"x": 2}}]', '$..x', []) → [1, 2]
 convert.getJsonProperty(a, 'j', 'x[-1]') → 1
 convert.getJsonPropertyMap(a, 'j') → {x: [1]}
-json.path('[1, 2, 3]', '$[1:]') → [2, 3]
+json.path('[]', '$[' + apoc.text.repeat(' ', 50000)) ! is not supported
+json.path('[1, 2, 3]', '$[ 1: ]') → [2, 3]
 json.path('{"x": 1}', "$['x']", ['ALWAYS_RETURN_LIST']) → [1]
 json.path('{}', '$.x', []) ! selects nothing
 json.path('[]', '$[?(@.x)]') ! no filters or functions

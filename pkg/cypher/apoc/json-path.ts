@@ -8,7 +8,7 @@ import type { List } from "./define.js";
 const DEFAULT_OPTIONS = ["DEFAULT_PATH_LEAF_TO_NULL", "SUPPRESS_EXCEPTIONS"];
 const OPTIONS = ["ALWAYS_RETURN_LIST", ...DEFAULT_OPTIONS];
 
-const SEGMENT = /(\.\.|\.|)(?:\[\s*((?:'[^']*'|"[^"]*"|[^\]'"])*?)\s*\]|([^.[\]()\s]+))/gy;
+const SEGMENT = /(\.\.|\.|)(?:\[((?:'[^']*'|"[^"]*"|[^\]'"])*)\]|([^.[\]()\s]+))/gy;
 const NAME = /'([^']*)'|"([^"]*)"/g;
 
 interface Selector {
@@ -86,7 +86,7 @@ export function selectPath(
   let isSingular = true;
   for (const [at, [, dots, bracketed, name]] of segments.entries()) {
     const isLeaf = at === segments.length - 1;
-    const selector = parseSelector(bracketed, name, isLeaf);
+    const selector = parseSelector(bracketed?.trim(), name, isLeaf);
     if (selector === undefined) throw unsupported();
     const fillsMissing = isLeaf && options.includes("DEFAULT_PATH_LEAF_TO_NULL");
     let count = 0;

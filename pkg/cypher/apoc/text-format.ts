@@ -30,8 +30,15 @@ interface Specifier {
   readonly precision: number | undefined;
 }
 
+/** No FLOAT has a digit other than 0 beyond this many decimals. */
+const DECIMALS_MAX = 400;
+
 /** As in Java, it rounds the shortest decimal form half up, not the binary value. */
 function decimalDigits(magnitude: number, precision: number, isScientific: boolean): string {
+  if (precision > DECIMALS_MAX) {
+    const zeros = "0".repeat(precision - DECIMALS_MAX);
+    return decimalDigits(magnitude, DECIMALS_MAX, isScientific).replace(/e|$/, `${zeros}$&`);
+  }
   const [mantissa = "", power = ""] = magnitude.toExponential().split("e");
   const digits = mantissa.replace(".", "");
   let exponent = Number(power);
@@ -125,7 +132,12 @@ export function format(
     (text, index, flags: string, width, precision, letter: string) => {
       const conversion = "SBCEX".includes(letter) ? letter.toLowerCase() : letter;
       const allowed = FLAGS[conversion];
-      if (allowed === undefined || [...flags].some((flag) => !`-<${allowed}`.includes(flag)))
+      const hasStrayPrecision = precision !== undefined && !"sbef".includes(conversion);
+      if (
+        allowed === undefined ||
+        hasStrayPrecision ||
+        [...flags].some((flag) => !`-<${allowed}`.includes(flag))
+      )
         throw badArgument(
           `The format specifier ${text} is not supported: use %s, %d, %f, %e, %x, %o, %b, %c, %n or %%`,
         );
@@ -140,6 +152,7 @@ export function format(
         precision: precision && Number(precision),
       };
       run.memory.check(2 * (length + specifier.width + Number(precision ?? 0)));
+      run.memory.checkValue(values[at] as Value);
       const plain = convert(values[at] as Value, specifier, language);
       const cased = letter === conversion ? plain : plain.toUpperCase();
       length += Math.max(cased.length, specifier.width);
