@@ -51,12 +51,13 @@ const entry = (index: number, byteLength: number) => ({ index, payload: { byteLe
 
 it.each<[string, number, Parameters<typeof secondsUntilUnknown>[0]]>([
   ["small entries", 5, (large, ms) => large.onAppend([entry(ms + 1, 1_000)])],
-  ["an entry of 4 MiB", 21, (large, ms) => ms === 0 && large.onAppend([entry(1, 4 * MIB)])],
+  ["an entry of 1 MiB", 21, (large, ms) => ms === 0 && large.onAppend([entry(1, MIB)])],
   [
     "such an entry that is applied after 7 s",
-    12,
-    (large, ms) => (ms === 0 ? large.onAppend([entry(1, 4 * MIB)]) : large.onApplied(ms / 7_000)),
+    19,
+    (large, ms) => (ms === 0 ? large.onAppend([entry(1, MIB)]) : large.onApplied(ms / 7_000)),
   ],
+  ["a write of 1 MiB that is not yet appended", 9, (large, ms) => ms === 0 && large.onPropose(MIB)],
   ["endless large entries", 65, (large, ms) => large.onAppend([entry(ms + 1, MIB)])],
 ])("DR-19 a write behind %s times out after %i s", async (_, expected, script) => {
   const seconds = await secondsUntilUnknown(script);

@@ -4,6 +4,9 @@ import type { Entry } from "../ports/index.js";
 /** No write waits longer than this beyond its timeout for the entries ahead of it. */
 export const GRACE_MS_MAX = 60_000;
 
+/** The grace period ends early when the entry is applied, so it can allow for a loaded machine. */
+const GRACE_PER_EXTRA_TIMEOUT = 4;
+
 /** Extra timeout for a large command, which takes longer to write and to apply. */
 export function extraTimeoutMs(bytes: number): number {
   return Math.floor(bytes / 65_536) * 250;
@@ -17,7 +20,7 @@ export interface LargeEntriesDeps {
 }
 
 /**
- * DR-19: entries are applied in order, so a write behind a large entry needs the same extra time as
+ * DR-19: entries are applied in order, so a write behind a large entry needs extra time, like
  * that entry. This tracks the grace period during which default timeouts do not expire. It only
  * delays `COMMIT_UNKNOWN`, so no safety rule depends on it.
  */
@@ -25,6 +28,7 @@ export class LargeEntries {
   readonly #deps: LargeEntriesDeps;
   /** The index of the last large entry; 0 once it is applied. */
   #lastIndex = 0;
+  #lastAppendMs = 0;
   #untilMs = 0;
 
   constructor(deps: LargeEntriesDeps) {
@@ -35,6 +39,12 @@ export class LargeEntries {
     return Math.max(0, this.#untilMs - this.#deps.clock.monotonicMs());
   }
 
+  /** A follower appends its own large write only after the leader has received and returned it. */
+  onPropose(bytes: number): void {
+    const extraMs = extraTimeoutMs(bytes);
+    if (extraMs > 0) this.#setGrace(Math.max(this.graceMs, this.#deps.commitTimeoutMs + extraMs));
+  }
+
   onAppend(entries: readonly Entry[]): void {
     let extraMs = 0;
     for (const { index, payload } of entries) {
@@ -42,14 +52,19 @@ export class LargeEntries {
       if (ms > 0) this.#lastIndex = index;
       extraMs += ms;
     }
-    if (extraMs > 0) this.#setGrace(Math.max(this.graceMs, this.#deps.commitTimeoutMs) + extraMs);
+    if (extraMs === 0) return;
+    const { clock, commitTimeoutMs } = this.#deps;
+    this.#lastAppendMs = clock.monotonicMs();
+    this.#setGrace(Math.max(this.graceMs, commitTimeoutMs) + GRACE_PER_EXTRA_TIMEOUT * extraMs);
   }
 
-  /** The leader may apply the entry later than this node, so one more timeout remains. */
+  /** The leader may be slower than this node, so the time taken here and one timeout remain. */
   onApplied(index: number): void {
     if (this.#lastIndex === 0 || index < this.#lastIndex) return;
     this.#lastIndex = 0;
-    this.#setGrace(this.#deps.commitTimeoutMs);
+    const { clock, commitTimeoutMs } = this.#deps;
+    const remainingMs = Math.min(this.graceMs, clock.monotonicMs() - this.#lastAppendMs);
+    this.#setGrace(commitTimeoutMs + remainingMs);
   }
 
   #setGrace(ms: number): void {

@@ -339,6 +339,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
         this.#respond(call, result);
         this.#release(bytes, sinceMs);
       };
+      this.#largeEntries.onPropose(bytes);
       accepted.push({ call, payload, durability, claim, onResult });
     }
     this.#flushResults();

@@ -85,6 +85,7 @@ describe("a Raft cluster", { timeout: 120_000 }, () => {
         await all[1]!.rows("MATCH (n:Large) SET n.i = n.i + 1");
       } finally {
         isDone = true;
+        await Promise.allSettled(small);
       }
       expect(await Promise.all(small)).toEqual([[], [], []]);
     }, 300_000);
