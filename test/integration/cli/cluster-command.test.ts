@@ -95,7 +95,7 @@ it("each node of the local cluster serves SQL on its own port", async () => {
   const cluster = launch([...args, "--cluster-port", ports, "--sql-port", "0"], {
     NORNICDB_SQL_ENABLED: "true",
   });
-  await until("a node leads", async () => / leader term /.test(cluster.out()));
+  await until("n2 reports", async () => /^n2 \w+ term/m.test(cluster.out()), 2_000);
   const addresses = cluster.out().match(/(?<=^n\d )postgresql:\S+$/gm);
   expect(new Set(addresses).size).toBe(2);
   cluster.child.kill("SIGTERM");
