@@ -13,6 +13,7 @@ import {
 import { lastValueOf, type Sequence, sequencesOf } from "../tables/sequence.js";
 import { type SqlType, typeInfo, typeNamed, typeOfOid } from "../types/types.js";
 import { ACTIVITY_SQL, ACTIVITY_TABLE } from "./activity.js";
+import { indexBtrees, tableBtrees } from "./btrees.js";
 import { UNSUPPORTED_CATALOGS } from "./columns.js";
 import {
   constraintDefinition,
@@ -325,15 +326,16 @@ export class Catalog implements Relations, Naming {
   #describeOid(oid: number): RelationInfo | undefined {
     const { byOid, objects, sequenceBy, counters } = this.#contents;
     const object = objects.get(oid);
-    if (object?.kind === "index")
-      return { kind: "index", table: object.table, index: object.index, columns: [] };
+    if (object?.kind === "index" && object.index)
+      return { kind: "index", columns: [], btrees: indexBtrees(object.table, object.index) };
     const sequence = sequenceBy.get(oid);
     if (sequence !== undefined)
       return { kind: "sequence", columns: sequenceRelation(sequence, oid, counters).columns };
     const relation = byOid.get(oid);
     if (relation !== undefined) {
       const { table, view, columns } = relation;
-      return { kind: table ? "table" : view ? "view" : "built-in", table, columns };
+      if (table !== undefined) return { kind: "table", columns, btrees: tableBtrees(table) };
+      return { kind: view ? "view" : "built-in", columns };
     }
     const name = CATALOG_NAMES.get(oid);
     if (name === undefined) return undefined;

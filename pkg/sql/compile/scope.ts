@@ -232,7 +232,7 @@ export class Scope {
 }
 
 /** False for a dropped or internal column. */
-export const isNamed = ({ name }: Column): boolean => !name.startsWith("\0");
+export const isNamed = ({ name }: Pick<Column, "name">): boolean => !name.startsWith("\0");
 const isListed = ({ isSystem }: Field) => isSystem !== true;
 const isShown = (field: Field) => field.isHidden !== true && isNamed(field);
 

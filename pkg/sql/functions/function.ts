@@ -1,6 +1,4 @@
-import type { Column } from "../compile/typed.js";
 import type { StatementMemory } from "../statement-memory.js";
-import type { TableDefinition, TableIndex } from "../tables/definition.js";
 import type { Cell } from "../types/arrays.js";
 import type { TextContext } from "../types/text.js";
 
@@ -70,10 +68,17 @@ export interface RelationInfo {
   /** Graph views and system catalogs are `built-in`. */
   readonly kind: "table" | "index" | "view" | "sequence" | "built-in";
   /** In the order of their attribute numbers, including dropped ones. */
-  readonly columns: readonly Column[];
-  /** Set for a table and for its indexes. */
-  readonly table?: TableDefinition | undefined;
-  readonly index?: TableIndex | undefined;
+  readonly columns: readonly { readonly name: string }[];
+  /** Set for a table or an index. */
+  readonly btrees?: Btrees | undefined;
+}
+
+/** The names of a relation's B-trees in SQLite. */
+export interface Btrees {
+  readonly main: readonly string[];
+  /** Generated row keys and the entries of foreign keys, which belong to no index of the catalog. */
+  readonly auxiliary: readonly string[];
+  readonly indexes: readonly string[];
 }
 
 /** The session and catalog state that SQL functions can access. */

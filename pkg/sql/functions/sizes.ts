@@ -1,21 +1,23 @@
 /** Sizes of database objects: the committed pages of their B-trees in this node's SQLite file. */
 import { DATABASE_OID } from "../catalog/oids.js";
 import { unsupported } from "../errors.js";
-import { indexesOf, type TableDefinition, type TableIndex } from "../tables/definition.js";
-import { tableOf } from "../tables/relation.js";
 import { isFiniteNumeric, type NumericCell, numericText } from "../types/numeric.js";
-import type { FunctionContext, RelationInfo, SqlFunction } from "./function.js";
+import type { Btrees, FunctionContext, SqlFunction } from "./function.js";
 
-type Part = "relation" | "table" | "indexes" | "total_relation";
+/** What `pg_NAME_size` counts. */
+const PARTS: Readonly<Record<string, readonly (keyof Btrees)[]>> = {
+  relation: ["main"],
+  table: ["main", "auxiliary"],
+  indexes: ["indexes"],
+  total_relation: ["main", "auxiliary", "indexes"],
+};
 
-const PARTS: readonly Part[] = ["relation", "table", "indexes", "total_relation"];
-
-const pagesOf = (part: Part, oid: string): string =>
+const pagesOf = (part: string, oid: string): string =>
   `(SELECT sum(coalesce(page.pgsize, 0)) FROM json_each(_btrees(${oid}, '${part}')) AS btree` +
   " LEFT JOIN dbstat AS page ON page.name = btree.value AND _watch(page.pageno))";
 
 /** PostgreSQL casts `text` to `regclass` implicitly. */
-const signaturesOf = (part: Part): string => `
+const signaturesOf = (part: string): string => `
 pg_${part}_size(regclass) int8 = ${pagesOf(part, "$1")}
 pg_${part}_size(text) int8 = ${pagesOf(part, "_from_text($1, 'regclass')")}`;
 
@@ -23,7 +25,7 @@ const fileSizeIf = (condition: string): string =>
   `iif(${condition}, (SELECT page_count * page_size FROM pragma_page_count, pragma_page_size), NULL)`;
 
 export const SIZE_SIGNATURES: string = `
-${PARTS.map(signaturesOf).join("\n")}
+${Object.keys(PARTS).map(signaturesOf).join("\n")}
 pg_database_size(name) int8 = ${fileSizeIf("$1 IS NOT NULL")}
 pg_database_size(oid) int8 = ${fileSizeIf(`$1 = ${DATABASE_OID}`)}
 pg_size_pretty(int8) text
@@ -35,36 +37,12 @@ export function sizeFunctions(context: FunctionContext): Readonly<Record<string,
     btrees: (oid: bigint, part: string) => {
       const relation = context.describe(Number(oid));
       if (relation === undefined || relation.kind === "built-in") return null;
+      const names = PARTS[part]?.flatMap((kind) => relation.btrees?.[kind] ?? []) ?? [];
       // The empty name gives `sum` a row, so that a relation without pages has the size 0.
-      return JSON.stringify(["", ...btreesOf(relation, part as Part)]);
+      return JSON.stringify(["", ...names]);
     },
     pg_size_pretty: sizeText,
   };
-}
-
-const keyIndexOf = (keyspace: string) => `sqlite_autoindex_${tableOf(keyspace)}_1`;
-const keyspaceBtrees = (keyspace: string) => [tableOf(keyspace), keyIndexOf(keyspace)];
-
-function btreesOf({ table, index }: RelationInfo, part: Part): readonly string[] {
-  if (table === undefined) return [];
-  if (index !== undefined) return part === "indexes" ? [] : indexBtrees(table, index);
-  if (part === "relation") return [tableOf(table.keyspace)];
-  // Generated row keys and the entries of foreign keys belong to no index of the catalog.
-  const own = [
-    ...(table.primary === null ? keyspaceBtrees(table.keyspace) : [tableOf(table.keyspace)]),
-    ...(table.foreign ?? []).flatMap(({ keyspace }) => keyspaceBtrees(keyspace)),
-  ];
-  const indexes = indexesOf(table).flatMap((one) => indexBtrees(table, one));
-  return [...(part === "indexes" ? [] : own), ...(part === "table" ? [] : indexes)];
-}
-
-function indexBtrees(table: TableDefinition, index: TableIndex): readonly string[] {
-  const unique = table.unique.find((one) => one === index);
-  return [
-    `look_up_${index.storageName}`,
-    ...(unique ? keyspaceBtrees(unique.keyspace) : []),
-    ...(index === table.primary ? [keyIndexOf(table.keyspace)] : []),
-  ];
 }
 
 function sizeText(value: NumericCell | bigint): string {
