@@ -291,23 +291,7 @@ export class View {
         return view.#catalog.searchPath;
       },
       setConfig: (name, value, isLocal) => view.#setConfig(name, value, isLocal),
-      nameOf: (type, oid) => view.#catalog.nameOf(type, oid),
-      oidOf: (type, name) => view.#catalog.oidOf(type, name),
-      describe: (reference) => view.#catalog.describe(reference),
-      viewDefinition: (oid) => view.#catalog.viewDefinition(oid),
-      objectDefinition: (oid, column) => view.#catalog.objectDefinition(oid, column),
-      comment: (oid, column, catalog) => view.#catalog.comment(oid, column, catalog),
-      sequenceOfColumn: (table, column) => view.#catalog.sequenceOfColumn(table, column),
-      lastValue: (id, data) => view.#catalog.lastValue(id, data),
-      setval: (name, value, isCalled) => {
-        const sequence = view.#catalog.sequenceOf(name);
-        const next = positionAfter(sequence, value, isCalled);
-        view.#effectsOf("setval").numbers.restart(sequence.counter, { next, isCalled });
-      },
-      nextval: (name) => {
-        const sequence = view.#catalog.sequenceOf(name);
-        return valueAt(sequence, view.#effectsOf("nextval").numbers.draw(sequence.counter));
-      },
+      ...this.#catalogCallbacks(),
       notify: (channel, payload) =>
         view.#effectsOf("pg_notify").notices.add(channel, payload, view.#now().processId),
       watch: (chars) => view.watch(chars),
@@ -319,6 +303,28 @@ export class View {
       random: () => random.below(2 ** 32) / 2 ** 32,
       uuid: () => uuidOf(random.bytes(16)),
     };
+  }
+
+  #catalogCallbacks() {
+    return {
+      nameOf: (type, oid) => this.#catalog.nameOf(type, oid),
+      oidOf: (type, name) => this.#catalog.oidOf(type, name),
+      describe: (reference) => this.#catalog.describe(reference),
+      viewDefinition: (oid) => this.#catalog.viewDefinition(oid),
+      objectDefinition: (oid, column) => this.#catalog.objectDefinition(oid, column),
+      comment: (oid, column, catalog) => this.#catalog.comment(oid, column, catalog),
+      sequenceOfColumn: (table, column) => this.#catalog.sequenceOfColumn(table, column),
+      lastValue: (id, data) => this.#catalog.lastValue(id, data),
+      setval: (name, value, isCalled) => {
+        const sequence = this.#catalog.sequenceOf(name);
+        const next = positionAfter(sequence, value, isCalled);
+        this.#effectsOf("setval").numbers.restart(sequence.counter, { next, isCalled });
+      },
+      nextval: (name) => {
+        const sequence = this.#catalog.sequenceOf(name);
+        return valueAt(sequence, this.#effectsOf("nextval").numbers.draw(sequence.counter));
+      },
+    } satisfies Partial<FunctionContext>;
   }
 
   #catalogTable() {
