@@ -7,7 +7,12 @@ import {
   toLogIndex,
   withCanonicalIntegers,
 } from "../../../base/index.js";
-import { type Change, parseBookmark } from "../../../service/index.js";
+import {
+  type Change,
+  executionBytes,
+  MEMORY_LIMITS,
+  parseBookmark,
+} from "../../../service/index.js";
 import type { JsonFormat } from "../../../values/index.js";
 import type { HttpContext } from "../context.js";
 import { serializeResponse } from "../plain-data.js";
@@ -141,11 +146,19 @@ async function stream(
   };
   try {
     for await (const batch of batches) {
+      let chars = 0;
       for (const change of batch) {
         checkAccess();
         const bookmark = context.service.bookmark(change);
-        if (!(await out.write(framing.change(change, bookmark, jsonFormat)))) return;
+        const text = framing.change(change, bookmark, jsonFormat);
+        chars += text.length;
+        if (!(await out.write(text))) return;
       }
+      // A large batch leaves garbage in two threads, and the next one may be as large as a request.
+      if (chars > MEMORY_LIMITS.mediumBytes)
+        await context.service.memory?.makeRoom(
+          executionBytes({ bytes: context.limits.bodyBytesMax }),
+        );
     }
     checkAccess();
   } catch (thrown) {
