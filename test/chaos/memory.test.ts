@@ -33,6 +33,7 @@ function start(): Promise<Nornicd> {
   const environment = {
     ...QUERY_LISTENERS,
     NORNICDB_QUERY_TEMP_FILE_BYTES: String(256 * MIB),
+    NORNICDB_CLUSTER_RAFT_COMMIT_TIMEOUT: "60s",
     ...(cgroup === undefined ? { NORNICDB_MEMORY_BYTES: String(BUDGET_BYTES) } : {}),
   };
   return startNornicd({ dataDir, environment, wrapper: cgroup?.wrapper ?? [] });
@@ -164,7 +165,7 @@ it("stores the large nodes of the benchmark", async () => {
   }
 });
 
-it.each(CASES)("answers or rejects the %s", async (name, send) => {
+it.each(CASES)("answers or rejects: %s", async (name, send) => {
   const { status, code } = await withRetries(() => send(node));
   const isRejected = /^(largest effect|response of large nodes)/.test(name);
   if (isRejected) expect([status, code]).toEqual([413, "TOO_LARGE"]);

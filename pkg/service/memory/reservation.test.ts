@@ -2,6 +2,8 @@ import { expect, it } from "vitest";
 import { settle, VirtualTime } from "../../../test/support/index.js";
 import { byteBudget } from "../../base/index.js";
 import { planMemory } from "../../base/memory-plan.js";
+import type { Operation } from "../../storage/index.js";
+import { checkChangeMemory } from "../change-size.js";
 import { MEMORY_LIMITS, RequestMemory } from "./request-memory.js";
 import { Reservation } from "./reservation.js";
 
@@ -98,4 +100,18 @@ it("waits out memory pressure, and leaves the queue when it is released", async 
   state.isUnderPressure = false;
   await time.advance(1_000);
   expect([events.at(-1), heldMib()]).toEqual(["a", [0, 4, 0]]);
+});
+
+it.each([
+  ["patch_node", 13, 14],
+  ["delete_node", 48, 49],
+])("limits a batch of %s by the stored size of its entities", async (op, fitting, tooMany) => {
+  const { time, memory } = setUp();
+  const storage = { storedBytes: async (keys: readonly string[]) => keys.length * 2 * MIB };
+  const check = (length: number): Promise<void> => {
+    const operations = Array.from({ length }, (_, at) => ({ op, id: `n${at}` }) as Operation);
+    return checkChangeMemory(operations, storage, time, memory);
+  };
+  await check(fitting);
+  await expect(check(tooMany)).rejects.toMatchObject({ code: "TOO_LARGE" });
 });

@@ -1,9 +1,12 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
+import { Readable } from "node:stream";
+import { pipeline } from "node:stream/promises";
 import { gzipSync } from "node:zlib";
 import type { Driver } from "neo4j-driver";
 import type pg from "pg";
-import { afterAll, afterEach, beforeAll, expect, it } from "vitest";
+import postgres from "postgres";
+import { afterAll, afterEach, beforeAll, expect, it, onTestFinished } from "vitest";
 import { httpRequest } from "../../harness/http-request.js";
 import { type Nornicd, startNornicd } from "../../harness/nornicd.js";
 import {
@@ -31,6 +34,7 @@ beforeAll(async () => {
     ...QUERY_LISTENERS,
     [SETTING]: String(BUDGET_BYTES),
     NORNICDB_QUERY_TEMP_FILE_BYTES: String(4 * MIB),
+    NORNICDB_CLUSTER_RAFT_COMMIT_TIMEOUT: "60s",
   };
   node = await startNornicd({ dataDir, environment });
   driver = connectBolt(queryPortsOf(node));
@@ -91,6 +95,24 @@ it("accepts large requests in every protocol and encoding", async () => {
   expect(found.body.rows).toHaveLength(3);
 });
 
+it("accepts a large COPY, and pipelined large statements", async () => {
+  const client = postgres({
+    host: "127.0.0.1",
+    port: queryPortsOf(node).sql,
+    user: "test",
+    max: 1,
+  });
+  onTestFinished(() => client.end());
+  await client`CREATE TABLE copied (v text)`;
+  const text = "x".repeat(100_000);
+  const lines = Array.from({ length: 12 }, () => `${text}\n`);
+  await pipeline(Readable.from(lines), await client`COPY copied FROM STDIN`.writable());
+  const count = () => client`SELECT count(*)::int AS n FROM copied WHERE v = ${text}`;
+  await count();
+  const results = await Promise.all([count(), count(), count()]);
+  expect(results.map(([row]) => row?.n)).toEqual([12, 12, 12]);
+});
+
 it("rejects a request that can never fit, before it is decoded", async () => {
   const maps = await httpRequest(
     `${node.url}/nodes/maps`,
@@ -131,7 +153,7 @@ it("ends a sort at the limit of temporary files", async () => {
   expect(sorted.rows).toEqual([{ id: 999 }]);
 });
 
-it("refuses further transactions, but not statements, until one has ended", async () => {
+it("refuses further transactions, but not statements, until some have ended", async () => {
   const clients: pg.Client[] = [];
   const begin = (client: pg.Client) =>
     client.query("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM t");
@@ -146,6 +168,11 @@ it("refuses further transactions, but not statements, until one has ended", asyn
   expect(clients.length).toBeGreaterThan(50);
   expect((await sql.query("SELECT count(*)::int AS n FROM t")).rows).toEqual([{ n: 1000 }]);
   expect(await runCypher(driver, "MATCH (n:None) RETURN count(n)")).toEqual([[0]]);
+  await sql.query("BEGIN; SAVEPOINT s");
+  const insert = () => sql.query("INSERT INTO t VALUES (0, 'retried')");
+  await expect(insert()).rejects.toMatchObject(failure("53000", SETTING));
   await Promise.all(clients.map((client) => client.end()));
-  await until("a transaction begins", () => begin(sql).finally(() => sql.query("ROLLBACK")));
+  await until("the refused statement runs", () => sql.query("ROLLBACK TO s").then(insert));
+  await sql.query("COMMIT");
+  expect((await sql.query("SELECT v FROM t WHERE id = 0")).rows).toEqual([{ v: "retried" }]);
 });
