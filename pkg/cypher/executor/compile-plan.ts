@@ -214,7 +214,7 @@ function compilePipeline(pipeline: Pipeline, c: Compiler, afterEach?: Operator):
     if (previous?.isBatched && previous.op !== "aggregation") return;
     const end = at + segment.length;
     const last = steps[end - 1] as Step;
-    const consumer = steps.slice(end).find(({ op }) => op !== "projection");
+    const consumer = steps.slice(end).find(({ op }) => op !== "projection") ?? pipeline;
     const operator = compileSegment(segment, consumer, c);
     operators.unshift(last.op === "aggregation" ? profiled(last, operator) : operator);
     segment = [];

@@ -105,6 +105,10 @@ export class Reservation {
     this.#tracker = tracker;
   }
 
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   grow(bytes: number): void {
     this.#tracker.grow(bytes);
     this.#bytes += bytes;

@@ -19,6 +19,10 @@ export class RowBuffer {
     this.#memory = new Reservation(run.memory);
   }
 
+  get bytes(): number {
+    return this.#memory.bytes;
+  }
+
   /** Saves the statement's row. */
   push(): void {
     const { row } = this.#run;

@@ -5,7 +5,7 @@ import { runtimeError } from "../errors.js";
 import { GraphView, type PropertyColumn } from "../graph/graph-view.js";
 import type { WriteSet } from "../graph/write-set.js";
 import { CYPHER_LIMITS } from "../limits.js";
-import type { Step } from "../planner/plan.js";
+import type { Pipeline, Step } from "../planner/plan.js";
 import { MemoryTracker, Reservation } from "./memory.js";
 import { Profiler } from "./profiler.js";
 
@@ -54,7 +54,7 @@ export class ExecutionState {
   /** A lenient test has failed with an error. */
   hasDeferredError = false;
   /** For a running sort or join: false for a value of its `runtimeFilter` that it would discard. */
-  runtimeFilters: Map<Step, (value: Value) => boolean> | undefined;
+  runtimeFilters: Map<Step | Pipeline, (value: Value) => boolean> | undefined;
   /** Set before a pause in which the caller commits the write set. */
   commitWanted = false;
   /** Why that commit did not happen. */
@@ -85,9 +85,9 @@ export class ExecutionState {
     return this.#earlierSteps + this.#steps + this.probes + this.writeSet.work - this.#workBefore;
   }
 
-  setRuntimeFilter(step: Step, accepts: (value: Value) => boolean): void {
+  setRuntimeFilter(owner: Step | Pipeline, accepts: (value: Value) => boolean): void {
     this.runtimeFilters ??= new Map();
-    this.runtimeFilters.set(step, accepts);
+    this.runtimeFilters.set(owner, accepts);
   }
 
   random(): Value {

@@ -2,7 +2,7 @@ import type { Pipeline, Step } from "../planner/plan.js";
 import { contains, isVolatile, transform } from "../planner/traversal.js";
 import { countLastHop } from "./count-last-hop.js";
 import { intersectLists } from "./intersect-lists.js";
-import { withRuntimeFilter } from "./runtime-filter.js";
+import { withBuildFilter, withRuntimeFilter } from "./runtime-filter.js";
 import { scanRelationships } from "./scan-relationships.js";
 
 /** The first enables the others. */
@@ -29,25 +29,35 @@ const ROWS_MIN = 100;
  * @param isConsumed - the pipeline's consumer takes all of its rows
  */
 export function inBatches(pipeline: Pipeline, options: BatchOptions, isConsumed = true): Pipeline {
+  // No key survives a commit.
+  const commits = contains(pipeline, ({ op }) => op === "transactions");
   const given = pipeline.steps.map((step, at) => {
     // Its turns are counted in single rows.
     if (step.op === "race") return step;
-    const passesOn = step.op === "union" && consumesAll(pipeline.steps.slice(at + 1), isConsumed);
+    const isRead = (): boolean => consumesAll(pipeline.steps.slice(at + 1), isConsumed);
     return transform(step, (part) => {
       if (part.kind !== "pipeline") return undefined;
-      return inBatches(part, options, passesOn || (step.op === "hash-join" && part === step.build));
+      if (step.op !== "hash-join" || part !== step.build)
+        return inBatches(part, options, step.op === "union" && isRead());
+      const canFilter = options.uses("runtime-filter") && !commits && isRead();
+      const filtered = canFilter ? inBatches(withBuildFilter(step), options) : undefined;
+      return filtered?.steps.at(-1)?.isBatched ? filtered : inBatches(part, options);
     });
   });
-  // No key survives a commit.
-  if (contains(given, ({ op }) => op === "transactions")) return { ...pipeline, steps: given };
+  if (commits) return { ...pipeline, steps: given };
   const steps: Step[] = [];
   for (let rest: readonly Step[] = given; rest.length > 0; ) {
     const end = rest.findIndex((step) => !canBatch(step));
     const run = rest.slice(0, end < 0 ? rest.length : Math.max(1, end));
     rest = rest.slice(run.length);
-    const batched = end !== 0 && consumesAll(rest, isConsumed) && batch(steps, run, rest, options);
-    steps.push(...(batched ? batched.run : run));
-    if (batched) rest = batched.rest;
+    const batched =
+      end !== 0 && consumesAll(rest, isConsumed) && rewrite(steps, run, rest, options);
+    const isFiltered =
+      rest.length === 0 ? pipeline.runtimeFilter !== undefined : batched && batched.rest !== rest;
+    if (batched && isWorthwhile(batched.run, isFiltered)) {
+      steps.push(...batched.run.map((step) => ({ ...step, isBatched: true })));
+      rest = batched.rest;
+    } else steps.push(...run);
   }
   return { ...pipeline, steps };
 }
@@ -68,13 +78,13 @@ function consumesAll(later: readonly Step[], isConsumed: boolean): boolean {
   return isConsumed;
 }
 
-/** @returns undefined if the run is not worth it */
-function batch(
+/** @returns the run, with an aggregation that follows it, and the remaining steps */
+function rewrite(
   before: readonly Step[],
   given: readonly Step[],
   later: readonly Step[],
   { uses, relationships }: BatchOptions,
-): { readonly run: readonly Step[]; readonly rest: readonly Step[] } | undefined {
+): { readonly run: readonly Step[]; readonly rest: readonly Step[] } {
   let run = uses("intersect-lists") ? intersectLists(given) : given;
   if (uses("scan-relationships") && before.length === 0)
     run = scanRelationships(run, later, relationships);
@@ -84,9 +94,13 @@ function batch(
     run = (uses("count-last-hop") && countLastHop(before, run, next)) || [...run, next];
     rest = later.slice(1);
   } else if (uses("runtime-filter")) rest = withRuntimeFilter(later);
-  const hasWork = run.length > 1 || rest !== later || run[0]?.op === "intersect";
+  return { run, rest };
+}
+
+/** @param isFiltered - a runtime filter applies to the run's rows */
+function isWorthwhile(run: readonly Step[], isFiltered: boolean): boolean {
+  const hasWork = run.length > 1 || isFiltered || run[0]?.op === "intersect";
   const isLarge = ({ op, estimatedRows = 1 }: Step): boolean =>
     op === "expand" ? estimatedRows >= ROWS_MIN : op !== "filter" && op !== "aggregation";
-  if (!hasWork || !run.some(isLarge)) return undefined;
-  return { run: run.map((step) => ({ ...step, isBatched: true })), rest };
+  return hasWork && run.some(isLarge);
 }

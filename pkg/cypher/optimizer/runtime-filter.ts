@@ -1,6 +1,10 @@
-import type { Expr, Step } from "../planner/plan.js";
-import { isVolatile, transform } from "../planner/traversal.js";
+import type { Expr, Pipeline, Step, StepOf } from "../planner/plan.js";
+import { contains, isVolatile, transform } from "../planner/traversal.js";
 import { isInfallible } from "./infallible.js";
+
+/** A filter evaluates its key a second time for the rows that pass. */
+const isPlain = (key: Expr): boolean =>
+  !isVolatile(key) && !contains(key, ({ kind }) => kind === "subquery");
 
 /**
  * Lets a top-k sort or a hash join tell the batches before it which values of its first key it would
@@ -27,6 +31,14 @@ export function withRuntimeFilter(steps: readonly Step[]): readonly Step[] {
   }
   const [first, ...others] = keys.map(resolved) as [Expr, ...Expr[]];
   const isSafe = [...skipped, ...others].every((one) => one === first || isInfallible(one));
-  if (!isSafe || isVolatile(first)) return steps;
+  if (!isSafe || !isPlain(first)) return steps;
   return steps.with(at, { ...consumer, runtimeFilter: first });
+}
+
+/** Lets a hash join with few input rows build its table for only their keys. */
+export function withBuildFilter(join: StepOf<"hash-join">): Pipeline {
+  const { build, buildKeys, probeKeys, isReused } = join;
+  const [key, second] = buildKeys;
+  if (isReused || key === undefined || second !== undefined) return build;
+  return isPlain(key) && probeKeys.every(isInfallible) ? { ...build, runtimeFilter: key } : build;
 }

@@ -311,6 +311,8 @@ export interface Pipeline {
   readonly outputs: readonly Variable[];
   /** Its consumer ignores duplicate rows. */
   readonly isSet?: boolean;
+  /** The key of the join that it builds, for its last batches to drop the rows that nothing probes. */
+  readonly runtimeFilter?: Expr;
 }
 
 /** A predicate that an index or an id can answer. The predicate itself is still tested. */

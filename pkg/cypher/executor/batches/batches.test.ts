@@ -6,6 +6,7 @@ import {
   TestGraph,
 } from "../../../../test/support/cypher/test-graph.js";
 import { measure, sampleGraph, withoutRules } from "../../../../test/support/cypher/work.js";
+import { byteBudget } from "../../../base/index.js";
 import { CypherEngine, type RuleName, renderPlan, WriteSet } from "../../index.js";
 import { contains } from "../../planner/traversal.js";
 
@@ -85,6 +86,10 @@ const STATEMENTS: Readonly<Partial<Record<RuleName, readonly [string, ...string[
   ],
   "runtime-filter": [
     "runtimeFilter",
+    "MATCH (a:M), (b:N) WHERE a.v = b.v RETURN a.i, b.i",
+    "UNWIND [1, 2.5, 'a', null, [1]] AS x MATCH (n:N {v: x}) RETURN x, n.i",
+    "UNWIND range(-1100, 5) AS x MATCH (n:N {g: x}) RETURN x, count(*)",
+    "MATCH (a:N)-[:A]->(b) WITH a, b MATCH (c:M {g: b.g}) RETURN a.g, c.i, count(*)",
     "MATCH (n:N) RETURN n.i ORDER BY n.g DESC, n.i LIMIT 3",
     "MATCH (n:N) RETURN n.v AS v, n.i ORDER BY v SKIP 2 LIMIT 4",
     "MATCH (n:N) RETURN n.i ORDER BY n.v DESC LIMIT 7",
@@ -185,6 +190,14 @@ describe("on a graph with a hub", () => {
     const [slow, fast] = [measure(probing, text), measure(ordered, text)];
     expect(fast.rows).toEqual(slow.rows);
     expect(slow.work / fast.work).toBeGreaterThan(10);
+  });
+
+  it("builds a hash table for only the keys of a few input rows", () => {
+    const text = "UNWIND range(-30, 2) AS x MATCH (p:P {u: x}) RETURN p.id";
+    const memory = { queryBytesMax: 10_000, total: byteBudget(2 ** 30) };
+    const within = ({ engine, graph }: Session) => new Session(engine, graph, { memory }).run(text);
+    expect(within(session).rows).toEqual([[0], [1], [2]]);
+    expect(() => within(withoutRules(session, "runtime-filter"))).toThrow(/memory/);
   });
 
   it("PROFILE counts the rows and hits of each step", () => {

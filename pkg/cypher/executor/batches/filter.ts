@@ -1,5 +1,5 @@
 import type { Value } from "../../../values/index.js";
-import type { Expr, Step } from "../../planner/plan.js";
+import type { Expr, Pipeline, Step } from "../../planner/plan.js";
 import type { Test } from "../compiler.js";
 import type { ExecutionState } from "../state.js";
 import type { Batch, Batches, Stage, Vector } from "./batch.js";
@@ -48,7 +48,7 @@ function* filterRows(batch: Batch, test: Test, positions: number[], run: Executi
 }
 
 /** Drops the rows that a later sort or join is already known to discard. */
-export function compileRuntimeFilter(consumer: Step, kernel: Kernel): Stage {
+export function compileRuntimeFilter(consumer: Step | Pipeline, kernel: Kernel): Stage {
   return function* (input, run) {
     const positions: number[] = [];
     for (const batch of input) {

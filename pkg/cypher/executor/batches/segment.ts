@@ -1,4 +1,4 @@
-import type { Step, StepOf, Variable } from "../../planner/plan.js";
+import type { Pipeline, Step, StepOf, Variable } from "../../planner/plan.js";
 import type { Compiler } from "../compiler.js";
 import { type Cursor, generated, type Operator } from "../cursor.js";
 import { compileBatchAggregation } from "../operators/aggregation.js";
@@ -27,11 +27,11 @@ const slotsOf = (variables: readonly Variable[]): number[] => variables.map(({ s
 
 /**
  * Compiles consecutive steps that run on batches into one operator. Only the last may aggregate.
- * @param consumer - the next step that is no projection, which may have a runtime filter
+ * @param consumer - the next step that is no projection, or else the pipeline. It may have a runtime filter.
  */
 export function compileSegment(
   steps: readonly BatchedStep[],
-  consumer: Step | undefined,
+  consumer: Step | Pipeline,
   c: Compiler,
 ): Operator {
   const gathered = slotsOf((steps[0] as BatchedStep).before);
@@ -45,10 +45,12 @@ export function compileSegment(
     const bound = slotsOf(boundBy(step));
     if (bound.length > 0) slots = [...new Set([...bound, ...carried])];
   }
-  const value = consumer && "runtimeFilter" in consumer ? consumer.runtimeFilter : undefined;
+  const value = "runtimeFilter" in consumer ? consumer.runtimeFilter : undefined;
   const kernel = value && compileKernel(value, { slots, c });
-  if (consumer && kernel)
-    stages.push(profiled(consumer, compileRuntimeFilter(consumer, kernel), false));
+  if (kernel !== undefined)
+    stages.push(
+      profiled("op" in consumer ? consumer : last, compileRuntimeFilter(consumer, kernel), false),
+    );
   const batchesOf = (input: Cursor, run: ExecutionState): Batches =>
     stages.reduce((batches, stage) => stage(batches, run), toBatches(input, gathered, run));
   if (last.op !== "aggregation")

@@ -1,6 +1,6 @@
 import { groupingKey } from "../../../values/index.js";
-import type { Expr, StepOf } from "../../planner/plan.js";
-import type { Compiler } from "../compiler.js";
+import type { Expr, Pipeline, StepOf, Variable } from "../../planner/plan.js";
+import type { Compiler, Live } from "../compiler.js";
 import {
   type Cursor,
   drain,
@@ -17,6 +17,9 @@ import { RowBuffer } from "../row-buffer.js";
 import type { ExecutionState } from "../state.js";
 import { KEY_BYTES } from "./key-scan.js";
 
+const READ_AHEAD_ROWS = 1_024;
+const READ_AHEAD_BYTES = 256 * 1024;
+
 interface Table {
   readonly rows: RowBuffer;
   readonly memory: Reservation;
@@ -26,7 +29,7 @@ interface Table {
 }
 
 /** The join's predicates are tested again on each pair, so keys only have to agree for equal values. */
-export function compileHashJoin(step: StepOf<"hash-join">, c: Compiler): Operator {
+export function compileHashJoin(step: StepOf<"hash-join">, c: Compiler, live: Live): Operator {
   const { build, buildKeys, probeKeys, isReused } = step;
   const create = c.local(c.pipeline(build));
   const [keyOf, probe] = [compileKey(buildKeys, c), compileKey(probeKeys, c)];
@@ -73,7 +76,9 @@ export function compileHashJoin(step: StepOf<"hash-join">, c: Compiler): Operato
       }
     }
   };
-  return (input, run) => {
+  const probed = build.runtimeFilter && live.before();
+  return (given, run) => {
+    const input = probed ? withFilteredBuild(build, probed, probe)(given, run) : given;
     const table: Table = {
       rows: new RowBuffer(build.outputs, run),
       memory: new Reservation(run.memory),
@@ -81,6 +86,47 @@ export function compileHashJoin(step: StepOf<"hash-join">, c: Compiler): Operato
       isBuilt: false,
     };
     return generated(() => join(table, input, run))(input, run);
+  };
+}
+
+/** Reads ahead in the input. If that ends, the build side needs only the rows with its keys. */
+function withFilteredBuild(
+  build: Pipeline,
+  variables: readonly Variable[],
+  keyOf: (run: ExecutionState) => unknown,
+): Operator {
+  return (input, run) => {
+    const rows = new RowBuffer(variables, run);
+    const keys = new Set<unknown>();
+    let isBuffering = true;
+    let hasEnded = false;
+    let replayed = 0;
+    return {
+      open() {
+        rows.clear();
+        keys.clear();
+        run.runtimeFilters?.delete(build);
+        [isBuffering, hasEnded, replayed] = [true, false, 0];
+        input.open();
+      },
+      next() {
+        while (isBuffering) {
+          const signal = input.next();
+          if (signal === PAUSE) return PAUSE;
+          hasEnded = signal === END;
+          if (hasEnded) run.setRuntimeFilter(build, (value) => keys.has(groupingKey(value)));
+          else {
+            keys.add(keyOf(run));
+            rows.push();
+          }
+          isBuffering = !hasEnded && rows.count < READ_AHEAD_ROWS && rows.bytes < READ_AHEAD_BYTES;
+        }
+        if (rows.count === 0) return hasEnded ? END : input.next();
+        rows.restore(replayed++);
+        if (replayed === rows.count) rows.clear();
+        return ROW;
+      },
+    };
   };
 }
 
