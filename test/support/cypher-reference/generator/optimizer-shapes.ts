@@ -134,3 +134,20 @@ export function reachabilityQuery(source: Source): SingleQuery {
   if (source.percent(70)) items.push({ alias: "origin", value: variable(start) });
   return { clauses, result: { distinct, star: false, items, orderBy: [] } };
 }
+
+/** Ties between shortest paths, of which a bidirectional search finds only one. */
+export function shortestTiesQuery(source: Source): SingleQuery {
+  const relationship = { direction: source.pick(["out", "both"]) };
+  const link = { kind: "variableLength", relationship, bounds: { min: 1, max: 3 } } as const;
+  const chain = { first: { variable: "a" }, steps: [{ link, node: { variable: "b" } }] };
+  const match: Match = {
+    ...matchOf(binary(variable("a"), "<>", variable("b"))),
+    patterns: [{ variable: "p", chain, shortestFunction: "allShortestPaths" }],
+  };
+  const scope: Scope = new Map([
+    ["a", "node"],
+    ["b", "node"],
+    ["p", "path"],
+  ]);
+  return { clauses: [match], result: projection(source, scope, true)[0] };
+}

@@ -1,9 +1,16 @@
 /** Generates read queries. */
 
 import type { Clause, Expression, Query, SingleQuery } from "../query.js";
+import { countQuery, cycleQuery } from "./batch-shapes.js";
 import { condition, entityLists, valueList } from "./expressions.js";
 import { type Generated, matchClause } from "./match.js";
-import { indexQuery, joinQuery, pushdownQuery, reachabilityQuery } from "./optimizer-shapes.js";
+import {
+  indexQuery,
+  joinQuery,
+  pushdownQuery,
+  reachabilityQuery,
+  shortestTiesQuery,
+} from "./optimizer-shapes.js";
 import { compositeQuery, correlatedQuery, disjunctionQuery, pageQuery } from "./planner-shapes.js";
 import { paging, plainItem, projection } from "./projections.js";
 import type { Scope, Source, Type } from "./source.js";
@@ -74,6 +81,9 @@ export function readQuery(source: Source): Query {
     [1, () => queryOf(compositeQuery(source))],
     [3, () => queryOf(pageQuery(source))],
     [2, () => queryOf(correlatedQuery(source))],
+    [2, () => queryOf(cycleQuery(source))],
+    [2, () => queryOf(countQuery(source))],
+    [1, () => queryOf(shortestTiesQuery(source))],
     [1, () => union(source)],
   );
 }

@@ -1,0 +1,66 @@
+/** Generates the query shapes for which batches have special operators. */
+
+import type { Chain, Element, Expression, Item, Labels, SingleQuery } from "../query.js";
+import { KEYS, LABELS, TYPES } from "./data.js";
+import { property, propertyPredicate, variable } from "./expressions.js";
+import { matchOf } from "./optimizer-shapes.js";
+import { projection } from "./projections.js";
+import type { Scope, Source, Type } from "./source.js";
+
+const named = (name: string): Labels => ({ kind: "name", name });
+
+/** Single relationships `r1`, `r2` and so on between some nodes, and perhaps a predicate. */
+function hops(
+  source: Source,
+  nodes: readonly string[],
+): readonly [Chain, Scope, Expression | undefined] {
+  const scope = new Map<string, Type>(nodes.map((name) => [name, "node"]));
+  const [first, ...others] = nodes.map(
+    (name): Element => ({
+      variable: name,
+      labels: source.maybe(20, () => named(source.pick(LABELS))),
+    }),
+  );
+  const steps = others.map((node, at) => {
+    const labels = source.choose<Labels | undefined>(
+      [1, () => undefined],
+      [2, () => named(source.pick(TYPES))],
+      [2, () => ({ kind: "|", left: named("R"), right: named("S") })],
+    );
+    const direction = source.pick(["out", "in", "both"]);
+    const relationship = { variable: `r${at + 1}`, labels, direction };
+    scope.set(relationship.variable, "relationship");
+    return { link: { kind: "single", relationship } as const, node };
+  });
+  const where = source.maybe(45, () =>
+    propertyPredicate(source, scope, source.pick([...scope.keys()])),
+  );
+  return [{ first: first!, steps }, scope, where];
+}
+
+/** Intersections: a cycle of two to four relationships. */
+export function cycleQuery(source: Source): SingleQuery {
+  const nodes = ["a", "b", "c", "d"].slice(0, source.pick([2, 3, 3, 4]));
+  const [chain, scope, where] = hops(source, [...nodes, "a"]);
+  return { clauses: [matchOf(where, chain)], result: projection(source, scope, true)[0] };
+}
+
+/** A last hop that is only counted: the groups and the other aggregates read the first node. */
+export function countQuery(source: Source): SingleQuery {
+  const nodes = ["a", "b", "c", "d"].slice(0, source.pick([2, 3, 3, 4]));
+  const [chain, , where] = hops(source, nodes);
+  const operand = source.maybe(40, () => variable(source.pick(nodes)));
+  const items: Item[] = [
+    { alias: "matches", value: { kind: "aggregate", name: "count", distinct: false, operand } },
+  ];
+  const read = () => property("a", source.pick(KEYS));
+  if (source.percent(50)) items.push({ alias: "grouped", value: read() });
+  if (source.percent(30)) {
+    const name = source.pick(["count", "min", "max", "sum"]);
+    const value = name === "sum" ? property("a", "num") : read();
+    const distinct = source.percent(40);
+    items.push({ alias: "other", value: { kind: "aggregate", name, distinct, operand: value } });
+  }
+  const result = { distinct: false, star: false, items, orderBy: [] };
+  return { clauses: [matchOf(where, chain)], result };
+}
