@@ -62,6 +62,11 @@ function withoutVariables(call: AggregateCall, bound: readonly number[]): Aggreg
 }
 
 function relationshipsOf(step: Step): readonly Relationship[] {
+  if (step.op === "hash-join") {
+    const isKept = ({ edge, from, to }: Relationship): boolean =>
+      [edge, from, to].every((variable) => step.build.outputs.includes(variable));
+    return step.build.steps.flatMap(relationshipsOf).filter(isKept);
+  }
   if (step.op === "intersect") return [step.first.relationship, step.second.relationship];
   const isSingle =
     step.op === "expand" || step.op === "relationship-scan" || step.op === "endpoints";

@@ -33,8 +33,14 @@ function prune(step: Step, isUsed: (variable: Variable) => boolean): Step {
         parts: step.parts.map((part) => ({ ...part, outputs: part.outputs.filter(isUsed) })),
       };
     case "hash-join": {
+      // A later step may exclude a relationship by its ends.
+      const ends = step.build.steps.flatMap((own) =>
+        own.op === "expand" && isUsed(own.relationship.edge)
+          ? [own.relationship.from, own.relationship.to]
+          : [],
+      );
       const outputs = step.build.outputs.filter(
-        (variable) => isUsed(variable) || variablesIn(step.buildKeys).has(variable.slot),
+        (one) => isUsed(one) || ends.includes(one) || variablesIn(step.buildKeys).has(one.slot),
       );
       return { ...step, build: { ...step.build, outputs } };
     }

@@ -114,7 +114,7 @@ const CASES: Readonly<Record<string, readonly [RuleName | RuleName[], string, st
     "MATCH (a:P)-[:KNOWS]->(b:P) MATCH (b)-[:KNOWS]->(c:P) WHERE c.id IN [5, 6] RETURN count(a)",
   ],
   "a hub among nodes without relationships": [
-    "degree-statistics",
+    [],
     "MATCH (h:H)-[:HAS]->(p:P) WHERE h.id IN [0, 2] AND p.id IN [4, 278, 2, 9, 11] RETURN count(*)",
     "UNWIND [4, 278, 2, 9, 11] AS i MATCH (h:H)-[:HAS]->(:P {id: i}) WHERE h.id IN [0, 2] RETURN count(*)",
   ],
@@ -122,6 +122,13 @@ const CASES: Readonly<Record<string, readonly [RuleName | RuleName[], string, st
     "automatic-index",
     "UNWIND range(1, 300) AS i WITH i WHERE i + 0 = i AND i * 1 = i MATCH (p:P {u: i}) RETURN count(p)",
     JOIN,
+  ],
+  "a count of the last hop after a join": [
+    [],
+    `UNWIND [0, 1] AS i MATCH (:P {tenant: 1, no: 4})-[:KNOWS]->()<-[:HAS]-(:H {id: i})-[:HAS]->()
+     RETURN count(*)`,
+    `MATCH (:P {tenant: 1, no: 4})-[:KNOWS]->()<-[:HAS]-(h:H)-[:HAS]->() WHERE h.id IN [0, 1]
+     RETURN count(*)`,
   ],
   "a type in WHERE": [
     "relationship-types",

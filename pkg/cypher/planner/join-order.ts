@@ -9,6 +9,10 @@ import type { Pattern, Pipeline, Step } from "./plan.js";
 
 /** First moves whose plans are completed and compared. */
 const STARTS_MAX = 6;
+/** Estimated costs within this ratio count as equal. */
+const ESTIMATE_ERROR = 2;
+/** Among such plans, one whose first move costs this many times less is preferred. */
+const CHEAPER_START = 5;
 
 /** The steps that match a pattern, with their cost and rows for all input rows. */
 export type PatternPlan = Pick<PartialPlan, "steps" | "cost" | "rows">;
@@ -62,7 +66,23 @@ function planJoins(pattern: Pattern, context: PlanningContext): PartialPlan {
     0,
     context.model.uses("join-order") ? STARTS_MAX : 1,
   );
-  return cheapest((firsts.length === 0 ? [empty] : firsts).map((plan) => complete(plan, context)));
+  if (firsts.length === 0) return complete(empty, context);
+  const scores = firsts.map(score);
+  const isSelective = firsts.map(selectsRows);
+  const plans = firsts.map((plan) => complete(plan, context));
+  const best = cheapest(plans);
+  // The cost of the first move is the most certain, and if it finds nothing, no other cost arises.
+  const isSafer = (plan: PartialPlan, at: number): boolean =>
+    isSelective[at] === true &&
+    plan.cost <= ESTIMATE_ERROR * best.cost &&
+    CHEAPER_START * (scores[at] as number) <= (scores[plans.indexOf(best)] as number);
+  return plans.find(isSafer) ?? best;
+}
+
+/** Whether a first move is anything but an unfiltered scan. */
+function selectsRows({ steps, rows }: PartialPlan): boolean {
+  const scan = steps.find(({ op }) => op === "node-scan" || op === "relationship-scan");
+  return scan === undefined || rows < (scan.estimatedRows as number);
 }
 
 /** The branches run for each input row, so a hash table helps only if it is kept between them. */
@@ -104,9 +124,16 @@ function complete(partial: PartialPlan, context: PlanningContext): PartialPlan {
 }
 
 /** Every row that a move leaves costs at least one further step. */
+const score = ({ cost, rows }: PartialPlan): number => cost + rows * COST.expansion;
+
+/** The connections that a plan can expand next. A dead end has fewer, and is best expanded last. */
+const choices = (plan: PartialPlan): number =>
+  plan.connections.filter(({ from, to }) => plan.isKnown(from.slot) || plan.isKnown(to.slot))
+    .length;
+
 function ranked(plans: PartialPlan[], { model }: PlanningContext): PartialPlan[] {
-  const score = ({ cost, rows }: PartialPlan): number => cost + rows * COST.expansion;
-  return model.uses("join-order") ? plans.sort((one, other) => score(one) - score(other)) : plans;
+  if (!model.uses("join-order")) return plans;
+  return plans.sort((one, other) => score(one) - score(other) || choices(other) - choices(one));
 }
 
 const applied = (plan: PartialPlan, moves: readonly Move[]): PartialPlan[] =>
