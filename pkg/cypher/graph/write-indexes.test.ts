@@ -90,7 +90,7 @@ it("an automatic index follows the changes of earlier batches", () => {
 });
 
 it("a statement continues without an automatic index or a hashed list that does not fit", () => {
-  const session = sampleGraph(300);
+  const session = withoutRules(sampleGraph(300), "outer-hash-join");
   const memory = { queryBytesMax: 20_000, total: byteBudget(2 ** 30) };
   const limited = new Session(session.engine, session.graph, { memory });
   const list = Array.from({ length: 300 }, (_, at) => 2 * at);
