@@ -243,3 +243,15 @@ export interface RangeEntry {
   readonly key: Uint8Array;
   readonly id: string;
 }
+
+/** The first position in a sorted range whose key is not less than `key`. */
+export function lowerBound(keys: ArrayLike<number>, key: number, from: number, to: number): number {
+  let low = from;
+  let high = to;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((keys[middle] as number) < key) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}

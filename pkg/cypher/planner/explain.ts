@@ -132,11 +132,6 @@ function describeStep(step: Step): readonly [operator: string, details: string] 
         counts.join(" "),
       ];
     }
-    case "hash-join":
-      return [
-        "ValueHashJoin",
-        `${list(step.probeKeys, describe)} = ${list(step.buildKeys, describe)}`,
-      ];
     case "count-store":
       return [
         step.entity === "node" ? "NodeCountFromCountStore" : "RelationshipCountFromCountStore",
@@ -207,7 +202,6 @@ function updateName([first, ...others]: readonly Update[]): string {
 }
 
 function describePatternStep(step: Step): readonly [operator: string, details: string] {
-  const mode = "isInto" in step && step.isInto ? "Into" : "All";
   const entity =
     "variable" in step && step.variable.holds === "edge" ? "DirectedRelationship" : "Node";
   const indexed = (variable: Variable, { label, properties }: SearchIndex): string =>
@@ -256,14 +250,27 @@ function describePatternStep(step: Step): readonly [operator: string, details: s
         `${entity}By${step.seek.by === "id" ? "" : "Element"}IdSeek`,
         `${nameOf(step.variable)} = ${describe(step.seek.value)}`,
       ];
-    case "endpoints":
-      return ["ProjectEndpoints", describeConnection(step.relationship)];
-    case "expand":
-      return [`Expand(${mode})`, describeConnection(step.relationship, step.isForward)];
     case "type-scan":
       return step.types === undefined
         ? ["AllRelationshipsScan", nameOf(step.edge)]
         : ["RelationshipTypeScan", `${nameOf(step.edge)}:${step.types.join("|")}`];
+    default:
+      return describeJoinStep(step);
+  }
+}
+
+function describeJoinStep(step: Step): readonly [operator: string, details: string] {
+  const mode = "isInto" in step && step.isInto ? "Into" : "All";
+  switch (step.op) {
+    case "hash-join":
+      return [
+        "ValueHashJoin",
+        `${list(step.probeKeys, describe)} = ${list(step.buildKeys, describe)}`,
+      ];
+    case "endpoints":
+      return ["ProjectEndpoints", describeConnection(step.relationship)];
+    case "expand":
+      return [`Expand(${mode})`, describeConnection(step.relationship, step.isForward)];
     case "intersect":
       return [
         "Expand(Intersect)",

@@ -1,5 +1,5 @@
-import { ANY_TYPE, type Key, type Links } from "../keyed-graph.js";
-import { type LinkArrays, LinkPage, linkBytes, lowerBound } from "./link-page.js";
+import { ANY_TYPE, type Key, type Links, lowerBound } from "../keyed-graph.js";
+import { type LinkArrays, LinkPage, linkBytes } from "./link-page.js";
 import { PageView } from "./page-view.js";
 import type { PageTable, ReadCache } from "./read-cache.js";
 

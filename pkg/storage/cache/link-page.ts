@@ -1,4 +1,4 @@
-import { ANY_TYPE, type Key, type Links } from "../keyed-graph.js";
+import { ANY_TYPE, type Key, type Links, lowerBound } from "../keyed-graph.js";
 import { Page } from "./page.js";
 
 type KeyArray = Int32Array | Float64Array;
@@ -86,16 +86,4 @@ export class LinkPage extends Page {
     this.#patched[offset] = next;
     return this.stamp(offset, sequence) + linkBytes(next) - (patched ? linkBytes(patched) : 0);
   }
-}
-
-/** The first position in a sorted range whose key is not less than `key`. */
-export function lowerBound(keys: ArrayLike<number>, key: number, from: number, to: number): number {
-  let low = from;
-  let high = to;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((keys[middle] as number) < key) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }

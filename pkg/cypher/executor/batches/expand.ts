@@ -1,8 +1,8 @@
 /** The stages that yield any number of rows for each input row. */
 
 import type { Key } from "../../../storage/keyed-graph.js";
-import { CommonNeighbors } from "../../graph/common-neighbors.js";
 import { Neighbors } from "../../graph/neighbors.js";
+import { SharedNeighbors } from "../../graph/shared-neighbors.js";
 import type { StepOf } from "../../planner/plan.js";
 import { adjacencyOf, endsOf } from "../operators/expand.js";
 import { type Pages, paged, withWrites } from "../operators/key-scan.js";
@@ -251,14 +251,14 @@ export function compileIntersect(
   const firstLists = adjacencyOf(first.relationship, first.isForward);
   const secondLists = adjacencyOf(second.relationship, second.isForward);
   return producing(bound, carried, (run) => {
-    const neighbors = new CommonNeighbors(run.writeSet, firstLists, secondLists);
+    const neighbors = new SharedNeighbors(run.writeSet, firstLists, secondLists);
     return new Intersector(neighbors, one, other, run);
   });
 }
 
 class Intersector implements Producer {
   constructor(
-    readonly neighbors: CommonNeighbors,
+    readonly neighbors: SharedNeighbors,
     readonly one: number,
     readonly other: number,
     readonly run: ExecutionState,

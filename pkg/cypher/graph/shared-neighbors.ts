@@ -1,5 +1,4 @@
-import { lowerBound } from "../../storage/cache/link-page.js";
-import type { Key, Links } from "../../storage/keyed-graph.js";
+import { type Key, type Links, lowerBound } from "../../storage/keyed-graph.js";
 import { type Adjacency, REVERSED } from "../planner/plan.js";
 import { Neighbors } from "./neighbors.js";
 import type { WriteSet } from "./write-set.js";
@@ -21,7 +20,7 @@ interface SortedList extends Links {
  * the cost. Where the lists are not at hand, each neighbor of the first node is probed instead. Both
  * ways give the same order.
  */
-export class CommonNeighbors {
+export class SharedNeighbors {
   /** The two relationships and their common end, after `next` has returned true. */
   first: Key = 0;
   second: Key = 0;
