@@ -21,6 +21,11 @@ interface Waiter {
 
 /** Interval of the deadline check, and thus the maximum delay of a timeout. */
 const SWEEP_INTERVAL_MS = 50;
+/**
+ * After this thread was blocked for this long, default timeouts get as long again. Timers run before
+ * the responses that arrived meanwhile are read.
+ */
+const STALL_MS = 1_000;
 
 /** The promises of in-flight writes. Each settles on a response, at its deadline, or on close. */
 export class PendingWrites {
@@ -102,9 +107,13 @@ export class PendingWrites {
   }
 
   #sweepSoon(): void {
-    this.#sweep ??= this.#timers.after(SWEEP_INTERVAL_MS, () => {
+    if (this.#sweep !== undefined) return;
+    const sinceMs = this.#clock.monotonicMs();
+    this.#sweep = this.#timers.after(SWEEP_INTERVAL_MS, () => {
       this.#sweep = undefined;
       const nowMs = this.#clock.monotonicMs();
+      if (nowMs - sinceMs > STALL_MS)
+        this.#graceUntilMs = Math.max(this.#graceUntilMs, nowMs + STALL_MS);
       for (const waiter of this.#waiters.values()) {
         if (waiter.deadlineMs > nowMs) continue;
         const graceEndMs = Math.min(this.#graceUntilMs, waiter.deadlineMs + GRACE_MS_MAX);

@@ -63,3 +63,17 @@ it.each<[string, number, Parameters<typeof secondsUntilUnknown>[0]]>([
   const seconds = await secondsUntilUnknown(script);
   expect(seconds).toEqual({ default: expected, forwarded: expected, explicit: 5 });
 });
+
+it("DR-19 a response that arrives while the client's thread is blocked is not a timeout", async () => {
+  const time = new VirtualTime();
+  const thread = time.clock();
+  const pending = new PendingWrites(thread, thread);
+  pending.wait(1, TIMEOUT_MS, undefined, true).catch(() => {});
+  thread.pause();
+  await time.advance(2 * TIMEOUT_MS);
+  thread.resume();
+  await time.advance(STEP_MS);
+  expect(pending.size).toBe(1);
+  await time.advance(1_000);
+  expect(pending.size).toBe(0);
+});
