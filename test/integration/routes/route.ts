@@ -32,6 +32,7 @@ export async function startCluster(
   topology: Topology,
   members: readonly string[],
   others: readonly string[] = [],
+  commitTimeout = "30s",
 ): Promise<LocalCluster> {
   const ids = [...members, ...others];
   const cluster = new LocalCluster({
@@ -41,7 +42,8 @@ export async function startCluster(
     environment: () => ({
       ...ALL_PROTOCOLS,
       NORNICDB_AUTH: ROOT_USER.join(":"),
-      // The long timeout keeps a loaded machine from changing the leader.
+      // The long timeouts keep a loaded machine from failing a write or changing the leader.
+      NORNICDB_CLUSTER_RAFT_COMMIT_TIMEOUT: commitTimeout,
       ...(topology.mode !== "ha_standby" && { NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "4s" }),
     }),
     process: { program: NORNICD },

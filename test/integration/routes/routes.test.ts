@@ -1,7 +1,7 @@
 /** The features of every front end, through every way of reaching a cluster. */
 
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import type { LocalCluster, Topology } from "../../../cmd/testing/launcher/index.js";
+import type { LocalCluster } from "../../../cmd/testing/launcher/index.js";
 import { PROXY_NAMES, type RunningProxy, startProxy } from "../../harness/peers/proxies.js";
 import { requires } from "../../harness/prerequisites.js";
 import { until } from "../../harness/until.js";
@@ -16,10 +16,11 @@ import { transactionFeatures } from "./transaction-features.js";
 const IDS = ["n1", "n2", "n3"];
 const PAIR = IDS.slice(0, 2);
 
-function useCluster(topology: Topology, members: readonly string[], others?: readonly string[]) {
+function useCluster(...options: Parameters<typeof startCluster>) {
+  const [topology, members] = options;
   let cluster: LocalCluster;
   beforeAll(async () => {
-    cluster = await startCluster(topology, members, others);
+    cluster = await startCluster(...options);
   }, 120_000);
   afterAll(() => cluster?.destroy());
   /** The leader first. */
@@ -67,29 +68,8 @@ describe("a Raft cluster", { timeout: 120_000 }, () => {
     });
   }
 
-  // CI leaves these two to the simulations, whose outcome does not depend on the machine's load.
+  // A transfer can time out on a loaded machine, so CI leaves it to the simulations.
   for (const _ of scaled([], ["full"])) {
-    it("DR-19 small writes on every node succeed while a large statement is applied", async () => {
-      const all = (await nodes()).map(clientsOf);
-      let isDone = false;
-      const small = all.map(async ({ http }, at) => {
-        const failures = [];
-        while (!isDone) {
-          const { status, text } = await http("PUT", `/nodes/small-${at}`, {});
-          if (status >= 300) failures.push(text);
-        }
-        return failures;
-      });
-      try {
-        await all[1]!.rows("UNWIND range(1, 60000) AS i CREATE (:Large {i: i})");
-        await all[1]!.rows("MATCH (n:Large) SET n.i = n.i + 1");
-      } finally {
-        isDone = true;
-        await Promise.allSettled(small);
-      }
-      expect(await Promise.all(small)).toEqual([[], [], []]);
-    }, 300_000);
-
     it("a follower passes a leadership transfer to the leader", async () => {
       const route = await direct("follower");
       const id = IDS.find((one) => cluster().node(one).url === route.url) as string;
@@ -121,6 +101,31 @@ describe("a Raft cluster", { timeout: 120_000 }, () => {
 });
 
 for (const _ of scaled([], ["full"])) {
+  describe("a Raft cluster with the default write timeout", { timeout: 300_000 }, () => {
+    const { nodes } = useCluster({ mode: "raft", voters: IDS }, IDS, [], "5s");
+
+    it("DR-19 small writes on every node succeed while a large statement is applied", async () => {
+      const all = (await nodes()).map(clientsOf);
+      let isDone = false;
+      const small = all.map(async ({ http }, at) => {
+        const failures = [];
+        while (!isDone) {
+          const { status, text } = await http("PUT", `/nodes/small-${at}`, {});
+          if (status >= 300) failures.push(text);
+        }
+        return failures;
+      });
+      try {
+        await all[1]!.rows("UNWIND range(1, 60000) AS i CREATE (:Large {i: i})");
+        await all[1]!.rows("MATCH (n:Large) SET n.i = n.i + 1");
+      } finally {
+        isDone = true;
+        await Promise.allSettled(small);
+      }
+      expect(await Promise.all(small)).toEqual([[], [], []]);
+    });
+  });
+
   describe("through a standby", { timeout: 120_000 }, () => {
     const { direct } = useCluster({ mode: "ha_standby", members: PAIR }, PAIR);
     features(() => direct("standby"), ALL);
