@@ -78,7 +78,9 @@ class Expansion {
   /** Continues until the output has `limit` rows at most. @returns the steps that this took */
   advance(limit: number): number {
     const { output } = this;
-    const [input, producer, parents] = [this.#input, this.#producer, this.#parents];
+    const input = this.#input;
+    const producer = this.#producer;
+    const parents = this.#parents;
     const first = output.size;
     let at = this.#at;
     for (; at < input.size && output.size < limit; at += 1) {
@@ -147,7 +149,9 @@ class Scanner implements Producer {
       this.#keys = page.value;
       this.#at = 0;
     }
-    const [keys, from, nodes] = [this.#keys, this.#at, output.vectors[0] as Vector];
+    const keys = this.#keys;
+    const from = this.#at;
+    const nodes = output.vectors[0] as Vector;
     const { size } = output;
     const count = Math.min(keys.length - from, limit - size);
     for (let at = 0; at < count; at += 1) nodes[size + at] = keys[from + at] as Key;

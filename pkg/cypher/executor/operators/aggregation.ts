@@ -57,7 +57,9 @@ class Groups {
   }
 
   addRow(weight: number): void {
-    const [keys, accumulators, run] = [this.#keys, this.#accumulators, this.#run];
+    const keys = this.#keys;
+    const accumulators = this.#accumulators;
+    const run = this.#run;
     for (let at = 0; at < keys.length; at += 1)
       this.#values[at] = (keys[at] as Evaluate)(run.row, run);
     const group = this.#currentGroup();
@@ -67,7 +69,8 @@ class Groups {
 
   /** @param values - the argument of each call */
   addBatch(batch: Batch, keys: readonly Vector[], values: readonly (Vector | undefined)[]): void {
-    const [numbers, current] = [this.#numbers, this.#values];
+    const numbers = this.#numbers;
+    const current = this.#values;
     if (keys.length === 0) while (numbers.length < batch.size) numbers.push(this.#currentGroup());
     for (let row = 0; keys.length > 0 && row < batch.size; row += 1) {
       let isSame = row > 0;
