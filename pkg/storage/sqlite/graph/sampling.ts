@@ -1,11 +1,11 @@
 import type { Key } from "../../keyed-graph.js";
-import type { Connection } from "../connection.js";
+import { type Connection, limitedBy } from "../connection.js";
 
 /** A label's nodes are sampled in this many runs of consecutive keys. */
 const RUNS = 32;
 const RUN_LENGTH = 2;
 
-const NODES = "SELECT node FROM node_labels WHERE label = ? AND node >= ? ORDER BY node LIMIT ?";
+const NODES = `SELECT node FROM node_labels WHERE label = ? AND node >= ? ORDER BY node ${limitedBy("?")}`;
 const LAST_NODE = "SELECT max(node) FROM node_labels WHERE label = ?";
 
 export interface Counts {
