@@ -14,6 +14,9 @@ interface ChangeRead {
   readonly applied: Position;
 }
 
+/** Without the effects, which would be retained and copied to the thread that reads the next batch. */
+const positionOf = ({ index, term }: Change): Position => ({ index, term });
+
 /** The storage methods that the change feed uses. */
 export interface ChangeSource extends Pick<GraphReader, "changes"> {
   getWALPosition(): Position | PromiseLike<Position>;
@@ -128,10 +131,10 @@ export class ChangeFeed {
     let { after } = options;
     let { batch, applied } = first;
     while (!ended()) {
-      const last = batch[batch.length - 1];
-      if (last) {
-        after = last;
+      if (batch.length > 0) {
+        after = positionOf(batch.at(-1) as Change);
         yield batch;
+        batch = [];
       } else if (options.follow) {
         // Advance past entries without changes, so that they are not read again and may be
         // compacted.

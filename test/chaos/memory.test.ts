@@ -40,6 +40,7 @@ function start(): Promise<Nornicd> {
 }
 
 function sample(): void {
+  if (node.process.signalCode !== null || node.process.exitCode !== null) return;
   const status = readFileSync(`/proc/${node.process.pid}/status`, "latin1");
   peakBytes = Math.max(peakBytes, 1_024 * Number(/RssAnon:\s+(\d+)/.exec(status)?.[1] ?? 0));
 }

@@ -154,11 +154,7 @@ async function stream(
         chars += text.length;
         if (!(await out.write(text))) return;
       }
-      // A large batch leaves garbage in two threads, and the next one may be as large as a request.
-      if (chars > MEMORY_LIMITS.mediumBytes)
-        await context.service.memory?.makeRoom(
-          executionBytes({ bytes: context.limits.bodyBytesMax }),
-        );
+      if (chars > MEMORY_LIMITS.mediumBytes) await makeRoomForBatch(context);
     }
     checkAccess();
   } catch (thrown) {
@@ -167,4 +163,15 @@ async function stream(
   } finally {
     out.end();
   }
+}
+
+/**
+ * A large batch leaves garbage in two threads, and the next one may be as large as a request.
+ * @throws ReplicationError `OVERLOADED`
+ */
+async function makeRoomForBatch({ service: { memory }, limits }: HttpContext): Promise<void> {
+  if (memory === undefined) return;
+  const bytes = Math.min(executionBytes({ bytes: limits.bodyBytesMax }), memory.plan.requestsBytes);
+  if ((await memory.makeRoom(2 * bytes)) < bytes)
+    throw memory.exhausted("the stream has ended, and can be resumed after its last change");
 }
