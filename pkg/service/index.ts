@@ -13,6 +13,7 @@
  * - Secrets are retained only as hashes and SCRAM verifiers.
  */
 
+export type { MemberCalls } from "../replication/index.js";
 export {
   DURABILITIES,
   type Durability,

@@ -18,6 +18,14 @@
  * a claim, which the gate checks as it appends the entry.
  */
 
+export type {
+  ListedActivity,
+  Listing,
+  Protocol,
+  SessionClient,
+  SignalListener,
+  Viewer,
+} from "./activity.js";
 export { STORAGE_COMMAND_RULES } from "./coordinator/command-rules.js";
 export { existenceKey, GRAPH_PREDICATES, graphFootprint } from "./coordinator/graph-footprint.js";
 export { LeaderGate } from "./coordinator/leader-gate.js";
@@ -28,16 +36,7 @@ export { LOCK_MODES, type Lock, type LockMode, type LockSet } from "./locks/lock
 export type { Propose } from "./locks/lock-service.js";
 export { TransactionManager } from "./manager.js";
 export { NO_SNAPSHOT } from "./protocol.js";
-export {
-  describeUnavailable,
-  type ListedActivity,
-  type Listing,
-  type Protocol,
-  type Registry,
-  type SessionClient,
-  type SignalListener,
-  type Viewer,
-} from "./registry.js";
+export { describeUnavailable, type Registry } from "./registry.js";
 export { nodeOfSession } from "./remote-sessions.js";
 export type { Session, TerminateReason } from "./session.js";
 export type {

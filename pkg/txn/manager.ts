@@ -18,6 +18,7 @@ import {
 } from "../runtime/index.js";
 import { isFeatureEnabled } from "../storage/apply/format-level.js";
 import type { Operation, SqliteStorage } from "../storage/index.js";
+import type { SessionClient } from "./activity.js";
 import { isProbeRefusal } from "./coordinator/command-rules.js";
 import { operationLocks } from "./coordinator/graph-footprint.js";
 import { TransactionError } from "./errors.js";
@@ -31,7 +32,7 @@ import {
   type Propose,
 } from "./locks/lock-service.js";
 import { type LockWait, NO_SNAPSHOT, UNLOCKED_CLAIM } from "./protocol.js";
-import { Registry, type SessionClient } from "./registry.js";
+import { Registry } from "./registry.js";
 import { Session, type SessionOptions } from "./session.js";
 
 export interface TransactionManagerDeps {

@@ -2,6 +2,7 @@ import type { Position } from "../base/index.js";
 import { STABLE_SHAPE } from "../base/stable-shape.js";
 import type { ReadLevel, ReadOptions } from "../replication/index.js";
 import type { Cancel, Clock, Timers } from "../runtime/index.js";
+import type { Activity, SessionClient } from "./activity.js";
 import { newCancelFlag } from "./cancel-flags.js";
 import { CANCEL, type CancelReason, TransactionError } from "./errors.js";
 import type { Lease } from "./locks/lease.js";
@@ -9,12 +10,7 @@ import type { Lock } from "./locks/lock-modes.js";
 import { type AcquireOptions, LockOwner } from "./locks/lock-owner.js";
 import type { LockService } from "./locks/lock-service.js";
 import { NO_SNAPSHOT } from "./protocol.js";
-import {
-  type Activity,
-  displayedStatement,
-  type Registry,
-  type SessionClient,
-} from "./registry.js";
+import { displayedStatement, type Registry } from "./registry.js";
 import { Transaction } from "./transaction.js";
 
 /**

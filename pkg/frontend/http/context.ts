@@ -1,7 +1,6 @@
 import type { Awaitable } from "../../base/index.js";
-import type { MemberCalls } from "../../replication/index.js";
 import type { Logger, Random, Timers } from "../../runtime/index.js";
-import type { Service } from "../../service/index.js";
+import type { MemberCalls, Service } from "../../service/index.js";
 import type { AdminService } from "../../service/service.js";
 import type { DumpOptions } from "../../transfer/database.js";
 import type { Registry } from "../../txn/index.js";

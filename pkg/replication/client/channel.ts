@@ -1,6 +1,5 @@
 import type { JsonValue, Position } from "../../base/index.js";
-import type { AdminCommand } from "../driver/mode.js";
-import type { MemberRequest } from "../driver/peers/member-requests.js";
+import type { AdminCommand, MemberRequest } from "../driver/mode.js";
 import type { Revocations } from "../driver/read-lease.js";
 import type { ReadRequest } from "../driver/waiting-reads.js";
 import type { ErrorData } from "../errors.js";

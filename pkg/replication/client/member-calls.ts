@@ -1,10 +1,6 @@
 import { messageOf } from "../../base/message-of.js";
-import type {
-  MemberCall,
-  MemberFailure,
-  MemberReply,
-  MemberRequest,
-} from "../driver/peers/member-requests.js";
+import type { MemberRequest } from "../driver/mode.js";
+import type { MemberCall, MemberFailure, MemberReply } from "../driver/peers/member-requests.js";
 import type { ErrorData } from "../errors.js";
 
 export type MemberResponse<T> = { readonly node: string; readonly value: T } | MemberFailure;

@@ -1,12 +1,12 @@
 import { closeAllInOrder, type JsonValue, type Position, unreachable } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
+import type { MemberRequest } from "../driver/mode.js";
 import {
   type ClientResult,
   type ClientWrite,
   type NodeDeps,
   ReplicationNode,
 } from "../driver/node.js";
-import type { MemberRequest } from "../driver/peers/member-requests.js";
 import { type ErrorData, fromErrorData, ReplicationError, toErrorData } from "../errors.js";
 import { unpackPayloads } from "../payload.js";
 import type { PeerCredentials } from "../peer-credentials.js";

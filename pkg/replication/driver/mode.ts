@@ -7,7 +7,6 @@ import type { ContentCheck, Entry } from "../ports/index.js";
 import type { Divergence, Health, ReadLevel, ReplicatorEvent } from "../replicator.js";
 import type { Core, CoreView, Input } from "./effects.js";
 import type { LatencyMinute } from "./latency-history.js";
-import type { MemberRequest } from "./peers/member-requests.js";
 import type { TicketBook, Write } from "./tickets.js";
 
 /**
@@ -59,6 +58,9 @@ export interface ModeHost<State, I> {
 /** The mode-specific part of the health report. */
 export type ModeHealth = Pick<Health, "address" | "leaderAddr" | "peers" | "lagMs"> &
   Partial<Pick<Health, "region" | "regions" | "state" | "reason" | "healthy" | "catchingUp">>;
+
+/** A request about state that is not replicated, from another member. */
+export type MemberRequest = { readonly topic: string; readonly body: string };
 
 /** An action of the admin API with its arguments. */
 export interface AdminCommand {

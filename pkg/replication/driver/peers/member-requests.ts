@@ -6,14 +6,13 @@
 import type { NodeId } from "../../../base/index.js";
 import { ReplicationError } from "../../errors.js";
 import type { PeerMessage } from "../../ports/index.js";
+import type { MemberRequest } from "../mode.js";
 import { callAdminCommand } from "./admin-rpc.js";
 
 /** The admin command with which a client asks its own node to send a request. */
 export const CALL_MEMBERS = "call members";
 /** The admin command that carries the request to a peer. */
 export const MEMBER_REQUEST = "member request";
-
-export type MemberRequest = { readonly topic: string; readonly body: string };
 
 export type MemberCall = MemberRequest & {
   /** The name of the recipient; null for every other member. */
