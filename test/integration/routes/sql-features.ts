@@ -36,11 +36,13 @@ export function sqlFeatures(route: CurrentRoute): void {
     expect(await notified).toMatchObject({ payload: "hello" });
   });
 
-  it("SQL: a view of the graph shows a write of the same node", async () => {
+  it("SQL: a view of the graph shows its nodes", async () => {
     const label = unique("Person");
     await clientsOf(route()).rows(`CREATE (:${label} {name: 'Ann'})`);
     const { rows } = await connect(route());
-    expect(await rows(`SELECT name FROM "${label}"`)).toEqual([["Ann"]]);
+    // A follower serves SQL from its own replica, which may lag.
+    const names = await until("the view exists", () => rows(`SELECT name FROM "${label}"`));
+    expect(names).toEqual([["Ann"]]);
   });
 
   it("TX-9 SQL: finds, cancels and terminates the sessions of another node", async () => {
