@@ -130,6 +130,15 @@ function queryFeatures(route: CurrentRoute): void {
     expect(retry.body).toMatchObject({ code: "CONFLICT", outcome: "partial" });
     expect(await count()).toEqual([[230]]);
   });
+
+  it("HTTP: LOAD CSV in batches", async () => {
+    const { rows } = clientsOf(route());
+    const label = unique("City");
+    await rows(`LOAD CSV WITH HEADERS FROM 'file:///cities.csv' AS row
+      CALL (row) { CREATE (:${label} {name: row.name}) } IN TRANSACTIONS OF 2 ROWS`);
+    const names = await rows(`MATCH (c:${label}) RETURN c.name ORDER BY c.name`);
+    expect(names.flat()).toEqual(["Bern", "Lima", "Oslo"]);
+  });
 }
 
 function userFeatures(route: CurrentRoute): void {

@@ -1,4 +1,4 @@
-import { mkdtempSync } from "node:fs";
+import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import {
@@ -35,13 +35,18 @@ export async function startCluster(
   commitTimeout = "30s",
 ): Promise<LocalCluster> {
   const ids = [...members, ...others];
+  const directory = mkdtempSync(path.join(tmpdir(), "routes-"));
+  const imports = path.join(directory, "import");
+  mkdirSync(imports);
+  writeFileSync(path.join(imports, "cities.csv"), "name\nOslo\nBern\nLima\n");
   const cluster = new LocalCluster({
     topology,
     addresses: await loopbackAddresses(ids),
-    directory: mkdtempSync(path.join(tmpdir(), "routes-")),
+    directory,
     environment: () => ({
       ...ALL_PROTOCOLS,
       NORNICDB_AUTH: ROOT_USER.join(":"),
+      NORNICDB_IMPORT_DIR: imports,
       // The long timeouts keep a loaded machine from failing a write or changing the leader.
       NORNICDB_CLUSTER_RAFT_COMMIT_TIMEOUT: commitTimeout,
       ...(topology.mode !== "ha_standby" && { NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "4s" }),

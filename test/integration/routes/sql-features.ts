@@ -1,4 +1,8 @@
-import { expect, it } from "vitest";
+import { Readable } from "node:stream";
+import { text } from "node:stream/consumers";
+import { pipeline } from "node:stream/promises";
+import postgres from "postgres";
+import { expect, it, onTestFinished } from "vitest";
 import { until } from "../../harness/until.js";
 import { sqlClient } from "../../harness/users.js";
 import { type CurrentRoute, clientsOf, ROOT_USER, unique } from "./route.js";
@@ -6,8 +10,8 @@ import { type CurrentRoute, clientsOf, ROOT_USER, unique } from "./route.js";
 async function connect(node: { readonly url: string }) {
   const { client, error } = await sqlClient(node, ...ROOT_USER);
   await client.query("SET default_transaction_read_only = off");
-  const rows = async (text: string, values: unknown[] = []) =>
-    (await client.query({ text, values, rowMode: "array" })).rows;
+  const rows = async (statement: string, values: unknown[] = []) =>
+    (await client.query({ text: statement, values, rowMode: "array" })).rows;
   const pid = (await rows("SELECT pg_backend_pid()"))[0]?.[0];
   return { client, error, rows, pid };
 }
@@ -34,6 +38,28 @@ export function sqlFeatures(route: CurrentRoute): void {
     await rows(`LISTEN ${table}`);
     await (await connect(route().other)).rows(`NOTIFY ${table}, 'hello'`);
     expect(await notified).toMatchObject({ payload: "hello" });
+  });
+
+  it("SQL: COPY in both directions", async () => {
+    const { host, port } = (await connect(route())).client;
+    const [user, password] = ROOT_USER;
+    const sql = postgres({ host, port, user, password, max: 1 });
+    onTestFinished(() => sql.end());
+    await sql`SET default_transaction_read_only = off`;
+    const table = sql(unique("t"));
+    const create = sql`CREATE TABLE ${table} (id int PRIMARY KEY, v text)`;
+    if (!route().hasTables) return expect(create).rejects.toMatchObject({ code: "0A000" });
+    await create;
+    const lines = "1\ta\n2\t\\N\n";
+    await pipeline(Readable.from([lines]), await sql`COPY ${table} FROM STDIN`.writable());
+    expect(await text(await sql`COPY ${table} TO STDOUT`.readable())).toBe(lines);
+  });
+
+  it("SQL: privilege functions answer for the user", async () => {
+    const { rows } = await connect(route());
+    expect(await rows("SELECT has_table_privilege('nodes', 'SELECT')")).toEqual([[true]]);
+    const missing = rows("SELECT has_table_privilege('missing', 'SELECT')");
+    await expect(missing).rejects.toMatchObject({ code: "42P01" });
   });
 
   it("SQL: a view of the graph shows its nodes", async () => {
