@@ -23,6 +23,8 @@ export interface Branch {
 export interface Split {
   readonly core: Pattern;
   readonly branches: readonly Branch[];
+  /** Several branches expand the same relationships for one input row. */
+  readonly repeatsExpansions: boolean;
 }
 
 /** The ways to split a pattern at an OR, so that a disjunct can use an index. */
@@ -52,7 +54,8 @@ export function splits(pattern: Pattern): readonly Split[] {
         test: firstTrue(earlier, own),
       };
     });
-    return { core, branches };
+    const isGuarded = disjuncts(predicate).some((one) => conjuncts(one).some(isOuter));
+    return { core, branches, repeatsExpansions: core.connections.length > 0 && !isGuarded };
   });
 }
 

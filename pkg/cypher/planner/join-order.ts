@@ -6,6 +6,7 @@ import { hashJoins } from "./hash-joins.js";
 import { expansions, openNodes, scans, seeks } from "./moves.js";
 import { PartialPlan, type PlanningContext, QueryGraph } from "./partial-plan.js";
 import type { Pattern, Pipeline, Step } from "./plan.js";
+import { isSargable } from "./seeks.js";
 
 /** First moves whose plans are completed and compared. */
 const STARTS_MAX = 6;
@@ -13,6 +14,8 @@ const STARTS_MAX = 6;
 const ESTIMATE_ERROR = 2;
 /** Among such plans, one whose first move costs this many times less is preferred. */
 const CHEAPER_START = 5;
+/** A union that repeats expansions also repeats their errors, so it must be this many times cheaper. */
+const UNION_GAIN_MIN = 1.25;
 
 /** The steps that match a pattern, with their cost and rows for all input rows. */
 export type PatternPlan = Pick<PartialPlan, "steps" | "cost" | "rows">;
@@ -23,7 +26,11 @@ export function planPattern(pattern: Pattern, context: PlanningContext): Pattern
   // A union of two seeks cannot be cheaper than this.
   const isCheap = whole.cost <= 2 * COST.seek * context.rows;
   if (isCheap || !context.usesUnions) return whole;
-  return cheapest([whole, ...splits(pattern).map((one) => planUnion(pattern, one, context))]);
+  const unions = splits(pattern).flatMap((split) => {
+    const union = planUnion(pattern, split, context);
+    return split.repeatsExpansions && UNION_GAIN_MIN * union.cost > whole.cost ? [] : union;
+  });
+  return cheapest([whole, ...unions]);
 }
 
 /**
@@ -126,10 +133,18 @@ function complete(partial: PartialPlan, context: PlanningContext): PartialPlan {
 /** Every row that a move leaves costs at least one further step. */
 const score = ({ cost, rows }: PartialPlan): number => cost + rows * COST.expansion;
 
-/** The connections that a plan can expand next. A dead end has fewer, and is best expanded last. */
-const choices = (plan: PartialPlan): number =>
-  plan.connections.filter(({ from, to }) => plan.isKnown(from.slot) || plan.isKnown(to.slot))
-    .length;
+/**
+ * The connections that a plan can expand next, and the predicates by which it can join. A dead end has
+ * fewer, and is best expanded last.
+ */
+function choices(plan: PartialPlan): number {
+  const isKnown = (slot: number): boolean => plan.isKnown(slot);
+  const next = plan.connections.filter(({ from, to }) => isKnown(from.slot) || isKnown(to.slot));
+  const joins = plan.predicates.filter(
+    (one) => isSargable(one) && plan.graph.needs(one).some(isKnown),
+  );
+  return next.length + joins.length;
+}
 
 function ranked(plans: PartialPlan[], { model }: PlanningContext): PartialPlan[] {
   if (!model.uses("join-order")) return plans;

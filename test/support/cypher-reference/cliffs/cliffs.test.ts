@@ -21,8 +21,6 @@ const TRIVIAL_WORK = 2 * SIZE;
 /** A pair is discarded if both of its statements take more work, as two steps through the hub do. */
 const WORK_MAX = 100 * SIZE;
 const ADDED_INDEXES = "added indexes";
-/** Pairs that still differ: one plan meets an empty intermediate result earlier than the other. */
-const KNOWN_CLIFFS: ReadonlySet<number> = new Set([1538, 3472]);
 
 const indexed = sampleGraph(SIZE).graph;
 const unindexed = sampleGraph(SIZE, { hasSchema: false }).graph;
@@ -78,7 +76,6 @@ function findCliffs(pairs: number, cliffsMax: number, disabledRules: RuleName[] 
     const limit = Math.max(TRIVIAL_WORK, RATIO_MAX * least);
     const [one, other] = first.map((known, at) => known ?? measure(at, limit));
     if (one && other) expect(other.rows, texts.join("\n\n")).toEqual(one.rows);
-    if (KNOWN_CLIFFS.has(seed)) continue;
     // An index may save any amount of work.
     if ((isIndexPair ? [other] : [one, other]).every((side) => side && side.work <= limit))
       continue;
