@@ -62,10 +62,13 @@ function withoutVariables(call: AggregateCall, bound: readonly number[]): Aggreg
 }
 
 function relationshipsOf(step: Step): readonly Relationship[] {
-  if (step.op === "hash-join") {
+  // All branches of a union match the same relationships.
+  const nested =
+    step.op === "hash-join" ? step.build : step.op === "disjunction" ? step.parts[0] : undefined;
+  if (nested !== undefined) {
     const isKept = ({ edge, from, to }: Relationship): boolean =>
-      [edge, from, to].every((variable) => step.build.outputs.includes(variable));
-    return step.build.steps.flatMap(relationshipsOf).filter(isKept);
+      [edge, from, to].every((variable) => nested.outputs.includes(variable));
+    return nested.steps.flatMap(relationshipsOf).filter(isKept);
   }
   if (step.op === "intersect") return [step.first.relationship, step.second.relationship];
   const isSingle =

@@ -1,6 +1,9 @@
-import type { Expr, Pattern, Pipeline, Relationship } from "../planner/plan.js";
+import type { Expr, ExprOf, Pattern, Pipeline, Relationship } from "../planner/plan.js";
+import { isEntity } from "../planner/seeks.js";
+import { disjuncts } from "../planner/traversal.js";
+import { LIST } from "../types.js";
 
-/** Gives joined MATCH clauses the predicates that one clause would have, which later rules recognize. */
+/** Gives equivalent predicates of a pattern one form, which later rules recognize. */
 export function normalizePatterns(pipeline: Pipeline): Pipeline {
   const steps = pipeline.steps.map((step) => {
     if (step.op !== "match") return step;
@@ -17,6 +20,15 @@ function normalized(predicate: Expr, { binds, nodes, connections }: Pattern): Ex
     return nodes.some((node) => node === predicate.operand && binds.includes(node))
       ? []
       : [predicate];
+  if (predicate.kind === "disjoint") {
+    const [left, right] = [predicate.left, predicate.right].map((edge) =>
+      connections.find(
+        (one): one is Relationship => one.kind === "relationship" && one.edge === edge,
+      ),
+    );
+    return left && right && differInType(left, right) ? [] : [predicate];
+  }
+  if (predicate.kind === "binary" && predicate.operator === "OR") return [asMembership(predicate)];
   if (predicate.kind !== "binary" || predicate.operator !== "<>") return [predicate];
   const [left, right] = [predicate.left, predicate.right].map((side) =>
     connections.find(
@@ -25,7 +37,33 @@ function normalized(predicate: Expr, { binds, nodes, connections }: Pattern): Ex
     ),
   );
   if (left === undefined || right === undefined || left === right) return [predicate];
-  if (left.types?.every((type) => right.types?.includes(type) === false)) return [];
+  if (differInType(left, right)) return [];
   const { type, at } = predicate;
   return [{ kind: "disjoint", left: left.edge, right: right.edge, type, at }];
+}
+
+const differInType = (one: Relationship, other: Relationship): boolean =>
+  one.types?.every((type) => other.types?.includes(type) === false) === true;
+
+/** Turns `n.k = 1 OR n.k = $v` into `n.k IN [1, $v]`, and returns any other predicate as it is. */
+function asMembership(predicate: ExprOf<"binary">): Expr {
+  const items: Expr[] = [];
+  let tested: ExprOf<"property"> | undefined;
+  for (const part of disjuncts(predicate)) {
+    if (part.kind !== "binary" || part.operator !== "=") return predicate;
+    const { left, right } = part;
+    if (left.kind !== "property" || !isEntity(left.target)) return predicate;
+    tested ??= left;
+    if (left.target !== tested.target || left.key !== tested.key) return predicate;
+    if (right.kind !== "literal" && right.kind !== "parameter") return predicate;
+    items.push(right);
+  }
+  if (tested === undefined) return predicate;
+  const { type, at } = predicate;
+  const values = items.flatMap((one) => (one.kind === "literal" ? [one.value] : []));
+  const right: Expr =
+    values.length === items.length
+      ? { kind: "literal", value: values, type: LIST, at }
+      : { kind: "list", items, type: LIST, at };
+  return { kind: "binary", operator: "IN", left: tested, right, type, at };
 }

@@ -17,7 +17,7 @@ import { normalizePatterns } from "./normalize-patterns.js";
 import { pathLength } from "./path-length.js";
 import { pathPredicates } from "./path-predicates.js";
 import { planMatches } from "./plan-matches.js";
-import { pruneVariables } from "./prune-variables.js";
+import { pruneUnusedPaths, pruneVariables } from "./prune-variables.js";
 import { pruningExpand } from "./pruning-expand.js";
 import { pushPredicates } from "./push-predicates.js";
 import { relationshipTypes } from "./relationship-types.js";
@@ -33,6 +33,7 @@ export const LOGICAL_RULES = {
   "push-predicates": pushPredicates,
   "single-hop-groups": singleHopGroups,
   "path-predicates": pathPredicates,
+  "prune-variables": pruneUnusedPaths,
   "merge-matches": mergeMatches,
   "relationship-types": relationshipTypes,
   "normalize-patterns": normalizePatterns,

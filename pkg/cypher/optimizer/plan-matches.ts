@@ -3,14 +3,14 @@ import { estimateRows } from "../planner/cost-model.js";
 import { type PatternPlan, planInOrder, planPattern } from "../planner/join-order.js";
 import type { PlanningContext } from "../planner/partial-plan.js";
 import type { Pattern, Pipeline, Step } from "../planner/plan.js";
-import { contains, hasEffects, isVolatile, variablesIn } from "../planner/traversal.js";
+import { contains, hasEffects, isVolatile, lastUses, variablesIn } from "../planner/traversal.js";
 import { withUnwindFirst } from "./hoist-unwind.js";
 import { wantedOrder } from "./index-order.js";
 
 /** A plain plan that is expected to win a race takes turns this many times as long. */
 const FAVORITE_SHARE = 4;
 
-export interface MatchOptions extends Omit<PlanningContext, "rows"> {
+export interface MatchOptions extends Omit<PlanningContext, "rows" | "isReadLater"> {
   readonly usesIndexOrder: boolean;
 }
 
@@ -18,6 +18,7 @@ export interface MatchOptions extends Omit<PlanningContext, "rows"> {
 export function planMatches(pipeline: Pipeline, options: MatchOptions): Pipeline {
   const given = [...pipeline.steps];
   const varying = new Set(options.varying);
+  const lastUse = lastUses(pipeline);
   const steps: Step[] = [];
   let rows = 1;
   const append = (added: readonly Step[]): void => {
@@ -33,7 +34,8 @@ export function planMatches(pipeline: Pipeline, options: MatchOptions): Pipeline
       append([step]);
       continue;
     }
-    const context = { ...options, varying, rows: Math.max(1, rows) };
+    const isReadLater = (slot: number): boolean => (lastUse.get(slot) ?? 0) > at;
+    const context = { ...options, varying, isReadLater, rows: Math.max(1, rows) };
     const plain = planPattern(step.pattern, context);
     const hoisted =
       options.model.uses("hoist-unwind") && withUnwindFirst(given, at, plain, context);

@@ -1,8 +1,27 @@
 import type { Pipeline, Step, Variable } from "../planner/plan.js";
-import { variablesIn } from "../planner/traversal.js";
+import { lastUses, variablesIn } from "../planner/traversal.js";
 import { isInfallible } from "./infallible.js";
 
-/** Drops projections that nothing reads, such as named paths, and outputs that nothing needs. */
+/** Drops the named paths that nothing reads, so that they do not restrict the planner. */
+export function pruneUnusedPaths(pipeline: Pipeline): Pipeline {
+  if (!pipeline.steps.some((step) => step.op === "match" && step.pattern.paths.length > 0))
+    return pipeline;
+  const lastUse = lastUses(pipeline);
+  const steps = pipeline.steps.map((step, at): Step => {
+    if (step.op !== "match") return step;
+    const { pattern } = step;
+    const inside = variablesIn([pattern.connections, pattern.predicates]);
+    const unused = pattern.paths
+      .map(({ variable }) => variable.slot)
+      .filter((slot) => !inside.has(slot) && lastUse.get(slot) === at);
+    const paths = pattern.paths.filter(({ variable }) => !unused.includes(variable.slot));
+    const binds = pattern.binds.filter(({ slot }) => !unused.includes(slot));
+    return { ...step, pattern: { ...pattern, paths, binds } };
+  });
+  return { ...pipeline, steps };
+}
+
+/** Drops projections that nothing reads, and outputs that nothing needs. */
 export function pruneVariables(pipeline: Pipeline): Pipeline {
   const used = new Set(pipeline.outputs.map(({ slot }) => slot));
   const isUsed = ({ slot }: Variable): boolean => used.has(slot);
@@ -27,18 +46,16 @@ function prune(step: Step, isUsed: (variable: Variable) => boolean): Step {
       };
     case "optional":
       return { ...step, body: { ...step.body, outputs: step.body.outputs.filter(isUsed) } };
-    case "disjunction":
+    case "disjunction": {
+      const ends = step.parts.flatMap((part) => usedEnds(part, isUsed));
+      const isKept = (one: Variable): boolean => isUsed(one) || ends.includes(one);
       return {
         ...step,
-        parts: step.parts.map((part) => ({ ...part, outputs: part.outputs.filter(isUsed) })),
+        parts: step.parts.map((part) => ({ ...part, outputs: part.outputs.filter(isKept) })),
       };
+    }
     case "hash-join": {
-      // A later step may exclude a relationship by its ends.
-      const ends = step.build.steps.flatMap((own) =>
-        own.op === "expand" && isUsed(own.relationship.edge)
-          ? [own.relationship.from, own.relationship.to]
-          : [],
-      );
+      const ends = usedEnds(step.build, isUsed);
       const outputs = step.build.outputs.filter(
         (one) => isUsed(one) || ends.includes(one) || variablesIn(step.buildKeys).has(one.slot),
       );
@@ -47,4 +64,13 @@ function prune(step: Step, isUsed: (variable: Variable) => boolean): Step {
     default:
       return step;
   }
+}
+
+/** A later step may exclude a relationship by its ends. */
+function usedEnds({ steps }: Pipeline, isUsed: (variable: Variable) => boolean): Variable[] {
+  return steps.flatMap((own) =>
+    own.op === "expand" && isUsed(own.relationship.edge)
+      ? [own.relationship.from, own.relationship.to]
+      : [],
+  );
 }

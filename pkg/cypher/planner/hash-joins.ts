@@ -7,14 +7,20 @@ import { isVolatile, slotsIn } from "./traversal.js";
 
 /** A larger table could exceed the memory of a statement, which a scan or an automatic index cannot. */
 const KEPT_ROWS_MAX = 200_000;
+/** A seek discards rows before they are expanded, so it is the safer one of two similar plans. */
+const GAIN_OVER_SEEK_MIN = 1.25;
 
 type Component = Pick<Pattern, "nodes" | "connections">;
 
-/** Joins each unconnected part of the pattern that equalities relate to the bound variables. */
+/**
+ * Joins each unconnected part of the pattern that equalities relate to the bound variables.
+ * @param indexed - the predicates that a seek could answer instead
+ */
 export function hashJoins(
   plan: PartialPlan,
   context: PlanningContext,
   planPart: (part: Pattern) => Pick<PartialPlan, "steps" | "cost" | "rows">,
+  indexed: readonly Expr[],
 ): PartialPlan[] {
   const { model, varying, runs } = context;
   const isConstant = (slot: number): boolean => !plan.graph.binds(slot) && !varying.has(slot);
@@ -47,7 +53,8 @@ export function hashJoins(
     const build: Pipeline = { kind: "pipeline", steps: built.steps, outputs: part.binds };
     const next = plan.copy();
     next.take(part);
-    next.cost += (built.cost + built.rows * COST.hashedRow) / runs;
+    const caution = counted.some((one) => indexed.includes(one)) ? GAIN_OVER_SEEK_MIN : 1;
+    next.cost += (caution * built.cost + built.rows * COST.hashedRow) / runs;
     const rows = Math.min(
       counted.reduce((matching, one) => matching * plan.graph.selectivity(one), built.rows),
       Math.sqrt(built.rows),

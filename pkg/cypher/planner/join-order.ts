@@ -10,12 +10,16 @@ import { isSargable } from "./seeks.js";
 
 /** First moves whose plans are completed and compared. */
 const STARTS_MAX = 6;
+/** Later moves of a plan at which a second choice is completed too. */
+const FORKS_MAX = 2;
+/** A move multiplies the rows if it leaves more than this many for each. */
+const MULTIPLYING = 1.5;
 /** Estimated costs within this ratio count as equal. */
 const ESTIMATE_ERROR = 2;
 /** Among such plans, one whose first move costs this many times less is preferred. */
 const CHEAPER_START = 5;
 /** A union that repeats expansions also repeats their errors, so it must be this many times cheaper. */
-const UNION_GAIN_MIN = 1.25;
+const UNION_GAIN_MIN = 1.1;
 
 /** The steps that match a pattern, with their cost and rows for all input rows. */
 export type PatternPlan = Pick<PartialPlan, "steps" | "cost" | "rows">;
@@ -76,8 +80,11 @@ function planJoins(pattern: Pattern, context: PlanningContext): PartialPlan {
   if (firsts.length === 0) return complete(empty, context);
   const scores = firsts.map(score);
   const isSelective = firsts.map(selectsRows);
+  const isJoin = firsts.map(({ steps }) => steps.some(({ op }) => op === "hash-join"));
   const plans = firsts.map((plan) => complete(plan, context));
   const best = cheapest(plans);
+  // A join is a whole plan and not one move, so its cost says nothing about its start.
+  if (isJoin[plans.indexOf(best)]) return best;
   // The cost of the first move is the most certain, and if it finds nothing, no other cost arises.
   const isSafer = (plan: PartialPlan, at: number): boolean =>
     isSelective[at] === true &&
@@ -116,18 +123,38 @@ function planUnion(
   return complete(plan, { ...context, usesUnions: false });
 }
 
-function complete(partial: PartialPlan, context: PlanningContext): PartialPlan {
+function complete(partial: PartialPlan, context: PlanningContext, forks = FORKS_MAX): PartialPlan {
   let plan = partial;
   while (plan.connections.length > 0 || openNodes(plan).length > 0) {
-    const [next] = ranked(successors(plan, context, false), context);
+    const moves = ranked(successors(plan, context, false), context);
+    const [next] = moves;
     if (next === undefined) {
       const message =
         "A predicate inside a quantified pattern depends on that pattern's own result: move it to WHERE";
       throw syntaxError("UnexpectedSyntax", message);
     }
+    const other = forks > 0 ? secondChoice(plan, next, moves) : undefined;
+    if (other !== undefined)
+      return cheapest([next, other].map((one) => complete(one, context, forks - 1)));
     plan = next;
   }
   return plan.finish();
+}
+
+/**
+ * A Cartesian product or a dead end can look cheapest, and yet multiply all the work that remains.
+ * @returns the best expansion that is neither, if the first choice is one
+ */
+function secondChoice(
+  plan: PartialPlan,
+  first: PartialPlan,
+  moves: readonly PartialPlan[],
+): PartialPlan | undefined {
+  if (first.rows <= MULTIPLYING * plan.rows) return undefined;
+  const expanded = moves.filter(({ connections }) => connections.length < plan.connections.length);
+  if (!expanded.includes(first)) return expanded[0];
+  const isDeadEnd = (one: PartialPlan): boolean => choices(one) < choices(plan);
+  return isDeadEnd(first) ? expanded.find((one) => !isDeadEnd(one)) : undefined;
 }
 
 /** Every row that a move leaves costs at least one further step. */
@@ -146,9 +173,15 @@ function choices(plan: PartialPlan): number {
   return next.length + joins.length;
 }
 
-function ranked(plans: PartialPlan[], { model }: PlanningContext): PartialPlan[] {
+function ranked(plans: PartialPlan[], { model, isReadLater }: PlanningContext): PartialPlan[] {
   if (!model.uses("join-order")) return plans;
-  return plans.sort((one, other) => score(one) - score(other) || choices(other) - choices(one));
+  // A last expansion whose variables nothing reads may only have to be counted.
+  const results = (plan: PartialPlan): number =>
+    plan.graph.pattern.binds.filter(({ slot }) => plan.isKnown(slot) && isReadLater(slot)).length;
+  return plans.sort(
+    (one, other) =>
+      score(one) - score(other) || choices(other) - choices(one) || results(other) - results(one),
+  );
 }
 
 const applied = (plan: PartialPlan, moves: readonly Move[]): PartialPlan[] =>
@@ -160,11 +193,20 @@ function successors(plan: PartialPlan, context: PlanningContext, isStart: boolea
   const continuing = expansions(plan, model);
   const endpoints = continuing.find(({ step }) => step.op === "endpoints");
   if (endpoints !== undefined) return applied(plan, [endpoints]);
-  const found = applied(plan, [...continuing, ...seeks(plan, model)]);
+  const lookups = seeks(plan, model);
+  const found = applied(plan, [...continuing, ...lookups]);
   if (continuing.length > 0) return found;
   const planPart = (part: Pattern): PatternPlan =>
-    planPattern(part, { ...context, rows: 1, runs: 1, varying: new Set(), keepsTables: false });
+    planPattern(part, {
+      ...context,
+      rows: 1,
+      runs: 1,
+      varying: new Set(),
+      keepsTables: false,
+      isJoined: true,
+    });
   const canJoin = context.usesHashJoins && (!isStart || context.varying.size > 0);
-  const joins = canJoin ? hashJoins(plan, context, planPart) : [];
+  const indexed = lookups.flatMap(({ counted = [] }) => counted);
+  const joins = canJoin ? hashJoins(plan, context, planPart, indexed) : [];
   return [...found, ...applied(plan, scans(plan, model)), ...joins];
 }

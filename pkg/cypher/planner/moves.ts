@@ -109,9 +109,12 @@ function scannedShare({ steps, rows }: PartialPlan, node: Variable): number {
 }
 
 /** A scan of all nodes also yields those that are not at the end of any relationship. */
-function likelyLabels({ graph, steps }: PartialPlan, node: Variable): LabelSets {
+function likelyLabels({ graph, steps, connections }: PartialPlan, node: Variable): LabelSets {
   const isScanned = steps.some((step) => step.op === "node-scan" && step.node === node);
-  return isScanned ? graph.knownLabels(node) : graph.likelyLabels(node);
+  const isExpanded = graph.pattern.connections.some(
+    (one) => (one.from === node || one.to === node) && !connections.includes(one),
+  );
+  return isScanned && !isExpanded ? graph.knownLabels(node) : graph.likelyLabels(node);
 }
 
 function endPredicates(plan: PartialPlan, end: Variable, isKnown: boolean): readonly Expr[] {

@@ -1,6 +1,6 @@
 import type { Move, Target } from "./access-paths.js";
 import { COST, type CostModel, type LabelSets, selectivity } from "./cost-model.js";
-import type { Assignment, Connection, Expr, Pattern, Step, Variable } from "./plan.js";
+import type { Assignment, Connection, Expr, Pattern, Seek, Step, Variable } from "./plan.js";
 import { sampledSelectivity } from "./sampled-selectivity.js";
 import { requiredLabels, type Sargable, seeksOf } from "./seeks.js";
 import { isVolatile, slotsIn, variablesIn } from "./traversal.js";
@@ -18,6 +18,10 @@ export interface PlanningContext {
   readonly varying: ReadonlySet<number>;
   /** A hash table that depends on no varying slot stays valid for all runs. */
   readonly keepsTables: boolean;
+  /** Whether the steps after the pattern read a slot. */
+  readonly isReadLater: (slot: number) => boolean;
+  /** The pattern is the build side of a hash join. */
+  readonly isJoined?: boolean;
   readonly usesUnions: boolean;
   readonly usesHashJoins: boolean;
 }
@@ -94,9 +98,9 @@ export class QueryGraph {
 
   /** The share of rows that a predicate keeps. Values are sampled only if there is a join order to choose. */
   selectivity(predicate: Expr): number {
-    const { model } = this.#context;
-    if (this.pattern.nodes.length < 2 || !model.uses("value-statistics"))
-      return selectivity(predicate);
+    const { model, isJoined } = this.#context;
+    const hasChoice = isJoined === true || this.pattern.nodes.length > 1;
+    if (!hasChoice || !model.uses("value-statistics")) return selectivity(predicate);
     let share = this.#selectivities.get(predicate);
     if (share === undefined) {
       share = sampledSelectivity(predicate, ({ target, key }) =>
@@ -105,6 +109,15 @@ export class QueryGraph {
       this.#selectivities.set(predicate, share);
     }
     return share;
+  }
+
+  /** A list or range is assumed to contain the value that another predicate gives its property. */
+  isImplied(predicate: Expr, others: readonly Expr[]): boolean {
+    const [own] = this.seeks(predicate).all;
+    if (own?.by !== "property" || own.how === "equal") return false;
+    const isFixed = ({ target, key, how }: Seek): boolean =>
+      target === own.target && key === own.key && how === "equal";
+    return others.some((other) => this.seeks(other).all.some(isFixed));
   }
 
   /** The ends of a connection that its inner predicates read, and so need before it starts. */
@@ -213,7 +226,8 @@ export class PartialPlan {
     this.predicates = this.predicates.filter((one) => !predicates.includes(one));
     this.cost += this.rows * predicates.length * COST.predicate;
     for (const one of predicates)
-      if (!counted.includes(one)) this.rows *= this.graph.selectivity(one);
+      if (!counted.includes(one) && !this.graph.isImplied(one, predicates))
+        this.rows *= this.graph.selectivity(one);
     this.#append({ op: "filter", predicates });
   }
 

@@ -101,3 +101,11 @@ export function forEachBackwards(
     for (const slot of variablesIn(steps[at] as object).keys()) used.add(slot);
   }
 }
+
+/** For each slot, the position of the last step that has it. The outputs follow the last step. */
+export function lastUses({ steps, outputs }: Pipeline): ReadonlyMap<number, number> {
+  const uses = new Map<number, number>();
+  for (const [at, part] of [...steps, outputs].entries())
+    for (const slot of variablesIn(part).keys()) uses.set(slot, at);
+  return uses;
+}

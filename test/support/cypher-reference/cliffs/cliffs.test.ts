@@ -57,13 +57,18 @@ function run(session: Session, text: string, limit: number): Measured | undefine
 }
 
 /** Compares pairs until there are enough, or enough cliffs. @returns a report for each cliff */
-function findCliffs(pairs: number, cliffsMax: number, disabledRules: RuleName[] = []): string[] {
+function findCliffs(
+  pairs: number,
+  cliffsMax: number,
+  disabledRules: RuleName[] = [],
+  firstSeed = FIRST_SEED,
+): string[] {
   const sessionOn = (graph: typeof indexed) =>
     new Session(new CypherEngine({ disabledRules }), graph);
   const withIndexes = sessionOn(indexed);
   const withoutIndexes = sessionOn(unindexed);
   const cliffs: string[] = [];
-  for (let seed = FIRST_SEED, done = 0; done < pairs && cliffs.length < cliffsMax; seed += 1) {
+  for (let seed = firstSeed, done = 0; done < pairs && cliffs.length < cliffsMax; seed += 1) {
     const { name, texts } = generatePair(seed);
     const isIndexPair = name === ADDED_INDEXES;
     const session = seed % 4 === 0 ? withoutIndexes : withIndexes;
@@ -92,6 +97,12 @@ it("no rewrite that keeps the result of a statement changes its work more than 1
   const cliffs = findCliffs(PAIRS, 20);
   if (cliffs.length > 0) expect.fail(cliffs.join("\n\n"));
 });
+
+it.each([
+  1538, 2098, 3472, 3482, 5457, 5973, 6004, 21542, 22282, 23143, 25031, 25115, 27439, 29767,
+])("the pair of seed %i, which depends on a detail of the join order, has no cliff", (seed) =>
+  expect(findCliffs(1, 1, [], seed)).toEqual([]),
+);
 
 it.each<RuleName>(["join-order", "push-predicates", "merge-matches"])(
   "finds a cliff without %s",
