@@ -55,7 +55,8 @@ class JsonRows implements RowWriter {
   }
 
   add(row: readonly Value[]): void {
-    const text = JSON.stringify(row.map((value) => toJson(value, this.#face)));
+    const format = this.#face === "exact" ? "exact" : "result";
+    const text = JSON.stringify(row.map((value) => toJson(value, format)));
     this.#texts.push(text);
     this.#size += text.length;
     this.#ends.push(this.#size);

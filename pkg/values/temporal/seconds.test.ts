@@ -24,7 +24,8 @@ it.each([
   const value = parseTemporal(kind, shown);
   expect(scalarToString(value)).toBe(shown);
   expect(add("at ", value)).toBe(`at ${shown}`);
-  expect(toJson(value, "readable")).toBe(shown);
+  expect(toJson(value, "result")).toBe(shown);
+  expect(toJson(value, "readable")).toBe(stored);
   expect(JSON.stringify(value)).toBe(`"${shown}"`);
   expect(toStored(value)).toEqual({ [`$${kind}`]: stored });
   expect(groupingKey(value)).toBe(`\u0001${kind}${stored.length}:${stored}`);
