@@ -9,7 +9,7 @@ import type { Scope, Source, Type } from "./source.js";
 
 const named = (name: string): Labels => ({ kind: "name", name });
 
-/** Single relationships `r1`, `r2` and so on between some nodes, and perhaps a predicate. */
+/** Single relationships `hop1`, `hop2` and so on between some nodes, and perhaps a predicate. */
 function hops(
   source: Source,
   nodes: readonly string[],
@@ -28,7 +28,7 @@ function hops(
       [2, () => ({ kind: "|", left: named("R"), right: named("S") })],
     );
     const direction = source.pick(["out", "in", "both"]);
-    const relationship = { variable: `r${at + 1}`, labels, direction };
+    const relationship = { variable: `hop${at + 1}`, labels, direction };
     scope.set(relationship.variable, "relationship");
     return { link: { kind: "single", relationship } as const, node };
   });
