@@ -9,18 +9,21 @@ export function compileLimit(step: StepOf<"limit">, c: Compiler): Operator {
   return (input, run) => {
     let skip = 0;
     let rest: number | undefined;
+    let hasRead = false;
     return {
       open() {
         rest = undefined;
+        hasRead = false;
         input.open();
       },
       next() {
-        if (rest === 0 && !step.isExhaustive) return END;
-        // Even LIMIT 0 asks for one row, so that the writes before it happen.
+        // Even LIMIT 0 waits for one row, also across pauses, so that the writes before it happen.
+        if (rest === 0 && hasRead && !step.isExhaustive) return END;
         if (rest === undefined) [skip, rest] = [skipOf?.(run) ?? 0, limitOf?.(run) ?? Infinity];
         for (;;) {
           const signal = input.next();
           if (signal !== ROW) return signal;
+          hasRead = true;
           if (rest === 0 && !step.isExhaustive) return END;
           if (skip > 0) skip -= 1;
           else if (rest > 0) {
