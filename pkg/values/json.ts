@@ -1,7 +1,6 @@
 import type { JsonObject, JsonValue } from "../base/index.js";
 import { Float, toNumber } from "./numbers.js";
 import { fromStored, setOwn, toStored } from "./stored.js";
-import { withSeconds } from "./temporal/instants.js";
 import {
   type EdgeValue,
   isList,
@@ -19,13 +18,7 @@ import {
  */
 export type JsonFormat = "readable" | "exact";
 
-/**
- * `result` is `readable` with the zero seconds of a time, as in the results of Neo4j. Stored properties
- * keep the text with which the releases returned them.
- */
-type OutputFormat = JsonFormat | "result";
-
-export function toJson(value: Value, format: OutputFormat): JsonValue {
+export function toJson(value: Value, format: JsonFormat): JsonValue {
   if (value === null || typeof value === "string" || typeof value === "boolean") return value;
   if (isList(value)) return value.map((item) => toJson(item, format));
   if (isMap(value)) return mapToJson(value, format);
@@ -34,29 +27,29 @@ export function toJson(value: Value, format: OutputFormat): JsonValue {
     if (value.kind === "edge") return wrapEntity("$edge", edgeToJson(value, format), format);
     if (value.kind === "path") return wrapEntity("$path", pathToJson(value, format), format);
   }
-  return format === "exact" ? toStored(value) : readable(value, format);
+  return format === "exact" ? toStored(value) : readable(value);
 }
 
-function mapToJson(map: ValueMap, format: OutputFormat): JsonObject {
+function mapToJson(map: ValueMap, format: JsonFormat): JsonObject {
   const json: Record<string, JsonValue> = {};
   for (const [key, item] of map)
     setOwn(json, format === "exact" && key.startsWith("$") ? `$${key}` : key, toJson(item, format));
   return json;
 }
 
-const wrapEntity = (tag: string, content: JsonObject, format: OutputFormat): JsonObject =>
+const wrapEntity = (tag: string, content: JsonObject, format: JsonFormat): JsonObject =>
   format === "exact" ? { [tag]: content } : content;
 
-function nodeToJson({ id, labels, properties }: NodeValue, format: OutputFormat): JsonObject {
+function nodeToJson({ id, labels, properties }: NodeValue, format: JsonFormat): JsonObject {
   return { id, labels, properties: mapToJson(properties, format) };
 }
 
-function edgeToJson(edge: EdgeValue, format: OutputFormat): JsonObject {
+function edgeToJson(edge: EdgeValue, format: JsonFormat): JsonObject {
   const { id, from, to, type } = edge;
   return { id, from, to, type, properties: mapToJson(edge.properties, format) };
 }
 
-function pathToJson({ nodes, edges }: PathValue, format: OutputFormat): JsonObject {
+function pathToJson({ nodes, edges }: PathValue, format: JsonFormat): JsonObject {
   return {
     nodes: nodes.map((node) => nodeToJson(node, format)),
     edges: edges.map((edge) => edgeToJson(edge, format)),
@@ -64,7 +57,7 @@ function pathToJson({ nodes, edges }: PathValue, format: OutputFormat): JsonObje
 }
 
 /** Converts a number, byte array, point or temporal value to plain JSON. */
-function readable(value: Exclude<Value, null | boolean | string>, format: OutputFormat): JsonValue {
+function readable(value: Exclude<Value, null | boolean | string>): JsonValue {
   if (typeof value === "bigint") return String(value);
   if (typeof value === "number" || value instanceof Float) {
     const number = toNumber(value);
@@ -75,7 +68,7 @@ function readable(value: Exclude<Value, null | boolean | string>, format: Output
     const { x, y, z, system } = value;
     return z === null ? { crs: system.name, x, y } : { crs: system.name, x, y, z };
   }
-  return format === "result" ? withSeconds(String(value)) : String(value);
+  return String(value);
 }
 
 /**
@@ -103,8 +96,7 @@ export function fromJson(json: JsonValue, format: JsonFormat, before: Value = nu
 function hasReadableForm(value: Value, json: JsonValue): boolean {
   if (isList(value) || isMap(value)) return false; // the caller compares their elements
   const shown = toJson(value, "readable");
-  if (shown === null || typeof shown !== "object")
-    return shown === json || toJson(value, "result") === json;
+  if (shown === null || typeof shown !== "object") return shown === json;
   if (json === null || typeof json !== "object" || Array.isArray(json)) return false;
   const [a, b] = [shown as JsonObject, json as JsonObject];
   const keys = Object.keys(a);

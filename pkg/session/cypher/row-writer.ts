@@ -55,8 +55,7 @@ class JsonRows implements RowWriter {
   }
 
   add(row: readonly Value[]): void {
-    const format = this.#face === "exact" ? "exact" : "result";
-    const text = JSON.stringify(row.map((value) => toJson(value, format)));
+    const text = JSON.stringify(row.map((value) => toJson(value, this.#face)));
     this.#texts.push(text);
     this.#size += text.length;
     this.#ends.push(this.#size);

@@ -36,8 +36,8 @@ function clockText(nanoOfDay: number): string {
 }
 
 /**
- * Adds the zero seconds that `toString` omits. That form is stored and hashed, so it cannot change;
- * text for users has seconds, as RFC 3339 requires, and so sorts chronologically.
+ * Adds the zero seconds that `toString` omits. That form is stored, hashed and returned as readable
+ * JSON, so it cannot change. Other text has seconds, as RFC 3339 requires, and so sorts chronologically.
  */
 export const withSeconds = (text: string): string =>
   text.replace(/^((?:[-+\d]+T)?\d\d:\d\d)(?=$|[Z+-])/, "$1:00");

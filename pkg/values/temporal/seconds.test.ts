@@ -24,10 +24,9 @@ it.each([
   const value = parseTemporal(kind, shown);
   expect(scalarToString(value)).toBe(shown);
   expect(add("at ", value)).toBe(`at ${shown}`);
-  expect(toJson(value, "result")).toBe(shown);
   expect(toJson(value, "readable")).toBe(stored);
   expect(JSON.stringify(value)).toBe(`"${shown}"`);
   expect(toStored(value)).toEqual({ [`$${kind}`]: stored });
   expect(groupingKey(value)).toBe(`\u0001${kind}${stored.length}:${stored}`);
-  for (const text of [stored, shown]) expect(fromJson(text, "readable", value)).toBe(value);
+  expect(fromJson(stored, "readable", value)).toBe(value);
 });
