@@ -117,20 +117,20 @@ export class NodeMemory {
     const reserved = gauge("nornicdb_memory_reserved_bytes", "Reserved memory, by use", ["use"]);
     for (const [use, ledger] of Object.entries(budgets.ledgers))
       reserved.set(ledgerBytes(ledger), { use });
-    if (requests === undefined) return;
-    const { plan, input, execution, output } = requests;
-    reserved.set(input.medium.bytes + input.large.bytes, { use: "input" });
-    reserved.set(output.medium.bytes + output.large.bytes, { use: "output" });
-    gauge("nornicdb_memory_budget_bytes", "The node's memory budget").set(plan.budgetBytes);
-    gauge("nornicdb_memory_waiting_requests", "Requests that wait for memory").set(
-      [execution, ...Object.values(input), ...Object.values(output)].reduce(
-        (sum, { waiting }) => sum + waiting,
-        0,
-      ),
+    gauge("nornicdb_memory_budget_bytes", "The node's memory budget; 0 if it has none").set(
+      requests?.plan.budgetBytes ?? 0,
     );
     gauge("nornicdb_memory_pressure", "1 while the process is close to its memory budget").set(
       Number(isUnderPressure(budgets)),
     );
+    const waiting = gauge("nornicdb_memory_waiting_requests", "Requests that wait for memory");
+    waiting.set(0);
+    if (requests === undefined) return;
+    const { input, execution, output } = requests;
+    reserved.set(input.medium.bytes + input.large.bytes, { use: "input" });
+    reserved.set(output.medium.bytes + output.large.bytes, { use: "output" });
+    const queues = [execution, ...Object.values(input), ...Object.values(output)];
+    waiting.set(queues.reduce((sum, queue) => sum + queue.waiting, 0));
   }
 
   close(): void {
