@@ -28,7 +28,8 @@ export function lagOf(state: RegionState, self: RegionId): ReadonlyMap<RegionId,
   const own = seqOf(view.have, self);
   const lags = [...view.known].map(([region, known]) => {
     const sender = senders.get(region);
-    const contained = Math.max(seqOf(known, self), seqOf(sender?.position ?? EMPTY_VECTOR, self));
+    const position = sender?.position ?? sender?.lastPosition ?? EMPTY_VECTOR;
+    const contained = Math.max(seqOf(known, self), seqOf(position, self));
     const oldest = marks.find(({ seq }) => seq > contained);
     const entries = own - contained;
     const ticks = entries === 0 || oldest === undefined ? 0 : now - oldest.at;

@@ -247,6 +247,27 @@ test("MR-39 lag is reported in changes and in ticks", () => {
   expect(node.lag()).toEqual({ entries: 2, ticks: 3, reason: null, state: "streaming" });
 });
 
+test.each(["failed", "unreachable"] as const)(
+  "MR-39 acknowledged changes do not count as lag after a request is %s",
+  (kind) => {
+    const node = CoreDriver.streaming({});
+    node.see({ have: vector({ eu: 4 }) });
+    node.loaded();
+    node.taken({ eu: 4 });
+    node.see({ have: vector({ eu: 8 }) });
+    node.loaded();
+    for (let failure = 0; failure < 2; failure += 1) {
+      const ticket = node.state.senders.get(US)?.inFlight[0]?.ticket as number;
+      if (kind === "failed") node.reply({ kind });
+      else node.input({ kind, region: US, ticket });
+      expect(node.lag()).toMatchObject({ entries: 4, state: "asking" });
+      while (sent(node.ticks(1)).length === 0);
+    }
+    node.input({ kind: "peer_changed", region: US, isRecovering: true });
+    expect(node.lag()).toMatchObject({ entries: 8 });
+  },
+);
+
 test("MR-41 a region is given up when its backlog exceeds the configured limit", () => {
   const node = CoreDriver.streaming({}, { keptChangesMax: 10 });
   expect(kinds(node.see({ have: vector({ eu: 10 }) }))).toEqual(["load"]);

@@ -204,10 +204,10 @@ export function onReply(
       // fast.
       setSender(turn, region, { failures: 0 });
       turn.effects.push({ kind: "retarget", region, leader: answer.leader });
-      backOff(turn, region, {});
+      retryLater(turn, region);
       return;
     case "failed":
-      backOff(turn, region, {});
+      retryLater(turn, region);
       return;
   }
 }
@@ -298,6 +298,7 @@ function backOff(turn: Turn, region: RegionId, change: Partial<Sender>): void {
   const pause = Math.min(backoffTicks * 2 ** Math.min(failures, 20), backoffTicksMax);
   setSender(turn, region, {
     position: null,
+    lastPosition: null,
     inFlight: [],
     loading: null,
     held: null,
@@ -307,10 +308,16 @@ function backOff(turn: Turn, region: RegionId, change: Partial<Sender>): void {
   });
 }
 
+/** Backs off after a failure that says nothing about the receiver's content. */
+function retryLater(turn: Turn, region: RegionId): void {
+  const { position, lastPosition } = senderOf(turn, region);
+  backOff(turn, region, { lastPosition: position ?? lastPosition });
+}
+
 export function onUnreachable(turn: Turn, region: RegionId, ticket: number): void {
   const sender = senderOf(turn, region);
   if (!sender.inFlight.some((message) => message.ticket === ticket)) return;
   if (sender.failures === 0) note(turn, "region_unreachable", region, "it does not answer");
   turn.effects.push({ kind: "retarget", region, leader: null });
-  backOff(turn, region, {});
+  retryLater(turn, region);
 }

@@ -29,6 +29,8 @@ export interface SentMessage {
 export interface Sender {
   /** The version vector that the receiver last reported; null if it must be requested first. */
   readonly position: Vector | null;
+  /** The last `position`, while requests fail without contradicting it. Used only to report lag. */
+  readonly lastPosition: Vector | null;
   /** The sequence number of the last change of this region that was sent to the receiver. */
   readonly next: number;
   readonly inFlight: readonly SentMessage[];
@@ -114,6 +116,7 @@ export const EMPTY_VECTOR: Vector = new Map();
 
 export const NEW_SENDER: Sender = {
   position: null,
+  lastPosition: null,
   next: 0,
   inFlight: [],
   loading: null,
