@@ -48,10 +48,13 @@ export interface SqlClient {
   close(): Promise<void>;
 }
 
-/** Every method throws `DatabaseError` for a failure of the node or of the connection. */
-export interface Database {
+export interface GraphWriter {
   /** Applies the operations atomically. */
   write(operations: readonly Operation[]): Promise<void>;
+}
+
+/** Every method throws `DatabaseError` for a failure of the node or of the connection. */
+export interface Database extends GraphWriter {
   /** Streams the result of a read-only statement. There is at least one batch. */
   read(statement: Statement, options: Omit<DumpOptions, "only">): AsyncIterable<QueryRows>;
   autocommit(statement: Statement): Promise<Counters>;

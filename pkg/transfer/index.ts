@@ -1,6 +1,7 @@
 /**
  * Import and export, for `nornicctl` and the library. Files are read and written on the client,
- * which reaches the node through the `Database` interface.
+ * which reaches the node through the `Database` interface. An offline import writes a new store
+ * instead, through `offline/offline-store.ts`.
  *
  * Algorithm: an import reads its input at least twice, first to find the bad rows and then to write
  * it in batches. Nodes and relationships get ids that depend only on the input, and are created on

@@ -11,7 +11,9 @@ export const TRANSFER_LIMITS = {
   /** Characters of one record, line or statement. */
   recordCharsMax: 32 * 1024 * 1024,
   /** Memory of a set of ids. The rest of the set is in a temporary file. */
-  keySetBytes: 16 * 1024 * 1024,
+  keySetBytes: 64 * 1024 * 1024,
+  /** The same for the local keys of the nodes in an offline import. */
+  nodeKeyBytes: 128 * 1024 * 1024,
   /** Bad rows that a result lists. All of them are passed to `onBadRow`. */
   listedBadRowsMax: 1_000,
   /** How long a request is retried while the cluster is unavailable. */

@@ -157,7 +157,7 @@ export function readIdentity(fileSystem: FileSystem, path: string): StoredIdenti
       "INVALID",
       `${path}, the node's identity file, is corrupt or from a newer version`,
       {
-        hint: "if nornicctl rejoin, snapshot restore or region revert was interrupted, run it again; otherwise restore the file from a backup, or restore the node: nornicctl snapshot restore FILE --force",
+        hint: "if nornicctl import, rejoin, snapshot restore or region revert was interrupted, run it again; otherwise restore the file from a backup, or restore the node: nornicctl snapshot restore FILE --force",
       },
       { cause },
     );

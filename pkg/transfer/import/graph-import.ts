@@ -87,7 +87,7 @@ async function createSchema(run: ImportRun, { file, line, operation }: SchemaRec
   try {
     if (!run.options.dryRun) {
       run.mayHaveWritten = true;
-      await run.retry(() => run.database.write([operation]));
+      await run.retry(() => run.writer.write([operation]));
     }
     run.schema += 1;
     run.records.executed += 1;
@@ -163,7 +163,7 @@ class PassWriter {
     try {
       if (operations.length > 0 && !run.options.dryRun) {
         run.mayHaveWritten = true;
-        await run.database.write(operations);
+        await run.writer.write(operations);
       }
     } catch (error) {
       if (!(error instanceof DatabaseError)) throw error;

@@ -13,7 +13,7 @@ import { importSql } from "../tables/import-tables.js";
 import { declaredSqlEncoding, readSqlScript } from "../tables/sql-script.js";
 import { importGraph } from "./graph-import.js";
 import { declaredXmlEncoding, GraphmlInput } from "./graphml-input.js";
-import { ImportRun, type TransferDeps } from "./import-run.js";
+import { ImportRun, type ImportDeps } from "./import-run.js";
 import { JsonlInput } from "./jsonl-input.js";
 
 const CSV = [
@@ -45,7 +45,7 @@ const CHOICES = {
 
 /** @throws TransferError, whose message says whether anything was written */
 export async function importData(
-  deps: TransferDeps,
+  deps: ImportDeps,
   source: ImportSource,
   options: ImportOptions = {},
 ): Promise<ImportResult> {
@@ -56,17 +56,33 @@ export async function importData(
   }
   if (options.restart) rejectOptions(options, ["resume"], "an import with --restart");
   const run = new ImportRun(deps, options);
+  if (run.isOffline) checkOffline(source, options);
   try {
     await (typeof source === "string" ? importFile(run, source) : importCsv(run, source));
     return run.result;
   } catch (error) {
     if (!(error instanceof TransferError) || error.code === "USAGE") throw error;
-    const outcome = run.mayHaveWritten
+    const outcome = run.mayHaveWritten && !run.isOffline
       ? "Part of the input is imported, and running the import again resumes it."
       : "Nothing was imported by this run.";
     const hint = error.hint || "remove the cause, then run the import again";
     throw new TransferError(error.code, `${error.message}\n${outcome}`, hint, { cause: error });
   }
+}
+
+/** An empty store has nothing to match or resume, and only a node executes statements. */
+function checkOffline(source: ImportSource, options: ImportOptions): void {
+  const subject = "an import with --data-dir";
+  const needsNode = (what: string) =>
+    usageError(
+      `${what} does not apply to ${subject}`,
+      "start the node, and import without --data-dir",
+    );
+  rejectOptions(options, ["existing", "append", "restart", "resume"], subject);
+  if (options.only === "tables") throw needsNode("--only tables");
+  if (typeof source !== "string" && "table" in source) throw needsNode("--table");
+  const format = typeof source === "string" && formatOf(source, options.format);
+  if (format === "cypher" || format === "sql") throw needsNode(`the format ${format}`);
 }
 
 async function importFile(run: ImportRun, path: string): Promise<void> {
@@ -106,6 +122,12 @@ function importJsonl(run: ImportRun, path: string): Promise<void> {
   const file = run.open(path);
   const input = new JsonlInput(run, file);
   input.checkComplete();
+  if (run.isOffline && only === undefined)
+    for (const { line } of input.sqlUnits())
+      throw usageError(
+        `${path}: line ${line} belongs to a SQL table, which an import with --data-dir cannot create`,
+        "pass --only graph; then start the node, and import the file with --only tables",
+      );
   run.addPlan({
     file: path,
     dialect: `${input.isLossless ? "lossless" : "APOC's"} JSON Lines, ${file.encoding}`,
@@ -118,7 +140,7 @@ function importJsonl(run: ImportRun, path: string): Promise<void> {
   const graph = async () => {
     if (only !== "tables") await importGraph(run, [input]);
   };
-  if (only === "graph") return graph();
+  if (only === "graph" || run.isOffline) return graph();
   return importSql(
     run,
     { path, size: input.size, isDump: true, read: () => input.sqlUnits() },

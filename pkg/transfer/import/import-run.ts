@@ -1,5 +1,6 @@
+import { invariant } from "../../base/index.js";
 import { type Clock, delay, type Timers } from "../../runtime/index.js";
-import type { Database, QueryRows, Statement } from "../database.js";
+import type { Database, GraphWriter, QueryRows, Statement } from "../database.js";
 import { DatabaseError, TransferError } from "../errors.js";
 import { InputFile, type InputOptions } from "../input-file.js";
 import { TRANSFER_LIMITS } from "../limits.js";
@@ -18,6 +19,11 @@ export interface TransferDeps {
   readonly timers: Timers;
 }
 
+/** An offline import writes a new store, which is discarded if the import fails. */
+export type ImportDeps =
+  | TransferDeps
+  | (Omit<TransferDeps, "database"> & { readonly offline: GraphWriter });
+
 const noEntities = (): EntityCounts => ({
   created: 0,
   unchanged: 0,
@@ -28,7 +34,8 @@ const noEntities = (): EntityCounts => ({
 
 /** The state that the stages of one import share: counts, bad rows, progress and retries. */
 export class ImportRun {
-  readonly database: Database;
+  readonly writer: GraphWriter;
+  readonly isOffline: boolean;
   readonly nodes = noEntities();
   readonly relationships = noEntities();
   readonly records = { read: 0, created: 0, matched: 0, executed: 0, skipped: 0, rejected: 0 };
@@ -40,18 +47,24 @@ export class ImportRun {
   badRowsHint = "";
   /** Set before the first request that may change the store. */
   mayHaveWritten = false;
-  readonly #deps: TransferDeps;
+  readonly #deps: ImportDeps;
   readonly #badRows: BadRow[] = [];
   readonly #plan: ImportPlan[] = [];
   readonly #warnings = new Set<string>();
   #phase = { name: "checking" as Progress["phase"], total: 0, bytes: 0, records: 0, startMs: 0 };
 
   constructor(
-    deps: TransferDeps,
+    deps: ImportDeps,
     readonly options: ImportOptions,
   ) {
     this.#deps = deps;
-    this.database = deps.database;
+    this.isOffline = "offline" in deps;
+    this.writer = "offline" in deps ? deps.offline : deps.database;
+  }
+
+  get database(): Database {
+    invariant("database" in this.#deps, "an offline import runs no statements");
+    return this.#deps.database;
   }
 
   open(path: string, declared?: InputOptions["declared"]): InputFile {
@@ -131,8 +144,12 @@ export class ImportRun {
     }
   }
 
-  /** Reads the leader's state, which includes every batch that it has acknowledged. */
+  /**
+   * Reads the leader's state, which includes every batch that it has acknowledged. An offline
+   * import reads only before its first write, when nothing is stored.
+   */
   query(text: string, parameters?: Statement["parameters"]): Promise<QueryRows["rows"]> {
+    if (this.isOffline && !this.mayHaveWritten) return Promise.resolve([]);
     return this.retry(async () => {
       const all: QueryRows["rows"][] = [];
       for await (const { rows } of this.database.read({ text, parameters }, { level: "LEADER" }))

@@ -29,6 +29,8 @@ const IDENTITY = "node.json";
  * It is stored on disk, so the text must not change.
  */
 const RESTORE_MARKER = "a restore is under way";
+/** The same for an offline import, which began in an empty directory. */
+const IMPORT_MARKER = "an import is under way";
 const OPTIONAL_FILES = [HISTORY_FILE, RESTORED_FROM_FILE, ...Object.values(PENDING_RESTORE)];
 const STAGE = "restoring.tmp";
 
@@ -160,7 +162,7 @@ export class RestoreTarget {
     const fileSystem = this.#fileSystem;
     const backup = this.contents().length > 0 ? `before-restore-${suffix}` : undefined;
     if (backup !== undefined) await this.#backUpIdentity(backup);
-    await this.#writeMarker(nodeId);
+    await this.#writeMarker(nodeId, RESTORE_MARKER);
     await clearRejoin(this.#paths, fileSystem);
     for (const { directory, names } of this.#directories) {
       for (const name of names) {
@@ -171,6 +173,29 @@ export class RestoreTarget {
       if (backup !== undefined) await fileSystem.syncDirectory(join(directory, backup));
       await fileSystem.syncDirectory(directory);
     }
+    await this.#install();
+    return backup === undefined
+      ? []
+      : this.#directories.map(({ directory }) => join(directory, backup));
+  }
+
+  /** NC-55: like `swap`, for an offline import into an empty directory. */
+  async installImport(nodeId: NodeId): Promise<void> {
+    await this.#writeMarker(nodeId, IMPORT_MARKER);
+    await this.#install();
+  }
+
+  /** Empties the directory if `installImport` was interrupted in it. The flag is removed last. */
+  async discardInterruptedImport(): Promise<void> {
+    if (this.#readIdentity().format !== IMPORT_MARKER) return;
+    for (const path of this.contents()) {
+      rmSync(path, { recursive: true });
+      await this.#fileSystem.syncDirectory(dirname(path));
+    }
+  }
+
+  async #install(): Promise<void> {
+    const fileSystem = this.#fileSystem;
     const { stage } = this;
     if (fileSystem.exists(databaseFile(stage)))
       fileSystem.rename(databaseFile(stage), databaseFile(this.#paths));
@@ -184,9 +209,6 @@ export class RestoreTarget {
     fileSystem.rename(join(stage.replicationDir, IDENTITY), this.#identity);
     await fileSystem.syncDirectory(this.#paths.replicationDir);
     await this.clearStage();
-    return backup === undefined
-      ? []
-      : this.#directories.map(({ directory }) => join(directory, backup));
   }
 
   async #backUpIdentity(backup: string): Promise<void> {
@@ -198,12 +220,12 @@ export class RestoreTarget {
     copyFileSync(this.#identity, join(this.#paths.replicationDir, backup, IDENTITY));
   }
 
-  async #writeMarker(nodeId: NodeId): Promise<void> {
+  async #writeMarker(nodeId: NodeId, format: string): Promise<void> {
     const fileSystem = this.#fileSystem;
     const temporary = `${this.#identity}.gate`;
     if (fileSystem.exists(temporary)) fileSystem.remove(temporary);
     const file = fileSystem.open(temporary, "create");
-    const text = { format: RESTORE_MARKER, node_id: nodeId };
+    const text = { format, node_id: nodeId };
     file.write(Buffer.from(`${JSON.stringify(text)}\n`), 0);
     await file.sync();
     file.close();

@@ -21,6 +21,8 @@ export interface ReplicationOptions {
     readonly clusterId: string;
     readonly history: History | undefined;
     readonly application?: ApplicationKind;
+    /** The data is new, so unlike restored data it has no claim to an existing backup. */
+    readonly isImport?: boolean;
   };
   readonly stage: DataDirectories;
   /** The node id; null generates one. */
@@ -93,7 +95,7 @@ async function seedHistory(
   };
   const history = historyUpTo(source.history ?? byTerm, index);
   const id = Buffer.from(random.bytes(8)).toString("hex");
-  await writeRestoredFrom(fileSystem, directory, { id, clusterId: source.clusterId, history });
+  if (!source.isImport) await writeRestoredFrom(fileSystem, directory, { id, clusterId: source.clusterId, history });
   if (bootstrap === undefined && history.origin !== null)
     await writeStoredHistory({ fileSystem, directory }, history);
 }

@@ -2,6 +2,10 @@ import { createWriteStream, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
+import { rejectOptions } from "../../../../pkg/transfer/file-format.js";
+import type { ImportDeps } from "../../../../pkg/transfer/import/import-run.js";
+import type { SettingsOptions } from "../../settings.js";
+import type { ImportedNode } from "./offline-import.js";
 import { importData } from "../../../../pkg/transfer/import/import-data.js";
 import type {
   BadRow,
@@ -20,7 +24,7 @@ import type { FileGroup } from "./file-group.js";
 import { countText, showProgress } from "./progress.js";
 import { connectRemote } from "./remote-database.js";
 
-type Flags = ImportOptions & ClientOptions & { readonly json?: boolean };
+type Flags = ImportOptions & ClientOptions & SettingsOptions & { readonly json?: boolean };
 
 /** A dry run, and a run that skips them, lists all bad rows. */
 const LISTED_BEFORE_FAILING = 20;
@@ -32,6 +36,9 @@ export async function runImport(
   io: Io,
 ): Promise<CommandResult> {
   const { json = false, dryRun, skipBadRows } = flags;
+  const isOffline = flags.dataDir !== undefined;
+  if (isOffline) rejectOptions(flags, ["endpoint", "token", "caFile"], "an import with --data-dir");
+  else rejectOptions(flags, ["config"], "an import without --data-dir");
   let listed = 0;
   const onBadRow = (row: BadRow) => {
     listed += 1;
@@ -45,15 +52,19 @@ export async function runImport(
   const copy = join(directory, "standard input");
   try {
     const source = sourceOf(file, groups, (path) => (path === "-" ? copy : path));
-    const deps = await connectRemote(flags, io);
-    // An import reads its input several times.
-    if (readsInput) await pipeline(io.input ?? [], createWriteStream(copy));
-    const result = await importData(deps, source, {
-      ...flags,
-      onBadRow,
-      onPlan: json ? undefined : (plan) => io.out(printableLines(planText(plan))),
-      onProgress: showProgress(io, json),
-    });
+    const load = async (deps: ImportDeps) => {
+      // An import reads its input several times.
+      if (readsInput) await pipeline(io.input ?? [], createWriteStream(copy));
+      return importData(deps, source, {
+        ...flags,
+        onBadRow,
+        onPlan: json ? undefined : (plan) => io.out(printableLines(planText(plan))),
+        onProgress: showProgress(io, json),
+      });
+    };
+    const result = isOffline
+      ? await (await import("./offline-import.js")).importOffline(flags, io, load)
+      : await load(await connectRemote(flags, io));
     const exit = dryRun && result.badRowCount > 0 ? EXIT.problemFound : EXIT.ok;
     return { exit, json: result, text: resultText(result) };
   } finally {
@@ -104,8 +115,8 @@ function planText({ file, dialect, columns, target }: ImportPlan): string {
   return `${file}: ${dialect}\n${types && `  columns  ${types}\n`}  imports  ${target}\n`;
 }
 
-function resultText(result: ImportResult): string {
-  const { dryRun, schema, statements, rows, badRowCount, warnings } = result;
+function resultText(result: ImportResult & { readonly node?: ImportedNode }): string {
+  const { dryRun, schema, statements, rows, badRowCount, warnings, node } = result;
   const number = (count: number) => count.toLocaleString("en-US");
   const entities = (name: "nodes" | "relationships") => {
     const { created, unchanged, kept, replaced, updated } = result[name];
@@ -130,9 +141,11 @@ function resultText(result: ImportResult): string {
     statements > 0 && ["statements", number(statements)],
     rows > 0 && ["table rows", number(rows)],
     badRowCount > 0 && ["bad rows", `${number(badRowCount)}${dryRun ? "" : " skipped"}`],
+    ...(node ? Object.entries({ directory: node.dataDir, node: node.nodeId, cluster: node.clusterId }) : []),
     ...warnings.map((warning) => ["note", warning]),
   ];
+  const next = node ? `next: ${node.next}\n` : "";
   return (
-    table(lines.filter((line) => line !== false)) + (dryRun ? "dry run: nothing was written\n" : "")
+    table(lines.filter((line) => line !== false)) + (dryRun ? "dry run: nothing was written\n" : next)
   );
 }

@@ -29,6 +29,8 @@ function addImport(program: Command, io: Io, print: Print): void {
   addFileGroups(command, groups);
   command
     .addOption(choice("--format <format>", "instead of the file's extension", FORMATS))
+    .option("--data-dir <folder>", "import a graph offline, into this empty data directory")
+    .option("--config <file>", "with --data-dir: the node's settings (NORNICDB_CONFIG)")
     .option("--dry-run", "report what would be created, and each bad row; exit 2 if there is one")
     .option("--skip-bad-rows", "import the other rows instead of stopping")
     .addOption(
