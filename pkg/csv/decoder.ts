@@ -94,7 +94,7 @@ const LOOKAHEAD_CHARS = 16;
  * field does; the record is then scanned again with more input.
  */
 class Scanner {
-  /** The line ending of the last record; empty if the input ended without one. */
+  /** The line ending of the last record of a COPY; empty if the input ended without one. */
   lineEnding = "";
   readonly #chunks: Iterator<string>;
   #text = "";
@@ -121,6 +121,8 @@ class Scanner {
   }
 
   next(dialect: ScanDialect): CsvRecord | undefined {
+    const plain = dialect.kind === "file-csv" && this.#readPlainLine(dialect);
+    if (plain) return { line: this.#line++, fields: plain };
     for (;;) {
       if (this.#isComplete && this.#start >= this.#text.length) return undefined;
       const fields = this.#readFields(dialect);
@@ -140,6 +142,28 @@ class Scanner {
       do this.#refill();
       while (!this.#isComplete && this.#text.length < 2 * length);
     }
+  }
+
+  /** The common case in one loop: a buffered line that has several fields and no quote. */
+  #readPlainLine({ delimiter, quote = '"' }: ScanDialect & FileCsv): Field[] | undefined {
+    const text = this.#text;
+    const delimiterCode = delimiter.charCodeAt(0);
+    const quoteCode = quote === "" ? -1 : quote.charCodeAt(0);
+    const fields: Field[] = [];
+    let start = this.#start;
+    for (let at = start; at < text.length - 1; at += 1) {
+      const code = text.charCodeAt(at);
+      if (code === quoteCode) break;
+      const isEnd = code === LF || code === CR;
+      if (code !== delimiterCode && !isEnd) continue;
+      fields.push(at === start ? null : text.slice(start, at));
+      start = at + 1;
+      if (!isEnd) continue;
+      if (fields.length === 1) break;
+      this.#start = code === CR && text.charCodeAt(start) === LF ? start + 1 : start;
+      return fields;
+    }
+    return undefined;
   }
 
   #refill(): void {

@@ -8,7 +8,7 @@ import { PointValue } from "../values/point.js";
 import { fromStored, toStored } from "../values/stored.js";
 import { parseTemporal } from "../values/temporal/construct.js";
 import { withSeconds } from "../values/temporal/instants.js";
-import { type Decimal, NULL_MARKER, normalizeNumber } from "./csv/numbers.js";
+import { type Decimal, NULL_MARKER, normalizeNumber, plainInteger } from "./csv/numbers.js";
 import { RecordError, shown } from "./errors.js";
 
 const TEMPORAL_TYPES = [
@@ -57,7 +57,8 @@ export interface TextStyle {
  */
 export function parseText(given: string, type: TextType, style: TextStyle): JsonValue {
   if (type === "string") return given;
-  if (type === "long" && /^(0|-?[1-9]\d{0,14})$/.test(given)) return Number(given);
+  const plain = type === "long" ? plainInteger(given) : undefined;
+  if (plain !== undefined) return plain;
   const text = given.trim();
   if (text === "" || NULL_MARKER.test(text)) return null;
   try {

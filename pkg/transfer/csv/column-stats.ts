@@ -6,10 +6,10 @@ import {
   isNumber,
   NULL_MARKER,
   normalizeNumber,
+  plainInteger,
 } from "./numbers.js";
 
 const DECIMALS: readonly Decimal[] = [".", ","];
-const PLAIN_INTEGER = /^(0|-?[1-9]\d{0,14})$/;
 /** A postal code, a telephone number, and a product code that resembles an exponent. */
 const CODE = /^(-?0\d|\+\d+$|\d+[eE]\d+$)/;
 const DOUBLE_DIGITS = 17;
@@ -64,7 +64,7 @@ export class ColumnStats {
   }
 
   add(text: string, line: number): void {
-    if (PLAIN_INTEGER.test(text)) {
+    if (plainInteger(text) !== undefined) {
       this.isBoolean = false;
       this.hasPlainIntegers = true;
       this.#numbers += 1;

@@ -293,19 +293,21 @@ export class CsvGraphInput implements GraphInput {
     return values;
   }
 
+  #note(column: string, message: string): void {
+    this.#run.warn(`${this.table.path}: in column ${shown(column)}, ${message}`);
+  }
+
   #parse(
     text: string,
     { name, type, isList, dimensions, mayBeJson, style }: PropertyColumn,
   ): JsonValue {
-    const note = (message: string) =>
-      this.#run.warn(`${this.table.path}: in column ${shown(name)}, ${message}`);
     const json = mayBeJson ? parseApocCell(text) : undefined;
     if (json !== undefined) {
-      if (!isList) note("values in JSON's notation are read as lists and points");
+      if (!isList) this.#note(name, "values in JSON's notation are read as lists and points");
       return json;
     }
     if (type === "boolean" && this.#header.style === "neo4j-admin" && /^(t|y|yes|1)$/i.test(text))
-      note(`${shown(text)} is read as true, although neo4j-admin reads it as false`);
+      this.#note(name, `${shown(text)} is read as true, although neo4j-admin reads it as false`);
     if (!isList) return parseText(text, type, style);
     if (text === "") return null;
     const items = text.split(this.#arrayDelimiter).map((item) => parseText(item, type, style));

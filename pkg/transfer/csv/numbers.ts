@@ -2,6 +2,7 @@
 
 export type Decimal = "." | ",";
 
+const ZERO = 0x30;
 const SPACES = "\u00a0\u202f\u2009'’";
 const grammar = (decimal: string, group: string) =>
   new RegExp(
@@ -27,5 +28,21 @@ export const isCanonicalInteger = (text: string): boolean =>
   (text.length < 19 || BigInt.asIntN(64, BigInt(text)) === BigInt(text));
 
 /** Rewrites the integers `007` and `+7` as `7`. */
-export const withoutPadding = (text: string): string =>
-  text.replace(/^(?:\+|(-))?0*(?=\d+$)/, "$1");
+export function withoutPadding(text: string): string {
+  // Both signs precede 0 in ASCII.
+  return text.charCodeAt(0) > ZERO ? text : text.replace(/^(?:\+|(-))?0*(?=\d+$)/, "$1");
+}
+
+/** @returns undefined unless the text is an integer of up to 15 digits, as it would be printed */
+export function plainInteger(text: string): number | undefined {
+  const start = text[0] === "-" ? 1 : 0;
+  const digits = text.length - start;
+  if (digits === 0 || digits > 15 || (text[start] === "0" && text.length > 1)) return undefined;
+  let value = 0;
+  for (let at = start; at < text.length; at += 1) {
+    const digit = text.charCodeAt(at) - ZERO;
+    if (digit < 0 || digit > 9) return undefined;
+    value = 10 * value + digit;
+  }
+  return start === 0 ? value : -value;
+}

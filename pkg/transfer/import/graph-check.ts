@@ -288,13 +288,18 @@ export class GraphCheck {
 
 /** Applies the node's own validation, so that it rejects nothing that has passed the check. */
 function problemOf(records: readonly EntityRecord[]): string | undefined {
+  const puts = records.map(({ put }) => put);
+  // A copy with an id would cost as much as the validation.
+  const anonymous = puts.filter(({ id }) => id === NO_ID);
+  for (const put of anonymous) put.id = "?";
   try {
-    if (records.length > 0)
-      inspectOperations(records.map(({ put }) => (put.id === NO_ID ? { ...put, id: "?" } : put)));
+    if (puts.length > 0) inspectOperations(puts);
     return undefined;
   } catch (error) {
     if (!(error instanceof ReplicationError)) throw error;
     return error.message.replace(/^ops\[\d+\]\./, "");
+  } finally {
+    for (const put of anonymous) put.id = NO_ID;
   }
 }
 

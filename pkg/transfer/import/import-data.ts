@@ -13,7 +13,7 @@ import { importSql } from "../tables/import-tables.js";
 import { declaredSqlEncoding, readSqlScript } from "../tables/sql-script.js";
 import { importGraph } from "./graph-import.js";
 import { declaredXmlEncoding, GraphmlInput } from "./graphml-input.js";
-import { ImportRun, type ImportDeps } from "./import-run.js";
+import { type ImportDeps, ImportRun } from "./import-run.js";
 import { JsonlInput } from "./jsonl-input.js";
 
 const CSV = [
@@ -62,9 +62,10 @@ export async function importData(
     return run.result;
   } catch (error) {
     if (!(error instanceof TransferError) || error.code === "USAGE") throw error;
-    const outcome = run.mayHaveWritten && !run.isOffline
-      ? "Part of the input is imported, and running the import again resumes it."
-      : "Nothing was imported by this run.";
+    const outcome =
+      run.mayHaveWritten && !run.isOffline
+        ? "Part of the input is imported, and running the import again resumes it."
+        : "Nothing was imported by this run.";
     const hint = error.hint || "remove the cause, then run the import again";
     throw new TransferError(error.code, `${error.message}\n${outcome}`, hint, { cause: error });
   }

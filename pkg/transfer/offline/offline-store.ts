@@ -7,7 +7,10 @@ import { definitionOf } from "../../storage/index/definitions.js";
 import { type EntityRecord, membershipOf } from "../../storage/index/membership.js";
 import { missingMessage, wrongTypeMessage } from "../../storage/index/violation-messages.js";
 import { STORAGE_LIMITS } from "../../storage/limits.js";
-import { StoreBuilder, type StoreBuilderOptions } from "../../storage/sqlite/graph/store-builder.js";
+import {
+  StoreBuilder,
+  type StoreBuilderOptions,
+} from "../../storage/sqlite/graph/store-builder.js";
 import { withStoredNames } from "../../values/stored-names.js";
 import type { GraphWriter } from "../database.js";
 import { DatabaseError, shown, TransferError } from "../errors.js";
