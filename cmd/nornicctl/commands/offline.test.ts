@@ -251,6 +251,34 @@ describe("snapshot restore", () => {
     }
     expect([...ends].sort()).toEqual(["closed", "new", "old"]);
   });
+
+  it("NC-55 a crash while an import is installed leaves all of it, or it can be repeated", async () => {
+    const importInto = (dataDir: string, env = {}) =>
+      run(["import", "--data-dir", dataDir, "--nodes=-"], env, "id\n1\n");
+    const ends = new Set<string>();
+    for (let steps = 0; !ends.has("complete"); steps += 1) {
+      const dataDir = newFolder();
+      const replicationDir = join(dataDir, "replication");
+      const target = new RestoreTarget({ dataDir, replicationDir }, failingAfter(steps));
+      const { stage } = target;
+      await importInto(stage.dataDir, { NORNICDB_CLUSTER_DATA_DIR: stage.replicationDir });
+      const wanted = { nodeId: null, clusterId: "nornicdb" };
+      const { nodeId } = await loadOrCreateIdentity(wanted, stage.replicationDir, PORTS);
+      await target.installImport(nodeId).catch(() => {});
+      const present = new RestoreTarget({ dataDir, replicationDir }, fileSystem).contents();
+      const end =
+        present.length === 0
+          ? "empty"
+          : await loadOrCreateIdentity(wanted, replicationDir, PORTS).then(
+              () => "complete",
+              () => "closed",
+            );
+      ends.add(end);
+      if (end === "complete") expect(present).toHaveLength(4);
+      else expect((await importInto(dataDir)).exit).toBe(0);
+    }
+    expect([...ends]).toEqual(["empty", "closed", "complete"]);
+  });
 });
 
 const readIdentity = (dataDir: string) => readFileSync(join(dataDir, "replication/node.json"));

@@ -21,7 +21,7 @@ export interface ReplicationOptions {
     readonly clusterId: string;
     readonly history: History | undefined;
     readonly application?: ApplicationKind;
-    /** The data is new, so unlike restored data it has no claim to an existing backup. */
+    /** The data is new, so it supersedes no entries and has no claim to an existing backup. */
     readonly isImport?: boolean;
   };
   readonly stage: DataDirectories;
@@ -67,7 +67,8 @@ export async function stageReplication(
     clusterId,
   });
   try {
-    const term = joins ? position.term : termOfNewHistory(position.term, clock.wallMs());
+    const term =
+      joins || source.isImport ? position.term : termOfNewHistory(position.term, clock.wallMs());
     log.saveHardState({ term, votedFor: null, commit: toLogIndex(0), epoch: 0 });
     await log.sync();
     if (position.index > 0) await log.reset(position);
@@ -95,7 +96,8 @@ async function seedHistory(
   };
   const history = historyUpTo(source.history ?? byTerm, index);
   const id = Buffer.from(random.bytes(8)).toString("hex");
-  if (!source.isImport) await writeRestoredFrom(fileSystem, directory, { id, clusterId: source.clusterId, history });
+  if (!source.isImport)
+    await writeRestoredFrom(fileSystem, directory, { id, clusterId: source.clusterId, history });
   if (bootstrap === undefined && history.origin !== null)
     await writeStoredHistory({ fileSystem, directory }, history);
 }

@@ -3,10 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { rejectOptions } from "../../../../pkg/transfer/file-format.js";
-import type { ImportDeps } from "../../../../pkg/transfer/import/import-run.js";
-import type { SettingsOptions } from "../../settings.js";
-import type { ImportedNode } from "./offline-import.js";
 import { importData } from "../../../../pkg/transfer/import/import-data.js";
+import type { ImportDeps } from "../../../../pkg/transfer/import/import-run.js";
 import type {
   BadRow,
   ImportOptions,
@@ -20,7 +18,9 @@ import { Failure } from "../../failure.js";
 import type { Io } from "../../io.js";
 import { type CommandResult, table } from "../../output.js";
 import { printableLines } from "../../printable.js";
+import type { SettingsOptions } from "../../settings.js";
 import type { FileGroup } from "./file-group.js";
+import type { ImportedNode } from "./offline-import.js";
 import { countText, showProgress } from "./progress.js";
 import { connectRemote } from "./remote-database.js";
 
@@ -141,11 +141,14 @@ function resultText(result: ImportResult & { readonly node?: ImportedNode }): st
     statements > 0 && ["statements", number(statements)],
     rows > 0 && ["table rows", number(rows)],
     badRowCount > 0 && ["bad rows", `${number(badRowCount)}${dryRun ? "" : " skipped"}`],
-    ...(node ? Object.entries({ directory: node.dataDir, node: node.nodeId, cluster: node.clusterId }) : []),
+    ...(node
+      ? Object.entries({ directory: node.dataDir, node: node.nodeId, cluster: node.clusterId })
+      : []),
     ...warnings.map((warning) => ["note", warning]),
   ];
   const next = node ? `next: ${node.next}\n` : "";
   return (
-    table(lines.filter((line) => line !== false)) + (dryRun ? "dry run: nothing was written\n" : next)
+    table(lines.filter((line) => line !== false)) +
+    (dryRun ? "dry run: nothing was written\n" : next)
   );
 }
