@@ -20,6 +20,8 @@ export const TXN_LIMITS = {
   attemptsMax: 100,
   /** Keys for which the leader remembers the last write, and separately the last lock holder's commit. */
   historyKeysMax: 200_000,
+  /** The locks of a commit that has this many are indexed only if another request needs them. */
+  deferredLocksMin: 256,
   /** Log bytes that the leader reads to validate one request. */
   scanBytesMax: 16 * 1024 * 1024,
   /** A larger log entry is not decoded for validation, and counts as a write to every key. */

@@ -212,7 +212,7 @@ export class Transaction {
     const { snapshot, commit } = execution;
     const claim = { statement: this.#statement, snapshot, reads: commit?.reads };
     try {
-      const receipt = await owner.commit(owner.missing(execution.locks), claim, propose);
+      const receipt = await owner.commit(execution.locks, claim, propose);
       this.#context.observe(receipt.index);
       this.#end();
       return receipt;

@@ -1,7 +1,7 @@
 import type { Clock } from "../../runtime/index.js";
 import { TXN_LIMITS } from "../limits.js";
 import { type LockEvent, LockManager } from "../locks/lock-manager.js";
-import { type Lock, listLocks } from "../locks/lock-modes.js";
+import { countLocks, type Lock, listLocks } from "../locks/lock-modes.js";
 import {
   type AcquireRequest,
   type Change,
@@ -66,7 +66,9 @@ interface Owner {
  */
 export class Coordinator {
   readonly #deps: CoordinatorDeps;
-  readonly #locks = new LockManager();
+  readonly #table = new LockManager();
+  /** A large commit in flight whose locks are the only ones, and are not in the table yet. */
+  #deferred: { readonly owner: Owner; readonly claim: CommitClaim } | undefined;
   readonly #commits: CommitHistory;
   readonly #owners = new Map<string, Owner>();
   /** The end of each remote node's lease, in monotonic milliseconds. */
@@ -85,7 +87,17 @@ export class Coordinator {
   }
 
   get hasLocks(): boolean {
-    return !this.#locks.isEmpty;
+    return this.#deferred !== undefined || !this.#table.isEmpty;
+  }
+
+  /** The lock table, including the locks of the deferred commit. */
+  get #locks(): LockManager {
+    if (this.#deferred !== undefined) {
+      const { owner, claim } = this.#deferred;
+      this.#deferred = undefined;
+      this.#lockForCommit(owner, claim.statement, listLocks(claim.locks));
+    }
+    return this.#table;
   }
 
   /** Whether a writer that holds no locks would have to wait for these. */
@@ -185,7 +197,7 @@ export class Coordinator {
     if (locks.length === 0 || snapshot === NO_SNAPSHOT) return { change: "none", index: 0 };
     const keys = locks.map(({ key }) => key);
     const written = log.writesSince(snapshot, keys);
-    const locked = this.#commits.lastConflict(locks);
+    const locked = this.#commits.lastConflict(locks, snapshot);
     const isComplete = written.isComplete && snapshot >= this.#commits.floor;
     const index = Math.max(written.index, locked, isComplete ? 0 : log.lastIndex());
     if (written.index > 0) return { change: "written", index };
@@ -202,7 +214,7 @@ export class Coordinator {
       snapshot >= this.#commits.floor &&
       locks.every(({ mode }) => mode === "exclusive") &&
       this.#deps.log.hasOnlyCommitsSince(snapshot);
-    if (isKnown) return this.#commits.lastConflict(locks) > snapshot;
+    if (isKnown) return this.#commits.lastConflict(locks, snapshot) > snapshot;
     return this.#changeSince(snapshot, locks).change !== "none";
   }
 
@@ -214,9 +226,8 @@ export class Coordinator {
     const known = this.#owners.get(ownerId(claim));
     if (this.#isLost(claim) || known?.isCommitting || known?.pending)
       return { verdict: "lost", after: 0 };
-    const locks = listLocks(claim.locks);
-    const isFree = this.#locks.isAvailable(sessionId(claim), locks);
-    if (!isFree || this.#hasChanged(claim.snapshot, locks))
+    const locks = this.#canDefer(claim) ? undefined : listLocks(claim.locks);
+    if (locks !== undefined && this.#isContended(claim, locks))
       return { verdict: "contended", after: 0 };
     if (claim.reads !== undefined) {
       const { log } = this.#deps;
@@ -225,12 +236,30 @@ export class Coordinator {
       if (index > 0) return { verdict: "serialization", after: index };
     }
     const owner = this.#ownerOf(claim);
-    const { id, session } = owner;
-    const { statement } = claim;
     owner.isCommitting = true;
     owner.isAbandoned = claim.term === undefined;
-    this.#dispatch(this.#locks.acquire({ owner: id, session, statement, locks }));
+    if (locks === undefined) this.#deferred = { owner, claim };
+    else this.#lockForCommit(owner, claim.statement, locks);
     return { finish: (outcome) => this.#finish(owner, outcome) };
+  }
+
+  /** Whether a commit has many locks, and no lock or log entry exists that could conflict. */
+  #canDefer({ snapshot, locks }: CommitClaim): boolean {
+    return (
+      !this.hasLocks &&
+      snapshot === this.#deps.log.lastIndex() &&
+      snapshot >= this.#commits.last &&
+      countLocks(locks) >= TXN_LIMITS.deferredLocksMin
+    );
+  }
+
+  #isContended(claim: CommitClaim, locks: readonly Lock[]): boolean {
+    const isFree = this.#locks.isAvailable(sessionId(claim), locks);
+    return !isFree || this.#hasChanged(claim.snapshot, locks);
+  }
+
+  #lockForCommit({ id, session }: Owner, statement: number, locks: readonly Lock[]): void {
+    this.#dispatch(this.#locks.acquire({ owner: id, session, statement, locks }));
   }
 
   /** After a refusal the owner keeps its locks, so that its retry cannot be starved. */
@@ -238,7 +267,10 @@ export class Coordinator {
     owner.isCommitting = false;
     if (outcome !== "refused") {
       const index = outcome === "unknown" ? this.#deps.log.lastIndex() : outcome.index;
-      this.#commits.record(this.#locks.heldBy(owner.id), index);
+      if (this.#deferred?.owner === owner) {
+        this.#commits.recordDeferred(this.#deferred.claim.locks, index);
+        this.#deferred = undefined;
+      } else this.#commits.record(this.#locks.heldBy(owner.id), index);
     }
     if (outcome !== "refused" || owner.isAbandoned) this.#release(owner, 0);
   }

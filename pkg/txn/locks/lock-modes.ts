@@ -53,6 +53,12 @@ export function listLocks(locks: LockSet): Lock[] {
   return list;
 }
 
+export function countLocks(locks: LockSet): number {
+  let count = 0;
+  for (const mode of LOCK_MODES) count += locks[mode]?.length ?? 0;
+  return count;
+}
+
 export function toLockSet(locks: Iterable<Lock>): LockSet {
   const set: { [Mode in LockMode]?: string[] } = {};
   for (const { key, mode } of locks) {

@@ -183,15 +183,16 @@ export class LockOwner implements LeaseHolder {
    * @throws ReplicationError with `details.verdict` if the leader does not admit the commit
    */
   async commit<R extends Position>(
-    locks: readonly Lock[],
+    wanted: LockSet,
     claim: Pick<CommitClaim, "statement" | "snapshot" | "reads">,
     propose: Propose<R>,
   ): Promise<R> {
     const { service, lease, session } = this.#deps;
     const owner = this.#number ?? lease.nextOwner();
     const term = this.#term;
+    const locks = this.#modes.size === 0 ? wanted : toLockSet(this.missing(wanted));
     const receipt = await service.commit(
-      { lease: lease.id, owner, term, session, ...claim, locks: toLockSet(locks) },
+      { lease: lease.id, owner, term, session, ...claim, locks },
       propose,
     );
     this.#forget(() => true);

@@ -48,7 +48,7 @@ it("requests to the coordinator, its responses and commit claims keep their byte
     await one.release(0, true);
     await waiting;
     const claim = { statement: 2, snapshot: 9, reads: { keys: ["n:1"], snapshot: 7 } };
-    await other.commit([advisory], claim, async (sent) => {
+    await other.commit({ [advisory.mode]: [advisory.key] }, claim, async (sent) => {
       cases.claim = JSON.stringify(sent);
       return { index: 10, term: 2 } as never;
     });
