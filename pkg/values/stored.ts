@@ -113,6 +113,7 @@ function notStorable(value: Value): ValueError {
 
 /** Serializes the stored form as canonical JSON, with sorted keys. */
 export function storedText(value: Value): string {
+  if (Number.isFinite(value)) return `${value}`;
   if (isList(value)) return `[${value.map(storedText).join(",")}]`;
   if (!isMap(value)) return JSON.stringify(toStored(value));
   const keys = [...value.keys()].sort();

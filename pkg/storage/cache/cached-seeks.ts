@@ -4,7 +4,6 @@ import { SeekPage } from "./seek-page.js";
 
 /** Results are kept only from this many seeks in one snapshot on, as in a load of relationships. */
 const BULK_SEEKS = 64;
-const ENTRY_BYTES = 128;
 
 /**
  * The equality seeks of one snapshot for nodes or for relationships. A commit does not say which
@@ -23,10 +22,10 @@ export class CachedSeeks {
   }
 
   get(index: SearchIndex, value: string): readonly Key[] | undefined {
-    const [page] = this.#table.pages;
+    const page = this.#table.pages[0];
     if (page === undefined || page.changedAt > this.sequence) return undefined;
     page.usedAt = this.#cache.clock;
-    return page.resultsOf(index).get(value);
+    return page.get(index, value);
   }
 
   /** Offers the complete result of a seek in the store. */
@@ -37,8 +36,8 @@ export class CachedSeeks {
     const validFrom = cache.validFrom(this.#table, 0);
     if (validFrom > this.sequence) return;
     const page = this.#table.pages[0] ?? new SeekPage(0, validFrom);
-    const bytes = ENTRY_BYTES + 2 * value.length + 8 * keys.length;
-    if (cache.put(this.#table, 0, page, bytes)) page.resultsOf(index).set(value, keys);
+    const bytes = SeekPage.bytesOf(value, keys);
+    if (cache.put(this.#table, 0, page, bytes)) page.set(index, value, keys);
   }
 
   /** Call if a commit up to this snapshot has changed an entity. */

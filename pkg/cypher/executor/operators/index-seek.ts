@@ -1,6 +1,7 @@
 import type { EntityKind, Key, SearchIndex } from "../../../storage/keyed-graph.js";
 import { storedText, type Value } from "../../../values/index.js";
 import { containsEntity } from "../../graph/graph-view.js";
+import { CYPHER_LIMITS } from "../../limits.js";
 import type { StepOf } from "../../planner/plan.js";
 import type { Compiler } from "../compiler.js";
 import type { Operator } from "../cursor.js";
@@ -42,7 +43,7 @@ function* scansOf(
   seeks: StepOf<"index-seek">["seeks"],
   sought: SeekValue,
   run: ExecutionState,
-): Generator<Generator<readonly Key[], void>> {
+): Generator<Iterable<readonly Key[]>> {
   for (const { index, seek } of seeks)
     for (const value of soughtValues(seek, sought(seek, run)))
       if (isStorable(value)) yield seekValue(index, value, run);
@@ -55,11 +56,16 @@ function seekValue(
   index: SearchIndex,
   value: Value,
   run: ExecutionState,
-): Generator<readonly Key[], void> {
+): IterableIterator<readonly Key[], void> {
   if (!isUsable(index, run)) return scanInstead(index, run);
   const text = storedText(value);
-  const stored = paged<string>((after, limit) => run.graph.keyed.seek(index, text, after, limit));
-  const written = run.writeSet[index.entity === "node" ? "nodes" : "edges"];
+  const written = index.entity === "node" ? run.writeSet.nodes : run.writeSet.edges;
+  const first = run.graph.keyed.seek(index, text, undefined, CYPHER_LIMITS.firstPageSize);
+  // Most seeks end here, and a generator would cost more than a cached one.
+  if (first.after === undefined && written.byKey.size === 0) return [first.keys].values();
+  const stored = paged<string>((after, limit) =>
+    after === undefined ? first : run.graph.keyed.seek(index, text, after, limit),
+  );
   return withWrites(stored, written, () =>
     written.withValues(index.label, index.properties, [value]),
   );
