@@ -2,6 +2,7 @@ import { NO_POSITION } from "../base/index.js";
 import { ReplicationError } from "../replication/index.js";
 import type { Timers } from "../runtime/index.js";
 import { edgeKey, nodeKey } from "../storage/graph/command-keys.js";
+import { isCreation } from "../storage/graph/creations.js";
 import type { Operation } from "../storage/index.js";
 import { STORAGE_LIMITS } from "../storage/limits.js";
 import { MEMORY_LIMITS, type RequestMemory } from "./memory/request-memory.js";
@@ -37,6 +38,7 @@ export async function checkChangeSize(
   isBounded: () => Promise<boolean>,
 ): Promise<void> {
   if (operations.length < ENTITIES_MIN || storage.storedBytes === undefined) return;
+  if (operations.every(isCreation)) return;
   const keys = [...new Set(operations.flatMap(changedKey))];
   if (keys.length < ENTITIES_MIN) return;
   let bytesMax = STORAGE_LIMITS.changedCharsMax / 2;
@@ -93,6 +95,7 @@ async function* runningTotals(
 
 /** Returns the key of the node or edge that the operation replaces or deletes, if any. */
 function discardedKey(operation: Operation): string[] {
+  if (isCreation(operation)) return [];
   if (operation.op === "put_node" || operation.op === "delete_node") return [nodeKey(operation.id)];
   if (operation.op === "put_edge" || operation.op === "delete_edge") return [edgeKey(operation.id)];
   return [];

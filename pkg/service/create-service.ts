@@ -19,6 +19,7 @@ import {
   encodePackedOperations,
   encodeQueryWrites,
 } from "../storage/graph/commands.js";
+import { type CreationBatch, encodeCreations } from "../storage/graph/creation-batch.js";
 import { mayHaveFloats } from "../storage/graph/packed-operations.js";
 import { readAtBookmark } from "../storage/graph/queries.js";
 import { inspectOperations } from "../storage/graph/validate.js";
@@ -124,6 +125,10 @@ class NodeService extends NodeAdminService implements Service {
       receipt,
       bookmark: this.bookmark(receipt),
     };
+  }
+
+  writeCreations(batch: CreationBatch, options: RowWriteOptions): Promise<Receipt> {
+    return this.#measureWrite(() => this.#replicate(batch, options, options.claim));
   }
 
   writeRows(command: RowCommand, options: RowWriteOptions = {}): Promise<Receipt> {
@@ -289,25 +294,29 @@ class NodeService extends NodeAdminService implements Service {
     const requestId = toRequestId(options.requestId);
     const form = requestId === undefined ? "plain" : options.isQuery ? "query" : "canonical";
     const packs = mayHaveFloats(valid) && (await this.allows("packedVectors"));
-    const { type, data } = (packs && encodePackedOperations(valid, form)) || ENCODERS[form](valid);
+    const mayBatch =
+      options.omitsResults && form === "plain" && (await this.allows("creationBatches"));
+    const batch = mayBatch ? encodeCreations(valid) : undefined;
+    const { type, data } =
+      batch || (packs && encodePackedOperations(valid, form)) || ENCODERS[form](valid);
     const propose = (claim: JsonValue | undefined) =>
-      this.#replicate({ type, data, requestId }, options, claim);
+      this.#replicate(batch ?? { type, data, requestId }, options, claim);
     const isCommit = options.isQuery && options.client === undefined;
     const receipt = await (isCommit || transactions === undefined
       ? propose(options.claim)
       : transactions.write(valid, propose, options));
-    if (receipt.replayed && !options.isQuery) checkSameRequest(valid, receipt.result);
+    if (receipt.replayed && !options.isQuery && !batch) checkSameRequest(valid, receipt.result);
     return receipt;
   }
 
   async #replicate(
-    command: Command,
+    command: Command & Partial<Pick<CreationBatch, "listBytes">>,
     options: WriteOptions,
     claim: JsonValue | undefined,
   ): Promise<Receipt> {
     const { timeoutMs, durability, signal } = options;
     this.#checkTimeout(timeoutMs);
-    const bytes = command.data.byteLength;
+    const bytes = command.listBytes ?? command.data.byteLength;
     this.admission.enter(bytes);
     let release = () => {};
     try {

@@ -9,6 +9,7 @@ import type {
   ReplicatorEvent,
 } from "../replication/index.js";
 import type { SnapshotReader } from "../replication/ports/index.js";
+import type { CreationBatch } from "../storage/graph/creation-batch.js";
 import type {
   Change,
   ConflictNotice,
@@ -46,6 +47,8 @@ export interface WriteOptions {
   readonly durability?: Durability | undefined;
   /** Aborts the wait, but not the write. */
   readonly signal?: AbortSignal | undefined;
+  /** The caller does not read the operations' results, so the list may be empty. */
+  readonly omitsResults?: boolean | undefined;
   /** The locks and the read set of a transaction's commit, which the leader checks. */
   readonly claim?: JsonValue | undefined;
   /** Set by a front end for a write outside a transaction. It is listed while it waits for a lock. */
@@ -192,6 +195,9 @@ export interface Service {
    * state machine's rejections: `NOT_FOUND`, `CONFLICT`, `VERSION_MISMATCH`
    */
   write(operations: unknown, options?: WriteOptions): Promise<WriteResult>;
+
+  /** Commits a write set that the query layer has validated and encoded. Needs format level 8. */
+  writeCreations(batch: CreationBatch, options: RowWriteOptions): Promise<Receipt>;
 
   /**
    * Atomically changes rows of SQL tables. The command must come from the SQL layer, never directly

@@ -7,6 +7,7 @@ import { STORAGE_LIMITS } from "./limits.js";
 /** Serializes to JSON with object keys sorted, so that equal values produce identical strings. */
 export function canonicalText(value: JsonValue): string {
   if (typeof value === "string") return quoted(value);
+  if (Number.isFinite(value)) return `${value}`;
   if (value === null || typeof value !== "object") return JSON.stringify(value);
   if (Array.isArray(value)) {
     return value.some(isComposite)
@@ -47,6 +48,11 @@ const NEEDS_NO_ESCAPE = /^[ !#-[\]-\ud7ff\ue000-\uffff]*$/;
 /** Quotes a string like `JSON.stringify`, about three times faster if nothing needs escaping. */
 export function quoted(text: string): string {
   return NEEDS_NO_ESCAPE.test(text) ? `"${text}"` : JSON.stringify(text);
+}
+
+/** Like `quoted`, without the quotes. */
+export function escaped(text: string): string {
+  return NEEDS_NO_ESCAPE.test(text) ? text : JSON.stringify(text).slice(1, -1);
 }
 
 /** The stored form of a label set: a sorted JSON array without duplicates. */

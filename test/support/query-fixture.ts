@@ -16,6 +16,7 @@ import {
   type TransactionOptions,
 } from "../../pkg/session/index.js";
 import { CALLER_SLOT, createSharedBudgets, openBudgets } from "../../pkg/session/memory-budgets.js";
+import { type CreationBatch, expandCreations } from "../../pkg/storage/graph/creation-batch.js";
 import { GraphSnapshots, type Operation, openSqliteStorage } from "../../pkg/storage/index.js";
 import { TransactionManager } from "../../pkg/txn/index.js";
 import { createReplicator } from "../../pkg/wiring/create-replicator.js";
@@ -83,11 +84,16 @@ export async function openQueryFixture({
   let refuse = (_operations: readonly Operation[]): boolean => false;
 
   const write = async (
-    operations: readonly Operation[],
+    writes: readonly Operation[] | CreationBatch,
     options: { requestId?: string | undefined; claim?: JsonValue | undefined } = {},
   ) => {
+    const operations =
+      "data" in writes ? expandCreations(JSON.parse(`${writes.data}`).ops) : writes;
     if (refuse(operations)) throw new ReplicationError("VERSION_MISMATCH", "refused by the test");
-    const { receipt } = await service.write(operations, { ...options, isQuery: true });
+    const receipt =
+      "data" in writes
+        ? await service.writeCreations(writes, options)
+        : (await service.write(writes, { ...options, isQuery: true })).receipt;
     entries.push(operations);
     if (!dropsResponse) return receipt;
     dropsResponse = false;

@@ -34,4 +34,6 @@ export interface VersionGuards {
    * @returns the versions, by key, of the records that the command targeted but did not modify
    */
   unchanged(result: JsonValue): Readonly<Record<string, number>>;
+  /** Returns a command's parsed data as an operator reads it, with its preconditions spelled out. */
+  expand?(data: JsonValue): JsonValue;
 }

@@ -11,6 +11,7 @@ import {
   WriteSet,
 } from "../../cypher/index.js";
 import type { Clock } from "../../runtime/index.js";
+import { isFeatureEnabled } from "../../storage/apply/format-level.js";
 import { edgeKey, nodeKey } from "../../storage/graph/command-keys.js";
 import type {
   GraphSnapshot,
@@ -25,7 +26,7 @@ import { QUERY_LIMITS } from "../limits.js";
 import { catalogOf } from "./catalog.js";
 import { statementConstraints } from "./constrained-entities.js";
 import { type DatabaseName, serverCatalog } from "./databases.js";
-import { derivedIds, freshIds, mergeIdentityOf } from "./entity-ids.js";
+import { derivedIds, freshIds, mergeIdentityOf, takenIds } from "./entity-ids.js";
 import { csvReader } from "./load-csv.js";
 import { findWrongType } from "./property-type-check.js";
 import type {
@@ -47,7 +48,7 @@ import { listingNotices, transactionCatalog } from "./transaction-catalog.js";
 import { UniqueCheck } from "./unique-values.js";
 import { toUserRequest, userCatalog } from "./user-statements.js";
 import { WriteLocks } from "./write-locks.js";
-import { toOperations } from "./write-set-operations.js";
+import { toCreationBatch, toOperations } from "./write-set-operations.js";
 
 export interface HostedTransactionDeps {
   readonly engine: CypherEngine;
@@ -83,6 +84,7 @@ export class HostedTransaction {
   #attempt = new Attempt();
   /** The latest snapshot, which may be closed already. */
   #snapshot: GraphSnapshot | undefined;
+  #allowsCreationBatches = false;
   #reads: ReadRecorder | undefined;
 
   constructor(deps: HostedTransactionDeps, start: TransactionStart) {
@@ -144,7 +146,10 @@ export class HostedTransaction {
     if (operations.length > QUERY_LIMITS.operationsMax) throw tooManyChanges(operations.length);
     const locks = withLocks && writeSet ? this.#locksOf(writeSet.entries) : {};
     const reads = this.#start.isolation === "serializable" ? this.#reads?.keys : undefined;
-    return { snapshot: this.#latestSnapshot().position, locks, operations, reads };
+    const snapshot = this.#latestSnapshot().position;
+    const creations =
+      mode?.isFinal && this.#allowsCreationBatches ? toCreationBatch(operations) : undefined;
+    return { snapshot, locks, operations: creations ? [] : operations, creations, reads };
   }
 
   *replay(shown: readonly Shown[]): Steps<Replayed> {
@@ -214,7 +219,12 @@ export class HostedTransaction {
     attempt.writeSet?.rebase(source);
     attempt.writeSet ??= new WriteSet(source, { tracking });
     const { writeSet, schema: pendingSchema } = attempt;
-    if (prepared.writes) attempt.constraints = statementConstraints(source);
+    if (prepared.writes) {
+      attempt.constraints = statementConstraints(source);
+      // An empty store has no format level yet.
+      this.#allowsCreationBatches =
+        source.keyed.version > 0 && isFeatureEnabled("creationBatches", source.formatLevel());
+    }
     const wait = new StatementWait(snapshots, clock);
     const database = this.#databaseOf(prepared);
     const csv = new CsvReads();
@@ -308,7 +318,11 @@ export class HostedTransaction {
       random,
       memory: this.#deps.memory,
       changesMax: QUERY_LIMITS.operationsMax,
-      newId: freshIds(writeSet, random, statement.firstId),
+      newId: freshIds(
+        takenIds(writeSet, () => this.#latestSnapshot().source),
+        random,
+        statement.firstId,
+      ),
       mergedId: writeMode && derivedIds(writeMode, () => this.#latestSnapshot().source, skipped),
       mergeIdentity: writeMode && mergeIdentityOf(writeMode),
       recordsIntents: writeMode?.recordsIntents,

@@ -24,7 +24,7 @@ export interface OpenQueriesParts {
   readonly replicator: Pick<Replicator, "read" | "mode" | "isLeader">;
   readonly storage: SqliteStorage;
   readonly transactions: TransactionManager;
-  readonly service: Pick<Service, "write" | "allows" | "beginUsers">;
+  readonly service: Pick<Service, "writeCreations" | "write" | "allows" | "beginUsers">;
   /** How fresh reads are that do not say it. */
   readonly readLevel: ReadLevel;
   /**
@@ -70,6 +70,7 @@ export async function openQueries(parts: OpenQueriesParts): Promise<Queries> {
     write: async (operations, { requestId, timeoutMs, signal, claim }) => {
       if (repair !== undefined) await Promise.race([repair, delay(timers, REPAIR_WAIT_MS)]);
       const options = { requestId, timeoutMs, signal, claim, isQuery: true };
+      if ("data" in operations) return service.writeCreations(operations, options);
       const { receipt } = await service.write(operations, options);
       // Between regions, a write can resolve conflicts that its footprint does not describe.
       if (!isMultiRegion) inline?.commits.record(operations, receipt);

@@ -1,6 +1,7 @@
 import type { Awaitable, JsonObject, Position } from "../../base/index.js";
 import type { Counters, CypherError, Notice, PlanStep } from "../../cypher/index.js";
 import type { UserInfo, UserRequest } from "../../service/index.js";
+import type { CreationBatch } from "../../storage/graph/creation-batch.js";
 import type { Operation, SchemaDefinition } from "../../storage/index.js";
 import type { Listing, LockSet } from "../../txn/index.js";
 import type { JsonFormat, PackStreamFormat } from "../../values/index.js";
@@ -41,6 +42,8 @@ export interface StatementContext {
 
 /** How far locks reach, which decides how MERGE chooses ids. */
 export interface WriteMode {
+  /** The commit adds no operation, such as a cached result, so the host may encode it. */
+  readonly isFinal?: boolean;
   /** False below format level 4, where locks exclude only the transactions of this node. */
   readonly hasClusterLocks: boolean;
   /** Other regions write without these locks. */
@@ -146,6 +149,8 @@ export const NO_SUMMARY: Summary = {
 /** A write set as one command for the log. */
 export interface Changes extends Intent {
   readonly operations: readonly Operation[];
+  /** If present, it holds the whole write set, and `operations` is empty. */
+  readonly creations?: CreationBatch | undefined;
   /** The read set of a serializable transaction. */
   readonly reads: readonly string[] | undefined;
 }

@@ -4,6 +4,7 @@ import { type ReadLevel, type Receipt, ReplicationError } from "../../replicatio
 import type { Random, Timers } from "../../runtime/index.js";
 import { type FindRequest, rolesOf, type Service, type UserRequest } from "../../service/index.js";
 import { CLAIM_MARKER } from "../../storage/apply/claim-marker.js";
+import type { CreationBatch } from "../../storage/graph/creation-batch.js";
 import { mayHaveFloats } from "../../storage/graph/packed-operations.js";
 import type { Operation } from "../../storage/index.js";
 import type { Execution, Transaction, TransactionManager } from "../../txn/index.js";
@@ -77,7 +78,7 @@ export interface QueriesParts extends LifetimeDeps {
   /** Makes everything up to the position readable for the host. This node must have applied it. */
   readonly committed: (at: Position) => Promise<Position>;
   /** Replicates the operations as one atomic command. */
-  readonly write: (operations: readonly Operation[], options: CommitOptions) => Promise<Receipt>;
+  readonly write: (writes: Writes, options: CommitOptions) => Promise<Receipt>;
   readonly findRequest: FindRequest;
   readonly beginUsers: Service["beginUsers"];
   /** Whether every member knows the operations of format level 2. */
@@ -88,6 +89,8 @@ export interface QueriesParts extends LifetimeDeps {
   readonly timers: Timers;
   readonly random: Random;
 }
+
+type Writes = readonly Operation[] | CreationBatch;
 
 interface CommitOptions extends Pick<PlaceOptions, "timeoutMs" | "signal"> {
   readonly requestId?: string | undefined;
@@ -409,7 +412,12 @@ export class OpenTransaction implements QueryTransaction {
 
   #modeOf(hasClusterLocks: boolean): WriteMode {
     const { recordsIntents } = this.#shared;
-    return { hasClusterLocks, isMultiRegion: this.#deps.isMultiRegion, recordsIntents };
+    return {
+      hasClusterLocks,
+      isMultiRegion: this.#deps.isMultiRegion,
+      recordsIntents,
+      isFinal: !this.#request,
+    };
   }
 
   async #isClusterWide(): Promise<boolean> {
@@ -535,8 +543,8 @@ export class OpenTransaction implements QueryTransaction {
     const run = async ({ isRetry }: { readonly isRetry: boolean }): Promise<Execution> => {
       if (isRetry && batch !== undefined)
         batch = settled(await host.proceed(id, { kind: "retry" }));
-      const operations = await this.#supported(batch?.operations ?? []);
-      return this.#committing(batch ?? { ...first, locks: {} }, operations, undefined, () => {
+      const writes = batch?.creations ?? (await this.#supported(batch?.operations ?? []));
+      return this.#committing(batch ?? { ...first, locks: {} }, writes, undefined, () => {
         this.#batchesCommitted += 1;
       });
     };
@@ -562,6 +570,7 @@ export class OpenTransaction implements QueryTransaction {
       if (isRetry && (await this.#isDuplicate(isAutocommit)))
         return this.#committing({ ...first, locks: {} }, [], undefined);
       const changes = isRetry ? await this.#replay(!isAutocommit, cause) : first;
+      if (changes.creations) return this.#committing(changes, changes.creations, undefined);
       const built = await builds.build(changes.operations);
       const note = await this.#note(isAutocommit);
       const all = note === undefined ? built : [...built, { op: "note", text: note } as const];
@@ -600,12 +609,13 @@ export class OpenTransaction implements QueryTransaction {
   /** An execution that commits these operations under the locks and the read set of `changes`. */
   #committing(
     changes: Changes,
-    operations: readonly Operation[],
+    writes: Writes,
     requestId: string | undefined,
     onCommit?: (receipt: Receipt) => void,
   ): Execution {
-    if (operations.length === 0) return toExecution(changes, { propose: undefined });
-    const { length } = operations;
+    const { length } = writes;
+    if (length === 0) return toExecution(changes, { propose: undefined });
+    const operations = "data" in writes ? [] : writes;
     const isLarge =
       length > LARGE_COMMIT || (length > LARGE_VECTOR_COMMIT && mayHaveFloats(operations));
     const { signal, timeoutMs = isLarge ? LARGE_COMMIT_MS : undefined } = this.#own.options;
@@ -613,7 +623,7 @@ export class OpenTransaction implements QueryTransaction {
       this.#checkOpen();
       this.#isProposing = true;
       const options = { requestId, timeoutMs, signal, claim };
-      const receipt = await this.#deps.write(operations, options).catch((error: unknown) => {
+      const receipt = await this.#deps.write(writes, options).catch((error: unknown) => {
         this.#isProposing = false;
         this.#mayHaveCommitted ||= Object(error).outcome !== "not_applied";
         if (this.#stopped !== undefined) this.#lifetime.session.cancel("closing");

@@ -65,7 +65,7 @@ export class WriteLocks {
     const onEdges = constraints.filter(({ entity }) => entity !== undefined);
     const ends = new Set<string>();
     const isStored = (end: string): boolean =>
-      !all.nodes.has(end) || all.nodes.get(end)?.base !== undefined;
+      all.nodes.size === 0 || !all.nodes.has(end) || all.nodes.get(end)?.base !== undefined;
     for (const [id, entry] of written.edges) {
       const { base, value } = entry;
       for (const constraint of onEdges) lockUniqueValues(constraint, entry, add);
@@ -75,11 +75,17 @@ export class WriteLocks {
         for (const end of [value.from, value.to].filter(isStored)) add("exclusive", nodeKey(end));
     }
     // Comparing concatenated keys would flatten each of them first.
-    const shared = [...ends].filter(isStored).sort().map(existenceKey);
-    const sorted = [...locks].map(([mode, keys]) => [mode, [...keys].sort()]);
+    const shared = inLockOrder([...ends].filter(isStored)).map(existenceKey);
+    const sorted = [...locks].map(([mode, keys]) => [mode, inLockOrder([...keys])]);
     return Object.fromEntries(shared.length === 0 ? sorted : [...sorted, ["access share", shared]]);
   }
 }
+
+/** Sorting more keys costs more than the deadlocks, which the lock manager resolves by yielding. */
+const SORTED_KEYS_MAX = 4_096;
+
+const inLockOrder = (keys: string[]): string[] =>
+  keys.length > SORTED_KEYS_MAX ? keys : keys.sort();
 
 /** Locks the values that an entity takes or gives up, also if it was created and deleted again. */
 function lockUniqueValues(

@@ -1,6 +1,16 @@
 import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import type { EdgeEntry, NodeEntry, WriteSet } from "../../cypher/index.js";
+import { ReplicationError } from "../../replication/errors.js";
+import { FEATURE_LEVELS } from "../../storage/apply/format-level.js";
 import { edgeKey, nodeKey } from "../../storage/graph/command-keys.js";
+import {
+  CREATION_BATCH_MIN,
+  type CreationBatch,
+  encodeCreations,
+} from "../../storage/graph/creation-batch.js";
+import { ABSENT, isCreation } from "../../storage/graph/creations.js";
+import { mayHaveFloats } from "../../storage/graph/packed-operations.js";
+import { validateOperations } from "../../storage/graph/validate.js";
 import type { Operation, Precondition } from "../../storage/index.js";
 import {
   type EdgeValue,
@@ -82,6 +92,22 @@ export function toOperations(
   return mode?.recordsIntents ? operations.map((one) => withIntent(one, entries)) : operations;
 }
 
+/**
+ * Encodes the write set of a load where it was built, so that no other thread handles its entities
+ * before the writer.
+ * @returns undefined if the operations must be sent as a list, which also reports an invalid one
+ */
+export function toCreationBatch(operations: readonly Operation[]): CreationBatch | undefined {
+  const isLoad = operations.length >= CREATION_BATCH_MIN && operations.every(isCreation);
+  if (!isLoad || mayHaveFloats(operations)) return undefined;
+  try {
+    return encodeCreations(validateOperations(operations, FEATURE_LEVELS.creationBatches));
+  } catch (error) {
+    if (error instanceof ReplicationError) return undefined;
+    throw error;
+  }
+}
+
 interface SplitPatch {
   readonly assigned: ValueMap;
   readonly increments: readonly { readonly property: string; readonly by: number }[];
@@ -121,8 +147,6 @@ export function withoutNewer(operations: readonly Operation[]): readonly Operati
     return one.op === "note" ? [] : [one];
   });
 }
-
-const ABSENT: Precondition = { exists: false };
 
 function createNode({ id, labels, properties }: NodeValue): Operation {
   return { op: "put_node", id, labels, properties: toStoredMap(properties), if: ABSENT };

@@ -76,6 +76,8 @@ export const FEATURE_LEVELS = {
   rawPasswords: 8,
   /** Regions replicate what a command wrote instead of the difference that it made. */
   writeIntents: 8,
+  /** A command that only creates entities may have a compact form, without results. */
+  creationBatches: 8,
 } as const;
 
 export type LevelFeature = keyof typeof FEATURE_LEVELS;

@@ -1,6 +1,8 @@
+import type { JsonValue } from "../../base/index.js";
 import { CommandType } from "../../replication/command.js";
 import { decodeEnvelope, replaceCommand } from "../../replication/command-envelope.js";
 import type { VersionGuard, VersionGuards } from "../../replication/ports/index.js";
+import { expandCreations, isCreationBatch } from "../graph/creation-batch.js";
 import type { OperationResult } from "../graph/graph.js";
 import { withUserGuards } from "../users/user-guards.js";
 import { joinPacked, splitPacked } from "./packed-command.js";
@@ -41,6 +43,11 @@ export const VERSION_GUARDS: VersionGuards = {
     return guarded === undefined
       ? payload
       : replaceCommand(payload, { type: CommandType.users, data: guarded });
+  },
+
+  expand(data) {
+    const { ops } = Object(data);
+    return isCreationBatch(ops) ? ({ ops: expandCreations(ops) } as unknown as JsonValue) : data;
   },
 
   unchanged(result) {

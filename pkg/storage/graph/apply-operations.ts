@@ -8,8 +8,9 @@ import { definitionOf, definitionText, isDefinition } from "../index/definitions
 import { STORAGE_LIMITS } from "../limits.js";
 import { edgeKey, nodeKey } from "./command-keys.js";
 import type { DecodedCommand } from "./commands.js";
+import { areCreationsNew, isCreation } from "./creations.js";
 import type { Operation, OperationResult, Precondition, Properties } from "./graph.js";
-import { edgeRecord, type IndexRecord, indexRecord, nodeRecord } from "./records.js";
+import { edgeRecord, type IndexRecord, indexRecord, nodeRecord, resolvedEdge } from "./records.js";
 import type { WriteSet } from "./write-set.js";
 
 type Step<Op extends Operation["op"]> = Extract<Operation, { readonly op: Op }>;
@@ -52,17 +53,21 @@ export function* applyOperations(
 ): Slices<readonly OperationResult[] | Refusal> {
   const charsMax = changedCharsMax(level);
   const { operations } = command;
-  const results = new Array<OperationResult>(operations.length);
+  const results = new Array<OperationResult>(command.omitsResults ? 0 : operations.length);
+  const areNew = operations.length > 1 && (yield* areCreationsNew(writeSet.base, operations));
+  const context = { version, charsMax, expect: command.expect, areNew };
   try {
-    for (let at = 0; at < operations.length; at += 1) {
+    for (let at = 0, steps = 0; at < operations.length; at += 1) {
       const operation = operations[at] as Operation;
+      if (areNew && isCreation(operation)) continue;
       if (operation.op === "check") check(writeSet, operation);
       else if ("if" in operation && operation.if !== undefined)
         checkPrecondition(writeSet, operation);
-      if ((at + 1) % SLICE_STEPS === 0) yield;
+      if (++steps % SLICE_STEPS === 0) yield;
     }
     for (let at = 0; at < operations.length; at += 1) {
-      results[at] = applyOne(writeSet, operations[at] as Operation, command, { version, charsMax });
+      const applied = applyOne(writeSet, operations[at] as Operation, context);
+      if (!command.omitsResults) results[at] = applied;
       if (writeSet.chars > charsMax) throw writeSetTooLarge();
       if ((at + 1) % SLICE_STEPS === 0) yield;
     }
@@ -74,21 +79,28 @@ export function* applyOperations(
   }
 }
 
+interface CommandContext extends Pick<DecodedCommand, "expect"> {
+  readonly version: number;
+  readonly charsMax: number;
+  /** The store is known to have none of the entities that the command creates. */
+  readonly areNew: boolean;
+}
+
 function applyOne(
   writeSet: WriteSet,
   operation: Operation,
-  command: DecodedCommand,
-  { version, charsMax }: { readonly version: number; readonly charsMax: number },
+  context: CommandContext,
 ): OperationResult {
+  const { version, charsMax } = context;
   switch (operation.op) {
     case "put_node":
-      return putNode(writeSet, operation, command.expect, version);
+      return putNode(writeSet, operation, context);
     case "patch_node":
       return patchNode(writeSet, operation, version);
     case "delete_node":
       return deleteNode(writeSet, operation, charsMax);
     case "put_edge":
-      return putEdge(writeSet, operation, command.expect, version);
+      return putEdge(writeSet, operation, context);
     case "patch_edge":
       return patchEdge(writeSet, operation, version);
     case "delete_edge":
@@ -172,10 +184,9 @@ function checkName(operation: Step<"check">): string {
 function putNode(
   writeSet: WriteSet,
   op: Step<"put_node">,
-  expect: DecodedCommand["expect"],
-  version: number,
+  { expect, version, areNew }: CommandContext,
 ): OperationResult {
-  const before = writeSet.node(op.id);
+  const before = areNew && isCreation(op) ? writeSet.nodes.get(op.id)?.after : writeSet.node(op.id);
   checkExpected("node", op.id, before, expect);
   const labels = labelsText(op.labels ?? []);
   const properties = propertiesText(op.properties, op.id);
@@ -221,16 +232,12 @@ function deleteNode(
 function putEdge(
   writeSet: WriteSet,
   op: Step<"put_edge">,
-  expect: DecodedCommand["expect"],
-  version: number,
+  { expect, version, areNew }: CommandContext,
 ): OperationResult {
-  const before = writeSet.edge(op.id);
+  const before = areNew && isCreation(op) ? writeSet.edges.get(op.id)?.after : writeSet.edge(op.id);
   checkExpected("edge", op.id, before, expect);
-  for (const end of [op.from, op.to]) {
-    if (!writeSet.hasEndNode(end)) {
-      throw refuse("CONFLICT", `edge "${op.id}" needs node "${end}", which does not exist`);
-    }
-  }
+  const fromKey = writeSet.endKey(op.from) ?? missingEnd(op.id, op.from);
+  const toKey = writeSet.endKey(op.to) ?? missingEnd(op.id, op.to);
   const properties = propertiesText(op.properties, op.id);
   if (
     before?.properties === properties &&
@@ -241,8 +248,17 @@ function putEdge(
     return result(op, "unchanged", before.version);
   }
   const { id, from, to, type } = op;
-  writeSet.setEdge(id, before, edgeRecord({ id, from, to, type, properties, version }));
+  const edge = { id, from, to, type, properties, version };
+  writeSet.setEdge(
+    id,
+    before,
+    fromKey && toKey ? resolvedEdge(edge, fromKey, toKey) : edgeRecord(edge),
+  );
   return result(op, before === undefined ? "created" : "updated", version);
+}
+
+function missingEnd(edge: string, node: string): never {
+  throw refuse("CONFLICT", `edge "${edge}" needs node "${node}", which does not exist`);
 }
 
 function patchEdge(writeSet: WriteSet, op: Step<"patch_edge">, version: number): OperationResult {

@@ -16,6 +16,7 @@ import { joinPacked, splitPacked } from "../apply/packed-command.js";
 import { NON_REPEATABLE_SUFFIX } from "../apply/request-checksum.js";
 import { canonicalText } from "../canonical.js";
 import { STORAGE_LIMITS } from "../limits.js";
+import { expandCreations, isCreationBatch } from "./creation-batch.js";
 import type { Operation } from "./graph.js";
 import { packOperations, unpackOperations } from "./packed-operations.js";
 import { validateOperations } from "./validate.js";
@@ -32,6 +33,8 @@ export interface DecodedCommand {
    * types) or present (for the update command type). Unset for other command types.
    */
   readonly expect?: "absent" | "present" | undefined;
+  /** The command's result is an empty list, instead of one item per operation. */
+  readonly omitsResults?: boolean | undefined;
   readonly refusal?: Refusal | undefined;
 }
 
@@ -129,8 +132,8 @@ export function readCommand(envelope: Envelope, level: number): DecodedCommand {
   const { requestId, timestampMs, refusal } = envelope;
   if (refusal !== undefined) return { requestId, timestampMs, operations: [], refusal };
   try {
-    const { operations, expect } = decodeData(envelope.type, envelope.data, level);
-    return { requestId, timestampMs, operations, expect };
+    const { operations, expect, omitsResults } = decodeData(envelope.type, envelope.data, level);
+    return { requestId, timestampMs, operations, expect, omitsResults };
   } catch (error) {
     if (!(error instanceof ReplicationError)) throw error;
     const { code, message } = error;
@@ -138,7 +141,7 @@ export function readCommand(envelope: Envelope, level: number): DecodedCommand {
   }
 }
 
-type Decoded = Pick<DecodedCommand, "operations" | "expect">;
+type Decoded = Pick<DecodedCommand, "operations" | "expect" | "omitsResults">;
 
 function decodeData(type: unknown, data: Buffer, level: number): Decoded {
   const checked = (operations: unknown) => validateOperations(operations, level);
@@ -158,7 +161,10 @@ function decodeData(type: unknown, data: Buffer, level: number): Decoded {
     case CommandType.batchWrite: {
       const packed = isFeatureEnabled("packedVectors", level) ? splitPacked(data) : undefined;
       if (packed !== undefined) return { operations: checked(unpackOperations(packed)) };
-      return decodeBatch(toObject(data), checked);
+      const fields = toObject(data);
+      if (isCreationBatch(fields.ops) && isFeatureEnabled("creationBatches", level))
+        return { operations: checked(expandCreations(fields.ops)), omitsResults: true };
+      return decodeBatch(fields, checked);
     }
     case CommandType.cypher:
       throw invalid("Cypher commands are not supported yet");

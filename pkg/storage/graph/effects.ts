@@ -1,4 +1,4 @@
-import { quoted } from "../canonical.js";
+import { escaped } from "../canonical.js";
 import { definitionOf, isDefinition } from "../index/definitions.js";
 import type { OperationResult } from "./graph.js";
 import type { EdgeRecord, NodeRecord } from "./records.js";
@@ -19,20 +19,20 @@ const BRACKETS = 4;
  */
 export function effectsText(writeSet: WriteSet): string | undefined {
   if (charsAtLeast(writeSet) > STRING_BYTES_MAX) return undefined;
-  const deleted: string[] = [];
-  const put: string[] = [];
-  for (const [id, { before, after }] of writeSet.edges) {
-    if (after !== undefined) put.push(edgeEffect(after, before === undefined));
-    else if (before !== undefined) deleted.push(`{"kind":"edge_deleted","id":${quoted(id)}}`);
+  const parts = new JsonList();
+  for (const { before, after } of writeSet.edges.values()) {
+    if (after === undefined && before !== undefined)
+      parts.push(`{"kind":"edge_deleted","id":"${escaped(before.id)}"}`);
   }
-  const parts: string[] = deleted;
   for (const { before, after } of writeSet.nodes.values()) {
     if (after !== undefined) parts.push(nodeEffect(after, before === undefined));
   }
-  for (const effect of put) parts.push(effect);
+  for (const { before, after } of writeSet.edges.values()) {
+    if (after !== undefined) parts.push(edgeEffect(after, before === undefined));
+  }
   for (const [id, { before, after }] of writeSet.nodes) {
     if (after === undefined && before !== undefined) {
-      parts.push(`{"kind":"node_deleted","id":${quoted(id)}}`);
+      parts.push(`{"kind":"node_deleted","id":"${escaped(id)}"}`);
     }
   }
   for (const { before, after } of writeSet.indexes.values()) {
@@ -46,27 +46,55 @@ export function effectsText(writeSet: WriteSet): string | undefined {
     const kind = after === undefined ? "index_dropped" : "index_created";
     parts.push(JSON.stringify({ kind, label: index.label, property: index.property }));
   }
-  const chars = parts.reduce((sum, { length }) => sum + length + 1, BRACKETS);
+  const chunks = parts.chunks();
+  const chars = chunks.reduce((sum, { length }) => sum + length + 1, BRACKETS);
   if (chars * 3 > STRING_BYTES_MAX) {
-    const bytes = parts.reduce((sum, part) => sum + Buffer.byteLength(part) + 1, BRACKETS);
+    const bytes = chunks.reduce((sum, part) => sum + Buffer.byteLength(part) + 1, BRACKETS);
     if (bytes > STRING_BYTES_MAX) return undefined;
   }
-  return listText(parts);
+  return listText(chunks);
 }
 
 /** Equivalent to `JSON.stringify`, and five times faster for these small objects. */
 export function resultsText(results: readonly OperationResult[]): string {
-  return listText(results.map(resultText));
+  const parts = new JsonList();
+  for (const result of results) parts.push(resultText(result));
+  return listText(parts.chunks());
 }
 
 function listText(items: readonly string[]): string {
-  return `[${items.length === 1 ? items[0] : items.join(",")}]`;
+  return `[${items.reduce((text, item) => (text === "" ? item : `${text},${item}`), "")}]`;
+}
+
+const CHUNK_CHARS = 16 * 1024;
+
+/**
+ * The items of a JSON array, joined in chunks. Until then each item is a tree of a dozen strings,
+ * which every minor garbage collection would copy.
+ */
+class JsonList {
+  readonly #texts: string[] = [];
+  #joined = 0;
+  #chars = 0;
+
+  push(item: string): void {
+    const texts = this.#texts;
+    texts.push(item);
+    this.#chars += item.length;
+    if (this.#chars < CHUNK_CHARS) return;
+    this.#joined = texts.push(texts.splice(this.#joined).join(","));
+    this.#chars = 0;
+  }
+
+  chunks(): readonly string[] {
+    return this.#texts;
+  }
 }
 
 function resultText({ op, id, outcome, version, value, text }: OperationResult): string {
   const sum = value === undefined ? "" : `,"value":${value}`;
   const note = text === undefined ? "" : `,"text":${JSON.stringify(text)}`;
-  return `{"op":"${op}","id":${quoted(id)},"outcome":"${outcome}","version":${version}${sum}${note}}`;
+  return `{"op":"${op}","id":"${escaped(id)}","outcome":"${outcome}","version":${version}${sum}${note}}`;
 }
 
 /**
@@ -81,9 +109,9 @@ function charsAtLeast({ nodes, edges }: WriteSet): number {
 }
 
 function nodeEffect(node: NodeRecord, created: boolean): string {
-  return `{"kind":"node_put","node":{"id":${quoted(node.id)},"labels":${node.labels},"properties":${node.properties},"version":${node.version}},"created":${created}}`;
+  return `{"kind":"node_put","node":{"id":"${escaped(node.id)}","labels":${node.labels},"properties":${node.properties},"version":${node.version}},"created":${created}}`;
 }
 
 function edgeEffect(edge: EdgeRecord, created: boolean): string {
-  return `{"kind":"edge_put","edge":{"id":${quoted(edge.id)},"from":${quoted(edge.from)},"to":${quoted(edge.to)},"type":${quoted(edge.type)},"properties":${edge.properties},"version":${edge.version}},"created":${created}}`;
+  return `{"kind":"edge_put","edge":{"id":"${escaped(edge.id)}","from":"${escaped(edge.from)}","to":"${escaped(edge.to)}","type":"${escaped(edge.type)}","properties":${edge.properties},"version":${edge.version}},"created":${created}}`;
 }

@@ -82,7 +82,23 @@ export function nodeRecord(id: string, labels: string, properties: string, versi
 }
 
 export function edgeRecord(edge: Unhashed<EdgeRecord>): EdgeRecord {
-  return { ...edge, hash: edgeHash(edge) };
+  const { id, from, to, type, properties, version } = edge;
+  return { id, from, to, type, properties, version, hash: edgeHash(edge) };
+}
+
+/** An edge in a write set, with the store's keys of its ends if they have been looked up. */
+export interface ResolvedEdge extends EdgeRecord {
+  readonly fromKey?: number;
+  readonly toKey?: number;
+}
+
+export function resolvedEdge(
+  edge: Unhashed<EdgeRecord>,
+  fromKey: number,
+  toKey: number,
+): ResolvedEdge {
+  const { id, from, to, type, properties, version } = edge;
+  return { id, from, to, type, properties, version, hash: edgeHash(edge), fromKey, toKey };
 }
 
 export function indexRecord(index: Unhashed<IndexRecord>): IndexRecord {

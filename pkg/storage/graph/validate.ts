@@ -12,6 +12,7 @@ import { DEFINITION_TYPES, extensionProblem, SEARCH_FIELDS } from "../index/sche
 import { STORAGE_LIMITS } from "../limits.js";
 import type { Operation, Precondition, Properties } from "./graph.js";
 import { OPERATION_FIELDS } from "./operation-fields.js";
+import { isPlainMap, plainCreationChars } from "./plain-creation.js";
 import { isWriteIntent, takesIntent } from "./write-intent.js";
 
 const UNPRINTABLE = /[\p{Cc}\p{Cs}]/u;
@@ -84,7 +85,11 @@ function checkOperations(input: unknown, budget: Budget): Operation[] {
   if (input.length > STORAGE_LIMITS.operationsMax) {
     throw tooLarge("ops", `holds more than ${STORAGE_LIMITS.operationsMax} operations`);
   }
-  for (let i = 0; i < input.length; i += 1) validateOperation(input[i], i, budget);
+  for (let i = 0; i < input.length; i += 1) {
+    const chars = isPlainMap(input[i]) ? plainCreationChars(input[i]) : NaN;
+    if (chars <= budget.chars) budget.chars -= chars;
+    else validateOperation(input[i], i, budget);
+  }
   return input as Operation[];
 }
 
@@ -385,12 +390,6 @@ function spendAt(budget: Budget, chars: number, at: At, path: readonly string[])
 
 function overBudget(field: string): ReplicationError {
   return tooLarge(field, `makes the command larger than ${STORAGE_LIMITS.commandBytesMax} bytes`);
-}
-
-function isPlainMap(value: unknown): value is Fields {
-  if (typeof value !== "object" || value === null || Array.isArray(value)) return false;
-  const prototype = Object.getPrototypeOf(value);
-  return prototype === null || prototype === Object.prototype;
 }
 
 function invalid(field: string, problem: string, hint?: string): ReplicationError {

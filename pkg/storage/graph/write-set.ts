@@ -6,8 +6,10 @@ import { type EdgeRecord, type IndexRecord, indexId, type NodeRecord } from "./r
 export interface GraphView {
   node(id: string): NodeRecord | undefined;
   edge(id: string): EdgeRecord | undefined;
-  /** A faster test than `node` for the end of a new edge. */
-  hasEndNode?(id: string): boolean;
+  /** Whether an entity has one of the ids. */
+  hasAny?(table: "nodes" | "edges", ids: readonly string[]): boolean;
+  /** The store's key of a node that a new edge ends at; undefined if the node does not exist. */
+  endKey?(id: string): number | undefined;
   /**
    * Up to `limit` distinct edges incident to the node, ordered by id. If the node has more, they are
    * those with the lowest ids only if `limit` is above 1 and `charsMax` is finite.
@@ -106,10 +108,11 @@ export class WriteSet implements Pick<GraphView, "node" | "edge" | "edgesOf" | "
     return this.#lastNode;
   }
 
-  hasEndNode(id: string): boolean {
-    if (this.nodes.has(id) || this.base.hasEndNode === undefined)
-      return this.node(id) !== undefined;
-    return this.base.hasEndNode(id);
+  /** Like `GraphView.endKey`, but 0 for a node whose key is not known yet. */
+  endKey(id: string): number | undefined {
+    const isWritten = this.nodes.size > 0 && this.nodes.has(id);
+    if (isWritten || this.base.endKey === undefined) return this.node(id) && 0;
+    return this.base.endKey(id);
   }
 
   edge(id: string): EdgeRecord | undefined {

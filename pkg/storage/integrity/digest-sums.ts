@@ -63,7 +63,7 @@ export class DigestSums {
   change(key: string, before: number, after: number): void {
     const shard = shardOf(key);
     const sum = (this.#sums[shard] as number) - before + after;
-    this.#sums[shard] = ((sum % MODULUS) + MODULUS) % MODULUS;
+    this.#sums[shard] = sum - Math.floor(sum / MODULUS) * MODULUS;
   }
 }
 

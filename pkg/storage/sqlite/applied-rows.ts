@@ -4,7 +4,7 @@ import type { AppliedRow, AppliedRows } from "../apply/state-engine.js";
 import type { Change, Effect } from "../graph/graph.js";
 import { checkAfter, checkLimit, toChanges } from "../graph/queries.js";
 import { corruptionError, guardRead } from "../integrity/corruption.js";
-import { compressText, expandText } from "./compressed-text.js";
+import { COMPRESSED_BYTES_MIN, compressBytes, expandText } from "./compressed-text.js";
 import type { Connection, Statement } from "./connection.js";
 import { readState } from "./schema.js";
 
@@ -28,7 +28,7 @@ function expanded(row: StoredRow): AppliedRow {
  */
 export class SqliteRows implements AppliedRows {
   readonly #connection: Connection;
-  readonly #encode: (text: string) => string | Buffer;
+  readonly #compresses: boolean;
   readonly #append: Statement;
   readonly #covering: Statement;
   readonly #drop: Statement;
@@ -42,7 +42,7 @@ export class SqliteRows implements AppliedRows {
   /** @param compresses - whether long results and effects are written compressed */
   constructor(connection: Connection, compresses = false) {
     this.#connection = connection;
-    this.#encode = compresses ? compressText : (text) => text;
+    this.#compresses = compresses;
     this.#append = connection.prepare("INSERT INTO applied VALUES (?, ?, ?, ?, ?)");
     this.#covering = connection.prepare(
       `SELECT ${COLUMNS} FROM applied WHERE last_index >= ? ORDER BY last_index LIMIT 1`,
@@ -63,9 +63,16 @@ export class SqliteRows implements AppliedRows {
     this.#lastRow = lastRow ?? (this.#newest.get() as number | null) ?? 0;
   }
 
-  appendApplied({ lastIndex, firstIndex, requests, results, effects }: AppliedRow): void {
+  appendApplied({ lastIndex, firstIndex, requests, ...texts }: AppliedRow): void {
+    // A long text is converted to UTF-8 once, for both its checksum and its compression.
+    const encoded = (text: string): string | Buffer =>
+      this.#compresses && text.length >= COMPRESSED_BYTES_MIN ? Buffer.from(text) : text;
+    const stored = (value: string | Buffer): string | Buffer =>
+      typeof value === "string" ? value : compressBytes(value);
+    const results = encoded(texts.results);
+    const effects = encoded(texts.effects);
     const sealed = seal({ requests, results, effects }, this.#lastRow);
-    this.#append.run(lastIndex, firstIndex, sealed, this.#encode(results), this.#encode(effects));
+    this.#append.run(lastIndex, firstIndex, sealed, stored(results), stored(effects));
     this.#lastRow = lastIndex;
   }
 
@@ -176,7 +183,10 @@ const SEAL = /,"=([0-9a-f]{8}):([0-9a-f]{8}):(\d+)"\]$/;
 
 type RowTexts = Pick<AppliedRow, "requests" | "results" | "effects">;
 
-function seal({ requests, results, effects }: RowTexts, before: number): string {
+function seal(
+  { requests, results, effects }: Pick<StoredRow, keyof RowTexts>,
+  before: number,
+): string {
   const sums = `${hex(crc32(requests, before))}:${hex(crc32(effects, crc32(results)))}`;
   return `${requests.slice(0, -1)},"=${sums}:${before}"]`;
 }

@@ -1,33 +1,36 @@
 import type { Connection, Statement } from "./connection.js";
 
 /** Rows per statement. Larger statements were no faster. */
-const ROWS = 16;
+const ROWS = 25;
 
 /** Inserts into one table. Inside `batch`, multi-row statements save a third of the cost per row. */
 export class BatchedInsert {
   readonly #connection: Connection;
-  readonly #table: string;
+  readonly #insert: string;
   readonly #columns: number;
   readonly #one: Statement;
   #many: Statement | undefined;
   /** Values of the rows not inserted yet; undefined outside `batch`. */
   #buffer: unknown[] | undefined;
 
-  constructor(connection: Connection, table: string, columns: number) {
+  constructor(
+    connection: Connection,
+    table: string,
+    columns: number,
+    onConflict: "FAIL" | "IGNORE" = "FAIL",
+  ) {
     this.#connection = connection;
-    this.#table = table;
+    // Unlike ABORT, these need no statement journal; an error rolls back the whole transaction.
+    this.#insert = `INSERT OR ${onConflict} INTO ${table} VALUES`;
     this.#columns = columns;
-    this.#one = connection.prepare(`INSERT INTO ${table} VALUES ${this.#placeholders(1)}`);
+    this.#one = connection.prepare(`${this.#insert} ${this.#placeholders(1)}`);
   }
 
   add(...values: readonly unknown[]): void {
     const buffer = this.#buffer;
     if (buffer === undefined) this.#one.run(...values);
     else if (buffer.push(...values) === ROWS * this.#columns) {
-      // OR FAIL needs no statement journal; after an error the whole transaction is rolled back.
-      this.#many ??= this.#connection.prepare(
-        `INSERT OR FAIL INTO ${this.#table} VALUES ${this.#placeholders(ROWS)}`,
-      );
+      this.#many ??= this.#connection.prepare(`${this.#insert} ${this.#placeholders(ROWS)}`);
       this.#many.run(...buffer);
       buffer.length = 0;
     }

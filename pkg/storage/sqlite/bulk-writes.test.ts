@@ -10,7 +10,8 @@ it("the page cache is large only while large entries arrive", async () => {
   connection.pragma(`cache_size = -${WRITE_CACHE_KIB}`);
   const kib = () => -(connection.pragma("cache_size", { simple: true }) as number);
   const time = new VirtualTime();
-  const cache = new BulkCache(connection, time);
+  const changes: boolean[] = [];
+  const cache = new BulkCache(connection, time, (isLoading) => changes.push(isLoading));
   const batchOf = (bytes: number) => [{ payload: new Uint8Array(bytes) } as Entry];
   cache.onBatch(batchOf(1_000));
   expect(kib()).toBe(WRITE_CACHE_KIB);
@@ -22,4 +23,5 @@ it("the page cache is large only while large entries arrive", async () => {
   cache.onBatch(batchOf(1_000));
   await time.advance(2_000);
   expect(kib()).toBe(WRITE_CACHE_KIB);
+  expect(changes).toEqual([true, false]);
 });

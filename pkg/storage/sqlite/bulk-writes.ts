@@ -29,21 +29,27 @@ function bulkCacheKib(): number {
 export class BulkCache {
   readonly #connection: Connection;
   readonly #timers: Pick<Timers, "after"> | undefined;
+  readonly #onChange: (isLoading: boolean) => void;
   #cancelShrink: Cancel | undefined;
 
   /** @param timers - without them each batch is committed, and the cache keeps its size */
-  constructor(connection: Connection, timers: Pick<Timers, "after"> | undefined) {
+  constructor(
+    connection: Connection,
+    timers: Pick<Timers, "after"> | undefined,
+    onChange: (isLoading: boolean) => void,
+  ) {
+    this.#onChange = onChange;
     this.#connection = connection;
     this.#timers = timers;
   }
 
   onBatch(entries: readonly Entry[]): void {
     if (this.#timers === undefined || !hasBulkEntry(entries)) return;
-    if (this.#cancelShrink === undefined) this.#resize(bulkCacheKib());
+    if (this.#cancelShrink === undefined) this.#resize(true);
     else this.#cancelShrink();
     this.#cancelShrink = this.#timers.after(QUIET_MS, () => {
       this.#cancelShrink = undefined;
-      this.#resize(WRITE_CACHE_KIB);
+      this.#resize(false);
     });
   }
 
@@ -51,7 +57,9 @@ export class BulkCache {
     this.#cancelShrink?.();
   }
 
-  #resize(kib: number): void {
+  #resize(isLoading: boolean): void {
+    const kib = isLoading ? bulkCacheKib() : WRITE_CACHE_KIB;
+    this.#onChange(isLoading);
     this.#connection.exec(`PRAGMA cache_size = -${kib}`);
   }
 }

@@ -64,6 +64,8 @@ export interface ModelStore<Rules extends StateRules> {
   takeRepaired?(): readonly string[];
   /** Writes cached state to the database before a commit. */
   flush?(): void;
+  /** Called when a bulk load begins and ends. */
+  setLoading?(isLoading: boolean): void;
   readonly work?: BackgroundWork;
   /** Whether applying the entries may take long for a reason that their commands do not show. */
   isExpensive?(entries: readonly Entry[]): boolean;

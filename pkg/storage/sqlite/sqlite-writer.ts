@@ -134,7 +134,9 @@ export class SqliteWriter<Rules extends StateRules> {
   constructor(options: WriterOptions<Rules>) {
     this.#options = options;
     this.#connection = openInCurrentLayout(options);
-    this.#bulkCache = new BulkCache(this.#connection, options.timers);
+    this.#bulkCache = new BulkCache(this.#connection, options.timers, (isLoading) =>
+      this.#store.setLoading?.(isLoading),
+    );
     try {
       this.#limitSize();
       const { model, identity } = options;

@@ -133,6 +133,19 @@ describe("a writer that shares its thread", () => {
     expect(ended).toEqual([1, 2, 3, 4]);
   });
 
+  it("stays in the worker while a load continues", async () => {
+    const wait = (ms: number) =>
+      time.run(new Promise<void>((go) => void time.after(ms, go)), LIMIT);
+    long.add(1);
+    await time.run(apply(entries(1)), LIMIT);
+    const large = log.command([{ op: "put_node", id: "a", properties: { s: "s".repeat(40_000) } }]);
+    await time.run(apply([large]), LIMIT);
+    await wait(15_000);
+    expect(history.at(-1)).toBe("apart 2");
+    await wait(20_000);
+    expect(history.at(-1)).toBe("here opens");
+  });
+
   it("ST-78 migrates back after a delay that doubles each time", async () => {
     const applyLong = async () => {
       const [entry] = entries(1);

@@ -13,6 +13,7 @@ import type { CachedRequest } from "../apply/state-engine.js";
 import type { ConflictNotifications } from "../crdt/conflicts/notifications.js";
 import type { DecodedCommand } from "../graph/commands.js";
 import type { OperationResult } from "../graph/graph.js";
+import { hasBulkEntry } from "../sqlite/bulk-writes.js";
 import type { BackgroundReader, StorageWriter } from "./local-writer.js";
 
 /**
@@ -75,6 +76,8 @@ export class MigratingWriter implements StorageWriter {
    * thread does not start during one: it would wait for that call and block all others meanwhile.
    */
   #longCallsInFlight = 0;
+  /** The worker has received a large entry during this delay. A migration would lose its caches. */
+  #isLoading = false;
   #returnDelayMs = RETURN_DELAY_MS;
   #cancelReturn: Cancel | undefined;
 
@@ -153,6 +156,7 @@ export class MigratingWriter implements StorageWriter {
     // microtask would delay some calls and could reorder batches.
     while (this.#busy !== undefined) await this.#busy;
     const call: WriterCall<Results> = ({ machine }) => machine.applyBatch(entries);
+    this.#isLoading ||= this.#local === undefined && hasBulkEntry(entries);
     if (!this.#isShared || this.#local === undefined) return this.#invoke(call);
     const applied = this.#local.applyIfShort(entries);
     if (applied === undefined) return this.#runLong(call);
@@ -235,8 +239,10 @@ export class MigratingWriter implements StorageWriter {
   }
 
   #returnLater(): void {
+    this.#isLoading = false;
     this.#cancelReturn = this.#factory.timers.after(this.#returnDelayMs, () => {
-      const canMigrate = this.#longCallsInFlight === 0 && this.#busy === undefined;
+      const canMigrate =
+        !this.#isLoading && this.#longCallsInFlight === 0 && this.#busy === undefined;
       if (canMigrate) this.#exclusively(() => this.#migrateBack()).catch(() => this.#returnLater());
       else this.#returnLater();
     });

@@ -8,6 +8,7 @@
 import type { JsonValue } from "../../base/index.js";
 import { valueKey } from "../../storage/canonical.js";
 import { edgeKey, nodeKey } from "../../storage/graph/command-keys.js";
+import { isCreation } from "../../storage/graph/creations.js";
 import type { Operation } from "../../storage/index.js";
 import type { Lock } from "../locks/lock-modes.js";
 
@@ -110,10 +111,6 @@ function keysOf(operation: Operation): readonly string[] {
 }
 
 type PropertyWrite = Extract<Operation, { readonly op: `${"put" | "patch"}_${string}` }>;
-
-function isCreation({ if: condition }: Pick<PropertyWrite, "if">): boolean {
-  return condition !== undefined && "exists" in condition && !condition.exists;
-}
 
 function written(operation: PropertyWrite): string[] {
   return [...Object.keys(operation.properties ?? {}).map(P.property), ...valueKeys(operation)];

@@ -17,6 +17,7 @@ import {
 import type { RegionId } from "../../../pkg/base/index.js";
 import type { StateMachine } from "../../../pkg/replication/ports/index.js";
 import { encodePackedOperations } from "../../../pkg/storage/graph/commands.js";
+import { encodeCreations } from "../../../pkg/storage/graph/creation-batch.js";
 import { Entries, type PlainCommand } from "../../contract/entries.js";
 import { type Cases, expectFixture } from "./fixture.js";
 import { openStateLog, readStored } from "./state-log.js";
@@ -394,5 +395,31 @@ it("lists of floats keep their bytes in commands, records and changes at format 
     canonical: packed("canonical").data,
     query: packed("query").data,
     ...stored,
+  });
+});
+
+it("a creation batch has the bytes and the results of level 8", async () => {
+  const graph = await openStateLog((path) => openSqliteStorage({ path, threads: "single" }));
+  const absent = { if: { exists: false } };
+  const batch = encodeCreations([
+    ...Array.from({ length: 254 }, (_, n) => ({ op: "put_node", id: `${n}`, ...absent }) as const),
+    { op: "put_node", id: "a", labels: ["L"], properties: { s: "é", l: [1] }, ...absent },
+    { op: "put_edge", id: "e", from: "a", to: "0", type: "T", properties: { w: 1 }, ...absent },
+  ])!;
+  await graph.raiseLevel(7);
+  const refused = await graph.apply(batch);
+  await graph.raiseLevel(8);
+  const applied = await graph.apply(batch);
+  const malformed = await graph.apply({ type: 7, data: Buffer.from('{"ops":{"shapes":[]}}') });
+  await graph.machine.close();
+  expectFixture("creation-batch", {
+    data: String(batch.data),
+    "level 7": JSON.stringify(refused),
+    "level 8": JSON.stringify(applied),
+    malformed: JSON.stringify(malformed),
+    ...readStored(graph.path, {
+      node: "SELECT * FROM nodes WHERE id = 'a'",
+      edge: "SELECT * FROM edges",
+    }),
   });
 });

@@ -44,6 +44,25 @@ function graphFeatures(route: CurrentRoute): void {
     expect(stale.status).toBe(412);
   });
 
+  it("HTTP: a batch of creations without results is atomic", async () => {
+    const { http } = clientsOf(route());
+    const label = unique("Load");
+    const load = (from: number, results = "none") => {
+      const commands = Array.from({ length: 300 }, (_, n) => ({
+        op: "put_node",
+        id: `${label}-${from - n}`,
+        labels: [label],
+        if: { exists: false },
+      }));
+      return http("POST", "/commands", { commands }, { "nornic-results": results });
+    };
+    expect((await load(0)).body.results).toEqual([]);
+    expect((await load(299)).text).toContain("VERSION_MISMATCH");
+    expect((await load(300, "some")).text).toContain("must be all or none");
+    const { body } = await http("GET", `/nodes?label=${label}&limit=1000&consistency=LEADER`);
+    expect(body.items).toHaveLength(300);
+  });
+
   it("HTTP: reads, the export and the change stream see a write after its bookmark", async () => {
     const { http } = clientsOf(route());
     const id = unique("node");

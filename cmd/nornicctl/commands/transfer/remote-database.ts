@@ -57,7 +57,7 @@ class RemoteDatabase implements Database {
   async write(commands: Parameters<Database["write"]>[0]): Promise<void> {
     const request = {
       method: "POST",
-      headers: JSON_TYPE,
+      headers: { ...JSON_TYPE, "nornic-results": "none" },
       body: JSON.stringify({ commands }),
     } as const;
     const signal = AbortSignal.timeout(WRITE_TIMEOUT_MS);

@@ -1,5 +1,10 @@
 import type { FastifyReply } from "fastify";
-import { type Precondition, ReplicationError, type WriteResult } from "../../../service/index.js";
+import {
+  type Precondition,
+  ReplicationError,
+  type WriteOptions,
+  type WriteResult,
+} from "../../../service/index.js";
 import type { HttpContext } from "../context.js";
 import { toStoredData } from "../plain-data.js";
 import { booleanParam, jsonFormatParam } from "../query-string.js";
@@ -60,11 +65,22 @@ export async function writeBatch(
   batch: { readonly operations: unknown; readonly requestId?: string | undefined },
 ): Promise<void> {
   const rename = (field: string) => field.replace(/^ops/, "commands");
-  const written = await write(context, call, batch.operations, rename, batch.requestId);
+  const omitsResults = wantsNoResults(call);
+  const { operations, requestId } = batch;
+  const written = await write(context, call, operations, rename, { requestId, omitsResults });
   if (!written) return;
   setWriteHeaders(context, call.reply, written);
-  const results = JSON.stringify(written.results);
+  const results = JSON.stringify(omitsResults ? [] : written.results);
   sendJsonText(call.reply, 200, `{"results":${results},"receipt":${receiptText(written.receipt)}}`);
+}
+
+/** A header instead of a parameter, because earlier releases reject unknown parameters. */
+function wantsNoResults({ request }: RouteCall): boolean {
+  const wanted = request.headers["nornic-results"] ?? "all";
+  if (wanted === "all" || wanted === "none") return wanted === "none";
+  throw new ReplicationError("INVALID", "Nornic-Results must be all or none", {
+    field: "Nornic-Results",
+  });
 }
 
 /**
@@ -76,10 +92,11 @@ async function write(
   call: RouteCall,
   operations: unknown,
   rename: (field: string) => string,
-  requestId?: string,
+  batch?: Pick<WriteOptions, "requestId" | "omitsResults">,
 ): Promise<WriteResult | undefined> {
   const { request, reply, query } = call;
-  const options = writeOptions(context, request, query, requestId);
+  const given = writeOptions(context, request, query, batch?.requestId);
+  const options = batch?.omitsResults ? { omitsResults: true, ...given } : given;
   const redirect = booleanParam(query, "redirect");
   if (redirect && (await redirectFromFollower(context, request, reply))) return undefined;
   try {

@@ -306,7 +306,13 @@ function addBatchRoutes(app: FastifyInstance, context: HttpContext): void {
     method: "POST",
     url: "/commands",
     summary: "Apply a batch of writes atomically",
-    headers: WRITE_HEADERS,
+    headers: {
+      ...WRITE_HEADERS,
+      "Nornic-Results": {
+        type: "string",
+        description: "all, or none for an empty list of results.",
+      },
+    },
     body: object({ requestId: { type: "string" }, commands: listOf(ref("Operation")) }, [
       "commands",
     ]),

@@ -84,7 +84,7 @@ export class SalvageCommands {
     const next = more ? (page.at(-1)?.index ?? null) : null;
     return {
       ...(toJson(files.summary(id)) as object),
-      entries: page.map(entryToJson),
+      entries: page.map((entry) => entryToJson(entry, this.#deps.guards)),
       more,
       after: next,
     };
@@ -174,12 +174,12 @@ function toJson(file: SalvageSummary): JsonValue {
   return { id, node, ...numbers, primary, epoch, at, replayed_at: replayedAt, state };
 }
 
-function entryToJson({ index, term, payload }: SalvagedEntry): JsonValue {
+function entryToJson({ index, term, payload }: SalvagedEntry, guards?: VersionGuards): JsonValue {
   const { Type, Data, Timestamp, RequestID } = envelopeFields(payload) ?? {};
   const header = { index, term, request_id: RequestID, at: Timestamp, type: Type };
   try {
     const operations = JSON.parse(Buffer.from(String(Data ?? ""), "base64").toString("utf8"));
-    return { ...header, operations } as JsonValue;
+    return { ...header, operations: guards?.expand?.(operations) ?? operations } as JsonValue;
   } catch {
     return { ...header, data: Data } as JsonValue;
   }

@@ -60,6 +60,7 @@ export const graphModel: SqliteModel<GraphRules> = {
       rules,
       reload: () => store.reload(),
       takeRepaired: () => store.repaired.splice(0),
+      setLoading: (isLoading) => store.setLoading(isLoading),
       flush: () => store.flush(),
       work: indexMaintenance(store.entries, rules),
       isExpensive: (entries) => store.entries.fulltext.isExpensive(entries),

@@ -5,6 +5,7 @@ import type { IndexRecord } from "../../graph/records.js";
 import { entryKey, isOnRelationships } from "../../index/definitions.js";
 import type { EntityRecord } from "../../index/membership.js";
 import { orderedBy, rangeKey } from "../../index/range-key.js";
+import { BatchedInsert } from "../batched-insert.js";
 import { type Connection, limitedBy, type Statement } from "../connection.js";
 import { FulltextIndexes } from "../fulltext/fulltext-indexes.js";
 import type { BackgroundWork } from "../model.js";
@@ -74,10 +75,13 @@ interface Batch {
  */
 export class IndexEntries implements BackgroundWork {
   readonly fulltext: FulltextIndexes;
+  readonly inserts: BatchedInsert;
   readonly #connection: Connection;
   readonly #sizes: BackfillSizes;
   readonly #statements = new Map<string, Statement>();
   #sets: readonly EntrySet[] = [];
+  /** The last value of `#sets` that was found to have no index on relationships. */
+  #nodeOnlySets: readonly EntrySet[] | undefined;
   readonly #cursors = new Map<number, string | null>();
   #isSaved = true;
   /** Ids of dropped entry sets whose entries have yet to be deleted. */
@@ -91,6 +95,7 @@ export class IndexEntries implements BackgroundWork {
     this.#hasEdgesOf = hasEdgesOf;
     this.#connection = connection;
     this.#sizes = sizes;
+    this.inserts = new BatchedInsert(connection, "index_entries", 4, "IGNORE");
     this.fulltext = new FulltextIndexes(connection, sizes.step);
   }
 
@@ -240,10 +245,13 @@ export class IndexEntries implements BackgroundWork {
     if (this.#sets.length === 0 || record === undefined) return;
     this.fulltext.change(localKey, before, after);
     const isEdge = "type" in record;
-    const [old, now] = [before && new IndexedImage(before), after && new IndexedImage(after)];
+    if (isEdge && !this.#hasEdgeSets()) return;
+    const old = before && new IndexedImage(before);
+    const now = after && new IndexedImage(after);
     for (const set of this.#sets) {
       if (isOnRelationships(set) !== isEdge) continue;
-      const [key, next] = [old?.keyIn(set), now?.keyIn(set)];
+      const key = old?.keyIn(set);
+      const next = now?.keyIn(set);
       const filledTo = this.#cursors.get(set.id) ?? null;
       const isCovered = filledTo === null || compareUtf8(id, filledTo) <= 0;
       if (isCovered && isSameKey(key, next)) continue;
@@ -256,6 +264,12 @@ export class IndexEntries implements BackgroundWork {
         if (end === undefined || compareUtf8(id, end) <= 0) changed.add(id);
       }
     }
+  }
+
+  #hasEdgeSets(): boolean {
+    if (this.#nodeOnlySets !== this.#sets && !this.#sets.some(isOnRelationships))
+      this.#nodeOnlySets = this.#sets;
+    return this.#nodeOnlySets !== this.#sets;
   }
 
   #beginBackfill(set: EntrySet, isGradual: boolean): void {
@@ -299,7 +313,6 @@ export class IndexEntries implements BackgroundWork {
 
   #insertEntries(batch: Batch): void {
     const { found, written, changed, set } = batch;
-    const insert = this.#prepared("INSERT OR IGNORE INTO index_entries VALUES (?, ?, ?, ?)");
     batch.written = Math.min(found.length, written + this.#sizes.step);
     for (const entry of found.slice(written, batch.written)) {
       const end = entry.indexOf("\0");
@@ -308,7 +321,7 @@ export class IndexEntries implements BackgroundWork {
       const localKey = Number(entry.slice(last + 1));
       const key = entry.slice(0, end);
       if (!changed.has(id))
-        insert.run(set.id, set.id > 0 ? key : Buffer.from(key, "hex"), id, localKey);
+        this.inserts.add(set.id, set.id > 0 ? key : Buffer.from(key, "hex"), id, localKey);
     }
   }
 
@@ -331,13 +344,7 @@ export class IndexEntries implements BackgroundWork {
   }
 
   #insert(set: EntrySet, localKey: number, id: string, key: string | Buffer | undefined): void {
-    if (key === undefined) return;
-    this.#prepared("INSERT OR IGNORE INTO index_entries VALUES (?, ?, ?, ?)").run(
-      set.id,
-      key,
-      id,
-      localKey,
-    );
+    if (key !== undefined) this.inserts.add(set.id, key, id, localKey);
   }
 
   #remove(set: EntrySet, id: string, key: string | Buffer | undefined): void {

@@ -1,5 +1,6 @@
 import { invariant } from "../../../base/index.js";
 import { nameOfKey } from "../../../replication/ports/index.js";
+import { processMemoryPlan } from "../../../runtime/node/process-memory.js";
 import { isFeatureEnabled, LEVEL_FIRST } from "../../apply/format-level.js";
 import { valueKey } from "../../canonical.js";
 import type { CheckEdges, CheckNodes } from "../../graph/graph.js";
@@ -9,6 +10,7 @@ import {
   type IndexRecord,
   indexId,
   type NodeRecord,
+  type ResolvedEdge,
   verifyEdge,
   verifyIndex,
   verifyNode,
@@ -29,6 +31,7 @@ import { selfRepairRecord } from "../integrity/self-repair-record.js";
 import { TableRows } from "../tables/table-rows.js";
 import { incidentIds } from "./incident-edges.js";
 import { type BackfillSizes, IndexEntries, type StoredIndex } from "./index-entries.js";
+import { KeyCache } from "./key-cache.js";
 import { KeyChangeWriter } from "./key-changes.js";
 import { KeyCounters } from "./key-counters.js";
 import { linkChecksum } from "./link-checksum.js";
@@ -39,8 +42,14 @@ import { labelKey, TokenWriter, typeKey } from "./tokens.js";
 const EDGE = `key, source, token, target, id, from_id AS "from", to_id AS "to", type, ${PROPERTIES}, version, hash`;
 
 const GET_EDGE = `SELECT ${EDGE} FROM edges WHERE id = ?`;
-/** About 12 MiB. */
-const END_KEYS_MAX = 131_072;
+const anyIdIn = (table: string): string =>
+  `SELECT 1 FROM json_each(?) j CROSS JOIN ${table} t ON t.id = j.value LIMIT 1`;
+const HAS_ANY = { nodes: anyIdIn("nodes"), edges: anyIdIn("edges") } as const;
+const IDS_WITH_KEY = `SELECT node_id FROM index_entries WHERE index_id = ? AND value_key = ?
+  ORDER BY node_id ${limitedBy("?")}`;
+const END_KEYS_BYTES = 8 * 1024 * 1024;
+/** About a million generated ids. */
+const LOAD_END_KEYS_BYTES = 72 * 1024 * 1024;
 
 interface StoredNode extends NodeRecord {
   readonly key: number;
@@ -73,7 +82,8 @@ export class SqliteStore implements GraphStore {
   /** The keys of the nodes that the open transaction has read or written, by id. */
   #nodeKeys = new Map<string, number>();
   /** The keys of verified nodes that new edges have ended at, by id. It outlasts commits. */
-  #endKeys = new Map<string, number>();
+  #endKeys = new KeyCache(END_KEYS_BYTES);
+  #isLoading = false;
   readonly #connection: Connection;
   readonly #statements = new Map<string, Statement>();
   /** Declared indexes by `indexId`. */
@@ -83,7 +93,7 @@ export class SqliteStore implements GraphStore {
   readonly #addNode: BatchedInsert;
   readonly #insertEdge: BatchedInsert;
   readonly #setNode: Statement;
-  readonly #addLabel: Statement;
+  readonly #addLabel: BatchedInsert;
 
   constructor(connection: Connection, sizes?: BackfillSizes) {
     this.#connection = connection;
@@ -100,14 +110,14 @@ export class SqliteStore implements GraphStore {
     this.#setNode = connection.prepare(
       "UPDATE nodes SET labels = ?, properties = ?, version = ?, hash = ? WHERE key = ?",
     );
-    this.#addLabel = connection.prepare("INSERT INTO node_labels VALUES (?, ?, ?)");
+    this.#addLabel = new BatchedInsert(connection, "node_labels", 3);
     this.reload();
   }
 
   /** Reloads cached state from the database after a rollback. */
   reload(): void {
     this.#nodeKeys = new Map();
-    this.#endKeys = new Map();
+    this.#endKeys.clear();
     this.#tokens.reload();
     this.#counters.reload();
     this.keyChanges.reload();
@@ -148,14 +158,24 @@ export class SqliteStore implements GraphStore {
     return this.#readVerified(`n:${id}`, () => this.#readNode(id), verifyNode);
   }
 
+  hasAny(table: "nodes" | "edges", ids: readonly string[]): boolean {
+    return ids.length > 0 && this.#prepared(HAS_ANY[table]).get(JSON.stringify(ids)) !== undefined;
+  }
+
   /** An edge does not depend on its ends' content, so each end is read and verified only once. */
-  hasEndNode(id: string): boolean {
-    if (this.#endKeys.has(id)) return true;
-    const node = this.node(id) as StoredNode | undefined;
-    if (node === undefined) return false;
-    if (this.#endKeys.size >= END_KEYS_MAX) this.#endKeys = new Map();
-    this.#endKeys.set(id, node.key);
-    return true;
+  endKey(id: string): number | undefined {
+    const cached = this.#endKeys.get(id);
+    if (cached !== undefined) return cached;
+    const key = (this.node(id) as StoredNode | undefined)?.key;
+    if (key !== undefined) this.#endKeys.set(id, key);
+    return key;
+  }
+
+  /** During a bulk load, more keys are cached, including those of new nodes. */
+  setLoading(isLoading: boolean): void {
+    const bytes = processMemoryPlan()?.bulkCacheBytes ?? Infinity;
+    this.#isLoading = isLoading;
+    this.#endKeys = new KeyCache(isLoading ? Math.min(LOAD_END_KEYS_BYTES, bytes) : END_KEYS_BYTES);
   }
 
   #readNode(id: string): StoredNode | undefined {
@@ -178,7 +198,7 @@ export class SqliteStore implements GraphStore {
   }
 
   /** The key of a relationship's end. If the node is yet to be written, reserves one for it. */
-  #endKey(id: string): number {
+  #keyOrNew(id: string): number {
     return this.#endKeys.get(id) ?? this.#storedKey(id) ?? this.#newKey(id);
   }
 
@@ -228,12 +248,7 @@ export class SqliteStore implements GraphStore {
 
   idsWithKey(definition: IndexRecord, key: string, limit: number): readonly string[] {
     const index = this.#indexes.get(indexId(definition));
-    return this.#prepared(
-      `SELECT node_id FROM index_entries WHERE index_id = ? AND value_key = ?
-       ORDER BY node_id ${limitedBy("?")}`,
-    )
-      .pluck()
-      .all(index?.id, key, limit) as string[];
+    return this.#prepared(IDS_WITH_KEY).pluck().all(index?.id, key, limit) as string[];
   }
 
   isProvenByIndex(constraint: IndexRecord): boolean {
@@ -321,7 +336,8 @@ export class SqliteStore implements GraphStore {
    * entities or change indexes.
    */
   batchInserts(body: () => void): void {
-    this.#addNode.batch(() => this.#insertEdge.batch(body));
+    const withIndexes = (): void => this.#addLabel.batch(() => this.entries.inserts.batch(body));
+    this.#addNode.batch(() => this.#insertEdge.batch(withIndexes));
   }
 
   /**
@@ -341,6 +357,7 @@ export class SqliteStore implements GraphStore {
       this.#endKeys.delete(id);
       this.#counters.onDelete();
     } else if (before === undefined) {
+      if (this.#isLoading) this.#endKeys.set(id, key);
       this.#addNode.add(key, id, after.labels, this.#encode(after), after.version, after.hash);
     } else {
       const { labels, version, hash } = after;
@@ -380,11 +397,11 @@ export class SqliteStore implements GraphStore {
     return isSealed ? sealedProperties(record) : storedProperties(record.properties);
   }
 
-  #addEdge(key: number, id: string, edge: EdgeRecord): void {
+  #addEdge(key: number, id: string, edge: ResolvedEdge): void {
     const { from, to, type, version, hash } = edge;
     const properties = this.#encode(edge);
-    const source = this.#endKey(from);
-    const target = this.#endKey(to);
+    const source = edge.fromKey ?? this.#keyOrNew(from);
+    const target = edge.toKey ?? this.#keyOrNew(to);
     const token = this.#tokens.add("type", type, 1);
     const link = linkChecksum(key, source, token, target);
     this.#insertEdge.add(
@@ -473,7 +490,7 @@ export class SqliteStore implements GraphStore {
       if (record?.kind === "e") this.#addEdge(key, id, record.row);
     } else {
       // The node keeps its key, to which its relationships refer.
-      this.#nodeKeys.set(id, this.#endKey(id));
+      this.#nodeKeys.set(id, this.#keyOrNew(id));
       this.#endKeys.delete(id);
       this.#prepared("DELETE FROM node_labels WHERE node_id = ?").run(id);
       this.#prepared("DELETE FROM index_entries WHERE node_id = ?").run(id);
@@ -500,7 +517,7 @@ export class SqliteStore implements GraphStore {
       this.#prepared("DELETE FROM node_labels WHERE label = ? AND node = ?").run(token, key);
     }
     for (const label of now)
-      if (!old.includes(label)) this.#addLabel.run(this.#tokens.add("label", label, 1), key, id);
+      if (!old.includes(label)) this.#addLabel.add(this.#tokens.add("label", label, 1), key, id);
   }
 
   #prepared(sql: string): Statement {

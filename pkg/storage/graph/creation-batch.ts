@@ -1,0 +1,147 @@
+/**
+ * The compact form of a list of operations that only create entities, from format level 8. `values`
+ * holds for each entity the position of its shape, its id, the ends of a relationship, and one value
+ * for each key of the shape.
+ */
+
+import type { JsonValue } from "../../base/index.js";
+import { CommandType } from "../../replication/command.js";
+import { type Fields, invalid } from "../../replication/command-envelope.js";
+import { STORAGE_LIMITS } from "../limits.js";
+import { mayBeFloats } from "../packed-floats.js";
+import { ABSENT, type Creation, isCreation } from "./creations.js";
+import type { Operation } from "./graph.js";
+
+/** What many entities have in common. It has either `labels` or `type`. */
+interface Shape {
+  readonly labels?: readonly string[];
+  readonly type?: string;
+  readonly keys: readonly string[];
+}
+
+/** A command whose result is an empty list. */
+export interface CreationBatch {
+  readonly type: number;
+  readonly data: Uint8Array;
+  /** The number of entities. */
+  readonly length: number;
+  /** An upper bound of the size of the same operations as a list. Memory limits apply to it. */
+  readonly listBytes: number;
+}
+
+export const CREATION_BATCH_MIN = 256;
+/** The field names and the precondition of a creation in a list. */
+const OPERATION_BYTES = 72;
+const NONE: readonly string[] = [];
+
+/**
+ * @param operations - validated
+ * @returns undefined if they are few, are not all creations, have vectors, or may be too large
+ */
+export function encodeCreations(operations: readonly Operation[]): CreationBatch | undefined {
+  if (operations.length < CREATION_BATCH_MIN) return undefined;
+  const shapes = new ShapeTable();
+  const values: JsonValue[] = [];
+  let repeatedBytes = 0;
+  for (const operation of operations) {
+    if (!isCreation(operation) || "intent" in operation) return undefined;
+    const { position, shape, bytes } = shapes.of(operation);
+    repeatedBytes += OPERATION_BYTES + bytes;
+    values.push(position, operation.id);
+    if (operation.op === "put_edge") values.push(operation.from, operation.to);
+    for (const key of shape.keys) {
+      const value = operation.properties?.[key] as JsonValue;
+      if (mayBeFloats(value)) return undefined;
+      values.push(value);
+    }
+  }
+  const data = Buffer.from(JSON.stringify({ ops: { shapes: shapes.list(), values } }));
+  const listBytes = data.length + repeatedBytes;
+  if (listBytes > STORAGE_LIMITS.commandBytesMax) return undefined;
+  return { type: CommandType.batchWrite, data, length: operations.length, listBytes };
+}
+
+interface NumberedShape {
+  readonly shape: Shape;
+  readonly position: number;
+  readonly bytes: number;
+}
+
+class ShapeTable {
+  readonly #byText = new Map<string, NumberedShape>();
+  #last: NumberedShape | undefined;
+
+  of(creation: Creation): NumberedShape {
+    const keys = Object.keys(creation.properties ?? {});
+    const shape: Shape =
+      creation.op === "put_edge"
+        ? { type: creation.type, keys }
+        : { labels: creation.labels ?? NONE, keys };
+    if (this.#last !== undefined && isSameShape(this.#last.shape, shape)) return this.#last;
+    const text = JSON.stringify(shape);
+    const position = this.#byText.size;
+    this.#last = this.#byText.get(text) ?? { shape, position, bytes: Buffer.byteLength(text) };
+    this.#byText.set(text, this.#last);
+    return this.#last;
+  }
+
+  list(): readonly Shape[] {
+    return [...this.#byText.values()].map(({ shape }) => shape);
+  }
+}
+
+function isSameShape(a: Shape, b: Shape): boolean {
+  return a.type === b.type && isSameList(a.keys, b.keys) && isSameList(a.labels, b.labels);
+}
+
+function isSameList(a: readonly string[] = NONE, b: readonly string[] = NONE): boolean {
+  return a.length === b.length && a.every((item, at) => item === b[at]);
+}
+
+/** Whether the field `ops` of a command is in the compact form. */
+export function isCreationBatch(ops: unknown): ops is Fields {
+  return typeof ops === "object" && ops !== null && "shapes" in ops;
+}
+
+/**
+ * @returns the operations, not yet validated
+ * @throws ReplicationError `INVALID`
+ */
+export function expandCreations({ shapes, values }: Fields): Operation[] {
+  const malformed = (): Error => invalid("the command's values do not match its shapes");
+  if (!Array.isArray(shapes) || !Array.isArray(values) || !shapes.every(isShape)) throw malformed();
+  const operations: Operation[] = [];
+  let at = 0;
+  while (at < values.length && operations.length <= STORAGE_LIMITS.operationsMax) {
+    const shape = Number.isInteger(values[at]) ? shapes[values[at++]] : undefined;
+    if (shape === undefined) throw malformed();
+    const { labels = NONE, type, keys } = shape;
+    const id = values[at++];
+    const properties: Record<string, JsonValue> = {};
+    operations.push(
+      type === undefined
+        ? { op: "put_node", id, labels, properties, if: ABSENT }
+        : {
+            op: "put_edge",
+            id,
+            from: values[at++],
+            to: values[at++],
+            type,
+            properties,
+            if: ABSENT,
+          },
+    );
+    for (const key of keys) properties[key] = values[at++];
+  }
+  if (at > values.length) throw malformed();
+  return operations;
+}
+
+function isShape(value: unknown): value is Shape {
+  const { labels, type, keys } = Object(value);
+  return (
+    (labels === undefined) !== (type === undefined) &&
+    Array.isArray(keys) &&
+    keys.every((key) => typeof key === "string" && key !== "__proto__")
+  );
+}

@@ -1,0 +1,40 @@
+import { SLICE_STEPS, type Slices } from "../apply/slices.js";
+import type { Operation, Precondition } from "./graph.js";
+import type { GraphView } from "./write-set.js";
+
+/** Smaller commands look each id up when they evaluate its precondition. */
+const PROBED_OPERATIONS_MIN = 16;
+
+export const ABSENT = { exists: false } as const satisfies Precondition;
+
+/** A put on condition that its entity does not exist. */
+export type Creation = Extract<Operation, { readonly op: "put_node" | "put_edge" }> & {
+  readonly if: typeof ABSENT;
+};
+
+export function isCreation(operation: Operation): operation is Creation {
+  if (operation.op !== "put_edge" && operation.op !== "put_node") return false;
+  const condition = operation.if;
+  return condition !== undefined && "exists" in condition && !condition.exists;
+}
+
+/**
+ * Evaluates the preconditions of all creations with one lookup per slice.
+ * @returns false if they must be evaluated one by one, which also finds the first that fails
+ */
+export function* areCreationsNew(
+  store: GraphView,
+  operations: readonly Operation[],
+): Slices<boolean> {
+  if (operations.length < PROBED_OPERATIONS_MIN || store.hasAny === undefined) return false;
+  for (let start = 0; start < operations.length; start += SLICE_STEPS) {
+    const nodes: string[] = [];
+    const edges: string[] = [];
+    for (const operation of operations.slice(start, start + SLICE_STEPS)) {
+      if (isCreation(operation)) (operation.op === "put_node" ? nodes : edges).push(operation.id);
+    }
+    if (store.hasAny("nodes", nodes) || store.hasAny("edges", edges)) return false;
+    yield;
+  }
+  return true;
+}
