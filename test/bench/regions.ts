@@ -1,8 +1,9 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
+import { type Build, compareBuilds, selectCases, type Timing, timed } from "./support/builds.js";
 import { openLoop } from "./support/open-loop.js";
-import type { Library } from "./support/pair.js";
+import { DEFAULT_LOAD, type Library, openLibrary } from "./support/pair.js";
 import { cpuSeconds, type Server, waitFor } from "./support/processes.js";
 import { openRegion, regionPair, remoteLag } from "./support/region-pair.js";
 import { median, percentile, printTable, type Row, saveResults } from "./support/report.js";
@@ -183,46 +184,46 @@ async function benchLag(directory: string): Promise<void> {
   }
 }
 
-/** Measures the catch-up throughput of a region after an outage. */
-async function benchBacklog(directory: string): Promise<void> {
-  const pair = await regionPair(path.join(directory, "backlog"));
-  const library = await openRegion(pair.environmentOf("eu"), BACKLOG);
+async function catchUp(directory: string, { api, nornicd }: Build): Promise<Timing> {
+  rmSync(directory, { recursive: true, force: true });
+  const pair = await regionPair(directory);
+  pair.programs.set("us", nornicd);
+  const load = { ...DEFAULT_LOAD, keys: BACKLOG };
+  const library = await openLibrary(pair.environmentOf("eu"), load, api.openRegionStorage, api);
   let server: Server | undefined;
   try {
     await waitFor("a first write", () => library.write().then(() => true));
-    const beginMs = performance.now();
     await writeMany(library, BACKLOG);
-    const writtenMs = performance.now();
     server = await pair.launch("us");
-    const startedMs = performance.now();
-    await drained(library);
-    const row = (name: string, ms: number, least?: number): Row => ({
-      name,
-      opsPerSecond: (BACKLOG / ms) * 1000,
-      p50Ms: ms,
-      p99Ms: Number.NaN,
-      cpuCores: Number.NaN,
-      ...(least === undefined
-        ? {}
-        : { ratio: ((BACKLOG / ms) * 1000) / least, ratioOf: `${least} entries/s` }),
-    });
-    const rows = [
-      row("written alone", writtenMs - beginMs),
-      row("catch-up of the remote region", performance.now() - startedMs, DRAINED_MIN),
-    ];
-    printTable(`multi_region: a backlog of ${BACKLOG.toLocaleString("en-US")} entries`, rows);
-    saveResults("regions-backlog", rows);
+    const startCpu = cpuSeconds(server.process);
+    const { ms, cpuMs } = await timed(() => drained(library));
+    return { ms, cpuMs: cpuMs + 1_000 * (cpuSeconds(server.process) - startCpu) };
   } finally {
     if (server !== undefined) await server.kill("SIGTERM");
     await library.close();
   }
 }
 
+/** Measures the catch-up throughput of a region after an outage. */
+async function benchBacklog(directory: string): Promise<void> {
+  const folder = path.join(directory, "backlog");
+  const rows = await compareBuilds(
+    "catch-up",
+    BACKLOG,
+    async (build) => () => catchUp(folder, build),
+  );
+  printTable(`multi_region: a backlog of ${BACKLOG.toLocaleString("en-US")} entries`, rows, [
+    `target: at least ${DRAINED_MIN} entries/s`,
+  ]);
+  saveResults("regions-backlog", rows);
+}
+
 /** Two regions of one node each: this process and a child process. */
 export async function run(): Promise<void> {
   const directory = mkdtempSync(path.join(process.env.BENCH_DIR ?? tmpdir(), "nornic-bench-"));
   try {
-    for (const bench of [benchCosts, benchLag, benchBacklog]) await bench(directory);
+    const cases = { costs: benchCosts, lag: benchLag, "catch-up": benchBacklog };
+    for (const bench of selectCases(cases)) await bench(directory);
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }

@@ -4,13 +4,15 @@
  * - `VECTOR_PEERS`: a directory in which `npm install sqlite-vec` has run
  * - `BENCH_VECTORS`, `BENCH_DIMENSIONS`: the size of the data (100000, 768)
  * - `BENCH_SEARCHES`: the measured searches of each case (20)
+ * - `BENCH_CASES`: `first search`, which can be compared with `BENCH_BASELINE`, or `later searches`
  */
-import { mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import Database from "better-sqlite3";
 import { openGraph } from "../../pkg/api/index.js";
+import { compareBuilds, selectCases, timed } from "./support/builds.js";
 import { median, percentile, printTable, type Row, saveResults } from "./support/report.js";
 
 const COUNT = Number(process.env.BENCH_VECTORS ?? 100_000);
@@ -44,13 +46,6 @@ function vectorAt(number: number): number[] {
 const numbersFrom = (first: number): number[] =>
   Array.from({ length: Math.min(BATCH, COUNT - first) }, (_, at) => first + at);
 
-async function timed<T>(work: () => Promise<T>): Promise<{ result: T; ms: number; cpuMs: number }> {
-  const [cpu, startMs] = [process.cpuUsage(), performance.now()];
-  const result = await work();
-  const { user, system } = process.cpuUsage(cpu);
-  return { result, ms: performance.now() - startMs, cpuMs: (user + system) / 1_000 };
-}
-
 /** @param before - runs before each search, and is not measured */
 async function measure(
   name: string,
@@ -71,8 +66,9 @@ async function measure(
   return { row: { ...row, cpuCores: cpuMs / p50Ms }, cpuMs, answers };
 }
 
-async function load(dataDir: string): Promise<void> {
-  await using graph = await openGraph({ dataDir });
+async function load(dataDir: string, open = openGraph): Promise<void> {
+  if (existsSync(dataDir)) return;
+  await using graph = await open({ dataDir });
   await graph.query("CREATE VECTOR INDEX chunks FOR (n:Chunk) ON n.embedding", {}, LONG_TIMEOUT);
   const create = `UNWIND $rows AS row CREATE (n:Chunk {number: row.number, part: row.number % 10})
     WITH n, row CALL db.create.setNodeVectorProperty(n, 'embedding', row.vector)`;
@@ -96,9 +92,8 @@ const searchWith =
 async function measureOwn(dataDir: string, notes: string[]): Promise<Measured[]> {
   await using graph = await openGraph({ dataDir });
   const indexed = searchWith(graph, INDEXED);
-  await graph.query("MATCH (n) RETURN n.number LIMIT 1");
   const before = process.memoryUsage.rss();
-  const first = await measure("index, first search", indexed, 1);
+  await indexed(vectorAt(0));
   const warm = await measure("index", indexed);
   const grown = process.memoryUsage.rss() - before;
   notes.push(
@@ -112,7 +107,6 @@ async function measureOwn(dataDir: string, notes: string[]): Promise<Measured[]>
       graph.query(write, { run }, LONG_TIMEOUT),
     ),
     await measure("ORDER BY, all nodes", searchWith(graph, scan(guarded))),
-    first,
     await measure("ORDER BY, a tenth of the nodes", searchWith(graph, scan("n.part = 3"))),
   ];
 }
@@ -147,31 +141,55 @@ async function measurePeer(file: string, directory: string): Promise<Measured> {
   }
 }
 
+/** The search follows the start at once, so it gains nothing from the background fill. */
+async function benchFirstSearch(directory: string): Promise<void> {
+  const answers = new Set<string>();
+  const rows = await compareBuilds("first search", 1, async ({ name, api }) => {
+    const dataDir = path.join(directory, name);
+    await load(dataDir, api.openGraph);
+    return async () => {
+      await using graph = await api.openGraph({ dataDir });
+      await graph.query("MATCH (n) RETURN n.number LIMIT 1");
+      const timing = await timed(() => searchWith(graph, INDEXED)(vectorAt(COUNT)));
+      answers.add(timing.result.join());
+      return timing;
+    };
+  });
+  printTable(`Top 10 of ${COUNT} vectors of ${DIMENSIONS} numbers after a start`, rows);
+  saveResults("vectors-first", rows);
+  if (answers.size > 1) throw new Error("the first searches found different vectors");
+}
+
+async function benchLaterSearches(directory: string): Promise<void> {
+  const dataDir = path.join(directory, "current");
+  const { VECTOR_PEERS: peers } = process.env;
+  const loading = await timed(() => load(dataDir));
+  const notes = [
+    `loading took ${(loading.ms / 1_000).toFixed(0)} s, and ${(loading.cpuMs / 1_000).toFixed(0)} s of CPU time`,
+  ];
+  const all = [...(await measureOwn(dataDir, notes)), await measureUncached(dataDir)];
+  const peer = peers ? await measurePeer(path.join(directory, "peer.db"), peers) : undefined;
+  if (peer === undefined)
+    notes.push("sqlite-vec is left out: install it in the directory that VECTOR_PEERS names");
+  else all.push(peer);
+  const rows = all.map(({ row, cpuMs }): Row => {
+    notes.push(`${row.name}: ${cpuMs.toFixed(1)} ms of CPU time`);
+    return peer ? { ...row, ratio: cpuMs / peer.cpuMs, ratioOf: "sqlite-vec's CPU time" } : row;
+  });
+  printTable(`Top 10 of ${COUNT} vectors of ${DIMENSIONS} numbers`, rows, notes);
+  saveResults("vectors", rows);
+  const { answers } = all[0] as Measured;
+  const differing = all.find(
+    (one) => !one.row.name.includes("tenth") && !answers.startsWith(one.answers),
+  );
+  if (differing !== undefined) throw new Error(`"${differing.row.name}" found other vectors`);
+}
+
 export async function run(): Promise<void> {
   const directory = mkdtempSync(path.join(process.env.BENCH_DIR ?? tmpdir(), "nornic-bench-"));
-  const dataDir = path.join(directory, "graph");
-  const { VECTOR_PEERS: peers } = process.env;
   try {
-    const loading = await timed(() => load(dataDir));
-    const notes = [
-      `loading took ${(loading.ms / 1_000).toFixed(0)} s, and ${(loading.cpuMs / 1_000).toFixed(0)} s of CPU time`,
-    ];
-    const all = [...(await measureOwn(dataDir, notes)), await measureUncached(dataDir)];
-    const peer = peers ? await measurePeer(path.join(directory, "peer.db"), peers) : undefined;
-    if (peer === undefined)
-      notes.push("sqlite-vec is left out: install it in the directory that VECTOR_PEERS names");
-    else all.push(peer);
-    const rows = all.map(({ row, cpuMs }): Row => {
-      notes.push(`${row.name}: ${cpuMs.toFixed(1)} ms of CPU time`);
-      return peer ? { ...row, ratio: cpuMs / peer.cpuMs, ratioOf: "sqlite-vec's CPU time" } : row;
-    });
-    printTable(`Top 10 of ${COUNT} vectors of ${DIMENSIONS} numbers`, rows, notes);
-    saveResults("vectors", rows);
-    const { answers } = all[0] as Measured;
-    const differing = all.find(
-      (one) => !one.row.name.includes("tenth") && !answers.startsWith(one.answers),
-    );
-    if (differing !== undefined) throw new Error(`"${differing.row.name}" found other vectors`);
+    const cases = { "later searches": benchLaterSearches, "first search": benchFirstSearch };
+    for (const bench of selectCases(cases)) await bench(directory);
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }

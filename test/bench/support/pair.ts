@@ -40,11 +40,12 @@ export async function openLibrary(
   env: Environment,
   shape = DEFAULT_LOAD,
   openStorage: typeof openSqliteStorage = openSqliteStorage,
+  api = { createReplicator, encodeOperations, loadConfig },
 ): Promise<Library> {
-  const { config } = loadConfig({ env });
+  const { config } = api.loadConfig({ env });
   mkdirSync(config.dataDir, { recursive: true });
   const storage = await openStorage({ path: databaseFile(config), threads: "worker" });
-  const replicator = createReplicator(config, storage);
+  const replicator = api.createReplicator(config, storage);
   await replicator.start();
   const value = "v".repeat(shape.bytes);
   let sequence = 0;
@@ -52,7 +53,7 @@ export async function openLibrary(
     const number = sequence++;
     const id = `key${String((number * 7919) % shape.keys).padStart(13, "0")}`;
     const properties = { value, number };
-    await replicator.apply(encodeOperations([{ op: "put_node", id, properties }]));
+    await replicator.apply(api.encodeOperations([{ op: "put_node", id, properties }]));
   };
   return { replicator, write, close: () => replicator.shutdown() };
 }

@@ -8,8 +8,8 @@ export function regionPair(directory: string): Promise<LocalCluster> {
   return benchCluster(directory, ["eu", "us"], { mode: "multi_region", regions });
 }
 
-export function openRegion(environment: Environment, keys = DEFAULT_LOAD.keys): Promise<Library> {
-  return openLibrary(environment, { ...DEFAULT_LOAD, keys }, openRegionStorage);
+export function openRegion(environment: Environment): Promise<Library> {
+  return openLibrary(environment, DEFAULT_LOAD, openRegionStorage);
 }
 
 /** The remote region's lag in entries, as this region reports it; undefined while not streaming. */
