@@ -16,6 +16,13 @@ export interface Findings {
   readonly other: string[];
 }
 
+/**
+ * How a check compares indexes with their records. `lookup` searches for each entry. `checksum`
+ * scans each index once, which is much faster. It cannot count the wrong entries, and relies on the
+ * inner pages of the tables being intact.
+ */
+export type IndexCheck = "lookup" | "checksum";
+
 export function noFindings(): Findings {
   return { things: 0, damaged: [], damagedCount: 0, lookUps: 0, other: [] };
 }

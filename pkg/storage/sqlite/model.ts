@@ -7,7 +7,7 @@ import type {
   RegionLog,
 } from "../../replication/ports/index.js";
 import type { Counts, StateRules } from "../apply/state-engine.js";
-import type { Findings } from "../integrity/check-records.js";
+import type { Findings, IndexCheck } from "../integrity/check-records.js";
 import type { Pause } from "../integrity/inspect-content.js";
 import type { Connection } from "./connection.js";
 
@@ -47,7 +47,12 @@ export interface SqliteModel<Rules extends StateRules> {
    * @returns the recomputed digest: the sums of record hashes, one per hash partition, that
    * replicas compare
    */
-  check(connection: Connection, found: Findings, pause: Pause): Promise<readonly number[]>;
+  check(
+    connection: Connection,
+    found: Findings,
+    pause: Pause,
+    indexCheck?: IndexCheck,
+  ): Promise<readonly number[]>;
 }
 
 /** The write side of a model. Its caller, which holds the connection, manages the transactions. */

@@ -4,6 +4,7 @@ import { basename, dirname, join } from "node:path";
 import type { Awaitable, Position } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
 import {
+  type ContentCheck,
   damageText,
   isValidContent,
   type SnapshotReader,
@@ -77,12 +78,29 @@ async function verifyCopy(
     const state = readState(copy);
     if (state === undefined)
       throw new StateMachineError("STORAGE_FAILED", "the store has no committed state yet");
-    assertNoCorruption(await checkStore(copy, model, pause));
+    assertNoCorruption(await checkCopy(copy, model, pause));
     copy.pragma("journal_mode = delete");
     return state;
   } finally {
     copy.close();
   }
+}
+
+/**
+ * Verifies a file whose B-trees `VACUUM` has just built or `quick_check` has accepted, so that
+ * checksums suffice for its indexes. If they differ, lookups count the wrong entries.
+ */
+async function checkCopy(
+  copy: Connection,
+  model: Pick<SqliteModel<StateRules>, "check">,
+  pause: Pause,
+): Promise<ContentCheck> {
+  // Outside a transaction, SQLite would lock and unlock the file for every statement.
+  copy.exec("BEGIN");
+  let found = await checkStore(copy, model, pause, "checksum");
+  if (found.lookUps > 0) found = await checkStore(copy, model, pause, "lookup");
+  if (copy.inTransaction) copy.exec("ROLLBACK");
+  return found;
 }
 
 /** Streams a snapshot file in chunks. Closing the reader deletes the file. */
@@ -171,7 +189,7 @@ function checkMetadata(copy: Connection, identity: StoreIdentity, model: Snapsho
 async function checkContent(copy: Connection, model: SnapshotModel, pause: Pause): Promise<void> {
   const { growsFrom } = model;
   const grows = growsFrom !== undefined && storedModel(copy) === growsFrom.name;
-  const found = await checkStore(copy, grows ? growsFrom : model, pause);
+  const found = await checkCopy(copy, grows ? growsFrom : model, pause);
   if (!isValidContent(found))
     throw invalidSnapshot(`the snapshot contains corrupt data: ${damageText(found)}`);
   copy.pragma("journal_mode = delete");

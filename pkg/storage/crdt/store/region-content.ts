@@ -1,6 +1,7 @@
 import type { JsonValue } from "../../../base/index.js";
 import type { ContentRecord } from "../../../replication/ports/index.js";
 import type { AppliedRow } from "../../apply/state-engine.js";
+import type { IndexCheck } from "../../integrity/check-records.js";
 import { corruptionError } from "../../integrity/corruption.js";
 import {
   type ContentShape,
@@ -77,9 +78,9 @@ export class RegionContent implements ContentSource<RegionRecord> {
   readonly #connection: Connection;
   readonly #graph: SqliteContent;
 
-  constructor(connection: Connection) {
+  constructor(connection: Connection, indexCheck?: IndexCheck) {
     this.#connection = connection;
-    this.#graph = new SqliteContent(connection);
+    this.#graph = new SqliteContent(connection, indexCheck);
   }
 
   *records(): Iterable<readonly RegionRecord[]> {

@@ -49,6 +49,7 @@ export function regionModel(options: RegionalOptions): SqliteModel<RegionalRules
     },
     inspect: (connection, query, pause) =>
       inspectContent(new RegionContent(connection), query, pause),
-    check: (connection, found, pause) => checkRecords(new RegionContent(connection), found, pause),
+    check: (connection, found, pause, indexCheck) =>
+      checkRecords(new RegionContent(connection, indexCheck), found, pause),
   };
 }

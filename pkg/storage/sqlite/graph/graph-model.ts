@@ -69,5 +69,6 @@ export const graphModel: SqliteModel<GraphRules> = {
   },
   inspect: (connection, query, pause) =>
     inspectContent(new SqliteContent(connection), query, pause),
-  check: (connection, found, pause) => checkRecords(new SqliteContent(connection), found, pause),
+  check: (connection, found, pause, indexCheck) =>
+    checkRecords(new SqliteContent(connection, indexCheck), found, pause),
 };

@@ -2,6 +2,7 @@ import { compareUtf8 } from "../../../base/index.js";
 import { corruptionError, isCorruption } from "../../integrity/corruption.js";
 import type { Connection } from "../connection.js";
 import { isBackfilled, type ReadableEntries } from "../graph/index-entries.js";
+import { EntrySum, type IndexEntry } from "./entry-sum.js";
 
 /** The expected number of entries in each kind of secondary index. */
 export interface IndexEntryCounts {
@@ -11,56 +12,62 @@ export interface IndexEntryCounts {
   values: number;
 }
 
-/** Each secondary index with its key columns, so that checking it is an index-only scan. */
-const SECONDARY_INDEXES = [
-  ["nodes", "nodes", "id"],
-  ["edges", "edges", "id"],
-  ["labels", "node_labels", "label, node"],
-  ["labels", "node_labels INDEXED BY node_labels_by_id", "label, node_id, node"],
-  ["values", "index_entries", "index_id, value_key, node_id"],
-  ["edges", "edges INDEXED BY edges_out", "source, token, target, key"],
-  ["edges", "edges INDEXED BY edges_in", "target, token, source, key"],
-] as const;
+/** Each secondary index with its key and its other columns, so that checking it is an index-only scan. */
+const SECONDARY_INDEXES = {
+  nodes: ["nodes", "nodes", "id", "key"],
+  edges: ["edges", "edges", "id", "key"],
+  labels: ["labels", "node_labels", "label, node", "node_id"],
+  labelsById: ["labels", "node_labels INDEXED BY node_labels_by_id", "label, node_id, node"],
+  values: ["values", "index_entries", "index_id, value_key, node_id", "key"],
+  outgoing: ["edges", "edges INDEXED BY edges_out", "source, token, target, key", "link"],
+  incoming: ["edges", "edges INDEXED BY edges_in", "target, token, source, key", "link"],
+} as const;
+
+type IndexName = keyof typeof SECONDARY_INDEXES;
+const INDEX_NAMES = Object.keys(SECONDARY_INDEXES) as readonly IndexName[];
+
+/** The checksum of the entries that each index should have, with their columns in its order. */
+export type IndexSums = Readonly<Record<IndexName, EntrySum>>;
+
+export const emptyIndexSums = (): IndexSums =>
+  Object.fromEntries(INDEX_NAMES.map((name) => [name, new EntrySum()])) as IndexSums;
 
 const SLICE_ENTRIES_MAX = 1_024;
 
-type Entry = readonly (string | number | Buffer)[];
-
 /**
- * Scans all secondary indexes. The caller has verified that every record has its entries, so a
- * correct count and order prove that no entry is extra or unreachable.
+ * Scans all secondary indexes. The caller has verified that every record has its entries, or passes
+ * their `sums`, so a correct count and order prove that no entry is extra or unreachable.
  * @returns per batch, the number of extra or missing entries; 1 for an index that cannot be scanned
  */
 export function* countOrphanedEntries(
   connection: Connection,
   expected: IndexEntryCounts,
   declared: readonly ReadableEntries[],
+  sums?: IndexSums,
 ): Iterable<number> {
   const byId = new Map(declared.map((entries) => [entries.id, entries]));
   // Do not count entries of dropped indexes, or entries that a backfill in progress has not reached
   // yet: these may legitimately be extra.
-  const isCounted = ([id, , node]: Entry) => {
+  const isCounted = ([id, , node]: IndexEntry) => {
     const entries = byId.get(id as number);
     return entries !== undefined && isBackfilled(entries, node as string);
   };
   // An extra row of a table is also an extra entry in each of its indexes, and counts once.
   const reported: IndexEntryCounts = { nodes: 0, edges: 0, labels: 0, values: 0 };
-  for (const [counted, from, columns] of SECONDARY_INDEXES) {
+  for (const name of INDEX_NAMES) {
+    const [counted, from, key, other] = SECONDARY_INDEXES[name];
     try {
+      const sum = new EntrySum();
       let entries = 0;
-      let last: Entry | undefined;
-      for (const slice of slicesOf(connection, from, columns)) {
-        for (const entry of slice) {
-          if (last !== undefined && !follows(last, entry))
-            throw corruptionError(`the key order of ${from}`);
-          last = entry;
-        }
-        entries += counted === "values" ? slice.filter(isCounted).length : slice.length;
+      for (const slice of orderedSlices(connection, from, key, sums && other)) {
+        const kept = counted === "values" ? slice.filter(isCounted) : slice;
+        for (const entry of kept) sum.add(entry);
+        entries += kept.length;
         yield 0;
       }
       const more = Math.max(0, Math.abs(entries - expected[counted]) - reported[counted]);
       reported[counted] += more;
-      yield more;
+      yield Math.max(more, Number(sums?.[name].equals(sum) === false));
     } catch (error) {
       if (!isCorruption(error)) throw error;
       yield 1;
@@ -68,21 +75,35 @@ export function* countOrphanedEntries(
   }
 }
 
-function* slicesOf(connection: Connection, from: string, columns: string): Iterable<Entry[]> {
-  const end = `ORDER BY ${columns} LIMIT ${SLICE_ENTRIES_MAX}`;
-  const placeholders = columns.replaceAll(/\w+/g, "?");
+/** @throws StateMachineError `STORAGE_DAMAGED` unless the keys ascend */
+function* orderedSlices(
+  connection: Connection,
+  from: string,
+  key: string,
+  other?: string,
+): Iterable<IndexEntry[]> {
+  const select = `SELECT ${other === undefined ? key : `${key}, ${other}`} FROM ${from}`;
+  const end = `ORDER BY ${key} LIMIT ${SLICE_ENTRIES_MAX}`;
+  const keyLength = key.split(",").length;
   const next = connection.prepare(
-    `SELECT ${columns} FROM ${from} WHERE (${columns}) > (${placeholders}) ${end}`,
+    `${select} WHERE (${key}) > (${key.replaceAll(/\w+/g, "?")}) ${end}`,
   );
-  let slice = connection.prepare(`SELECT ${columns} FROM ${from} ${end}`).raw().all() as Entry[];
+  let slice = connection.prepare(`${select} ${end}`).raw().all() as IndexEntry[];
+  let last: IndexEntry | undefined;
   while (slice.length > 0) {
+    for (const entry of slice) {
+      if (last !== undefined && !follows(last, entry, keyLength))
+        throw corruptionError(`the key order of ${from}`);
+      last = entry;
+    }
     yield slice;
-    slice = next.raw().all(...(slice.at(-1) as Entry)) as Entry[];
+    slice = next.raw().all(...(last as IndexEntry).slice(0, keyLength)) as IndexEntry[];
   }
 }
 
-function follows(before: Entry, entry: Entry): boolean {
-  for (const [at, value] of entry.entries()) {
+function follows(before: IndexEntry, entry: IndexEntry, keyLength: number): boolean {
+  for (let at = 0; at < keyLength; at += 1) {
+    const value = entry[at];
     const left = before[at];
     if (left === value) continue;
     if (Buffer.isBuffer(value)) {

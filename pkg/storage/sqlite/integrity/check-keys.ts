@@ -3,11 +3,14 @@ import { isSqliteCorruption } from "../../integrity/corruption.js";
 import type { Connection, Statement } from "../connection.js";
 import { linkChecksum } from "../graph/link-checksum.js";
 import { isValidToken, storedTokens, type TokenKind } from "../graph/tokens.js";
+import type { IndexSums } from "./check-indexes.js";
 
 /** An end whose node is missing must not refer to another node. */
 const refersTo = (key: string, id: string): string =>
   `coalesce((SELECT key FROM nodes WHERE id = e.${id}) = e.${key},
             NOT EXISTS (SELECT 1 FROM nodes WHERE key = e.${key}))`;
+
+const HAS_ENDS = `${refersTo("source", "from_id")} AND ${refersTo("target", "to_id")}`;
 
 const isIn = (index: string): string =>
   `EXISTS (SELECT 1 FROM edges INDEXED BY ${index} WHERE source = e.source AND token = e.token
@@ -21,13 +24,16 @@ type Link = [key: number, source: number, token: number, target: number, link: n
  */
 export class KeyCheck {
   readonly #connection: Connection;
+  readonly #sums: IndexSums | undefined;
   readonly #label: Statement;
   readonly #link: Statement;
   readonly #token: Statement;
   /** The key of each name that a record has used, and the number of those records. */
   readonly #used = { label: new Map<string, Usage>(), type: new Map<string, Usage>() };
 
-  constructor(connection: Connection) {
+  /** @param sums - if given, expected index entries are added to them instead of being looked up */
+  constructor(connection: Connection, sums?: IndexSums) {
+    this.#sums = sums;
     this.#connection = connection;
     this.#token = connection.prepare("SELECT key FROM tokens WHERE kind = ? AND name = ?").pluck();
     this.#label = connection.prepare(
@@ -37,25 +43,30 @@ export class KeyCheck {
          ON i.label = @label AND i.node_id = n.id AND i.node = n.key
        WHERE n.id = @id`,
     );
+    const where = sums ? "key = ?" : `id = ? AND ${isIn("edges_out")} AND ${isIn("edges_in")}`;
     this.#link = connection
       .prepare(
-        `SELECT key, source, token, target, link FROM edges e WHERE id = ?
-         AND ${refersTo("source", "from_id")} AND ${refersTo("target", "to_id")}
-         AND ${isIn("edges_out")} AND ${isIn("edges_in")}`,
+        `SELECT key, source, token, target, link FROM edges e WHERE ${where} AND ${HAS_ENDS}`,
       )
       .raw();
   }
 
-  hasLabelEntries(id: string, labels: readonly string[]): boolean {
-    return labels.every(
-      (name) => this.#label.get({ label: this.#use("label", name), id }) !== undefined,
-    );
+  hasLabelEntries(id: string, key: number, labels: readonly string[]): boolean {
+    return labels.every((name) => {
+      const label = this.#use("label", name);
+      if (this.#sums === undefined) return this.#label.get({ label, id }) !== undefined;
+      this.#sums.labels.add([label, key, id]);
+      this.#sums.labelsById.add([label, id, key]);
+      return label !== null;
+    });
   }
 
-  isLinked({ id, type }: EdgeRecord): boolean {
-    const found = this.#link.get(id) as Link | undefined;
+  isLinked({ id, type }: EdgeRecord, rowid: number): boolean {
+    const found = this.#link.get(this.#sums ? rowid : id) as Link | undefined;
     if (found === undefined) return false;
     const [key, source, token, target, link] = found;
+    this.#sums?.outgoing.add([source, token, target, key, link]);
+    this.#sums?.incoming.add([target, token, source, key, link]);
     return token === this.#use("type", type) && link === linkChecksum(key, source, token, target);
   }
 

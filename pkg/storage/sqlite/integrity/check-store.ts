@@ -2,7 +2,12 @@ import { NO_POSITION } from "../../../base/index.js";
 import type { ContentCheck } from "../../../replication/ports/index.js";
 import type { EngineState, StateRules } from "../../apply/state-engine.js";
 import { changesFloor } from "../../graph/queries.js";
-import { type Findings, noFindings, recordCorruption } from "../../integrity/check-records.js";
+import {
+  type Findings,
+  type IndexCheck,
+  noFindings,
+  recordCorruption,
+} from "../../integrity/check-records.js";
 import type { Pause } from "../../integrity/inspect-content.js";
 import { checkedRows } from "../applied-rows.js";
 import type { Connection } from "../connection.js";
@@ -17,10 +22,11 @@ export async function checkStore(
   connection: Connection,
   model: Pick<SqliteModel<StateRules>, "check">,
   pause: Pause,
+  indexCheck?: IndexCheck,
 ): Promise<ContentCheck> {
   const found = noFindings();
   const state = stateOf(connection, found);
-  const sums = await model.check(connection, found, pause);
+  const sums = await model.check(connection, found, pause, indexCheck);
   await checkRows(connection, state, found, pause);
   const stored = state === undefined ? sums : shardsOf(state);
   // Report mismatches of the store-wide checksums only if no corruption was found, since a corrupt

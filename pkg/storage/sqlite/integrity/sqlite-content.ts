@@ -1,6 +1,7 @@
 import { compareUtf8 } from "../../../base/index.js";
 import type { AppliedRow } from "../../apply/state-engine.js";
 import type { EdgeRecord, IndexRecord, NodeRecord } from "../../graph/records.js";
+import type { IndexCheck } from "../../integrity/check-records.js";
 import { corruptionError, isSqliteCorruption } from "../../integrity/corruption.js";
 import type { ContentSource } from "../../integrity/inspect-content.js";
 import {
@@ -16,14 +17,23 @@ import { FulltextCheck } from "../fulltext/fulltext-check.js";
 import { expectedKey, IndexList, type ReadableEntries } from "../graph/index-entries.js";
 import { PROPERTIES } from "../graph/stored-properties.js";
 import { keyspaceTable, listKeyspaces } from "../tables/table-rows.js";
-import { countOrphanedEntries, type IndexEntryCounts } from "./check-indexes.js";
+import {
+  countOrphanedEntries,
+  emptyIndexSums,
+  type IndexEntryCounts,
+  type IndexSums,
+} from "./check-indexes.js";
 import { KeyCheck } from "./check-keys.js";
 
 const COLUMNS = {
-  n: `rowid AS "rowid", id, labels, ${PROPERTIES}, version, hash`,
-  e: `rowid AS "rowid", id, from_id AS "from", to_id AS "to", type, ${PROPERTIES}, version, hash`,
+  n: `rowid, ${PROPERTIES}, id, version, hash, labels`,
+  e: `rowid, ${PROPERTIES}, id, version, hash, type, from_id, to_id`,
 } as const;
 const TABLE = { n: "nodes", e: "edges" } as const;
+const HASH_BY_ID = {
+  n: "SELECT hash FROM nodes WHERE id = ?",
+  e: "SELECT hash FROM edges WHERE id = ?",
+} as const;
 
 /**
  * Maximum rows in one batch of a scan. The next two constants limit a batch's keys and the total
@@ -33,7 +43,18 @@ const SLICE_ROWS_MAX = 256;
 const SLICE_KEYS_MAX = 1_024;
 const SLICE_CHARS_MAX = 256 * 1024;
 
-type Row = (NodeRecord | EdgeRecord) & { readonly rowid: number };
+/** The binding builds an array much faster than an object. A node's row ends with its labels. */
+type Row = readonly [
+  rowid: number,
+  properties: string,
+  id: string,
+  version: number,
+  hash: number,
+  labelsOrType: string,
+  from: string,
+  to: string,
+];
+type LocalRecord = StoredRecord & { readonly rowid?: number };
 type TableRow = RowRecord & { readonly rowid: number };
 
 /** Scans the records visible to a connection. No statement stays open between batches. */
@@ -47,8 +68,10 @@ export class SqliteContent implements ContentSource<StoredRecord> {
   #declared: readonly ReadableEntries[] | undefined;
   #keyCheck: KeyCheck | undefined;
   #fulltextCheck: FulltextCheck | undefined;
+  readonly #sums: IndexSums | undefined;
 
-  constructor(connection: Connection) {
+  constructor(connection: Connection, indexCheck: IndexCheck = "lookup") {
+    this.#sums = indexCheck === "checksum" ? emptyIndexSums() : undefined;
     this.#connection = connection;
   }
 
@@ -73,12 +96,14 @@ export class SqliteContent implements ContentSource<StoredRecord> {
       return this.#indexes().find(({ row }) => `${row.label}\0${row.property}` === id);
     }
     if (kind === "t") return this.#tableRow(id);
-    const row = this.#prepared(`SELECT ${COLUMNS[kind]} FROM ${TABLE[kind]} WHERE id = ?`).get(id);
+    const row = this.#prepared(`SELECT ${COLUMNS[kind]} FROM ${TABLE[kind]} WHERE id = ?`)
+      .raw()
+      .get(id);
     return row === undefined ? undefined : toRecord(kind, row as Row);
   }
 
   *orphanedEntries(): Iterable<number> {
-    yield* countOrphanedEntries(this.#connection, this.#entries, this.#allDeclared());
+    yield* countOrphanedEntries(this.#connection, this.#entries, this.#allDeclared(), this.#sums);
     yield this.#keys.wrongTokens();
     yield* this.#fulltext.corruptIndexes();
   }
@@ -89,13 +114,14 @@ export class SqliteContent implements ContentSource<StoredRecord> {
   }
 
   get #keys(): KeyCheck {
-    this.#keyCheck ??= new KeyCheck(this.#connection);
+    this.#keyCheck ??= new KeyCheck(this.#connection, this.#sums);
     return this.#keyCheck;
   }
 
   /**
    * Whether the record is reachable through the id index and through its label and property indexes
-   * (for a node) or endpoint indexes (for an edge).
+   * (for a node) or endpoint indexes (for an edge). A check by checksum leaves missing entries to
+   * `orphanedEntries`.
    */
   isFindable(record: StoredRecord): boolean {
     try {
@@ -106,38 +132,42 @@ export class SqliteContent implements ContentSource<StoredRecord> {
     }
   }
 
-  #isFound({ kind, row }: StoredRecord): boolean {
+  #isFound({ kind, row, rowid = 0 }: LocalRecord): boolean {
     if (kind === "i") return true;
     if (kind === "t") return this.#tableRow(rowId(row))?.row.hash === row.hash;
     this.#entries[TABLE[kind]] += 1;
+    this.#sums?.[TABLE[kind]].add([row.id, rowid]);
     // Follow the entry to its row: a corrupt entry may point to another row.
-    const pointsToRow = (sql: string, ...values: readonly unknown[]) =>
-      this.#prepared(sql)
-        .pluck()
-        .get(...values) === row.hash;
-    if (!pointsToRow(`SELECT hash FROM ${TABLE[kind]} WHERE id = ?`, row.id)) return false;
+    if (!this.#sums && this.#prepared(HASH_BY_ID[kind]).pluck().get(row.id) !== row.hash)
+      return false;
     if (!this.#fulltext.isIndexed(row)) return false;
-    if (kind === "e") return this.#keys.isLinked(row) && this.#isIndexed(row, [row.type], true);
+    if (kind === "e")
+      return this.#keys.isLinked(row, rowid) && this.#isIndexed(row, rowid, [row.type], true);
     const labels: readonly string[] = JSON.parse(row.labels);
     this.#entries.labels += labels.length;
-    return this.#keys.hasLabelEntries(row.id, labels) && this.#isIndexed(row, labels);
+    return this.#keys.hasLabelEntries(row.id, rowid, labels) && this.#isIndexed(row, rowid, labels);
   }
 
   #isIndexed(
     { id, properties }: NodeRecord | EdgeRecord,
+    rowid: number,
     labels: readonly string[],
     isRelationship = false,
   ): boolean {
     const wanted = this.#allDeclared().filter(({ label }) => labels.includes(label));
     if (wanted.length === 0) return true;
     const node = { id, labels, properties: JSON.parse(properties), isRelationship };
+    const keys = wanted.map((entries) => [entries.id, expectedKey(entries, node)] as const);
+    const kept = keys.filter(([, key]) => key !== undefined);
+    this.#entries.values += kept.length;
+    if (this.#sums !== undefined) {
+      for (const [index, key] of kept) this.#sums.values.add([index, key ?? null, id, rowid]);
+      return true;
+    }
     const entry = this.#prepared(
       `SELECT 1 FROM index_entries WHERE index_id = ? AND value_key = ? AND node_id = ?
        AND key = (SELECT t.key FROM ${TABLE[isRelationship ? "e" : "n"]} t WHERE t.id = node_id)`,
     );
-    const keys = wanted.map((entries) => [entries.id, expectedKey(entries, node)] as const);
-    const kept = keys.filter(([, key]) => key !== undefined);
-    this.#entries.values += kept.length;
     return kept.every(([index, key]) => entry.get(index, key, id) !== undefined);
   }
 
@@ -184,11 +214,11 @@ export class SqliteContent implements ContentSource<StoredRecord> {
       const records: StoredRecord[] = [];
       const before = after;
       let chars = 0;
-      for (const row of slice.iterate(after) as IterableIterator<Row>) {
-        after = row.rowid;
+      for (const row of slice.raw().iterate(after) as IterableIterator<Row>) {
+        after = row[0];
         records.push(toRecord(kind, row));
         // The column may be missing if corruption has put a page of another table here.
-        chars += row.properties?.length ?? 0;
+        chars += row[1]?.length ?? 0;
         if (chars > SLICE_CHARS_MAX) break;
       }
       if (records.length === 0) return;
@@ -231,6 +261,12 @@ export class SqliteContent implements ContentSource<StoredRecord> {
   }
 }
 
-function toRecord(kind: Exclude<RecordKind, "i" | "t">, { rowid: _, ...row }: Row): StoredRecord {
-  return { kind, row } as StoredRecord;
+function toRecord(kind: Exclude<RecordKind, "i" | "t">, row: Row): LocalRecord {
+  const [rowid, properties, id, version, hash, name] = row;
+  if (kind === "n") return { kind, rowid, row: { id, labels: name, properties, version, hash } };
+  return {
+    kind,
+    rowid,
+    row: { id, from: row[6], to: row[7], type: name, properties, version, hash },
+  };
 }
