@@ -106,4 +106,5 @@ export {
   type Vector,
   type VectorMatrix,
   VectorQuery,
+  VectorUnpacker,
 } from "./vector/vector.js";

@@ -33,6 +33,7 @@ import type {
 } from "./protocol.js";
 import { type Statement, terminated } from "./statement-run.js";
 import { runSteps, type Steps } from "./steps.js";
+import { preloadVectors } from "./vector-preload.js";
 
 export interface LocalHostParts {
   readonly snapshots: GraphSnapshots;
@@ -109,6 +110,11 @@ export class LocalHost implements QueryHost {
     } finally {
       snapshot.close();
     }
+  }
+
+  /** Returns at once: a pending call would make the pool send searches to another thread's cache. */
+  preloadVectors(indexes: readonly string[]): void {
+    preloadVectors(indexes, this.#parts.snapshots, this.#parts.timers, () => this.#busy.size > 0);
   }
 
   end(id: number): void {

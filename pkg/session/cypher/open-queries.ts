@@ -19,6 +19,7 @@ import type { LocalHost } from "./local-host.js";
 import { Queries } from "./queries.js";
 import { needsSchemaRepair, repairSchema } from "./schema-repair.js";
 import { ThreadHost } from "./thread-host.js";
+import { vectorIndexes } from "./vector-preload.js";
 
 export interface OpenQueriesParts {
   readonly replicator: Pick<Replicator, "read" | "mode" | "isLeader">;
@@ -56,6 +57,7 @@ export async function openQueries(parts: OpenQueriesParts): Promise<Queries> {
   let repair = startSchemaRepair(parts, closing.signal)?.then(() => {
     repair = undefined;
   });
+  void startVectorPreload(parts, host, closing.signal);
   return new Queries({
     host,
     inline,
@@ -107,6 +109,22 @@ function startSchemaRepair(
     logger,
     signal,
   });
+}
+
+async function startVectorPreload(
+  { storage, budgets, logger }: OpenQueriesParts,
+  host: ThreadHost | LocalHost,
+  signal: AbortSignal,
+): Promise<void> {
+  if (budgets?.settings.readCacheBytes === 0) return;
+  try {
+    // This waits while a restore replaces the file.
+    await storage.committed(NO_POSITION);
+    const indexes = signal.aborted ? [] : vectorIndexes(storage.path);
+    if (indexes.length > 0) await host.preloadVectors(indexes);
+  } catch (error) {
+    logger.log("debug", "vector_preload_skipped", `[query] Vectors are not preloaded: ${error}`);
+  }
 }
 
 function threadHost({ storage, workers }: OpenQueriesParts): ThreadHost {

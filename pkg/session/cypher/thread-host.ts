@@ -39,6 +39,10 @@ export class ThreadHost implements QueryHost {
     return this.#pool.lease("cypher").call("survey", ...args);
   }
 
+  preloadVectors(indexes: readonly string[]): Promise<void> {
+    return this.#pool.lease("cypher").call("preloadVectors", indexes);
+  }
+
   end(id: number): void {
     const lease = this.#leases.get(id);
     if (lease === undefined) return;

@@ -31,12 +31,22 @@ export interface Entity {
   readonly source?: Key | undefined;
   readonly target?: Key | undefined;
   /** If present, it reads a property by its stored name much faster than parsing `properties`. */
-  readonly packed?: { get(name: string): JsonValue | undefined };
+  readonly packed?: {
+    get(name: string): JsonValue | undefined;
+    floatRun(name: string): FloatRun | undefined;
+  };
 }
 
 /** The fields that the columns before `FIRST_PROPERTY` hold. */
 const FIELDS = ["labels", "id", "from", "to", "source", "target"] as const;
 
+/** A list as little-endian floats of `width` bytes each. */
+export interface FloatRun {
+  readonly floats: Uint8Array;
+  readonly width: 4 | 8;
+}
+
+export type FloatVisitor = (key: Key, run: FloatRun) => void;
 export type Visitor = (key: Key, entity: Entity | undefined) => void;
 
 /** The verified records of one snapshot in the store. */
@@ -50,6 +60,8 @@ export interface RecordSource<E> {
    * @returns false if the range cannot be read, perhaps after some visits
    */
   visit(from: Key, to: Key, visitor: Visitor, withEnds?: boolean): boolean;
+  /** Visits a property where it is stored as binary floats. It may skip any record, and skips corrupt ones. */
+  visitFloats(keys: readonly Key[], name: string, visitor: FloatVisitor): void;
 }
 
 /** A record that was read from the store, with its properties parsed on first use. */
@@ -108,6 +120,10 @@ export class CachedRecords<E extends Entity> implements EntityTable<E> {
 
   record(key: Key): E | undefined {
     return this.#load(key).entity;
+  }
+
+  visitFloats(keys: readonly Key[], name: string, visitor: FloatVisitor): void {
+    this.#source.visitFloats(keys, name, visitor);
   }
 
   id(key: Key): string {

@@ -145,9 +145,12 @@ it("RC-2 after a write, a search reads only the changed vectors, however large",
   inSnapshot((source) => scanAll(source, 1_536));
   const reads = vi.spyOn(KeyedNodes.prototype, "record");
   onTestFinished(() => reads.mockRestore());
+  const bulkReads = vi.spyOn(KeyedNodes.prototype, "visitFloats");
+  onTestFinished(() => bulkReads.mockRestore());
   await apply(...nodes(2, 1_536, random), { op: "delete_node", id: "n77" });
   inSnapshot((source) => scanAll(source, 1_536));
   expect(reads).toHaveBeenCalledTimes(2);
+  expect(bulkReads).not.toHaveBeenCalled();
 });
 
 it("the other properties of a record with a large vector are cached", async () => {

@@ -6,6 +6,7 @@ import {
   type Vector,
   type VectorMatrix,
   type VectorQuery,
+  VectorUnpacker,
 } from "../../values/index.js";
 import type { Key, ScoredKeys, VectorColumn } from "../keyed-graph.js";
 import type { CachedRecords, Entity } from "./cached-records.js";
@@ -21,6 +22,9 @@ export interface MemberSource {
 }
 
 const NO_SCORES = new Float64Array(0);
+/** Fewer records are read one at a time. */
+const BULK_KEYS_MIN = 3;
+const unpacker = new VectorUnpacker();
 
 /** The vectors of the nodes or the relationships of one snapshot, read through the cache. */
 export class CachedVectors {
@@ -150,7 +154,13 @@ class Column implements VectorColumn {
     }
     if (missing.length === 0) return scores;
     const loaded = this.#load(missing.map((at) => keys[at] as Key));
-    for (const [index, at] of missing.entries()) scores[at] = scoreOf(loaded[index], query);
+    const squaredNorms = new Float64Array(1);
+    for (const [index, at] of missing.entries()) {
+      const vector = loaded[index];
+      if (vector?.dimensions !== query.dimensions) continue;
+      squaredNorms[0] = vector.squaredNorm;
+      query.scoreRows({ elements: vector.elements, squaredNorms }, 0, 1, scores, at);
+    }
     return scores;
   }
 
@@ -163,13 +173,13 @@ class Column implements VectorColumn {
     return page.columns.get(this.#property);
   }
 
-  /** Reads vectors of one page from the store, and caches those that later snapshots share. */
+  /**
+   * Reads vectors of one page from the store, and caches those that later snapshots share.
+   * @returns vectors that the next call overwrites
+   */
   #load(keys: readonly Key[]): readonly (Vector | undefined)[] {
     const { scale, mask, sequence } = this.#view;
-    const vectors = keys.map((key) => {
-      const entity = this.#owner.records.record(key);
-      return entity && toVector(fromStored(propertyOf(entity, this.#property) ?? null));
-    });
+    const vectors = this.#read(keys);
     const number = ((keys[0] as Key) * scale) | 0;
     const page = this.#owner.pageToFill(number);
     if (page === undefined) return vectors;
@@ -178,10 +188,28 @@ class Column implements VectorColumn {
     this.#owner.keep(number, page);
     return vectors;
   }
+
+  #read(keys: readonly Key[]): readonly (Vector | undefined)[] {
+    const { records } = this.#owner;
+    const unpacked = new Map<Key, Vector | undefined>();
+    unpacker.reset();
+    if (keys.length >= BULK_KEYS_MIN)
+      records.visitFloats(keys, this.#property, (key, { floats, width }) =>
+        unpacked.set(key, unpacker.unpack(floats, width)),
+      );
+    return keys.map((key) => unpacked.get(key) ?? vectorOf(records.record(key), this.#property));
+  }
 }
 
 const scoreOf = (vector: Vector | undefined, query: VectorQuery): number =>
   vector === undefined ? Number.NaN : query.score(vector);
+
+function vectorOf(entity: Entity | undefined, name: string): Vector | undefined {
+  if (entity === undefined) return undefined;
+  const run = entity.packed?.floatRun(name);
+  if (run !== undefined) return unpacker.unpack(run.floats, run.width);
+  return toVector(fromStored(propertyOf(entity, name) ?? null));
+}
 
 function propertyOf(entity: Entity, name: string): JsonValue | undefined {
   if (entity.packed !== undefined) return entity.packed.get(name);

@@ -132,6 +132,13 @@ export class ReadCache {
     return this.#slots.size === 0;
   }
 
+  /** Whether this thread's pages take less than a share of the budget, and the last one fitted. */
+  isBelow(share: number): boolean {
+    let bytes = 0;
+    for (const page of this.#slots.keys()) bytes += page.bytes;
+    return !this.isFull && bytes < share * this.#budget.bytesMax;
+  }
+
   /** The commit since which a page has not changed. Only snapshots from then on may build it. */
   validFrom(table: PageTable<Page>, number: number): number {
     return Math.max(this.#floor, table.changedAt[number] ?? 0);

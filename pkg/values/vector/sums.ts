@@ -7,14 +7,12 @@
 /** Vectors are padded with zeros to a multiple of this length. */
 export const LANES = 8;
 
-export type Elements = Float32Array | Float64Array;
-
 const total = (...[a, b, c, d, e, f, g, h]: Lanes): number => a + c + (e + g) + (b + d + (f + h));
 
 type Lanes = readonly [number, number, number, number, number, number, number, number];
 
 /** @param start - where the other vector begins in `rows` */
-export function dotProduct(query: Elements, rows: Float32Array, start: number): number {
+export function dotProduct(query: Float64Array, rows: Float32Array, start: number): number {
   let [a, b, c, d, e, f, g, h] = [0, 0, 0, 0, 0, 0, 0, 0];
   for (let i = 0, j = start; i < query.length; i += LANES, j += LANES) {
     a += (query[i] as number) * (rows[j] as number);
@@ -31,7 +29,30 @@ export function dotProduct(query: Elements, rows: Float32Array, start: number): 
 
 const square = (x: number): number => x * x;
 
-export function squaredDistance(query: Elements, rows: Float32Array, start: number): number {
+/** A vector's dot product with itself, with one load per element. */
+export function sumOfSquares(elements: Float32Array): number {
+  let a = 0;
+  let b = 0;
+  let c = 0;
+  let d = 0;
+  let e = 0;
+  let f = 0;
+  let g = 0;
+  let h = 0;
+  for (let i = 0; i < elements.length; i += LANES) {
+    a += square(elements[i] as number);
+    b += square(elements[i + 1] as number);
+    c += square(elements[i + 2] as number);
+    d += square(elements[i + 3] as number);
+    e += square(elements[i + 4] as number);
+    f += square(elements[i + 5] as number);
+    g += square(elements[i + 6] as number);
+    h += square(elements[i + 7] as number);
+  }
+  return total(a, b, c, d, e, f, g, h);
+}
+
+export function squaredDistance(query: Float64Array, rows: Float32Array, start: number): number {
   let [a, b, c, d, e, f, g, h] = [0, 0, 0, 0, 0, 0, 0, 0];
   for (let i = 0, j = start; i < query.length; i += LANES, j += LANES) {
     a += square((query[i] as number) - (rows[j] as number));

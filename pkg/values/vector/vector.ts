@@ -1,7 +1,7 @@
 import { Float, toNumber } from "../numbers.js";
 import { isList, type Value } from "../value.js";
 import { KERNEL_LENGTH_MAX, SimdKernel } from "./simd-kernel.js";
-import { dotProduct, LANES, squaredDistance } from "./sums.js";
+import { dotProduct, LANES, squaredDistance, sumOfSquares } from "./sums.js";
 
 export type Similarity = "cosine" | "euclidean";
 
@@ -17,14 +17,58 @@ export interface Vector {
 export function toVector(value: Value): Vector | undefined {
   if (!isList(value) || value.length === 0) return undefined;
   const dimensions = value.length;
-  const elements = new Float32Array(Math.ceil(dimensions / LANES) * LANES);
+  const elements = new Float32Array(paddedLength(dimensions));
   for (let at = 0; at < dimensions; at += 1) {
     const item = value[at];
     if (typeof item === "number") elements[at] = item;
     else if (item instanceof Float || typeof item === "bigint") elements[at] = toNumber(item);
     else return undefined;
   }
-  const squaredNorm = dotProduct(elements, elements, 0);
+  return withNorm(dimensions, elements);
+}
+
+const IS_LITTLE_ENDIAN = new Uint8Array(Uint16Array.of(1).buffer)[0] === 1;
+/** 2 MiB. */
+const UNPACKED_ELEMENTS_MAX = 512 * 1_024;
+
+/** Converts binary floats to vectors in a reused buffer, because allocating one costs more than filling it. */
+export class VectorUnpacker {
+  #buffer: Float32Array | undefined;
+  #used = 0;
+
+  /** The vectors that it has returned must not be used afterwards. */
+  reset(): void {
+    this.#used = 0;
+  }
+
+  /** Like `toVector`, for little-endian floats of `width` bytes each. */
+  unpack(bytes: Uint8Array, width: 4 | 8): Vector | undefined {
+    const dimensions = bytes.length / width;
+    const elements = this.#allocate(paddedLength(dimensions)).fill(0, dimensions);
+    if (width === 4 && IS_LITTLE_ENDIAN) {
+      new Uint8Array(elements.buffer, elements.byteOffset).set(bytes);
+    } else {
+      const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+      for (let at = 0; at < dimensions; at += 1)
+        elements[at] = width === 4 ? view.getFloat32(4 * at, true) : view.getFloat64(8 * at, true);
+    }
+    return withNorm(dimensions, elements);
+  }
+
+  #allocate(length: number): Float32Array {
+    if (this.#buffer === undefined || this.#used + length > this.#buffer.length) {
+      this.#buffer = new Float32Array(Math.max(length, UNPACKED_ELEMENTS_MAX));
+      this.#used = 0;
+    }
+    this.#used += length;
+    return this.#buffer.subarray(this.#used - length, this.#used);
+  }
+}
+
+const paddedLength = (dimensions: number): number => Math.ceil(dimensions / LANES) * LANES;
+
+function withNorm(dimensions: number, elements: Float32Array): Vector | undefined {
+  const squaredNorm = sumOfSquares(elements);
   return Number.isFinite(squaredNorm) ? { dimensions, elements, squaredNorm } : undefined;
 }
 

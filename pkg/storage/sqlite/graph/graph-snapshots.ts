@@ -80,6 +80,15 @@ export class GraphSnapshots {
     return { source, position, close };
   }
 
+  /** Counts the calls of `release`. */
+  get generation(): number {
+    return this.#cache.generation;
+  }
+
+  isCacheBelow(share: number): boolean {
+    return this.#cache.isBelow(share);
+  }
+
   /** Closes all connections before the file is replaced. Open snapshots fail at their next read. */
   release(): void {
     for (const pooled of [...this.#idle, ...this.#used]) {

@@ -1,18 +1,21 @@
-import type { Entity, RecordSource, Visitor } from "../../cache/cached-records.js";
+import type { Entity, FloatVisitor, RecordSource, Visitor } from "../../cache/cached-records.js";
 import { contentHash } from "../../canonical.js";
 import { verifyEdge, verifyNode } from "../../graph/records.js";
 import { corruptionError, guardRead, isCorruption } from "../../integrity/corruption.js";
 import type { Key, KeyedEdge, SourceNode } from "../../keyed-graph.js";
 import type { Connection, Statement } from "../connection.js";
+import { FloatRunFinder } from "./float-run.js";
 import { keyList, parseKeys } from "./key-list.js";
 import { linkChecksum } from "./link-checksum.js";
-import { type PackedProperties, unseal } from "./sealed-properties.js";
+import { type PackedProperties, unseal, unsealAt } from "./sealed-properties.js";
 import { propertiesText, SEALED_MARKER, type StoredProperties } from "./stored-properties.js";
 
 /** A record with larger properties is read only when a statement needs it. */
 const VISITED_BYTES_MAX = 4_096;
 /** The same for a sealed blob, which is read without converting its floats. */
 const SEALED_BYTES_MAX = 65_536;
+/** Blobs that are read as one buffer. */
+const BLOBS_MAX = 32;
 /** Size limit of the cache of parsed label lists. A graph has few distinct ones. */
 const LABEL_LISTS_MAX = 1_000;
 /** In the text of a range, these stand for the content of a record that is left out. */
@@ -73,6 +76,8 @@ abstract class KeyedRecords<Row, Found extends Entity> implements RecordSource<F
   readonly #find: Statement;
   readonly #one: Statement;
   readonly #range: Statement;
+  readonly #prepareBlobs: () => Statement;
+  #blobs: Statement | undefined;
   readonly #lists = new Map<string, readonly string[]>();
 
   constructor(connection: Connection, table: Table) {
@@ -94,6 +99,15 @@ abstract class KeyedRecords<Row, Found extends Entity> implements RecordSource<F
         `SELECT group_concat(concat_ws(char(1), key, hash, ${content}), char(1)) FROM ${name} WHERE key >= ? AND key < ?`,
       )
       .pluck();
+    this.#prepareBlobs = () =>
+      connection
+        .prepare(
+          `SELECT group_concat(concat_ws(char(1), key, length(properties), concat_ws(char(0), ${hashed}, version, hash)), char(1)),
+         CAST(group_concat(properties, '') AS BLOB)
+       FROM (SELECT value FROM json_each(?)) CROSS JOIN ${name} ON key = value
+       WHERE typeof(properties) = 'blob' AND length(properties) <= ${SEALED_BYTES_MAX}`,
+        )
+        .raw();
   }
 
   find(id: string): Key | undefined {
@@ -125,6 +139,27 @@ abstract class KeyedRecords<Row, Found extends Entity> implements RecordSource<F
       at = hashEnd + content.length + 2;
     }
     return true;
+  }
+
+  visitFloats(keys: readonly Key[], name: string, visitor: FloatVisitor): void {
+    this.#blobs ??= guardRead(this.#prepareBlobs);
+    const finder = new FloatRunFinder(name);
+    for (let first = 0; first < keys.length; first += BLOBS_MAX) {
+      const list = JSON.stringify(keys.slice(first, first + BLOBS_MAX));
+      const [text, bytes] = guardRead(() => this.#blobs?.get(list) as [string, Buffer | null]);
+      if (bytes === null) continue;
+      const fields = text.split(SEPARATOR);
+      for (let at = 0, start = 0; at + 2 < fields.length; at += 3) {
+        const end = start + Number(fields[at + 1]);
+        // The seal does not cover the record's kind.
+        const blob = unsealAt((fields[at + 2] as string).slice(2), bytes, start, end);
+        // A separator inside a name would misalign the fields of the remaining records.
+        if (blob === undefined) break;
+        const run = finder.find(blob);
+        if (run !== undefined) visitor(Number(fields[at]), run);
+        start = end;
+      }
+    }
   }
 
   protected abstract decode(key: Key, row: Row): Found;
@@ -177,15 +212,18 @@ export function unlessCorrupt<T>(read: () => T): T | undefined {
   }
 }
 
-function withLazyText<Fields>(fields: Fields, packed: PackedProperties) {
-  return {
-    ...fields,
-    packed,
-    get properties(): string {
-      return packed.text;
-    },
+/** A getter per record would be allocated in the old generation, and keep its blob alive there. */
+const LAZY_TEXT = {
+  enumerable: true,
+  get(this: { readonly packed: PackedProperties }): string {
+    return this.packed.text;
+  },
+};
+
+const withLazyText = <Fields extends { readonly packed: PackedProperties }>(fields: Fields) =>
+  Object.defineProperty(fields, "properties", LAZY_TEXT) as Fields & {
+    readonly properties: string;
   };
-}
 
 export class KeyedNodes extends KeyedRecords<NodeRow, SourceNode> {
   constructor(connection: Connection) {
@@ -200,7 +238,7 @@ export class KeyedNodes extends KeyedRecords<NodeRow, SourceNode> {
   protected decode(_: Key, [stored, version, hash, id, labels]: NodeRow): SourceNode {
     const packed =
       typeof stored === "string" ? undefined : unseal({ id, labels, version, hash }, stored);
-    if (packed) return withLazyText({ id, labels: this.labelsOf(labels), version }, packed);
+    if (packed) return withLazyText({ id, labels: this.labelsOf(labels), version, packed });
     const properties = propertiesText(stored);
     verifyNode({ id, labels, properties, version, hash });
     return { id, labels: this.labelsOf(labels), properties, version };
@@ -256,7 +294,7 @@ export class KeyedEdges extends KeyedRecords<EdgeRow, KeyedEdge> {
         ? undefined
         : unseal({ id, from, to, type, version, hash }, stored);
     if (packed)
-      return withLazyText({ id, from, to, type, labels, version, source, target }, packed);
+      return withLazyText({ id, from, to, type, labels, version, source, target, packed });
     const properties = propertiesText(stored);
     verifyEdge({ id, from, to, type, properties, version, hash });
     return { id, from, to, type, labels, properties, version, source, target };

@@ -2,6 +2,7 @@ import { expect, it } from "vitest";
 import { seededRandom } from "../../../../test/support/index.js";
 import { randomVector } from "../../../../test/support/vector-model.js";
 import type { JsonObject } from "../../../base/index.js";
+import { toVector, VectorUnpacker } from "../../../values/index.js";
 import { canonicalText } from "../../canonical.js";
 import { edgeRecord, nodeRecord } from "../../graph/records.js";
 import { sealedProperties, unseal } from "./sealed-properties.js";
@@ -54,4 +55,22 @@ it("DG-1 a change to any bit or field of a record breaks its seal", () => {
       if (field !== "properties")
         expect(unseal({ ...record, [field]: `${value}0` }, stored), field).toBeUndefined();
   }
+});
+
+const run = floats(20);
+it.each<[boolean, JsonObject]>([
+  [true, { v: run }],
+  [true, { v: run.map((float) => float / 3) }],
+  [true, { a: '{\\"', b: { v: floats(20) }, c: [{}, floats(16)], 'u"v': floats(20), v: run }],
+  [false, { a: "}", m: { v: run } }],
+  [false, { v: [...run, 1] }],
+  [false, { v: [1, ...run] }],
+  [false, { v: [run] }],
+  [false, { v: floats(5_000) }],
+  [false, { v: [], w: run }],
+])("only a whole top-level list is read as a run of floats (%#)", (isRun, properties) => {
+  const record = nodeWith(properties);
+  const found = unseal(record, sealedProperties(record))!.floatRun("v");
+  const vector = found && new VectorUnpacker().unpack(found.floats, found.width);
+  expect(vector).toEqual(isRun ? toVector(properties.v as number[]) : undefined);
 });

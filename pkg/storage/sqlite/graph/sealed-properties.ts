@@ -7,7 +7,9 @@
 
 import { crc32 } from "node:zlib";
 import type { JsonObject, JsonValue } from "../../../base/index.js";
+import type { FloatRun } from "../../cache/cached-records.js";
 import type { EdgeRecord, NodeRecord } from "../../graph/records.js";
+import { FloatRunFinder } from "./float-run.js";
 import {
   floatsOf,
   propertiesText,
@@ -47,6 +49,27 @@ export function unseal(header: Header, stored: StoredProperties): PackedProperti
   return isIntact ? new PackedProperties(stored) : undefined;
 }
 
+/**
+ * Like `unseal`, for a column that lies in a larger buffer.
+ * @param header - the record's other fields, joined as in `checksumOf`
+ * @returns the blob after the seal
+ */
+export function unsealAt(
+  header: string,
+  bytes: Buffer,
+  from: number,
+  to: number,
+): Uint8Array | undefined {
+  if (bytes[from] !== SEALED_MARKER || !(from + SEAL_BYTES < to && to <= bytes.length))
+    return undefined;
+  const blob = new Uint8Array(
+    bytes.buffer,
+    bytes.byteOffset + from + SEAL_BYTES,
+    to - from - SEAL_BYTES,
+  );
+  return bytes.readUInt32LE(from + 1) === crc32(blob, crc32(header)) ? blob : undefined;
+}
+
 /** Reads single properties from a sealed blob, and its floats without converting them to text. */
 export class PackedProperties {
   readonly #blob: Buffer;
@@ -76,6 +99,10 @@ export class PackedProperties {
     }
     const outline = this.#outline;
     return Object.hasOwn(outline, name) ? this.#expand(outline[name] as JsonValue) : undefined;
+  }
+
+  floatRun(name: string): FloatRun | undefined {
+    return new FloatRunFinder(name).find(this.#blob.subarray(SEAL_BYTES));
   }
 
   #expand(value: JsonValue): JsonValue {

@@ -14,7 +14,7 @@ export type StoredProperties = string | Uint8Array;
 const MARKER = 1;
 export const SEALED_MARKER = 2;
 export const SEAL_BYTES = 5;
-const HEADER_BYTES = 7;
+export const HEADER_BYTES = 7;
 
 const FLOAT = String.raw`-?\d{1,17}(?:\.\d{1,24}(?:e-\d{1,3})?|e-\d{1,3})`;
 /** From 16 to 4,096 floats. Integers and tagged floats such as 0.0 stay text between two runs. */
