@@ -1,18 +1,39 @@
-import { spawn, spawnSync } from "node:child_process";
+import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import path from "node:path";
 import { freePorts } from "../../../cmd/testing/launcher/index.js";
-import { waitFor } from "./processes.js";
+import { closedLoop, type Measured } from "./closed-loop.js";
+import { cpuSeconds, waitFor } from "./processes.js";
 import { RedisLoad } from "./redis-load.js";
+import type { Deployment } from "./rounds.js";
 
-/** A Redis primary and one replica on loopback, both with `appendfsync always`. */
-export interface RedisPair {
-  readonly port: number;
-  stop(): void;
+const VALUE = "v".repeat(256);
+const KEYS = 100_000;
+const keyOf = (number: number) => `key${String((number * 7919) % KEYS).padStart(13, "0")}`;
+
+async function measure(
+  servers: readonly ChildProcess[],
+  port: number,
+  clients: number,
+): Promise<Measured> {
+  let sequence = 0;
+  const loads = await Promise.all(Array.from({ length: clients }, () => RedisLoad.open(port)));
+  const used = (): number => servers.reduce((sum, server) => sum + cpuSeconds(server), 0);
+  const before = used();
+  const startMs = performance.now();
+  const measured = await closedLoop(clients, async (caller) =>
+    loads[caller]?.setAndWait(keyOf(sequence++), VALUE),
+  );
+  const serverCores = ((used() - before) * 1000) / (performance.now() - startMs);
+  for (const load of loads) load.close();
+  return { ...measured, cpuCores: measured.cpuCores + serverCores };
 }
 
-/** @returns undefined if `redis-server` is not installed */
-export async function startRedis(directory: string): Promise<RedisPair | undefined> {
+/**
+ * Starts a Redis primary and one replica on loopback, both with `appendfsync always`.
+ * @returns undefined if `redis-server` is not installed
+ */
+export async function startRedis(directory: string): Promise<Deployment | undefined> {
   if (spawnSync("redis-server", ["--version"]).status !== 0) return undefined;
   const [port, replica] = (await freePorts(2)) as [number, number];
   const start = (own: number, more: readonly string[]) => {
@@ -41,7 +62,7 @@ export async function startRedis(directory: string): Promise<RedisPair | undefin
         .then(() => true)
         .finally(() => load.close());
     });
-    return { port, stop };
+    return { measure: (clients) => measure(children, port, clients), stop };
   } catch (error) {
     stop();
     throw error;

@@ -1,5 +1,5 @@
 /**
- * One Raft member with a map in memory. Arguments: a built checkout, and `plain` or `defined`.
+ * One member of a cluster or pair, with a map in memory. Arguments: a built checkout, and `plain` or `defined`.
  * As in replicator-peer.go, each input line "WIDTH SECONDS SIZE" gets one line of JSON.
  */
 import { resolve } from "node:path";
@@ -12,7 +12,7 @@ const KEYS = 100_000;
 const KEY_BYTES = 8;
 
 interface Member {
-  isLeader(): boolean;
+  readonly replicator: Library.Replicator;
   put(key: string, value: string): Promise<unknown>;
 }
 
@@ -50,7 +50,7 @@ async function openPlain(): Promise<Member> {
   });
   await replicator.start();
   return {
-    isLeader: () => replicator.isLeader(),
+    replicator,
     put: (key, value) => replicator.apply({ type: 128, data: Buffer.from(key + value) }),
   };
 }
@@ -62,9 +62,15 @@ async function openDefined(): Promise<Member> {
   });
   const node = await library.openStateMachine(machine, config);
   return {
-    isLeader: () => node.replicator.isLeader(),
+    replicator: node.replicator,
     put: (key, value) => node.apply([key, value]),
   };
+}
+
+/** A primary without a standby in sync would acknowledge writes alone. */
+async function isReplicating({ replicator }: Member): Promise<boolean> {
+  const { isLeader, mode, peers } = await replicator.health();
+  return isLeader && (mode !== "ha_standby" || peers.some(({ role }) => role === "sync_standby"));
 }
 
 const member = await (kind === "defined" ? openDefined() : openPlain());
@@ -81,7 +87,7 @@ for await (const line of createInterface({ input: process.stdin })) {
       times.push(performance.now() - fromMs);
     }
   };
-  await Promise.all(Array.from({ length: member.isLeader() ? width : 0 }, write));
+  await Promise.all(Array.from({ length: (await isReplicating(member)) ? width : 0 }, write));
   times.sort((a, b) => a - b);
   const response = { writes: times.length, p50: percentile(times, 50), p99: percentile(times, 99) };
   process.stdout.write(`${JSON.stringify(response)}\n`);
