@@ -13,6 +13,11 @@ const CLIENTS = [1, 64, 256];
 const KEYS = 100_000;
 const VALUE = "v".repeat(256);
 const IDLE_SECONDS = 5;
+const CASES = new RegExp(process.env.BENCH_CASES ?? "");
+/** Measures the server of another built checkout instead of this one's. */
+const PROGRAM = process.env.BENCH_CHECKOUT
+  ? path.resolve(process.env.BENCH_CHECKOUT, "dist/cmd/nornicd/main.js")
+  : undefined;
 
 const keyOf = (n: number) => `key${String((n * 7919) % KEYS).padStart(13, "0")}`;
 const base64 = (text: string) => Buffer.from(text).toString("base64");
@@ -100,12 +105,15 @@ function rate(rows: readonly Row[]): Row[] {
 /** Measures quorum writes and linearizable reads on three local processes. */
 export async function run(): Promise<void> {
   const directory = mkdtempSync(path.join(process.env.BENCH_DIR ?? tmpdir(), "nornic-bench-"));
-  const cluster = await benchCluster(directory, IDS, { mode: "raft", voters: IDS });
+  const cluster = await benchCluster(directory, IDS, { mode: "raft", voters: IDS }, {}, PROGRAM);
   const servers = await Promise.all(IDS.map((id) => cluster.launch(id)));
   const etcd = await startEtcd(path.join(directory, "etcd"));
   try {
     const leader = cluster.node(await waitFor("a leader", () => cluster.findLeader()));
-    const rows = rate(await interleave(await cases(leader, etcd?.leaderUrl)));
+    const selected = (await cases(leader, etcd?.leaderUrl)).filter(({ name }) => CASES.test(name));
+    // The first round warms up the JIT compiler.
+    await interleave(selected, 1);
+    const rows = rate(await interleave(selected));
     const idle = await idlePercent(servers);
     printTable("raft, three processes, HTTP at the leader: values of 256 bytes", rows, [
       "cores are those of the load generator; servers and generator share the machine",
@@ -117,5 +125,5 @@ export async function run(): Promise<void> {
     etcd?.stop();
     await cluster.destroy("SIGTERM");
   }
-  await benchClusterLibrary();
+  if (PROGRAM === undefined && CASES.test("library")) await benchClusterLibrary();
 }

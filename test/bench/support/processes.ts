@@ -34,13 +34,14 @@ export async function benchCluster(
   ids: readonly string[],
   topology: Topology,
   environment: Environment = {},
+  program: string = NORNICD.program,
 ): Promise<LocalCluster> {
   return new LocalCluster({
     topology,
     addresses: await loopbackAddresses(ids),
     directory,
     environment: () => ({ ...QUIET, ...environment }),
-    process: NORNICD,
+    process: { ...NORNICD, program },
   });
 }
 
