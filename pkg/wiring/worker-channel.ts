@@ -108,8 +108,7 @@ class WorkerChannel implements NodeChannel {
       port.postMessage(message);
       return;
     }
-    const { bytes, ends } = message.packed;
-    port.postMessage(message, [bytes.buffer as ArrayBuffer, ends.buffer as ArrayBuffer]);
+    port.postMessage(message, [message.packed.bytes.buffer as ArrayBuffer]);
   }
 
   async close(): Promise<void> {

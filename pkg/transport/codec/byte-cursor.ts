@@ -7,6 +7,8 @@ export class ByteCursor {
   readonly end: number;
   at: number;
   #view: DataView | undefined;
+  /** The entries of a batch repeat one timestamp, which is converted to a string once. */
+  #lastDecimal = "";
 
   constructor(bytes: Uint8Array, from: number, end: number) {
     this.bytes = asBuffer(bytes);
@@ -60,7 +62,17 @@ export class ByteCursor {
     if (digits === 0 || digits > 19 || (this.bytes[first] === 0x30 && this.at - start > 1))
       return "";
     if (digits === 19 && (this.bytes[first] as number) > 0x38) return "";
-    return this.bytes.toString("latin1", start, this.at);
+    if (!this.#hasRead(this.#lastDecimal, start))
+      this.#lastDecimal = this.bytes.toString("latin1", start, this.at);
+    return this.#lastDecimal;
+  }
+
+  #hasRead(text: string, start: number): boolean {
+    if (text.length !== this.at - start) return false;
+    for (let i = 0; i < text.length; i++) {
+      if (this.bytes[start + i] !== text.charCodeAt(i)) return false;
+    }
+    return true;
   }
 
   /**

@@ -9,10 +9,10 @@ import { type ExactValue, parseExact } from "./exact-json.js";
 import type { AppendEntries, LogEntry, WALBatch, WALEntry } from "./messages.js";
 import { toSafeJson } from "./open-json.js";
 import {
-  countText,
   foldKeys,
   type Integers,
   nanosecondsText,
+  parseExtra,
   scanExtra,
   toCount,
   toNanoseconds,
@@ -175,6 +175,8 @@ function walEntry(
   if (Kind === undefined && x === undefined) {
     return Term === undefined ? entry : { Position, Timestamp, Term, Command };
   }
+  if (Kind === undefined && Term !== undefined && x !== undefined)
+    return { Position, Timestamp, Term, Command, x };
   return {
     ...entry,
     ...(Term === undefined ? {} : { Term }),
@@ -186,7 +188,7 @@ function walEntry(
 function scanObject(cursor: ByteCursor, where: string): JsonValue | undefined {
   const start = cursor.at;
   if (!cursor.object()) return undefined;
-  return toSafeJson(parseExact(cursor.bytes.subarray(start, cursor.at)), where);
+  return parseExtra(cursor, start, where);
 }
 
 function toItems<T>(value: ExactValue | undefined, where: string, toItem: (v: ExactValue) => T) {
@@ -335,16 +337,19 @@ export function writeAppendEntries(writer: ByteWriter, payload: PeerPayload): vo
 
 /** @throws CodecError `UNENCODABLE` naming the field */
 export function writeWALBatch(writer: ByteWriter, payload: PeerPayload): void {
-  const at = "walBatch";
-  writeItems<WALEntry>(writer, payload as WALBatch, at, (entry) => {
-    const position = countText(entry.Position, `${at}.Position`);
-    const time = nanosecondsText(entry.Timestamp, `${at}.Timestamp`);
-    const term = entry.Term === undefined ? "" : `,"Term":${countText(entry.Term, `${at}.Term`)}`;
-    const kind = entry.Kind === undefined ? "" : `,"Kind":${quote(entry.Kind)}`;
-    writer.text(`{"Position":${position},"Timestamp":${time}${term}${kind}`);
+  // The entries of a batch share their timestamp, so it is checked once.
+  let time: string | undefined;
+  writeItems<WALEntry>(writer, payload as WALBatch, "walBatch", (entry) => {
+    writeCount(writer, POSITION, entry.Position, "walBatch.Position");
+    if (time === undefined || time !== entry.Timestamp)
+      time = nanosecondsText(entry.Timestamp, "walBatch.Timestamp");
+    writer.literal(TIMESTAMP);
+    writer.text(time);
+    if (entry.Term !== undefined) writeCount(writer, WAL_TERM, entry.Term, "walBatch.Term");
+    if (entry.Kind !== undefined) writer.text(`,"Kind":${quote(entry.Kind)}`);
     writeExtra(writer, entry.x);
-    writer.text(',"Command":');
-    writeCommand(writer, entry.Command, `${at}.Command`);
+    writer.literal(WAL_COMMAND);
+    writeCommand(writer, entry.Command, WAL_OWN_COMMAND);
     writer.text("}");
   });
 }

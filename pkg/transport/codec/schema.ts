@@ -34,11 +34,11 @@ const EXTRA = ascii(',"x":');
 const TRUE = ascii("true");
 const FALSE = ascii("false");
 /**
- * Matches a flat JSON object of simple strings and small integers. `JSON.parse` reads such an
- * object losslessly, so the slower exact parser is not needed.
+ * Matches a JSON object of simple strings, small integers and log positions. `JSON.parse` reads such
+ * an object losslessly, so the slower exact parser is not needed.
  */
 const SIMPLE_OBJECT =
-  /^\{(?:"[a-z]{1,16}":(?:"[\w.-]{0,128}"|0|[1-9]\d{0,14}|true|false|null)(?:,(?=")|(?=\}))){1,16}\}$/;
+  /^\{(?:"[a-z]{1,16}":(?:"[\w.-]{0,128}"|0|[1-9]\d{0,14}|\[[1-9]\d{0,14},[1-9]\d{0,14}\]|true|false|null)(?:,(?=")|(?=\}))){1,16}\}$/;
 
 /** Parses a list of `name:kind` fields in wire order; `?` marks an optional field. */
 function schema(type: number, text: string): readonly [number, readonly Field[]] {
@@ -196,11 +196,16 @@ function scanField(cursor: ByteCursor, kind: FieldKind): PeerPayload | undefined
  */
 export function scanExtra(cursor: ByteCursor, where: string): JsonValue | undefined {
   if (!cursor.literal(EXTRA)) return undefined;
-  const { bytes, at } = cursor;
+  const start = cursor.at;
   cursor.at = cursor.end - 1;
-  const text = bytes.toString("latin1", at, cursor.at);
+  return parseExtra(cursor, start, where);
+}
+
+/** Parses the value of a field `x`, which extends from `start` to the cursor. */
+export function parseExtra({ bytes, at }: ByteCursor, start: number, where: string): JsonValue {
+  const text = bytes.toString("latin1", start, at);
   if (SIMPLE_OBJECT.test(text)) return JSON.parse(text);
-  return toSafeJson(parseExact(bytes.subarray(at, cursor.at)), where);
+  return toSafeJson(parseExact(bytes.subarray(start, at)), where);
 }
 
 /** @throws CodecError `UNENCODABLE` naming the message and the field */
@@ -259,7 +264,7 @@ function checkText(value: PeerPayload | undefined, where: string): string {
  * @returns the decimal digits of a non-negative integer; also accepts a `bigint` from `exact`
  * decoding
  */
-export function countText(value: unknown, where: string): string {
+function countText(value: unknown, where: string): string {
   if (typeof value === "number" && Number.isSafeInteger(value) && value >= 0) return String(value);
   if (typeof value === "bigint" && value >= 0n && value <= U64_MAX) return String(value);
   throw new CodecError("UNENCODABLE", `${where} must be a non-negative safe integer`, where);

@@ -190,6 +190,8 @@ export class Lane {
   #lost(error: TransportError): void {
     this.#lastError = error;
     for (const call of this.#calls.values()) this.#settle(call, error);
+    this.#sweep?.cancel();
+    this.#sweep = undefined;
     if (this.#state === "closed") return;
     this.#state = "waiting";
     const { backoffMinMs, backoffMaxMs } = this.#context.limits;
@@ -321,8 +323,6 @@ export class Lane {
     this.#inFlight = 0;
     this.#unsent = [];
     this.#unsentBytes = 0;
-    this.#sweep?.cancel();
-    this.#sweep = undefined;
   }
 
   /**
@@ -336,6 +336,7 @@ export class Lane {
     if (this.#legacy && call.sent) this.#link?.close("a response timed out");
   }
 
+  /** The timer outlives the calls, so that consecutive calls do not each start and cancel one. */
   #armSweep(deadlineMs: number): void {
     if (this.#sweep !== undefined && this.#sweep.atMs <= deadlineMs) return;
     this.#sweep?.cancel();

@@ -94,7 +94,7 @@ function acceptResponse(
     if (peer.disk !== null) note(turn, "standby_wiped", `${from} came back with another disk`);
     setPeer(turn, from, newStandbyProgress(s.now, response.disk));
   }
-  setPeer(turn, from, { lastContactAt: s.now });
+  if (peer.lastContactAt !== s.now) setPeer(turn, from, { lastContactAt: s.now });
   return true;
 }
 

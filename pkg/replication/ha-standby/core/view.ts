@@ -91,9 +91,7 @@ export function viewOf(deps: CoreDeps, s: HaState): HaView {
     switchoverTo: s.lead?.switchover?.target ?? null,
     refusal,
     lost: s.lost,
-    get standbys() {
-      return standbysOf(deps, s);
-    },
+    standbys: standbysOf(deps, s),
   };
 }
 

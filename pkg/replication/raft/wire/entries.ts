@@ -67,10 +67,11 @@ function toEntry(item: PeerPayload, at: number): Entry {
   if (needsPayload && command === null) throw badField(fieldOf(at, ".command"), "present");
   if (kind === "noop" && command !== null)
     throw badField(fieldOf(at, ".command"), "null for a noop");
+  // With `index` first, V8 shares the hidden class with other objects and migrates every entry.
   return {
+    payload: command ?? EMPTY,
     index: toLogIndex(index),
     term: toTerm(term),
     kind: (kind as EntryKind | undefined) ?? "command",
-    payload: command ?? EMPTY,
   };
 }

@@ -77,7 +77,8 @@ export function setsInForce(turn: Turn): readonly (readonly NodeId[])[] {
  * in-sync set may or may not take effect.
  */
 export function possiblyInSync(turn: Turn): readonly NodeId[] {
-  return [...new Set(setsInForce(turn).flat())];
+  const sets = setsInForce(turn);
+  return sets.length === 1 ? (sets[0] as readonly NodeId[]) : [...new Set(sets.flat())];
 }
 
 /**
@@ -97,7 +98,7 @@ export function definitelyInSync(turn: Turn): readonly NodeId[] {
 }
 
 export function peersOf(turn: Turn, ids: readonly NodeId[]): StandbyProgress[] {
-  return ids.flatMap((id) => turn.s.lead?.peers.get(id) ?? []);
+  return ids.map((id) => turn.s.lead?.peers.get(id)).filter((peer) => peer !== undefined);
 }
 
 /**

@@ -27,7 +27,7 @@ export function updateInSyncSet(turn: Turn): void {
   // that commit may be blocked by an unreachable standby that only this primary can remove.
   if (!isEpochCommitted && turn.options.arbiter === "lease") return;
   if (
-    unsettled.flat().some((id) => mayDrop(turn, id)) ||
+    unsettled.some((set) => set.some((id) => mayDrop(turn, id))) ||
     unsettled.length > UNRESOLVED_UPDATES_MAX
   ) {
     startNewEpoch(turn);
