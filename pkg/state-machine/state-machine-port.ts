@@ -8,6 +8,7 @@ import {
   type RegionId,
 } from "../base/index.js";
 import { messageOf } from "../base/message-of.js";
+import type { WaitingCalls } from "../replication/driver/tickets.js";
 import { callMethod, forwardMethods } from "../replication/ports/forwarding-state-machine.js";
 import {
   type ApplyResult,
@@ -85,18 +86,18 @@ export function optionalMembersOf({ content, regions }: StateMachine): OptionalM
 
 /**
  * Lets the thread that applies a batch acknowledge its own client's writes, without waiting for the
- * replication thread to do so. `calls` has one element per entry: the id of a client's call, or 0.
+ * replication thread to do so.
  */
 export interface LocalAcknowledgement {
-  callsAcknowledgedBy(entries: readonly Entry[]): readonly number[] | undefined;
+  callsAcknowledgedBy(entries: readonly Entry[]): WaitingCalls | undefined;
   /** Called when the other thread has applied the batch and acknowledged these calls. */
-  onAcknowledged(calls: readonly number[]): void;
+  onAcknowledged(calls: WaitingCalls): void;
 }
 
 /** Acknowledges the calls of an applied batch. The results are copies that the callee may keep. */
 export type AcknowledgeCalls = (
   entries: readonly Entry[],
-  calls: readonly number[],
+  calls: WaitingCalls,
   results: readonly ApplyResult[],
 ) => void;
 
@@ -120,7 +121,7 @@ function handlersOf(port: CallPort, stateMachine: StateMachine, acknowledge?: Ac
     /** Any method whose arguments and result can be cloned. */
     forward: (method: StateMachineMethod, args: readonly unknown[]) =>
       callMethod(stateMachine, method, args),
-    applyBatch: async (packed: PackedEntries, calls: readonly number[] | undefined) => {
+    applyBatch: async (packed: PackedEntries, calls: WaitingCalls | undefined) => {
       const entries = unpackEntries(packed);
       const results = packResults(await stateMachine.applyBatch(entries, reportProgress));
       if (calls === undefined) return results;

@@ -8,6 +8,7 @@
 import type { MessagePort } from "node:worker_threads";
 import { InFlightMap } from "../base/index.js";
 import { toWriteResultData } from "../replication/client/node-host.js";
+import type { WaitingCalls } from "../replication/driver/tickets.js";
 import type { FromNode, WriteResultData } from "../replication/index.js";
 import type { Entry, StateMachine } from "../replication/ports/index.js";
 import { isWatchMessage } from "../runtime/node/threads.js";
@@ -59,14 +60,14 @@ export function serveApplicationStateMachine(
   stateMachine: StateMachine,
   deliver: (message: FromNode) => void,
 ): void {
-  serveStateMachine(callsOver(port), stateMachine, (entries, calls, results) => {
+  serveStateMachine(callsOver(port), stateMachine, (entries, { ids, durability }, results) => {
     const firstIndex = entries[0]?.index ?? 0;
     const answers: WriteResultData[] = [];
     for (const result of results) {
-      const call = calls[result.index - firstIndex];
+      const call = ids[result.index - firstIndex];
       if (!call) continue;
       const { term } = entries[result.index - firstIndex] as Entry;
-      answers.push(toWriteResultData({ call, result: { result, term, durability: "quorum" } }));
+      answers.push(toWriteResultData({ call, result: { result, term, durability } }));
     }
     if (answers.length > 0) deliver({ kind: "answers", answers });
   });
@@ -79,14 +80,18 @@ export function serveApplicationStateMachine(
 export class AcknowledgedCalls implements LocalAcknowledgement {
   /** Set once the node has been opened. */
   host: Pick<Host, "callsAcknowledgedBy"> | undefined;
-  readonly #calls = new InFlightMap<number, true>();
+  /** The calls passed to the application's thread, and whether it has acknowledged them. */
+  readonly #calls = new InFlightMap<number, boolean>();
 
-  callsAcknowledgedBy(entries: readonly Entry[]): readonly number[] | undefined {
-    return this.host?.callsAcknowledgedBy(entries);
+  callsAcknowledgedBy(entries: readonly Entry[]): WaitingCalls | undefined {
+    const calls = this.host?.callsAcknowledgedBy(entries);
+    for (const call of calls?.ids ?? []) if (call !== 0) this.#calls.set(call, false);
+    return calls;
   }
 
-  onAcknowledged(calls: readonly number[]): void {
-    for (const call of calls) if (call !== 0) this.#calls.set(call, true);
+  /** A leader that stepped down during the apply has already responded, so no duplicate follows. */
+  onAcknowledged({ ids }: WaitingCalls): void {
+    for (const call of ids) if (this.#calls.has(call)) this.#calls.set(call, true);
   }
 
   /** Removes the duplicate acknowledgements from a message. Returns undefined if nothing is left. */

@@ -1,6 +1,7 @@
 import { isNoSpace, type JsonValue, once } from "../base/index.js";
 import { NodeHost } from "../replication/client/node-host.js";
 import { ApplyWatchdog } from "../replication/driver/apply-watchdog.js";
+import type { WaitingCalls } from "../replication/driver/tickets.js";
 import { HistoryGate, NodeHistory } from "../replication/history/index.js";
 import type {
   FromNode,
@@ -49,7 +50,7 @@ export interface Host {
   start(): Promise<void>;
   onMessage(message: ToNode): void;
   /** For each entry, the id of the client's call that its apply acknowledges, or 0. */
-  callsAcknowledgedBy(entries: readonly Entry[]): readonly number[] | undefined;
+  callsAcknowledgedBy(entries: readonly Entry[]): WaitingCalls | undefined;
 }
 
 export const loadHaMode = once(() => import("./modes/open-ha-mode.js"));

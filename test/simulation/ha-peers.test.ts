@@ -19,6 +19,7 @@ it("HB-5 a refused connection counts only if the peer has sent no request since"
     named: true,
     open: false,
     clock: world.time,
+    timers: world.time,
     callTimeoutMs: 1_000,
     log: { last: NO_POSITION, durableIndex: NO_POSITION.index } as LogStore,
     disk: "b-disk",

@@ -7,6 +7,7 @@ import {
   type NodeDeps,
   ReplicationNode,
 } from "../driver/node.js";
+import type { WaitingCalls } from "../driver/tickets.js";
 import { type ErrorData, fromErrorData, ReplicationError, toErrorData } from "../errors.js";
 import { unpackPayloads } from "../payload.js";
 import type { PeerCredentials } from "../peer-credentials.js";
@@ -69,7 +70,7 @@ export class NodeHost<State, I extends Kind, E extends Kind> {
     }
   }
 
-  callsAcknowledgedBy(entries: readonly Entry[]): readonly number[] | undefined {
+  callsAcknowledgedBy(entries: readonly Entry[]): WaitingCalls | undefined {
     return this.#node?.callsAcknowledgedBy(entries);
   }
 

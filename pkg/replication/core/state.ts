@@ -101,3 +101,9 @@ export const EMPTY_LOG_STATE: LogState<never> = {
   obstacles: DISK_OK,
   lost: false,
 };
+
+/** DR-16: pending writes that wait for nothing but their apply, and the durability that they have. */
+export interface Acknowledgeable {
+  readonly batches: readonly PendingBatch[];
+  readonly durability: Durability;
+}

@@ -1,6 +1,6 @@
 import type { JsonValue, LogIndex, NodeId, Position } from "../../base/index.js";
 import type { LogLevel } from "../../runtime/index.js";
-import type { PendingBatch } from "../core/state.js";
+import type { Acknowledgeable } from "../core/state.js";
 import type { ReplicationError } from "../errors.js";
 import type { TimelineCause } from "../history/index.js";
 import type { ContentCheck, Entry } from "../ports/index.js";
@@ -87,10 +87,10 @@ export interface Mode<State, I, E> {
   /** Routes writes from this node's clients to the leader. */
   propose(writes: readonly Write[]): void;
   /**
-   * The pending writes that are acknowledged, with durability `quorum`, as soon as this node has
-   * applied them. A mode whose writes wait for anything else after the apply omits this method.
+   * The pending writes that are acknowledged as soon as this node has applied them, given that the
+   * entries up to `upTo` are committed and about to be applied.
    */
-  acknowledgedOnApply?(): readonly PendingBatch[];
+  acknowledgedOnApply?(upTo: LogIndex): Acknowledgeable | undefined;
   /** Adds details that only the mode knows to an error from the core. */
   explain?(refusal: ReplicationError): ReplicationError;
   /**

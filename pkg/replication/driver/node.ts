@@ -37,7 +37,7 @@ import { ReadLeaseGrantor } from "./read-lease.js";
 import { checkLogMatchesState } from "./recovery-check.js";
 import { Scrubber } from "./scrubber.js";
 import { admitByTerm, isFenced } from "./term-fence.js";
-import { TicketBook, type Write, type WriteResult } from "./tickets.js";
+import { TicketBook, type WaitingCalls, type Write, type WriteResult } from "./tickets.js";
 import type { ReadRequest } from "./waiting-reads.js";
 import { COORDINATE_ACTION, type GateHost, type WriteGate } from "./write-gate.js";
 
@@ -345,14 +345,13 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     if (accepted.length > 0) this.#deps.mode.propose(accepted);
   }
 
-  /**
-   * DR-16: returns, for each of these committed entries, the id of the client's call that is
-   * acknowledged as soon as the entry is applied, or 0. Returns undefined if there is no such call.
-   */
-  callsAcknowledgedBy(entries: readonly Entry[]): readonly number[] | undefined {
-    const pending = this.#deps.mode.acknowledgedOnApply?.();
-    if (pending === undefined || this.#pendingCount === 0) return undefined;
-    return this.#tickets.callsWaitingFor(entries, pending);
+  /** DR-16: returns the calls that wait only for the apply of these committed entries, if any. */
+  callsAcknowledgedBy(entries: readonly Entry[]): WaitingCalls | undefined {
+    const last = this.#pendingCount === 0 ? undefined : entries.at(-1);
+    const ready = last && this.#deps.mode.acknowledgedOnApply?.(last.index);
+    if (ready === undefined) return undefined;
+    const { batches, durability } = ready;
+    return { ids: this.#tickets.callsWaitingFor(entries, batches), durability };
   }
 
   /**

@@ -33,6 +33,13 @@ export interface Write extends Omit<Proposal, "ticket"> {
   readonly onResult: (result: WriteResult) => void;
 }
 
+/** DR-16: the calls of this node's client that a batch of entries acknowledges once it is applied. */
+export interface WaitingCalls {
+  /** One element per entry: the id of a call, or 0. */
+  readonly ids: readonly number[];
+  readonly durability: Durability;
+}
+
 /** A read or an admin command for the core, before it has a ticket number. */
 export type CoreRequest<I> = I extends { readonly ticket: number } ? Omit<I, "ticket"> : never;
 

@@ -97,6 +97,8 @@ export interface WalBatch {
   readonly prev: Position;
   readonly entries: readonly Entry[];
   readonly commit: LogIndex;
+  /** HB-53: nothing waits for the standby's sync, and another batch is likely to follow. */
+  readonly mayDelayAck?: true;
 }
 
 export function toWalBatch(effect: SendEntries, entries: readonly Entry[]): WalBatch {

@@ -5,6 +5,7 @@ import type { Arbiter, LogStore, Transport, VersionGuards } from "../ports/index
 import type { FormatLevelCache } from "../upgrade/index.js";
 import type { Verification, VerificationHost } from "../verification/index.js";
 import type { HaEffect } from "./core/effects.js";
+import type { SyncMode } from "./core/options.js";
 import type { HaCore } from "./core/step.js";
 import type { FailoverPause } from "./failover-pause.js";
 import type { PeerAddress } from "./peers.js";
@@ -22,6 +23,7 @@ export type HaOwnEffect = Exclude<HaEffect, { readonly kind: SharedKind }>;
 
 export interface HaModeDeps {
   readonly core: HaCore;
+  readonly syncMode: SyncMode;
   readonly own: PeerAddress;
   /**
    * The name under which this node authenticates to its peers. If peers are configured by name, it

@@ -1,5 +1,6 @@
 import type { JsonValue, LogIndex, NodeId, Position } from "../../base/index.js";
 import type { LogLevel } from "../../runtime/index.js";
+import type { Acknowledgeable } from "../core/state.js";
 import {
   CLUSTER_DIAGNOSTICS_ACTION,
   DIAGNOSTICS_ACTION,
@@ -228,6 +229,7 @@ export class HaMode
     return new WalStreamer({
       ...this.#deps,
       ...this.#deps.timing,
+      commitsOnReceipt: this.#deps.syncMode === "semi_sync",
       state: () => this.bound().state(),
       hasCapacity: (to) => this.#peers.hasCapacity(to),
       send: (to, batch) => this.#metrics.sending(batch, () => this.#peers.send(to, batch)),
@@ -325,6 +327,10 @@ export class HaMode
 
   propose(writes: readonly Write[]): void {
     this.#writes.submit(writes);
+  }
+
+  acknowledgedOnApply(upTo: LogIndex): Acknowledgeable | undefined {
+    return this.#deps.core.acknowledgedOnApply(this.bound().state(), upTo);
   }
 
   explain(refusal: ReplicationError): ReplicationError {

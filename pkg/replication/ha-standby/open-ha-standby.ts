@@ -110,6 +110,7 @@ export async function openHaStandby(deps: OpenHaStandbyDeps): Promise<HaMode> {
   const salvageFolder = join(directory, "salvage");
   return new HaMode({
     core: newCore(deps, timing),
+    syncMode: settings.syncMode,
     nodeId: deps.nodeId,
     own: settings.own,
     peers: settings.peers,

@@ -1,10 +1,11 @@
 import type { NodeId, Term } from "../../base/index.js";
-import type { Clock } from "../../runtime/index.js";
+import type { Clock, Timers } from "../../runtime/index.js";
 import { InFlightBytes } from "../driver/peers/in-flight-bytes.js";
 import { EMPTY_ACK, PendingPeerRequests } from "../driver/peers/pending-requests.js";
 import { ReplicationError } from "../errors.js";
 import type { PeerConnection, PeerMessage, Transport } from "../ports/index.js";
 import { MessageType, TransportError } from "../ports/index.js";
+import { DelayedAcks } from "./delayed-acks.js";
 import { LegacyAdapter, type LegacyAdapterDeps } from "./legacy-adapter.js";
 import type { HaMessage, PositionQuery } from "./messages.js";
 import {
@@ -42,6 +43,7 @@ export interface HaPeersDeps extends LegacyAdapterDeps {
    */
   readonly open: boolean;
   readonly clock: Clock;
+  readonly timers: Timers;
   /** Timeout of one RPC call to a peer, in milliseconds. */
   readonly callTimeoutMs: number;
   role(): string;
@@ -76,6 +78,7 @@ export class HaPeers {
   readonly #connections = new Map<NodeId, PeerConnection>();
   readonly #pending: PendingPeerRequests;
   readonly #legacy: LegacyAdapter;
+  readonly #acks: DelayedAcks;
   readonly #unanswered = new InFlightBytes();
   /** Peers known to support the protocol extensions. */
   readonly #extendedPeers = new Set<NodeId>();
@@ -91,6 +94,7 @@ export class HaPeers {
     this.#deps = deps;
     this.#pending = new PendingPeerRequests(deps.clock, deps.callTimeoutMs);
     this.#legacy = new LegacyAdapter(deps);
+    this.#acks = new DelayedAcks(deps.timers, (to, ack) => this.#sendAsCall(to, ack));
   }
 
   async listen(): Promise<void> {
@@ -140,11 +144,19 @@ export class HaPeers {
       return;
     }
     const message = this.#encode(to, body);
-    const isResponse = RESPONSE_KINDS.has(body.kind);
-    if (isResponse && this.#pending.respond(to, body.kind, message, lastEntry(body))) return;
+    if (body.kind === "wal_ack") this.#acks.supersede(to);
+    if (RESPONSE_KINDS.has(body.kind)) {
+      if (this.#pending.respond(to, body.kind, message, lastEntry(body))) return;
+      // A NornicDB peer does not accept unsolicited responses.
+      if (this.#legacy.isLegacy(to)) return;
+    }
+    if (body.kind === "wal_ack") this.#acks.send(to, body);
+    else this.#sendAsCall(to, body, message);
+  }
+
+  #sendAsCall(to: NodeId, body: HaMessage, message = this.#encode(to, body)): void {
     const connection = this.#connections.get(to);
-    // A NornicDB peer does not accept unsolicited responses.
-    if (connection === undefined || (isResponse && this.#legacy.isLegacy(to))) return;
+    if (connection === undefined) return;
     const settled = body.kind === "wal_batch" ? this.#unanswered.sent(to, body.entries) : undefined;
     void this.#call(to, connection, message, body, settled);
   }
@@ -205,6 +217,7 @@ export class HaPeers {
   /** Ends all pending requests. The transport is closed by its owner. */
   close(): void {
     this.#closed = true;
+    this.#acks.cancel();
     this.#pending.close();
   }
 
@@ -292,6 +305,7 @@ export class HaPeers {
       : this.#legacy.read(message, this.#deps.term());
     if (!("kind" in body)) return this.#withSender(body);
     if (body.kind === "heartbeat") this.#lastHeartbeatIndex.set(from, body.last.index);
+    if (body.kind === "wal_batch") this.#acks.onBatch(from, body);
     const kind = RESPONSE_KIND[body.kind];
     if (kind === undefined) {
       this.#deps.onMessage(from, body);

@@ -12,13 +12,14 @@ const to = "b" as NodeId;
 const BATCH_DELAY_MS = 5;
 const BATCH_MAX = 10;
 
-function open(batchDelayMs = BATCH_DELAY_MS) {
+function open(batchDelayMs = BATCH_DELAY_MS, commitsOnReceipt = false) {
   const time = new VirtualTime();
   const batches: WalBatch[] = [];
   const inputs: HaInput[] = [];
   const stream = { phase: "replicate", next: 1 };
   const lead = { switchover: null as object | null, peers: new Map([[to, { progress: stream }]]) };
   const state = {
+    now: 0,
     lead,
     waiting: [] as { wants: readonly (string | null)[] }[],
     owed: [],
@@ -37,6 +38,7 @@ function open(batchDelayMs = BATCH_DELAY_MS) {
     log: log as unknown as LogStore,
     timers: time,
     batchDelayMs,
+    commitsOnReceipt,
     state: () => state as unknown as HaState,
     hasCapacity: () => true,
     send: (_, batch) => void batches.push(batch),
@@ -56,7 +58,7 @@ function open(batchDelayMs = BATCH_DELAY_MS) {
       commit: 0 as LogIndex,
     } satisfies SendEntries);
   const sent = () => batches.map(({ entries }) => entries.map(({ index }) => index));
-  return { time, sender: streamer, state, lead, stream, ask: request, sent, told: inputs };
+  return { time, sender: streamer, state, lead, stream, ask: request, sent, batches, told: inputs };
 }
 
 describe("HB-52 entries that no write waits on", () => {
@@ -151,5 +153,37 @@ describe("HB-52 entries that no write waits on", () => {
     request();
     await time.advance(2 * BATCH_DELAY_MS);
     expect(sent()).toEqual([[1, 2]]);
+  });
+});
+
+describe("HB-53 a delayed acknowledgement", () => {
+  type Fixture = ReturnType<typeof open>;
+
+  function isAllowedAfter(fixture: Fixture, batches: number): boolean {
+    for (let sent = 0; sent < batches; sent += 1) fixture.ask();
+    return fixture.batches.at(-1)?.mayDelayAck === true;
+  }
+
+  it("is allowed only while a semi_sync stream is steady", () => {
+    const fixture = open(0, true);
+    fixture.state.waiting.push({ wants: [null, "local", "received"] });
+    expect(isAllowedAfter(fixture, 2)).toBe(false);
+    expect(isAllowedAfter(fixture, 20)).toBe(true);
+    fixture.state.now += 1;
+    expect(isAllowedAfter(fixture, 1)).toBe(true);
+    fixture.state.now += 1;
+    expect(isAllowedAfter(fixture, 1)).toBe(false);
+    expect(isAllowedAfter(open(0, false), 20)).toBe(false);
+  });
+
+  it.each([
+    ["a write requests persistence", ({ state }) => state.waiting.push({ wants: ["persisted"] })],
+    ["an applied write is held", ({ state }) => Object.assign(state, { owed: [{}] })],
+    ["a switchover is in progress", ({ lead }) => Object.assign(lead, { switchover: {} })],
+    ["the stream is probing", ({ stream }) => Object.assign(stream, { phase: "probe" })],
+  ] satisfies [string, (fixture: Fixture) => unknown][])("is not allowed when %s", (_, change) => {
+    const fixture = open(0, true);
+    change(fixture);
+    expect(isAllowedAfter(fixture, 20)).toBe(false);
   });
 });

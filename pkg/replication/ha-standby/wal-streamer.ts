@@ -1,6 +1,7 @@
 import type { LogIndex, NodeId } from "../../base/index.js";
 import type { Cancel, Timers } from "../../runtime/index.js";
 import type { SendEntries } from "../core/sending.js";
+import type { Durability } from "../core/state.js";
 import { type EntriesReceiver, sendEntries } from "../driver/peers/send-entries.js";
 import type { Write } from "../driver/tickets.js";
 import type { Entry, LogStore } from "../ports/index.js";
@@ -16,6 +17,8 @@ export interface WalStreamerDeps extends EntriesReceiver<WalBatch> {
    * standby's acknowledgement; 0 disables batching.
    */
   readonly batchDelayMs: number;
+  /** True in `semi_sync`, where a commit waits for a standby but not for its sync. */
+  readonly commitsOnReceipt?: boolean;
   state(): HaState;
   /**
    * Reports the result of a send to the replication protocol's state machine. Call it only while
@@ -24,6 +27,9 @@ export interface WalStreamerDeps extends EntriesReceiver<WalBatch> {
   sent(input: HaInput): void;
   sentLater(input: HaInput): void;
 }
+
+/** A stream is steady once a standby has been sent this many batches in one tick. */
+const STEADY_BATCHES = 8;
 
 const needsStandbyAck = ({ durability }: Pick<Write, "durability">) =>
   durability !== undefined && durability !== "local";
@@ -37,6 +43,8 @@ const needsStandbyAck = ({ durability }: Pick<Write, "durability">) =>
 export class WalStreamer {
   readonly #deps: WalStreamerDeps;
   readonly #delayed = new Map<NodeId, { readonly effect: SendEntries; readonly stop: Cancel }>();
+  /** Batches sent to all standbys in tick `at`, and in the tick before. */
+  #rate = { at: 0, batches: 0, before: 0 };
 
   constructor(deps: WalStreamerDeps) {
     this.#deps = deps;
@@ -101,8 +109,36 @@ export class WalStreamer {
   }
 
   #send(effect: SendEntries) {
-    return sendEntries(effect, this.#deps.log, this.#deps, toBatch);
+    this.#countBatch();
+    const toMessage = this.#mayDelayAck(effect.to) ? toSteadyBatch : toBatch;
+    return sendEntries(effect, this.#deps.log, this.#deps, toMessage);
   }
+
+  #countBatch(): void {
+    const { now } = this.#deps.state();
+    const { at, batches } = this.#rate;
+    if (now !== at) this.#rate = { at: now, batches: 0, before: now === at + 1 ? batches : 0 };
+    this.#rate.batches += 1;
+  }
+
+  /** HB-53: true in a steady stream, unless something waits for the standby's durable position. */
+  #mayDelayAck(to: NodeId): boolean {
+    const { lead, waiting, owed } = this.#deps.state();
+    if (!this.#deps.commitsOnReceipt || lead === null || lead.switchover !== null) return false;
+    const { batches, before } = this.#rate;
+    if (Math.max(batches, before) < STEADY_BATCHES * lead.peers.size) return false;
+    if (owed.length > 0 || lead.peers.get(to)?.progress.phase !== "replicate") return false;
+    return !waiting.some(({ wants }) => wants?.some(needsStandbySync));
+  }
+}
+
+function needsStandbySync(want: Durability | null): boolean {
+  return want !== null && want !== "local" && want !== "received";
+}
+
+function toSteadyBatch(effect: SendEntries, entries: readonly Entry[]): WalBatch | undefined {
+  const batch = toBatch(effect, entries);
+  return batch && Object.assign(batch, { mayDelayAck: true as const });
 }
 
 /** Builds the message for these entries; undefined if they have been truncated in the meantime. */

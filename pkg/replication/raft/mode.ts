@@ -1,5 +1,6 @@
 import type { JsonValue, LogIndex, NodeId, Position } from "../../base/index.js";
 import type { LogLevel } from "../../runtime/index.js";
+import type { Acknowledgeable } from "../core/state.js";
 import {
   CLUSTER_DIAGNOSTICS_ACTION,
   DIAGNOSTICS_ACTION,
@@ -284,8 +285,8 @@ export class RaftMode
     this.#writes.submit(writes);
   }
 
-  acknowledgedOnApply(): RaftState["waiting"] {
-    return this.bound().state().waiting;
+  acknowledgedOnApply(): Acknowledgeable {
+    return { batches: this.bound().state().waiting, durability: "quorum" };
   }
 
   read(level: ReadLevel, key: string | undefined, settle: SettleRead): void {

@@ -149,31 +149,44 @@ describe.each(["worker", "single"])("threads: %s", (threads) => {
     });
   });
 
-  it("DR-16 each write gets its own result, and the leader's reads and health are never behind a receipt", async () => {
-    const { leader, follower } = await start("raft", placed);
-    const { term } = await leader.replicator.health();
-    const count = async ({ replicator }: Node, key: string) => {
-      for (let expected = 1; expected <= 40; expected += 1) {
-        const receipt = await replicator.apply(increment(key));
-        const [read, health] = await Promise.all([replicator.read("ONE"), replicator.health()]);
-        expect(receipt).toMatchObject({ result: expected, term, durability: "quorum" });
-        // A follower returns the leader's receipt, possibly before it has applied the write itself.
-        if (health.isLeader) {
-          expect(Math.min(read.index, health.appliedIndex)).toBeGreaterThanOrEqual(receipt.index);
+  it.each(["raft", "ha_standby"] as const)(
+    "DR-16 in %s each write gets its own result, and the leader's reads and health are never behind a receipt",
+    async (mode) => {
+      const { leader, follower } = await start(mode, placed);
+      const isPair = mode === "ha_standby";
+      const roles = async () => (await leader.replicator.health()).peers.map(({ role }) => role);
+      if (isPair) await expect.poll(roles, WAIT).toContain("sync_standby");
+      const { term } = await leader.replicator.health();
+      const count = async ({ replicator }: Node, key: string) => {
+        for (let expected = 1; expected <= 40; expected += 1) {
+          const options = isPair && expected % 8 === 0 ? { durability: "persisted" as const } : {};
+          const durability =
+            options.durability ??
+            (isPair ? expect.stringMatching(/^(received|persisted)$/) : "quorum");
+          const receipt = await replicator.apply(increment(key), options);
+          const [read, health] = await Promise.all([replicator.read("ONE"), replicator.health()]);
+          expect(receipt).toMatchObject({ result: expected, term, durability });
+          // A follower returns the leader's receipt, possibly before it has applied the write itself.
+          if (health.isLeader) {
+            expect(Math.min(read.index, health.appliedIndex)).toBeGreaterThanOrEqual(receipt.index);
+          }
+          await expect(replicator.apply(increment(""))).rejects.toMatchObject({ code: "INVALID" });
         }
-        await expect(replicator.apply(increment(""))).rejects.toMatchObject({ code: "INVALID" });
-      }
-    };
-    // The follower's call ids overlap the leader's, and its writes share the leader's batches.
-    const keys = ["a", "b", "c", "d"];
-    await Promise.all([
-      ...keys.map((key) => count(leader, key)),
-      ...keys.map((key) => count(follower, `forwarded ${key}`)),
-    ]);
-    const retry = await leader.replicator.apply({ ...increment("n"), requestId: "first" as never });
-    expect(retry).toMatchObject({ result: 1, replayed: true });
-    expect((await leader.replicator.health()).pendingProposals).toBe(0);
-  });
+      };
+      // The follower's call ids overlap the leader's, and its writes share the leader's batches.
+      const keys = ["a", "b", "c", "d"];
+      await Promise.all([
+        ...keys.map((key) => count(leader, key)),
+        ...keys.map((key) => count(follower, `forwarded ${key}`)),
+      ]);
+      const retry = await leader.replicator.apply({
+        ...increment("n"),
+        requestId: "first" as never,
+      });
+      expect(retry).toMatchObject({ result: 1, replayed: true });
+      expect((await leader.replicator.health()).pendingProposals).toBe(0);
+    },
+  );
 
   it("passes a backlog to applyBatch in batches of more than 64 and at most 512 entries", async () => {
     const { leader } = await start("standalone", placed);

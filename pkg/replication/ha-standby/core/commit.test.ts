@@ -176,3 +176,55 @@ describe("a write that requests more durability than the sync mode", () => {
     expect(cluster.responses("a")).toContain("refuse 1 COMMIT_UNKNOWN");
   });
 });
+
+describe("DR-16 acknowledgement by the thread that applies", () => {
+  function decide(cluster: TestCluster) {
+    const state = cluster.state("a");
+    const ready = cluster.node("a").core.acknowledgedOnApply(state, state.hard.commit);
+    return ready && [ready.durability, ...ready.batches.flatMap(({ tickets }) => tickets)];
+  }
+
+  /** Commits write 1, and write 2 that requests `persisted`, and applies neither. */
+  function committed(syncMode: "async" | "semi_sync"): TestCluster {
+    const cluster = new TestCluster(["a", "b"], { syncMode }).bootstrap();
+    cluster.node("a").completesEffects = false;
+    cluster.node("b").autoSync = false;
+    cluster.propose("a", 1);
+    const proposal = { ticket: 2, payload: new Uint8Array([2]), durability: "persisted" } as const;
+    cluster.input("a", { kind: "propose", proposals: [proposal] });
+    cluster.deliver();
+    return cluster;
+  }
+
+  it("covers only writes that have the durability they requested", () => {
+    const cluster = committed("semi_sync");
+    expect(decide(cluster)).toEqual(["received", 1]);
+    cluster.sync("b");
+    cluster.deliver();
+    expect(decide(cluster)).toEqual(["persisted", 1, 2]);
+  });
+
+  it("needs authority", () => {
+    const cluster = committed("semi_sync");
+    cluster.arbiter.outcome = () => "failed";
+    cluster.input("a", { kind: "stalled" });
+    expect(decide(cluster)).toBeUndefined();
+  });
+
+  it("covers no write that a failover may lose", () => {
+    const lagging = committed("async");
+    lagging.sync("b");
+    lagging.deliver();
+    expect(decide(lagging)).toBeUndefined();
+
+    const alone = committed("semi_sync");
+    alone.isolate("b");
+    alone.propose("a", 3);
+    alone.tick(3 * TICKS.lostTicks, ["a"]);
+    expect(alone.view("a")).toMatchObject({
+      authority: true,
+      commitIndex: alone.state("a").log.last,
+    });
+    expect(decide(alone)).toBeUndefined();
+  });
+});

@@ -1,6 +1,6 @@
 import type { LogIndex } from "../../../base/index.js";
 import { applyUpTo, markApplied, releaseReads, retryApply } from "../../core/applying.js";
-import type { Durability } from "../../core/state.js";
+import type { Acknowledgeable, Durability } from "../../core/state.js";
 import { refuse } from "../../core/turn.js";
 import type { HaInput } from "./effects.js";
 import { hasAuthority, peersOf, setsInForce } from "./failover/authority.js";
@@ -112,6 +112,20 @@ export function onApplied(turn: Turn, input: Of<"applied">): void {
   if (deferred.length > 0) s.owed = [...s.owed, ...deferred];
   releaseReadyReads(turn);
   applyCommitted(turn);
+}
+
+/**
+ * DR-16: decides before the apply which of the committed writes up to `upTo` are acknowledged after
+ * it. The primary may be deposed meanwhile, so this is only for writes that a failover keeps.
+ */
+export function acknowledgedOnApply(turn: Turn, upTo: LogIndex): Acknowledgeable | undefined {
+  const { s, options, rules } = turn;
+  if (options.syncMode === "async" || !rules.mayAcknowledge(hasAuthority(turn))) return undefined;
+  const positions = highestPositions(turn);
+  const durability = durabilityOf(positions, upTo);
+  if (durability === "local") return undefined;
+  const isMet = (requested: Durability | null) => hasDurability(positions, upTo, requested);
+  return { batches: s.waiting.filter(({ wants }) => wants?.every(isMet) ?? true), durability };
 }
 
 /** Sends the deferred acknowledgements of writes that have reached their requested durability. */

@@ -1,9 +1,16 @@
-import { type NodeId, type Term, unreachable } from "../../../base/index.js";
+import { type LogIndex, type NodeId, type Term, unreachable } from "../../../base/index.js";
 import { onApplyRefused } from "../../core/applying.js";
+import type { Acknowledgeable } from "../../core/state.js";
 import { beginTurn, finishTurn, inSeconds, note } from "../../core/turn.js";
 import { firstOfTerm } from "../../progress/index.js";
 import type { HaMessage } from "../messages.js";
-import { advanceCommit, onApplied, onApplyRetry, releaseDeferredAcks } from "./commit.js";
+import {
+  acknowledgedOnApply,
+  advanceCommit,
+  onApplied,
+  onApplyRetry,
+  releaseDeferredAcks,
+} from "./commit.js";
 import { onPersisted, onPersistRefused, onRecovered } from "./durability.js";
 import type { ArbiterOutcome, HaInput, HaStep } from "./effects.js";
 import {
@@ -51,6 +58,7 @@ export interface HaCore {
   readonly initial: HaState;
   step(state: HaState, input: HaInput): HaStep<HaState>;
   view(state: HaState): HaView;
+  acknowledgedOnApply(state: HaState, upTo: LogIndex): Acknowledgeable | undefined;
   /** @throws InvariantViolation if the state is inconsistent */
   assertInvariants(state: HaState): void;
 }
@@ -76,6 +84,8 @@ export function createHaCore(options: HaOptions, rules: Rules = RULES): HaCore {
       if (seen?.state !== state) seen = { state, view: viewOf(deps, state) };
       return seen.view;
     },
+    acknowledgedOnApply: (state, upTo) =>
+      acknowledgedOnApply(beginTurn<HaCoreTypes>(deps, state), upTo),
     assertInvariants: assertHaInvariants,
   };
 }

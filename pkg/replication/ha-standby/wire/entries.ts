@@ -1,6 +1,12 @@
 import { isSafeCount, type Position, toLogIndex, toTerm } from "../../../base/index.js";
 import { type Entry, type EntryKind, NAMED_KINDS, type PeerPayload } from "../../ports/index.js";
-import { badField, PayloadFields, toRecord } from "../../wire/index.js";
+import {
+  badField,
+  isRecord,
+  PayloadFields,
+  type PayloadRecord,
+  toRecord,
+} from "../../wire/index.js";
 import type { WalBatch } from "../messages.js";
 import { HA_WIRE_LIMITS } from "./limits.js";
 
@@ -13,15 +19,20 @@ const WHERE = "wal_batch";
  * extension field `x` of the first entry.
  */
 export function toWalEntries(batch: WalBatch, timestamp: string): PeerPayload {
-  const { epoch, prev, commit } = batch;
-  return batch.entries.map(({ index, term, kind, payload }, at) => ({
-    Position: index,
-    Timestamp: timestamp,
-    Term: term,
-    ...(kind === "command" ? {} : { Kind: kind }),
-    ...(at === 0 ? { x: { epoch, prev: [prev.index, prev.term], commit } } : {}),
-    Command: payload.length === 0 ? null : payload,
-  }));
+  const { epoch, prev, commit, mayDelayAck } = batch;
+  const x: Record<string, PeerPayload> = { epoch, prev: [prev.index, prev.term], commit };
+  if (mayDelayAck) x.delay = true;
+  return batch.entries.map(({ index, term, kind, payload }, at) => {
+    const item: Record<string, PeerPayload> = {
+      Position: index,
+      Timestamp: timestamp,
+      Term: term,
+      Command: payload.length === 0 ? null : payload,
+    };
+    if (kind !== "command") item.Kind = kind;
+    if (at === 0) item.x = x;
+    return item;
+  });
 }
 
 /** Whether the batch has the extension field `x`, which carries the primary's epoch (its term). */
@@ -45,7 +56,7 @@ export function toWalBatch(payload: PeerPayload): WalBatch {
   if (prev.term > epoch) throw badField(`${WHERE}.x.prev`, "at most the epoch");
   let { index, term }: { index: number; term: number } = prev;
   const entries = payload.map((item: PeerPayload, at) => {
-    const entry = toEntry(item, `${WHERE}[${at}]`);
+    const entry = toEntry(item, at);
     index += 1;
     if (entry.index !== index) throw badField(`${WHERE}[${at}].Position`, `${index}, the next one`);
     const termMin = Math.max(term, 1);
@@ -55,27 +66,33 @@ export function toWalBatch(payload: PeerPayload): WalBatch {
     term = entry.term;
     return entry;
   });
-  return { kind: "wal_batch", epoch, prev, entries, commit: x.index("commit") };
+  const commit = x.index("commit");
+  return x.value("delay") !== undefined && x.flag("delay")
+    ? { kind: "wal_batch", epoch, prev, entries, commit, mayDelayAck: true }
+    : { kind: "wal_batch", epoch, prev, entries, commit };
 }
 
-function toEntry(item: PeerPayload, where: string): Entry {
-  const { Position: index, Term: term, Kind: kind, Command: command } = toRecord(item, where);
-  if (!isSafeCount(index)) throw badField(`${where}.Position`, "a non-negative integer");
-  if (!isSafeCount(term)) throw badField(`${where}.Term`, "a non-negative integer");
+function toEntry(item: PeerPayload, at: number): Entry {
+  if (!isRecord(item)) throw badField(`${WHERE}[${at}]`, "an object");
+  const { Position: index, Term: term, Kind: kind, Command: command } = item as PayloadRecord;
+  if (!isSafeCount(index)) throw badField(`${WHERE}[${at}].Position`, "a non-negative integer");
+  if (!isSafeCount(term)) throw badField(`${WHERE}[${at}].Term`, "a non-negative integer");
   if (kind !== undefined && !NAMED_KINDS.includes(kind as EntryKind)) {
-    throw badField(`${where}.Kind`, `one of ${NAMED_KINDS.join(", ")}, or left out`);
+    throw badField(`${WHERE}[${at}].Kind`, `one of ${NAMED_KINDS.join(", ")}, or left out`);
   }
   if (command !== null && !(command instanceof Uint8Array && command.length > 0)) {
-    throw badField(`${where}.Command`, "bytes or null");
+    throw badField(`${WHERE}[${at}].Command`, "bytes or null");
   }
   if ((kind === undefined || kind === "level") && command === null)
-    throw badField(`${where}.Command`, "present");
-  if (kind === "noop" && command !== null) throw badField(`${where}.Command`, "null for a noop");
+    throw badField(`${WHERE}[${at}].Command`, "present");
+  if (kind === "noop" && command !== null)
+    throw badField(`${WHERE}[${at}].Command`, "null for a noop");
+  // With `index` first, V8 shares the hidden class with other objects and migrates every entry.
   return {
+    payload: command ?? EMPTY,
     index: toLogIndex(index),
     term: toTerm(term),
     kind: (kind as EntryKind | undefined) ?? "command",
-    payload: command ?? EMPTY,
   };
 }
 
