@@ -1,13 +1,17 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type Measured, withRatios } from "./closed-loop.js";
+import { type Measured, SECONDS, withRatios } from "./closed-loop.js";
 import type { Row } from "./report.js";
 
 const ROUNDS = Number(process.env.BENCH_ROUNDS ?? 3);
 const CASES = new RegExp(process.env.BENCH_CASES ?? "");
-/** Warms the JIT compiler up, for large and for small batches. */
-const WARM_UP_WIDTHS = [256, 4, 1];
+/** The JIT compiler optimizes by call counts, so the warm-up counts writes and not seconds. */
+const WARM_UP = [
+  { width: 256, writes: 30_000 },
+  { width: 1, writes: 5_000 },
+];
+const WARM_UP_STEP_SECONDS_MAX = 30;
 
 export interface Deployment {
   /** Measures with `width` writes in flight. */
@@ -23,6 +27,14 @@ export interface Subject {
   start(folder: string): Promise<Deployment | undefined>;
 }
 
+async function warmUp(deployment: Deployment): Promise<void> {
+  for (const { width, writes } of WARM_UP) {
+    let done = 0;
+    for (let spent = 0; done < writes && spent < WARM_UP_STEP_SECONDS_MAX; spent += SECONDS)
+      done += (await deployment.measure(width)).opsPerSecond * SECONDS;
+  }
+}
+
 /** Only one deployment exists at a time: an idle one would save snapshots during another's turn. */
 async function runRound(subject: Subject, widths: readonly number[]): Promise<Measured[]> {
   const folder = mkdtempSync(join(process.env.BENCH_DIR ?? tmpdir(), "nornic-bench-"));
@@ -30,7 +42,7 @@ async function runRound(subject: Subject, widths: readonly number[]): Promise<Me
   try {
     deployment = await subject.start(folder);
     if (deployment === undefined) return [];
-    for (const width of WARM_UP_WIDTHS) await deployment.measure(width);
+    await warmUp(deployment);
     const measured: Measured[] = [];
     for (const width of widths) measured.push(await deployment.measure(width));
     return measured;
