@@ -352,10 +352,10 @@ function skipBlanks(text: string, from: number, delimiter: string): number {
 
 /** Counts the line endings between two offsets. LF, CR and CRLF each count as one. */
 export function countLineEndings(text: string, from: number, to: number): number {
+  const part = text.slice(from, to);
   let count = 0;
-  for (let at = from; at < to; at += 1) {
-    const code = text.charCodeAt(at);
-    if (code === LF || (code === CR && text.charCodeAt(at + 1) !== LF)) count += 1;
-  }
+  for (let at = part.indexOf("\n"); at >= 0; at = part.indexOf("\n", at + 1)) count += 1;
+  for (let at = part.indexOf("\r"); at >= 0; at = part.indexOf("\r", at + 1))
+    if (text[from + at + 1] !== "\n") count += 1;
   return count;
 }

@@ -300,8 +300,9 @@ export class CsvTable {
   /** Concatenated files repeat their header. */
   #repeatsHeader(fields: Fields): boolean {
     const { names } = this;
-    const isSame = (name: string, at: number) => (fields[at]?.trim() ?? "") === name;
-    return names.length > 1 && isSame(names[0] as string, 0) && names.every(isSame);
+    for (let at = 0; at < names.length; at += 1)
+      if ((fields[at]?.trim() ?? "") !== names[at]) return false;
+    return names.length > 1;
   }
 
   *#records(file: InputFile): Generator<CsvRecord> {

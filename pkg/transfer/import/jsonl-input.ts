@@ -41,6 +41,8 @@ export class JsonlInput implements GraphInput {
   readonly #file: InputFile;
   readonly #run: ImportRun;
   readonly #header: Fields;
+  /** False once a pass has found none, which saves another. */
+  #mayHaveTables = true;
 
   constructor(run: ImportRun, file: InputFile) {
     this.#run = run;
@@ -73,12 +75,14 @@ export class JsonlInput implements GraphInput {
     const counts = new Map<unknown, number>();
     let last = "";
     for (const [, text] of this.#lines()) {
-      const type = typeOfLine(text) ?? parseOrEmpty(text).type;
+      const prefix = typeOfLine(text);
+      const type = SKIPPABLE.includes(prefix) ? prefix : (parseOrEmpty(text).type ?? prefix);
       counts.set(type, (counts.get(type) ?? 0) + 1);
       last = text;
     }
     if (parseOrEmpty(last).type !== "end")
       throw incompleteError(path, "it is truncated: the end line is missing");
+    this.#mayHaveTables = TABLE_LINES.some((type) => counts.has(type));
     // The header of 0.3.0 does not say that the export was restricted to one part.
     const hasGraph = counts.has("node") || counts.has("relationship");
     const only = this.#header.only ?? (counts.has("sql") ? !hasGraph && "tables" : "graph");
@@ -117,6 +121,7 @@ export class JsonlInput implements GraphInput {
 
   /** The definitions and rows of the tables. */
   *sqlUnits(): Generator<SqlUnit> {
+    if (!this.#mayHaveTables) return;
     const file = this.#file.path;
     let target: { readonly table: string; readonly copy: string } | undefined;
     for (const [line, text] of this.#lines()) {
