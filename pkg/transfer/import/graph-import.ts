@@ -123,11 +123,12 @@ class PassWriter {
     const inFlight: Promise<void>[] = [];
     try {
       for (const batch of inBatches(this.#pass.records(salt))) {
+        // The next batch is read before this wait, so that the node does not wait for the reader.
+        if (inFlight.length === TRANSFER_LIMITS.batchesInFlight) await inFlight.shift();
         const writing = this.#write(batch);
         // It is awaited below, but may fail earlier.
         writing.catch(() => {});
         inFlight.push(writing);
-        if (inFlight.length === TRANSFER_LIMITS.batchesInFlight) await inFlight.shift();
         await this.#run.advance(batch.length);
       }
       await Promise.all(inFlight);

@@ -1,7 +1,7 @@
 import { ReplicationError } from "../../replication/errors.js";
 import { canonicalText, labelsText } from "../../storage/canonical.js";
 import type { Operation, PutEdge, PutNode } from "../../storage/graph/graph.js";
-import { edgeHash, nodeRecord } from "../../storage/graph/records.js";
+import { edgeRecord, nodeRecord } from "../../storage/graph/records.js";
 import { inspectOperations } from "../../storage/graph/validate.js";
 import { definitionOf } from "../../storage/index/definitions.js";
 import { type EntityRecord, membershipOf } from "../../storage/index/membership.js";
@@ -96,9 +96,7 @@ export class OfflineStore implements GraphWriter {
     const { from, to, type } = put;
     const missing = this.#hasRefused && [from, to].find((end) => !this.#nodeKeys.has(0, end));
     if (missing) throw refusal("CONFLICT", `its node ${shown(missing)} is a bad row`);
-    const edge = { id, from, to, type, properties, version, hash: 0 };
-    edge.hash = edgeHash(edge);
-    return edge;
+    return edgeRecord({ id, from, to, type, properties, version });
   }
 
   /** @returns for each constraint, the unique values that the records take */
