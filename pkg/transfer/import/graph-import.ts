@@ -160,7 +160,9 @@ class PassWriter {
     const run = this.#run;
     const decisions = await this.#plan(records, uncertain.length > 0);
     const outcomes = decisions.map(({ outcome }) => outcome);
-    const operations = decisions.map(({ operation }) => operation).filter((one) => one !== undefined);
+    const operations = decisions
+      .map(({ operation }) => operation)
+      .filter((one) => one !== undefined);
     try {
       if (operations.length > 0 && !run.options.dryRun) {
         run.mayHaveWritten = true;

@@ -111,7 +111,7 @@ async function contentOf(graph: Graph, queries: readonly string[]): Promise<unkn
   const file = node.file("content.jsonl");
   await graph.export(file);
   const results: unknown[] = [readFileSync(file, "utf8").split("\n").slice(1).sort()];
-  for (const query of queries) results.push((await graph.query(query)).rows);
+  for (const query of queries) results.push((await graph.query(query)).records);
   return results;
 }
 
@@ -124,7 +124,7 @@ async function expectSameContent(dataDir: string, queries: readonly string[]): P
 }
 
 const CASES = Object.keys(GENERATORS).flatMap((format) =>
-  times(runsOf(2), (at) => [format, at + 1] as const),
+  times(runsOf(8), (at) => [format, at + 1] as const),
 );
 
 it.each(CASES)(
