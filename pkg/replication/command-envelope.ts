@@ -36,7 +36,7 @@ export type Fields = { readonly [key: string]: unknown };
 
 const NO_DATA = Buffer.alloc(0);
 const DATA_CHARS_MAX = Math.ceil(COMMAND_DATA_BYTES_MAX / 3) * 4;
-const LARGE_BYTES = 1024 * 1024;
+const LARGE_BYTES = 128 * 1024;
 /** A multiple of 4. */
 const CHUNK_CHARS = 64 * 1024;
 const CANONICAL_HEAD = /^\{"Type":\d+,"Data":"/;

@@ -16,7 +16,7 @@ export function canonicalText(value: JsonValue): string {
   }
   const map = value as { readonly [key: string]: JsonValue | undefined };
   let text = "";
-  for (const key of sortedKeys(map)) {
+  for (const key of sortNames(Object.keys(map))) {
     const item = map[key];
     if (item !== undefined) text += `${text && ","}${quoted(key)}:${canonicalText(item)}`;
   }
@@ -30,8 +30,8 @@ function isComposite(value: JsonValue): boolean {
 /** Up to this many keys, insertion sort is faster than the setup cost of `Array.sort`. */
 const INSERTION_SORT_KEYS_MAX = 12;
 
-function sortedKeys(map: object): readonly string[] {
-  const keys = Object.keys(map);
+/** Sorts in place, by UTF-16 code units. */
+export function sortNames(keys: string[]): string[] {
   if (keys.length > INSERTION_SORT_KEYS_MAX) return keys.sort();
   for (let next = 1; next < keys.length; next += 1) {
     const key = keys[next] as string;

@@ -1,5 +1,5 @@
 import type { JsonValue, RegionId } from "../../../base/index.js";
-import { quoted } from "../../canonical.js";
+import { escaped, quoted } from "../../canonical.js";
 import type { Entity } from "../merge/entity.js";
 import type { CounterRun, Register, Version } from "../merge/register.js";
 
@@ -48,7 +48,7 @@ export function encodeEntity({ existence, shape, labels, properties, intents }: 
   const writer = new EntityEncoder();
   const registers = `${writer.register(existence)},${writer.register(shape)}`;
   const fields = `${registers},${writer.named(labels)},${writer.named(properties)}`;
-  return `[${writer.close(intents === undefined ? fields : `${fields},${writer.named(intents)}`)}]`;
+  return writer.close(intents === undefined ? fields : `${fields},${writer.named(intents)}`);
 }
 
 /**
@@ -86,20 +86,28 @@ class EntityEncoder {
   close(body: string): string {
     let writes = "";
     for (const { origin, seq, ms, counter } of this.#writes) {
-      writes += `${writes === "" ? "" : ","}[${quoted(origin)},${seq},${ms},${counter}]`;
+      writes += `${writes === "" ? "" : ","}${listHead(origin)}${seq},${ms},${counter}]`;
     }
-    return `[${writes}],${body}`;
+    // Unlike concatenation, this gives a flat string, which is hashed and stored without a traversal.
+    return ["[[", writes, "],", body, "]"].join("");
   }
 
   named(registers: ReadonlyMap<string, Register>): string {
+    if (registers.size === 0) return "[]";
     let text = "";
     for (const [name, register] of registers) {
-      text += `${text === "" ? "" : ","}[${quoted(name)},${this.register(register)}]`;
+      text += (text === "" ? "[" : "],") + listHead(name) + this.register(register);
     }
-    return `[${text}]`;
+    return `${text}]]`;
   }
 
   register({ versions, runs }: Register): string {
+    if (runs === undefined && versions.length <= 1) {
+      const only = versions[0];
+      if (only === undefined) return "[[]]";
+      if (!only.guarded && only.contains === undefined && this.#write(only) === 0)
+        return firstWriteRegister(only.value);
+    }
     let text = "";
     for (const version of versions) text += `${text === "" ? "" : ","}${this.#version(version)}`;
     return runs === undefined ? `[[${text}]]` : `[[${text}],${this.#runs(runs, true)}]`;
@@ -137,9 +145,31 @@ class EntityEncoder {
   }
 }
 
+/** The commonest register, in as few pieces as possible: one plain version of the first write. */
+function firstWriteRegister(value: JsonValue | undefined): string {
+  if (value === undefined) return "[[[0]]]";
+  if (value === true) return "[[[0,true]]]";
+  return typeof value === "string" ? `[[[0,"${escaped(value)}"]]]` : `[[[0,${valueText(value)}]]]`;
+}
+
+const HEADS_MAX = 1_024;
+const HEAD_CHARS_MAX = 64;
+const heads = new Map<string, string>();
+
+/** The start of a list whose first item is the name of a field or a region. */
+function listHead(name: string): string {
+  let head = heads.get(name);
+  if (head === undefined) {
+    head = ["[", quoted(name), ","].join("");
+    if (heads.size === HEADS_MAX) heads.clear();
+    if (name.length <= HEAD_CHARS_MAX) heads.set(name, head);
+  }
+  return head;
+}
+
 /** Equivalent to `JSON.stringify`, but avoids its overhead for short scalars. */
 function valueText(value: JsonValue): string {
-  if (typeof value === "boolean") return value ? "true" : "false";
+  if (typeof value === "boolean" || Number.isFinite(value)) return `${value}`;
   return typeof value === "string" ? quoted(value) : JSON.stringify(value);
 }
 

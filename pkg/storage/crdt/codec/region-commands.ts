@@ -1,7 +1,6 @@
 import { isSafeCount, type JsonValue, type RegionId } from "../../../base/index.js";
 import { REGION_COMMAND } from "../../../replication/command.js";
 import {
-  asText,
   type Envelope,
   type Fields,
   invalid,
@@ -72,6 +71,8 @@ export type RegionOperation =
   | { readonly op: "promote"; readonly region: RegionId; readonly epoch: number }
   | { readonly op: "readmit"; readonly region: RegionId; readonly contains: VersionVector };
 
+const DECODED_BYTES = 32 * 1024;
+
 interface EncodedCommand {
   readonly type: number;
   readonly data: Uint8Array;
@@ -119,7 +120,7 @@ function headerOf(
  * @throws ReplicationError `INVALID` naming the bad field
  */
 export function readRegionOperation(envelope: Envelope, level: number): RegionOperation {
-  const [header = "", ...texts] = asText(envelope.data).split("\n");
+  const [header = "", ...texts] = linesOf(envelope.data);
   const fields = toObject(Buffer.from(header));
   if (fields.op === "publish_schema" && isFeatureEnabled("regionSchema", level))
     return { op: fields.op };
@@ -157,6 +158,18 @@ export function readRegionOperation(envelope: Envelope, level: number): RegionOp
     default:
       throw invalid("op must be one of a region's operations");
   }
+}
+
+/** One string of all lines would be a large object, for which V8 maps new memory. */
+function linesOf(data: Buffer): string[] {
+  const lines: string[] = [];
+  for (let start = 0; start <= data.length; ) {
+    const found = data.indexOf("\n", start + DECODED_BYTES);
+    const end = found < 0 ? data.length : found;
+    for (const line of data.toString("utf8", start, end).split("\n")) lines.push(line);
+    start = end + 1;
+  }
+  return lines;
 }
 
 function readReceive(fields: Fields, texts: readonly string[], level: number): RegionOperation {

@@ -1,4 +1,5 @@
 import type { JsonObject, JsonValue, RegionId } from "../../../base/index.js";
+import { sortNames } from "../../canonical.js";
 import { type Entity, existenceOf } from "../merge/entity.js";
 import { withImpliedRemovals } from "../merge/intents.js";
 import { disagrees, effectiveValue, type Register, type Version } from "../merge/register.js";
@@ -85,18 +86,22 @@ export class ConflictResolver {
     for (const [label, register] of entity.labels) {
       if (this.labelWinner(register)?.value === true) labels.push(label);
     }
-    const properties: [string, JsonValue][] = [];
-    for (const [name, register] of entity.properties) {
-      const value = this.property(entity.key, name, register);
-      if (value !== undefined) properties.push([name, value]);
+    const properties: Record<string, JsonValue> = {};
+    for (const name of sortNames([...entity.properties.keys()])) {
+      const value = this.property(entity.key, name, entity.properties.get(name) as Register);
+      if (value === undefined) continue;
+      if (name !== "__proto__") properties[name] = value;
+      else
+        Object.defineProperty(properties, name, {
+          value,
+          enumerable: true,
+          writable: true,
+          configurable: true,
+        });
     }
-    properties.sort(([a], [b]) => (a < b ? -1 : 1));
+    sortNames(labels);
     const shape = this.winner(entity.shape)?.value;
-    return {
-      labels: labels.sort(),
-      properties: Object.fromEntries(properties),
-      ...(shape === undefined ? {} : { shape }),
-    };
+    return shape === undefined ? { labels, properties } : { labels, properties, shape };
   }
 
   property(key: string, name: string, register: Register): JsonValue | undefined {
