@@ -1,4 +1,3 @@
-import Database from "better-sqlite3";
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from "vitest";
 import { seededRandom, VirtualTime } from "../../../test/support/index.js";
 import { openQueryFixture, type QueryFixture } from "../../../test/support/query-fixture.js";
@@ -7,6 +6,7 @@ import { byteBudget, ledgerBytes } from "../../base/index.js";
 import { silentLogger } from "../../runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../runtime/node/index.js";
 import { GraphSnapshots } from "../../storage/index.js";
+import { openConnection } from "../../storage/sqlite/connection.js";
 import { KeyedNodes } from "../../storage/sqlite/graph/keyed-records.js";
 import { WorkerPool } from "../../threads/index.js";
 import { toVector, VectorQuery } from "../../values/index.js";
@@ -85,7 +85,9 @@ it.each([
   "properties = (SELECT properties FROM nodes WHERE key = 1)",
   "properties = CAST(substr(properties, 1, 99) || 'abcd' || substr(properties, 104) AS BLOB)",
 ])("DG-1 a corrupt vector is not preloaded, and fails the search: %s", async (change) => {
-  new Database(db.storage.path).exec(`UPDATE nodes SET ${change} WHERE key = 50`).close();
+  openConnection(db.storage.path, "write")
+    .exec(`UPDATE nodes SET ${change} WHERE key = 50`)
+    .close();
   const { snapshots, finish } = start(2 ** 20);
   await finish();
   expect(() => search(snapshots)).toThrow(/node .* is corrupt/);
