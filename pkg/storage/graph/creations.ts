@@ -1,6 +1,10 @@
 import { SLICE_STEPS, type Slices } from "../apply/slices.js";
 import type { Operation, Precondition } from "./graph.js";
-import type { GraphView } from "./write-set.js";
+
+export interface IdProbe {
+  /** Whether an entity has one of the ids. */
+  hasAny?(table: "nodes" | "edges", ids: readonly string[]): boolean;
+}
 
 /** Smaller commands look each id up when they evaluate its precondition. */
 const PROBED_OPERATIONS_MIN = 16;
@@ -23,7 +27,7 @@ export function isCreation(operation: Operation): operation is Creation {
  * @returns false if they must be evaluated one by one, which also finds the first that fails
  */
 export function* areCreationsNew(
-  store: GraphView,
+  store: IdProbe,
   operations: readonly Operation[],
 ): Slices<boolean> {
   if (operations.length < PROBED_OPERATIONS_MIN || store.hasAny === undefined) return false;

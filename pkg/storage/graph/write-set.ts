@@ -1,13 +1,12 @@
 import { edgeKey, nodeKey } from "./command-keys.js";
+import type { IdProbe } from "./creations.js";
 import type { CheckEdges, CheckNodes } from "./graph.js";
 import { type EdgeRecord, type IndexRecord, indexId, type NodeRecord } from "./records.js";
 
 /** The read access to the graph that is needed to apply a command. */
-export interface GraphView {
+export interface GraphView extends IdProbe {
   node(id: string): NodeRecord | undefined;
   edge(id: string): EdgeRecord | undefined;
-  /** Whether an entity has one of the ids. */
-  hasAny?(table: "nodes" | "edges", ids: readonly string[]): boolean;
   /** The store's key of a node that a new edge ends at; undefined if the node does not exist. */
   endKey?(id: string): number | undefined;
   /**

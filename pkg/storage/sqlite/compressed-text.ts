@@ -20,11 +20,6 @@ export function compressBytes(bytes: Buffer): Buffer {
   return Buffer.concat([header, brotliCompressSync(bytes, { params })]);
 }
 
-/** The value to store for a text: a blob if it is long, else the text. */
-export function compressText(text: string): string | Buffer {
-  return text.length < COMPRESSED_BYTES_MIN ? text : compressBytes(Buffer.from(text));
-}
-
 /** @returns an empty string for a corrupt blob, so that the checksum of the text fails */
 export function expandText(stored: string | Buffer): string {
   if (!Buffer.isBuffer(stored)) return stored;
