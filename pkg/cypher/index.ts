@@ -37,6 +37,7 @@ export type { CompiledPlan } from "./executor/compile-plan.js";
 export type { FunctionDefinition } from "./functions/definition.js";
 export type { EdgeChange, NetChanges, NodeChange } from "./graph/changes.js";
 export type { EdgeEntry, Entries, NodeEntry } from "./graph/entries.js";
+export type { SavedWriteSet } from "./graph/saved-write-set.js";
 export { type ReadSetEntry, WriteSet, type WriteSetOptions } from "./graph/write-set.js";
 export type { Notice } from "./notices.js";
 export { RULE_NAMES, type RuleName } from "./optimizer/optimize.js";

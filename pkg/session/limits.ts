@@ -2,13 +2,6 @@
 export const QUERY_LIMITS = {
   /** Longest that a query holds its thread before others have their turn, in milliseconds. */
   sliceMs: 5,
-  /** A longer statement always runs on a worker. So does one with larger parameters. */
-  inlineTextCharsMax: 2_000,
-  inlineParameterCharsMax: 16 * 1024,
-  /** A statement on the calling thread that needs more memory restarts on a worker. */
-  inlineMemoryBytes: 1024 * 1024,
-  /** A statement that takes longer on the calling thread five times in a row moves to a worker. */
-  inlineMsMax: 5,
   /** Rows leave in parts of about this size. */
   batchBytes: 64 * 1024,
   /** Rows that a statement may keep ready: all of one that writes, the rest of a forgotten one. */

@@ -120,25 +120,24 @@ export class TransactionManager {
         timers,
         statementTimeoutMs,
         lockService,
-        snapshot: (level, after, read) => this.#snapshot(level, after, read),
+        readPosition: (level, after, read) => this.#readPosition(level, after, read),
+        committed: (at) => this.#deps.storage.committed(at),
         catchUp: (index, read) => this.#catchUp(index, read),
       },
       options,
     );
   }
 
-  async #snapshot(level: ReadLevel, index: number, options: ReadOptions): Promise<Position> {
-    const { replicator, storage } = this.#deps;
+  #readPosition(level: ReadLevel, index: number, options: ReadOptions): Promise<Position> {
+    const { replicator } = this.#deps;
     // The leader has every index that still exists, so its barrier does not wait for a lost one.
     const isReplicated = replicator.mode() !== "standalone";
     const isCurrent = isReplicated && (level === "LEADER" || replicator.isLeader());
     const after = index === 0 || isCurrent ? undefined : positionAt(index);
     const isPairsLeader = level === "LEADER" && replicator.mode() === "ha_standby";
-    const at = await (isPairsLeader
+    return isPairsLeader
       ? this.#readAtPrimary(options)
-      : replicator.read(level, { ...STABLE_SHAPE, ...options, after }));
-    await storage.committed(at);
-    return at;
+      : replicator.read(level, { ...STABLE_SHAPE, ...options, after });
   }
 
   /** Unlike a Raft node, a node of a pair refuses the barrier at once during a switchover. */
@@ -162,11 +161,11 @@ export class TransactionManager {
   #catchUp(index: number, options: ReadOptions): Promise<unknown> {
     const { replicator, storage } = this.#deps;
     if (replicator.isLeader()) return storage.committed(positionAt(index));
-    return this.#snapshot("ONE", index, {
+    return this.#readPosition("ONE", index, {
       ...STABLE_SHAPE,
       ...options,
       maxLagEntries: Number.MAX_SAFE_INTEGER,
-    });
+    }).then((at) => storage.committed(at));
   }
 
   /**

@@ -36,8 +36,10 @@ export interface SessionDeps {
   /** The server-wide statement timeout in milliseconds; 0 for none. */
   readonly statementTimeoutMs: number;
   lockService(): Promise<LockService>;
-  /** A read barrier at this level, after which the given log index and all before it are readable. */
-  snapshot(level: ReadLevel, after: number, options: ReadOptions): Promise<Position>;
+  /** A read barrier at this level, after which the given log index and all before it are applied. */
+  readPosition(level: ReadLevel, after: number, options: ReadOptions): Promise<Position>;
+  /** Makes an applied position readable. */
+  committed(at: Position): Promise<unknown>;
   catchUp(index: number, options: ReadOptions): Promise<unknown>;
 }
 
@@ -108,8 +110,15 @@ export class Session {
 
   /** A read barrier. A snapshot opened afterwards includes this session's commits and grants. */
   async snapshot(level: ReadLevel): Promise<Position> {
+    const at = await this.readPosition(level);
+    await this.#deps.committed(at);
+    return at;
+  }
+
+  /** The position that a statement must reflect. It is applied, but snapshots may still lack it. */
+  async readPosition(level: ReadLevel): Promise<Position> {
     const observed = this.#observed;
-    const at = await this.#deps.snapshot(level, observed, this.#readOptions());
+    const at = await this.#deps.readPosition(level, observed, this.#readOptions());
     // The observed index is beyond the leader's if a restore or an asynchronous failover lost it.
     if (at.index < observed && observed === this.#observed) this.#observed = at.index;
     return at;

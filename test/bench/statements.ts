@@ -16,6 +16,7 @@ import { median } from "./support/report.js";
 import {
   boltWorkload,
   CLIENTS,
+  executeQueryWorkload,
   httpWorkload,
   KEYS,
   loadGraph,
@@ -24,7 +25,7 @@ import {
   type Workload,
 } from "./support/statement-workloads.js";
 
-const BASELINE = "12f5ee3";
+const BASELINE = "20ce6cc";
 const ROUNDS = 3;
 const IDS = ["n1", "n2", "n3"];
 /** Benchmarks run from `dist/bench/test/bench`. */
@@ -33,6 +34,15 @@ const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
 const STATEMENTS = CLIENTS * Math.ceil(Number(process.env.BENCH_STATEMENTS ?? 16_000) / CLIENTS);
 /** Selects cases by name. */
 const FILTER = new RegExp(process.env.BENCH_CASES ?? "");
+
+const SQL_KINDS = ["reads", "upserts", "blocks"] as const;
+const SQL_PROTOCOLS = ["extended", "prepared"] as const;
+const ONE_NODE_CASES = [
+  ...SQL_KINDS.flatMap((kind) => SQL_PROTOCOLS.map((protocol) => `SQL ${kind}, ${protocol}`)),
+  "Bolt reads",
+  "Bolt writes",
+];
+const BOLT = { NORNICDB_BOLT_ENABLED: "true", NORNICDB_BOLT_ADDR: "127.0.0.1:0" };
 
 /** A workload, and the processes that serve it. */
 interface Subject {
@@ -61,7 +71,7 @@ async function measure({ workload, servers }: Subject): Promise<Cost> {
   return { cpuMicros: ((used() - cpu) * 1e6) / STATEMENTS, perSecond: STATEMENTS / seconds };
 }
 
-const COLUMN_WIDTHS = [22, 9, 9, 7, 7, 8, 9, 9, 12, 7];
+const COLUMN_WIDTHS = [30, 9, 9, 7, 7, 8, 9, 9, 12, 7];
 
 function print(cells: readonly string[]): void {
   const padded = cells.map((cell, at) =>
@@ -102,8 +112,7 @@ async function startNode(
   const environment = {
     NORNICDB_SQL_ENABLED: "true",
     NORNICDB_SQL_ADDR: `127.0.0.1:${port}`,
-    NORNICDB_BOLT_ENABLED: "true",
-    NORNICDB_BOLT_ADDR: "127.0.0.1:0",
+    ...BOLT,
   };
   return { server: await startStandalone(dataDir, environment, program), port };
 }
@@ -116,6 +125,7 @@ async function compareOneNode(
   programs: Programs,
   cleanups: Cleanups,
 ): Promise<void> {
+  if (!ONE_NODE_CASES.some((name) => FILTER.test(name))) return;
   const nodes: Awaited<ReturnType<typeof startNode>>[] = [];
   for (const [at, program] of programs.entries()) {
     const node = await startNode(path.join(directory, `node-${at}`), program);
@@ -129,13 +139,13 @@ async function compareOneNode(
     { servers: [], port: postgres.port },
   ];
   for (const { port } of databases) await loadTable(port);
-  for (const kind of ["reads", "upserts"] as const)
-    for (const protocol of ["extended", "prepared"] as const) {
+  for (const kind of SQL_KINDS)
+    for (const protocol of SQL_PROTOCOLS) {
       const subjects = databases.map(({ servers, port }) => ({
         servers,
         workload: sqlWorkload(directory, port, kind, protocol),
       }));
-      await compare({ name: `SQL ${kind}, ${protocol}`, limit: 0.5, subjects });
+      await compare({ name: `SQL ${kind}, ${protocol}`, limit: 1.1, subjects });
     }
   if (!FILTER.test("Bolt reads") && !FILTER.test("Bolt writes")) return;
   for (const { server } of nodes) await loadGraph(server.listening.bolt as string);
@@ -144,7 +154,7 @@ async function compareOneNode(
       servers: [server],
       workload: boltWorkload(server.listening.bolt as string, kind),
     }));
-    await compare({ name: `Bolt ${kind}`, limit: 0.5, subjects });
+    await compare({ name: `Bolt ${kind}`, limit: 1.1, subjects });
   }
 }
 
@@ -154,21 +164,42 @@ async function compareRaft(
   cleanups: Cleanups,
 ): Promise<void> {
   const name = "HTTP writes on raft";
-  if (!FILTER.test(name)) return;
-  const subjects: Subject[] = [];
+  const managedName = (kind: string): string => `executeQuery ${kind} on raft`;
+  const kinds = (["reads", "writes", "creates"] as const).filter((kind) =>
+    FILTER.test(managedName(kind)),
+  );
+  if (!FILTER.test(name) && kinds.length === 0) return;
+  const clusters: { readonly servers: Server[]; leader(): Promise<Server> }[] = [];
   for (const [at, program] of programs.entries()) {
-    const cluster = await benchCluster(path.join(directory, `raft-${at}`), IDS, {
-      mode: "raft",
-      voters: IDS,
-    });
+    const cluster = await benchCluster(
+      path.join(directory, `raft-${at}`),
+      IDS,
+      {
+        mode: "raft",
+        voters: IDS,
+      },
+      BOLT,
+    );
     cleanups.push(() => cluster.destroy("SIGTERM"));
     if (program !== undefined) for (const id of IDS) cluster.programs.set(id, program);
     const servers = await Promise.all(IDS.map((id) => cluster.launch(id)));
-    const leaderUrl = async (): Promise<string> =>
-      cluster.node(await waitFor("a leader", () => cluster.findLeader())).url;
-    subjects.push({ servers, workload: httpWorkload(leaderUrl) });
+    const leader = async (): Promise<Server> =>
+      servers[IDS.indexOf(await waitFor("a leader", () => cluster.findLeader()))] as Server;
+    clusters.push({ servers, leader });
   }
-  await compare({ name, limit: 1.1, subjects });
+  const subjectsOf = (workload: (leader: () => Promise<Server>) => Workload): Subject[] =>
+    clusters.map(({ servers, leader }) => ({ servers, workload: workload(leader) }));
+  const http = subjectsOf((leader) => httpWorkload(async () => (await leader()).url));
+  await compare({ name, limit: 1.1, subjects: http });
+  if (kinds.length === 0) return;
+  const boltUrl = ({ listening }: Server): string => listening.bolt as string;
+  for (const { leader } of clusters) await loadGraph(boltUrl(await leader()));
+  for (const kind of kinds) {
+    const subjects = subjectsOf((leader) =>
+      executeQueryWorkload(() => leader().then(boltUrl), kind),
+    );
+    await compare({ name: managedName(kind), limit: 0.6, subjects });
+  }
 }
 
 /** Compares the server CPU time per short statement with a released version's, and the throughput with PostgreSQL's. */

@@ -1,6 +1,11 @@
 import type { EntityKind, Key } from "../../storage/keyed-graph.js";
 import { CYPHER_LIMITS } from "../limits.js";
 
+export interface SavedReads extends Record<EntityKind, readonly (readonly [Key, number])[]> {
+  readonly oldest: number;
+  readonly untracked: number;
+}
+
 /**
  * Remembers the snapshot in which a transaction first read each entity. If a later statement writes
  * an entity with a newer version, it may be overwriting a change that the client has not seen.
@@ -23,6 +28,18 @@ export class ReadTracker {
   /** Infinity if the entity has not been read. */
   readAt(kind: EntityKind, key: Key): number {
     return this.#versions[kind].get(key) ?? this.#untracked;
+  }
+
+  save(): SavedReads {
+    const { node, edge } = this.#versions;
+    return { node: [...node], edge: [...edge], oldest: this.#oldest, untracked: this.#untracked };
+  }
+
+  load({ node, edge, oldest, untracked }: SavedReads): void {
+    this.#versions.node = new Map(node);
+    this.#versions.edge = new Map(edge);
+    this.#oldest = oldest;
+    this.#untracked = untracked;
   }
 
   /** Call when the keys have lost their meaning. */

@@ -12,6 +12,7 @@ import {
 import { type NetChanges, netChanges } from "./changes.js";
 import type { Annotations, EdgeEntry, Entries, NodeEntry } from "./entries.js";
 import { ReadTracker } from "./read-tracker.js";
+import { loadEdge, loadNode, type SavedWriteSet, saveEdge, saveNode } from "./saved-write-set.js";
 import { incrementedAfter, originAfter, type WriteRole } from "./write-roles.js";
 import { WrittenEntities } from "./written-entities.js";
 
@@ -168,6 +169,32 @@ export class WriteSet {
     this.isBatched = true;
     for (const part of [this.nodes, this.edges, this.#readSet, this.reads]) part?.clear();
     this.isPassThrough = this.reads === undefined;
+  }
+
+  /** The state between two statements. */
+  save(): SavedWriteSet {
+    return {
+      nodes: [...this.nodes.byId.values()].map(saveNode),
+      edges: [...this.edges.byId.values()].map(saveEdge),
+      readSet: [...this.#readSet],
+      reads: this.reads?.save(),
+      lastKey: this.#lastKey,
+    };
+  }
+
+  /**
+   * Fills a new write set, and rebases the writes onto its snapshot.
+   * @param isRestored - whether the store has been replaced since they were saved
+   */
+  load({ nodes, edges, readSet, reads, lastKey }: SavedWriteSet, isRestored: boolean): void {
+    for (const node of nodes) this.nodes.set(node.value.id, loadNode(node));
+    for (const edge of edges) this.edges.set(edge.value.id, loadEdge(edge));
+    for (const [key, entry] of readSet) this.#readSet.set(key, entry);
+    if (reads !== undefined) this.reads?.load(reads);
+    this.#lastKey = lastKey;
+    this.isPassThrough &&= this.isClean;
+    if (isRestored) this.#generation -= 1;
+    this.rebase(this.#source);
   }
 
   /** Returns a savepoint for `undoTo`. It is valid until the next `rebase`. */

@@ -35,6 +35,8 @@ import type {
   Begun,
   Changes,
   Replayed,
+  Resumed,
+  SavedTransaction,
   Shown,
   Started,
   TransactionStart,
@@ -59,16 +61,36 @@ export interface HostedTransactionDeps {
   checkpoint(): void;
 }
 
+export type Plans = readonly (CompiledPlan | undefined)[];
+
 /** The state of one execution of the transaction. A replay starts with a new one. */
 class Attempt {
+  readonly resumed: Resumed | undefined;
+  /** Those that have run here, which follow the ones in `resumed`. */
   readonly statements: StatementRun[] = [];
-  readonly locks = new WriteLocks();
-  readonly uniqueCheck = new UniqueCheck();
+  readonly locks: WriteLocks;
+  readonly uniqueCheck: UniqueCheck;
   /** The keys of the derived ids that a MERGE tried. */
-  readonly skipped = new Set<string>();
+  readonly skipped: Set<string>;
   writeSet: WriteSet | undefined;
   /** The `statementConstraints` at the latest statement that wrote. */
   constraints: readonly SchemaDefinition[] = [];
+
+  constructor(resumed?: Resumed) {
+    this.resumed = resumed;
+    this.locks = new WriteLocks(resumed?.saved.locks);
+    this.uniqueCheck = new UniqueCheck(resumed?.saved.holders);
+    this.skipped = new Set(resumed?.saved.skipped);
+  }
+
+  /** The statements that ran elsewhere. */
+  get earlier(): readonly Statement[] {
+    return this.resumed?.saved.statements ?? [];
+  }
+
+  get all(): readonly Statement[] {
+    return this.earlier.concat(this.statements.map(({ statement }) => statement));
+  }
 
   get schema(): Operation[] {
     return this.statements.flatMap(({ schema }) => schema);
@@ -81,15 +103,41 @@ export class HostedTransaction {
   hasEnded = false;
   readonly #deps: HostedTransactionDeps;
   readonly #start: TransactionStart;
-  #attempt = new Attempt();
+  readonly #recordsReads: boolean;
+  #attempt: Attempt;
   /** The latest snapshot, which may be closed already. */
   #snapshot: GraphSnapshot | undefined;
   #allowsCreationBatches = false;
   #reads: ReadRecorder | undefined;
 
-  constructor(deps: HostedTransactionDeps, start: TransactionStart) {
+  /** @param recordsReads - provide `readKeys` under READ COMMITTED too */
+  constructor(deps: HostedTransactionDeps, start: TransactionStart, recordsReads = false) {
     this.#deps = deps;
     this.#start = start;
+    this.#recordsReads = recordsReads || start.isolation !== "read committed";
+    this.#attempt = new Attempt(start.resumed);
+  }
+
+  /** The read set on the latest snapshot, if it is recorded. */
+  get readKeys(): readonly string[] | undefined {
+    return this.#reads?.keys;
+  }
+
+  /** Those of the statements that have run here. */
+  get plans(): Plans {
+    return this.#attempt.statements.map(({ plan }) => plan);
+  }
+
+  save(): SavedTransaction {
+    const { all: statements, writeSet, locks, uniqueCheck, skipped } = this.#attempt;
+    if (this.#start.isStatement || this.#start.readOnly) return { statements };
+    return {
+      statements,
+      writeSet: writeSet?.save(),
+      locks: locks.save(),
+      holders: uniqueCheck.save(),
+      skipped: [...skipped],
+    };
   }
 
   *run(statement: Statement): Steps<Begun> {
@@ -139,8 +187,8 @@ export class HostedTransaction {
 
   /** @param withLocks - false if the statements have taken their locks already */
   changes(withLocks = this.#start.isStatement): Changes {
-    const { writeSet, skipped, schema, statements } = this.#attempt;
-    const mode = statements.find(({ statement }) => statement.writeMode)?.statement.writeMode;
+    const { writeSet, skipped, schema, all } = this.#attempt;
+    const mode = all.find(({ writeMode }) => writeMode)?.writeMode;
     // Indexes and constraints come first, so that they apply to the transaction's own writes.
     const operations = schema.concat(writeSet ? toOperations(writeSet, skipped, mode) : []);
     if (operations.length > QUERY_LIMITS.operationsMax) throw tooManyChanges(operations.length);
@@ -152,16 +200,18 @@ export class HostedTransaction {
     return { snapshot, locks, operations: creations ? [] : operations, creations, reads };
   }
 
-  *replay(shown: readonly Shown[]): Steps<Replayed> {
-    const { statements } = this.#attempt;
+  /** @param earlierPlans - those of the statements that ran elsewhere, if that was in this thread */
+  *replay(shown: readonly Shown[], earlierPlans: Plans = []): Steps<Replayed> {
+    const { all, earlier } = this.#attempt;
+    const plans = [...earlier.map((_, at) => earlierPlans[at]), ...this.plans];
     this.free();
     this.#attempt = new Attempt();
     this.#reads = undefined;
     let violation: string | undefined;
-    for (const [at, { statement, plan }] of statements.entries()) {
+    for (const [at, statement] of all.entries()) {
       const seen = shown[at];
       try {
-        const run = yield* this.#execute(statement, this.#prepare(statement.text), [], plan);
+        const run = yield* this.#execute(statement, this.#prepare(statement.text), [], plans[at]);
         // A replay cannot commit batches, for which the first execution had no rows.
         if (run.isBatch) return DIFFERENT;
         violation = this.#start.isStatement ? undefined : this.#check(run).violation;
@@ -185,7 +235,7 @@ export class HostedTransaction {
   }
 
   #at(statement: number): StatementRun {
-    const run = this.#attempt.statements[statement];
+    const run = this.#attempt.statements[statement - this.#attempt.earlier.length];
     invariant(run !== undefined, "rows are fetched from a statement that has started");
     return run;
   }
@@ -217,7 +267,12 @@ export class HostedTransaction {
     const source = this.#openSnapshot();
     const tracking = !readOnly && !isStatement;
     attempt.writeSet?.rebase(source);
-    attempt.writeSet ??= new WriteSet(source, { tracking });
+    if (attempt.writeSet === undefined) {
+      const { resumed } = attempt;
+      attempt.writeSet = new WriteSet(source, { tracking });
+      if (resumed?.saved.writeSet)
+        attempt.writeSet.load(resumed.saved.writeSet, resumed.isRestored);
+    }
     const { writeSet, schema: pendingSchema } = attempt;
     if (prepared.writes) {
       attempt.constraints = statementConstraints(source);
@@ -286,7 +341,7 @@ export class HostedTransaction {
     this.#snapshot?.close();
     this.#snapshot = this.#deps.snapshots.open(this.#keepsSnapshot);
     const { source } = this.#snapshot;
-    if (this.#start.isolation !== "read committed") this.#reads = new ReadRecorder(source);
+    if (this.#recordsReads) this.#reads = new ReadRecorder(source);
     return this.#reads ?? source;
   }
 

@@ -97,7 +97,12 @@ export class LocalHost implements QueryHost {
     return this.#callAtOnce(id, (transaction) => transaction.changes());
   }
 
-  replay(id: number, shown: readonly Shown[]): Awaitable<Answer<Replayed>> {
+  replay(
+    id: number,
+    shown: readonly Shown[],
+    start?: TransactionStart,
+  ): Awaitable<Answer<Replayed>> {
+    if (start !== undefined) this.#transactions.set(id, new HostedTransaction(this.#deps, start));
     return this.#call(id, (transaction) => transaction.replay(shown));
   }
 

@@ -65,6 +65,8 @@ export async function openQueries(parts: OpenQueriesParts): Promise<Queries> {
     readLevel,
     idleTimeoutMs: parts.idleTimeoutMs,
     isMultiRegion,
+    // In a pair, only a statement's own barrier waits for the end of a switchover.
+    defersBegin: replicator.mode() !== "ha_standby" || readLevel !== "LEADER",
     isLeader: () => replicator.isLeader(),
     findRequest: (requestId) => storage.findRequest(requestId),
     read: (level, options) => readAtBookmark(replicator, storage, level, options),
@@ -140,11 +142,7 @@ function inlineRunner({ storage, budgets, clock, timers }: OpenQueriesParts): In
   const runner = new InlineRunner({ path: storage.path, committed, readCache, clock, timers });
   storage.onRelease(async () => {
     runner.suspend();
-    // This resolves once the new file is in place. After a failure, workers report the error.
-    committed(NO_POSITION).then(
-      () => runner.resume(),
-      () => {},
-    );
+    runner.resumeAfterRestore(storage);
   });
   return runner;
 }

@@ -1,11 +1,13 @@
 import type { Awaitable, JsonObject, Position } from "../../base/index.js";
-import type { Counters, CypherError, Notice, PlanStep } from "../../cypher/index.js";
+import type { Counters, CypherError, Notice, PlanStep, SavedWriteSet } from "../../cypher/index.js";
 import type { UserInfo, UserRequest } from "../../service/index.js";
 import type { CreationBatch } from "../../storage/graph/creation-batch.js";
 import type { Operation, SchemaDefinition } from "../../storage/index.js";
 import type { Listing, LockSet } from "../../txn/index.js";
 import type { JsonFormat, PackStreamFormat } from "../../values/index.js";
 import type { DatabaseName, ServerInfo } from "./server-info.js";
+import type { SavedHolders } from "./unique-values.js";
+import type { SavedLocks } from "./write-locks.js";
 
 /** How far a constraint is that is made ready as an index. */
 export type Survey = "few-nodes" | "not-begun" | "filling" | "holds" | { readonly broken: string };
@@ -66,6 +68,24 @@ export interface TransactionStart {
   readonly database?: DatabaseName | undefined;
   /** One shared number; anything but 0 ends what runs. */
   readonly cancel: Int32Array;
+  /** Present if its first statements have run elsewhere. */
+  readonly resumed?: Resumed | undefined;
+}
+
+export interface Resumed {
+  readonly saved: SavedTransaction;
+  /** The store has been replaced since, so the saved keys mean nothing. */
+  readonly isRestored: boolean;
+}
+
+/** A READ COMMITTED transaction without schema changes, whose statements have all run to their end. */
+export interface SavedTransaction {
+  readonly statements: readonly (StatementText & StatementContext)[];
+  /** The rest is absent if no later statement can write. */
+  readonly writeSet?: SavedWriteSet | undefined;
+  readonly locks?: SavedLocks;
+  readonly holders?: SavedHolders;
+  readonly skipped?: readonly string[];
 }
 
 export type StatementType = "r" | "rw" | "w" | "s";
@@ -188,8 +208,11 @@ export interface Shown {
   readonly isWhole: boolean;
 }
 
-/** The calls that an autocommit statement makes if it has no batches and changes no schema. */
-export type StatementHost = Pick<QueryHost, "run" | "replay" | "fetch" | "discard" | "end">;
+/** The calls that a transaction makes if it has no batches and changes no schema. */
+export type StatementHost = Pick<
+  QueryHost,
+  "run" | "replay" | "fetch" | "discard" | "changes" | "end"
+>;
 
 /** Where queries run: this thread or another. Ids are chosen by the caller. */
 export interface QueryHost {
@@ -217,8 +240,13 @@ export interface QueryHost {
   /**
    * Runs all statements again on a new snapshot. Their next rows are those after the ones shown.
    * @param shown - one item for each statement that the client knows to have succeeded
+   * @param start - begins a transaction that is resumed here
    */
-  replay(transaction: number, shown: readonly Shown[]): Awaitable<Answer<Replayed>>;
+  replay(
+    transaction: number,
+    shown: readonly Shown[],
+    start?: TransactionStart,
+  ): Awaitable<Answer<Replayed>>;
   /** See `ConstraintBuilds`; of no transaction. */
   survey(constraint: SchemaDefinition): Awaitable<Answer<Survey>>;
   /** Once it is said, nothing of the transaction is left. */

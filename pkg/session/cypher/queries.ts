@@ -1,10 +1,10 @@
 import { type JsonObject, type Position, TransientMap } from "../../base/index.js";
 import { ReplicationError } from "../../replication/index.js";
 import { QUERY_LIMITS } from "../limits.js";
+import { type Candidate, takeTurn } from "./inline/candidates.js";
 import { InlineRead } from "./inline/inline-read.js";
 import type { InlineRunner } from "./inline/inline-runner.js";
-import { InlineWrite } from "./inline/inline-write.js";
-import type { StatementProfile } from "./inline/statement-profiles.js";
+import { KnownHistory } from "./known-history.js";
 import type { RowFormat, StatementText, TransactionStart } from "./protocol.js";
 import type { CommittedResult, QueryTransaction, TransactionOptions } from "./query-transaction.js";
 import { terminated } from "./refusals.js";
@@ -29,6 +29,8 @@ export class Queries {
       hasClusterLocks: false,
       recordsIntents: false,
       contexts: new StatementContexts(parts),
+      history: new KnownHistory(),
+      beginBarrier: (options) => this.#barrier(options),
       listHosts: async () => [{ address: null, isWriter: parts.isLeader() }],
     };
   }
@@ -42,7 +44,8 @@ export class Queries {
   async begin(options: TransactionOptions = {}): Promise<QueryTransaction> {
     this.#admit();
     try {
-      return this.#begin(options, false, await this.#barrier(options));
+      const position = this.#defersBarrier(options) ? undefined : await this.#barrier(options);
+      return this.#begin(options, false, position, this.#inlineFor(options));
     } finally {
       this.#opening -= 1;
     }
@@ -59,33 +62,23 @@ export class Queries {
     options: TransactionOptions = {},
     onBegin?: (transaction: QueryTransaction) => void,
   ): Promise<CommittedResult> {
-    const { inline } = this.#parts;
+    const inline = this.#inlineFor(options);
     const given = { text, parameters, format };
     let transaction: OpenTransaction;
     this.#admit();
     try {
       const position = await this.#barrier(options);
-      const isPlain =
-        options.requestId === undefined &&
-        !options.serializable &&
-        options.database !== "system" &&
-        denialOf(options) === undefined;
-      const profile = isPlain ? inline?.choose(given) : undefined;
-      if (inline !== undefined && profile?.writes === false) {
-        const result = await this.#readInline(inline, { given, profile, position }, options);
+      const candidate = inline?.candidates.get(text);
+      if (inline !== undefined && candidate?.writes === false && takeTurn(candidate, given)) {
+        const result = await this.#readInline(inline, { given, candidate, position }, options);
         if (result !== undefined) return result;
       }
-      const writes = profile?.writes && !options.readOnly;
-      const host =
-        inline && writes ? new InlineWrite(this.#parts, inline, profile, position) : undefined;
-      transaction = this.#begin(options, true, position, host);
+      transaction = this.#begin(options, true, position, candidate?.writes ? inline : undefined);
     } finally {
       this.#opening -= 1;
     }
     onBegin?.(transaction);
-    const result = await transaction.runAlone(text, parameters, format);
-    inline?.learn(text, result.type);
-    return result;
+    return transaction.runAlone(text, parameters, format);
   }
 
   async close(): Promise<void> {
@@ -105,22 +98,42 @@ export class Queries {
     this.#opening += 1;
   }
 
-  #barrier(options: TransactionOptions): Promise<Position> {
+  #inlineFor(options: TransactionOptions): InlineRunner | undefined {
+    const isPlain =
+      options.requestId === undefined &&
+      !options.serializable &&
+      options.database !== "system" &&
+      denialOf(options) === undefined;
+    return isPlain ? this.#parts.inline : undefined;
+  }
+
+  async #barrier(options: TransactionOptions): Promise<Position> {
     const { level = this.#parts.readLevel, after, timeoutMs, signal } = options;
-    return this.#parts.read(level, { after, timeoutMs, signal });
+    const position = await this.#parts.read(level, { after, timeoutMs, signal });
+    this.#shared.history.observe(position, after);
+    return position;
+  }
+
+  /**
+   * The first statement passes a barrier anyway. That of BEGIN only reports a bad bookmark or a missing
+   * leader earlier, so it is left to the statement if neither is expected.
+   */
+  #defersBarrier({ level, after }: TransactionOptions): boolean {
+    const { defersBegin = false, isLeader } = this.#parts;
+    return defersBegin && level === undefined && isLeader() && this.#shared.history.includes(after);
   }
 
   #begin(
     options: TransactionOptions,
     isStatement: boolean,
-    position: Position,
-    inlineWrite?: InlineWrite,
+    position: Position | undefined,
+    inline: InlineRunner | undefined,
   ): OpenTransaction {
     if (options.signal?.aborted) throw terminated();
     this.#lastId += 1;
     const id = this.#lastId;
     const onEnd = (): void => void this.#open.delete(id);
-    const own = { id, options, isStatement, position, inlineWrite, onEnd };
+    const own = { id, options, isStatement, position, inline, onEnd };
     const transaction = new OpenTransaction(this.#parts, this.#shared, own);
     this.#open.set(id, transaction);
     return transaction;
@@ -129,7 +142,7 @@ export class Queries {
   /** Such a read opens no session: it has ended before another client could list or terminate it. */
   async #readInline(
     inline: InlineRunner,
-    { given, profile, position }: InlineCandidate,
+    { given, candidate, position }: InlineCandidate,
     { signal, client = EMBEDDER, onEnd }: TransactionOptions,
   ): Promise<CommittedResult | undefined> {
     if (signal?.aborted) throw terminated();
@@ -143,16 +156,16 @@ export class Queries {
       startedMs: statement.nowMs,
       cancel: NEVER_CANCELED,
     };
-    const started = await inline.attempt({ statement, start, profile, position });
-    if (started === undefined) return undefined;
+    const ran = await inline.run({ statement, start, state: undefined, candidate, position });
+    if (ran === undefined) return undefined;
     transactions.registry.recordSessionless(client, given.text, clock.monotonicMs() - startMs);
     onEnd?.();
-    return new InlineRead(started, position);
+    return new InlineRead(ran.started, position);
   }
 }
 
 interface InlineCandidate {
   readonly given: StatementText;
-  readonly profile: StatementProfile;
+  readonly candidate: Candidate;
   readonly position: Position;
 }

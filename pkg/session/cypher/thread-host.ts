@@ -3,11 +3,11 @@ import { ReplicationError } from "../../replication/index.js";
 import type { Arguments, Lease, Method, Result } from "../../threads/index.js";
 import { TransactionError } from "../../txn/index.js";
 import type { QueryEngines, QueryPool } from "../query-pool.js";
-import type { QueryHost } from "./protocol.js";
+import type { QueryHost, TransactionStart } from "./protocol.js";
 
 type Engine = QueryEngines["cypher"];
 
-/** Runs Cypher in the worker pool. A transaction stays on the worker that ran its first statement. */
+/** Runs Cypher in the worker pool. A transaction stays on the worker that it first calls. */
 export class ThreadHost implements QueryHost {
   readonly #pool: QueryPool;
   readonly #leases = new TransientMap<number, Lease<Engine>>();
@@ -18,22 +18,19 @@ export class ThreadHost implements QueryHost {
   }
 
   async run(...args: Arguments<Engine, "run">): Promise<Result<Engine, "run">> {
-    const [id, , start] = args;
-    if (this.#isClosed) throw new ReplicationError("CLOSED", "the query engines have been closed");
-    if (start !== undefined) {
-      this.end(id);
-      const lease = this.#pool.lease("cypher", start.cancel);
-      lease.held = 1;
-      this.#leases.set(id, lease);
-    }
+    this.#begin(args[0], args[2]);
     return this.#call("run", args);
+  }
+
+  async replay(...args: Arguments<Engine, "replay">): Promise<Result<Engine, "replay">> {
+    this.#begin(args[0], args[2]);
+    return this.#call("replay", args);
   }
 
   readonly fetch = this.#forward("fetch");
   readonly discard = this.#forward("discard");
   readonly proceed = this.#forward("proceed");
   readonly changes = this.#forward("changes");
-  readonly replay = this.#forward("replay");
 
   async survey(...args: Arguments<Engine, "survey">): Promise<Result<Engine, "survey">> {
     return this.#pool.lease("cypher").call("survey", ...args);
@@ -59,6 +56,15 @@ export class ThreadHost implements QueryHost {
   async close(): Promise<void> {
     this.#isClosed = true;
     for (const id of [...this.#leases.keys()]) this.end(id);
+  }
+
+  #begin(id: number, start: TransactionStart | undefined): void {
+    if (this.#isClosed) throw new ReplicationError("CLOSED", "the query engines have been closed");
+    if (start === undefined) return;
+    this.end(id);
+    const lease = this.#pool.lease("cypher", start.cancel);
+    lease.held = 1;
+    this.#leases.set(id, lease);
   }
 
   #forward<Name extends Method<Engine>>(method: Name) {

@@ -1,4 +1,10 @@
-import type { JsonObject, JsonValue, LogIndex, Position } from "../../base/index.js";
+import {
+  type JsonObject,
+  type JsonValue,
+  type LogIndex,
+  NO_POSITION,
+  type Position,
+} from "../../base/index.js";
 import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import { type ReadLevel, type Receipt, ReplicationError } from "../../replication/index.js";
 import type { Random, Timers } from "../../runtime/index.js";
@@ -21,6 +27,8 @@ import { QueryError } from "./error.js";
 import { execute, toBatchFailure } from "./execution.js";
 import { IdempotentRequest, reconcileDuplicate, type WriteNote } from "./idempotent-request.js";
 import type { InlineRunner } from "./inline/inline-runner.js";
+import { InlineTransaction } from "./inline/inline-transaction.js";
+import type { KnownHistory } from "./known-history.js";
 import { explainRefusal } from "./operation-refusals.js";
 import { afterCommit } from "./outcome.js";
 import {
@@ -75,6 +83,8 @@ export interface QueriesParts extends LifetimeDeps {
   readonly isLeader: () => boolean;
   /** The read barrier at BEGIN, which also checks the bookmark. */
   readonly read: (level: ReadLevel, options: Omit<PlaceOptions, "level">) => Promise<Position>;
+  /** Whether that barrier may be left to the first statement, and replace its own. */
+  readonly defersBegin?: boolean | undefined;
   /** Makes everything up to the position readable for the host. This node must have applied it. */
   readonly committed: (at: Position) => Promise<Position>;
   /** Replicates the operations as one atomic command. */
@@ -104,6 +114,8 @@ export interface SharedState {
   /** True once a region is known to accept write intents, which is final. */
   recordsIntents: boolean;
   readonly contexts: StatementContexts;
+  readonly history: KnownHistory;
+  beginBarrier(options: TransactionOptions): Promise<Position>;
   listHosts(): Promise<readonly DatabaseHost[]>;
 }
 
@@ -112,10 +124,10 @@ export interface TransactionRequest {
   readonly options: TransactionOptions;
   /** Autocommit: it is opened for `runAlone`. Only there may a statement commit in batches. */
   readonly isStatement: boolean;
-  /** That of the read barrier at BEGIN. */
-  readonly position: Position;
-  /** Replaces the host for a short autocommit write. */
-  readonly inlineWrite: StatementHost | undefined;
+  /** That of the read barrier at BEGIN; undefined if the transaction has yet to pass it. */
+  readonly position: Position | undefined;
+  /** Present if its short statements may run on the calling thread. */
+  readonly inline: InlineRunner | undefined;
   onEnd(): void;
 }
 
@@ -153,6 +165,10 @@ export class OpenTransaction implements QueryTransaction {
   #isInHost = false;
   /** The bookmark: a position that covers its reads and commits. */
   #position: Position;
+  /** The position of the latest read barrier. */
+  #required: Position;
+  /** The barrier of BEGIN was deferred, and has not been passed. */
+  #owesBarrier: boolean;
   /** Whether the latest read barrier covered the leader's state. */
   #hasLeaderState: boolean;
   #writeMode: WriteMode | undefined;
@@ -172,12 +188,14 @@ export class OpenTransaction implements QueryTransaction {
 
   constructor(deps: QueriesParts, shared: SharedState, own: TransactionRequest) {
     const { clock, findRequest } = deps;
-    const { options, position } = own;
+    const { options, position, inline } = own;
     this.#shared = shared;
     this.#own = own;
-    this.#host = own.inlineWrite ?? deps.host;
+    this.#host = inline ? new InlineTransaction(deps, inline, () => this.#required) : deps.host;
     this.#deps = deps;
-    this.#position = position;
+    this.#position = position ?? NO_POSITION;
+    this.#required = this.#position;
+    this.#owesBarrier = position === undefined;
     this.#denial = denialOf(options);
     this.#hasLeaderState = this.#coversLeader(options.level ?? deps.readLevel);
     this.#startedMs = clock.wallMs();
@@ -208,12 +226,12 @@ export class OpenTransaction implements QueryTransaction {
 
   commit(): Promise<Position> {
     return this.#call(async () => {
-      const [{ host }, { id }] = [this.#deps, this.#own];
       const request = this.#request;
+      if (this.#owesBarrier) await this.#barrier(this.#deps.readLevel);
       if (this.#userChanges?.isUsed) await this.#commitUsers();
       else if (!request?.isCached && (this.#hasWrites || request?.appliedAt !== undefined)) {
         this.#lifetime.startStatement("COMMIT");
-        await this.#commit(settled(await host.changes(id)), false);
+        await this.#commit(settled(await this.#host.changes(this.#own.id)), false);
       }
       this.#lifetime.session.endStatement(false);
       this.#interrupt = undefined;
@@ -299,6 +317,7 @@ export class OpenTransaction implements QueryTransaction {
     if (type !== "r") await (isAutocommit ? this.#autocommit(started) : this.#lock(started));
     if (type !== "r" || first.summary !== undefined) this.#lifetime.session.endStatement(false);
     if (started.terminated?.length) await this.#terminateOthers(started.terminated);
+    this.#deps.inline?.candidates.learn(given.text, type);
     const discard = async () => settled(await host.discard(id, number)).summary as Summary;
     return this.#resultOf(statement, discard, isAutocommit);
   }
@@ -327,9 +346,9 @@ export class OpenTransaction implements QueryTransaction {
   /** The read barrier of a statement. In autocommit it is that of BEGIN, which came just before. */
   async #passBarrier(): Promise<void> {
     const { readLevel, committed } = this.#deps;
-    const { options, isStatement, inlineWrite } = this.#own;
+    const { options, isStatement, inline } = this.#own;
     const { serializable, readOnly, level = readLevel } = options;
-    if (inlineWrite !== undefined) return;
+    if (isStatement && inline !== undefined) return;
     if (isStatement) await committed(this.#position);
     else if (serializable && this.#isInHost) return;
     else await this.#barrier(level);
@@ -339,7 +358,13 @@ export class OpenTransaction implements QueryTransaction {
   }
 
   async #barrier(level: ReadLevel): Promise<void> {
-    this.#advanceTo(await this.#lifetime.session.snapshot(level));
+    const { options, inline } = this.#own;
+    this.#required = await (this.#owesBarrier
+      ? this.#shared.beginBarrier(options)
+      : this.#lifetime.session.readPosition(level));
+    this.#owesBarrier = false;
+    if (inline === undefined) await this.#deps.committed(this.#required);
+    this.#advanceTo(this.#required);
     this.#hasLeaderState = this.#coversLeader(level);
   }
 
@@ -630,6 +655,7 @@ export class OpenTransaction implements QueryTransaction {
         throw explainRefusal(error, operations);
       });
       this.#position = { index: receipt.index, term: receipt.term };
+      this.#shared.history.observe(receipt);
       onCommit?.(receipt);
       return receipt;
     };

@@ -19,6 +19,8 @@ export interface UniqueValue {
   readonly key: string;
 }
 
+export type SavedHolders = readonly (readonly [key: string, id: string])[];
+
 /** More than one entity holds a unique value only after a merge between regions. */
 const HOLDERS_MAX = 64;
 
@@ -45,7 +47,15 @@ export function uniqueValue(
  */
 export class UniqueCheck {
   /** The entity to which this transaction last gave each unique value. */
-  readonly #holders = new Map<string, string>();
+  readonly #holders: Map<string, string>;
+
+  constructor(saved?: SavedHolders) {
+    this.#holders = new Map(saved);
+  }
+
+  save(): SavedHolders {
+    return [...this.#holders];
+  }
 
   /**
    * @param latest - the statement's writes

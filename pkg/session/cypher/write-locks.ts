@@ -16,15 +16,35 @@ import { normalized, uniqueValue } from "./unique-values.js";
 
 type AddLock = (mode: LockMode, key: string) => void;
 
+export interface SavedLocks {
+  readonly mergedNodes: readonly (readonly [string, string])[];
+  readonly mergedEdges: readonly string[];
+  readonly shared: readonly string[];
+}
+
 /**
  * Derives a transaction's locks from its write set. Every written entity is locked, whether or not
  * its value changed. A new entity needs no lock, because no other transaction can see it.
  */
 export class WriteLocks {
   /** The key of the pattern for which MERGE created each node. */
-  readonly #mergedNodes = new Map<string, string>();
-  readonly #mergedEdges = new Set<string>();
-  readonly #shared = new Set<string>();
+  readonly #mergedNodes: Map<string, string>;
+  readonly #mergedEdges: Set<string>;
+  readonly #shared: Set<string>;
+
+  constructor(saved?: SavedLocks) {
+    this.#mergedNodes = new Map(saved?.mergedNodes);
+    this.#mergedEdges = new Set(saved?.mergedEdges);
+    this.#shared = new Set(saved?.shared);
+  }
+
+  save(): SavedLocks {
+    return {
+      mergedNodes: [...this.#mergedNodes],
+      mergedEdges: [...this.#mergedEdges],
+      shared: [...this.#shared],
+    };
+  }
 
   onMerge(entity: NodeValue | EdgeValue): void {
     if (entity instanceof NodeValue) this.#mergedNodes.set(entity.id, patternKey(entity));

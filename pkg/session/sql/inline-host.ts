@@ -1,7 +1,8 @@
 import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import type { Clock, Random, Timers } from "../../runtime/index.js";
+import { InlineScheduler } from "../inline/inline-scheduler.js";
+import { INLINE_LIMITS } from "../inline/limits.js";
 import { ExecutionInterrupted } from "./errors.js";
-import { SQL_LIMITS } from "./limits.js";
 import type { OpenRequest, SqlAnswer, SqlBegun, SqlWriting, WriteRequest } from "./protocol.js";
 import { SqlHost } from "./sql-host.js";
 
@@ -12,11 +13,8 @@ export interface InlineHostDeps {
   readonly timers: Pick<Timers, "soon">;
 }
 
-/**
- * Executes simple statements on the calling thread, which costs less than a call to a worker. An
- * execution that exceeds its budget of rows is abandoned, and the session turns to a worker.
- */
-export class InlineHost {
+/** Attempts simple SQL statements on the calling thread, within a budget of rows. */
+export class InlineHost extends InlineScheduler {
   readonly #host: SqlHost;
   readonly #timers: InlineHostDeps["timers"];
   /** The snapshot that the queries of this event loop turn share, with its log index once known. */
@@ -24,9 +22,9 @@ export class InlineHost {
   #lastId = 0;
   #rows = 0;
   #chars = 0;
-  #isSuspended = false;
 
   constructor({ path, clock, random, timers }: InlineHostDeps) {
+    super({ clock, timers });
     this.#timers = timers;
     this.#host = new SqlHost({ path, clock, random, isInline: true, checkpoint: this.#charge });
   }
@@ -34,17 +32,9 @@ export class InlineHost {
   readonly #charge = (chars = 0): void => {
     this.#rows += 1;
     this.#chars += chars;
-    if (this.#rows > SQL_LIMITS.inlineRowsMax || this.#chars > SQL_LIMITS.inlineDataCharsMax)
+    if (this.#rows > INLINE_LIMITS.rowsMax || this.#chars > INLINE_LIMITS.dataCharsMax)
       throw new ExecutionInterrupted({ kind: "worker" });
   };
-
-  /** Whether it can take a request for a simple statement. */
-  accepts({ transaction, given }: Pick<OpenRequest, "transaction" | "given">): boolean {
-    if (this.#isSuspended || transaction !== undefined) return false;
-    let bytes = 0;
-    for (const value of given.values) bytes += value?.length ?? 0;
-    return bytes <= SQL_LIMITS.inlineDataCharsMax;
-  }
 
   /**
    * Opening a snapshot takes several system calls, so the queries of one event loop turn share one.
@@ -54,7 +44,7 @@ export class InlineHost {
     [this.#rows, this.#chars] = [0, 0];
     const isNew = (this.#shared?.index ?? -1) < minIndex;
     const shared = isNew || this.#shared === undefined ? this.#share() : this.#shared;
-    const transaction = { id: shared.id, accepted: 0, savepoints: isNew ? [] : undefined };
+    const transaction = { id: shared.id, accepted: 0, history: isNew ? [] : undefined };
     const response = this.#host.open({ ...STABLE_SHAPE, ...request, transaction });
     if ("value" in response) shared.index = response.value.snapshot;
     return this.#whole(request, response);
@@ -79,18 +69,12 @@ export class InlineHost {
   }
 
   hasTablesToConvert(): boolean {
-    return !this.#isSuspended && this.#host.hasTablesToConvert();
+    return !this.isSuspended && this.#host.hasTablesToConvert();
   }
 
-  /** Closes the database file, and accepts no statement until `resume`. */
-  suspend(): void {
-    this.#isSuspended = true;
+  protected release(): void {
     this.#unshare();
     this.#host.release();
-  }
-
-  resume(): void {
-    this.#isSuspended = false;
   }
 
   /** This host keeps no cursor. */

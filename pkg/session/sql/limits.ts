@@ -12,11 +12,6 @@ export const SQL_LIMITS = {
   bufferedCharsMax: 64 * 1024,
   /** A larger serializable read set is widened to whole tables. */
   readKeysMax: 10_000,
-  /** Longer query strings are parsed and executed on a worker. */
-  inlineParseCharsMax: 2_000,
-  /** A statement that reads more rows, or more characters of data, runs on a worker. */
-  inlineRowsMax: 32,
-  inlineDataCharsMax: 16 * 1024,
   /** Longer query strings are not cached. */
   cachedCharsMax: 20_000,
   /** Nodes of each label whose properties are looked at to find its columns: first, and each time after. */

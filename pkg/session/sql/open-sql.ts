@@ -1,4 +1,3 @@
-import { NO_POSITION } from "../../base/index.js";
 import type { ReadLevel, Replicator } from "../../replication/index.js";
 import type { Clock, Logger, Timers } from "../../runtime/index.js";
 import { systemRandom } from "../../runtime/node/random.js";
@@ -58,11 +57,7 @@ export function openSql(parts: OpenSqlParts): Sql {
     for (const session of sessions) session.onRestore();
     await threads.release();
     supply.forget();
-    // This resolves once the new file is in place. After a failure, workers report the error.
-    storage.committed(NO_POSITION).then(
-      () => inline.resume(),
-      () => {},
-    );
+    inline.resumeAfterRestore(storage);
   });
   const unsubscribe = replicator.onEvent(({ kind }) => {
     if (kind === "leader") supply.forget();
@@ -98,7 +93,7 @@ export function openSql(parts: OpenSqlParts): Sql {
     close: async () => {
       conversion.close();
       unsubscribe();
-      inline.suspend();
+      inline.close();
       for (const session of [...sessions]) session.close();
     },
   };

@@ -102,11 +102,14 @@ export type Drawn = Readonly<Record<string, readonly bigint[]>>;
 /** A node's block of sequence values, shared by all its workers. */
 export type SharedNumbers = SharedArrayBuffer;
 
+/** What a transaction did before it was pinned, in order: savepoints by number, and writes. */
+export type History = readonly (number | BufferedWrites)[];
+
 /** Identifies a transaction's state on the worker that it is pinned to. */
 export interface TransactionRef {
   readonly id: number;
-  /** Present in the first call, which creates the state: the savepoints that are already set. */
-  readonly savepoints?: readonly number[] | undefined;
+  /** Present in the first call, which creates the state. */
+  readonly history?: History | undefined;
   /** The cursor id of the last accepted execution. The writes of any later one are discarded. */
   readonly accepted: number;
   /** Switches to the newest snapshot first. */
@@ -138,6 +141,8 @@ export interface OpenRequest extends DescribeRequest {
 }
 
 export interface WriteRequest extends OpenRequest {
+  /** It belongs to a transaction block, which need not be pinned. */
+  readonly isInBlock?: boolean | undefined;
   /** The lock keys of rows that other transactions hold, for `SKIP LOCKED` and `NOWAIT`. */
   readonly busy?: readonly string[] | undefined;
   readonly drawn?: Drawn | undefined;

@@ -9,11 +9,11 @@ import type {
   TransactionManager,
   Viewer,
 } from "../../txn/index.js";
+import type { StatementProfile } from "../inline/statement-profile.js";
 import type { InlineHost } from "./inline-host.js";
 import type { NumberSupply } from "./numbers.js";
 import type { OpenResults } from "./open-results.js";
 import type { SqlEnvironment, SqlStatement } from "./protocol.js";
-import type { Speculation } from "./speculation.js";
 import type { SqlThreads } from "./sql-threads.js";
 import type { StatementCache } from "./statements.js";
 
@@ -22,16 +22,14 @@ export interface ParsedText {
   readonly statements: readonly SqlStatement[];
   /** It was described without an error at least once. */
   wasDescribed: boolean;
-  /** For each statement: whether to try it on the calling thread. Cleared if it needed a worker. */
-  readonly runsInline: boolean[];
-  /** Used only if the string is a single statement. */
-  readonly speculation: Speculation;
+  /** For each statement that may run on the calling thread. */
+  readonly profiles: readonly (StatementProfile | undefined)[];
 }
 
 /** What the SQL sessions of a node share. */
 export interface SqlSessionDeps {
   readonly threads: Pick<SqlThreads, "pick">;
-  readonly inline: Pick<InlineHost, "accepts" | "open" | "write">;
+  readonly inline: InlineHost;
   readonly transactions: Pick<TransactionManager, "openSession" | "registry" | "isClusterWide">;
   readonly replicator: Pick<Replicator, "isLeader" | "leaderId">;
   /** The configured read consistency level. */

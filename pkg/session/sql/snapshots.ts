@@ -2,7 +2,7 @@ import type { RowOverlay } from "../../storage/index.js";
 import { admitTransaction } from "../../storage/sqlite/connection-memory.js";
 import type { Catalogs } from "./catalogs.js";
 import { dataRestored } from "./errors.js";
-import type { BufferedWrites, TransactionRef } from "./protocol.js";
+import type { BufferedWrites, History, TransactionRef } from "./protocol.js";
 import { type SqlHostParts, View } from "./view.js";
 
 interface PinnedTransaction {
@@ -20,8 +20,8 @@ export class Snapshots {
   readonly #catalogs: Catalogs;
   readonly #idle: View[] = [];
   readonly #transactions = new Map<number, PinnedTransaction>();
-  /** The savepoints of the transactions that got no snapshot. Their next call tries again. */
-  readonly #refused = new Map<number, readonly number[]>();
+  /** The histories of the transactions that got no snapshot. Their next call tries again. */
+  readonly #refused = new Map<number, History>();
 
   constructor(parts: SqlHostParts, catalogs: Catalogs) {
     this.#parts = parts;
@@ -32,7 +32,7 @@ export class Snapshots {
   enter(ref: TransactionRef | undefined): View {
     if (ref === undefined) return this.#take();
     const transaction = this.#resolve(ref);
-    if (ref.isRenewed && ref.savepoints === undefined) this.#renew(transaction);
+    if (ref.isRenewed && ref.history === undefined) this.#renew(transaction);
     keepAccepted(transaction, ref);
     transaction.view.users += 1;
     return transaction.view;
@@ -48,7 +48,7 @@ export class Snapshots {
 
   /** Holds an execution's writes until the session accepts or discards it. */
   propose(ref: TransactionRef, execution: number, writes: BufferedWrites): void {
-    this.#resolve({ ...ref, savepoints: undefined }).pending = { execution, writes };
+    this.#resolve({ ...ref, history: undefined }).pending = { execution, writes };
   }
 
   /** The transaction's accepted writes. */
@@ -59,24 +59,17 @@ export class Snapshots {
   }
 
   releaseSavepoint(ref: TransactionRef, number: number): void {
-    const savepoints = this.#refused.get(ref.id);
-    if (savepoints === undefined) this.overlayOf(ref).release(number);
-    else
-      this.#refused.set(
-        ref.id,
-        savepoints.filter((one) => one < number),
-      );
+    const rest = this.#refused
+      .get(ref.id)
+      ?.filter((one) => typeof one !== "number" || one < number);
+    if (rest === undefined) this.overlayOf(ref).release(number);
+    else this.#refused.set(ref.id, rest);
   }
 
-  /** A transaction without a snapshot has no writes to undo. */
   rollBackTo(ref: TransactionRef, number: number): void {
-    const savepoints = this.#refused.get(ref.id);
-    if (savepoints === undefined) this.overlayOf(ref).rollBackTo(number);
-    else
-      this.#refused.set(
-        ref.id,
-        savepoints.filter((one) => one <= number),
-      );
+    const history = this.#refused.get(ref.id);
+    if (history === undefined) this.overlayOf(ref).rollBackTo(number);
+    else this.#refused.set(ref.id, history.slice(0, history.indexOf(number) + 1));
   }
 
   /** Closes a transaction's snapshot, but keeps its writes. */
@@ -98,15 +91,24 @@ export class Snapshots {
     for (const view of this.#idle.splice(0)) view.reader.close();
   }
 
-  #resolve({ id, savepoints = this.#refused.get(id) }: TransactionRef): PinnedTransaction {
+  #resolve({ id, history = this.#refused.get(id) }: TransactionRef): PinnedTransaction {
     const known = this.#transactions.get(id);
     if (known !== undefined) return known;
-    if (savepoints === undefined) throw dataRestored();
-    this.#refused.set(id, savepoints);
+    if (history === undefined) throw dataRestored();
+    this.#refused.set(id, history);
     admitTransaction(this.#parts.connections);
     const transaction = { view: this.#take(), pending: undefined };
+    const overlay = transaction.view.reader.rows;
+    try {
+      for (const step of history) {
+        if (typeof step === "number") overlay.savepoint(step);
+        else overlay.keep(step.rows, step);
+      }
+    } catch (error) {
+      this.leave(transaction.view);
+      throw error;
+    }
     this.#refused.delete(id);
-    for (const number of savepoints) transaction.view.reader.rows.savepoint(number);
     this.#transactions.set(id, transaction);
     return transaction;
   }

@@ -100,6 +100,7 @@ export class SqlHost {
     return this.#inSnapshot(request, (view) => {
       const { summary, writes, messages } = this.#widening(view, () => this.#write(view, request));
       const { transaction, cursor: id, environment, cancel } = request;
+      const { isInBlock = transaction !== undefined } = request;
       if (transaction !== undefined) this.#snapshots.propose(transaction, id, writes);
       const cursor = new Cursor(messages);
       if (!cursor.isSmall) this.#cursors.set(id, { cursor, view: undefined, environment, cancel });
@@ -107,8 +108,8 @@ export class SqlHost {
         ...STABLE_SHAPE,
         ...summary,
         whole: cursor.isSmall ? cursor.take(0) : undefined,
-        command: (transaction === undefined && commandOf(writes)) || null,
-        writes: transaction !== undefined && isBufferable(writes) ? writes : undefined,
+        command: (!isInBlock && commandOf(writes)) || null,
+        writes: isInBlock && isBufferable(writes) ? writes : undefined,
       };
     });
   }

@@ -9,6 +9,8 @@ import {
   type Session,
   TransactionError,
 } from "../../txn/index.js";
+import { INLINE_LIMITS } from "../inline/limits.js";
+import { StatementProfile } from "../inline/statement-profile.js";
 import { isSimpleCommand } from "./bounded-plans.js";
 import { dataRestored, toSqlError, unwrap } from "./errors.js";
 import { SQL_LIMITS } from "./limits.js";
@@ -23,7 +25,6 @@ import type {
   SqlWarning,
   StatementSettings,
 } from "./session-context.js";
-import { Speculation } from "./speculation.js";
 import { type Executed, StatementRun } from "./statement-run.js";
 import { parseCommands, toStatements } from "./statements.js";
 import { type FixedSnapshot, TransactionBlock } from "./transaction-block.js";
@@ -115,18 +116,21 @@ export class SqlSession {
     const { parsed, threads } = this.#deps;
     const remember = (
       statements: readonly SqlStatement[],
-      runsInline: boolean[] = [],
+      profiles: ParsedText["profiles"] = [],
     ): ParsedText => {
-      const entry = { statements, wasDescribed: false, runsInline, speculation: new Speculation() };
+      const entry = { statements, wasDescribed: false, profiles };
       parsed.set(text, entry);
       return entry;
     };
     const known = parsed.get(text);
     if (known !== undefined) return known;
     try {
-      if (text.length <= SQL_LIMITS.inlineParseCharsMax) {
+      if (text.length <= INLINE_LIMITS.textCharsMax) {
         const commands = parseCommands(text);
-        return remember(toStatements(commands, text), commands.map(isSimpleCommand));
+        const profiles = commands.map((one) =>
+          isSimpleCommand(one) ? new StatementProfile() : undefined,
+        );
+        return remember(toStatements(commands, text), profiles);
       }
     } catch (error) {
       // A worker has a larger stack for deeply nested expressions.

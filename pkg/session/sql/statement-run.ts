@@ -11,6 +11,9 @@ import {
   type Transaction,
   TransactionError,
 } from "../../txn/index.js";
+import { INLINE_LIMITS } from "../inline/limits.js";
+import { fits } from "../inline/size.js";
+import type { StatementProfile } from "../inline/statement-profile.js";
 import { fromFailure, toSqlError, unwrap } from "./errors.js";
 import type { Rows } from "./open-results.js";
 import type {
@@ -30,10 +33,10 @@ import type {
 import { readyRows } from "./ready-rows.js";
 import { SessionCalls } from "./session-calls.js";
 import type { SessionContext, SqlSessionDeps, StatementSettings } from "./session-context.js";
-import { isSelfContained, type Speculation, withReadLocks } from "./speculation.js";
+import { isSelfContained, withReadLocks } from "./speculation.js";
 import type { SqlPlace } from "./sql-threads.js";
 import { tableKey } from "./statement-locks.js";
-import type { TransactionBlock } from "./transaction-block.js";
+import type { Route, TransactionBlock } from "./transaction-block.js";
 
 /** One execution's result, with the rows that it holds open. */
 export interface Executed<T> {
@@ -82,6 +85,8 @@ export class StatementRun {
   #autocommit: Transaction | undefined;
   /** The oldest snapshot that the statement may read; Infinity if it needs the newest. */
   #minIndex = Infinity;
+  /** Defined while the statement is attempted on the calling thread. */
+  #profile: StatementProfile | undefined;
   #calls: SessionCalls | undefined;
   #drawn: Drawn | undefined;
   #numbers: Record<string, SharedNumbers> | undefined;
@@ -103,11 +108,12 @@ export class StatementRun {
 
   async describe(): Promise<SqlStatement> {
     await this.#barrier();
-    const { worker, request } = this.#route(false);
-    return unwrap(await worker.call("describe", request));
+    const { worker, transaction } = this.#route(false);
+    return unwrap(await worker.call("describe", this.#describeRequest(transaction)));
   }
 
   async query(given: SqlArguments): Promise<Executed<SqlBegun>> {
+    this.#choosePlacement(given);
     const position = await this.#barrier();
     const block = this.#block;
     // In a block, a lock wait can make the statement repeat on a newer snapshot.
@@ -144,6 +150,7 @@ export class StatementRun {
 
   /** Outside a block, the statement is committed on return. */
   async write(given: SqlArguments): Promise<Executed<SqlWriting>> {
+    this.#choosePlacement(given);
     const block = this.#block;
     try {
       const { execution, receipt } = await (block
@@ -165,37 +172,27 @@ export class StatementRun {
     }
   }
 
-  /** Skips the read barrier if `Speculation` expects that to succeed. */
+  /** Skips the read barrier if the statement's profile expects that to succeed. */
   async #writeAutocommit(given: SqlArguments): Promise<Written> {
-    const speculation = this.#speculation(given);
-    const isSpeculative =
-      speculation?.isWorthwhile && (await this.#context.deps.transactions.isClusterWide());
+    const { inline, replicator, transactions } = this.#context.deps;
+    const profile = replicator.isLeader() ? this.#profile : undefined;
+    const isSpeculative = profile?.speculates && (await transactions.isClusterWide());
+    while (isSpeculative && inline.mustYield) await inline.nextTurn();
     const first = isSpeculative ? this.#speculate(given) : undefined;
-    if (isSpeculative && first === undefined) speculation.onOutcome(false);
+    if (isSpeculative && first === undefined) profile.onSpeculated(false);
     const written = await this.#writeLocking(given, first);
-    if (first !== undefined) speculation?.onOutcome(written.execution === first);
-    else if (isSelfContained(written.execution.executed.result)) speculation?.onSuitable();
+    if (first !== undefined) profile?.onSpeculated(written.execution === first);
+    else if (isSelfContained(written.execution.executed.result)) profile?.onSuitable();
     return written;
-  }
-
-  #speculation(given: SqlArguments): Speculation | undefined {
-    const { parsed, replicator, inline } = this.#context.deps;
-    const { statements, runsInline, speculation } = parsed.get(this.#statement.text) ?? {};
-    const isInline =
-      statements?.length === 1 &&
-      runsInline?.[0] &&
-      inline.accepts({ transaction: undefined, given });
-    return isInline && replicator.isLeader() ? speculation : undefined;
   }
 
   /** @returns undefined if the outcome is not a commit, so that the leader would not check it */
   #speculate(given: SqlArguments): Locking<SqlWriting> | undefined {
-    const { inline, nextId } = this.#context.deps;
-    const cursor = nextId();
-    const { request } = this.#route(true);
-    const response = inline.write({ ...request, cursor, given, tracksReads: true });
-    if (!("value" in response) || !isSelfContained(response.value)) return undefined;
+    const cursor = this.#context.deps.nextId();
+    const response = this.#attempt(WRITE, this.#request(undefined, cursor, given, true));
+    if (response === undefined || !("value" in response)) return undefined;
     const result = response.value;
+    if (!isSelfContained(result)) return undefined;
     const locks = withReadLocks(this.#locksOf(result, result.conflicts), result.reads ?? []);
     const executed = { result, cursor, rows: readyRows(result.whole as SqlBatch) };
     return { executed, snapshot: result.snapshot, locks, commit: this.#commitOf(result) };
@@ -302,8 +299,8 @@ export class StatementRun {
     const locked = new Set<string>();
     for (;;) {
       if (block.takesSnapshot) await this.#context.barrier("LEADER");
-      const { worker, request } = this.#route(false);
-      const tables = unwrap(await worker.call("tablesToLock", request));
+      const { worker, transaction } = this.#route(false);
+      const tables = unwrap(await worker.call("tablesToLock", this.#describeRequest(transaction)));
       if (tables.every((table) => locked.has(table))) break;
       for (const table of tables) {
         if (!(await block.transaction.lock({ [action.mode]: [tableKey(table)] }, options)))
@@ -332,34 +329,76 @@ export class StatementRun {
     method: Method<T>,
   ): Promise<Executed<T>> {
     const { deps, results } = this.#context;
-    const { text, place } = this.#statement;
-    const runsInline = deps.parsed.get(text)?.runsInline ?? [];
+    const block = this.#block;
     for (;;) {
-      const { worker, request: base } = this.#route(method.isWrite);
+      while (this.#profile !== undefined && deps.inline.mustYield) await deps.inline.nextTurn();
       const cursor = deps.nextId();
-      const request: WriteRequest = {
-        ...STABLE_SHAPE,
-        ...base,
-        cursor,
-        given,
-        tracksReads: this.#block?.fixed?.isSerializable,
-        recorded: this.#calls?.recorded,
-        busy: this.#busy,
-        drawn: this.#drawn,
-        numbers: this.#numbers,
-      };
-      const isInline = runsInline[place] === true && deps.inline.accepts(request);
-      const response = isInline
-        ? method.inline(deps.inline, request, this.#minIndex)
-        : await method.call(worker, request);
+      let response = this.#executeInline(method, cursor, given);
+      let worker: SqlPlace | undefined;
+      if (response === undefined) {
+        const route = this.#route(method.isWrite || block?.hasWrites === true);
+        const request = this.#request(
+          route.transaction,
+          cursor,
+          given,
+          block?.fixed?.isSerializable,
+        );
+        worker = route.worker;
+        response = await method.call(worker, request);
+      }
       if (!("need" in response)) {
         const result = unwrap(response);
-        return { result, cursor, rows: results.rowsOf(worker, cursor, result.whole) };
+        const { whole } = result;
+        const rows = worker ? results.rowsOf(worker, cursor, whole) : readyRows(whole as SqlBatch);
+        return { result, cursor, rows };
       }
       this.#drawn = response.drawn;
-      if (response.need.kind === "worker") runsInline[place] = false;
-      else await this.#meet(response.need, response.drawn);
+      await this.#meet(response.need, response.drawn);
     }
+  }
+
+  #choosePlacement({ values }: SqlArguments): void {
+    const { text, place } = this.#statement;
+    const profile = this.#context.deps.parsed.get(text)?.profiles[place];
+    if (profile === undefined || this.#block?.allowsInline === false) return;
+    if (fits(values, INLINE_LIMITS.dataCharsMax) && profile.takeTurn()) this.#profile = profile;
+  }
+
+  /**
+   * After a block's first write this is speculative, because the snapshot lacks the block's rows.
+   * @returns undefined if the statement must run on a worker
+   */
+  #executeInline<T extends SqlExecuted>(
+    method: Method<T>,
+    cursor: number,
+    given: SqlArguments,
+  ): SqlAnswer<T> | undefined {
+    const block = this.#block;
+    const profile = this.#profile;
+    if (profile === undefined || block?.allowsInline === false) return undefined;
+    const isSpeculative = block?.hasWrites === true;
+    if (isSpeculative && !profile.speculates) {
+      profile.onSuitable();
+      return undefined;
+    }
+    const response = this.#attempt(method, this.#request(undefined, cursor, given, isSpeculative));
+    if (block === undefined || response === undefined || "need" in response) return response;
+    const stands = "value" in response ? block.admitsInline(response.value) : !isSpeculative;
+    if (isSpeculative) profile.onSpeculated(stands);
+    return stands ? response : undefined;
+  }
+
+  #attempt<T extends SqlExecuted>(method: Method<T>, request: WriteRequest): SqlAnswer<T> | undefined {
+    const { inline } = this.#context.deps;
+    return inline.attempt(this.#profile, () => {
+      const response = method.inline(inline, request, this.#minIndex);
+      // A discarded attempt must leave no gap in a sequence.
+      const outcome = "value" in response ? response.value : response;
+      if ("drawn" in outcome) this.#drawn = outcome.drawn;
+      if (!("need" in response) || response.need.kind !== "worker") return response;
+      this.#profile = undefined;
+      return undefined;
+    });
   }
 
   async #meet(need: SqlNeed, drawn: Drawn): Promise<void> {
@@ -406,9 +445,34 @@ export class StatementRun {
     return this.#autocommit;
   }
 
-  #route(isWrite: boolean): { readonly worker: SqlPlace; readonly request: DescribeRequest } {
+  #route(needsWrites: boolean): Route {
+    const { deps, session } = this.#context;
+    const route = this.#block?.route(needsWrites);
+    return route ?? { worker: deps.threads.pick(session.cancelFlag), transaction: undefined };
+  }
+
+  #request(
+    transaction: Route["transaction"],
+    cursor: number,
+    given: SqlArguments,
+    tracksReads: boolean | undefined,
+  ): WriteRequest {
+    return {
+      ...STABLE_SHAPE,
+      ...this.#describeRequest(transaction),
+      cursor,
+      given,
+      tracksReads,
+      isInBlock: this.#block !== undefined,
+      recorded: this.#calls?.recorded,
+      busy: this.#busy,
+      drawn: this.#drawn,
+      numbers: this.#numbers,
+    };
+  }
+
+  #describeRequest(transaction: Route["transaction"]): DescribeRequest {
     const { deps, client, session } = this.#context;
-    const route = this.#block?.route(isWrite);
     const { user, database, processId, startedMs } = client;
     const environment = {
       user,
@@ -423,11 +487,7 @@ export class StatementRun {
       statementMs: this.#statementMs,
       settings: this.#settings.text,
     };
-    const cancel = session.cancelFlag;
-    return {
-      worker: route?.worker ?? deps.threads.pick(cancel),
-      request: { transaction: route?.transaction, statement: this.#statement, environment, cancel },
-    };
+    return { transaction, statement: this.#statement, environment, cancel: session.cancelFlag };
   }
 
   #barrier(): Promise<Position> | undefined {

@@ -1,10 +1,12 @@
 import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import type { SqlError } from "../../sql/index.js";
 import type { RowCommand } from "../../storage/index.js";
+import { rowKey } from "../../txn/coordinator/row-footprint.js";
 import { CANCEL, type Execution, keyspaceKey, type Transaction } from "../../txn/index.js";
+import { INLINE_LIMITS } from "../inline/limits.js";
 import { canceled, unwrap, workerLost } from "./errors.js";
 import { SQL_LIMITS } from "./limits.js";
-import type { SqlExecuted, SqlWriting, TransactionRef } from "./protocol.js";
+import type { History, SqlExecuted, SqlWriting, TransactionRef } from "./protocol.js";
 import { commandOf } from "./row-steps.js";
 import type { SqlPlace } from "./sql-threads.js";
 import { WriteBuffer } from "./write-buffer.js";
@@ -31,8 +33,8 @@ interface Savepoint {
 }
 
 /**
- * A transaction of several statements. It is pinned to a worker only once it has state there: a
- * fixed snapshot, or uncommitted writes.
+ * A transaction of several statements. It is pinned to a worker only once it needs state there: a
+ * fixed snapshot, or uncommitted writes for a statement that does not run on the calling thread.
  */
 export class TransactionBlock {
   readonly transaction: Transaction;
@@ -82,18 +84,54 @@ export class TransactionBlock {
     this.#hasSnapshot = false;
   }
 
-  /** @throws SqlError if the transaction has lost its snapshot or its writes */
-  route(isWrite: boolean): Route {
+  get hasWrites(): boolean {
+    return this.#writes.length > 0;
+  }
+
+  /** Whether the next statement may run on the calling thread, where it sees no uncommitted rows. */
+  get allowsInline(): boolean {
+    const isFree = !this.isPinned && this.fixed === undefined && this.#failure === undefined;
+    return isFree && this.#writes.length < INLINE_LIMITS.statementsMax;
+  }
+
+  /** SQ-22: whether such an execution stands. With `hasWrites`, it must have tracked its reads. */
+  admitsInline(result: SqlExecuted | SqlWriting): boolean {
+    const keys = new Set(result.reads);
+    if ("writes" in result) {
+      const { writes, failure } = result;
+      if (writes === undefined || !this.#writes.hasRoomFor(writes)) return false;
+      if (failure !== undefined) return !this.hasWrites;
+      for (const step of [...writes.rows, ...writes.guards])
+        keys.add("key" in step ? rowKey(step.space, step.key) : keyspaceKey(step.space));
+    }
+    return !this.#writes.intersects(keys);
+  }
+
+  /**
+   * @param needsWrites - whether the call reads or adds to the transaction's uncommitted rows
+   * @throws SqlError if the transaction has lost its snapshot or its writes
+   */
+  route(needsWrites: boolean): Route {
     this.#checkUsable();
     const isNew = this.#worker === undefined;
     const worker = this.#worker ?? this.#pick();
-    if (isNew && !isWrite && this.fixed === undefined) return { worker, transaction: undefined };
+    if (isNew && !needsWrites && this.fixed === undefined)
+      return { worker, transaction: undefined };
     if (isNew) worker.held += 1;
     this.#worker = worker;
     const isRenewed = !this.#hasSnapshot;
     this.#hasSnapshot = this.fixed !== undefined;
-    const savepoints = isNew ? this.#savepoints.map(({ number }) => number) : undefined;
-    return { worker, transaction: { ...STABLE_SHAPE, ...this.#ref(), savepoints, isRenewed } };
+    const history = isNew ? this.#history() : undefined;
+    return { worker, transaction: { ...STABLE_SHAPE, ...this.#ref(), history, isRenewed } };
+  }
+
+  #history(): History {
+    const marks = this.#savepoints;
+    const before = marks.flatMap(({ number, writes }, at) => [
+      ...this.#writes.slice(marks[at - 1]?.writes, writes),
+      number,
+    ]);
+    return [...before, ...this.#writes.slice(marks.at(-1)?.writes)];
   }
 
   #ref(): TransactionRef {
@@ -108,6 +146,7 @@ export class TransactionBlock {
   /** Records what an execution has read, now that its client sees the result. */
   acceptReads({ snapshot, reads = [] }: SqlExecuted): void {
     this.#snapshot = snapshot;
+    if (!this.fixed?.isSerializable) return;
     for (const key of reads) this.#reads.add(key);
     if (this.#reads.size > SQL_LIMITS.readKeysMax)
       this.#reads = new Set([...this.#reads].map(widen));

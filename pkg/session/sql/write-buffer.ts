@@ -1,5 +1,8 @@
+import { invariant } from "../../base/index.js";
 import type { RowStep, UncommittedRow } from "../../storage/index.js";
-import { rowKey } from "../../txn/coordinator/row-footprint.js";
+import { keyspaceKey, rowKey } from "../../txn/coordinator/row-footprint.js";
+import { INLINE_LIMITS } from "../inline/limits.js";
+import { fits } from "../inline/size.js";
 import { SQL_LIMITS } from "./limits.js";
 import type { BufferedWrites } from "./protocol.js";
 
@@ -29,6 +32,29 @@ export class WriteBuffer {
     if (size === 0) return;
     this.#size += size;
     this.#statements.push(this.#size <= SQL_LIMITS.bufferedStepsMax ? writes : undefined);
+  }
+
+  /** Whether the buffer can be the only holder of these writes too. */
+  hasRoomFor(writes: BufferedWrites): boolean {
+    return (
+      this.#size + sizeOf(writes) <= SQL_LIMITS.bufferedStepsMax &&
+      fits([this.#statements, writes], INLINE_LIMITS.stateCharsMax)
+    );
+  }
+
+  /** The writes of the statements between two marks. The copy must be complete. */
+  slice(from = 0, to = this.length): BufferedWrites[] {
+    return this.#statements.slice(from, to).map((writes) => {
+      invariant(writes !== undefined, "a transaction that is not pinned has all its writes");
+      return writes;
+    });
+  }
+
+  /** Whether a write changes one of these validation keys. The copy must be complete. */
+  intersects(keys: ReadonlySet<string>): boolean {
+    return this.slice().some(({ rows }) =>
+      rows.some(({ space, key }) => keys.has(rowKey(space, key)) || keys.has(keyspaceKey(space))),
+    );
   }
 
   truncate(length: number): void {

@@ -41,6 +41,8 @@ const SCRIPTS = {
   reads: "SELECT v FROM kv WHERE k = :k;",
   upserts:
     "\\set n random(1, 1000000000)\nINSERT INTO kv VALUES (:k, :v || :n) ON CONFLICT (k) DO UPDATE SET v = excluded.v;",
+  blocks:
+    "\\set n random(1, 1000000000)\nBEGIN;\nSELECT v FROM kv WHERE k = :k;\nUPDATE kv SET v = :v || :n WHERE k = :k;\nCOMMIT;",
 } as const;
 
 /** @param protocol - `extended` parses each statement, as most drivers do by default */
@@ -77,6 +79,7 @@ export async function loadGraph(url: string): Promise<void> {
 const CYPHER = {
   reads: "MATCH (n:Item {k: $k}) RETURN n.v",
   writes: "MATCH (n:Item {k: $k}) SET n.v = $v",
+  creates: "CREATE (:Event {k: $k, v: $v})",
 } as const;
 
 export function boltWorkload(url: string, kind: keyof typeof CYPHER): Workload {
@@ -88,6 +91,21 @@ export function boltWorkload(url: string, kind: keyof typeof CYPHER): Workload {
       await sessions[client]?.run(CYPHER[kind], { k: neo4j.int(randomKey()), v });
     });
     await Promise.all(sessions.map((session) => session.close()));
+    await driver.close();
+  };
+}
+
+/** Each statement is a managed transaction: BEGIN with the driver's bookmarks, RUN and COMMIT. */
+export function executeQueryWorkload(
+  leaderUrl: () => Promise<string>,
+  kind: keyof typeof CYPHER,
+): Workload {
+  return async (statements) => {
+    const driver = neo4j.driver(await leaderUrl());
+    await inParallel(statements, () => {
+      const v = kind === "reads" ? null : `${VALUE}${Math.random()}`;
+      return driver.executeQuery(CYPHER[kind], { k: neo4j.int(randomKey()), v });
+    });
     await driver.close();
   };
 }

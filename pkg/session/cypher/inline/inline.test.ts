@@ -37,9 +37,13 @@ beforeEach(async () => {
   await fixture.rows("CREATE INDEX FOR (n:Item) ON (n.k)");
   await fixture.rows("UNWIND range(1, 3) AS k CREATE (:Item {k: k, v: 0})");
   const run = vi.spyOn(fixture.host, "run");
+  const replay = vi.spyOn(fixture.host, "replay");
   onWorker = () => {
-    const calls = run.mock.calls.filter(([, , start]) => start !== undefined).length;
+    const calls = [...run.mock.calls, ...replay.mock.calls].filter(
+      ([, , start]) => start !== undefined,
+    ).length;
     run.mockClear();
+    replay.mockClear();
     return calls;
   };
 });
