@@ -66,6 +66,8 @@ export interface ReadOptions extends ApplyOptions {
    * for uncommitted writes of that key.
    */
   readonly key?: string | undefined;
+  /** Internal: the read has no `key`, and need not be ordered after any unacknowledged write. */
+  readonly ignoresUncommitted?: boolean | undefined;
 }
 
 export interface PeerHealth {

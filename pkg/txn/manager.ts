@@ -137,7 +137,7 @@ export class TransactionManager {
     const isPairsLeader = level === "LEADER" && replicator.mode() === "ha_standby";
     return isPairsLeader
       ? this.#readAtPrimary(options)
-      : replicator.read(level, { ...STABLE_SHAPE, ...options, after });
+      : replicator.read(level, { ...STABLE_SHAPE, ...options, after, ignoresUncommitted: true });
   }
 
   /** Unlike a Raft node, a node of a pair refuses the barrier at once during a switchover. */

@@ -48,10 +48,12 @@ const BOLT = { NORNICDB_BOLT_ENABLED: "true", NORNICDB_BOLT_ADDR: "127.0.0.1:0" 
 interface Subject {
   readonly workload: Workload;
   readonly servers: readonly Server[];
+  readonly leader?: () => Promise<Server>;
 }
 
 interface Cost {
   readonly cpuMicros: number;
+  readonly leaderMicros: number;
   readonly perSecond: number;
 }
 
@@ -63,12 +65,19 @@ interface Case {
   readonly subjects: readonly Subject[];
 }
 
-async function measure({ workload, servers }: Subject): Promise<Cost> {
+async function measure({ workload, servers, leader }: Subject): Promise<Cost> {
+  const leading = await leader?.();
+  const usedByLeader = (): number => (leading ? cpuSeconds(leading.process) : 0);
+  const leaderCpu = usedByLeader();
   const used = (): number => servers.reduce((sum, server) => sum + cpuSeconds(server.process), 0);
   const [cpu, startMs] = [used(), performance.now()];
   await workload(STATEMENTS);
   const seconds = (performance.now() - startMs) / 1000;
-  return { cpuMicros: ((used() - cpu) * 1e6) / STATEMENTS, perSecond: STATEMENTS / seconds };
+  return {
+    cpuMicros: ((used() - cpu) * 1e6) / STATEMENTS,
+    leaderMicros: ((usedByLeader() - leaderCpu) * 1e6) / STATEMENTS,
+    perSecond: STATEMENTS / seconds,
+  };
 }
 
 const COLUMN_WIDTHS = [30, 9, 9, 7, 7, 8, 9, 9, 12, 7];
@@ -102,6 +111,9 @@ async function compare({ name, limit, subjects }: Case): Promise<void> {
     ...rates.map((perSecond) => perSecond.toFixed(0)),
     ...(postgresRate === undefined ? [] : [(rate / postgresRate).toFixed(2)]),
   ]);
+  const [own = 0, baseline = 0] = medians("leaderMicros");
+  if (own > 0)
+    print(["  the leader alone", own.toFixed(0), baseline.toFixed(0), (own / baseline).toFixed(2)]);
 }
 
 async function startNode(
@@ -188,7 +200,7 @@ async function compareRaft(
     clusters.push({ servers, leader });
   }
   const subjectsOf = (workload: (leader: () => Promise<Server>) => Workload): Subject[] =>
-    clusters.map(({ servers, leader }) => ({ servers, workload: workload(leader) }));
+    clusters.map(({ servers, leader }) => ({ servers, leader, workload: workload(leader) }));
   const http = subjectsOf((leader) => httpWorkload(async () => (await leader()).url));
   await compare({ name, limit: 1.1, subjects: http });
   if (kinds.length === 0) return;

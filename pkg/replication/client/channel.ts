@@ -1,6 +1,6 @@
 import type { JsonValue, Position } from "../../base/index.js";
 import type { AdminCommand, MemberRequest } from "../driver/mode.js";
-import type { Revocations } from "../driver/read-lease.js";
+import type { LeaseMemory } from "../driver/read-lease.js";
 import type { ReadRequest } from "../driver/waiting-reads.js";
 import type { ErrorData } from "../errors.js";
 import type { BookmarkTimelines } from "../history/index.js";
@@ -51,7 +51,7 @@ export interface PositionResponse {
 
 /** Messages from the node to the client. */
 export type FromNode =
-  | { readonly kind: "started"; readonly health: Health; readonly revocations?: Revocations }
+  | { readonly kind: "started"; readonly health: Health; readonly lease?: LeaseMemory }
   | { readonly kind: "start_failed"; readonly error: ErrorData }
   | { readonly kind: "answers"; readonly answers: readonly WriteResultData[] }
   | PositionResponse

@@ -59,8 +59,8 @@ export class NodeHost<State, I extends Kind, E extends Kind> {
           onFailure: (error) => deliver({ kind: "failed", error: describeFailure(error) }),
         },
       });
-      const { revocations } = this.#node.readLease;
-      deliver({ kind: "started", health: this.#node.health(), revocations });
+      const lease = this.#node.readLease.memory;
+      deliver({ kind: "started", health: this.#node.health(), lease });
       if (this.#stopWanted) this.onMessage({ kind: "stop" });
     } catch (error) {
       deliver({ kind: "start_failed", error: describeFailure(error) });

@@ -327,7 +327,7 @@ export class ReplicatorClient implements Replicator {
     if (options.after !== undefined) checkTimeline(this.#timelines, options.after, applied);
     if (this.#deps.mode === "standalone" && after <= seen.index) return seen;
     const nowMs = this.#deps.clock.monotonicMs();
-    const leased = level === "LEADER" ? this.#leasedPosition(nowMs) : undefined;
+    const leased = level === "LEADER" ? this.#leasedPosition(nowMs, options) : undefined;
     if (leased !== undefined && after <= leased.index) {
       if (options.after !== undefined) checkTimeline(this.#timelines, options.after, leased.index);
       return leased;
@@ -352,10 +352,13 @@ export class ReplicatorClient implements Replicator {
     );
   }
 
-  /** A read must not overtake this client's writes that the node has not received yet (RB-6). */
-  #leasedPosition(nowMs: number): Position | undefined {
-    const isIdle = this.#phase === "open" && this.#pending.size === 0;
-    return isIdle ? this.#lease?.positionAt(nowMs) : undefined;
+  /** A point read must not overtake this client's writes that the node has not received yet (RB-6). */
+  #leasedPosition(
+    nowMs: number,
+    { ignoresUncommitted = false }: ReadOptions,
+  ): Position | undefined {
+    const mayRead = this.#phase === "open" && (ignoresUncommitted || this.#pending.size === 0);
+    return mayRead ? this.#lease?.positionAt(nowMs, ignoresUncommitted) : undefined;
   }
 
   timelineOf(position: Position): string | undefined {
@@ -468,7 +471,7 @@ export class ReplicatorClient implements Replicator {
     switch (message.kind) {
       case "started":
         this.#health = message.health;
-        this.#lease = message.revocations && new ReadLease(message.revocations);
+        this.#lease = message.lease && new ReadLease(message.lease);
         this.#phase = "open";
         this.#pending.lastAcknowledged = {
           index: message.health.appliedIndex,

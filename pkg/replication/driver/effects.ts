@@ -110,6 +110,8 @@ export interface CoreView {
   readonly leaderCommit?: LogIndex | null;
   readonly term: Term;
   readonly commitIndex: LogIndex;
+  /** The end of the log, including entries whose `persist` effect has yet to run. */
+  readonly lastIndex?: LogIndex;
   readonly appliedIndex: LogIndex;
 }
 

@@ -100,8 +100,8 @@ export interface Mode<State, I, E> {
    */
   read(level: ReadLevel, key: string | undefined, settle: SettleRead): void;
   /**
-   * True if this node has applied its whole log, and may serve reads at `LEADER` under its lease
-   * for at least `durationMs`. Only Raft has such a lease.
+   * True if this node may serve reads at `LEADER` under its lease for at least `durationMs`.
+   * Only Raft has such a lease.
    */
   isReadable?(durationMs: number): boolean;
   /**

@@ -138,7 +138,11 @@ const ARCHIVE_EXTRA_MS = 1_000;
  * state machine it is given.
  */
 export class ReplicationNode<State, I extends Kind, E extends Kind> {
-  readonly readLease = new ReadLeaseGrantor((durationMs) => this.#isReadable(durationMs));
+  readonly readLease: ReadLeaseGrantor = new ReadLeaseGrantor({
+    isReadable: (durationMs) => this.#isReadable(durationMs),
+    view: () => this.#driver.view(),
+    applied: () => this.#driver.applier.applied,
+  });
   readonly #deps: NodeDeps<State, I, E>;
   readonly #driver: Driver<State, I, E>;
   readonly #ready: Deferred = deferred();

@@ -295,7 +295,7 @@ export class RaftMode
 
   isReadable(durationMs: number): boolean {
     const view = this.core.view(this.bound().state());
-    if (!view.isLeader || view.appliedIndex < view.lastIndex) return false;
+    if (!view.isLeader) return false;
     const inTicks = Math.ceil(durationMs / this.#deps.timing.tickMs);
     return view.hasLease(inTicks) && this.verification.quarantine() === undefined;
   }

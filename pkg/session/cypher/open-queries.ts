@@ -69,7 +69,10 @@ export async function openQueries(parts: OpenQueriesParts): Promise<Queries> {
     defersBegin: replicator.mode() !== "ha_standby" || readLevel !== "LEADER",
     isLeader: () => replicator.isLeader(),
     findRequest: (requestId) => storage.findRequest(requestId),
-    read: (level, options) => readAtBookmark(replicator, storage, level, options),
+    read: (level, { after, timeoutMs, signal }) => {
+      const options = { after, timeoutMs, signal, ignoresUncommitted: true };
+      return readAtBookmark(replicator, storage, level, options);
+    },
     committed: (at) => storage.committed(at),
     write: async (operations, { requestId, timeoutMs, signal, claim }) => {
       if (repair !== undefined) await Promise.race([repair, delay(timers, REPAIR_WAIT_MS)]);

@@ -388,7 +388,10 @@ export class StatementRun {
     return stands ? response : undefined;
   }
 
-  #attempt<T extends SqlExecuted>(method: Method<T>, request: WriteRequest): SqlAnswer<T> | undefined {
+  #attempt<T extends SqlExecuted>(
+    method: Method<T>,
+    request: WriteRequest,
+  ): SqlAnswer<T> | undefined {
     const { inline } = this.#context.deps;
     return inline.attempt(this.#profile, () => {
       const response = method.inline(inline, request, this.#minIndex);

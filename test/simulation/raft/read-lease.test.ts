@@ -14,9 +14,9 @@ async function withGrant() {
   await script.ended(client.read("LEADER"));
   const readsInCore = () => script.inputs.filter(({ input }) => input.kind === "read").length;
   /** Reads at `LEADER`, and returns the position only if the node was not asked. */
-  const readLocally = async (): Promise<Position | undefined> => {
+  const readLocally = async (ignoresUncommitted = false): Promise<Position | undefined> => {
     const before = readsInCore();
-    const read = client.read("LEADER").catch(() => undefined);
+    const read = client.read("LEADER", { ignoresUncommitted }).catch(() => undefined);
     return readsInCore() === before ? read : undefined;
   };
   return { script, leader, follower: followers[0] as Machine, client, readsInCore, readLocally };
@@ -48,6 +48,17 @@ describe("the lease that a leader grants to its client", () => {
     expect((await readLocally())?.index).toBe(index);
   });
 
+  it("DR-18 serves a statement beside an uncommitted write, and includes it once acknowledged", async () => {
+    const { script, leader, follower, client, readLocally } = await withGrant();
+    const last = stateOf(leader)!.log.last;
+    const write = script.write(follower, "a");
+    await script.until("the leader appends", () => stateOf(leader)!.log.last > last);
+    expect((await readLocally(true))?.index).toBe(last);
+    const { index } = (await script.ended(write)) as Receipt;
+    const seen = await script.ended(client.read("LEADER", { ignoresUncommitted: true }));
+    expect(seen.index).toBe(index);
+  });
+
   it("DR-18 does not let a read overtake a write of the same client", async () => {
     const { script, leader, client } = await withGrant();
     const write = script.write(leader, "a");
@@ -59,6 +70,7 @@ describe("the lease that a leader grants to its client", () => {
     const { script, leader, follower, client, readLocally } = await withGrant();
     client.order("transfer leadership", { target: follower.id }).catch(() => {});
     await script.until("the lease is forfeited", () => stateOf(leader)!.lead!.leaseForfeited);
+    expect(await readLocally(true)).toBeUndefined();
     expect(await readLocally()).toBeUndefined();
   });
 
