@@ -21,7 +21,8 @@ export class ReadTracker {
     const versions = this.#versions[kind];
     this.#oldest = Math.min(this.#oldest, version);
     if (versions.has(key)) return;
-    if (versions.size < CYPHER_LIMITS.readSetMax) versions.set(key, version);
+    if (versions.size < CYPHER_LIMITS.readSetMax)
+      versions.set(key, Math.min(version, this.#untracked));
     else this.#untracked = Math.min(this.#untracked, version);
   }
 
