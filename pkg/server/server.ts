@@ -209,7 +209,7 @@ async function openComponents(
     threads: config.cluster.threads,
     idleTimeoutMs: config.query.idleTimeoutMs,
   });
-  const localSql = new LocalSql(sessionDeps);
+  const localSql = new LocalSql({ ...sessionDeps, budgets });
   const addresses = new FrontEndAddresses(replicator, systemTimers);
   opened.push(
     () => transactions.close(),

@@ -212,7 +212,7 @@ describe("calls to the worker", () => {
 
   it("BEGIN and the COMMIT of a small write set make none", async () => {
     await one.run(...LOCK_ROW, "select n from acc", "commit");
-    expect(one.workerCalls).toEqual(["write", "open"]);
+    expect(one.workerCalls).toEqual(["open"]);
     expect(fixture.show("select n from acc where id = 1")).toBe("11");
   });
 

@@ -4,6 +4,7 @@ import { systemRandom } from "../../runtime/node/random.js";
 import type { Service } from "../../service/index.js";
 import type { SqliteStorage } from "../../storage/index.js";
 import type { TransactionManager } from "../../txn/index.js";
+import { CALLER_SLOT, openBudgets, type SharedBudgets } from "../memory-budgets.js";
 import type { QueryPool } from "../query-pool.js";
 import { unwrap } from "./errors.js";
 import { InlineHost } from "./inline-host.js";
@@ -21,6 +22,8 @@ export interface OpenSqlParts {
   readonly storage: SqliteStorage;
   readonly transactions: TransactionManager;
   readonly workers: QueryPool;
+  /** Those of `workers`. */
+  readonly budgets: SharedBudgets;
   /** The configured read consistency level. */
   readonly readLevel: ReadLevel;
   readonly clock: Clock;
@@ -68,6 +71,7 @@ export function openSql(parts: OpenSqlParts): Sql {
     threads,
     inline,
     supply,
+    connections: openBudgets(parts.budgets, CALLER_SLOT).connections,
     parsed: new StatementCache(),
     hasTables: replicator.mode() !== "multi_region",
     replicate: (command, claim) => service.writeRows(command, { claim }),

@@ -2,6 +2,7 @@ import type { Position } from "../../base/index.js";
 import type { ReadLevel, Receipt, Replicator } from "../../replication/index.js";
 import type { Clock, Timers } from "../../runtime/index.js";
 import type { RowCommand } from "../../storage/index.js";
+import type { ConnectionBudgets } from "../../storage/sqlite/connection-memory.js";
 import type {
   Propose,
   Session,
@@ -30,6 +31,8 @@ export interface ParsedText {
 export interface SqlSessionDeps {
   readonly threads: Pick<SqlThreads, "pick">;
   readonly inline: InlineHost;
+  /** Absent if the node has no memory budget. */
+  readonly connections?: Pick<ConnectionBudgets, "admitsTransaction"> | undefined;
   readonly transactions: Pick<TransactionManager, "openSession" | "registry" | "isClusterWide">;
   readonly replicator: Pick<Replicator, "isLeader" | "leaderId">;
   /** The configured read consistency level. */

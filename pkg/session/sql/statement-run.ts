@@ -377,6 +377,10 @@ export class StatementRun {
     const profile = this.#profile;
     if (profile === undefined || block?.allowsInline === false) return undefined;
     const isSpeculative = block?.hasWrites === true;
+    // The memory budget admits a block at its first write. The worker reports a refusal.
+    const isFirstWrite = block !== undefined && method.isWrite && !isSpeculative;
+    if (isFirstWrite && this.#context.deps.connections?.admitsTransaction() === false)
+      return undefined;
     if (isSpeculative && !profile.speculates) {
       profile.onSuitable();
       return undefined;

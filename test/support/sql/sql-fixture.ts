@@ -82,7 +82,8 @@ export async function openSqlFixture(
   const inline = new InlineHost({
     path: storage.path,
     timers: systemTimers,
-    clock: systemClock,
+    // Attempts take no time, so that a busy machine moves no statement to a worker.
+    clock: { monotonicMs: () => 0, wallMs: () => systemClock.wallMs() },
     random: systemRandom,
   });
   storage.onRelease(async () => host.release());
