@@ -32,7 +32,7 @@ const CHUNK_BYTES = 48 * 1024;
 /** Several payloads in one buffer. Payload `i` ends at offset `ends[i]`, exclusive. */
 export interface PackedPayloads {
   readonly bytes: Uint8Array;
-  readonly ends: readonly number[];
+  readonly ends: Uint32Array;
   /**
    * The writes that request their own durability level (how far they must be replicated before they
    * are acknowledged), as pairs of payload index and level.
@@ -125,7 +125,7 @@ export class PayloadPacker {
   /** Returns the batch in a buffer that the caller owns, and resets the packer. */
   take(): PackedPayloads {
     const bytes = this.#takeBytes();
-    const ends = this.#ends;
+    const ends = Uint32Array.from(this.#ends);
     this.#used = 0;
     this.#ends = [];
     const [wants, claims] = [this.#wants, this.#claims];
