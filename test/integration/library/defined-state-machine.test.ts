@@ -62,6 +62,8 @@ describe.each(["raft", "ha_standby"] as const)("a running %s cluster", (mode) =>
     const { nodes, node, lines } = await start(mode, keyValue);
     await expect.poll(() => node.apply(PUT, { requestId: "first" }), WAIT).toBeDefined();
     const verify = () => node.replicator.order("verify", {}, { timeoutMs: 30_000 });
+    for (const one of nodes)
+      await expect.poll(() => one.read(({ items }) => items.size), WAIT).toBe(1);
     expect(await verify()).toMatchObject({ rounds: [{ result: "equal" }] });
     const follower = nodes.find(({ replicator }) => !replicator.isLeader()) as typeof node;
     await follower.read(({ items }) => items.clear(), { level: "QUORUM" });

@@ -258,8 +258,15 @@ it("an application's state machine keeps its repaired state, and rejoins", async
   const follower = nodes[at]!;
   const ctl = (...args: string[]) => run(args, environments[at] as Record<string, string>);
   const items = async () => JSON.parse((await ctl("set-aside", "list", "--json")).out).items;
+  const verify = () => follower.replicator.order("verify", {}, { timeoutMs: 30_000 });
+  // The write needed only two nodes, but a repair needs both others as a majority.
+  for (const { replicator } of nodes)
+    await expect
+      .poll(async () => (await replicator.health()).role, WAIT)
+      .toMatch(/leader|follower/);
+  await expect.poll(verify, WAIT).toMatchObject({ result: "equal" });
   await follower.read(({ items }) => items.set("stray", items.get("a")!), { level: "QUORUM" });
-  await follower.replicator.order("verify", {}, { timeoutMs: 30_000 });
+  expect(await verify()).toMatchObject({ result: "equal" });
   const file = path.join(temporary(), "state");
   await ctl("set-aside", "extract", (await items())[0].name, file);
   expect([...new Map(deserialize(readFileSync(file)).items).keys()]).toEqual(["a", "stray"]);
