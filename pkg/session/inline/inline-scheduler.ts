@@ -18,7 +18,7 @@ export abstract class InlineScheduler {
   readonly #deps: InlineSchedulerDeps;
   #isSuspended = false;
   #isClosed = false;
-  /** The time of the attempts since they last waited for an event loop turn. */
+  /** The time of the attempts since the last event loop turn that was observed. */
   #busyMs = 0;
   #turn: Promise<void> | undefined;
 
@@ -61,6 +61,8 @@ export abstract class InlineScheduler {
     const result = execute();
     const ms = clock.monotonicMs() - startMs;
     this.#busyMs += ms;
+    // If the loop turns by itself, as in a server, no attempt waits and no batch of writes is split.
+    if (this.#busyMs > QUERY_LIMITS.sliceMs / 4) void this.nextTurn();
     if (result === undefined) profile?.onTooLong();
     else profile?.onCompleted(ms);
     return result;
