@@ -61,6 +61,10 @@ it("ST-84 a creation batch in SQLite has the effects and refusals of its list in
         await both([{ op: "delete_node", id: deleted, detach: true }]);
       }
       await both([...filler("last"), node("x", { k: 9 }, ["A"]), node("y", { k: 9 }, ["A"])]);
+      for (const name of ["once", "twice"]) {
+        const ends = { from: `${name} 0`, to: `${name} 1` };
+        await both([...filler(name), { op: "put_edge", id: "e", ...ends, type: "T", if: ABSENT }]);
+      }
       await tested.machine.flush();
       expect(await tested.machine.digest()).toEqual(await model.machine.digest());
       const changes = async ({ machine }: typeof model | typeof tested) =>
