@@ -5,7 +5,7 @@ import type { Key } from "../../storage/keyed-graph.js";
 import { type GraphSnapshot, GraphSnapshots } from "../../storage/sqlite/graph/graph-snapshots.js";
 import { toVector, type Vector, VectorQuery } from "../../values/index.js";
 
-/** A thread evicts only its own pages, so vectors that nobody searches must leave room for others. */
+/** A thread evicts only its own pages, so unused preloaded vectors must leave room for others. */
 const CACHE_SHARE = 3 / 4;
 /** Statements run between two pages. */
 const PAUSE_MS = 1;
