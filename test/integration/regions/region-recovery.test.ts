@@ -23,9 +23,6 @@ afterEach(async () => {
 async function start(nodes: Readonly<Record<string, number>>): Promise<void> {
   regions = await RegionsCluster.make(folder, { nodes });
   await regions.startAll();
-  await until("the newest format level is in effect", async () => {
-    return (await regions.ctl("us1", "upgrade", "finish")).code === 0;
-  });
   await write("us1", "first", 1);
   await regions.converged();
 }

@@ -67,7 +67,7 @@ it("MR-56 examples/shop stays exact through three partitions", { timeout: 240_00
       `${region}`,
       `${day}`,
     ]);
-    expect(result).toMatchObject({ code: 0 });
+    expect(result.code, result.err).toBe(0);
     const report = JSON.parse(result.out);
     sales.push(...report.sales);
     return report.price;
