@@ -279,22 +279,31 @@ export class StateEngine<Rules extends StateRules = StateRules> {
    * between which it yields the thread), or undefined if the batch cannot be split that way.
    */
   applyIfShort(entries: readonly Entry[]): ApplyResult[] | Slices<ApplyResult[]> | undefined {
-    const parsed: ParsedEntry<ParsedCommand>[] = [];
-    let steps = 0;
-    for (const entry of entries) {
-      if (entry.kind === "level" && !isTrailingBareLevel(entry, entries)) return undefined;
-      if (entry.kind !== "command") continue;
-      const envelope = decodeEnvelope(entry.payload);
-      const command = this.#rules.read?.(envelope);
-      if (command === undefined) return undefined;
-      if (steps <= SHORT_COST_MAX)
-        steps += command.cost() + expandedBytes(envelope.data) / BYTES_PER_STEP;
-      parsed.push({ envelope, command });
-    }
+    const parsed = this.#readAhead(entries);
+    if (parsed === undefined) return undefined;
     let next = 0;
-    if (steps <= SHORT_COST_MAX) return this.apply(entries, () => parsed[next++] as ParsedEntry);
-    const sliced = toSliced(parsed);
+    if (isShort(parsed)) return this.apply(entries, () => parsed[next++] as ParsedEntry);
+    const sliced = entries.some(({ kind }) => kind === "level") ? undefined : toSliced(parsed);
     return sliced && this.#applyInSlices(entries, sliced);
+  }
+
+  /** Decodes each command at the format level that it will be applied at, and changes nothing. */
+  #readAhead(entries: readonly Entry[]): ParsedEntry<ParsedCommand>[] | undefined {
+    const { level } = this.#rules;
+    const parsed: ParsedEntry<ParsedCommand>[] = [];
+    try {
+      for (const given of entries) {
+        const entry = given.kind === "level" ? this.#applyLevel(given) : given;
+        if (entry?.kind !== "command") continue;
+        const envelope = decodeEnvelope(entry.payload);
+        const command = this.#rules.read?.(envelope);
+        if (command === undefined) return undefined;
+        parsed.push({ envelope, command });
+      }
+      return parsed;
+    } finally {
+      if (level !== undefined && this.#rules.level !== level) this.#rules.level = level;
+    }
   }
 
   /**
@@ -495,13 +504,13 @@ function toSliced(
   return steps <= SLICED_COST_MAX && bytes <= SLICED_BYTES_MAX ? sliced : undefined;
 }
 
-/**
- * Whether an entry that raises the format level is the last of its batch and embeds no command.
- * Only then can the whole batch be decoded before it is applied, because any later command must be
- * decoded at the new level.
- */
-function isTrailingBareLevel(level: Entry, entries: readonly Entry[]): boolean {
-  return level === entries.at(-1) && decodeLevel(level.payload)?.command === undefined;
+function isShort(parsed: readonly ParsedEntry<ParsedCommand>[]): boolean {
+  let steps = 0;
+  for (const { envelope, command } of parsed) {
+    steps += command.cost() + expandedBytes(envelope.data) / BYTES_PER_STEP;
+    if (steps > SHORT_COST_MAX) return false;
+  }
+  return true;
 }
 
 const EXPIRED: Refusal = {

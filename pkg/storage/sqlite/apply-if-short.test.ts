@@ -73,18 +73,27 @@ it("ST-78 a long batch is left unapplied, and short ones give the usual results"
   expect(digest.position.index).toBe(5);
 });
 
-it("ST-78 a level entry is short only if it is last and embeds no command", () => {
+it("ST-78 a short batch that raises the format level is decoded at both levels", () => {
   const log = new Entries();
-  const [first, second] = [log.command([{ op: "put_node", id: "a" }]), log.other("noop")];
-  const level = (command?: Uint8Array): Entry => ({
-    ...second,
-    kind: "level",
-    payload: encodeLevel(2, command),
-  });
-  expect(writer.applyIfShort([first, level(first.payload)])).toBeUndefined();
-  expect(writer.applyIfShort([first, level(), log.other("noop")])).toBeUndefined();
-  expect(writer.applyIfShort([first, level()])).toHaveLength(1);
+  // A tagged value needs level 2.
+  const float = () => log.command([{ op: "put_node", id: "a", properties: { p: { $float: 1 } } }]);
+  const [before, embedded, after] = [float(), float(), float()];
+  const batch = [
+    before,
+    { ...embedded, kind: "level", payload: encodeLevel(2, embedded.payload) },
+    after,
+  ];
+  const results = writer.applyIfShort(batch);
+  expect(results).toMatchObject([{ ok: false }, { ok: true }, { ok: true }]);
+  expect(results).toEqual(open().applyBatch(batch));
   expect(writer.format).toMatchObject({ level: 2 });
+});
+
+it("ST-78 a long batch that raises the format level leaves the level unchanged", () => {
+  const entry = new Entries().command(puts(2_500));
+  const level = { ...entry, kind: "level", payload: encodeLevel(2, entry.payload) };
+  expect(writer.applyIfShort([level])).toBeUndefined();
+  expect(writer.format).toMatchObject({ level: 1 });
 });
 
 it("ST-79 slicing does not change the results of applied, refused and duplicate commands", () => {
