@@ -135,7 +135,7 @@ module.exports = {
       runtime,
       service,
       values,
-      "^pkg/(session|txn)/index",
+      "^pkg/(session|session/sql|txn)/index",
       "^pkg/transfer/database",
       "^pkg/replication/(admin/commands|errors|replicator)",
     ]),

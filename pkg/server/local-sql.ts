@@ -1,7 +1,8 @@
 import { ReplicationError } from "../replication/index.js";
 import type { Random } from "../runtime/index.js";
 import type { Service } from "../service/index.js";
-import { createStatementOf, type OpenSqlParts, openSql, type Sql } from "../session/index.js";
+import { createStatementOf } from "../session/index.js";
+import type { OpenSqlParts, Sql } from "../session/sql/index.js";
 import type { DumpOptions, SqlClient } from "../transfer/database.js";
 
 export interface LocalSqlDeps extends OpenSqlParts {
@@ -10,7 +11,7 @@ export interface LocalSqlDeps extends OpenSqlParts {
 }
 
 /**
- * The node's SQL engine, which starts on first use. Imports and exports connect to it in memory,
+ * The node's SQL engine, which is loaded on first use. Imports and exports connect to it in memory,
  * so they work without a SQL listener.
  */
 export class LocalSql {
@@ -22,7 +23,8 @@ export class LocalSql {
     this.#deps = deps;
   }
 
-  engine(): Sql {
+  async engine(): Promise<Sql> {
+    const { openSql } = await import("../session/sql/index.js");
     if (this.#isClosed) throw new ReplicationError("CLOSED", "this node has stopped");
     this.#engine ??= openSql(this.#deps);
     return this.#engine;
@@ -31,7 +33,7 @@ export class LocalSql {
   /** Opens a connection with every privilege. The caller is responsible for authorization. */
   async connect(): Promise<SqlClient> {
     const { connectInMemory } = await import("./memory-sql-client.js");
-    return connectInMemory(this.engine(), this.#deps);
+    return connectInMemory(await this.engine(), this.#deps);
   }
 
   /** Streams the store as JSON Lines, from a snapshot that satisfies the read options. */

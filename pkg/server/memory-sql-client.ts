@@ -2,7 +2,7 @@ import { Duplex } from "node:stream";
 import { POSTGRES_LIMITS, PostgresConnection } from "../frontend/postgres/index.js";
 import type { Random } from "../runtime/index.js";
 import { Authenticator } from "../service/index.js";
-import type { OpenSqlParts, Sql } from "../session/index.js";
+import type { OpenSqlParts, Sql } from "../session/sql/index.js";
 import { POSTGRES_VERSION } from "../sql/index.js";
 import type { SqlClient } from "../transfer/database.js";
 import { connectSql } from "../transfer/sql-client.js";

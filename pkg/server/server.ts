@@ -258,7 +258,8 @@ async function startSql(
   if (!config.sql.enabled) return null;
   const { replicator, service, localSql } = components;
   const ports = { clock: systemClock, timers: systemTimers, logger };
-  return listenSql(config, { replicator, service, sql: localSql.engine(), tls, ...ports });
+  const sql = await localSql.engine();
+  return listenSql(config, { replicator, service, sql, tls, ...ports });
 }
 
 /** Opens the HTTP server and the admin listener, each if it is enabled. */

@@ -16,18 +16,11 @@
  * Path of a request: a front end opens a transaction (`Queries`) or a SQL session (`openSql`). The
  * session waits for the requested log position, runs the statement on a worker thread or in time
  * slices on its own thread, returns rows in batches, and commits through the replicator.
+ *
+ * SQL sessions are exported by `sql/index.ts`, so that a node loads the SQL engine only to use it.
  */
 
 export type { Notice } from "../cypher/index.js";
-export {
-  canonicalSetting,
-  type Encoding,
-  encodingNamed,
-  PARAMETERS,
-  parseQuantity,
-  type TIMEOUTS,
-  UTF8,
-} from "../sql/index.js";
 export { createStatementOf } from "./cypher/catalog.js";
 export { type DatabaseName, databaseNamed } from "./cypher/databases.js";
 export { QueryError } from "./cypher/error.js";
@@ -47,22 +40,3 @@ export type {
 export type { QueriesParts } from "./cypher/transaction.js";
 export { QUERY_LIMITS } from "./limits.js";
 export { createQueryPool, type QueryPool } from "./query-pool.js";
-export { SQL_LIMITS } from "./sql/limits.js";
-export type { NoticeListener, SqlNotice } from "./sql/notice-feed.js";
-export type { Rows as SqlRows } from "./sql/open-results.js";
-export { type OpenSqlParts, openSql, type Sql } from "./sql/open-sql.js";
-export type {
-  SettingChange,
-  SqlAction,
-  SqlArguments,
-  SqlBatch,
-  SqlColumn,
-  SqlStatement,
-} from "./sql/protocol.js";
-export type {
-  ParsedText,
-  SqlClient,
-  SqlWarning,
-  StatementSettings,
-} from "./sql/session-context.js";
-export type { SqlSession } from "./sql/sql-session.js";

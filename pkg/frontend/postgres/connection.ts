@@ -15,7 +15,7 @@ import {
   type SqlNotice,
   type SqlRows,
   type SqlSession,
-} from "../../session/index.js";
+} from "../../session/sql/index.js";
 import type { TerminateReason } from "../../txn/index.js";
 import type { AuthenticatedClient, Effect, StartupInfo } from "./effects.js";
 import { type Frame, FrameDecoder } from "./frames.js";

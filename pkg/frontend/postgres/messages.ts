@@ -1,5 +1,5 @@
 import { Writer } from "pg-protocol/dist/buffer-writer.js";
-import { type Encoding, type SqlColumn, type SqlNotice, UTF8 } from "../../session/index.js";
+import { type Encoding, type SqlColumn, type SqlNotice, UTF8 } from "../../session/sql/index.js";
 import type { Failure } from "./failures.js";
 
 /**

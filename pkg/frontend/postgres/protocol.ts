@@ -6,7 +6,7 @@ import type {
   SqlColumn,
   SqlNotice,
   SqlStatement,
-} from "../../session/index.js";
+} from "../../session/sql/index.js";
 import { type OpenResult, perform, type Routine, send } from "./effects.js";
 import { type Failure, PostgresError, protocolViolation, toFailure } from "./failures.js";
 import type { Frame } from "./frames.js";

@@ -7,7 +7,7 @@ import {
   type StatementSettings,
   type TIMEOUTS,
   UTF8,
-} from "../../session/index.js";
+} from "../../session/sql/index.js";
 import { PostgresError } from "./failures.js";
 
 const READ_ONLY_DEFAULT = "default_transaction_read_only";

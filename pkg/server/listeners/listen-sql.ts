@@ -4,7 +4,7 @@ import type { ServerTls } from "../../frontend/socket/index.js";
 import { ReplicationError } from "../../replication/index.js";
 import { systemRandom } from "../../runtime/node/random.js";
 import type { Service } from "../../service/index.js";
-import type { OpenSqlParts, Sql } from "../../session/index.js";
+import type { OpenSqlParts, Sql } from "../../session/sql/index.js";
 
 export interface SqlListenerDeps
   extends Pick<OpenSqlParts, "replicator" | "clock" | "timers" | "logger"> {

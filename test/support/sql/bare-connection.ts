@@ -5,7 +5,7 @@ import { PostgresConnection } from "../../../pkg/frontend/postgres/connection.js
 import { POSTGRES_LIMITS, type PostgresLimits } from "../../../pkg/frontend/postgres/limits.js";
 import { systemRandom, systemTimers } from "../../../pkg/runtime/node/index.js";
 import { type AuthenticationPolicy, Authenticator } from "../../../pkg/service/index.js";
-import type { Sql } from "../../../pkg/session/index.js";
+import type { Sql } from "../../../pkg/session/sql/index.js";
 import type { SqlSessionDeps } from "../../../pkg/session/sql/session-context.js";
 import type { SqlHost } from "../../../pkg/session/sql/sql-host.js";
 import { SqlSession } from "../../../pkg/session/sql/sql-session.js";
