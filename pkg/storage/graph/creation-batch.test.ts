@@ -1,7 +1,8 @@
 import fc from "fast-check";
-import { expect, it } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
 import { openStateLog } from "../../../test/compat/formats/state-log.js";
 import { Entries } from "../../../test/contract/entries.js";
+import { closeAll, exchange, pair } from "../../../test/support/crdt.js";
 import { createMemoryStorage, openSqliteStorage } from "../../api/storage.js";
 import { NO_POSITION } from "../../base/index.js";
 import { VERSION_GUARDS } from "../apply/version-guards.js";
@@ -87,6 +88,24 @@ it("ST-84 a creation batch in SQLite has the effects and refusals of its list in
   ]);
 });
 
+it("ST-84 colliding creation batches of two regions merge like their lists", async () => {
+  onTestFinished(closeAll);
+  const merged = async (encode: typeof encodeOperations | typeof encodeCreations) => {
+    const regions = await pair();
+    for (const [at, region] of regions.entries()) {
+      await region.raise(8);
+      const edge = { op: "put_edge", id: "e", from: "both", to: `${at} 0`, type: "T", if: ABSENT };
+      const command = encode([...filler(`${at}`), node("both", { k: at }, [`L${at}`]), edge]);
+      expect(await region.run(command)).toMatchObject({ ok: true });
+    }
+    await exchange(...regions);
+    const ids = ["both", "e", "0 0", "1 255"];
+    expect(await regions[0].seen(ids)).toEqual(await regions[1].seen(ids));
+    return Promise.all(regions.map(({ storage }) => storage.digest()));
+  };
+  expect(await merged(encodeCreations)).toEqual(await merged(encodeOperations));
+});
+
 it.each([
   ["an update", { op: "put_node", id: "a" } as const],
   ["a vector", node("a", { v: Array(32).fill(0.5) })],
@@ -111,9 +130,12 @@ it.each([
   expect(decodeCommand(payload, 8).refusal?.code).toBe("INVALID");
 });
 
-it("is shown as a list in a salvage file", () => {
-  const data = JSON.parse(String(encodeCreations(filler("a"))?.data));
-  expect(VERSION_GUARDS.expand?.(data)).toEqual({ ops: filler("a") });
+it("is shown as a list in a salvage file, and replayed unchanged", () => {
+  const batch = encodeCreations(filler("a"));
+  expect(VERSION_GUARDS.expand?.(JSON.parse(String(batch?.data)))).toEqual({ ops: filler("a") });
+  const { payload } = new Entries().plain(batch);
+  const replayed = VERSION_GUARDS.rewrite(payload, ({ version }) => version + 1);
+  expect(decodeCommand(replayed, 8).operations).toEqual(filler("a"));
 });
 
 it("validates a creation like the same put with another precondition", () => {
