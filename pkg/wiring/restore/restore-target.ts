@@ -30,7 +30,7 @@ const IDENTITY = "node.json";
  */
 const RESTORE_MARKER = "a restore is under way";
 /** The same for an offline import, which began in an empty directory. */
-const IMPORT_MARKER = "an import is under way";
+const IMPORT_MARKER = "an import is in progress";
 const OPTIONAL_FILES = [HISTORY_FILE, RESTORED_FROM_FILE, ...Object.values(PENDING_RESTORE)];
 const STAGE = "restoring.tmp";
 
