@@ -1,5 +1,9 @@
 import type { LogIndex, Position } from "../../base/index.js";
-import { type DiskConditions, diskPressureReason } from "../driver/disk-conditions.js";
+import {
+  type DiskConditions,
+  diskPressureReason,
+  SPACE_AVAILABLE,
+} from "../driver/disk-conditions.js";
 import type { PendingBatch } from "./state.js";
 import { type LogTurn, note } from "./turn.js";
 
@@ -85,5 +89,5 @@ export function setDiskConditions(turn: LogTurn, obstacles: DiskConditions): voi
   const after = diskPressureReason(obstacles);
   turn.s.obstacles = obstacles;
   if (before === null && after !== null) note(turn, "writes_refused", after);
-  if (before !== null && after === null) note(turn, "writes_resumed", before);
+  if (before !== null && after === null) note(turn, "writes_resumed", SPACE_AVAILABLE);
 }

@@ -17,6 +17,7 @@ export const NEARLY_FULL =
   "the disk is nearly full: writes are refused until space is freed; reads and deletes work";
 export const FULL =
   "the disk is full: writes and deletes are refused until space is freed; reads work";
+export const SPACE_AVAILABLE = "disk space is available again";
 
 /**
  * Returns the error message if the disk is so full that even deletes are refused; otherwise null.

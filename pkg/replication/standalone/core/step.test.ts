@@ -152,7 +152,9 @@ describe("standalone core", () => {
     expect(standaloneCore.view(low.state).state).toBe("read_only");
     expect(kinds(run([propose(1)], low.state).effects)).toEqual(["persist"]);
     const back = run([{ kind: "disk", low: false }], low.state);
-    expect(back.effects).toMatchObject([{ kind: "note", event: "writes_resumed" }]);
+    expect(back.effects).toMatchObject([
+      { kind: "note", event: "writes_resumed", reason: "disk space is available again" },
+    ]);
     expect(kinds(run([propose(1)], back.state).effects)).toEqual(["persist"]);
   });
 });

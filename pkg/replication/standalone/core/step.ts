@@ -5,6 +5,7 @@ import {
   diskFullReason,
   diskPressureReason,
   FULL,
+  SPACE_AVAILABLE,
 } from "../../driver/disk-conditions.js";
 import type { Core, CoreView, Effect, Input, Proposal, Step } from "../../driver/effects.js";
 import { type Entry, encodeLevel } from "../../ports/index.js";
@@ -203,7 +204,7 @@ function withDiskConditions(state: StandaloneState, obstacles: DiskConditions): 
     effects.push({ kind: "note", event: "writes_refused", reason: after });
   }
   if (before !== null && after === null) {
-    effects.push({ kind: "note", event: "writes_resumed", reason: before });
+    effects.push({ kind: "note", event: "writes_resumed", reason: SPACE_AVAILABLE });
   }
   return { state: { ...state, obstacles }, effects };
 }
