@@ -41,7 +41,12 @@ describe("a full disk", requires("namespaces"), () => {
         const writers = new PairWriters(1);
         const writing = writers.run(server.url, 32);
         await until("writes are refused", () => writers.refused > 50);
-        expect(await stateOf(server.url)).toBe("read_only");
+        // Truncating SQLite's -wal file frees space, so writes can resume before the disk stays full.
+        let refusingSince = 0;
+        await until("the node stays read-only", async () => {
+          if ((await stateOf(server.url)) !== "read_only") refusingSince = writers.refused;
+          return writers.refused > refusingSince + 50;
+        });
         const before = writers.acknowledged.length;
         const some = writers.acknowledged.slice(0, 200);
         expect((await checkPairs(server.url, some)).missing).toEqual([]);
