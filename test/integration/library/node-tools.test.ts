@@ -30,6 +30,23 @@ function preload(source) {
   return ["--require", file];
 }
 
+/** The flags make a process list the source files that any of its threads loads. */
+function recordModules() {
+  const list = path.join(testDirectory(), "loaded");
+  const flags = preload(`
+    const inspector = new (require("node:inspector").Session)();
+    inspector.connect();
+    inspector.on("Debugger.scriptParsed", ({ params: { url } }) => {
+      if (url.startsWith("file:") && url.includes("/dist/lib/")) require("node:fs").appendFileSync(${JSON.stringify(list)}, url + "\\n");
+    });
+    inspector.post("Debugger.enable");`);
+  const loaded = () =>
+    [...new Set(readFileSync(list, "utf8").trim().split("\n"))].flatMap(
+      (url) => readFileSync(new URL(`${url}.map`), "utf8").match(/pkg\/[^"]+\.ts(?=")/g) ?? [],
+    );
+  return { flags, loaded };
+}
+
 const LIBRARY =
   /^pkg\/(api|base|config|replication|runtime|state-machine|threads|transport|wal|wiring)\//;
 /** The entry point must define its exports: `Graph`, `openGraph` and two error classes. */
@@ -43,22 +60,26 @@ const EXPORTED_NAMES = [
 it.each(["standalone", "ha_standby", "raft"] as const)(
   "a state machine in mode %s loads no part of the database, in any thread",
   async (mode) => {
-    const list = path.join(testDirectory(), "loaded");
-    const flags = preload(`
-      const inspector = new (require("node:inspector").Session)();
-      inspector.connect();
-      inspector.on("Debugger.scriptParsed", ({ params: { url } }) => {
-        if (url.startsWith("file:") && url.includes("/dist/lib/")) require("node:fs").appendFileSync(${JSON.stringify(list)}, url + "\\n");
-      });
-      inspector.post("Debugger.enable");`);
+    const { flags, loaded } = recordModules();
     expect((await runCounter(await clusterEnvironments(mode), { flags })).out).toBe("2 counted\n");
-    const sources = [...new Set(readFileSync(list, "utf8").trim().split("\n"))].flatMap(
-      (url) => readFileSync(new URL(`${url}.map`), "utf8").match(/pkg\/[^"]+\.ts(?=")/g) ?? [],
-    );
+    const sources = loaded();
     expect(sources).toContain("pkg/wal/format.ts");
     expect(sources.filter((file) => !LIBRARY.test(file)).sort()).toEqual(EXPORTED_NAMES);
   },
 );
+
+it("a graph's first write loads neither the SQL engine nor the writer's own thread", async () => {
+  const { flags, loaded } = recordModules();
+  const program = `
+    const { openGraph } = await import(${JSON.stringify(path.join(ROOT, "dist/lib/index.js"))});
+    const graph = await openGraph({ dataDir: ${JSON.stringify(testDirectory())} });
+    await graph.query("CREATE ()");
+    await graph.close();`;
+  const { code, err } = await runNode([...flags, "--input-type=module", "-e", program]);
+  expect(code, err).toBe(0);
+  expect(loaded()).toContain("pkg/session/query-worker.ts");
+  expect(loaded().filter((file) => /^pkg\/sql\/|\/writer-worker/.test(file))).toEqual([]);
+});
 
 it("ignores the messages that node --watch posts from worker threads", async () => {
   const flags = preload(
