@@ -109,16 +109,25 @@ async function subcommands(
 }
 
 describe("docs/operations/monitoring.md", () => {
+  const sources = [...files("pkg", /\.ts$/), ...files("cmd", /\.ts$/)]
+    .filter((file) => !file.endsWith(".test.ts"))
+    .map(read)
+    .join("\n");
+
   it("names only log events that the program writes", () => {
     const events = rows("docs/operations/monitoring.md")
       .filter(([level]) => level === "error" || level === "warn")
       .flatMap(([, names]) => [...(names as string).matchAll(/`(\w+)`/g)].map(([, name]) => name));
-    const sources = [...files("pkg", /\.ts$/), ...files("cmd", /\.ts$/)]
-      .filter((file) => !file.endsWith(".test.ts"))
-      .map(read)
-      .join("\n");
     expect(events.length).toBeGreaterThan(10);
     expect(events.filter((name) => !sources.includes(`"${name}"`))).toEqual([]);
+  });
+
+  it("or another page explains every warning and error that the program logs", () => {
+    const manual = files("docs", /\.md$/).map(read).join("\n");
+    const logged = [...sources.matchAll(/log\(\s*"(?:warn|error)",\s*"(\w+)"/g)];
+    expect(logged.length).toBeGreaterThan(50);
+    const names = logged.map(([, name]) => name);
+    expect(names.filter((name) => !manual.includes(`\`${name}\``))).toEqual([]);
   });
 });
 
