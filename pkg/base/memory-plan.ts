@@ -2,6 +2,8 @@ const MIB = 1024 * 1024;
 
 /** The threads and the code of a node leave a smaller budget no room for work. */
 export const MEMORY_BUDGET_BYTES_MIN = 256 * MIB;
+/** Large work waits for a collection if it could take the process above this share of the budget. */
+export const ROOM_UP_TO = 7 / 8;
 
 /**
  * The division of a node's memory budget. The limits overlap, so that one kind of work can use what

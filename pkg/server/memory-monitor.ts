@@ -1,3 +1,4 @@
+import { ROOM_UP_TO } from "../base/memory-plan.js";
 import type { Cancel, Clock, Timers } from "../runtime/index.js";
 
 const INTERVAL_MS = 100;
@@ -5,8 +6,6 @@ const INTERVAL_MS = 100;
 const COLLECT_ABOVE = 5 / 8;
 /** The growth since the last collection, as a share of the budget, that is worth another one. */
 const GROWTH_MIN = 1 / 16;
-/** Large work starts only after a collection if it could take the process above this share. */
-const ROOM_UP_TO = 7 / 8;
 /** The node is under pressure if a collection leaves it above this share. */
 const PRESSURE_ABOVE = 15 / 16;
 /** Collections take at most this share of the time, except those that large work waits for. */

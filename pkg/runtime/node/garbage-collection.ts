@@ -6,7 +6,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { BroadcastChannel } from "node:worker_threads";
-import { processMemoryPlan } from "./process-memory.js";
+import { ROOM_UP_TO } from "../../base/memory-plan.js";
+import { anonymousBytes, processMemoryPlan } from "./process-memory.js";
 
 const CHANNEL = "nornic-replication:garbage-collection";
 const ARENA_BYTES = 64 * 1024 * 1024;
@@ -35,7 +36,12 @@ function pinEndOfArena(): void {
   pinned[0] = blocks.at(-1) as Buffer;
 }
 
+/** When this thread last began to collect. */
+let collectedNs = 0n;
+
 function collectThisThread(): void {
+  collectedNs = process.hrtime.bigint();
+  if (gc === undefined) setFlagsFromString("--expose-gc");
   gc ??= runInNewContext("gc") as NonNullable<typeof gc>;
   pinEndOfArena();
   gc();
@@ -43,16 +49,14 @@ function collectThisThread(): void {
   gc({ type: "minor" });
 }
 
-/** Makes the calling worker thread take part in the collections of `collectAllThreads`. */
+/** Makes the calling thread take part in the collections that other threads start. */
 export function collectOnRequest(): void {
   if (processMemoryPlan() === undefined) return;
   const channel = new BroadcastChannel(CHANNEL);
-  let collectedNs = 0n;
   channel.onmessage = (event) => {
     const { sentNs, active } = (event as { readonly data: Request }).data;
     // Requests accumulate while the thread is busy.
     if (sentNs < collectedNs) return;
-    collectedNs = process.hrtime.bigint();
     Atomics.add(active, 0, 1);
     collectThisThread();
     Atomics.sub(active, 0, 1);
@@ -60,19 +64,37 @@ export function collectOnRequest(): void {
   channel.unref();
 }
 
-/**
- * Collects in this thread and in every worker that is not busy. It changes a flag of V8, so use it
- * only in a process that this package owns.
- */
-export async function collectAllThreads(): Promise<void> {
-  if (gc === undefined) setFlagsFromString("--expose-gc");
+/** Asks the other threads to collect, and collects in this one. */
+function startCollection(): Request["active"] {
   const active = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
   const channel = new BroadcastChannel(CHANNEL);
   channel.postMessage({ sentNs: process.hrtime.bigint(), active } satisfies Request);
   channel.close();
   collectThisThread();
+  return active;
+}
+
+/**
+ * Collects in this thread and in every other that is not busy. It changes a flag of V8, so use it
+ * only in a process that this package owns.
+ */
+export async function collectAllThreads(): Promise<void> {
+  const active = startCollection();
   for (let polls = 0; polls < POLLS_MAX; polls += 1) {
     await sleep(POLL_MS);
     if (Atomics.load(active, 0) === 0) return;
   }
+}
+
+/**
+ * Starts a collection if growing by this much would take the process close to its memory budget.
+ * Call it between the stages of a long task, during which the thread cannot answer requests.
+ * @returns whether it collected
+ */
+export function collectIfTight(growthBytes: number): boolean {
+  const plan = processMemoryPlan();
+  const isTight =
+    plan !== undefined && anonymousBytes() + growthBytes > ROOM_UP_TO * plan.budgetBytes;
+  if (isTight) startCollection();
+  return isTight;
 }

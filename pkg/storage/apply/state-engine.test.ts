@@ -7,6 +7,7 @@ import { termOfNewHistory, toLogIndex, toTerm } from "../../base/index.js";
 import { checkBookmark } from "../graph/queries.js";
 import { createMemoryStorage } from "../memory/memory-storage.js";
 import { openSqliteStorage } from "../open-sqlite-storage.js";
+import { StateEngine } from "./state-engine.js";
 
 const uuidAt = (ms: number) => {
   const hex = ms.toString(16).padStart(12, "0");
@@ -96,4 +97,22 @@ test.each([
     expect(await snapshot.histories(at(6, term))).toEqual(await storage.histories?.(at(6, term)));
   }
   await storage.close();
+});
+
+test("reports the stages of a large command, so that their garbage can be collected", () => {
+  const stages: string[] = [];
+  const rules = {
+    counts: {},
+    prepare: ({ data }) => {
+      stages.push("prepare");
+      const commit = () => stages.push("commit");
+      return { outcome: { ok: true, value: null }, effects: `[${Buffer.from(data)}]`, commit };
+    },
+  };
+  const rows = { appendApplied: () => stages.push("history"), appliedRow: () => undefined };
+  const [engine, log] = [new StateEngine(rules, rows, 10), new Entries()];
+  engine.onLargeStage = (bytes) => stages.push(`${bytes >> 20} MiB`);
+  const put = (t: string) => log.command([{ op: "put_node", id: "n", properties: { t } }]);
+  engine.apply([put("x".repeat(5 << 20)), put("small")]);
+  expect(stages.join()).toBe("5 MiB,prepare,5 MiB,commit,5 MiB,history,prepare,commit");
 });

@@ -197,6 +197,7 @@ const ROW_COMMANDS_MIN = 16;
  * in the middle of a batch.
  */
 const ROW_CHARS_MAX = 4 * 1024 * 1024;
+const LARGE_COMMAND_BYTES = 4 * 1024 * 1024;
 
 /**
  * The apply loop shared by all state machines. It enforces log order, deduplicates requests,
@@ -212,6 +213,8 @@ export class StateEngine<Rules extends StateRules = StateRules> {
   #histories: readonly NewHistory[] = [];
   #forks: readonly ForkedTerm[] = [];
   #pending = new RowBuilder();
+  /** Called between the stages of a large command, each of which leaves copies of it as garbage. */
+  onLargeStage: ((bytes: number) => void) | undefined;
 
   /** @param seed - hash seed of the idempotency cache */
   constructor(rules: Rules, rows: AppliedRows, rememberedRequestsMax: number, seed?: number) {
@@ -427,7 +430,8 @@ export class StateEngine<Rules extends StateRules = StateRules> {
         return { index, replayed: false, ok: false, ...EXPIRED };
       }
     }
-    const { refusal } = envelope;
+    const { refusal, data } = envelope;
+    this.#endStage(data.length);
     const prepared = refusal === undefined ? command.prepare(index) : refusedCommand(refusal);
     const { outcome, effects } = prepared;
     // Flush the buffer first if it would grow too large: one command's JSON alone can approach
@@ -437,12 +441,18 @@ export class StateEngine<Rules extends StateRules = StateRules> {
     const hasChecksum = outcome.ok && requestId !== "" && isFeatureEnabled("requestSums", level);
     const request = hasChecksum ? requestChecksum(envelope) : undefined;
     this.#pending.add(envelope, index, storedOutcomeJson(prepared, request), effects);
+    this.#endStage(effects.length);
     if (outcome.ok) prepared.commit(this.#digest);
+    this.#endStage(effects.length);
     if (this.#pending.chars > ROW_CHARS_MAX) this.flushRow();
     this.#requests.advance(index, timestampMs);
     if (requestId !== "") this.#requests.add(requestId, index);
     if (outcome.ok) return { index, replayed: false, ok: true, value: outcome.value };
     return { index, replayed: false, ok: false, code: outcome.code, message: outcome.message };
+  }
+
+  #endStage(bytes: number): void {
+    if (bytes >= LARGE_COMMAND_BYTES) this.onLargeStage?.(bytes);
   }
 
   /** Looks a request id up in the idempotency cache, as the next log entry would. */

@@ -13,6 +13,7 @@ import {
   StateMachineError,
 } from "../../replication/ports/index.js";
 import type { Cancel, Timers } from "../../runtime/index.js";
+import { collectIfTight } from "../../runtime/node/garbage-collection.js";
 import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.js";
 import { drivenByLogError } from "../apply/offline-writes.js";
 import type { Slices } from "../apply/slices.js";
@@ -48,6 +49,7 @@ import {
   writeState,
 } from "./schema.js";
 import { isStorageFull, toStateMachineError } from "./sqlite-error.js";
+import { trimAllocator } from "./trim-allocator.js";
 
 export interface WriterOptions<Rules extends StateRules> extends CheckpointOptions {
   readonly model: SqliteModel<Rules>;
@@ -74,6 +76,8 @@ const SYNC_INTERVAL_MS = 1_000;
  * deduplicate retries. Older rows are pruned once the excess is above this fraction of that number.
  */
 const PRUNE_FRACTION = 0.05;
+/** The copies that the writer makes of a large value, in JavaScript and in SQLite. */
+const COMMAND_COPIES = 10;
 
 /**
  * Opens the writer. On corruption, tries a local repair and retries once.
@@ -146,6 +150,7 @@ export class SqliteWriter<Rules extends StateRules> {
       const { rules } = this.#store;
       const seed = this.#connection.prepare("SELECT random() & 4294967295").pluck().get() as number;
       this.#engine = new StateEngine(rules, this.#rows, identity.rememberedRequestsMax, seed);
+      this.#engine.onLargeStage = freeGarbage;
       this.#beginTransaction = this.#connection.prepare("BEGIN IMMEDIATE");
       this.#commit = this.#connection.prepare("COMMIT");
       this.#checkpointer = new Checkpointer(this.#connection, options, (error) => {
@@ -625,6 +630,10 @@ export class SqliteWriter<Rules extends StateRules> {
     const pageSize = this.#connection.pragma("page_size", { simple: true }) as number;
     this.#connection.pragma(`max_page_count = ${Math.floor(sizeBytesMax / pageSize)}`);
   }
+}
+
+function freeGarbage(commandBytes: number): void {
+  if (collectIfTight(COMMAND_COPIES * commandBytes)) trimAllocator();
 }
 
 function isCorruptionError(error: unknown): error is StateMachineError {
