@@ -25,3 +25,24 @@ it("the page cache is large only while large entries arrive", async () => {
   expect(kib()).toBe(WRITE_CACHE_KIB);
   expect(changes).toEqual([true, false]);
 });
+
+it("in a large store, the cache and the commit interval grow with the transaction", async () => {
+  const connection = new Database(":memory:");
+  connection.exec("CREATE TABLE t AS SELECT zeroblob(288 << 20)");
+  const time = new VirtualTime();
+  const cache = new BulkCache(connection, time, () => {});
+  const afterBatch = (bytes: number) => {
+    cache.onBatch([{ payload: new Uint8Array(bytes) } as Entry]);
+    const kib = -(connection.pragma("cache_size", { simple: true }) as number);
+    return [kib >> 10, Math.round(cache.commitIntervalMs / 100) / 10];
+  };
+  expect(afterBatch(400_000)).toEqual([48, 1]);
+  cache.onCommit();
+  expect(afterBatch(400_000)).toEqual([48, 1]);
+  expect(afterBatch(400_000)).toEqual([76, 1.6]);
+  expect(afterBatch(4_000_000)).toEqual([96, 2]);
+  await time.advance(4_000);
+  cache.onCommit();
+  expect(afterBatch(400_000)).toEqual([48, 1]);
+  connection.close();
+});

@@ -7,22 +7,21 @@ import type { Cancel, Timers } from "../../runtime/index.js";
 import { processMemoryPlan } from "../../runtime/node/process-memory.js";
 import { type Connection, WRITE_CACHE_KIB } from "./connection.js";
 
+const MIB = 1024 * 1024;
 const BULK_ENTRY_BYTES = 32 * 1024;
-/** Reads are not delayed by this interval, because they force a commit. */
-export const BULK_COMMIT_INTERVAL_MS = 1_000;
-const BULK_CACHE_KIB = 48 * 1024;
+const CACHE_BYTES_MIN = 48 * MIB;
+const CACHE_BYTES_MAX = 384 * MIB;
+/** The indexes that a load changes at random are at most about this share of the store. */
+const INDEX_SHARE = 1 / 3;
+/** A relationship of 80 bytes changes two such pages. */
+const PAGE_BYTES_PER_ENTRY_BYTE = 100;
+/** At the smallest cache. Reads are not delayed by this interval, because they force a commit. */
+const COMMIT_INTERVAL_MS = 1_000;
 /** The cache shrinks after this time without a large entry. */
 const QUIET_MS = 3_000;
 
 export function hasBulkEntry(entries: readonly Entry[]): boolean {
   return entries.some(({ payload }) => payload.length >= BULK_ENTRY_BYTES);
-}
-
-function bulkCacheKib(): number {
-  return Math.min(
-    BULK_CACHE_KIB,
-    Math.floor((processMemoryPlan()?.bulkCacheBytes ?? Infinity) / 1024),
-  );
 }
 
 /** Enlarges the writer's page cache for the duration of a bulk load. */
@@ -31,6 +30,8 @@ export class BulkCache {
   readonly #timers: Pick<Timers, "after"> | undefined;
   readonly #onChange: (isLoading: boolean) => void;
   #cancelShrink: Cancel | undefined;
+  #cacheBytes = 0;
+  #transactionBytes = 0;
 
   /** @param timers - without them each batch is committed, and the cache keeps its size */
   constructor(
@@ -43,23 +44,47 @@ export class BulkCache {
     this.#timers = timers;
   }
 
+  /** How long a transaction with large entries may last. It grows with the cache. */
+  get commitIntervalMs(): number {
+    return COMMIT_INTERVAL_MS * Math.max(1, this.#cacheBytes / CACHE_BYTES_MIN);
+  }
+
   onBatch(entries: readonly Entry[]): void {
     if (this.#timers === undefined || !hasBulkEntry(entries)) return;
-    if (this.#cancelShrink === undefined) this.#resize(true);
+    if (this.#cancelShrink === undefined) this.#onChange(true);
     else this.#cancelShrink();
+    for (const { payload } of entries) this.#transactionBytes += payload.length;
+    this.#grow();
     this.#cancelShrink = this.#timers.after(QUIET_MS, () => {
       this.#cancelShrink = undefined;
-      this.#resize(false);
+      this.#cacheBytes = 0;
+      this.#onChange(false);
+      this.#connection.exec(`PRAGMA cache_size = -${WRITE_CACHE_KIB}`);
     });
+  }
+
+  onCommit(): void {
+    this.#transactionBytes = 0;
   }
 
   close(): void {
     this.#cancelShrink?.();
   }
 
-  #resize(isLoading: boolean): void {
-    const kib = isLoading ? bulkCacheKib() : WRITE_CACHE_KIB;
-    this.#onChange(isLoading);
-    this.#connection.exec(`PRAGMA cache_size = -${kib}`);
+  /** Makes room for the pages that the open transaction may change. */
+  #grow(): void {
+    const pragma = (name: string) => this.#connection.pragma(name, { simple: true }) as number;
+    const changedBytes = Math.min(
+      PAGE_BYTES_PER_ENTRY_BYTE * this.#transactionBytes,
+      INDEX_SHARE * pragma("page_count") * pragma("page_size"),
+    );
+    const bytes = Math.min(
+      Math.max(changedBytes, CACHE_BYTES_MIN),
+      processMemoryPlan()?.bulkCacheBytes ?? Infinity,
+      CACHE_BYTES_MAX,
+    );
+    if (bytes <= this.#cacheBytes) return;
+    this.#cacheBytes = bytes;
+    this.#connection.exec(`PRAGMA cache_size = -${Math.floor(bytes / 1024)}`);
   }
 }

@@ -28,7 +28,7 @@ import {
 import { changesFloor } from "../graph/queries.js";
 import { isSqliteCorruption } from "../integrity/corruption.js";
 import { areRowsValid, SqliteRows } from "./applied-rows.js";
-import { BULK_COMMIT_INTERVAL_MS, BulkCache, hasBulkEntry } from "./bulk-writes.js";
+import { BulkCache, hasBulkEntry } from "./bulk-writes.js";
 import { Checkpointer, type CheckpointOptions } from "./checkpointer.js";
 import { type Connection, closeWithoutCheckpoint } from "./connection.js";
 import { checkExpectedDigest } from "./integrity/repair.js";
@@ -286,7 +286,7 @@ export class SqliteWriter<Rules extends StateRules> {
       this.#uncommitted >= COMMIT_ENTRIES_MAX;
     if (timers === undefined || isDue) this.commit();
     else {
-      const delayMs = hasBulkEntry(entries) ? BULK_COMMIT_INTERVAL_MS : COMMIT_INTERVAL_MS;
+      const delayMs = hasBulkEntry(entries) ? this.#bulkCache.commitIntervalMs : COMMIT_INTERVAL_MS;
       this.#cancelCommit ??= timers.after(delayMs, () => this.#onCommitDue());
     }
     return results;
@@ -341,6 +341,7 @@ export class SqliteWriter<Rules extends StateRules> {
     });
     this.#committed = this.applied;
     this.#uncommitted = 0;
+    this.#bulkCache.onCommit();
     logRepaired(this.#options.logger, this.#store.takeRepaired?.() ?? []);
     this.#checkpointer.runIfDue();
     this.#cancelSync ??= this.#options.timers?.after(SYNC_INTERVAL_MS, () => this.#onSyncDue());
