@@ -9,7 +9,7 @@ import { type BatchedStep, compileSegment } from "./batches/segment.js";
 import type { Compiler, CursorFactory, Evaluate, Live, Test } from "./compiler.js";
 import { argument, type Operator, ROW, type Signal } from "./cursor.js";
 import { compileExpression } from "./expressions/expressions.js";
-import { comparedProperties, withPackedVectors } from "./expressions/vectors.js";
+import { comparedProperties, isCompared, withPackedVectors } from "./expressions/vectors.js";
 import { compileAggregation } from "./operators/aggregation.js";
 import { compileApply } from "./operators/apply.js";
 import { compileCountStore } from "./operators/count-store.js";
@@ -137,6 +137,7 @@ export function compilePlan(
       const known = columns.findIndex((column) => column.entity === entity && column.name === name);
       return known >= 0 ? known : columns.push({ entity, name }) - 1;
     },
+    isComparedVector: (expression) => isCompared(expression, compared),
     local: <T>(create: (run: ExecutionState) => T) => {
       const at = locals++;
       return (run: ExecutionState): T => {

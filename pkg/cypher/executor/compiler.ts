@@ -35,6 +35,8 @@ export interface Compiler {
   pipeline(pipeline: Pipeline, afterEach?: Operator): CursorFactory;
   /** The index of a property for `GraphView.property`. */
   column(entity: EntityKind, name: string): number;
+  /** Whether the expression is a property that the plan passes to a similarity function. */
+  isComparedVector(expression: Expr): boolean;
   /** State that is created at its first use in each execution. */
   local<T>(create: (run: ExecutionState) => T): (run: ExecutionState) => T;
 }

@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { seededRandom } from "../../../test/support/index.js";
 import {
   allRows,
@@ -11,6 +11,7 @@ import {
   referenceSearch,
 } from "../../../test/support/vector-model.js";
 import type { JsonObject, JsonValue } from "../../base/index.js";
+import { KeyedNodes } from "../../storage/sqlite/graph/keyed-records.js";
 
 let db: QueryFixture;
 beforeEach(async () => {
@@ -184,3 +185,23 @@ it("a batch of 1,000 embeddings of 1,536 numbers is stored", async () => {
     "CALL db.index.vector.queryNodes('i', 1, $v) YIELD node, score RETURN node.at, node.v, score";
   expect(await db.rows(search, { v: rows[617]!.v })).toEqual([[617, rows[617]!.v, 1]]);
 }, 60_000);
+
+it("a guarded search without an index builds no list of a cached vector", async () => {
+  const random = seededRandom("guarded");
+  const vectors = Array.from({ length: 300 }, () => randomVector(random, 200));
+  await db.rows("UNWIND $vectors AS v CREATE (:A {v: v})", { vectors });
+  await db.rows("CREATE (:A), (:A {v: [1.0]})");
+  const search = (guard: string) =>
+    db.rows(
+      `MATCH (n:A) WHERE ${guard} WITH vector.similarity.cosine(n.v, $query) AS score
+       ORDER BY score DESC LIMIT 5 RETURN score`,
+      { query: vectors[0] },
+    );
+  const expected = await search("size([x IN n.v | x]) = 200");
+  await search("size(n.v) = 200");
+  const reads = vi.spyOn(KeyedNodes.prototype, "record");
+  onTestFinished(() => reads.mockRestore());
+  expect(await search("n.v IS NOT NULL AND size(n.v) = 200")).toEqual(expected);
+  // The node without the property is left to the ordinary evaluation.
+  expect(reads.mock.calls.filter(([key]) => key <= vectors.length)).toEqual([]);
+});

@@ -39,7 +39,8 @@ export function compileKernel(expression: Expr, scope: Scope): Kernel | undefine
     case "variable":
       return expression.holds === "value" ? compileStoredKernel(expression, scope) : undefined;
     case "property":
-      return property(expression, scope);
+      // Row by row, the guards of a similarity read the packed vector and build no list.
+      return scope.c.isComparedVector(expression) ? undefined : property(expression, scope);
     case "has-labels":
       return hasLabels(expression, scope);
     case "disjoint": {

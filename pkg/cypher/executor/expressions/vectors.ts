@@ -58,6 +58,11 @@ export function comparedProperties(plan: Pipeline): ReadonlySet<string> {
   return names;
 }
 
+export function isCompared(expression: Expr, compared: ReadonlySet<string>): boolean {
+  const stored = storedVectorOf(expression);
+  return stored !== undefined && compared.has(nameOf(stored));
+}
+
 /**
  * Speeds up a similarity, and the `IS NULL` and `size()` with which applications guard it.
  * @param compared - the plan's `comparedProperties`
