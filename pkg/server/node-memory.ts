@@ -2,7 +2,7 @@ import { ledgerBytes, type MemoryPlan } from "../base/index.js";
 import { MEMORY_BUDGET_BYTES_MIN, planMemory } from "../base/memory-plan.js";
 import type { Config } from "../config/index.js";
 import type { Clock, Logger, Metrics, Timers } from "../runtime/index.js";
-import { collectAllThreads } from "../runtime/node/garbage-collection.js";
+import { collectAllThreads, collectOnRequest } from "../runtime/node/garbage-collection.js";
 import { anonymousBytes, containerLimitBytes } from "../runtime/node/process-memory.js";
 import { areTemporaryFilesInMemory } from "../runtime/node/temporary-files.js";
 import { SERVICE_LIMITS, type ServiceLimits } from "../service/limits.js";
@@ -87,7 +87,8 @@ export class NodeMemory {
     this.serviceLimits = {
       bytesInFlightMax: Math.min(bytesInFlight, SERVICE_LIMITS.bytesInFlightMax),
     };
-    if (ownsProcess)
+    if (ownsProcess) {
+      collectOnRequest();
       this.#monitor = new MemoryMonitor({
         budgetBytes: plan.budgetBytes,
         clock,
@@ -96,6 +97,7 @@ export class NodeMemory {
         collect: () => collectAllThreads().then(trimAllocator),
         onPressure: (isOn) => this.#onPressure(isOn),
       });
+    }
     this.requests = new RequestMemory({
       plan,
       budget: openRequestBudget(this.budgets, plan),

@@ -4,7 +4,6 @@ import { type Config, formatHostPort } from "../config/index.js";
 import type { HttpTls } from "../frontend/http/index.js";
 import type { ListenerDeps } from "../frontend/http/listener.js";
 import { type Logger, type Network, noMetrics } from "../runtime/index.js";
-import { collectOnRequest } from "../runtime/node/garbage-collection.js";
 import { setProcessMemoryPlan } from "../runtime/node/process-memory.js";
 import { systemRandom } from "../runtime/node/random.js";
 import { systemClock, systemTimers } from "../runtime/node/time.js";
@@ -65,10 +64,7 @@ export async function startServer(
   let adminUrl: string | null = null;
   const { ownsProcess = false } = options;
   const plan = memoryPlanOf(loaded, ownsProcess, parent);
-  if (plan !== undefined && ownsProcess) {
-    setProcessMemoryPlan(plan);
-    collectOnRequest();
-  }
+  if (plan !== undefined && ownsProcess) setProcessMemoryPlan(plan);
   const node = await prepareNode(loaded, {
     logger: parent,
     labelsLog: !options.isEmbedded,
