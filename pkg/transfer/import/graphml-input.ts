@@ -24,7 +24,7 @@ import type { ImportRun } from "./import-run.js";
 export const TYPE_ATTRIBUTE = "nornic:type";
 
 export const declaredXmlEncoding = (start: string): string | undefined =>
-  /^<\?xml[^>]*\sencoding\s*=\s*["'](?!utf-?16)([\w-]+)/i.exec(start)?.[1];
+  /^<\?xml[^>]*\sencoding\s*=\s*["'](?!utf-?16)([\w-]+)[^\w-]/i.exec(start)?.[1];
 
 export class GraphmlInput implements GraphInput {
   readonly kinds = ENTITY_KINDS;

@@ -42,7 +42,9 @@ export function declaredSqlEncoding(start: string): string | undefined {
       "it is an archive of pg_dump",
       "convert it with pg_restore -f FILE.sql",
     );
-  const name = CLIENT_ENCODING.exec(start)?.[1]?.toUpperCase().replace(/[_-]/g, "");
+  // The last word may be cut off, and LATIN1 is the start of LATIN10.
+  const words = start.replace(/(?<![\w-])[\w-]+$/, "");
+  const name = CLIENT_ENCODING.exec(words)?.[1]?.toUpperCase().replace(/[_-]/g, "");
   return name && (ENCODINGS[name] ?? name.replace(/^WIN(DOWS)?(?=\d)/, "windows-"));
 }
 

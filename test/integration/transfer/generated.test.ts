@@ -207,7 +207,8 @@ it.each(["jsonl", "graphml", "cypher", "sql"])(
     await node.clear();
     const random = seededRandom(1);
     for (let length = 0; length < whole.length; length += 1) {
-      if (length > 3 && whole[length - 1] !== 0x0a && random.below(400) >= SEEDS.length) continue;
+      // The first bytes declare the format and the encoding.
+      if (length > 70 && whole[length - 1] !== 0x0a && random.below(400) >= SEEDS.length) continue;
       expect(
         await node.import(name, { [name]: whole.subarray(0, length) }),
         `${length} bytes`,
