@@ -52,17 +52,17 @@ export class Compactor {
   }
 
   /**
-   * Frees space on a nearly full disk by dropping all applied entries, including the trailing ones
-   * kept for lagging followers, which then need a snapshot. Never rejects.
+   * Frees space on a nearly full disk by dropping all applied entries up to `upToMax`, including
+   * the trailing ones kept for lagging followers, which then need a snapshot. Never rejects.
    */
-  async freeDiskSpace(): Promise<void> {
+  async freeDiskSpace(upToMax: LogIndex): Promise<void> {
     const { log, stateMachine, logger } = this.#deps;
     if (this.#waiting > 0 || this.#ended || log.sizeBytes < RECLAIM_LOG_BYTES_MIN) return;
     try {
       await this.#serialized(async () => {
         await stateMachine.flush();
         await log.beginSegment?.();
-        await this.#compact(1, 0);
+        await this.#compact(1, 0, upToMax);
       });
     } catch (error) {
       logger.log("warn", "compaction_failed", `Log compaction failed: ${String(error)}`);
@@ -99,11 +99,12 @@ export class Compactor {
   async #compact(
     entriesMin: number,
     trailingEntries = this.#deps.limits.trailingEntries,
+    upToMax = Number.POSITIVE_INFINITY,
   ): Promise<void> {
     const { log, stateMachine } = this.#deps;
     await this.#deps.detectRollback();
     const durable = await stateMachine.durablePosition();
-    const upTo = durable.index - trailingEntries;
+    const upTo = Math.min(durable.index - trailingEntries, upToMax);
     if (upTo - log.firstIndex < entriesMin) return;
     const released = this.#deps.compactable?.(upTo as LogIndex) ?? upTo;
     if (released < log.firstIndex) return;

@@ -648,17 +648,17 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   }
 
   /**
-   * Compacts the log. A leader with a full disk does not compact, because followers may still need
-   * its entries.
+   * Compacts the log. A leader with a full disk drops only entries that every peer has, because it
+   * may lack the space to create a snapshot for a peer.
    */
   async #reclaimSpace(): Promise<void> {
-    const { identity, stateMachine } = this.#deps;
+    const { log, mode, stateMachine } = this.#deps;
     if (this.#lastView.state !== "read_only") {
       await this.#compactor.compactIfDue();
       return;
     }
-    if (identity.mode === "standalone" || !this.#lastView.isLeader) {
-      await this.#compactor.freeDiskSpace();
+    if (!this.#lastView.isLeader || mode.health().peers.every(({ lag }) => lag === 0)) {
+      await this.#compactor.freeDiskSpace(log.last.index);
     }
     try {
       this.#reusableBytes = (await stateMachine.reusableBytes?.()) ?? 0;
