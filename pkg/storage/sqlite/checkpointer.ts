@@ -32,8 +32,11 @@ const WAL_PAGES_MAX = 262_144;
  * reserve.
  */
 const LOW_SPACE_BYTES = 256 * 1024 * 1024;
-/** Retry interval of a truncation that a reader or a lack of space prevented. */
-const TRUNCATE_RETRY_MS = 1_000;
+/**
+ * Delay before a small -wal file is truncated while space is low, and before a truncation that a
+ * reader or a lack of space prevented is retried.
+ */
+const TRUNCATE_DELAY_MS = 1_000;
 /** How long `close` waits for other processes that are reading the file. */
 const CLOSE_BUSY_TIMEOUT_MS = 1_000;
 /** Free space that a checkpoint must leave, so that the node can still start. */
@@ -46,7 +49,7 @@ export class Checkpointer {
   readonly #onFailure: (error: unknown) => void;
   readonly #walStatus;
   #isLowOnSpace: boolean;
-  #cancelRetry: Cancel | undefined;
+  #cancelTruncate: Cancel | undefined;
 
   /** @param onFailure - receives the error of a checkpoint that ran in the background */
   constructor(
@@ -72,6 +75,7 @@ export class Checkpointer {
       const now = this.#walStatus.get() as { readonly log: number; readonly checkpointed: number };
       if (this.#isLowOnSpace) {
         if (now.log >= WAL_PAGES_SMALL) this.#truncate();
+        else if (now.log > 0) this.#truncateLater();
         return;
       }
       if (now.log < WAL_PAGES_TARGET) return;
@@ -110,8 +114,8 @@ export class Checkpointer {
   }
 
   close(): void {
-    this.#cancelRetry?.();
-    this.#cancelRetry = undefined;
+    this.#cancelTruncate?.();
+    this.#cancelTruncate = undefined;
   }
 
   /** A full disk is not an error for a checkpoint: committed data stays in the -wal file. */
@@ -126,15 +130,17 @@ export class Checkpointer {
     }
   }
 
-  /**
-   * Returns the space of the -wal file to the file system, without waiting for readers. A timer
-   * retries, because no further commit may come while the node refuses writes.
-   */
+  /** Returns the space of the -wal file to the file system, without waiting for readers. */
   #truncate(): void {
     this.close();
     const isPossible = !this.#connection.inTransaction && this.#hasSpaceForCheckpoint();
-    if (isPossible && this.#tryTruncate(0)) return;
-    this.#cancelRetry = this.#options.timers?.after(TRUNCATE_RETRY_MS, () => {
+    if (!isPossible || !this.#tryTruncate(0)) this.#truncateLater();
+  }
+
+  /** Uses a timer, because no further commit may come while the node refuses writes. */
+  #truncateLater(): void {
+    this.#cancelTruncate ??= this.#options.timers?.after(TRUNCATE_DELAY_MS, () => {
+      this.#cancelTruncate = undefined;
       try {
         if (this.#isLowOnSpace) this.#tolerateFullDisk(() => this.#truncate());
       } catch (error) {

@@ -69,6 +69,14 @@ describe("DR-12 a store on a nearly full disk", requires("namespaces"), () => {
     expect(walMib()).toBe(0);
   });
 
+  it("truncates a small -wal file, whose space may be all that new writes lack", async () => {
+    const { time, logOf, apply, walMib } = await storeOn(64);
+    await apply(logOf(4));
+    expect(walMib()).toBeGreaterThan(4);
+    await time.advance(1_000);
+    expect(walMib()).toBe(0);
+  });
+
   it("postpones a scrub that would let the -wal file fill the disk", async () => {
     const { time, storage, logOf, apply } = await storeOn(64);
     const log = logOf(36);
