@@ -309,6 +309,38 @@ describe("links", () => {
     expect(new Set(gaps.slice(6).map(Math.floor)).size).toBeGreaterThan(2);
   });
 
+  it.each([
+    ["id and address", { id: id("b"), address: "b:7688" }],
+    ["address", { address: "b:7688" }],
+  ])("TR-54 redials a peer known by %s as soon as it connects", async (_, target) => {
+    const a = sim.node("a", { limits: { backoffMinMs: 60_000, backoffMaxMs: 60_000 } });
+    await sim.run(a.listen(echo));
+    const peer = a.connect(target);
+    await sim.time.advance(10_000);
+    const b = sim.node("b");
+    await sim.run(b.listen(echo));
+    await sim.time.advance(1_000);
+    expect(peer.isConnected()).toBe(false);
+    b.connect({ address: "a:7688" });
+    await sim.time.advance(200);
+    expect(peer.isConnected()).toBe(true);
+  });
+
+  it("TR-54 keeps the backoff for other peers, and for a peer that refused the handshake", async () => {
+    const a = sim.node("a", { limits: { backoffMinMs: 60_000, backoffMaxMs: 60_000 } });
+    const b = sim.node("b");
+    await sim.run(Promise.all([a.listen(echo), b.listen(echo)]));
+    a.connect({ id: id("c"), address: "c:7688" });
+    await sim.run(sim.node("d", { clusterId: "other" }).listen(echo));
+    a.connect({ address: "d:7688" });
+    await sim.time.advance(10_000);
+    const before = sim.dials.length;
+    const peer = b.connect({ address: "a:7688" });
+    await sim.time.advance(1_000);
+    expect(peer.isConnected()).toBe(true);
+    expect(sim.dials.length - before).toBe(2);
+  });
+
   it("TR-53 marks a call as unsent only if it cannot have arrived", async () => {
     const isUnsent = (call: Promise<unknown>) =>
       sim.run(

@@ -1,3 +1,4 @@
+import type { NodeId } from "../../base/index.js";
 import { type RequestHandler, TransportError } from "../../replication/ports/index.js";
 import type { Cancel, Listener, Stream } from "../../runtime/index.js";
 import { hostOf } from "./address.js";
@@ -14,6 +15,7 @@ import { Link } from "./link.js";
 export class Acceptor {
   readonly #context: TransportContext;
   readonly #handler: RequestHandler;
+  readonly #onPeer: (peer: NodeId) => void;
   #listener: Listener | undefined;
   readonly #links = new Set<Link>();
   readonly #linksOf = new Map<string, number>();
@@ -22,9 +24,11 @@ export class Acceptor {
   #cancelFailureReset: Cancel | undefined;
   #closed = false;
 
-  constructor(context: TransportContext, handler: RequestHandler) {
+  /** @param onPeer - called for each completed handshake */
+  constructor(context: TransportContext, handler: RequestHandler, onPeer: (peer: NodeId) => void) {
     this.#context = context;
     this.#handler = handler;
+    this.#onPeer = onPeer;
   }
 
   /**
@@ -93,6 +97,7 @@ export class Acceptor {
         new Inbound(this.#context, link, this.#handler).serve(undefined, session.legacy);
       } else {
         new Inbound(this.#context, link, this.#handler, session).serve(session.macs);
+        this.#onPeer(session.peer);
       }
     } catch (error) {
       const { details } = error as TransportError;

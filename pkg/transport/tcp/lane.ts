@@ -199,10 +199,24 @@ export class Lane {
     this.#failures += 1;
     const half = Math.max(1, Math.floor(ceiling / 2));
     const delayMs = ceiling - half + this.#context.options.random.below(half + 1);
-    this.#retry = this.#context.options.timers.after(delayMs, () => {
-      this.#state = "idle";
-      this.start();
-    });
+    this.#retry = this.#context.options.timers.after(delayMs, () => this.#redial());
+  }
+
+  #redial(): void {
+    this.#state = "idle";
+    this.start();
+  }
+
+  /**
+   * TR-54: ends the backoff after a failed dial, if the node that has just connected to this one
+   * may be the peer. Other failures keep it, or two nodes that reject each other would dial in a
+   * loop.
+   */
+  onInbound(from: NodeId): void {
+    if (this.#state !== "waiting" || this.#lastError.details.dialFailedMs === undefined) return;
+    if ((this.#target.peer ?? from) !== from) return;
+    this.#retry?.();
+    this.#redial();
   }
 
   call(message: PeerMessage, options: CallOptions): Promise<PeerMessage> {

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { closeAllInOrder } from "../../base/index.js";
+import { closeAllInOrder, type NodeId } from "../../base/index.js";
 import {
   type CallOptions,
   type PeerAddress,
@@ -80,7 +80,9 @@ class TcpTransport implements ClusterTransport {
     if (this.#acceptor !== undefined) {
       return Promise.reject(new TransportError("INVALID", "the transport is already listening"));
     }
-    this.#acceptor = new Acceptor(this.#context, handler);
+    this.#acceptor = new Acceptor(this.#context, handler, (from) => {
+      for (const peer of this.#peers.values()) peer.onInbound(from);
+    });
     return this.#acceptor.listen();
   }
 
@@ -184,6 +186,10 @@ class Peer implements PeerConnection {
   start(): void {
     this.#lanes.urgent.start();
     this.#lanes.normal.start();
+  }
+
+  onInbound(from: NodeId): void {
+    for (const lane of LANES) this.#lanes[lane].onInbound(from);
   }
 
   isConnected(): boolean {
