@@ -311,7 +311,10 @@ export class RaftCluster implements AsyncDisposable {
       if (newest !== undefined) return this.node(newest.node_id);
       await sleep(POLL_MS);
     }
-    throw new Error(`no leader within ${timeoutMs} ms: ${JSON.stringify(seen)}`);
+    const logs = (nodes ?? this.running()).flatMap((node) => node.log().split("\n").slice(-20));
+    throw new Error(
+      `no leader within ${timeoutMs} ms: ${JSON.stringify(seen)}\n${logs.join("\n")}`,
+    );
   }
 
   async term(nodes?: readonly RaftNode[]): Promise<number> {
