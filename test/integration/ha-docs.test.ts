@@ -137,13 +137,23 @@ async function loseWrites(): Promise<void> {
   });
 }
 
+/** Either node may win the promotion after the primary's restart, as the page says. */
+async function restoreRoles(): Promise<void> {
+  await until("a is primary", async () => {
+    if ((await httpRequest(`${url("b")}/primary`)).status === 200) await order("b", "switchover");
+    return (await httpRequest(`${url("a")}/primary`)).status === 200;
+  });
+}
+
 it.each(page.steps())(
   `${PAGE}: runs the commands at line %i`,
   requires("curl"),
   async (_, step) => {
     for (const [text, work] of BEFORE) if (step.text.includes(text)) await work();
+    const title = page.isLastOfSection(step) ? page.titleOf(step) : "";
+    if (title === "Change the address of a node") await restoreRoles();
     await page.follow(step);
-    const thing = page.isLastOfSection(step) && THEN_BOTH_HAVE[page.titleOf(step)];
+    const thing = THEN_BOTH_HAVE[title];
     if (!thing) return;
     for (const id of ["a", "b"]) await until(`${id} has ${thing}`, () => has(id, thing));
   },
