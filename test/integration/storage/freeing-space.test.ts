@@ -6,6 +6,7 @@ import {
   loopbackAddresses,
   type Topology,
 } from "../../../cmd/testing/launcher/index.js";
+import { NEARLY_FULL } from "../../../pkg/replication/driver/disk-conditions.js";
 import { freeBytes } from "../../../pkg/runtime/node/index.js";
 import { LEVEL_NEWEST } from "../../../pkg/storage/index.js";
 import { memoryVolume } from "../../harness/faults/volumes.js";
@@ -57,7 +58,17 @@ async function start(mode: keyof typeof TOPOLOGIES, threads: string) {
     const excess = Math.max(0, freeBytes(volume.directory) - bytes);
     appendFileSync(join(volume.directory, "ballast"), new Uint8Array(excess));
   };
-  return { node, put, leaveFree };
+  const getFromAll = (route: string) =>
+    Promise.all(ids.map((id) => httpRequest(`${cluster.node(id).url}${route}`)));
+  /**
+   * Each node samples the free space once a second. A primary that notices the shortage first hands
+   * over to its standby, which accepts writes until it has noticed too.
+   */
+  const untilAllAreReadOnly = () =>
+    until("every node is read-only", async () =>
+      (await getFromAll("/readyz")).every(({ text }) => text.includes(NEARLY_FULL)),
+    );
+  return { node, put, leaveFree, getFromAll, untilAllAreReadOnly };
 }
 
 describe("DR-12 on a nearly full disk", requires("namespaces"), () => {
@@ -92,7 +103,7 @@ describe("DR-12 on a nearly full disk", requires("namespaces"), () => {
   it.for(["standalone", "raft", "ha_standby"] as const)(
     "statements that only delete run, and others are refused: %s",
     async (mode) => {
-      const { node, put, leaveFree } = await start(mode, "worker");
+      const { node, put, leaveFree, untilAllAreReadOnly } = await start(mode, "worker");
       const sql = await connectSql(queryPortsOf(node));
       onTestFinished(() => sql.end());
       const cypher = async (statement: string) => {
@@ -113,6 +124,7 @@ describe("DR-12 on a nearly full disk", requires("namespaces"), () => {
       await cypher("CREATE INDEX by_x FOR (a:A) ON (a.x)");
       await cypher("CREATE USER ann SET PASSWORD 'password1'");
       leaveFree(RESERVE / 4);
+      await untilAllAreReadOnly();
       await until("writes are refused", async () => (await put("probe")) === 429);
 
       for (const write of [
@@ -140,6 +152,28 @@ describe("DR-12 on a nearly full disk", requires("namespaces"), () => {
       await cypher("DROP INDEX by_x");
       await cypher("DROP USER ann");
       expect(await put("probe")).toBe(429);
+    },
+  );
+});
+
+describe("DR-12 a node with a nearly full disk", requires("namespaces"), () => {
+  it.for(["standalone", "raft", "ha_standby", "multi_region"] as const)(
+    "leaves the write pool and compacts its log: %s",
+    async (mode) => {
+      const { put, leaveFree, getFromAll, untilAllAreReadOnly } = await start(mode, "worker");
+      const logSizes = async () =>
+        (await getFromAll("/admin/raft/state")).map(({ body }) => body.log_bytes);
+      for (let n = 0; n < 3; n += 1) expect(await put(`n${n}`, "x".repeat(1e6))).toBe(201);
+      await until("every log holds the writes", async () =>
+        (await logSizes()).every((bytes) => bytes > 2 * MIB),
+      );
+      leaveFree(RESERVE / 8);
+      await untilAllAreReadOnly();
+      for (const { status } of await getFromAll("/primary")) expect(status).toBe(503);
+      for (const { status } of await getFromAll("/read-only")) expect(status).toBe(200);
+      await until("every log is compacted", async () =>
+        (await logSizes()).every((bytes) => bytes < MIB),
+      );
     },
   );
 });

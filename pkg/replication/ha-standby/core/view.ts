@@ -64,7 +64,8 @@ export function viewOf(deps: CoreDeps, s: HaState): HaView {
   const authority = hasAuthority(turn);
   const serves = s.lead !== null && s.phase === "ready" && s.applied >= s.lead.readyIndex;
   const refusal = refusalOf(turn) ?? null;
-  const obstacle = s.lead !== null ? (refusal?.reason ?? null) : diskPressureReason(s.obstacles);
+  // A nearly full disk is no refusal here, because deletes are accepted (DR-12).
+  const obstacle = (s.lead !== null ? refusal?.reason : null) ?? diskPressureReason(s.obstacles);
   const failed = s.lost && s.rejoin === null;
   return {
     role: s.lead !== null ? "primary" : s.fenced ? "fenced" : "standby",

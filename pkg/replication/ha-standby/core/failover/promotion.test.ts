@@ -452,7 +452,7 @@ describe("a switchover", () => {
     cluster.input("b", { kind: "disk", low: true });
     cluster.input("a", { kind: "disk", low: true });
     cluster.tick(3 * TICKS.failoverTicks);
-    expect(cluster.view("a").role).toBe("primary");
+    expect(cluster.view("a")).toMatchObject({ role: "primary", state: "read_only", refusal: null });
     cluster.input("b", { kind: "disk", low: false });
     cluster.until(leads(cluster, "b"), "b takes over");
   });
