@@ -22,6 +22,7 @@ import {
   isSnapshotTurn,
   type MemberRank,
   type SnapshotSettings,
+  turnIntervalMs,
 } from "./snapshot-schedule.js";
 import type { SnapshotStore } from "./snapshot-store.js";
 import type { VersionedFormat } from "./versions.js";
@@ -261,17 +262,9 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
   }
 
   async #saveIfDue(): Promise<void> {
-    const { clock, settings, logger } = this.#deps;
-    const { index, sinceMs, commandBytes } = this.#backlog;
-    const backlog = {
-      entries: this.#state.position.index - index,
-      commandBytes,
-      elapsedMs: clock.monotonicMs() - sinceMs,
-      stateBytes: this.#stateBytes,
-    };
-    if (!isSnapshotDue(backlog, settings)) return;
+    const { logger } = this.#deps;
     try {
-      if (!this.#isLarge() || (await this.#isOwnTurn())) await this.#save();
+      if (await this.#shouldSave()) await this.#save();
     } catch (error) {
       // No warning is needed: a failure of the application's `snapshot` or `restore` is already
       // logged, and a closed state machine needs no snapshot.
@@ -287,13 +280,20 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     return hasMoreValues(this.#state.application.value, smallStateValues);
   }
 
-  async #isOwnTurn(): Promise<boolean> {
-    const { clock, memberRank } = this.#deps;
-    if (memberRank === undefined) return true;
-    this.#backlog.dueSinceMs ??= clock.monotonicMs();
-    const waitedMs = clock.monotonicMs() - this.#backlog.dueSinceMs;
+  async #shouldSave(): Promise<boolean> {
+    const { clock, settings, memberRank } = this.#deps;
+    const { index, sinceMs, commandBytes } = this.#backlog;
     const stateBytes = this.#stateBytes;
-    return isSnapshotTurn(await memberRank(), { wallMs: clock.wallMs(), waitedMs, stateBytes });
+    const entries = this.#state.position.index - index;
+    const backlog = { entries, commandBytes, elapsedMs: clock.monotonicMs() - sinceMs, stateBytes };
+    const isDue = (nextTurnMs: number) => isSnapshotDue(backlog, settings, nextTurnMs);
+    if (!isDue(Number.POSITIVE_INFINITY)) return false;
+    if (memberRank === undefined || !this.#isLarge()) return isDue(0);
+    const member = await memberRank();
+    if (!isDue(turnIntervalMs(member, stateBytes))) return false;
+    if (isDue(0)) this.#backlog.dueSinceMs ??= clock.monotonicMs();
+    const waitedMs = clock.monotonicMs() - (this.#backlog.dueSinceMs ?? clock.monotonicMs());
+    return isSnapshotTurn(member, { wallMs: clock.wallMs(), waitedMs, stateBytes });
   }
 
   async #save(): Promise<void> {
