@@ -287,6 +287,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     const entries = this.#state.position.index - index;
     const backlog = { entries, commandBytes, elapsedMs: clock.monotonicMs() - sinceMs, stateBytes };
     const isDue = (nextTurnMs: number) => isSnapshotDue(backlog, settings, nextTurnMs);
+    // The checks below walk the state and query the members, so rule out the common case first.
     if (!isDue(Number.POSITIVE_INFINITY)) return false;
     if (memberRank === undefined || !this.#isLarge()) return isDue(0);
     const member = await memberRank();

@@ -15,7 +15,7 @@ export interface SnapshotBacklog {
   readonly stateBytes: number;
 }
 
-/** What the log stores for an entry besides its payload. */
+/** The size of a WAL record's header. */
 const RECORD_BYTES = 32;
 
 /**

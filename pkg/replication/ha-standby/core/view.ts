@@ -64,7 +64,7 @@ export function viewOf(deps: CoreDeps, s: HaState): HaView {
   const authority = hasAuthority(turn);
   const serves = s.lead !== null && s.phase === "ready" && s.applied >= s.lead.readyIndex;
   const refusal = refusalOf(turn) ?? null;
-  // A nearly full disk is no refusal here, because deletes are accepted (DR-12).
+  // `refusal` does not cover a nearly full disk, because deletes are still accepted (DR-12).
   const obstacle = (s.lead !== null ? refusal?.reason : null) ?? diskPressureReason(s.obstacles);
   const failed = s.lost && s.rejoin === null;
   return {
