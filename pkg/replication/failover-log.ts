@@ -1,6 +1,7 @@
 import { isSafeCount, type Term, toTerm } from "../base/index.js";
 import { messageOf } from "../base/message-of.js";
-import type { Clock, File, FileSystem, Logger } from "../runtime/index.js";
+import { readFile, replaceFile } from "../runtime/files.js";
+import type { Clock, FileSystem, Logger } from "../runtime/index.js";
 
 const NAME = "failovers.jsonl";
 /** Maximum number of events kept. The oldest are dropped first. */
@@ -107,20 +108,14 @@ export class FailoverLog {
   }
 
   #read(): void {
-    const file = this.#deps.fileSystem.open(this.#path, "read");
-    try {
-      const bytes = new Uint8Array(file.sizeBytes());
-      file.read(bytes, 0);
-      const lines = Buffer.from(bytes).toString("utf8").split("\n");
-      const isComplete = lines.pop() === "";
-      const events = lines.flatMap((line) => toEvent(line) ?? []);
-      this.#events = events.slice(-FAILOVER_EVENTS_MAX);
-      this.#lines = lines.length;
-      this.#sizeBytes = bytes.length;
-      this.#needsRewrite = !isComplete || events.length !== lines.length;
-    } finally {
-      file.close();
-    }
+    const bytes = readFile(this.#deps.fileSystem, this.#path);
+    const lines = bytes.toString().split("\n");
+    const isComplete = lines.pop() === "";
+    const events = lines.flatMap((line) => toEvent(line) ?? []);
+    this.#events = events.slice(-FAILOVER_EVENTS_MAX);
+    this.#lines = lines.length;
+    this.#sizeBytes = bytes.length;
+    this.#needsRewrite = !isComplete || events.length !== lines.length;
   }
 
   async #write(): Promise<void> {
@@ -143,47 +138,26 @@ export class FailoverLog {
 
   async #append(events: readonly FailoverEvent[]): Promise<void> {
     const bytes = toBytes(events);
-    await this.#inFile("write", async (file) => {
+    const file = this.#deps.fileSystem.open(this.#path, "write");
+    try {
       file.write(bytes, this.#sizeBytes);
       await file.sync();
-    });
+    } finally {
+      file.close();
+    }
     this.#sizeBytes += bytes.length;
     this.#lines += events.length;
   }
 
   async #replace(): Promise<void> {
     const { fileSystem, directory } = this.#deps;
-    const temporary = `${this.#path}.tmp`;
     await fileSystem.makeDirectory(directory);
-    if (fileSystem.exists(temporary)) fileSystem.remove(temporary);
     const events = this.#events;
     const bytes = toBytes(events);
     this.#unwritten = [];
-    await this.#inFile(
-      "create",
-      async (file) => {
-        file.write(bytes, 0);
-        await file.sync();
-      },
-      temporary,
-    );
-    fileSystem.rename(temporary, this.#path);
-    await fileSystem.syncDirectory(directory);
+    await replaceFile(fileSystem, this.#path, bytes);
     this.#sizeBytes = bytes.length;
     this.#lines = events.length;
-  }
-
-  async #inFile(
-    mode: "write" | "create",
-    body: (file: File) => Promise<void>,
-    path = this.#path,
-  ): Promise<void> {
-    const file = this.#deps.fileSystem.open(path, mode);
-    try {
-      await body(file);
-    } finally {
-      file.close();
-    }
   }
 
   get #path(): string {

@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import { isNoSpace, type Position } from "../base/index.js";
 import type { HardState } from "../replication/ports/index.js";
+import { replaceFile } from "../runtime/files.js";
 import type { File, FileSystem } from "../runtime/index.js";
 import { toLogError } from "./errors.js";
 import {
@@ -98,22 +99,13 @@ export async function createInitialSegment(
 ): Promise<ActiveSegment> {
   const name = segmentName(start.sequence, start.base.index + 1);
   const path = join(directory, name);
-  const temporaryPath = `${path}.tmp`;
-  if (fileSystem.exists(temporaryPath)) fileSystem.remove(temporaryPath);
   const head = segmentHead(start);
   try {
-    const fresh = fileSystem.open(temporaryPath, "create");
-    try {
-      fresh.write(head, 0);
-      await fresh.sync();
-    } finally {
-      fresh.close();
-    }
+    await replaceFile(fileSystem, path, head);
   } catch (error) {
-    throw isNoSpace(error) ? toLogError("no space for a segment", error) : error;
+    const isUnchanged = isNoSpace(error) && !fileSystem.exists(path);
+    throw isUnchanged ? toLogError("no space for a segment", error) : error;
   }
-  fileSystem.rename(temporaryPath, path);
-  await fileSystem.syncDirectory(directory);
   const file = fileSystem.open(path, "write");
   const { sequence } = start;
   return { sequence, name, path, file, sizeBytes: head.length, durableBytes: head.length };

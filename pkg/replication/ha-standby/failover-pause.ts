@@ -1,5 +1,6 @@
 import { isSafeCount, type JsonValue, type NodeId } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
+import { readFile, replaceFile } from "../../runtime/files.js";
 import type { Clock, FileSystem, Gauge, Logger, Metrics } from "../../runtime/index.js";
 import type { AdminCommand } from "../driver/mode.js";
 import { ReplicationError } from "../errors.js";
@@ -61,11 +62,9 @@ export class FailoverPause {
   static open(deps: FailoverPauseDeps): FailoverPause {
     const path = `${deps.directory}/${FILE}`;
     if (!deps.fileSystem.exists(path)) return new FailoverPause(deps, 0);
-    const file = deps.fileSystem.open(path, "read");
+    const bytes = readFile(deps.fileSystem, path, BYTES_MAX);
     try {
-      const bytes = new Uint8Array(Math.min(file.sizeBytes(), BYTES_MAX));
-      file.read(bytes, 0);
-      const { until_ms } = JSON.parse(Buffer.from(bytes).toString("utf8"));
+      const { until_ms } = JSON.parse(bytes.toString());
       if (isSafeCount(until_ms)) return new FailoverPause(deps, until_ms);
       throw new RangeError("until_ms is missing or invalid");
     } catch (error) {
@@ -73,8 +72,6 @@ export class FailoverPause {
       const text = "[failover] The failover pause file is unreadable; automatic failover is on";
       deps.logger.log("warn", "failover_pause_unreadable", text, { file: path, reason });
       return new FailoverPause(deps, 0);
-    } finally {
-      file.close();
     }
   }
 
@@ -150,19 +147,10 @@ export class FailoverPause {
     const path = `${directory}/${FILE}`;
     if (untilMs === 0) {
       if (fileSystem.exists(path)) fileSystem.remove(path);
+      await fileSystem.syncDirectory(directory);
     } else {
-      const temporary = `${path}.tmp`;
-      if (fileSystem.exists(temporary)) fileSystem.remove(temporary);
-      const file = fileSystem.open(temporary, "create");
-      try {
-        file.write(Buffer.from(`${JSON.stringify({ until_ms: untilMs })}\n`), 0);
-        await file.sync();
-      } finally {
-        file.close();
-      }
-      fileSystem.rename(temporary, path);
+      await replaceFile(fileSystem, path, `${JSON.stringify({ until_ms: untilMs })}\n`);
     }
-    await fileSystem.syncDirectory(directory);
   }
 }
 

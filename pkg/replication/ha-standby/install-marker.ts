@@ -1,4 +1,5 @@
 import { isSafeCount, type Position, toLogIndex, toTerm } from "../../base/index.js";
+import { readFile, replaceFile } from "../../runtime/files.js";
 import type { FileSystem } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
 
@@ -24,11 +25,9 @@ export class InstallMarker {
    */
   read(): Position | null {
     if (!this.#fileSystem.exists(this.#path)) return null;
-    const file = this.#fileSystem.open(this.#path, "read");
+    const bytes = readFile(this.#fileSystem, this.#path, BYTES_MAX);
     try {
-      const bytes = new Uint8Array(Math.min(file.sizeBytes(), BYTES_MAX));
-      file.read(bytes, 0);
-      const { index, term } = JSON.parse(Buffer.from(bytes).toString("utf8"));
+      const { index, term } = JSON.parse(bytes.toString());
       if (isSafeCount(index) && isSafeCount(term)) {
         return { index: toLogIndex(index), term: toTerm(term) };
       }
@@ -40,23 +39,11 @@ export class InstallMarker {
         { hint: "wipe this node's data directory; it then restores a snapshot from the primary" },
         { cause },
       );
-    } finally {
-      file.close();
     }
   }
 
-  async write(position: Position): Promise<void> {
-    const temporary = `${this.#path}.tmp`;
-    if (this.#fileSystem.exists(temporary)) this.#fileSystem.remove(temporary);
-    const file = this.#fileSystem.open(temporary, "create");
-    try {
-      file.write(Buffer.from(`${JSON.stringify(position)}\n`), 0);
-      await file.sync();
-    } finally {
-      file.close();
-    }
-    this.#fileSystem.rename(temporary, this.#path);
-    await this.#fileSystem.syncDirectory(this.#directory);
+  write(position: Position): Promise<void> {
+    return replaceFile(this.#fileSystem, this.#path, `${JSON.stringify(position)}\n`);
   }
 
   /** Removes the marker once the install is complete. */

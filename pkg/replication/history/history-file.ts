@@ -1,4 +1,5 @@
 import { crc32 } from "node:zlib";
+import { readFile, replaceFile } from "../../runtime/files.js";
 import type { FileSystem } from "../../runtime/index.js";
 import type { PeerPayload } from "../ports/index.js";
 import type { HistoryConflict } from "../replicator.js";
@@ -32,14 +33,7 @@ export function readHistoryFile({
 }: HistoryLocation): HistoryFile | undefined {
   const path = `${directory}/${HISTORY_FILE}`;
   if (!fileSystem.exists(path)) return NO_HISTORY_FILE;
-  const file = fileSystem.open(path, "read");
-  try {
-    const bytes = Buffer.alloc(Math.min(file.sizeBytes(), BYTES_MAX));
-    file.read(bytes, 0);
-    return decodeFile(bytes.toString("utf8"));
-  } finally {
-    file.close();
-  }
+  return decodeFile(readFile(fileSystem, path, BYTES_MAX).toString());
 }
 
 function decodeFile(text: string): HistoryFile | undefined {
@@ -70,7 +64,7 @@ function decodeConflict(value: PeerPayload): HistoryConflict {
 }
 
 /** Replaces the file atomically. Durable on return. */
-export async function writeHistoryFile(
+export function writeHistoryFile(
   { fileSystem, directory }: HistoryLocation,
   { own, followed, conflicts }: HistoryFile,
 ): Promise<void> {
@@ -88,18 +82,7 @@ export async function writeHistoryFile(
     })),
   };
   const text = JSON.stringify({ ...content, crc: crc32(JSON.stringify(content)) });
-  const path = `${directory}/${HISTORY_FILE}`;
-  const temporary = `${path}.tmp`;
-  if (fileSystem.exists(temporary)) fileSystem.remove(temporary);
-  const file = fileSystem.open(temporary, "create");
-  try {
-    file.write(Buffer.from(`${text}\n`), 0);
-    await file.sync();
-  } finally {
-    file.close();
-  }
-  fileSystem.rename(temporary, path);
-  await fileSystem.syncDirectory(directory);
+  return replaceFile(fileSystem, `${directory}/${HISTORY_FILE}`, `${text}\n`);
 }
 
 /** Reads the history of a stopped node. */

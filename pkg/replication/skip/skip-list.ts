@@ -1,9 +1,9 @@
+import { readFile, replaceFile } from "../../runtime/files.js";
 import type { FileSystem } from "../../runtime/index.js";
 import { asBuffer, decodeEnvelope } from "../command-envelope.js";
 import { entryChecksum } from "../outcomes/outcome-log.js";
 import { decodeLevel, encodeLevel } from "../ports/format-level.js";
 import type { Entry, PeerPayload } from "../ports/index.js";
-import { readChunks, writeChunks } from "../snapshot/snapshot-file.js";
 import { PayloadFields } from "../wire/fields.js";
 
 /** In the replication directory. */
@@ -78,7 +78,7 @@ export class SkipList {
     if (!this.#fileSystem.exists(this.#directory)) return;
     for (const name of this.#fileSystem.list(this.#directory)) {
       if (!FILE_NAME.test(name) || this.#skips.has(name)) continue;
-      const bytes = Buffer.concat([...readChunks(this.#fileSystem, `${this.#directory}/${name}`)]);
+      const bytes = readFile(this.#fileSystem, `${this.#directory}/${name}`);
       this.#skips.set(name, decodeSkip(JSON.parse(bytes.toString())));
     }
   }
@@ -90,7 +90,7 @@ export class SkipList {
     const written = this.#writing.then(async () => {
       if (this.#fileSystem.exists(path)) return;
       await this.#fileSystem.makeDirectory(this.#directory);
-      await writeChunks(this.#fileSystem, path, [Buffer.from(`${JSON.stringify(skip)}\n`)]);
+      await replaceFile(this.#fileSystem, path, `${JSON.stringify(skip)}\n`);
     });
     this.#writing = written.catch(() => {});
     return written;

@@ -1,3 +1,4 @@
+import { replaceFile } from "../../runtime/files.js";
 import type { FileSystem } from "../../runtime/index.js";
 import type { RoundReport } from "./report.js";
 
@@ -19,15 +20,8 @@ export async function writeDump(
   await fileSystem.makeDirectory(directory);
   const name = `${PREFIX}${String(found.index).padStart(16, "0")}-${found.at}.json`;
   const path = `${directory}/${name}`;
-  const file = fileSystem.open(path, "create");
-  try {
-    file.write(Buffer.from(`${JSON.stringify(found, null, 2)}\n`, "utf8"), 0);
-    await file.sync();
-  } finally {
-    file.close();
-  }
+  await replaceFile(fileSystem, path, `${JSON.stringify(found, null, 2)}\n`);
   const old = fileSystem.list(directory).filter((entry) => entry.startsWith(PREFIX));
   for (const entry of old.slice(0, -DUMPS_MAX)) fileSystem.remove(`${directory}/${entry}`);
-  await fileSystem.syncDirectory(directory);
   return path;
 }

@@ -1,5 +1,6 @@
 import { crc32 } from "node:zlib";
 import { messageOf } from "../../../base/message-of.js";
+import { readFile, replaceFile } from "../../../runtime/files.js";
 import type { FileSystem } from "../../../runtime/index.js";
 import type { PeerPayload } from "../../ports/index.js";
 import { PayloadFields } from "../../wire/index.js";
@@ -43,11 +44,9 @@ export class RecordFiles {
   }
 
   #read(path: string, name: string): StoredLease {
-    const file = this.#fileSystem.open(path, "read");
+    const bytes = readFile(this.#fileSystem, path, ARBITER_LIMITS.recordBytesMax);
     try {
-      const bytes = new Uint8Array(Math.min(file.sizeBytes(), ARBITER_LIMITS.recordBytesMax));
-      file.read(bytes, 0);
-      return parse(Buffer.from(bytes).toString("utf8"), name.slice(0, -SUFFIX.length));
+      return parse(bytes.toString(), name.slice(0, -SUFFIX.length));
     } catch (cause) {
       const reason = messageOf(cause);
       throw new Error(
@@ -55,8 +54,6 @@ export class RecordFiles {
           "become primary. While the primary of that cluster runs, move the file away and start again",
         { cause },
       );
-    } finally {
-      file.close();
     }
   }
 
@@ -64,19 +61,9 @@ export class RecordFiles {
    * Replaces the cluster's lease record, and resolves once the new one is durable. After a failure,
    * a restart may find either the old or the new record.
    */
-  async write(cluster: string, stored: StoredLease): Promise<void> {
+  write(cluster: string, stored: StoredLease): Promise<void> {
     const path = `${this.#directory}/${cluster}${SUFFIX}`;
-    const temporary = `${path}${TEMP_SUFFIX}`;
-    if (this.#fileSystem.exists(temporary)) this.#fileSystem.remove(temporary);
-    const file = this.#fileSystem.open(temporary, "create");
-    try {
-      file.write(Buffer.from(render(cluster, stored)), 0);
-      await file.sync();
-    } finally {
-      file.close();
-    }
-    this.#fileSystem.rename(temporary, path);
-    await this.#fileSystem.syncDirectory(this.#directory);
+    return replaceFile(this.#fileSystem, path, render(cluster, stored));
   }
 }
 

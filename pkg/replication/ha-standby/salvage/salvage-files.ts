@@ -10,6 +10,7 @@ import {
   toLogIndex,
   toTerm,
 } from "../../../base/index.js";
+import { readFile, replaceFile } from "../../../runtime/files.js";
 import type { Clock, File, FileSystem, Timers } from "../../../runtime/index.js";
 import { ReplicationError } from "../../errors.js";
 import type { Entry, EntryKind } from "../../ports/index.js";
@@ -207,16 +208,8 @@ export class SalvageFiles {
   /** Records durably that the file has been replayed. */
   async markReplayed(id: string): Promise<void> {
     this.#check(id);
-    const path = this.#replayedPath(id);
-    if (this.#fileSystem.exists(path)) this.#fileSystem.remove(path);
-    const file = this.#fileSystem.open(path, "create");
-    try {
-      file.write(Buffer.from(`${JSON.stringify({ at: this.#clock.wallMs() })}\n`), 0);
-      await file.sync();
-    } finally {
-      file.close();
-    }
-    await this.#fileSystem.syncDirectory(this.#directory);
+    const text = `${JSON.stringify({ at: this.#clock.wallMs() })}\n`;
+    await replaceFile(this.#fileSystem, this.#replayedPath(id), text);
   }
 
   /**
@@ -305,12 +298,7 @@ export class SalvageFiles {
   #replayedAt(id: string): number | null {
     const path = this.#replayedPath(id);
     if (!this.#fileSystem.exists(path)) return null;
-    const file = this.#fileSystem.open(path, "read");
-    try {
-      return Number(parse(new LineReader(file).next(), path).at);
-    } finally {
-      file.close();
-    }
+    return Number(parse(readFile(this.#fileSystem, path).toString(), path).at);
   }
 
   #verify(id: string, file: File): void {

@@ -1,9 +1,10 @@
 import type { NodeId, Position } from "../../../base/index.js";
 import { messageOf } from "../../../base/message-of.js";
+import { replaceFile } from "../../../runtime/files.js";
 import type { Clock, FileSystem, Timers } from "../../../runtime/index.js";
 import { ReplicationError } from "../../errors.js";
 import type { StateMachine } from "../../ports/index.js";
-import { removeIncrementally, toSnapshotFile, writeChunks } from "../../snapshot/index.js";
+import { removeIncrementally, toSnapshotFile } from "../../snapshot/index.js";
 
 const SUFFIX = ".snapshot";
 const TEMP_SUFFIX = `${SUFFIX}.tmp`;
@@ -68,7 +69,7 @@ export class SalvageSnapshots {
     const name = nameOf(reader.position);
     try {
       const chunks = toSnapshotFile(reader, { clusterId, nodeId, createdAt: clock.wallMs() });
-      await writeChunks(fileSystem, `${directory}/${name}`, chunks);
+      await replaceFile(fileSystem, `${directory}/${name}`, chunks);
     } finally {
       await reader.close();
     }

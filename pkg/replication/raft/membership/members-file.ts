@@ -1,5 +1,6 @@
 import type { JsonValue, LogIndex, Position } from "../../../base/index.js";
 import { isSafeCount, toLogIndex, toTerm } from "../../../base/index.js";
+import { readFile, replaceFile } from "../../../runtime/files.js";
 import type { FileSystem } from "../../../runtime/index.js";
 import { ReplicationError } from "../../errors.js";
 import { type ConfigEntry, encodeMembership, toMembership } from "../core/membership.js";
@@ -33,11 +34,9 @@ export class MembersFile {
   read(): StoredMembers {
     const path = `${this.#directory}/${FILE}`;
     if (!this.#fileSystem.exists(path)) return { configs: [], installing: null };
-    const file = this.#fileSystem.open(path, "read");
+    const bytes = readFile(this.#fileSystem, path, BYTES_MAX);
     try {
-      const bytes = new Uint8Array(Math.min(file.sizeBytes(), BYTES_MAX));
-      file.read(bytes, 0);
-      return toStoredMembers(JSON.parse(Buffer.from(bytes).toString("utf8")) as JsonValue);
+      return toStoredMembers(JSON.parse(bytes.toString()) as JsonValue);
     } catch (cause) {
       throw new ReplicationError(
         "STORAGE_FAILED",
@@ -45,8 +44,6 @@ export class MembersFile {
         { hint: "remove this node from the cluster, wipe its data directory, and add it again" },
         { cause },
       );
-    } finally {
-      file.close();
     }
   }
 
@@ -57,7 +54,7 @@ export class MembersFile {
     return written;
   }
 
-  async #write({ configs, installing }: StoredMembers): Promise<void> {
+  #write({ configs, installing }: StoredMembers): Promise<void> {
     const text = JSON.stringify({
       format: FORMAT,
       configs: configs.map(({ index, membership }) => ({
@@ -66,17 +63,7 @@ export class MembersFile {
       })),
       installing,
     });
-    const temporary = `${this.#directory}/${FILE}.tmp`;
-    if (this.#fileSystem.exists(temporary)) this.#fileSystem.remove(temporary);
-    const file = this.#fileSystem.open(temporary, "create");
-    try {
-      file.write(Buffer.from(`${text}\n`), 0);
-      await file.sync();
-    } finally {
-      file.close();
-    }
-    this.#fileSystem.rename(temporary, `${this.#directory}/${FILE}`);
-    await this.#fileSystem.syncDirectory(this.#directory);
+    return replaceFile(this.#fileSystem, `${this.#directory}/${FILE}`, `${text}\n`);
   }
 }
 
