@@ -1,5 +1,6 @@
 import { once } from "../base/index.js";
 import type { Config } from "../config/index.js";
+import type { StateKind } from "../data-dir/identity.js";
 import type { Receipt, ReplicatorClient } from "../replication/index.js";
 import type { StateMachine } from "../replication/ports/index.js";
 import type { Logger, Metrics } from "../runtime/index.js";
@@ -7,7 +8,6 @@ import { systemRandom } from "../runtime/node/random.js";
 import { systemClock, systemTimers } from "../runtime/node/time.js";
 import { NodeAdminService } from "../service/admin-service.js";
 import type { ServiceStorage } from "../service/service-storage.js";
-import type { StateKind } from "../wiring/node-identity.js";
 import { FrontEndAddresses } from "./front-end-addresses.js";
 import { authenticationOf } from "./listeners/authentication.js";
 import { clientTlsOf } from "./listeners/client-tls.js";

@@ -1,10 +1,10 @@
 import type { Config } from "../config/index.js";
+import type { StateKind } from "../data-dir/identity.js";
 import { sendAdminCommand } from "../replication/admin/send.js";
 import type { Health, ReplicatorClient } from "../replication/index.js";
 import type { StateMachine } from "../replication/ports/index.js";
 import { nodeFileSystem } from "../runtime/node/file-system.js";
 import type { ReplicasReport } from "../service/index.js";
-import type { StateKind } from "../wiring/node-identity.js";
 import { toSavedSnapshot } from "../wiring/restore/saved-snapshot.js";
 
 /**

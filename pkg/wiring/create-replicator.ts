@@ -1,6 +1,7 @@
 import { once, parseNodeId } from "../base/index.js";
 import type { Config } from "../config/index.js";
 import { settingOf } from "../config/settings.js";
+import type { StateKind, StoredIdentity } from "../data-dir/identity.js";
 import type { ReplicatorDeps } from "../replication/client/base-replicator.js";
 import {
   type AnyReplicator,
@@ -31,7 +32,6 @@ import { observedMetrics, recorderOf } from "./forwarding-metrics.js";
 import { toHaSetup } from "./modes/ha-setup.js";
 import { toNodeSetup } from "./modes/node-setup.js";
 import { toWritePolicy } from "./modes/write-policy.js";
-import type { StateKind, StoredIdentity } from "./node-identity.js";
 import { NodeStartup } from "./node-startup.js";
 import { type NodeSystem, nodeSystem } from "./node-system.js";
 import { openWorkerChannel } from "./worker-channel.js";

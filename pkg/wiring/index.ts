@@ -9,25 +9,34 @@
  * thread in production and in one thread in simulations.
  */
 
-export { backupUrlOf, modificationFile, toBackupAccess } from "./backup/backup-setup.js";
-export { locationWarnings } from "./backup/location-warnings.js";
-export { type CreateReplicatorOptions, createReplicator } from "./create-replicator.js";
-export {
-  type DataDirectories,
-  databaseFile,
-  openDirectories,
-  walDirectory,
-} from "./data-layout.js";
-export { arbiterSettings } from "./modes/arbiter-settings.js";
-export { hasRegionHistory } from "./modes/check-store-mode.js";
-export { hasRunInPair } from "./modes/mode-change.js";
-export { toPeerCredentials } from "./modes/node-setup.js";
 export {
   IDENTITY_FILE,
   loadOrCreateIdentity,
   readIdentity,
   type StoredIdentity,
-} from "./node-identity.js";
+} from "../data-dir/identity.js";
+export {
+  type DataDirectories,
+  databaseFile,
+  openDirectories,
+  walDirectory,
+} from "../data-dir/layout.js";
+export {
+  cancelRejoin,
+  clearRejoin,
+  holdsState,
+  pendingRejoin,
+  rejoin,
+  requestRejoin,
+} from "../data-dir/rejoin.js";
+export { RestoreTarget } from "../data-dir/restore-target.js";
+export { backupUrlOf, modificationFile, toBackupAccess } from "./backup/backup-setup.js";
+export { locationWarnings } from "./backup/location-warnings.js";
+export { type CreateReplicatorOptions, createReplicator } from "./create-replicator.js";
+export { arbiterSettings } from "./modes/arbiter-settings.js";
+export { hasRegionHistory } from "./modes/check-store-mode.js";
+export { hasRunInPair } from "./modes/mode-change.js";
+export { toPeerCredentials } from "./modes/node-setup.js";
 export { openReplicator } from "./open-replicator.js";
 export { openStorage, setAside } from "./open-storage.js";
 export { openWitness, type RunningWitness } from "./open-witness.js";
@@ -36,15 +45,6 @@ export {
   prepareNode,
   type ReplicatorNode,
 } from "./prepare-node.js";
-export {
-  cancelRejoin,
-  clearRejoin,
-  holdsState,
-  pendingRejoin,
-  rejoin,
-  requestRejoin,
-} from "./rejoin.js";
-export { RestoreTarget } from "./restore/restore-target.js";
 export { runningHistoryAt, storedHistoryAt } from "./restore/snapshot-history.js";
 export {
   OPEN_STORAGE,

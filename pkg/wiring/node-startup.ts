@@ -1,12 +1,12 @@
 import { closeAllInOrder } from "../base/index.js";
 import type { Config } from "../config/index.js";
+import { loadOrCreateIdentity, type StateKind, type StoredIdentity } from "../data-dir/identity.js";
+import { PENDING_RESTORE } from "../data-dir/layout.js";
 import { describeFailure } from "../replication/client/node-host.js";
 import type { FromNode, NodeChannel, OpenChannel, ReplicatorClient } from "../replication/index.js";
 import type { StateMachine } from "../replication/ports/index.js";
 import type { Logger } from "../runtime/index.js";
 import type { AdminListener } from "../server/admin-listener.js";
-import { PENDING_RESTORE } from "./data-layout.js";
-import { loadOrCreateIdentity, type StateKind, type StoredIdentity } from "./node-identity.js";
 import type { NodeSystem } from "./node-system.js";
 import { checkStateKind } from "./state-kind.js";
 

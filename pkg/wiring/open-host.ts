@@ -1,4 +1,7 @@
 import { isNoSpace, type JsonValue, once } from "../base/index.js";
+import { refuseEarlierReleases, SNAPSHOT_FORMATS } from "../data-dir/identity.js";
+import { databaseFile, sqliteFile } from "../data-dir/layout.js";
+import { holdsState } from "../data-dir/rejoin.js";
 import { NodeHost } from "../replication/client/node-host.js";
 import { ApplyWatchdog } from "../replication/driver/apply-watchdog.js";
 import type { WaitingCalls } from "../replication/driver/tickets.js";
@@ -25,13 +28,11 @@ import { ReplaceableState } from "../replication/verification/replaceable-state.
 import type { Logger, Metrics } from "../runtime/index.js";
 import { LeaderClock } from "../state-machine/leader-clock.js";
 import { openSegmentedLog } from "../wal/index.js";
-import { databaseFile, sqliteFile } from "./data-layout.js";
 import { ClusterTransports } from "./modes/cluster-transports.js";
 import { checkModeChange } from "./modes/mode-change.js";
 import type { NodeSetup } from "./modes/node-setup.js";
-import { refuseEarlierReleases, SNAPSHOT_FORMATS } from "./node-identity.js";
+import { toRejoiningSetup } from "./modes/rejoining-setup.js";
 import type { NodeSystem } from "./node-system.js";
-import { holdsState, toRejoiningSetup } from "./rejoin.js";
 import type { Skipping } from "./skip/open-skipping.js";
 
 export interface OpenHostDeps {

@@ -1,5 +1,6 @@
 import path from "node:path";
 import type { Config } from "../config/index.js";
+import { sqliteFile } from "../data-dir/layout.js";
 import type { AnyReplicator } from "../replication/client/index.js";
 import type { WithAnyLogger } from "../runtime/index.js";
 import { threadProgram } from "../runtime/node/threads.js";
@@ -10,7 +11,6 @@ import { SqliteMachine } from "../sqlite/machine.js";
 import type { TransactionFunctions } from "../sqlite/transactions.js";
 import type { SqliteDatabase, SqliteDefinition } from "../sqlite/types.js";
 import { type CreateReplicatorOptions, createReplicatorOn } from "./create-replicator.js";
-import { sqliteFile } from "./data-layout.js";
 import { checkMode, openApplicationNode } from "./open-state-machine.js";
 import type { ConfigSources } from "./settings/config-sources.js";
 import { checkStateKind } from "./state-kind.js";

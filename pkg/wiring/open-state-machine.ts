@@ -1,5 +1,7 @@
 import path from "node:path";
 import type { Config } from "../config/index.js";
+import { databaseFile, openDirectories } from "../data-dir/layout.js";
+import { rejoinIfPending } from "../data-dir/rejoin.js";
 import { ReplicationError } from "../replication/errors.js";
 import { OutcomeLog } from "../replication/outcomes/outcome-log.js";
 import { type Logger, toLogger, type WithAnyLogger } from "../runtime/index.js";
@@ -16,9 +18,7 @@ import {
 } from "../state-machine/index.js";
 import { FirstVersion, settleVersion } from "../state-machine/versions.js";
 import { type CreateReplicatorOptions, createReplicatorOn } from "./create-replicator.js";
-import { databaseFile, openDirectories } from "./data-layout.js";
 import { type NodeSystem, nodeSystem } from "./node-system.js";
-import { rejoinIfPending } from "./rejoin.js";
 import { type ConfigSources, toConfig } from "./settings/config-sources.js";
 import { checkStateKind } from "./state-kind.js";
 

@@ -1,6 +1,7 @@
 import { existsSync, renameSync } from "node:fs";
 import { dirname } from "node:path";
 import type { Config } from "../config/index.js";
+import { databaseFile, walDirectory } from "../data-dir/layout.js";
 import { ReplicationError } from "../replication/errors.js";
 import { StateMachineError } from "../replication/ports/index.js";
 import { boundProblem, listSetAside, SET_ASIDE_HINT } from "../replication/set-aside/inventory.js";
@@ -13,7 +14,6 @@ import type { SqliteStorage } from "../storage/index.js";
 import { openRegionStorage } from "../storage/open-region-storage.js";
 import { openSqliteStorage } from "../storage/open-sqlite-storage.js";
 import { firstIndexOf } from "../wal/index.js";
-import { databaseFile, walDirectory } from "./data-layout.js";
 
 /**
  * Opens the storage of the configured mode. A corrupt store is moved aside if it can be rebuilt,

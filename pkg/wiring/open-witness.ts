@@ -1,5 +1,6 @@
 import { closeAllInOrder, type NodeId, parseNodeId } from "../base/index.js";
 import type { Config } from "../config/index.js";
+import { openDirectories } from "../data-dir/layout.js";
 import { ARBITER_LIMITS, LeaseRegister, witnessHandler } from "../replication/arbiter/index.js";
 import { ReplicationError } from "../replication/errors.js";
 import type { Address, Logger, Metrics } from "../runtime/index.js";
@@ -11,7 +12,6 @@ import {
   systemTimers,
 } from "../runtime/node/index.js";
 import { createTransport } from "../transport/index.js";
-import { openDirectories } from "./data-layout.js";
 import { toPeerCredentials, toPort } from "./modes/node-setup.js";
 
 export interface RunningWitness {

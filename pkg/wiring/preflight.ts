@@ -1,5 +1,6 @@
 import { closeAllInOrder, type NodeId } from "../base/index.js";
 import type { Config, HostPort } from "../config/index.js";
+import { resolveIdentity } from "../data-dir/identity.js";
 import { describeFailure, fromErrorData, ReplicationError } from "../replication/index.js";
 import { StateMachineError } from "../replication/ports/index.js";
 import type { Listener, TlsOptions } from "../runtime/index.js";
@@ -9,7 +10,6 @@ import { checkStoreMode } from "./modes/check-store-mode.js";
 import { toHaSetup } from "./modes/ha-setup.js";
 import { checkModeChange } from "./modes/mode-change.js";
 import { crossRegionNodeId, type NodeSetup, toNodeSetup } from "./modes/node-setup.js";
-import { resolveIdentity } from "./node-identity.js";
 import { nodeSystem } from "./node-system.js";
 import { checkStateKind } from "./state-kind.js";
 

@@ -1,14 +1,14 @@
 import { closeAllInOrder } from "../base/index.js";
 import type { Config } from "../config/index.js";
+import { openDirectories } from "../data-dir/layout.js";
+import { rejoinIfPending } from "../data-dir/rejoin.js";
 import { type Logger, silentLogger } from "../runtime/index.js";
 import { nodeFileSystem } from "../runtime/node/file-system.js";
 import type { SqliteStorage } from "../storage/index.js";
 import { createReplicator, type NodeOptions } from "./create-replicator.js";
-import { openDirectories } from "./data-layout.js";
 import { nodeSystem } from "./node-system.js";
 import { openStorage } from "./open-storage.js";
 import { checkThreadPrograms, type PreflightOptions, preflight } from "./preflight.js";
-import { rejoinIfPending } from "./rejoin.js";
 
 /** One node of the replicated graph, without front ends. */
 export interface ReplicatorNode extends AsyncDisposable {

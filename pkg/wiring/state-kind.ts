@@ -1,4 +1,6 @@
 import type { Config } from "../config/index.js";
+import { IDENTITY_FILE, readIdentity, type StateKind } from "../data-dir/identity.js";
+import { databaseFile, walDirectory } from "../data-dir/layout.js";
 import { REGION_COMMAND } from "../replication/command.js";
 import { decodeEnvelope } from "../replication/command-envelope.js";
 import { ReplicationError } from "../replication/errors.js";
@@ -6,8 +8,6 @@ import type { FileSystem } from "../runtime/index.js";
 import { JSON_COMMAND } from "../state-machine/machine-state.js";
 import { SNAPSHOT_NAME } from "../state-machine/snapshot-store.js";
 import { readLog } from "../wal/read-log.js";
-import { databaseFile, walDirectory } from "./data-layout.js";
-import { IDENTITY_FILE, readIdentity, type StateKind } from "./node-identity.js";
 
 export const STATE_NAMES: Readonly<Record<StateKind, string>> = {
   graph: "a graph",

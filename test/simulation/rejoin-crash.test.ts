@@ -1,10 +1,10 @@
 import { dirname } from "node:path";
 import { expect, test } from "vitest";
+import { loadOrCreateIdentity, readIdentity } from "../../pkg/data-dir/identity.js";
+import { pendingRejoin, rejoinIfPending, requestRejoin } from "../../pkg/data-dir/rejoin.js";
 import { listSetAside } from "../../pkg/replication/set-aside/index.js";
 import { writeChunks } from "../../pkg/replication/snapshot/index.js";
 import { type FileSystem, silentLogger } from "../../pkg/runtime/index.js";
-import { loadOrCreateIdentity, readIdentity } from "../../pkg/wiring/node-identity.js";
-import { pendingRejoin, rejoinIfPending, requestRejoin } from "../../pkg/wiring/rejoin.js";
 import { SimDisk, seededRandom, VirtualTime } from "../support/index.js";
 import { crashingFileSystem } from "./log-fixture.js";
 

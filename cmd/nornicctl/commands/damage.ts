@@ -1,6 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { NO_POSITION } from "../../../pkg/base/index.js";
 import type { LoadedConfig } from "../../../pkg/config/index.js";
+import { type DataDirectories, databaseFile, walDirectory } from "../../../pkg/data-dir/layout.js";
 import {
   type ContentCheck,
   damageText,
@@ -13,11 +14,6 @@ import { systemClock } from "../../../pkg/runtime/node/time.js";
 import type { SqliteStorage } from "../../../pkg/storage/index.js";
 import { firstIndexOf } from "../../../pkg/wal/index.js";
 import { modificationFile } from "../../../pkg/wiring/backup/backup-setup.js";
-import {
-  type DataDirectories,
-  databaseFile,
-  walDirectory,
-} from "../../../pkg/wiring/data-layout.js";
 import { setAside } from "../../../pkg/wiring/open-storage.js";
 import { EXIT } from "../../exit-codes.js";
 import type { CommandResult } from "../output.js";

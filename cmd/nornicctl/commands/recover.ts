@@ -1,6 +1,9 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { formatHostPort, type LoadedConfig } from "../../../pkg/config/index.js";
+import { loadOrCreateIdentity, type StoredIdentity } from "../../../pkg/data-dir/identity.js";
+import { walDirectory } from "../../../pkg/data-dir/layout.js";
+import { RestoreTarget } from "../../../pkg/data-dir/restore-target.js";
 import {
   forceSingleVoter,
   type RecoveryInfo,
@@ -11,9 +14,6 @@ import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
 import { systemRandom } from "../../../pkg/runtime/node/random.js";
 import { systemClock } from "../../../pkg/runtime/node/time.js";
 import { openSegmentedLog } from "../../../pkg/wal/index.js";
-import { walDirectory } from "../../../pkg/wiring/data-layout.js";
-import { loadOrCreateIdentity, type StoredIdentity } from "../../../pkg/wiring/node-identity.js";
-import { RestoreTarget } from "../../../pkg/wiring/restore/restore-target.js";
 import { EXIT } from "../../exit-codes.js";
 import { Failure } from "../failure.js";
 import { type CommandResult, rangeText, table } from "../output.js";

@@ -1,18 +1,14 @@
 import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { LoadedConfig } from "../../../pkg/config/index.js";
+import { type DataDirectories, databaseFile, walDirectory } from "../../../pkg/data-dir/layout.js";
+import { RestoreTarget } from "../../../pkg/data-dir/restore-target.js";
 import { readRecoveryInfo } from "../../../pkg/replication/raft/force-recovery.js";
 import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
 import { inspectStore, type StoreInfo } from "../../../pkg/storage/inspect-store.js";
 import { copyRegionAsGraph, dropRegionTables } from "../../../pkg/storage/revert-region.js";
 import { type LogView, readLog } from "../../../pkg/wal/index.js";
-import {
-  type DataDirectories,
-  databaseFile,
-  walDirectory,
-} from "../../../pkg/wiring/data-layout.js";
 import { hasRegionHistory } from "../../../pkg/wiring/modes/check-store-mode.js";
-import { RestoreTarget } from "../../../pkg/wiring/restore/restore-target.js";
 import { EXIT } from "../../exit-codes.js";
 import { Failure } from "../failure.js";
 import type { Io } from "../io.js";

@@ -1,7 +1,7 @@
 import type { LoadedConfig } from "../../../pkg/config/index.js";
+import { type DataDirectories, databaseFile } from "../../../pkg/data-dir/layout.js";
+import { RestoreTarget } from "../../../pkg/data-dir/restore-target.js";
 import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
-import { type DataDirectories, databaseFile } from "../../../pkg/wiring/data-layout.js";
-import { RestoreTarget } from "../../../pkg/wiring/restore/restore-target.js";
 import { EXIT } from "../../exit-codes.js";
 import { Failure } from "../failure.js";
 import { directoriesOf } from "../settings.js";

@@ -1,6 +1,6 @@
+import { type DataDirectories, walDirectory } from "../../../pkg/data-dir/layout.js";
 import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
 import { cutLog, type LogInfo, verifyLog } from "../../../pkg/wal/index.js";
-import { type DataDirectories, walDirectory } from "../../../pkg/wiring/data-layout.js";
 import { EXIT } from "../../exit-codes.js";
 import { Failure } from "../failure.js";
 import type { Io } from "../io.js";

@@ -1,12 +1,12 @@
 import { accessSync, constants, existsSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { ConfigError, type LoadedConfig, renderProblems } from "../../../pkg/config/index.js";
+import { type DataDirectories, walDirectory } from "../../../pkg/data-dir/layout.js";
 import { LogError } from "../../../pkg/replication/ports/index.js";
 import type { FileSystem } from "../../../pkg/runtime/index.js";
 import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
 import { systemClock } from "../../../pkg/runtime/node/time.js";
 import { verifyLog } from "../../../pkg/wal/index.js";
-import { type DataDirectories, walDirectory } from "../../../pkg/wiring/data-layout.js";
 import { causeText } from "../failure.js";
 import { bytesText } from "../output.js";
 import type { Finding } from "./finding.js";

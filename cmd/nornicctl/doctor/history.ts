@@ -1,3 +1,4 @@
+import { pendingRejoin } from "../../../pkg/data-dir/rejoin.js";
 import { readHistoryFile } from "../../../pkg/replication/history/history-file.js";
 import { describeConflict } from "../../../pkg/replication/history/index.js";
 import {
@@ -8,7 +9,6 @@ import {
 } from "../../../pkg/replication/set-aside/index.js";
 import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
 import type { DataDirectories } from "../../../pkg/wiring/index.js";
-import { pendingRejoin } from "../../../pkg/wiring/rejoin.js";
 import { bytesText } from "../output.js";
 import type { Finding } from "./finding.js";
 

@@ -1,8 +1,8 @@
 import { readFileSync, statSync } from "node:fs";
 import { totalmem } from "node:os";
+import { type DataDirectories, databaseFile } from "../../../pkg/data-dir/layout.js";
 import { systemClock } from "../../../pkg/runtime/node/time.js";
 import { sqliteVersion } from "../../../pkg/storage/sqlite/connection.js";
-import { type DataDirectories, databaseFile } from "../../../pkg/wiring/data-layout.js";
 import { causeText } from "../failure.js";
 import { bytesText, timeText } from "../output.js";
 import type { Finding } from "./finding.js";

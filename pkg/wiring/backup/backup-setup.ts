@@ -2,9 +2,9 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ArchiveSchedule, SnapshotOrigin, StoreLocation } from "../../backup/index.js";
 import type { Config, Secret } from "../../config/index.js";
+import type { StoredIdentity } from "../../data-dir/identity.js";
+import type { DataDirectories } from "../../data-dir/layout.js";
 import { ReplicationError } from "../../replication/errors.js";
-import type { DataDirectories } from "../data-layout.js";
-import type { StoredIdentity } from "../node-identity.js";
 import { locationWarnings } from "./location-warnings.js";
 
 /** What is needed to read or write a backup. */

@@ -5,12 +5,12 @@ import { NodeArchive, type RunningArchiver } from "../../backup/archive/node-arc
 import type { ArchiveSource } from "../../backup/index.js";
 import { Repository } from "../../backup/repository.js";
 import { openStore } from "../../backup/stores/open-store.js";
+import { databaseFile, STATE_DIRECTORIES, sqliteFile } from "../../data-dir/layout.js";
 import type { NodeHistory } from "../../replication/history/index.js";
 import type { ArchiveHost, LogArchive } from "../../replication/index.js";
 import type { FormatInfo, LogStore, StateMachine } from "../../replication/ports/index.js";
 import type { SkipList } from "../../replication/skip/skip-list.js";
 import type { Logger } from "../../runtime/index.js";
-import { databaseFile, STATE_DIRECTORIES, sqliteFile } from "../data-layout.js";
 import type { NodeSetup } from "../modes/node-setup.js";
 import type { NodeSystem } from "../node-system.js";
 import { readRestoredFrom } from "../restore/restored-from.js";

@@ -1,4 +1,5 @@
 import type { Config } from "../../config/index.js";
+import { databaseFile } from "../../data-dir/layout.js";
 import { CommandType } from "../../replication/command.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { StateMachineError } from "../../replication/ports/index.js";
@@ -10,7 +11,6 @@ import {
   storeProblem,
 } from "../../storage/inspect-store.js";
 import type { LogView } from "../../wal/index.js";
-import { databaseFile } from "../data-layout.js";
 
 /**
  * Whether a store in multi-region format already belongs to a region: either the region has been

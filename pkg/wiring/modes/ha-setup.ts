@@ -1,11 +1,11 @@
 import { type NodeId, parseNodeId } from "../../base/index.js";
 import { formatHostPort } from "../../config/address.js";
 import type { Config } from "../../config/index.js";
+import type { StoredIdentity } from "../../data-dir/identity.js";
+import { walDirectory } from "../../data-dir/layout.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { HaSettings, PeerAddress } from "../../replication/ha-standby/index.js";
 import { toBackupSetup } from "../backup/backup-setup.js";
-import { walDirectory } from "../data-layout.js";
-import type { StoredIdentity } from "../node-identity.js";
 import { arbiterSettings } from "./arbiter-settings.js";
 import { type NodeSetup, toPort } from "./node-setup.js";
 

@@ -1,8 +1,8 @@
+import type { StoredIdentity } from "../../data-dir/identity.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { MembersFile } from "../../replication/raft/membership/members-file.js";
 import type { FileSystem } from "../../runtime/index.js";
 import type { LogView } from "../../wal/index.js";
-import type { StoredIdentity } from "../node-identity.js";
 import { addressAsName } from "./ha-setup.js";
 import type { NodeSetup, RaftSetup } from "./node-setup.js";
 

@@ -3,6 +3,8 @@ import { type NodeId, parseNodeId, parseRegionId, type RegionId } from "../../ba
 import { messageOf } from "../../base/message-of.js";
 import { formatHostPort } from "../../config/address.js";
 import type { Config, Secret } from "../../config/index.js";
+import type { StoredIdentity } from "../../data-dir/identity.js";
+import { walDirectory } from "../../data-dir/layout.js";
 import type { ArbiterSettings } from "../../replication/arbiter/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { HaSettings } from "../../replication/ha-standby/index.js";
@@ -11,8 +13,6 @@ import type { MultiRegionSettings } from "../../replication/multi-region/index.j
 import type { RaftSettings } from "../../replication/raft/index.js";
 import type { Address, TlsOptions } from "../../runtime/index.js";
 import { type BackupSetup, toBackupSetup } from "../backup/backup-setup.js";
-import { walDirectory } from "../data-layout.js";
-import type { StoredIdentity } from "../node-identity.js";
 
 /** The cluster listen address and the credentials that authenticate peers. */
 export interface ClusterPort extends PeerCredentials {

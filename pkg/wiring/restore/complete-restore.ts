@@ -3,6 +3,8 @@ import { digestHash } from "../../backup/entry-codec.js";
 import { batchesOf } from "../../backup/recovery/replay.js";
 import type { SegmentContent } from "../../backup/repository.js";
 import { messageOf } from "../../base/message-of.js";
+import { SNAPSHOT_FORMATS, type StoredIdentity } from "../../data-dir/identity.js";
+import { PENDING_RESTORE, walDirectory } from "../../data-dir/layout.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { StateMachine } from "../../replication/ports/index.js";
 import { type DecodedSnapshot, decodeSnapshot } from "../../replication/snapshot/container.js";
@@ -12,8 +14,6 @@ import {
   writeChunks,
 } from "../../replication/snapshot/snapshot-file.js";
 import type { Logger } from "../../runtime/index.js";
-import { PENDING_RESTORE, walDirectory } from "../data-layout.js";
-import { SNAPSHOT_FORMATS, type StoredIdentity } from "../node-identity.js";
 import type { NodeSystem } from "../node-system.js";
 import { decodeSegments } from "./pending-log.js";
 

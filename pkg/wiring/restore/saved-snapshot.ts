@@ -1,10 +1,10 @@
 import type { Config } from "../../config/index.js";
+import { SNAPSHOT_FORMATS, type StateKind } from "../../data-dir/identity.js";
 import type { ReplicatorClient } from "../../replication/index.js";
 import type { SnapshotReader } from "../../replication/ports/index.js";
 import { toSnapshotFile, writeChunks } from "../../replication/snapshot/snapshot-file.js";
 import { nodeFileSystem } from "../../runtime/node/file-system.js";
 import { systemClock } from "../../runtime/node/time.js";
-import { SNAPSHOT_FORMATS, type StateKind } from "../node-identity.js";
 import { runningHistoryAt } from "./snapshot-history.js";
 
 interface RunningNode {

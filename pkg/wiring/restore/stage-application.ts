@@ -7,11 +7,11 @@ import { join } from "node:path";
 import { type RecoveryPlan, readSegments } from "../../backup/recovery/plan.js";
 import type { Repository, SegmentContent } from "../../backup/repository.js";
 import { type Position, toLogIndex, toTerm } from "../../base/index.js";
+import { type ApplicationKind, SNAPSHOT_FORMATS } from "../../data-dir/identity.js";
+import { PENDING_RESTORE } from "../../data-dir/layout.js";
 import type { History } from "../../replication/history/index.js";
 import { encodeSnapshot } from "../../replication/snapshot/container.js";
 import { writeChunks } from "../../replication/snapshot/snapshot-file.js";
-import { PENDING_RESTORE } from "../data-layout.js";
-import { type ApplicationKind, SNAPSHOT_FORMATS } from "../node-identity.js";
 import { nodeSystem } from "../node-system.js";
 import { encodeSegment, PENDING_LOG_FORMAT } from "./pending-log.js";
 import {

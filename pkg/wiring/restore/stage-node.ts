@@ -1,10 +1,10 @@
 import type { Position } from "../../base/index.js";
+import { databaseFile } from "../../data-dir/layout.js";
 import type { History } from "../../replication/history/index.js";
 import type { SqliteStorage } from "../../storage/index.js";
 import { openRegionStorage } from "../../storage/open-region-storage.js";
 import { openSqliteStorage } from "../../storage/open-sqlite-storage.js";
 import { renameCluster } from "../../storage/sqlite/rename-cluster.js";
-import { databaseFile } from "../data-layout.js";
 import { nodeSystem } from "../node-system.js";
 import {
   type ReplicationOptions,

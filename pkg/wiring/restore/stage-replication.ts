@@ -1,11 +1,11 @@
 import { type NodeId, type Position, termOfNewHistory, toLogIndex } from "../../base/index.js";
+import type { ApplicationKind } from "../../data-dir/identity.js";
+import { loadOrCreateIdentity } from "../../data-dir/identity.js";
+import { type DataDirectories, walDirectory } from "../../data-dir/layout.js";
 import { type History, historyUpTo, writeStoredHistory } from "../../replication/history/index.js";
 import { forceSingleVoter } from "../../replication/raft/force-recovery.js";
 import { noMetrics, silentLogger } from "../../runtime/index.js";
 import { openSegmentedLog } from "../../wal/index.js";
-import { type DataDirectories, walDirectory } from "../data-layout.js";
-import type { ApplicationKind } from "../node-identity.js";
-import { loadOrCreateIdentity } from "../node-identity.js";
 import type { NodeSystem } from "../node-system.js";
 import { writeRestoredFrom } from "./restored-from.js";
 

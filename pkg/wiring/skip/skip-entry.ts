@@ -1,5 +1,6 @@
 import { toLogIndex } from "../../base/index.js";
 import type { Config } from "../../config/index.js";
+import { IDENTITY_FILE, readIdentity } from "../../data-dir/identity.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { decodeLevel } from "../../replication/ports/format-level.js";
 import type { Entry } from "../../replication/ports/index.js";
@@ -14,7 +15,6 @@ import { readLog } from "../../wal/index.js";
 import { toHaSetup } from "../modes/ha-setup.js";
 import { hasRunInPair } from "../modes/mode-change.js";
 import { toNodeSetup, toPort } from "../modes/node-setup.js";
-import { IDENTITY_FILE, readIdentity } from "../node-identity.js";
 import type { NodeSystem } from "../node-system.js";
 import { withMembers } from "./with-members.js";
 

@@ -1,5 +1,6 @@
 import { expect, it } from "vitest";
 import { type NodeId, toLogIndex, toTerm } from "../../../pkg/base/index.js";
+import { loadOrCreateIdentity } from "../../../pkg/data-dir/identity.js";
 import { RecordFiles } from "../../../pkg/replication/arbiter/witness/record-files.js";
 import { FailoverLog } from "../../../pkg/replication/failover-log.js";
 import { FailoverPause } from "../../../pkg/replication/ha-standby/failover-pause.js";
@@ -18,7 +19,6 @@ import { decodeMarker, encodeMarker } from "../../../pkg/replication/verificatio
 import { type FileSystem, noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
 import { encodeCommand } from "../../../pkg/transport/codec/command.js";
 import { openSegmentedLog } from "../../../pkg/wal/index.js";
-import { loadOrCreateIdentity } from "../../../pkg/wiring/node-identity.js";
 import { SimDisk, seededRandom, VirtualTime } from "../../support/index.js";
 import { type Cases, expectFixture, readFixture } from "./fixture.js";
 

@@ -1,5 +1,6 @@
 import { expect, it } from "vitest";
 import { toLogIndex, toTerm } from "../../../pkg/base/index.js";
+import { refuseEarlierReleases, writeIdentity } from "../../../pkg/data-dir/identity.js";
 import { OutcomeLog } from "../../../pkg/replication/outcomes/outcome-log.js";
 import { decodeLevel, encodeVersion } from "../../../pkg/replication/ports/format-level.js";
 import { filesUnder } from "../../../pkg/replication/set-aside/inventory.js";
@@ -7,7 +8,6 @@ import { ProgressFile } from "../../../pkg/replication/skip/apply-progress.js";
 import { SkipList, skipOf } from "../../../pkg/replication/skip/skip-list.js";
 import { readChunks } from "../../../pkg/replication/snapshot/snapshot-file.js";
 import { silentLogger } from "../../../pkg/runtime/index.js";
-import { refuseEarlierReleases, writeIdentity } from "../../../pkg/wiring/node-identity.js";
 import { SimDisk, seededRandom, VirtualTime } from "../../support/index.js";
 import { expectFixture, readFixture } from "./fixture.js";
 

@@ -48,7 +48,7 @@ function recordModules() {
 }
 
 const LIBRARY =
-  /^pkg\/(api|base|config|replication|runtime|state-machine|threads|transport|wal|wiring)\//;
+  /^pkg\/(api|base|config|data-dir|replication|runtime|state-machine|threads|transport|wal|wiring)\//;
 /** The entry point must define its exports: `Graph`, `openGraph` and two error classes. */
 const EXPORTED_NAMES = [
   "pkg/embedded/graph.ts",

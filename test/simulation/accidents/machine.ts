@@ -1,10 +1,10 @@
 import { posix } from "node:path";
 import { type Config, loadConfig } from "../../../pkg/config/index.js";
+import { walDirectory } from "../../../pkg/data-dir/layout.js";
 import type { AnyReplicator } from "../../../pkg/replication/client/index.js";
 import type { Logger } from "../../../pkg/runtime/index.js";
 import { readLog } from "../../../pkg/wal/index.js";
 import { createReplicatorOn } from "../../../pkg/wiring/create-replicator.js";
-import { walDirectory } from "../../../pkg/wiring/data-layout.js";
 import type { NodeSystem } from "../../../pkg/wiring/node-system.js";
 import { type NodeTime, ProcessNetwork, SimDisk, type SimNetwork } from "../../support/index.js";
 import { DIRECTORIES, limitsOf, type Settings, settingsOf } from "./layout.js";

@@ -1,6 +1,6 @@
+import { rejoin } from "../../../pkg/data-dir/rejoin.js";
 import type { RaftReplicator } from "../../../pkg/replication/client/index.js";
 import { ReplicationError } from "../../../pkg/replication/index.js";
-import { rejoin } from "../../../pkg/wiring/rejoin.js";
 import type { Deployment } from "./deployment.js";
 import { addressOf, DIRECTORIES } from "./layout.js";
 import type { Machine } from "./machine.js";

@@ -1,10 +1,10 @@
 import { describe, expect, it, onTestFinished } from "vitest";
+import { walDirectory } from "../../../pkg/data-dir/layout.js";
 import { RULES as PAIR_RULES } from "../../../pkg/replication/ha-standby/core/rules.js";
 import { HISTORY_RULES } from "../../../pkg/replication/history/index.js";
 import { BOOTSTRAP_RULES } from "../../../pkg/replication/raft/membership/discovery-plan.js";
 import { noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
 import { openSegmentedLog, readLog } from "../../../pkg/wal/index.js";
-import { walDirectory } from "../../../pkg/wiring/data-layout.js";
 import { seededRandom } from "../../support/index.js";
 import { Checker } from "./checker.js";
 import { carryOn, runElsewhere } from "./cluster-scenario.js";

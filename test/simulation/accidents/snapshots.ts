@@ -1,9 +1,9 @@
+import { resolveIdentity } from "../../../pkg/data-dir/identity.js";
+import { walDirectory } from "../../../pkg/data-dir/layout.js";
 import { decodeHistory, type History } from "../../../pkg/replication/history/index.js";
 import { forceSingleVoter } from "../../../pkg/replication/raft/index.js";
 import { noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
 import { openSegmentedLog } from "../../../pkg/wal/index.js";
-import { walDirectory } from "../../../pkg/wiring/data-layout.js";
-import { resolveIdentity } from "../../../pkg/wiring/node-identity.js";
 import { stageReplication } from "../../../pkg/wiring/restore/stage-replication.js";
 import { addressOf, DIRECTORIES } from "./layout.js";
 import type { Machine } from "./machine.js";

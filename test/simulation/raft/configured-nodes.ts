@@ -1,6 +1,7 @@
 import { posix } from "node:path";
 import { NO_POSITION } from "../../../pkg/base/index.js";
 import { loadConfig } from "../../../pkg/config/index.js";
+import { resolveIdentity } from "../../../pkg/data-dir/identity.js";
 import type { Health, ReplicatorClient } from "../../../pkg/replication/index.js";
 import { forceSingleVoter } from "../../../pkg/replication/raft/index.js";
 import { type Logger, noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
@@ -11,7 +12,6 @@ import {
 } from "../../../pkg/storage/index.js";
 import { openSegmentedLog } from "../../../pkg/wal/index.js";
 import { createReplicatorOn, preloadModes } from "../../../pkg/wiring/create-replicator.js";
-import { resolveIdentity } from "../../../pkg/wiring/node-identity.js";
 import {
   ProcessNetwork,
   type SeededRandom,

@@ -9,11 +9,11 @@ import { Repository, type SnapshotOrigin } from "../../../../pkg/backup/reposito
 import { openStore } from "../../../../pkg/backup/stores/open-store.js";
 import { invariant } from "../../../../pkg/base/index.js";
 import { backupUrl, type LoadedConfig } from "../../../../pkg/config/index.js";
+import { databaseFile } from "../../../../pkg/data-dir/layout.js";
 import { systemRandom } from "../../../../pkg/runtime/node/random.js";
 import { systemTimers } from "../../../../pkg/runtime/node/time.js";
 import type { SqliteStorage } from "../../../../pkg/storage/index.js";
 import { backupUrlOf, toBackupAccess } from "../../../../pkg/wiring/backup/backup-setup.js";
-import { databaseFile } from "../../../../pkg/wiring/data-layout.js";
 import { OPEN_STORAGE } from "../../../../pkg/wiring/restore/stage-node.js";
 import { EXIT } from "../../../exit-codes.js";
 import { Failure } from "../../failure.js";

@@ -1,16 +1,16 @@
 import type { LoadedConfig } from "../../../../pkg/config/index.js";
-import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
-import { systemRandom } from "../../../../pkg/runtime/node/random.js";
-import { systemClock } from "../../../../pkg/runtime/node/time.js";
-import type { DataDirectories } from "../../../../pkg/wiring/index.js";
 import {
   cancelRejoin,
   holdsState,
   pendingRejoin,
   rejoin,
   requestRejoin,
-} from "../../../../pkg/wiring/rejoin.js";
-import { RestoreTarget } from "../../../../pkg/wiring/restore/restore-target.js";
+} from "../../../../pkg/data-dir/rejoin.js";
+import { RestoreTarget } from "../../../../pkg/data-dir/restore-target.js";
+import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
+import { systemRandom } from "../../../../pkg/runtime/node/random.js";
+import { systemClock } from "../../../../pkg/runtime/node/time.js";
+import type { DataDirectories } from "../../../../pkg/wiring/index.js";
 import { EXIT } from "../../../exit-codes.js";
 import { Failure } from "../../failure.js";
 import type { CommandResult } from "../../output.js";

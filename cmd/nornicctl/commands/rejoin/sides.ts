@@ -1,4 +1,6 @@
 import { join } from "node:path";
+import { IDENTITY_FILE, readIdentity } from "../../../../pkg/data-dir/identity.js";
+import { type DataDirectories, walDirectory } from "../../../../pkg/data-dir/layout.js";
 import { readStoredHistory } from "../../../../pkg/replication/history/index.js";
 import { LogError } from "../../../../pkg/replication/ports/index.js";
 import { readRecoveryInfo } from "../../../../pkg/replication/raft/force-recovery.js";
@@ -6,9 +8,7 @@ import type { HistoryConflict } from "../../../../pkg/replication/replicator.js"
 import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
 import { decodeEntry } from "../../../../pkg/state-machine/decode-entry.js";
 import { type LogView, readLog } from "../../../../pkg/wal/index.js";
-import { type DataDirectories, walDirectory } from "../../../../pkg/wiring/data-layout.js";
 import { hasRunInPair } from "../../../../pkg/wiring/modes/mode-change.js";
-import { IDENTITY_FILE, readIdentity } from "../../../../pkg/wiring/node-identity.js";
 import { rangeText, table, timeText } from "../../output.js";
 
 /** The entries of this node's log that a rejoin would set aside and the other side lacks. */

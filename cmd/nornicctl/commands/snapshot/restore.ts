@@ -4,6 +4,8 @@ import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { parseNodeId } from "../../../../pkg/base/index.js";
 import { formatHostPort, type LoadedConfig } from "../../../../pkg/config/index.js";
+import { type ApplicationKind, SNAPSHOT_FORMATS } from "../../../../pkg/data-dir/identity.js";
+import { RestoreTarget } from "../../../../pkg/data-dir/restore-target.js";
 import { StateMachineError } from "../../../../pkg/replication/ports/index.js";
 import {
   decodeSnapshot,
@@ -14,8 +16,6 @@ import { systemClock } from "../../../../pkg/runtime/node/time.js";
 import type { SqliteStorage } from "../../../../pkg/storage/index.js";
 import { isRegionFileError } from "../../../../pkg/storage/sqlite/schema.js";
 import type { DataDirectories, NewCluster, StagedNode } from "../../../../pkg/wiring/index.js";
-import { type ApplicationKind, SNAPSHOT_FORMATS } from "../../../../pkg/wiring/node-identity.js";
-import { RestoreTarget } from "../../../../pkg/wiring/restore/restore-target.js";
 import {
   type ApplicationSource,
   stageApplication,

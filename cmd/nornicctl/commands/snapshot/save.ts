@@ -2,6 +2,8 @@ import { existsSync, renameSync, rmSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { LoadedConfig } from "../../../../pkg/config/index.js";
+import { databaseFile } from "../../../../pkg/data-dir/layout.js";
+import { RestoreTarget } from "../../../../pkg/data-dir/restore-target.js";
 import { encodeSnapshot } from "../../../../pkg/replication/snapshot/container.js";
 import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
 import { systemClock } from "../../../../pkg/runtime/node/time.js";
@@ -10,8 +12,6 @@ import { openRegionStorage } from "../../../../pkg/storage/open-region-storage.j
 import { openSqliteStorage } from "../../../../pkg/storage/open-sqlite-storage.js";
 import { isRegionFileError } from "../../../../pkg/storage/sqlite/schema.js";
 import { keepingLayout } from "../../../../pkg/storage/store-layout.js";
-import { databaseFile } from "../../../../pkg/wiring/data-layout.js";
-import { RestoreTarget } from "../../../../pkg/wiring/restore/restore-target.js";
 import { storedHistoryAt } from "../../../../pkg/wiring/restore/snapshot-history.js";
 import { EXIT } from "../../../exit-codes.js";
 import type { Client } from "../../client.js";

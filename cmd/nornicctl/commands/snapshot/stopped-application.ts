@@ -1,13 +1,13 @@
 import { createReadStream } from "node:fs";
 import { join } from "node:path";
 import { commandOf } from "../../../../pkg/backup/entry-codec.js";
+import { IDENTITY_FILE, readIdentity } from "../../../../pkg/data-dir/identity.js";
+import { type DataDirectories, walDirectory } from "../../../../pkg/data-dir/layout.js";
+import { RestoreTarget } from "../../../../pkg/data-dir/restore-target.js";
 import { decodeSnapshot, encodeSnapshot } from "../../../../pkg/replication/snapshot/container.js";
 import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
 import { SNAPSHOT_NAME } from "../../../../pkg/state-machine/snapshot-store.js";
 import { readLog } from "../../../../pkg/wal/index.js";
-import { type DataDirectories, walDirectory } from "../../../../pkg/wiring/data-layout.js";
-import { IDENTITY_FILE, readIdentity } from "../../../../pkg/wiring/node-identity.js";
-import { RestoreTarget } from "../../../../pkg/wiring/restore/restore-target.js";
 import { storedHistoryAt } from "../../../../pkg/wiring/restore/snapshot-history.js";
 import { STATE_NAMES } from "../../../../pkg/wiring/state-kind.js";
 import { EXIT } from "../../../exit-codes.js";

@@ -7,7 +7,6 @@
  */
 
 import { basename, dirname, join, relative } from "node:path";
-import { ReplicationError } from "../replication/errors.js";
 import { OUTCOMES_DIRECTORY } from "../replication/outcomes/outcome-files.js";
 import {
   filesUnder,
@@ -18,11 +17,9 @@ import {
 } from "../replication/set-aside/inventory.js";
 import { APPLY_DIRECTORY } from "../replication/skip/skip-list.js";
 import { readChunks, writeChunks } from "../replication/snapshot/snapshot-file.js";
-import type { FileSystem, Logger } from "../runtime/index.js";
-import { type DataDirectories, PENDING_RESTORE } from "./data-layout.js";
-import type { NodeSetup } from "./modes/node-setup.js";
-import { IDENTITY_FILE, readIdentity, writeIdentity } from "./node-identity.js";
-import type { NodeSystem } from "./node-system.js";
+import type { Clock, FileSystem, Logger, Random } from "../runtime/index.js";
+import { IDENTITY_FILE, readIdentity, writeIdentity } from "./identity.js";
+import { type DataDirectories, PENDING_RESTORE } from "./layout.js";
 
 /** In the replication directory: this empty node must not bootstrap a cluster or a pair. */
 export const REJOINING = "rejoining";
@@ -46,7 +43,12 @@ const REPLICATION_FILES = [
   ...APPLY_RECORDS,
 ];
 
-type RejoinSystem = Pick<NodeSystem, "fileSystem" | "clock" | "random">;
+interface RejoinSystem {
+  readonly fileSystem: FileSystem;
+  readonly clock: Clock;
+  readonly random: Random;
+}
+
 type ReplicationDirectory = Pick<DataDirectories, "replicationDir">;
 
 /** `requested`: nothing is moved yet. `interrupted`: a crash has left some files moved. */
@@ -191,41 +193,9 @@ async function moveFiles(
   }
 }
 
-async function removeFile(fileSystem: FileSystem, path: string): Promise<boolean> {
+export async function removeFile(fileSystem: FileSystem, path: string): Promise<boolean> {
   if (!fileSystem.exists(path)) return false;
   fileSystem.remove(path);
   await fileSystem.syncDirectory(dirname(path));
   return true;
-}
-
-/**
- * Disables bootstrap for a node that rejoins, until it has received its first entries.
- * @throws ReplicationError `INVALID` if the node cannot rejoin as it was started
- */
-export async function toRejoiningSetup(
-  setup: NodeSetup,
-  isLogEmpty: boolean,
-  { fileSystem, logger }: { readonly fileSystem: FileSystem; readonly logger: Logger },
-): Promise<NodeSetup> {
-  const { raft, ha, directory } = setup;
-  if (fileSystem.exists(join(directory, REJOIN_REQUEST))) {
-    const message = `a rejoin is requested in ${directory}, but the state machine is already open`;
-    const hint =
-      "run nornicctl rejoin --yes while the node is stopped, or nornicctl rejoin --cancel";
-    throw new ReplicationError("INVALID", message, { hint });
-  }
-  if (!isLogEmpty) await removeFile(fileSystem, join(directory, REJOINING));
-  if (!fileSystem.exists(join(directory, REJOINING))) return setup;
-  logger.log("info", "rejoining", "Rejoining: waiting for the data of the other nodes");
-  if (raft !== undefined)
-    return {
-      ...setup,
-      raft: { ...raft, settings: { ...raft.settings, bootstrap: false, bootstrapOnce: true } },
-    };
-  if (ha !== undefined)
-    return { ...setup, ha: { ...ha, settings: { ...ha.settings, startsAsPrimary: false } } };
-  throw new ReplicationError("INVALID", `${directory} waits to rejoin a cluster or a pair`, {
-    field: "NORNICDB_CLUSTER_MODE",
-    hint: "set it to the mode of the other nodes; to start an empty database: nornicctl rejoin --cancel",
-  });
 }

@@ -8,20 +8,20 @@ import {
   rmSync,
 } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { type NodeId, parseNodeId } from "../../base/index.js";
-import { HISTORY_FILE } from "../../replication/history/index.js";
-import type { FileLock, FileSystem } from "../../runtime/index.js";
-import { modificationFile } from "../backup/backup-setup.js";
+import { type NodeId, parseNodeId } from "../base/index.js";
+import { HISTORY_FILE } from "../replication/history/index.js";
+import type { FileLock, FileSystem } from "../runtime/index.js";
+import { modificationFile } from "../wiring/backup/backup-setup.js";
+import { RESTORED_FROM_FILE } from "../wiring/restore/restored-from.js";
+import type { ApplicationKind } from "./identity.js";
 import {
   type DataDirectories,
   databaseFile,
   PENDING_RESTORE,
   STATE_DIRECTORIES,
   walDirectory,
-} from "../data-layout.js";
-import type { ApplicationKind } from "../node-identity.js";
-import { clearRejoin } from "../rejoin.js";
-import { RESTORED_FROM_FILE } from "./restored-from.js";
+} from "./layout.js";
+import { clearRejoin } from "./rejoin.js";
 
 const IDENTITY = "node.json";
 /**

@@ -1,0 +1,38 @@
+import { join } from "node:path";
+import { REJOINING, removeFile } from "../../data-dir/rejoin.js";
+import { ReplicationError } from "../../replication/errors.js";
+import { REJOIN_REQUEST } from "../../replication/set-aside/inventory.js";
+import type { FileSystem, Logger } from "../../runtime/index.js";
+import type { NodeSetup } from "./node-setup.js";
+
+/**
+ * Disables bootstrap for a node that rejoins, until it has received its first entries.
+ * @throws ReplicationError `INVALID` if the node cannot rejoin as it was started
+ */
+export async function toRejoiningSetup(
+  setup: NodeSetup,
+  isLogEmpty: boolean,
+  { fileSystem, logger }: { readonly fileSystem: FileSystem; readonly logger: Logger },
+): Promise<NodeSetup> {
+  const { raft, ha, directory } = setup;
+  if (fileSystem.exists(join(directory, REJOIN_REQUEST))) {
+    const message = `a rejoin is requested in ${directory}, but the state machine is already open`;
+    const hint =
+      "run nornicctl rejoin --yes while the node is stopped, or nornicctl rejoin --cancel";
+    throw new ReplicationError("INVALID", message, { hint });
+  }
+  if (!isLogEmpty) await removeFile(fileSystem, join(directory, REJOINING));
+  if (!fileSystem.exists(join(directory, REJOINING))) return setup;
+  logger.log("info", "rejoining", "Rejoining: waiting for the data of the other nodes");
+  if (raft !== undefined)
+    return {
+      ...setup,
+      raft: { ...raft, settings: { ...raft.settings, bootstrap: false, bootstrapOnce: true } },
+    };
+  if (ha !== undefined)
+    return { ...setup, ha: { ...ha, settings: { ...ha.settings, startsAsPrimary: false } } };
+  throw new ReplicationError("INVALID", `${directory} waits to rejoin a cluster or a pair`, {
+    field: "NORNICDB_CLUSTER_MODE",
+    hint: "set it to the mode of the other nodes; to start an empty database: nornicctl rejoin --cancel",
+  });
+}
