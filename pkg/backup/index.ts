@@ -10,6 +10,13 @@
  * Only `stores` touches the machine. See docs/architecture/wal.md for the rules.
  */
 
+export {
+  listTransactions,
+  RECORD_KINDS,
+  type RecordCounts,
+  type TransactionSummary,
+  totalOf,
+} from "../database/backup/transactions.js";
 export { Archiver, type ArchiverDeps, type ArchiveSchedule } from "./archive/archiver.js";
 export { CompletionFile } from "./archive/completion-file.js";
 export { NodeArchive, type RunningArchiver } from "./archive/node-archive.js";
@@ -42,13 +49,6 @@ export {
   stampOf,
   type TransactionStamp,
 } from "./recovery/timestamps.js";
-export {
-  listTransactions,
-  RECORD_KINDS,
-  type RecordCounts,
-  type TransactionSummary,
-  totalOf,
-} from "./recovery/transactions.js";
 export { Repository, type SnapshotOrigin } from "./repository.js";
 export { openStore, type StoreLocation } from "./stores/open-store.js";
 export { gapWarnings, keyWarnings } from "./warnings.js";

@@ -1,6 +1,7 @@
 import { createSecureContext } from "node:tls";
 import { closeAllInOrder, type NodeId } from "../base/index.js";
 import { type Config, formatHostPort } from "../config/index.js";
+import { type PreparedNode, prepareNode } from "../database/wiring/prepare-node.js";
 import type { HttpTls } from "../frontend/http/index.js";
 import type { ListenerDeps } from "../frontend/http/listener.js";
 import { type Logger, type Network, noMetrics } from "../runtime/index.js";
@@ -11,7 +12,6 @@ import { createService, type Service } from "../service/index.js";
 import { createQueryPool, openQueries, type Queries, type QueryPool } from "../session/index.js";
 import { TransactionManager } from "../txn/index.js";
 import { toPeerCredentials } from "../wiring/modes/node-setup.js";
-import { type PreparedNode, prepareNode } from "../wiring/prepare-node.js";
 import { type BoltOptions, isBoltRequired, startBolt } from "./bolt.js";
 import { FrontEndAddresses } from "./front-end-addresses.js";
 import { advertised, publicUrl } from "./listeners/advertised.js";

@@ -30,28 +30,28 @@ export {
   requestRejoin,
 } from "../data-dir/rejoin.js";
 export { RestoreTarget } from "../data-dir/restore-target.js";
-export { backupUrlOf, modificationFile, toBackupAccess } from "./backup/backup-setup.js";
-export { locationWarnings } from "./backup/location-warnings.js";
-export { type CreateReplicatorOptions, createReplicator } from "./create-replicator.js";
-export { arbiterSettings } from "./modes/arbiter-settings.js";
-export { hasRegionHistory } from "./modes/check-store-mode.js";
-export { hasRunInPair } from "./modes/mode-change.js";
-export { toPeerCredentials } from "./modes/node-setup.js";
-export { openReplicator } from "./open-replicator.js";
-export { openStorage, setAside } from "./open-storage.js";
-export { openWitness, type RunningWitness } from "./open-witness.js";
+export { hasRegionHistory } from "../database/wiring/check-store-mode.js";
+export { openStorage, setAside } from "../database/wiring/open-storage.js";
 export {
   type PreparedNode,
   prepareNode,
   type ReplicatorNode,
-} from "./prepare-node.js";
-export { runningHistoryAt, storedHistoryAt } from "./restore/snapshot-history.js";
+} from "../database/wiring/prepare-node.js";
 export {
   OPEN_STORAGE,
   type RestoreSource,
   type StageOptions,
   stageNode,
-} from "./restore/stage-node.js";
+} from "../database/wiring/stage-node.js";
+export { backupUrlOf, modificationFile, toBackupAccess } from "./backup/backup-setup.js";
+export { locationWarnings } from "./backup/location-warnings.js";
+export { type CreateReplicatorOptions, createReplicator } from "./create-replicator.js";
+export { arbiterSettings } from "./modes/arbiter-settings.js";
+export { hasRunInPair } from "./modes/mode-change.js";
+export { toPeerCredentials } from "./modes/node-setup.js";
+export { openReplicator } from "./open-replicator.js";
+export { openWitness, type RunningWitness } from "./open-witness.js";
+export { runningHistoryAt, storedHistoryAt } from "./restore/snapshot-history.js";
 export type { NewCluster, StagedNode } from "./restore/stage-replication.js";
 export { expiryOf, toCertificates } from "./settings/certificates.js";
 export { type ConfigSources, loadSources, warn } from "./settings/config-sources.js";

@@ -55,7 +55,9 @@ export interface Host {
 }
 
 export const loadHaMode = once(() => import("./modes/open-ha-mode.js"));
-export const loadGraphRules = once(async () => (await import("./graph-rules.js")).GRAPH_RULES);
+export const loadGraphRules = once(
+  async () => (await import("../database/wiring/graph-command-rules.js")).GRAPH_RULES,
+);
 export const loadBackup = once(() => import("./backup/prepare-archive.js"));
 export const loadSkipping = once(() => import("./skip/open-skipping.js"));
 export const loadRaftMode = once(() => import("./modes/open-raft-mode.js"));

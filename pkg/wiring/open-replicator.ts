@@ -1,8 +1,8 @@
 import type { Config } from "../config/index.js";
+import type { ReplicatorNode } from "../database/wiring/prepare-node.js";
 import { ReplicationError } from "../replication/errors.js";
 import { toLogger, type WithAnyLogger } from "../runtime/index.js";
 import type { CreateReplicatorOptions } from "./create-replicator.js";
-import type { ReplicatorNode } from "./prepare-node.js";
 import { type ConfigSources, toConfig } from "./settings/config-sources.js";
 
 /**
@@ -25,7 +25,7 @@ export async function openReplicator(
     });
   }
   // Loaded on demand: an application with its own state machine does not need the graph.
-  const { prepareNode } = await import("./prepare-node.js");
+  const { prepareNode } = await import("../database/wiring/prepare-node.js");
   const { replicator, storage, config, start, close } = await prepareNode(loaded, options);
   try {
     await start();

@@ -2,6 +2,7 @@ import { writeFileSync } from "node:fs";
 import { NO_POSITION } from "../../../pkg/base/index.js";
 import type { LoadedConfig } from "../../../pkg/config/index.js";
 import { type DataDirectories, databaseFile, walDirectory } from "../../../pkg/data-dir/layout.js";
+import { setAside } from "../../../pkg/database/wiring/open-storage.js";
 import {
   type ContentCheck,
   damageText,
@@ -14,7 +15,6 @@ import { systemClock } from "../../../pkg/runtime/node/time.js";
 import type { SqliteStorage } from "../../../pkg/storage/index.js";
 import { firstIndexOf } from "../../../pkg/wal/index.js";
 import { modificationFile } from "../../../pkg/wiring/backup/backup-setup.js";
-import { setAside } from "../../../pkg/wiring/open-storage.js";
 import { EXIT } from "../../exit-codes.js";
 import type { CommandResult } from "../output.js";
 import { directoriesOf } from "../settings.js";

@@ -1,3 +1,4 @@
+import type { GraphRules } from "../../database/wiring/graph-command-rules.js";
 import { openArbiter } from "../../replication/arbiter/index.js";
 import { openHaStandby } from "../../replication/ha-standby/index.js";
 import type { LogStore, PeerGate, StateMachine } from "../../replication/ports/index.js";
@@ -6,7 +7,6 @@ import type { FormatLevelCache } from "../../replication/upgrade/index.js";
 import type { EvidenceDeps } from "../../replication/verification/evidence.js";
 import type { HttpClient, HttpRequest, Logger, Metrics } from "../../runtime/index.js";
 import { nodeHttpClient } from "../../runtime/node/http-client.js";
-import type { GraphRules } from "../graph-rules.js";
 import type { NodeSystem } from "../node-system.js";
 import type { ClusterTransports } from "./cluster-transports.js";
 import type { HaSetup, NodeSetup } from "./node-setup.js";

@@ -1,5 +1,6 @@
 import { invariant } from "../../base/index.js";
 import { renewDiskId } from "../../data-dir/identity.js";
+import type { GraphRules } from "../../database/wiring/graph-command-rules.js";
 import { type MultiRegionSettings, openMultiRegion } from "../../replication/multi-region/index.js";
 import type { LogStore, PeerGate, StateMachine } from "../../replication/ports/index.js";
 import { openRaft } from "../../replication/raft/index.js";
@@ -7,7 +8,6 @@ import type { SetAside } from "../../replication/set-aside/index.js";
 import type { FormatLevelCache } from "../../replication/upgrade/index.js";
 import type { EvidenceDeps } from "../../replication/verification/evidence.js";
 import type { Logger, Metrics } from "../../runtime/index.js";
-import type { GraphRules } from "../graph-rules.js";
 import type { NodeSystem } from "../node-system.js";
 import type { ClusterTransports } from "./cluster-transports.js";
 import { crossRegionNodeId, type NodeSetup, type RaftSetup } from "./node-setup.js";

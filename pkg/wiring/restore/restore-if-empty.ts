@@ -55,7 +55,7 @@ export async function restoreIfEmpty(
         ...found,
         load: (storage: StateMachine) => replay(found.plan, repository, storage),
       };
-      const { stageNode } = await import("./stage-node.js");
+      const { stageNode } = await import("../../database/wiring/stage-node.js");
       await target.clearStage();
       const wanted = config.nodeId ?? target.nodeId() ?? null;
       const options = { source, stage: target.stage, wanted, joins: false, bootstrap: undefined };

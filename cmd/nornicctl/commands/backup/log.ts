@@ -9,7 +9,7 @@ import {
   type RecordCounts,
   type TransactionSummary,
   totalOf,
-} from "../../../../pkg/backup/recovery/transactions.js";
+} from "../../../../pkg/database/backup/transactions.js";
 import { EXIT } from "../../../exit-codes.js";
 import type { Io } from "../../io.js";
 import { type CommandResult, table, timeText } from "../../output.js";

@@ -6,6 +6,11 @@ import { parseNodeId } from "../../../../pkg/base/index.js";
 import { formatHostPort, type LoadedConfig } from "../../../../pkg/config/index.js";
 import { type ApplicationKind, SNAPSHOT_FORMATS } from "../../../../pkg/data-dir/identity.js";
 import { RestoreTarget } from "../../../../pkg/data-dir/restore-target.js";
+import {
+  type RestoreSource,
+  type StageOptions,
+  stageNode,
+} from "../../../../pkg/database/wiring/stage-node.js";
 import { StateMachineError } from "../../../../pkg/replication/ports/index.js";
 import {
   decodeSnapshot,
@@ -20,11 +25,6 @@ import {
   type ApplicationSource,
   stageApplication,
 } from "../../../../pkg/wiring/restore/stage-application.js";
-import {
-  type RestoreSource,
-  type StageOptions,
-  stageNode,
-} from "../../../../pkg/wiring/restore/stage-node.js";
 import { EXIT } from "../../../exit-codes.js";
 import { Failure } from "../../failure.js";
 import type { Io } from "../../io.js";

@@ -1,12 +1,12 @@
-import { closeAllInOrder } from "../base/index.js";
-import type { Config } from "../config/index.js";
-import { openDirectories } from "../data-dir/layout.js";
-import { rejoinIfPending } from "../data-dir/rejoin.js";
-import { type Logger, silentLogger } from "../runtime/index.js";
-import { nodeFileSystem } from "../runtime/node/file-system.js";
-import type { SqliteStorage } from "../storage/index.js";
-import { createReplicator, type NodeOptions } from "./create-replicator.js";
-import { nodeSystem } from "./node-system.js";
+import { closeAllInOrder } from "../../base/index.js";
+import type { Config } from "../../config/index.js";
+import { openDirectories } from "../../data-dir/layout.js";
+import { rejoinIfPending } from "../../data-dir/rejoin.js";
+import { type Logger, silentLogger } from "../../runtime/index.js";
+import { nodeFileSystem } from "../../runtime/node/file-system.js";
+import type { SqliteStorage } from "../../storage/index.js";
+import { createReplicator, type NodeOptions } from "../../wiring/create-replicator.js";
+import { nodeSystem } from "../../wiring/node-system.js";
 import { openStorage } from "./open-storage.js";
 import { checkThreadPrograms, type PreflightOptions, preflight } from "./preflight.js";
 
@@ -60,7 +60,10 @@ export async function prepareNode(
   try {
     await rejoinIfPending(directories, nodeSystem(), parent);
     if (loaded.backup.restoreIfEmpty === true)
-      await (await import("./restore/restore-if-empty.js")).restoreIfEmpty(loaded, parent);
+      await (await import("../../wiring/restore/restore-if-empty.js")).restoreIfEmpty(
+        loaded,
+        parent,
+      );
     const bindsClusterPort = options.network === undefined;
     const nodeId = await preflight(loaded, { listeners, checkCredentials, bindsClusterPort });
     const config = { ...loaded, nodeId };

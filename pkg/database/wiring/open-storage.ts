@@ -1,19 +1,23 @@
 import { existsSync, renameSync } from "node:fs";
 import { dirname } from "node:path";
-import type { Config } from "../config/index.js";
-import { databaseFile, walDirectory } from "../data-dir/layout.js";
-import { ReplicationError } from "../replication/errors.js";
-import { StateMachineError } from "../replication/ports/index.js";
-import { boundProblem, listSetAside, SET_ASIDE_HINT } from "../replication/set-aside/inventory.js";
-import type { Logger } from "../runtime/index.js";
-import { nodeFileSystem } from "../runtime/node/file-system.js";
-import { syncDirectoryNow } from "../runtime/node/sync-path.js";
-import { threadProgram } from "../runtime/node/threads.js";
-import { systemClock, systemTimers } from "../runtime/node/time.js";
-import type { SqliteStorage } from "../storage/index.js";
-import { openRegionStorage } from "../storage/open-region-storage.js";
-import { openSqliteStorage } from "../storage/open-sqlite-storage.js";
-import { firstIndexOf } from "../wal/index.js";
+import type { Config } from "../../config/index.js";
+import { databaseFile, walDirectory } from "../../data-dir/layout.js";
+import { ReplicationError } from "../../replication/errors.js";
+import { StateMachineError } from "../../replication/ports/index.js";
+import {
+  boundProblem,
+  listSetAside,
+  SET_ASIDE_HINT,
+} from "../../replication/set-aside/inventory.js";
+import type { Logger } from "../../runtime/index.js";
+import { nodeFileSystem } from "../../runtime/node/file-system.js";
+import { syncDirectoryNow } from "../../runtime/node/sync-path.js";
+import { threadProgram } from "../../runtime/node/threads.js";
+import { systemClock, systemTimers } from "../../runtime/node/time.js";
+import type { SqliteStorage } from "../../storage/index.js";
+import { openRegionStorage } from "../../storage/open-region-storage.js";
+import { openSqliteStorage } from "../../storage/open-sqlite-storage.js";
+import { firstIndexOf } from "../../wal/index.js";
 
 /**
  * Opens the storage of the configured mode. A corrupt store is moved aside if it can be rebuilt,

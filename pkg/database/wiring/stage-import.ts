@@ -1,7 +1,11 @@
 import { type Position, toLogIndex, toTerm } from "../../base/index.js";
 import type { History } from "../../replication/history/index.js";
-import { nodeSystem } from "../node-system.js";
-import { type ReplicationOptions, type StagedNode, stageReplication } from "./stage-replication.js";
+import { nodeSystem } from "../../wiring/node-system.js";
+import {
+  type ReplicationOptions,
+  type StagedNode,
+  stageReplication,
+} from "../../wiring/restore/stage-replication.js";
 
 /**
  * The position of a store that was imported offline. The log begins after it, so other members

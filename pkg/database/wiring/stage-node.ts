@@ -5,13 +5,13 @@ import type { SqliteStorage } from "../../storage/index.js";
 import { openRegionStorage } from "../../storage/open-region-storage.js";
 import { openSqliteStorage } from "../../storage/open-sqlite-storage.js";
 import { renameCluster } from "../../storage/sqlite/rename-cluster.js";
-import { nodeSystem } from "../node-system.js";
+import { nodeSystem } from "../../wiring/node-system.js";
 import {
   type ReplicationOptions,
   type StagedNode,
   type StageSystem,
   stageReplication,
-} from "./stage-replication.js";
+} from "../../wiring/restore/stage-replication.js";
 
 type Model = "graph" | "region";
 type OpenStorage = (path: string, clusterId: string) => Promise<SqliteStorage>;

@@ -1,8 +1,8 @@
 import { type MessagePort, workerData } from "node:worker_threads";
-import { collectOnRequest } from "../runtime/node/garbage-collection.js";
-import type { WriterWorkerData } from "../storage/index.js";
-import { serveSharedWriter } from "../storage/threads/serve-shared-writer.js";
-import type { ReplicationSetup } from "./worker-messages.js";
+import { collectOnRequest } from "../../runtime/node/garbage-collection.js";
+import type { WriterWorkerData } from "../../storage/index.js";
+import { serveSharedWriter } from "../../storage/threads/serve-shared-writer.js";
+import type { ReplicationSetup } from "../../wiring/worker-messages.js";
 
 collectOnRequest();
 
@@ -14,7 +14,7 @@ collectOnRequest();
 serveSharedWriter<ReplicationSetup>(
   workerData as WriterWorkerData,
   async (stateMachine, setup, port: MessagePort) => {
-    const { runReplication } = await import("./run-replication.js");
+    const { runReplication } = await import("../../wiring/run-replication.js");
     await runReplication(setup, stateMachine, port);
   },
 );
