@@ -2,20 +2,21 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, describe, expect, it, onTestFinished } from "vitest";
+import type { Transaction } from "../../pkg/api/sqlite.js";
 import { httpRequest } from "../harness/http-request.js";
 import { openStateMachine } from "../harness/library.js";
 import { NORNICCTL, startNornicd } from "../harness/nornicd.js";
-import { releasedFile, unpackReleased } from "../harness/released-files.js";
+import { releasedFile, releasedJson, unpackReleased } from "../harness/released-files.js";
 import { runNode } from "../harness/run-program.js";
 import { until } from "../harness/until.js";
+import { open } from "../support/sqlite/cluster.js";
 
-const RELEASE = "20ce6cc";
 const SUMMARY = "MATCH (a:Item)-[r:NEXT]->() RETURN count(*), sum(a.n), toString(max(r.on))";
 const SUMMARY_ROWS = [[10, 55, "2024-02-20"]];
 
 const folder = mkdtempSync(path.join(tmpdir(), "released-data-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
-const unpack = (name: string) => unpackReleased(RELEASE, name, path.join(folder, name));
+const newDirectory = () => mkdtempSync(path.join(folder, "data-"));
 
 async function start(dataDir: string, environment: Record<string, string> = {}): Promise<string> {
   const node = await startNornicd({ dataDir, environment });
@@ -41,11 +42,13 @@ async function expectGraphAndViewer(dataDir: string): Promise<void> {
   expect((await run(SUMMARY, "another-password")).status).toBe(401);
 }
 
-describe(`data written by ${RELEASE} opens intact`, () => {
+describe.each(["20ce6cc", "37652fb"] as const)("data written by %s opens intact", (release) => {
+  const unpack = (name: string) => unpackReleased(release, name, newDirectory());
+
   it("an export", async () => {
     const file = path.join(folder, "export.jsonl");
-    writeFileSync(file, releasedFile(RELEASE, "export.jsonl"));
-    const url = await start(path.join(folder, "imported"));
+    writeFileSync(file, releasedFile(release, "export.jsonl"));
+    const url = await start(newDirectory());
     const { code, err } = await runNode([NORNICCTL, "--endpoint", url, "import", file]);
     expect(code, err).toBe(0);
     const { body } = await httpRequest(`${url}/query`, "POST", { statement: SUMMARY });
@@ -55,7 +58,7 @@ describe(`data written by ${RELEASE} opens intact`, () => {
   it("a store with a user", () => expectGraphAndViewer(unpack("users")));
 
   it("an encrypted continuous backup", async () => {
-    const dataDir = path.join(folder, "restored");
+    const dataDir = newDirectory();
     const { code, err } = await runNode(
       [NORNICCTL, "restore", "--from", `file://${unpack("backup")}`, "--data-dir", dataDir],
       { NORNICDB_BACKUP_ENCRYPTION_KEY: Buffer.alloc(32, 7).toString("base64") },
@@ -80,5 +83,60 @@ describe(`data written by ${RELEASE} opens intact`, () => {
     expect(await retry("r36")).toMatchObject({ result: 10, replayed: true });
     const counts = await node.read((state) => Object.fromEntries(state.counts));
     expect(counts).toEqual({ k0: 10, k1: 10, k2: 10, k3: 10 });
+  });
+});
+
+describe("an application's data written by 37652fb opens intact", () => {
+  const unpack = (name: string) => unpackReleased("37652fb", name, newDirectory());
+
+  async function expectNotes(dataDir: string): Promise<void> {
+    const hit = (tx: Transaction, { id }: { id: number }) =>
+      tx.query("UPDATE notes SET hits = hits + 1 WHERE id = ? RETURNING hits", [id])[0]?.hits;
+    const migrations = ["ALTER TABLE notes ADD COLUMN hits INTEGER NOT NULL DEFAULT 0"];
+    const db = await open({ dataDir, version: 1, migrations, transactions: { hit } });
+    expect(await db.query("SELECT * FROM notes ORDER BY id")).toEqual(
+      releasedJson("37652fb", "sqlite"),
+    );
+    const retry = db.execute("INSERT INTO notes (body) VALUES (?)", ["note 7"], {
+      requestId: "r7",
+    });
+    expect(await retry).toMatchObject({ lastInsertRowid: 9, replayed: true });
+    expect(await db.transaction("hit", { id: 1 })).toMatchObject({ result: 11 });
+    expect(await db.replicator.order("upgrade status", {})).toMatchObject({ level: 8 });
+  }
+
+  it("a SQLite database", () => expectNotes(unpack("sqlite")));
+
+  it("the continuous backup of a SQLite database", async () => {
+    const dataDir = newDirectory();
+    const from = `file://${unpack("sqlite-backup")}`;
+    const { code, err } = await runNode([
+      NORNICCTL,
+      "restore",
+      "--from",
+      from,
+      "--data-dir",
+      dataDir,
+    ]);
+    expect(code, err).toBe(0);
+    await expectNotes(dataDir);
+  });
+
+  it("a defined state machine at version 2", async () => {
+    const definition = {
+      version: 2,
+      initial: () => ({ sum: 0 }),
+      migrate(state: { sum: number }): void {
+        state.sum *= 10;
+      },
+      apply(state: { sum: number }, { n }: { n: number }, context: { version: number }): number {
+        state.sum += n * context.version;
+        return state.sum;
+      },
+    };
+    const node = await openStateMachine(definition, { dataDir: unpack("state-machine-v2") });
+    onTestFinished(() => node.close());
+    expect(await node.read(({ sum }) => sum)).toBe(120);
+    expect(await node.replicator.order("upgrade status", {})).toMatchObject({ level: 8 });
   });
 });

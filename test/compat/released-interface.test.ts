@@ -21,8 +21,7 @@ const LINES = [
   ...new Set(
     [
       ...RELEASES.map((release) => releasedFile(release, "interface.txt")),
-      releasedFile("12f5ee3", "interface-more.txt"),
-      releasedFile("20ce6cc", "interface-more.txt"),
+      ...RELEASES.slice(1).map((release) => releasedFile(release, "interface-more.txt")),
     ].flatMap((file) => file.toString().trim().split("\n")),
   ),
 ];

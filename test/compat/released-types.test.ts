@@ -16,18 +16,24 @@ const ENTRY_POINTS = [
 const folder = mkdtempSync(path.join(tmpdir(), "released-types-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-it("a program that compiles against the declarations of 20ce6cc still compiles", () => {
-  unpackReleased("20ce6cc", "types", folder);
-  writeFileSync(path.join(folder, "package.json"), '{"type": "module"}');
-  symlinkSync(path.join(ROOT, "node_modules"), path.join(folder, "node_modules"));
-  const modules = ENTRY_POINTS.map(
-    (entry) =>
-      [path.join(folder, "types", `${entry}.d.ts`), path.join(ROOT, `${entry}.ts`)] as const,
-  );
-  // Only `openGraph` can call this constructor: the package exports no way to create its argument.
-  const breaks = findTypeBreaks(modules).filter((text) => !text.startsWith("Graph(0)."));
-  expect(breaks).toEqual([]);
-});
+it.each([
+  ["20ce6cc", ENTRY_POINTS],
+  ["37652fb", [...ENTRY_POINTS, "pkg/api/sqlite"]],
+] as const)(
+  "a program that compiles against the declarations of %s still compiles",
+  (release, entries) => {
+    const root = unpackReleased(release, "types", path.join(folder, release));
+    writeFileSync(path.join(root, "package.json"), '{"type": "module"}');
+    symlinkSync(path.join(ROOT, "node_modules"), path.join(root, "node_modules"));
+    const modules = entries.map(
+      (entry) =>
+        [path.join(root, "types", `${entry}.d.ts`), path.join(ROOT, `${entry}.ts`)] as const,
+    );
+    // Only `openGraph` can call this constructor: the package exports no way to create its argument.
+    const breaks = findTypeBreaks(modules).filter((text) => !text.startsWith("Graph(0)."));
+    expect(breaks).toEqual([]);
+  },
+);
 
 it("the comparison reports each kind of break, and no addition", () => {
   const changes = [

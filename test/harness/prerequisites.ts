@@ -92,9 +92,11 @@ const PREREQUISITES = {
   },
   history: {
     description:
-      "the releases cd62eb7, 12f5ee3 and 20ce6cc in the git history (git fetch --unshallow)",
+      "the releases cd62eb7, 12f5ee3, 20ce6cc and 37652fb in the git history (git fetch --unshallow)",
     isMet: () =>
-      ["cd62eb7", "12f5ee3", "20ce6cc"].every((id) => succeeds("git", "cat-file", "-e", id)),
+      ["cd62eb7", "12f5ee3", "20ce6cc", "37652fb"].every((id) =>
+        succeeds("git", "cat-file", "-e", id),
+      ),
   },
   chinook: {
     description:

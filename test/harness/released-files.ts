@@ -5,7 +5,7 @@ import { gunzipSync } from "node:zlib";
 import { ROOT } from "./nornicd.js";
 
 /** Commits whose stores and interfaces every later version supports. */
-export const RELEASES = ["cd62eb7", "12f5ee3", "20ce6cc"] as const;
+export const RELEASES = ["cd62eb7", "12f5ee3", "20ce6cc", "37652fb"] as const;
 export type Release = (typeof RELEASES)[number];
 
 /** The releases before 0.3.0, whose stores are converted at the first start. */
