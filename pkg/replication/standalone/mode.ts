@@ -78,7 +78,7 @@ export class StandaloneMode implements Mode<StandaloneState, StandaloneInput, ne
       this.failed = reject;
       // A full disk refuses the entry. The node then serves at the version in force.
       const done = () => resolve();
-      this.#upgrade.raiseVersion(false).then(done, done);
+      this.#upgrade.raiseVersion(false, this.current?.level).then(done, done);
     });
   }
 

@@ -178,15 +178,16 @@ export class Upgrade {
    * SM-7: raises the application's version to the highest that every member supports.
    * @param isAwaited - a client waits. A cluster without any command then disregards members that
    * do not respond, so that a majority can start it at the current version.
+   * @param levelMin - the format level of a new log, which all members are known to support
    */
-  async raiseVersion(isAwaited: boolean): Promise<null> {
+  async raiseVersion(isAwaited: boolean, levelMin = 0): Promise<null> {
     if (!awaitsVersion(this.#deps.level?.current)) return null;
     const { members } = await this.#queryFormats(0);
     await this.#deps.level?.refresh?.();
     const { level, version = 0, isEmpty } = this.#deps.level?.current ?? FIRST_FORMAT;
     const counted = members.filter(({ state }) => !(isAwaited && isEmpty && state === "silent"));
     const supported = Math.min(...counted.map(({ newestVersion = version }) => newestVersion));
-    if (supported > version) await this.raise(Math.max(level, VERSIONS_LEVEL), supported);
+    if (supported > version) await this.raise(Math.max(level, levelMin, VERSIONS_LEVEL), supported);
     return null;
   }
 
