@@ -5,7 +5,7 @@ import { closeAllInOrder } from "../../pkg/base/index.js";
 import { type Config, formatHostPort } from "../../pkg/config/index.js";
 import { PROBLEMS } from "../../pkg/frontend/http/problem.js";
 import { toCredentials } from "../../pkg/frontend/http/route.js";
-import { OriginGuard } from "../../pkg/frontend/socket/index.js";
+import { OriginGuard } from "../../pkg/frontend/socket/origin-guard.js";
 import { ReplicationError } from "../../pkg/replication/errors.js";
 import type { Logger } from "../../pkg/runtime/index.js";
 import { prometheusMetrics, systemClock, systemTimers } from "../../pkg/runtime/node/index.js";

@@ -10,14 +10,16 @@ import {
   type Replicator,
 } from "../replication/index.js";
 import { isValidContent } from "../replication/ports/content.js";
-import type { SnapshotReader } from "../replication/ports/index.js";
+import type { SnapshotReader, StateMachine } from "../replication/ports/index.js";
 import type { Clock, Logger, Metrics, Timers } from "../runtime/index.js";
+import type { AdminService, ReplicasReport, ServiceEvent, VerifyReport } from "./admin-api.js";
 import { Admission } from "./admission.js";
 import { AuditLog } from "./auth/audit-log.js";
 import { type AuthenticationPolicy, Authenticator } from "./auth/authentication.js";
+import type { UserSource } from "./auth/stored-users.js";
 import { SERVICE_LIMITS, type ServiceLimits } from "./limits.js";
 import type { RequestMemory } from "./memory/request-memory.js";
-import { EventBroadcaster } from "./monitoring/event-broadcaster.js";
+import { type ConflictSource, EventBroadcaster } from "./monitoring/event-broadcaster.js";
 import {
   CHECK_NAMES,
   type CheckName,
@@ -28,9 +30,6 @@ import { History } from "./monitoring/history.js";
 import { countLeaderChanges } from "./monitoring/leader-changes.js";
 import { ReplicationGauges } from "./monitoring/replication-gauges.js";
 import { WriteMetrics } from "./monitoring/write-metrics.js";
-import type { AdminService, ReplicasReport, ServiceEvent, VerifyReport } from "./service.js";
-import type { ServiceStorage } from "./service-storage.js";
-import type { UserDirectory } from "./users/user-directory.js";
 import { VerificationRunner } from "./verification-runner.js";
 
 export interface AdminServiceDeps {
@@ -38,9 +37,10 @@ export interface AdminServiceDeps {
   /** Needed if the replicator learns its id only when it starts. */
   readonly nodeId?: string | undefined;
   readonly storage: Pick<
-    ServiceStorage,
-    "getWALPosition" | "durablePosition" | "digest" | "snapshot" | "content" | "conflictNews"
-  >;
+    StateMachine,
+    "getWALPosition" | "durablePosition" | "digest" | "snapshot" | "content"
+  > &
+    ConflictSource;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
@@ -85,7 +85,7 @@ export class NodeAdminService implements AdminService {
   readonly #stopRecording: readonly (() => void)[];
 
   /** @param users - the users in the replicated state, which only the graph has */
-  constructor(deps: AdminServiceDeps, users?: UserDirectory) {
+  constructor(deps: AdminServiceDeps, users?: UserSource) {
     const { replicator, clock, metrics } = deps;
     const limits = { ...SERVICE_LIMITS, ...deps.limits };
     this.limits = limits;

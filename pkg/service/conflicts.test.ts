@@ -7,7 +7,7 @@ import { createTestService } from "../../test/support/service.js";
 import { parseRegionId, type RegionId } from "../base/index.js";
 import { prometheusMetrics, systemRandom } from "../runtime/node/index.js";
 import { encodeRegionOperation, openRegionStorage } from "../storage/index.js";
-import type { ServiceEvent } from "./service.js";
+import type { ServiceEvent } from "./admin-api.js";
 
 const [EU, US] = ["eu", "us"].map((name) => parseRegionId(name)) as [RegionId, RegionId];
 const close: (() => unknown)[] = [];

@@ -34,6 +34,7 @@ import type {
 } from "../storage/index.js";
 import { encodeRows } from "../storage/tables/row-command.js";
 import type { TransactionManager } from "../txn/index.js";
+import type { VerifyReport } from "./admin-api.js";
 import { type AdminServiceDeps, NodeAdminService } from "./admin-service.js";
 import { auditSignals } from "./auth/audit-signals.js";
 import type { Principal } from "./auth/principal.js";
@@ -54,7 +55,6 @@ import type {
   ReadResult,
   RowWriteOptions,
   Service,
-  VerifyReport,
   WriteOptions,
   WriteResult,
 } from "./service.js";

@@ -47,6 +47,7 @@ export type {
   PropertyValue,
 } from "../storage/index.js";
 export { DEFINITION_TYPES, INDEX_TYPES, OPERATION_FIELDS } from "../storage/index.js";
+export type { ReplicasReport, ServiceEvent, VerifyReport } from "./admin-api.js";
 export { Admission } from "./admission.js";
 export { isReadOnlyRequest } from "./auth/access-mode.js";
 export type { AuditEntry, Origin } from "./auth/audit-log.js";
@@ -90,10 +91,7 @@ export type {
   ChangesRequest,
   ReadOptions,
   ReadResult,
-  ReplicasReport,
   Service,
-  ServiceEvent,
-  VerifyReport,
   WriteOptions,
   WriteResult,
 } from "./service.js";

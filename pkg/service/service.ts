@@ -1,18 +1,9 @@
 import type { Awaitable, JsonValue, LogIndex, Position } from "../base/index.js";
 import type { AdminAction } from "../replication/admin/commands.js";
-import type {
-  Bookmark,
-  Durability,
-  Health,
-  ReadLevel,
-  Receipt,
-  ReplicatorEvent,
-} from "../replication/index.js";
-import type { SnapshotReader } from "../replication/ports/index.js";
+import type { Bookmark, Durability, ReadLevel, Receipt } from "../replication/index.js";
 import type { CreationBatch } from "../storage/graph/creation-batch.js";
 import type {
   Change,
-  ConflictNotice,
   EdgeQuery,
   GraphCounts,
   GraphEdge,
@@ -24,14 +15,8 @@ import type {
   RowCommand,
 } from "../storage/index.js";
 import type { SessionClient } from "../txn/index.js";
-import type { Admission } from "./admission.js";
-import type { AuditLog } from "./auth/audit-log.js";
-import type { Authenticator } from "./auth/authentication.js";
+import type { AdminService } from "./admin-api.js";
 import type { Principal } from "./auth/principal.js";
-import type { ServiceLimits } from "./limits.js";
-import type { RequestMemory } from "./memory/request-memory.js";
-import type { CheckName, CheckResult } from "./monitoring/health-checks.js";
-import type { HistoryEntry } from "./monitoring/history.js";
 import type { UserTransaction, UserTransactionOptions } from "./users/user-transaction.js";
 
 export interface WriteOptions {
@@ -93,77 +78,6 @@ export interface ChangesRequest {
   readonly signal: AbortSignal;
 }
 
-/**
- * An event for `onEvent` listeners: a replicator event, a change in lag, or a newly detected
- * conflict between regions. Of a large burst of conflicts, only the latest are reported.
- */
-export type ServiceEvent =
-  | ReplicatorEvent
-  | {
-      readonly kind: "conflict";
-      readonly conflict: ConflictNotice["kind"];
-      readonly id: string;
-      /**
-       * The key of the conflicting entity: `n:` for a node or `e:` for an edge, followed by the id.
-       */
-      readonly key: string;
-      readonly field: string;
-      readonly at: number;
-    }
-  | {
-      readonly kind: "lag";
-      readonly lagEntries: number;
-      readonly lagMs: number;
-      readonly at: number;
-    };
-
-/** The result of comparing all replicas. It has further, mode-specific fields. */
-export interface ReplicasReport {
-  readonly [name: string]: JsonValue;
-  readonly equal: boolean;
-}
-
-/**
- * The result of two comparisons: the incremental digest (the data checksum that each write updates)
- * against one recomputed from the rows, and the replicas against each other.
- */
-export interface VerifyReport {
-  /** True if both comparisons matched. */
-  readonly equal: boolean;
-  /** `unknown` if the local rows are valid but not all replicas could be compared. */
-  readonly result: "equal" | "different" | "unknown";
-  readonly position: Position;
-  readonly shards: number;
-  /**
-   * The digest shards (hash partitions of the data) whose local rows do not match the incremental
-   * digest.
-   */
-  readonly differing: readonly number[];
-  /** Absent on a standalone node. */
-  readonly replicas?: ReplicasReport;
-  /** The comparison with the other regions. Present only in mode `multi_region`. */
-  readonly regions?: ReplicasReport;
-}
-
-/** The progress of the running verification, or the result of the last one. */
-export type VerificationState =
-  | {
-      readonly running: true;
-      readonly startedAt: number;
-      /**
-       * Number of graph nodes and edges checked so far, out of the total in the field `of`. It is 0
-       * during the phase that compares replicas.
-       */
-      readonly read: number;
-      readonly of: number;
-    }
-  | {
-      readonly running: false;
-      /** Absent if no verification has run since startup. */
-      readonly report?: VerifyReport | undefined;
-      readonly error?: string | undefined;
-    };
-
 /** Handlers of the admin commands that the replicator does not execute. */
 export type AdminActions = {
   readonly [action in AdminAction]?: (args: {
@@ -176,15 +90,7 @@ export type AdminActions = {
  * `ReplicationError`s, and any method may throw `OVERLOADED` or `SHUTTING_DOWN` in addition to the
  * codes it lists.
  */
-export interface Service {
-  readonly admission: Admission;
-  readonly audit: AuditLog;
-  readonly authenticator: Authenticator;
-  readonly limits: ServiceLimits;
-  /** Undefined if the node has no memory budget. */
-  readonly memory: RequestMemory | undefined;
-  readonly nodeId: string;
-
+export interface Service extends AdminService {
   /** Returns the bookmark of a write, a read or a change of this node. */
   bookmark(position: Position): string;
 
@@ -243,63 +149,4 @@ export interface Service {
    * was undone by a restore or failover
    */
   changes(request: ChangesRequest): Promise<AsyncIterable<readonly Change[]>>;
-  /** @returns a function that unsubscribes */
-  onEvent(listener: (event: ServiceEvent) => void): () => void;
-
-  health(): Promise<Health>;
-  /**
-   * The leader's health report, which covers all members. Falls back to this node's if the leader
-   * does not respond.
-   */
-  clusterHealth(): Promise<Health>;
-  checks(names?: readonly CheckName[]): Promise<readonly CheckResult[]>;
-  /** Updates the gauges. Call before each scrape. */
-  refreshMetrics(): Promise<void>;
-
-  /** Recent events since startup, oldest first. */
-  history(): readonly HistoryEntry[];
-  /** Role changes of this node, oldest first, including those before the last restart. */
-  failovers(): Promise<JsonValue>;
-  /** The last entry applied to storage, and the last one that is durable there. */
-  walPosition(): Promise<{ readonly applied: Position; readonly durable: Position }>;
-  /**
-   * Verifies the data. Concurrent callers share one run. Replicas that cannot be compared count as
-   * not equal, and the report gives the reason.
-   * @throws ReplicationError `CONFLICT` if the storage cannot recompute its digest, or if writes
-   * interrupted every attempt
-   */
-  verify(): Promise<VerifyReport>;
-  /** The progress of the running verification, or the result of the last one. */
-  verification(): Promise<VerificationState>;
-  /** Opens a consistent snapshot. The caller must close it. */
-  snapshot(): Promise<SnapshotReader>;
-  /** @throws ReplicationError `CONFLICT` if the replication mode does not support the command */
-  administer(action: AdminAction, args: { readonly [name: string]: JsonValue }): Promise<JsonValue>;
-
-  /** Refuses new requests and ends streams. Requests in flight continue. Idempotent. */
-  close(): void;
 }
-
-/** The operations that do not depend on the kind of state machine. */
-export type AdminService = Pick<
-  Service,
-  | "admission"
-  | "audit"
-  | "authenticator"
-  | "limits"
-  | "memory"
-  | "nodeId"
-  | "onEvent"
-  | "health"
-  | "clusterHealth"
-  | "checks"
-  | "refreshMetrics"
-  | "history"
-  | "failovers"
-  | "walPosition"
-  | "verify"
-  | "verification"
-  | "snapshot"
-  | "administer"
-  | "close"
->;

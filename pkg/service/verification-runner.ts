@@ -1,5 +1,5 @@
 import type { Clock } from "../runtime/index.js";
-import type { VerificationState, VerifyReport } from "./service.js";
+import type { VerificationState, VerifyReport } from "./admin-api.js";
 
 /**
  * Runs one verification (a consistency check of the stored graph) at a time. Concurrent callers

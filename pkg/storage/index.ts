@@ -13,6 +13,7 @@
  * - Every record has a hash. Reads verify it, and replicas compare the sums (integrity/).
  */
 
+export type { User } from "../base/user-roles.js";
 export { USER_ROLES, type UserRole } from "../base/user-roles.js";
 export { decodeEnvelope } from "../replication/command-envelope.js";
 export { KEY_REUSED } from "../state-machine/idempotency-cache.js";
@@ -182,7 +183,6 @@ export { decodeRows, encodeRows, type RowCommand, type RowStep } from "./tables/
 export { NOTIFICATION_KEYSPACE } from "./tables/row-store.js";
 export { serveSharedWriter } from "./threads/serve-shared-writer.js";
 export type { WriterWorkerData } from "./threads/worker-messages.js";
-export type { User } from "./users/user.js";
 export {
   encodeUserCommand,
   USER_OPERATIONS_MAX,

@@ -1,10 +1,7 @@
 import type { Awaitable } from "../../base/index.js";
 import type { Logger, Random, Timers } from "../../runtime/index.js";
-import type { MemberCalls, Service } from "../../service/index.js";
-import type { AdminService } from "../../service/service.js";
-import type { DumpOptions } from "../../transfer/database.js";
-import type { Registry } from "../../txn/index.js";
-import type { OriginGuard } from "../socket/index.js";
+import type { AdminService } from "../../service/admin-api.js";
+import type { OriginGuard } from "../socket/origin-guard.js";
 import type { ClientAddressOf } from "./client-address.js";
 import type { ConnectionSignals } from "./connection-signals.js";
 import type { Cors } from "./cors.js";
@@ -31,15 +28,4 @@ export interface AdminContext {
   readonly httpOf: (nodeId: string) => string | undefined;
   /** Like `httpOf`, but queries the node if its URL is not known yet. */
   readonly findHttp: (nodeId: string) => Awaitable<string | undefined>;
-}
-
-/** The context of the routes that serve the database. */
-export interface HttpContext extends AdminContext {
-  readonly service: Service;
-  /** The sessions of this node. Without it, the routes that list and stop them are not served. */
-  readonly registry?: Registry | undefined;
-  /** Without it, the requests of an explicit transaction are not forwarded to its node. */
-  readonly memberCalls?: MemberCalls | undefined;
-  /** Streams an export of the whole store. Without it, `/export` is not served. */
-  readonly dump?: ((options: DumpOptions) => AsyncIterable<string>) | undefined;
 }

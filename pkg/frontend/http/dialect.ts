@@ -1,5 +1,5 @@
 import type { FastifyRequest } from "fastify";
-import type { ReplicationError } from "../../service/index.js";
+import type { ReplicationError } from "../../replication/errors.js";
 
 /** The conventions of a route that implements another product's API. */
 export interface Dialect {

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
-import { ERROR_CODES, ReplicationError } from "../../service/index.js";
+import { ERROR_CODES, ReplicationError } from "../../replication/errors.js";
 import { PROBLEMS, toProblem } from "./problem.js";
 
 it("docs/reference/errors.md lists exactly the codes there are, with status and outcome", () => {

@@ -1,9 +1,5 @@
-import {
-  DEFINITION_TYPES,
-  DURABILITIES,
-  INDEX_TYPES,
-  OPERATION_FIELDS,
-} from "../../service/index.js";
+import { DURABILITIES } from "../../replication/replicator.js";
+import { DEFINITION_TYPES, INDEX_TYPES, OPERATION_FIELDS } from "../../service/index.js";
 import { nonNegativeInteger, object, PROBLEM_SCHEMA, ref, type Schema, string } from "./schemas.js";
 
 const properties = {
@@ -123,3 +119,42 @@ export const SHARED_SCHEMAS: readonly Schema[] = [
   },
   PROBLEM_SCHEMA,
 ];
+
+export const TYPES_QUERY: Readonly<Record<string, Schema>> = {
+  types: {
+    enum: ["readable", "exact"],
+    default: "readable",
+    description:
+      'exact: tag dates, points, whole floats and similar values with their type, as in {"$date":"2026-01-31"}.',
+  },
+};
+export const WRITE_QUERY: Readonly<Record<string, Schema>> = {
+  timeout: { ...string, description: "Timeout as a Go duration: 250ms, 1.5s, 1m." },
+  durability: {
+    enum: DURABILITIES,
+    description:
+      "Minimum durability before the write is acknowledged, up to what the mode provides.",
+  },
+  redirect: {
+    type: "boolean",
+    description:
+      "Respond with a 307 redirect to the leader instead of forwarding. Ignored if the request has credentials, which clients drop on a redirect.",
+  },
+};
+export const PRECONDITION_HEADERS: Readonly<Record<string, Schema>> = {
+  "If-Match": { ...string, description: 'An ETag ("12"), or * for "it exists".' },
+  "If-None-Match": { ...string, description: "* to require that the entity does not exist." },
+};
+export const READ_QUERY: Readonly<Record<string, Schema>> = {
+  consistency: { enum: ["ONE", "LEADER", "QUORUM", "LOCAL_ONE", "LOCAL_QUORUM", "ALL"] },
+  after: { ...string, description: "A bookmark. The read is served at or after its position." },
+  timeout: { ...string, description: "Timeout as a Go duration: 250ms, 1.5s, 1m." },
+  maxLag: {
+    ...nonNegativeInteger,
+    description: "Maximum lag of this node in log entries, for level ONE.",
+  },
+};
+export const PAGE_QUERY: Readonly<Record<string, Schema>> = {
+  limit: { type: "integer", minimum: 1, maximum: 10_000, default: 100 },
+  cursor: { ...string, description: "The cursor of the previous page." },
+};

@@ -1,6 +1,6 @@
 /**
- * The HTTP front end, on Fastify: graph CRUD, Cypher, the change stream, health probes and admin
- * commands (`routes/`), and Neo4j's Query API (`neo4j/`).
+ * The HTTP front end, on Fastify: graph CRUD, Cypher and the change stream (`routes/`), and Neo4j's
+ * Query API (`neo4j/`). It adds these routes to the listener of `pkg/admin/http`.
  *
  * A request passes the Origin and Host checks, then authentication and admission (`route.ts`), then
  * body parsing (`json-body.ts`). Its handler calls the service or the Cypher session.
@@ -12,11 +12,4 @@
  * - Request bodies are bounded, and streams apply backpressure.
  */
 
-export { HTTP_LIMITS, type HttpLimits } from "./limits.js";
-export type { HttpServer, HttpTls } from "./listener.js";
-export { PROBLEMS } from "./problem.js";
-export { toCredentials } from "./route.js";
-export {
-  createHttpServer,
-  type HttpServerDeps,
-} from "./server.js";
+export { createHttpServer } from "./server.js";

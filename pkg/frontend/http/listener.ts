@@ -5,8 +5,8 @@ import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest }
 import { type Awaitable, deferred } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { Address, Logger, Random, Timers } from "../../runtime/index.js";
-import type { AdminService } from "../../service/service.js";
-import { isBrowserNavigation, OriginGuard, type OriginPolicy } from "../socket/index.js";
+import type { AdminService } from "../../service/admin-api.js";
+import { isBrowserNavigation, OriginGuard, type OriginPolicy } from "../socket/origin-guard.js";
 import { admitExecution } from "./body-memory.js";
 import { clientAddresses } from "./client-address.js";
 import { ConnectionSignals } from "./connection-signals.js";

@@ -1,8 +1,9 @@
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import { ReplicationError } from "../../replication/errors.js";
-import type { Principal, Service } from "../../service/index.js";
+import type { AdminService } from "../../service/admin-api.js";
+import type { Principal } from "../../service/auth/principal.js";
 
-type Context = { readonly service: Pick<Service, "authenticator"> };
+type Context = { readonly service: Pick<AdminService, "authenticator"> };
 type AdmittedRequest = FastifyRequest & { principal: Principal | null };
 
 /**

@@ -4,7 +4,6 @@ import {
   type Outcome,
   ReplicationError,
 } from "../../replication/errors.js";
-import type { QueryError } from "../../session/index.js";
 
 /** The HTTP status and problem title of each error code. */
 export const PROBLEMS: Readonly<Record<ErrorCode, { status: number; title: string }>> = {
@@ -91,6 +90,9 @@ export interface Problem {
   readonly leader?: { readonly id: string; readonly http?: string };
 }
 
+/** The cause of an error that a statement raised. */
+type StatementError = { readonly failure?: { readonly place?: Problem["position"] } };
+
 /**
  * Builds the RFC 9457 problem document for an error.
  * @param httpOf - returns the HTTP URL of a node, if the URL is known
@@ -105,7 +107,7 @@ export function toProblem(
       : PROBLEMS[error.code];
   const { field, retryAfterMs, committed, leader, replayed } = error.details;
   const hint = error.details.hint ?? HINTS[error.code];
-  const position = (error.cause as Partial<QueryError> | undefined)?.failure?.place;
+  const position = (error.cause as StatementError | undefined)?.failure?.place;
   const http = leader && httpOf(leader.id);
   return {
     type: `urn:nornicdb:error:${error.code}`,

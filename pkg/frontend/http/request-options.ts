@@ -1,17 +1,12 @@
 import type { FastifyRequest } from "fastify";
-import { DURABILITIES } from "../../replication/replicator.js";
+import { DURABILITIES, READ_LEVELS, type ReadLevel } from "../../replication/replicator.js";
 import type { ReadOptions, WriteOptions } from "../../service/index.js";
-import type { HttpContext } from "./context.js";
+import { parseTimeoutMs } from "../../service/timeout.js";
+import type { JsonFormat } from "../../values/index.js";
+import type { HttpContext } from "./database-context.js";
+import { idempotencyKey } from "./headers.js";
 import { principalOf } from "./principal.js";
-import {
-  consistency,
-  enumParam,
-  integerParam,
-  invalid,
-  type Query,
-  stringParam,
-  timeout,
-} from "./query-string.js";
+import { enumParam, integerParam, invalid, type Query, stringParam } from "./query-string.js";
 
 export function writeOptions(
   context: HttpContext,
@@ -47,23 +42,6 @@ export function readOptions(
     timeoutMs: timeout(query, context.service.limits.timeoutMsMax),
     signal: context.signals.of(request),
   };
-}
-
-/** @throws ReplicationError `INVALID` if the header is repeated */
-export function singleHeader(request: FastifyRequest, name: string): string | undefined {
-  const value = request.raw.headers[name];
-  if (value === undefined || typeof value === "string") return value;
-  throw invalid(name, "must not be repeated");
-}
-
-/**
- * Parses `Idempotency-Key`, which may be bare or a quoted structured field. Both forms denote the
- * same key as `requestId` in a body.
- */
-export function idempotencyKey(request: FastifyRequest): string | undefined {
-  const given = singleHeader(request, "idempotency-key")?.trim();
-  const quoted = /^"((?:[^"\\]|\\["\\])*)"$/.exec(given ?? "");
-  return quoted === null ? given : quoted[1]!.replace(/\\(.)/g, "$1");
 }
 
 /** The versions listed in an ETag header, or `any` for `*`. */
@@ -117,3 +95,23 @@ function etags(request: FastifyRequest, name: "if-match" | "if-none-match"): ETa
  * reaches this value.
  */
 const NO_VERSION = Number.MAX_SAFE_INTEGER;
+
+/**
+ * Parses `?types=`, which selects how values that JSON lacks, such as dates, are encoded: as plain
+ * JSON (`readable`, the default) or with type tags (`exact`).
+ */
+export function jsonFormatParam(query: Query): JsonFormat {
+  return enumParam(query, "types", ["readable", "exact"] as const) ?? "readable";
+}
+
+export function timeout(query: Query, maxMs: number): number | undefined {
+  const value = stringParam(query, "timeout");
+  return value === undefined ? undefined : parseTimeoutMs(value, { field: "timeout", maxMs });
+}
+
+/** Parses `?consistency=`, case-insensitively. */
+export function consistency(query: Query): ReadLevel | undefined {
+  const value = stringParam(query, "consistency");
+  if (value === undefined) return undefined;
+  return enumParam({ consistency: value.toUpperCase() }, "consistency", READ_LEVELS);
+}

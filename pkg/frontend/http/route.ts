@@ -8,7 +8,8 @@ import type {
 } from "fastify";
 import { type Awaitable, andThen } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
-import type { Credentials, Principal, Role } from "../../service/index.js";
+import type { Credentials } from "../../service/auth/authentication.js";
+import type { Principal, Role } from "../../service/auth/principal.js";
 import { originOf } from "./audit.js";
 import { admitBody } from "./body-memory.js";
 import type { AdminContext } from "./context.js";

@@ -16,7 +16,7 @@ import {
 } from "../../session/index.js";
 import { fromJson, type JsonFormat, toStoredMap, type ValueMap } from "../../values/index.js";
 import { originOf } from "./audit.js";
-import type { HttpContext } from "./context.js";
+import type { HttpContext } from "./database-context.js";
 import { principalOf } from "./principal.js";
 import { invalid } from "./query-string.js";
 import { clientOf, readOptions, writeOptions } from "./request-options.js";

@@ -2,7 +2,7 @@ import type { Socket } from "node:net";
 import type { Address, Cancel, Clock, Logger, Random, Timers } from "../../runtime/index.js";
 import type { Authenticator, RequestMemory } from "../../service/index.js";
 import type { Sql } from "../../session/sql/index.js";
-import { type ServerTls, SocketServer } from "../socket/index.js";
+import { type ServerTls, SocketServer } from "../socket/socket-server.js";
 import { PostgresConnection } from "./connection.js";
 import { type FirstPacket, readFirstPacket } from "./first-packet.js";
 import { POSTGRES_LIMITS, type PostgresLimits } from "./limits.js";

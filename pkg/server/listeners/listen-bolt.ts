@@ -1,6 +1,6 @@
 import { type Config, formatHostPort } from "../../config/index.js";
 import type { BoltServer, RoutingTable } from "../../frontend/bolt/index.js";
-import type { ServerTls } from "../../frontend/socket/index.js";
+import type { ServerTls } from "../../frontend/socket/socket-server.js";
 import { ReplicationError } from "../../replication/index.js";
 import type { Logger } from "../../runtime/index.js";
 import { systemClock, systemTimers } from "../../runtime/node/time.js";

@@ -1,6 +1,6 @@
 import { type Config, formatHostPort } from "../../config/index.js";
 import type { PostgresServer } from "../../frontend/postgres/index.js";
-import type { ServerTls } from "../../frontend/socket/index.js";
+import type { ServerTls } from "../../frontend/socket/socket-server.js";
 import { ReplicationError } from "../../replication/index.js";
 import { systemRandom } from "../../runtime/node/random.js";
 import type { Service } from "../../service/index.js";

@@ -14,7 +14,7 @@ import {
   serverSignature,
 } from "./scram.js";
 import { SignInThrottle } from "./sign-in-throttle.js";
-import { StoredUsers, type StoredUsersDeps } from "./stored-users.js";
+import { StoredUsers, type UserSource } from "./stored-users.js";
 import { UncheckedNames } from "./unchecked-names.js";
 
 /**
@@ -230,7 +230,7 @@ export interface AuthenticatorDeps {
   /** The target of a sign-in in the audit log. */
   readonly nodeId?: string | undefined;
   /** The users in the replicated state; a witness has none. */
-  readonly directory?: StoredUsersDeps["directory"] | undefined;
+  readonly directory?: UserSource | undefined;
 }
 
 /**

@@ -1,5 +1,5 @@
 import { USER_ROLES, type UserRole } from "../../base/user-roles.js";
-import { ReplicationError } from "../../replication/errors.js";
+import { ReplicationError } from "../../replication/index.js";
 
 /**
  * An access role. In ascending order: `monitor`, `read`, `write`, `admin`; each includes the rights
@@ -54,3 +54,10 @@ export function accessError(principal: Principal, required: Role): ReplicationEr
     stored ? { hint } : {},
   );
 }
+
+export const USER_LIMITS = {
+  usersMax: 1_000,
+  nameCharsMax: 128,
+  passwordCharsMin: 8,
+  passwordCharsMax: 1_024,
+} as const;

@@ -1,6 +1,5 @@
 import type { Awaitable } from "../../base/index.js";
-import type { User } from "../../storage/index.js";
-import type { UserDirectory } from "../users/user-directory.js";
+import type { User } from "../../base/user-roles.js";
 import { Grant } from "./grant.js";
 import { highestRole, includesRole, type Principal } from "./principal.js";
 import {
@@ -15,11 +14,25 @@ import {
 } from "./scram.js";
 import type { SignInThrottle } from "./sign-in-throttle.js";
 
-export interface StoredUsersDeps {
-  readonly directory: Pick<
-    UserDirectory,
-    "get" | "hasKnown" | "mockKey" | "failure" | "catchUp" | "onChange"
-  >;
+/** This node's copy of the replicated users. */
+export interface UserSource {
+  /** See `User.mockKey`. Undefined if there has never been a user. */
+  readonly mockKey: string | undefined;
+  /** Set while the stored users are corrupt. */
+  readonly failure: Error | undefined;
+  get(name: string): User | undefined;
+  /** Whether the name is a user's, or has been since this node started. */
+  hasKnown(name: string): boolean;
+  /**
+   * Loads every change that was acknowledged before the call, if a leader responds. Never rejects.
+   * @returns whether the leader's state was loaded
+   */
+  catchUp(): Promise<boolean>;
+  onChange(listener: () => void): void;
+}
+
+interface StoredUsersDeps {
+  readonly directory: UserSource;
   readonly throttle: SignInThrottle;
   readonly grants: WeakMap<Principal, Grant>;
   /** Whether the node's configuration defines the name, which then hides a stored user. */

@@ -1,5 +1,4 @@
-import { USER_LIMITS } from "../users/user-request.js";
-import type { Principal } from "./principal.js";
+import { type Principal, USER_LIMITS } from "./principal.js";
 
 const NAMES_MAX = 1_000;
 /** The key of tokens, and of the names beyond the limits. */

@@ -1,14 +1,22 @@
-import type { Replicator } from "../../replication/index.js";
-import { ReplicationError } from "../../replication/index.js";
+import type { Awaitable } from "../../base/index.js";
+import { ReplicationError, type Replicator } from "../../replication/index.js";
 import type { Cancel, Clock, Timers } from "../../runtime/index.js";
-import type { ConflictNotice, ConflictReads } from "../../storage/index.js";
-import type { ServiceEvent } from "../service.js";
+import type { ServiceEvent } from "../admin-api.js";
+
+type ConflictNotice = Readonly<Record<"id" | "key" | "field" | "kind", string>>;
+
+/** Only a state machine that merges the writes of several regions has conflicts. */
+export interface ConflictSource {
+  conflictNews?(
+    after: number,
+  ): Awaitable<{ readonly total: number; readonly notices: readonly ConflictNotice[] }>;
+}
 
 export interface EventSources {
   readonly replicator: Replicator;
   readonly clock: Clock;
   readonly timers: Timers;
-  readonly storage: Partial<ConflictReads>;
+  readonly storage: ConflictSource;
 }
 
 /**
@@ -21,7 +29,7 @@ export class EventBroadcaster {
   readonly #timers: Timers;
   readonly #limits: { readonly eventListenersMax: number; readonly lagPollMs: number };
   readonly #listeners = new Set<(event: ServiceEvent) => void>();
-  readonly #storage: Partial<ConflictReads>;
+  readonly #storage: ConflictSource;
   readonly #stop: () => void;
   #cancelPoll: Cancel = () => {};
   #lag = "";

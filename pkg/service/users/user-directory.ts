@@ -3,6 +3,7 @@ import { ReplicationError, type Replicator } from "../../replication/index.js";
 import type { Cancel, Logger, Timers } from "../../runtime/index.js";
 import type { User } from "../../storage/index.js";
 import { DROPPED_MARKER } from "../../storage/users/user.js";
+import type { UserSource } from "../auth/stored-users.js";
 import type { ServiceStorage } from "../service-storage.js";
 
 /** Interval at which a node looks for changes that were made through other nodes. */
@@ -25,10 +26,8 @@ const NO_USERS: readonly User[] = [];
  * This node's copy of the replicated users. It follows the store, not the log, so it also sees a
  * restored snapshot, a repair and the changes of other regions.
  */
-export class UserDirectory {
-  /** See `User.mockKey`. Undefined if there has never been a user. */
+export class UserDirectory implements UserSource {
   mockKey: string | undefined;
-  /** Set while the stored users are corrupt. */
   failure: ReplicationError | undefined;
   readonly #deps: UserDirectoryDeps;
   readonly #listeners: (() => void)[] = [];
@@ -48,7 +47,6 @@ export class UserDirectory {
     return this.#byName.get(name);
   }
 
-  /** Whether the name is a user's, or has been since this node started. */
   hasKnown(name: string): boolean {
     return this.#byName.has(name) || this.#knownNames.has(name);
   }
@@ -70,11 +68,7 @@ export class UserDirectory {
     return [...this.#byName.values()];
   }
 
-  /**
-   * Loads every change that was acknowledged before the call, if a leader responds. Concurrent
-   * calls share one read barrier. Never rejects.
-   * @returns whether the leader's state was loaded
-   */
+  /** Concurrent calls share one read barrier. */
   catchUp(): Promise<boolean> {
     this.#nextCatchUp ??= this.#lastCatchUp.then(() => {
       this.#nextCatchUp = undefined;

@@ -1,5 +1,5 @@
 import { ReplicationError } from "../../replication/index.js";
-import { ROLES, type Role } from "../auth/principal.js";
+import { ROLES, type Role, USER_LIMITS } from "../auth/principal.js";
 
 /** A change of users, as a client states it. It holds plaintext passwords, so it is never logged. */
 export type UserRequest =
@@ -35,13 +35,6 @@ export type UserRequest =
       readonly names: readonly string[];
       readonly roles: readonly string[];
     };
-
-export const USER_LIMITS = {
-  usersMax: 1_000,
-  nameCharsMax: 128,
-  passwordCharsMin: 8,
-  passwordCharsMax: 1_024,
-} as const;
 
 /** Neo4j's built-in roles that have an exact equivalent. */
 const ROLE_ALIASES: ReadonlyMap<string, Role> = new Map([

@@ -8,12 +8,12 @@ import {
 import { UserWriteSet } from "../../storage/users/user-write-set.js";
 import type { Origin } from "../auth/audit-log.js";
 import type { Authenticator } from "../auth/authentication.js";
-import { accessError, type Principal, type Role } from "../auth/principal.js";
+import { accessError, type Principal, type Role, USER_LIMITS } from "../auth/principal.js";
 import { createVerifier } from "../auth/scram.js";
 import { toRequestId } from "../request-id.js";
 import { UserClaim, type UserClaimDeps } from "./user-claim.js";
 import type { UserDirectory } from "./user-directory.js";
-import { checkName, checkPassword, toRole, USER_LIMITS, type UserRequest } from "./user-request.js";
+import { checkName, checkPassword, toRole, type UserRequest } from "./user-request.js";
 
 /** A user without its secrets. */
 export interface UserInfo {

@@ -1,4 +1,5 @@
 import { compareUtf8, type LogIndex, NO_POSITION, type Position } from "../../base/index.js";
+import type { User } from "../../base/user-roles.js";
 import { ReplicationError } from "../../replication/errors.js";
 import {
   type ApplyResult,
@@ -29,7 +30,7 @@ import { sumContent } from "../integrity/digest-sums.js";
 import { inspectContent } from "../integrity/inspect-content.js";
 import { STORAGE_LIMITS } from "../limits.js";
 import type { Storage } from "../storage.js";
-import { decodeUser, USER_KEYSPACE, type User } from "../users/user.js";
+import { decodeUser, USER_KEYSPACE } from "../users/user.js";
 import { MemoryContent, repairMemory } from "./memory-content.js";
 import { decodeSnapshot, encodeSnapshot } from "./memory-snapshot.js";
 import { MemoryStore } from "./memory-store.js";

@@ -1,9 +1,9 @@
 import type { Awaitable, Position } from "../../base/index.js";
+import type { User } from "../../base/user-roles.js";
 import type { Digest } from "../../replication/ports/index.js";
 import type { Clock, Logger, Timers } from "../../runtime/index.js";
 import type { CachedRequest } from "../apply/state-engine.js";
 import type { Storage } from "../storage.js";
-import type { User } from "../users/user.js";
 
 /** Graph storage in one SQLite file. */
 export interface SqliteStorage extends Storage {

@@ -1,7 +1,6 @@
-import { USER_ROLES, type UserRole } from "../../base/user-roles.js";
+import { USER_ROLES, type User, type UserRole } from "../../base/user-roles.js";
 import { CommandType } from "../../replication/command.js";
 import { type Fields, invalid, toObject } from "../../replication/command-envelope.js";
-import type { User } from "./user.js";
 
 /** One step of a user command. The field names are the stored format. */
 export type UserOperation =

@@ -1,4 +1,5 @@
 import type { JsonValue } from "../../base/index.js";
+import type { User } from "../../base/user-roles.js";
 import { CommandType } from "../../replication/command.js";
 import type { Envelope } from "../../replication/command-envelope.js";
 import { ReplicationError } from "../../replication/errors.js";
@@ -7,7 +8,7 @@ import { type ParsedCommand, type Prepared, refusedCommand } from "../apply/stat
 import type { DigestSums } from "../integrity/digest-sums.js";
 import { writeRows } from "../tables/row-rules.js";
 import type { RowStore } from "../tables/row-store.js";
-import { decodeUser, encodeUser, USER_KEYSPACE, type User } from "./user.js";
+import { decodeUser, encodeUser, USER_KEYSPACE } from "./user.js";
 import { decodeUserCommand } from "./user-command.js";
 import { checkUserGuards } from "./user-guards.js";
 import { UserWriteSet } from "./user-write-set.js";

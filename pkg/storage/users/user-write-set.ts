@@ -1,7 +1,7 @@
 import { unreachable } from "../../base/index.js";
-import { USER_ROLES, type UserRole } from "../../base/user-roles.js";
+import { USER_ROLES, type User, type UserRole } from "../../base/user-roles.js";
 import { ReplicationError } from "../../replication/errors.js";
-import { DROPPED_MARKER, droppedMarker, type User } from "./user.js";
+import { DROPPED_MARKER, droppedMarker } from "./user.js";
 import type { UserOperation } from "./user-command.js";
 
 /** The fields of a user other than its name and roles. */

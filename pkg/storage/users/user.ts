@@ -1,25 +1,6 @@
-import type { UserRole } from "../../base/user-roles.js";
+import type { User, UserRole } from "../../base/user-roles.js";
 import { corruptionError } from "../integrity/corruption.js";
 import { type RowRecord, rowHash } from "../tables/row.js";
-
-/** A user in the replicated state. */
-export interface User {
-  readonly name: string;
-  /** A salted SCRAM-SHA-256 verifier, in PostgreSQL's text form. */
-  readonly verifier: string;
-  /** In the order of `USER_ROLES`. */
-  readonly roles: readonly UserRole[];
-  /** The user may do nothing except change the password. */
-  readonly changeRequired: boolean;
-  readonly suspended: boolean;
-  /**
-   * An opaque value. When it changes, each node closes the user's connections, even a node that never
-   * observed the intermediate state, such as a drop before a create.
-   */
-  readonly generation: string;
-  /** A secret from which all nodes derive the same SCRAM salt for a name that is no user's. */
-  readonly mockKey: string;
-}
 
 /**
  * Users are rows, so digests, repairs and snapshots cover them. The name is not a valid keyspace name,

@@ -1,6 +1,6 @@
 import type { JsonValue } from "../../../base/index.js";
 import type { QueryResult } from "../../../session/index.js";
-import type { HttpContext } from "../context.js";
+import type { HttpContext } from "../database-context.js";
 import { allRows } from "../statements.js";
 import { toPlainText } from "./plain-json.js";
 import { summaryFields } from "./summary.js";

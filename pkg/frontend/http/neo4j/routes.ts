@@ -3,7 +3,7 @@ import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import type { ReplicationError } from "../../../service/index.js";
 import { type DatabaseName, databaseNamed, type Queries } from "../../../session/index.js";
 import { ValueError, type ValueMap } from "../../../values/index.js";
-import type { HttpContext } from "../context.js";
+import type { HttpContext } from "../database-context.js";
 import type { Dialect } from "../dialect.js";
 import { orRevocation } from "../principal.js";
 import { invalid } from "../query-string.js";

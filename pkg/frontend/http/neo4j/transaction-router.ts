@@ -6,10 +6,10 @@ import {
 } from "../../../replication/errors.js";
 import type { Principal } from "../../../service/index.js";
 import { type Queries, QueryError } from "../../../session/index.js";
-import type { HttpContext } from "../context.js";
+import type { HttpContext } from "../database-context.js";
+import { idempotencyKey, singleHeader } from "../headers.js";
 import { principalOf } from "../principal.js";
 import { toReplicationError } from "../problem.js";
-import { idempotencyKey, singleHeader } from "../request-options.js";
 import type { RouteCall } from "../route.js";
 import { type StatementRequest, toHttpError, transactionOptions } from "../statements.js";
 import type { Body, ResultShape } from "./result-body.js";

@@ -6,7 +6,7 @@ import {
   type QueryTransaction,
   type TransactionOptions,
 } from "../../../session/index.js";
-import type { HttpContext } from "../context.js";
+import type { HttpContext } from "../database-context.js";
 import { EndedTransactions, RequestHistory } from "./request-history.js";
 import { type Body, dataOf, type ResultShape, ROWS } from "./result-body.js";
 

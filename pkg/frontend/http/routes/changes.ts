@@ -14,15 +14,17 @@ import {
   parseBookmark,
 } from "../../../service/index.js";
 import type { JsonFormat } from "../../../values/index.js";
-import type { HttpContext } from "../context.js";
+import type { HttpContext } from "../database-context.js";
+import { TYPES_QUERY } from "../graph-schemas.js";
+import { singleHeader } from "../headers.js";
 import { serializeResponse } from "../plain-data.js";
 import { revocationOf } from "../principal.js";
 import { toProblem, toReplicationError } from "../problem.js";
-import { booleanParam, invalid, jsonFormatParam, stringParam } from "../query-string.js";
-import { singleHeader } from "../request-options.js";
+import { booleanParam, invalid, stringParam } from "../query-string.js";
+import { jsonFormatParam } from "../request-options.js";
 import { ResponseStream } from "../response-stream.js";
 import { addRoute, type RouteCall } from "../route.js";
-import { ANY, TYPES_QUERY } from "../schemas.js";
+import { ANY } from "../schemas.js";
 
 /** How a stream format encodes a change, an error and a heartbeat. */
 interface Framing {

@@ -7,7 +7,8 @@ import { parseRegionId, type RegionId } from "../../../base/index.js";
 import { silentLogger } from "../../../runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../../runtime/node/index.js";
 import { encodeRegionOperation, openRegionStorage } from "../../../storage/index.js";
-import { createHttpServer, type HttpServer } from "../index.js";
+import type { HttpServer } from "../listener.js";
+import { createHttpServer } from "../server.js";
 
 const [EU, US] = ["eu", "us"].map((name) => parseRegionId(name)) as [RegionId, RegionId];
 const folders: string[] = [];

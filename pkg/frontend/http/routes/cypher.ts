@@ -8,14 +8,16 @@ import {
   type TransactionOptions,
   toNotification,
 } from "../../../session/index.js";
-import type { HttpContext } from "../context.js";
+import type { HttpContext } from "../database-context.js";
+import { TYPES_QUERY } from "../graph-schemas.js";
 import { orRevocation } from "../principal.js";
 import { toProblem, toReplicationError } from "../problem.js";
-import { invalid, jsonFormatParam, stringParam } from "../query-string.js";
+import { invalid, stringParam } from "../query-string.js";
+import { jsonFormatParam } from "../request-options.js";
 import { sendJsonText } from "../response.js";
 import { ResponseStream } from "../response-stream.js";
 import { addRoute, type RouteCall } from "../route.js";
-import { listOf, object, TYPES_QUERY } from "../schemas.js";
+import { listOf, object } from "../schemas.js";
 import {
   allRows,
   parseStatementRequest,

@@ -3,7 +3,7 @@ import type { Duplex } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
 import { stringifyJson } from "../../../base/index.js";
 import { ReplicationError } from "../../../replication/errors.js";
-import type { Principal } from "../../../service/index.js";
+import type { Principal } from "../../../service/auth/principal.js";
 import { originOf } from "../audit.js";
 import type { AdminContext } from "../context.js";
 import { toProblem, toReplicationError } from "../problem.js";

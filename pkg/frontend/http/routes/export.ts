@@ -1,13 +1,13 @@
 import type { FastifyInstance } from "fastify";
 import { auditEntry } from "../audit.js";
-import type { HttpContext } from "../context.js";
+import type { HttpContext } from "../database-context.js";
+import { READ_QUERY } from "../graph-schemas.js";
 import { orRevocation } from "../principal.js";
 import { toProblem, toReplicationError } from "../problem.js";
 import { enumParam } from "../query-string.js";
 import { readOptions } from "../request-options.js";
 import { ResponseStream } from "../response-stream.js";
 import { addRoute, type RouteCall } from "../route.js";
-import { READ_QUERY } from "../schemas.js";
 import { withoutSocketTimeout } from "../statements.js";
 
 type Dump = NonNullable<HttpContext["dump"]>;

@@ -5,11 +5,12 @@ import {
   type WriteOptions,
   type WriteResult,
 } from "../../../service/index.js";
-import type { HttpContext } from "../context.js";
+import { receiptText, redirectFromFollower, redirectToLeader } from "../data-response.js";
+import type { HttpContext } from "../database-context.js";
 import { toStoredData } from "../plain-data.js";
-import { booleanParam, jsonFormatParam } from "../query-string.js";
-import { parsePrecondition, toETag, writeOptions } from "../request-options.js";
-import { receiptText, redirectFromFollower, redirectToLeader, sendJsonText } from "../response.js";
+import { booleanParam } from "../query-string.js";
+import { jsonFormatParam, parsePrecondition, toETag, writeOptions } from "../request-options.js";
+import { sendJsonText } from "../response.js";
 import type { RouteCall } from "../route.js";
 import { storedOperations } from "./write-back.js";
 

@@ -7,33 +7,23 @@ import {
   ReplicationError,
 } from "../../../service/index.js";
 import { plainName } from "../../../values/index.js";
-import type { HttpContext } from "../context.js";
-import { objectBody, rejectUnknownFields } from "../object-body.js";
+import { sendRead } from "../data-response.js";
+import type { HttpContext } from "../database-context.js";
+import { conditions, order, ranges } from "../graph-filters.js";
 import {
-  booleanParam,
-  conditions,
-  enumParam,
-  integerParam,
-  invalid,
-  jsonFormatParam,
-  order,
-  ranges,
-  stringParam,
-} from "../query-string.js";
-import { idempotencyKey, isNotModified, readOptions, toETag } from "../request-options.js";
-import { CACHE_CONTROL, sendRead } from "../response.js";
-import { addRoute, type RouteCall } from "../route.js";
-import {
-  listOf,
-  object,
   PAGE_QUERY,
   PRECONDITION_HEADERS,
   READ_QUERY,
-  ref,
   TYPES_QUERY,
-  WRITE_HEADERS,
   WRITE_QUERY,
-} from "../schemas.js";
+} from "../graph-schemas.js";
+import { idempotencyKey } from "../headers.js";
+import { objectBody, rejectUnknownFields } from "../object-body.js";
+import { booleanParam, enumParam, integerParam, invalid, stringParam } from "../query-string.js";
+import { isNotModified, jsonFormatParam, readOptions, toETag } from "../request-options.js";
+import { CACHE_CONTROL } from "../response.js";
+import { addRoute, type RouteCall } from "../route.js";
+import { listOf, object, ref, WRITE_HEADERS } from "../schemas.js";
 import { writeBatch, writeOne } from "./graph-writes.js";
 
 const BOUND = { type: "string", description: "KEY is a property name." } as const;

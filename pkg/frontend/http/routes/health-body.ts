@@ -1,4 +1,4 @@
-import type { Health } from "../../../service/index.js";
+import type { Health } from "../../../replication/index.js";
 
 /**
  * Builds the `replication` object of the `/health` response. Its field names are compatible with

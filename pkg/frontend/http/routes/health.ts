@@ -1,5 +1,5 @@
 import type { FastifyInstance } from "fastify";
-import type { Health } from "../../../service/index.js";
+import type { Health } from "../../../replication/index.js";
 import {
   CHECK_NAMES,
   type CheckName,

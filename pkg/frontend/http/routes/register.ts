@@ -1,6 +1,6 @@
 import type { FastifyInstance } from "fastify";
 import type { Queries } from "../../../session/index.js";
-import type { HttpContext } from "../context.js";
+import type { HttpContext } from "../database-context.js";
 import { addNeo4jRoutes } from "../neo4j/routes.js";
 import { addAdminRoutes } from "./admin.js";
 import { addChangeRoutes } from "./changes.js";

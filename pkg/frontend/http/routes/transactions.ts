@@ -2,7 +2,7 @@ import type { FastifyInstance, FastifyRequest } from "fastify";
 import { ReplicationError } from "../../../service/index.js";
 import type { ListedActivity, Registry, Viewer } from "../../../txn/index.js";
 import { originOf } from "../audit.js";
-import type { HttpContext } from "../context.js";
+import type { HttpContext } from "../database-context.js";
 import { principalOf } from "../principal.js";
 import { sendJson } from "../response.js";
 import { addRoute } from "../route.js";

@@ -1,11 +1,11 @@
 import type { FastifyInstance } from "fastify";
 import { ROLES, type UserInfo, type UserRequest } from "../../../service/index.js";
 import { originOf } from "../audit.js";
-import type { HttpContext } from "../context.js";
+import type { HttpContext } from "../database-context.js";
+import { idempotencyKey } from "../headers.js";
 import { objectBody, rejectUnknownFields } from "../object-body.js";
 import { principalOf } from "../principal.js";
 import { invalid } from "../query-string.js";
-import { idempotencyKey } from "../request-options.js";
 import { sendJson } from "../response.js";
 import { addRoute, type Route, type RouteCall } from "../route.js";
 import { ANY, listOf, object, type Schema, WRITE_HEADERS } from "../schemas.js";

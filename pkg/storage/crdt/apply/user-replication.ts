@@ -5,8 +5,8 @@
  */
 
 import type { JsonValue } from "../../../base/index.js";
-import { USER_ROLES, type UserRole } from "../../../base/user-roles.js";
-import { USER_KEYSPACE, type User } from "../../users/user.js";
+import { USER_ROLES, type User, type UserRole } from "../../../base/user-roles.js";
+import { USER_KEYSPACE } from "../../users/user.js";
 import { isUserText } from "../../users/user-command.js";
 import { storedUser } from "../../users/user-rules.js";
 import { USER_FIELDS, type UserField, type UserWriteSet } from "../../users/user-write-set.js";

@@ -1,4 +1,5 @@
 import type { ForkedTerm, LogIndex, NewHistory, Position } from "../../../base/index.js";
+import type { User } from "../../../base/user-roles.js";
 import type {
   Change,
   EdgeQuery,
@@ -23,7 +24,7 @@ import { isDefinition } from "../../index/definitions.js";
 import { guardRead } from "../../integrity/corruption.js";
 import { sumContent } from "../../integrity/digest-sums.js";
 import type { RowRecord } from "../../tables/row.js";
-import { decodeUser, USER_KEYSPACE, type User } from "../../users/user.js";
+import { decodeUser, USER_KEYSPACE } from "../../users/user.js";
 import { readChanges } from "../applied-rows.js";
 import { type Connection, limitedBy, type Statement } from "../connection.js";
 import { readState } from "../schema.js";
