@@ -9,9 +9,9 @@ import {
   SECRET_BYTES_MIN,
   type SettingName,
 } from "../pkg/config/index.js";
+import { readText } from "../pkg/config/read-text.js";
+import { expiryOf, toCertificates } from "../pkg/runtime/node/certificates.js";
 import { parseTokens } from "../pkg/service/auth/authentication.js";
-import { expiryOf, toCertificates } from "../pkg/wiring/settings/certificates.js";
-import { readText } from "../pkg/wiring/settings/read-text.js";
 
 const DAY_MS = 86_400_000;
 /** Warn about certificates that expire within this many days. */

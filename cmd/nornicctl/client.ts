@@ -1,4 +1,5 @@
 import { stringifyJson } from "../../pkg/base/index.js";
+import { readText } from "../../pkg/config/read-text.js";
 import {
   ADMIN_COMMANDS,
   type AdminArgs,
@@ -6,7 +7,6 @@ import {
   routesOf,
 } from "../../pkg/replication/admin/commands.js";
 import { connectionReason } from "../../pkg/runtime/node/system-error.js";
-import { readText } from "../../pkg/wiring/settings/read-text.js";
 import { EXIT } from "../exit-codes.js";
 import { causeText, Failure } from "./failure.js";
 import { type RequestOptions, request } from "./http-request.js";

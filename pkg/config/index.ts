@@ -6,7 +6,7 @@
  * (in rising precedence), parses each by its kind, checks the constraints between settings and
  * returns a frozen `Config`.
  *
- * All problems are reported at once, secrets never appear in output, and the package does no I/O.
+ * All problems are reported at once, secrets never appear in output, and only `readText` does I/O.
  */
 
 export {

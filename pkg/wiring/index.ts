@@ -9,6 +9,7 @@
  * thread in production and in one thread in simulations.
  */
 
+export { readText } from "../config/read-text.js";
 export {
   IDENTITY_FILE,
   loadOrCreateIdentity,
@@ -43,6 +44,7 @@ export {
   type StageOptions,
   stageNode,
 } from "../database/wiring/stage-node.js";
+export { expiryOf, toCertificates } from "../runtime/node/certificates.js";
 export { backupUrlOf, modificationFile, toBackupAccess } from "./backup/backup-setup.js";
 export { locationWarnings } from "./backup/location-warnings.js";
 export { type CreateReplicatorOptions, createReplicator } from "./create-replicator.js";
@@ -53,7 +55,5 @@ export { openReplicator } from "./open-replicator.js";
 export { openWitness, type RunningWitness } from "./open-witness.js";
 export { runningHistoryAt, storedHistoryAt } from "./restore/snapshot-history.js";
 export type { NewCluster, StagedNode } from "./restore/stage-replication.js";
-export { expiryOf, toCertificates } from "./settings/certificates.js";
 export { type ConfigSources, loadSources, warn } from "./settings/config-sources.js";
 export { loadSettings } from "./settings/load-settings.js";
-export { readText } from "./settings/read-text.js";

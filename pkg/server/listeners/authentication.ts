@@ -1,4 +1,5 @@
 import type { Config } from "../../config/index.js";
+import { readText } from "../../config/read-text.js";
 import { systemRandom } from "../../runtime/node/random.js";
 import {
   type AuthenticationPolicy,
@@ -6,7 +7,6 @@ import {
   parseTokens,
 } from "../../service/auth/authentication.js";
 import { ScramSalts } from "../../service/auth/scram.js";
-import { readText } from "../../wiring/settings/read-text.js";
 
 const SALT_KEY_BYTES = 32;
 

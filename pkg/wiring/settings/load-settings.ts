@@ -6,7 +6,7 @@ import {
   loadConfig,
   readEnvironment,
 } from "../../config/index.js";
-import { readText } from "./read-text.js";
+import { readText } from "../../config/read-text.js";
 
 export interface SettingsSources {
   readonly env: Environment;

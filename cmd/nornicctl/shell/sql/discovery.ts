@@ -1,4 +1,4 @@
-import { readText } from "../../../../pkg/wiring/settings/read-text.js";
+import { readText } from "../../../../pkg/config/read-text.js";
 import { EXIT } from "../../../exit-codes.js";
 import { Client, type ClientOptions } from "../../client.js";
 import { Failure } from "../../failure.js";

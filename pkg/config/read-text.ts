@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
-import { messageOf } from "../../base/message-of.js";
-import { decodeText } from "../../config/decode-text.js";
-import { ConfigError } from "../../config/problem.js";
+import { messageOf } from "../base/message-of.js";
+import { decodeText } from "./decode-text.js";
+import { ConfigError } from "./problem.js";
 
 /**
  * Reads a configured text file, in UTF-8 or UTF-16.
