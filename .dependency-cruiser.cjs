@@ -12,7 +12,7 @@ const runtime = "^pkg/runtime/(?!node/)";
 const ports = "^pkg/replication/(ports|errors|command)";
 const replication = "^pkg/replication/";
 const storage = "^pkg/storage/";
-const service = "^pkg/service/";
+const service = "^pkg/(service|admin)/";
 const txn = "^pkg/txn/";
 const values = "^pkg/values/";
 const fulltext = "^pkg/fulltext/";
@@ -127,6 +127,7 @@ module.exports = {
       replication,
       storage,
       txn,
+      "^pkg/admin/",
       "^pkg/state-machine/idempotency-cache",
     ]),
     layer("config", "^pkg/config/", [base, "^pkg/replication/replicator"]),

@@ -1,6 +1,7 @@
 import { createPrivateKey, type KeyObject, type X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createSecureContext } from "node:tls";
+import { parseTokens } from "../pkg/admin/auth/authentication.js";
 import { messageOf } from "../pkg/base/message-of.js";
 import {
   ConfigError,
@@ -11,7 +12,6 @@ import {
 } from "../pkg/config/index.js";
 import { readText } from "../pkg/config/read-text.js";
 import { expiryOf, toCertificates } from "../pkg/runtime/node/certificates.js";
-import { parseTokens } from "../pkg/service/auth/authentication.js";
 
 const DAY_MS = 86_400_000;
 /** Warn about certificates that expire within this many days. */

@@ -1,6 +1,8 @@
 import { createServer, type IncomingMessage, type RequestListener, type Server } from "node:http";
 import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
+import { AuditLog } from "../../pkg/admin/auth/audit-log.js";
+import { Authenticator } from "../../pkg/admin/auth/authentication.js";
 import { closeAllInOrder } from "../../pkg/base/index.js";
 import { type Config, formatHostPort } from "../../pkg/config/index.js";
 import { PROBLEMS } from "../../pkg/frontend/http/problem.js";
@@ -14,8 +16,6 @@ import { authenticationOf } from "../../pkg/server/listeners/authentication.js";
 import { clientTlsOf } from "../../pkg/server/listeners/client-tls.js";
 import { originPolicyOf } from "../../pkg/server/listeners/origin-policy.js";
 import { ProcessGauges } from "../../pkg/server/process-gauges.js";
-import { AuditLog } from "../../pkg/service/auth/audit-log.js";
-import { Authenticator } from "../../pkg/service/auth/authentication.js";
 import { openWitness, type RunningWitness } from "../../pkg/wiring/open-witness.js";
 
 const REQUEST_TIMEOUT_MS = 5_000;

@@ -1,7 +1,7 @@
 /** Converts between the JavaScript values of `Graph` and the forms that the database uses. */
 
 import { ReplicationError } from "../replication/index.js";
-import { isReadOnlyRequest } from "../service/auth/access-mode.js";
+import { isReadOnlyRequest } from "../service/access-mode.js";
 import { parseBookmark } from "../service/bookmark.js";
 import type { Queries, QueryTransaction, TransactionOptions } from "../session/index.js";
 import type {

@@ -1,3 +1,4 @@
+import { NodeAdminService } from "../admin/admin-service.js";
 import { once } from "../base/index.js";
 import type { Config } from "../config/index.js";
 import type { StateKind } from "../data-dir/identity.js";
@@ -6,7 +7,6 @@ import type { StateMachine } from "../replication/ports/index.js";
 import type { Logger, Metrics } from "../runtime/index.js";
 import { systemRandom } from "../runtime/node/random.js";
 import { systemClock, systemTimers } from "../runtime/node/time.js";
-import { NodeAdminService } from "../service/admin-service.js";
 import type { ServiceStorage } from "../service/service-storage.js";
 import { FrontEndAddresses } from "./front-end-addresses.js";
 import { authenticationOf } from "./listeners/authentication.js";

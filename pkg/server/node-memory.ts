@@ -1,3 +1,5 @@
+import { SERVICE_LIMITS, type ServiceLimits } from "../admin/limits.js";
+import { RequestMemory } from "../admin/memory/request-memory.js";
 import { ledgerBytes, type MemoryPlan } from "../base/index.js";
 import { MEMORY_BUDGET_BYTES_MIN, planMemory } from "../base/memory-plan.js";
 import type { Config } from "../config/index.js";
@@ -5,8 +7,6 @@ import type { Clock, Logger, Metrics, Timers } from "../runtime/index.js";
 import { collectAllThreads, collectOnRequest } from "../runtime/node/garbage-collection.js";
 import { anonymousBytes, containerLimitBytes } from "../runtime/node/process-memory.js";
 import { areTemporaryFilesInMemory } from "../runtime/node/temporary-files.js";
-import { SERVICE_LIMITS, type ServiceLimits } from "../service/limits.js";
-import { RequestMemory } from "../service/memory/request-memory.js";
 import {
   createSharedBudgets,
   isUnderPressure,

@@ -1,3 +1,8 @@
+import type { VerifyReport } from "../admin/admin-api.js";
+import { type AdminServiceDeps, NodeAdminService } from "../admin/admin-service.js";
+import type { Principal } from "../admin/auth/principal.js";
+import { BudgetQueue, type Release } from "../admin/memory/budget-queue.js";
+import { executionBytes } from "../admin/memory/request-memory.js";
 import { byteBudget, type JsonValue, NO_POSITION, type Position } from "../base/index.js";
 import type { AdminAction } from "../replication/admin/commands.js";
 import {
@@ -34,18 +39,13 @@ import type {
 } from "../storage/index.js";
 import { encodeRows } from "../storage/tables/row-command.js";
 import type { TransactionManager } from "../txn/index.js";
-import type { VerifyReport } from "./admin-api.js";
-import { type AdminServiceDeps, NodeAdminService } from "./admin-service.js";
-import { auditSignals } from "./auth/audit-signals.js";
-import type { Principal } from "./auth/principal.js";
+import { auditSignals } from "./audit-signals.js";
 import { parseBookmark, toBookmark } from "./bookmark.js";
 import { ChangeFeed } from "./change-feed.js";
 import { checkChangeMemory, checkChangeSize } from "./change-size.js";
 import { conflictActions } from "./conflict-actions.js";
+import { ConflictMetrics } from "./conflict-metrics.js";
 import { FormatLevels } from "./format-levels.js";
-import { BudgetQueue, type Release } from "./memory/budget-queue.js";
-import { executionBytes } from "./memory/request-memory.js";
-import { ConflictMetrics } from "./monitoring/conflict-metrics.js";
 import { normalizeOperations } from "./normalize-operations.js";
 import { toRequestId } from "./request-id.js";
 import type {

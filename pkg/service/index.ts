@@ -13,6 +13,42 @@
  * - Secrets are retained only as hashes and SCRAM verifiers.
  */
 
+export type { ReplicasReport, ServiceEvent, VerifyReport } from "../admin/admin-api.js";
+export { Admission } from "../admin/admission.js";
+export type { AuditEntry, Origin } from "../admin/auth/audit-log.js";
+export {
+  type AuthenticationPolicy,
+  Authenticator,
+  type Credentials,
+  parsePasswordPolicy,
+  parseTokens,
+  SecretDigest,
+  type TokenEntry,
+} from "../admin/auth/authentication.js";
+export {
+  accessError,
+  mayWrite,
+  type Principal,
+  ROLES,
+  type Role,
+  rolesOf,
+} from "../admin/auth/principal.js";
+export { type ScramChallenge, ScramSalts } from "../admin/auth/scram.js";
+export { SERVICE_LIMITS, type ServiceLimits } from "../admin/limits.js";
+export {
+  executionBytes,
+  MEMORY_LIMITS,
+  type RequestMemory,
+  type RequestSize,
+} from "../admin/memory/request-memory.js";
+export { Reservation } from "../admin/memory/reservation.js";
+export {
+  CHECK_NAMES,
+  type CheckName,
+  type CheckResult,
+  toCheckName,
+} from "../admin/monitoring/health-checks.js";
+export type { HistoryEntry } from "../admin/monitoring/history.js";
 export type { MemberCalls } from "../replication/index.js";
 export {
   DURABILITIES,
@@ -47,45 +83,9 @@ export type {
   PropertyValue,
 } from "../storage/index.js";
 export { DEFINITION_TYPES, INDEX_TYPES, OPERATION_FIELDS } from "../storage/index.js";
-export type { ReplicasReport, ServiceEvent, VerifyReport } from "./admin-api.js";
-export { Admission } from "./admission.js";
-export { isReadOnlyRequest } from "./auth/access-mode.js";
-export type { AuditEntry, Origin } from "./auth/audit-log.js";
-export {
-  type AuthenticationPolicy,
-  Authenticator,
-  type Credentials,
-  parsePasswordPolicy,
-  parseTokens,
-  SecretDigest,
-  type TokenEntry,
-} from "./auth/authentication.js";
-export {
-  accessError,
-  mayWrite,
-  type Principal,
-  ROLES,
-  type Role,
-  rolesOf,
-} from "./auth/principal.js";
-export { type ScramChallenge, ScramSalts } from "./auth/scram.js";
+export { isReadOnlyRequest } from "./access-mode.js";
 export { latestBookmark, parseBookmark, toBookmark } from "./bookmark.js";
 export { createService, type ServiceDeps } from "./create-service.js";
-export { SERVICE_LIMITS, type ServiceLimits } from "./limits.js";
-export {
-  executionBytes,
-  MEMORY_LIMITS,
-  type RequestMemory,
-  type RequestSize,
-} from "./memory/request-memory.js";
-export { Reservation } from "./memory/reservation.js";
-export {
-  CHECK_NAMES,
-  type CheckName,
-  type CheckResult,
-  toCheckName,
-} from "./monitoring/health-checks.js";
-export type { HistoryEntry } from "./monitoring/history.js";
 export { type FindRequest, findOutcome } from "./request-id.js";
 export type {
   ChangesRequest,

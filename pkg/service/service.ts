@@ -1,3 +1,5 @@
+import type { AdminService } from "../admin/admin-api.js";
+import type { Principal } from "../admin/auth/principal.js";
 import type { Awaitable, JsonValue, LogIndex, Position } from "../base/index.js";
 import type { AdminAction } from "../replication/admin/commands.js";
 import type { Bookmark, Durability, ReadLevel, Receipt } from "../replication/index.js";
@@ -15,8 +17,6 @@ import type {
   RowCommand,
 } from "../storage/index.js";
 import type { SessionClient } from "../txn/index.js";
-import type { AdminService } from "./admin-api.js";
-import type { Principal } from "./auth/principal.js";
 import type { UserTransaction, UserTransactionOptions } from "./users/user-transaction.js";
 
 export interface WriteOptions {

@@ -1,5 +1,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { expect, it } from "vitest";
+import { USER_LIMITS as users } from "../../pkg/admin/auth/principal.js";
+import { SERVICE_LIMITS as service } from "../../pkg/admin/limits.js";
 import { CYPHER_LIMITS as cypher } from "../../pkg/cypher/limits.js";
 import { BOLT_LIMITS as bolt } from "../../pkg/frontend/bolt/limits.js";
 import { HTTP_LIMITS as http } from "../../pkg/frontend/http/limits.js";
@@ -8,8 +10,6 @@ import { FULLTEXT_LIMITS as fulltext } from "../../pkg/fulltext/limits.js";
 import { DEFAULT_LIMITS as replication } from "../../pkg/replication/limits.js";
 import { MEMBERS_MAX } from "../../pkg/replication/raft/core/membership.js";
 import { SET_ASIDE_ITEMS_MAX } from "../../pkg/replication/set-aside/index.js";
-import { USER_LIMITS as users } from "../../pkg/service/auth/principal.js";
-import { SERVICE_LIMITS as service } from "../../pkg/service/limits.js";
 import { QUERY_LIMITS as query } from "../../pkg/session/limits.js";
 import { SQL_LIMITS as sql } from "../../pkg/session/sql/limits.js";
 import { REGION_LIMITS as region } from "../../pkg/storage/crdt/limits.js";

@@ -1,13 +1,13 @@
 /** Admission control for the bodies of requests and responses. */
 import type { IncomingMessage } from "node:http";
 import type { FastifyReply, FastifyRequest } from "fastify";
-import type { Awaitable } from "../../base/index.js";
 import {
   executionBytes,
   MEMORY_LIMITS,
   type RequestSize,
-} from "../../service/memory/request-memory.js";
-import { Reservation } from "../../service/memory/reservation.js";
+} from "../../admin/memory/request-memory.js";
+import { Reservation } from "../../admin/memory/reservation.js";
+import type { Awaitable } from "../../base/index.js";
 import type { AdminContext } from "./context.js";
 
 const QUOTE = 0x22;

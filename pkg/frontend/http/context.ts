@@ -1,6 +1,6 @@
+import type { AdminService } from "../../admin/admin-api.js";
 import type { Awaitable } from "../../base/index.js";
 import type { Logger, Random, Timers } from "../../runtime/index.js";
-import type { AdminService } from "../../service/admin-api.js";
 import type { OriginGuard } from "../socket/origin-guard.js";
 import type { ClientAddressOf } from "./client-address.js";
 import type { ConnectionSignals } from "./connection-signals.js";

@@ -2,10 +2,10 @@ import { createServer, type RequestListener, type Server, type ServerOptions } f
 import { createServer as createTlsServer, type Server as TlsServer } from "node:https";
 import type { Duplex } from "node:stream";
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
+import type { AdminService } from "../../admin/admin-api.js";
 import { type Awaitable, deferred } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { Address, Logger, Random, Timers } from "../../runtime/index.js";
-import type { AdminService } from "../../service/admin-api.js";
 import { isBrowserNavigation, OriginGuard, type OriginPolicy } from "../socket/origin-guard.js";
 import { admitExecution } from "./body-memory.js";
 import { clientAddresses } from "./client-address.js";

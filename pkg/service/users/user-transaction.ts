@@ -1,3 +1,7 @@
+import type { Origin } from "../../admin/auth/audit-log.js";
+import type { Authenticator } from "../../admin/auth/authentication.js";
+import { accessError, type Principal, type Role, USER_LIMITS } from "../../admin/auth/principal.js";
+import { createVerifier } from "../../admin/auth/scram.js";
 import { type Command, type Receipt, ReplicationError } from "../../replication/index.js";
 import type { User } from "../../storage/index.js";
 import {
@@ -6,10 +10,6 @@ import {
   type UserOperation,
 } from "../../storage/users/user-command.js";
 import { UserWriteSet } from "../../storage/users/user-write-set.js";
-import type { Origin } from "../auth/audit-log.js";
-import type { Authenticator } from "../auth/authentication.js";
-import { accessError, type Principal, type Role, USER_LIMITS } from "../auth/principal.js";
-import { createVerifier } from "../auth/scram.js";
 import { toRequestId } from "../request-id.js";
 import { UserClaim, type UserClaimDeps } from "./user-claim.js";
 import type { UserDirectory } from "./user-directory.js";

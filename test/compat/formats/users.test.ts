@@ -1,4 +1,5 @@
 import { expect, it } from "vitest";
+import { createVerifier } from "../../../pkg/admin/auth/scram.js";
 import {
   createMemoryStorage,
   encodeRegionOperation,
@@ -8,7 +9,6 @@ import {
 } from "../../../pkg/api/storage.js";
 import type { RegionId } from "../../../pkg/base/index.js";
 import type { ApplyResult } from "../../../pkg/replication/ports/index.js";
-import { createVerifier } from "../../../pkg/service/auth/scram.js";
 import { seededRandom } from "../../../pkg/simulation/index.js";
 import { encodeUserCommand, type UserOperation } from "../../../pkg/storage/index.js";
 import { withUserGuards } from "../../../pkg/storage/users/user-guards.js";

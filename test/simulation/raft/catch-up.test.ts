@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
+import { runChecks } from "../../../pkg/admin/monitoring/health-checks.js";
 import type { Health, ReplicatorClient } from "../../../pkg/replication/index.js";
-import { runChecks } from "../../../pkg/service/monitoring/health-checks.js";
 import type { Machine } from "./machine.js";
 import { Script, stateOf } from "./script.js";
 

@@ -1,4 +1,4 @@
-import { ReplicationError } from "../../replication/index.js";
+import { ReplicationError } from "../replication/index.js";
 
 /**
  * Parses the access mode and impersonation fields of a request. Field names match

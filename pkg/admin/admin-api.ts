@@ -1,0 +1,129 @@
+import type { JsonValue, Position } from "../base/index.js";
+import type { AdminAction } from "../replication/admin/commands.js";
+import type { Health, ReplicatorEvent } from "../replication/index.js";
+import type { SnapshotReader } from "../replication/ports/index.js";
+import type { Admission } from "./admission.js";
+import type { AuditLog } from "./auth/audit-log.js";
+import type { Authenticator } from "./auth/authentication.js";
+import type { ServiceLimits } from "./limits.js";
+import type { RequestMemory } from "./memory/request-memory.js";
+import type { CheckName, CheckResult } from "./monitoring/health-checks.js";
+import type { HistoryEntry } from "./monitoring/history.js";
+
+/**
+ * An event for `onEvent` listeners: a replicator event, a change in lag, or a newly detected
+ * conflict between regions. Of a large burst of conflicts, only the latest are reported.
+ */
+export type ServiceEvent =
+  | ReplicatorEvent
+  | {
+      readonly kind: "conflict";
+      readonly conflict: string;
+      readonly id: string;
+      /**
+       * The key of the conflicting entity: `n:` for a node or `e:` for an edge, followed by the id.
+       */
+      readonly key: string;
+      readonly field: string;
+      readonly at: number;
+    }
+  | {
+      readonly kind: "lag";
+      readonly lagEntries: number;
+      readonly lagMs: number;
+      readonly at: number;
+    };
+
+/** The result of comparing all replicas. It has further, mode-specific fields. */
+export interface ReplicasReport {
+  readonly [name: string]: JsonValue;
+  readonly equal: boolean;
+}
+
+/**
+ * The result of two comparisons: the incremental digest (the data checksum that each write updates)
+ * against one recomputed from the rows, and the replicas against each other.
+ */
+export interface VerifyReport {
+  /** True if both comparisons matched. */
+  readonly equal: boolean;
+  /** `unknown` if the local rows are valid but not all replicas could be compared. */
+  readonly result: "equal" | "different" | "unknown";
+  readonly position: Position;
+  readonly shards: number;
+  /**
+   * The digest shards (hash partitions of the data) whose local rows do not match the incremental
+   * digest.
+   */
+  readonly differing: readonly number[];
+  /** Absent on a standalone node. */
+  readonly replicas?: ReplicasReport;
+  /** The comparison with the other regions. Present only in mode `multi_region`. */
+  readonly regions?: ReplicasReport;
+}
+
+/** The progress of the running verification, or the result of the last one. */
+export type VerificationState =
+  | {
+      readonly running: true;
+      readonly startedAt: number;
+      /**
+       * Number of graph nodes and edges checked so far, out of the total in the field `of`. It is 0
+       * during the phase that compares replicas.
+       */
+      readonly read: number;
+      readonly of: number;
+    }
+  | {
+      readonly running: false;
+      /** Absent if no verification has run since startup. */
+      readonly report?: VerifyReport | undefined;
+      readonly error?: string | undefined;
+    };
+
+/** The operations of a node that do not depend on its kind of state. */
+export interface AdminService {
+  readonly admission: Admission;
+  readonly audit: AuditLog;
+  readonly authenticator: Authenticator;
+  readonly limits: ServiceLimits;
+  /** Undefined if the node has no memory budget. */
+  readonly memory: RequestMemory | undefined;
+  readonly nodeId: string;
+
+  /** @returns a function that unsubscribes */
+  onEvent(listener: (event: ServiceEvent) => void): () => void;
+
+  health(): Promise<Health>;
+  /**
+   * The leader's health report, which covers all members. Falls back to this node's if the leader
+   * does not respond.
+   */
+  clusterHealth(): Promise<Health>;
+  checks(names?: readonly CheckName[]): Promise<readonly CheckResult[]>;
+  /** Updates the gauges. Call before each scrape. */
+  refreshMetrics(): Promise<void>;
+
+  /** Recent events since startup, oldest first. */
+  history(): readonly HistoryEntry[];
+  /** Role changes of this node, oldest first, including those before the last restart. */
+  failovers(): Promise<JsonValue>;
+  /** The last entry applied to storage, and the last one that is durable there. */
+  walPosition(): Promise<{ readonly applied: Position; readonly durable: Position }>;
+  /**
+   * Verifies the data. Concurrent callers share one run. Replicas that cannot be compared count as
+   * not equal, and the report gives the reason.
+   * @throws ReplicationError `CONFLICT` if the storage cannot recompute its digest, or if writes
+   * interrupted every attempt
+   */
+  verify(): Promise<VerifyReport>;
+  /** The progress of the running verification, or the result of the last one. */
+  verification(): Promise<VerificationState>;
+  /** Opens a consistent snapshot. The caller must close it. */
+  snapshot(): Promise<SnapshotReader>;
+  /** @throws ReplicationError `CONFLICT` if the replication mode does not support the command */
+  administer(action: AdminAction, args: { readonly [name: string]: JsonValue }): Promise<JsonValue>;
+
+  /** Refuses new requests and ends streams. Requests in flight continue. Idempotent. */
+  close(): void;
+}
