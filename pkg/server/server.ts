@@ -1,8 +1,8 @@
 import { createSecureContext } from "node:tls";
+import type { HttpTls, ListenerDeps } from "../admin/http/listener.js";
 import { closeAllInOrder, type NodeId } from "../base/index.js";
 import { type Config, formatHostPort } from "../config/index.js";
 import { type PreparedNode, prepareNode } from "../database/wiring/prepare-node.js";
-import type { HttpTls, ListenerDeps } from "../frontend/http/listener.js";
 import { type Logger, type Network, noMetrics } from "../runtime/index.js";
 import { setProcessMemoryPlan } from "../runtime/node/process-memory.js";
 import { systemRandom } from "../runtime/node/random.js";

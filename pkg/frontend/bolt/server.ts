@@ -2,9 +2,9 @@ import { createServer as createHttpServer, type Server as HttpServer } from "nod
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { createWebSocketStream, WebSocketServer } from "ws";
+import { OriginGuard, type OriginPolicy } from "../../admin/http/origin-guard.js";
 import type { Address, Cancel, Clock, Logger, Timers } from "../../runtime/index.js";
 import type { Authenticator, ReplicationError, RequestMemory } from "../../service/index.js";
-import { OriginGuard, type OriginPolicy } from "../socket/origin-guard.js";
 import { type ServerTls, SocketServer } from "../socket/socket-server.js";
 import { BoltConnection } from "./connection.js";
 import { BOLT_LIMITS, type BoltLimits } from "./limits.js";

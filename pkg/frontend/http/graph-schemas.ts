@@ -1,6 +1,13 @@
+import {
+  nonNegativeInteger,
+  object,
+  PROBLEM_SCHEMA,
+  ref,
+  type Schema,
+  string,
+} from "../../admin/http/schemas.js";
 import { DURABILITIES } from "../../replication/replicator.js";
 import { DEFINITION_TYPES, INDEX_TYPES, OPERATION_FIELDS } from "../../service/index.js";
-import { nonNegativeInteger, object, PROBLEM_SCHEMA, ref, type Schema, string } from "./schemas.js";
 
 const properties = {
   type: "object",

@@ -1,12 +1,18 @@
 import type { FastifyRequest } from "fastify";
+import { idempotencyKey } from "../../admin/http/headers.js";
+import { principalOf } from "../../admin/http/principal.js";
+import {
+  enumParam,
+  integerParam,
+  invalid,
+  type Query,
+  stringParam,
+} from "../../admin/http/query-string.js";
 import { DURABILITIES, READ_LEVELS, type ReadLevel } from "../../replication/replicator.js";
 import type { ReadOptions, WriteOptions } from "../../service/index.js";
 import { parseTimeoutMs } from "../../service/timeout.js";
 import type { JsonFormat } from "../../values/index.js";
 import type { HttpContext } from "./database-context.js";
-import { idempotencyKey } from "./headers.js";
-import { principalOf } from "./principal.js";
-import { enumParam, integerParam, invalid, type Query, stringParam } from "./query-string.js";
 
 export function writeOptions(
   context: HttpContext,

@@ -4,10 +4,10 @@ import { brotliCompressSync, gzipSync } from "node:zlib";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { WebSocket } from "ws";
 import { createTestService, type DirectReplicator } from "../../../test/support/service.js";
+import type { HttpServer } from "../../admin/http/listener.js";
 import { silentLogger } from "../../runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../runtime/node/index.js";
 import { parsePasswordPolicy, ReplicationError, type Service } from "../../service/index.js";
-import type { HttpServer } from "./listener.js";
 import { createHttpServer, type HttpServerDeps } from "./server.js";
 
 let server: HttpServer;

@@ -1,8 +1,8 @@
+import { createListener, type HttpServer, type ListenerDeps } from "../../admin/http/listener.js";
 import type { Service } from "../../service/index.js";
 import { NEO4J_VERSION, type Queries } from "../../session/index.js";
 import type { HttpContext } from "./database-context.js";
 import { SHARED_SCHEMAS } from "./graph-schemas.js";
-import { createListener, type HttpServer, type ListenerDeps } from "./listener.js";
 import { TYPED_JSON } from "./neo4j/typed-json.js";
 import { addRoutes } from "./routes/register.js";
 

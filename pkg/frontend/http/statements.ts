@@ -1,4 +1,9 @@
 import type { FastifyRequest } from "fastify";
+import { originOf } from "../../admin/http/audit.js";
+import { principalOf } from "../../admin/http/principal.js";
+import { invalid } from "../../admin/http/query-string.js";
+import type { RouteCall } from "../../admin/http/route.js";
+import { ANY } from "../../admin/http/schemas.js";
 import type { JsonObject, JsonValue } from "../../base/index.js";
 import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import {
@@ -15,13 +20,8 @@ import {
   type TransactionOptions,
 } from "../../session/index.js";
 import { fromJson, type JsonFormat, toStoredMap, type ValueMap } from "../../values/index.js";
-import { originOf } from "./audit.js";
 import type { HttpContext } from "./database-context.js";
-import { principalOf } from "./principal.js";
-import { invalid } from "./query-string.js";
 import { clientOf, readOptions, writeOptions } from "./request-options.js";
-import type { RouteCall } from "./route.js";
-import { ANY } from "./schemas.js";
 
 /** A Cypher request, parsed from the body of `/query` or of Neo4j's Query API. */
 export interface StatementRequest {

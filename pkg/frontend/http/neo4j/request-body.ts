@@ -1,7 +1,7 @@
+import { parseJson } from "../../../admin/http/json-body.js";
+import { invalid } from "../../../admin/http/query-string.js";
 import { endOfJsonString, findRoundedInteger } from "../../../base/index.js";
 import { float, integer, type Value, type ValueMap } from "../../../values/index.js";
-import { parseJson } from "../json-body.js";
-import { invalid } from "../query-string.js";
 
 const LITERAL = /true|false|null|[-+.\deE]+/y;
 const SEPARATORS = /[\s,:]*/y;

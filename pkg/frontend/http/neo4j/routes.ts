@@ -1,15 +1,15 @@
 import type { FastifyInstance } from "fastify";
+import type { Dialect } from "../../../admin/http/dialect.js";
+import { orRevocation } from "../../../admin/http/principal.js";
+import { invalid } from "../../../admin/http/query-string.js";
+import { sendVerbatim } from "../../../admin/http/response.js";
+import { addRoute, type Route, type RouteCall } from "../../../admin/http/route.js";
+import { ANY, object } from "../../../admin/http/schemas.js";
 import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import type { ReplicationError } from "../../../service/index.js";
 import { type DatabaseName, databaseNamed, type Queries } from "../../../session/index.js";
 import { ValueError, type ValueMap } from "../../../values/index.js";
 import type { HttpContext } from "../database-context.js";
-import type { Dialect } from "../dialect.js";
-import { orRevocation } from "../principal.js";
-import { invalid } from "../query-string.js";
-import { sendVerbatim } from "../response.js";
-import { addRoute, type Route, type RouteCall } from "../route.js";
-import { ANY, object } from "../schemas.js";
 import {
   parseStatementRequest,
   STATEMENT,

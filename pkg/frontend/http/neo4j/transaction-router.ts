@@ -1,3 +1,7 @@
+import { idempotencyKey, singleHeader } from "../../../admin/http/headers.js";
+import { principalOf } from "../../../admin/http/principal.js";
+import { toReplicationError } from "../../../admin/http/problem.js";
+import type { RouteCall } from "../../../admin/http/route.js";
 import {
   type ErrorData,
   fromErrorData,
@@ -7,10 +11,6 @@ import {
 import type { Principal } from "../../../service/index.js";
 import { type Queries, QueryError } from "../../../session/index.js";
 import type { HttpContext } from "../database-context.js";
-import { idempotencyKey, singleHeader } from "../headers.js";
-import { principalOf } from "../principal.js";
-import { toReplicationError } from "../problem.js";
-import type { RouteCall } from "../route.js";
 import { type StatementRequest, toHttpError, transactionOptions } from "../statements.js";
 import type { Body, ResultShape } from "./result-body.js";
 import { ExplicitTransactions, type TransactionRequest } from "./transactions.js";

@@ -1,5 +1,12 @@
 import type { OutgoingHttpHeaders } from "node:http";
 import type { FastifyInstance } from "fastify";
+import { singleHeader } from "../../../admin/http/headers.js";
+import { revocationOf } from "../../../admin/http/principal.js";
+import { toProblem, toReplicationError } from "../../../admin/http/problem.js";
+import { booleanParam, invalid, stringParam } from "../../../admin/http/query-string.js";
+import { ResponseStream } from "../../../admin/http/response-stream.js";
+import { addRoute, type RouteCall } from "../../../admin/http/route.js";
+import { ANY } from "../../../admin/http/schemas.js";
 import {
   isTermOfNewHistory,
   type LogIndex,
@@ -16,15 +23,8 @@ import {
 import type { JsonFormat } from "../../../values/index.js";
 import type { HttpContext } from "../database-context.js";
 import { TYPES_QUERY } from "../graph-schemas.js";
-import { singleHeader } from "../headers.js";
 import { serializeResponse } from "../plain-data.js";
-import { revocationOf } from "../principal.js";
-import { toProblem, toReplicationError } from "../problem.js";
-import { booleanParam, invalid, stringParam } from "../query-string.js";
 import { jsonFormatParam } from "../request-options.js";
-import { ResponseStream } from "../response-stream.js";
-import { addRoute, type RouteCall } from "../route.js";
-import { ANY } from "../schemas.js";
 
 /** How a stream format encodes a change, an error and a heartbeat. */
 interface Framing {

@@ -3,11 +3,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { createTestService, type DirectReplicator } from "../../../../test/support/service.js";
+import type { HttpServer } from "../../../admin/http/listener.js";
 import { parseRegionId, type RegionId } from "../../../base/index.js";
 import { silentLogger } from "../../../runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../../runtime/node/index.js";
 import { encodeRegionOperation, openRegionStorage } from "../../../storage/index.js";
-import type { HttpServer } from "../listener.js";
 import { createHttpServer } from "../server.js";
 
 const [EU, US] = ["eu", "us"].map((name) => parseRegionId(name)) as [RegionId, RegionId];

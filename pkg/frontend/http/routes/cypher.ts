@@ -1,5 +1,12 @@
 import type { OutgoingHttpHeaders } from "node:http";
 import type { FastifyInstance, FastifyReply } from "fastify";
+import { orRevocation } from "../../../admin/http/principal.js";
+import { toProblem, toReplicationError } from "../../../admin/http/problem.js";
+import { invalid, stringParam } from "../../../admin/http/query-string.js";
+import { sendJsonText } from "../../../admin/http/response.js";
+import { ResponseStream } from "../../../admin/http/response-stream.js";
+import { addRoute, type RouteCall } from "../../../admin/http/route.js";
+import { listOf, object } from "../../../admin/http/schemas.js";
 import { withCanonicalIntegers } from "../../../base/index.js";
 import {
   type CommittedResult,
@@ -10,14 +17,7 @@ import {
 } from "../../../session/index.js";
 import type { HttpContext } from "../database-context.js";
 import { TYPES_QUERY } from "../graph-schemas.js";
-import { orRevocation } from "../principal.js";
-import { toProblem, toReplicationError } from "../problem.js";
-import { invalid, stringParam } from "../query-string.js";
 import { jsonFormatParam } from "../request-options.js";
-import { sendJsonText } from "../response.js";
-import { ResponseStream } from "../response-stream.js";
-import { addRoute, type RouteCall } from "../route.js";
-import { listOf, object } from "../schemas.js";
 import {
   allRows,
   parseStatementRequest,

@@ -1,13 +1,13 @@
 import type { FastifyInstance } from "fastify";
-import { auditEntry } from "../audit.js";
+import { auditEntry } from "../../../admin/http/audit.js";
+import { orRevocation } from "../../../admin/http/principal.js";
+import { toProblem, toReplicationError } from "../../../admin/http/problem.js";
+import { enumParam } from "../../../admin/http/query-string.js";
+import { ResponseStream } from "../../../admin/http/response-stream.js";
+import { addRoute, type RouteCall } from "../../../admin/http/route.js";
 import type { HttpContext } from "../database-context.js";
 import { READ_QUERY } from "../graph-schemas.js";
-import { orRevocation } from "../principal.js";
-import { toProblem, toReplicationError } from "../problem.js";
-import { enumParam } from "../query-string.js";
 import { readOptions } from "../request-options.js";
-import { ResponseStream } from "../response-stream.js";
-import { addRoute, type RouteCall } from "../route.js";
 import { withoutSocketTimeout } from "../statements.js";
 
 type Dump = NonNullable<HttpContext["dump"]>;

@@ -1,4 +1,7 @@
 import type { FastifyReply } from "fastify";
+import { booleanParam } from "../../../admin/http/query-string.js";
+import { sendJsonText } from "../../../admin/http/response.js";
+import type { RouteCall } from "../../../admin/http/route.js";
 import {
   type Precondition,
   ReplicationError,
@@ -8,10 +11,7 @@ import {
 import { receiptText, redirectFromFollower, redirectToLeader } from "../data-response.js";
 import type { HttpContext } from "../database-context.js";
 import { toStoredData } from "../plain-data.js";
-import { booleanParam } from "../query-string.js";
 import { jsonFormatParam, parsePrecondition, toETag, writeOptions } from "../request-options.js";
-import { sendJsonText } from "../response.js";
-import type { RouteCall } from "../route.js";
 import { storedOperations } from "./write-back.js";
 
 /** Applies one operation with the request's preconditions and sends the response. */

@@ -1,4 +1,16 @@
 import type { FastifyInstance, FastifyRequest } from "fastify";
+import { idempotencyKey } from "../../../admin/http/headers.js";
+import { objectBody, rejectUnknownFields } from "../../../admin/http/object-body.js";
+import {
+  booleanParam,
+  enumParam,
+  integerParam,
+  invalid,
+  stringParam,
+} from "../../../admin/http/query-string.js";
+import { CACHE_CONTROL } from "../../../admin/http/response.js";
+import { addRoute, type RouteCall } from "../../../admin/http/route.js";
+import { listOf, object, ref, WRITE_HEADERS } from "../../../admin/http/schemas.js";
 import {
   type GraphEdge,
   type GraphNode,
@@ -17,13 +29,7 @@ import {
   TYPES_QUERY,
   WRITE_QUERY,
 } from "../graph-schemas.js";
-import { idempotencyKey } from "../headers.js";
-import { objectBody, rejectUnknownFields } from "../object-body.js";
-import { booleanParam, enumParam, integerParam, invalid, stringParam } from "../query-string.js";
 import { isNotModified, jsonFormatParam, readOptions, toETag } from "../request-options.js";
-import { CACHE_CONTROL } from "../response.js";
-import { addRoute, type RouteCall } from "../route.js";
-import { listOf, object, ref, WRITE_HEADERS } from "../schemas.js";
 import { writeBatch, writeOne } from "./graph-writes.js";
 
 const BOUND = { type: "string", description: "KEY is a property name." } as const;

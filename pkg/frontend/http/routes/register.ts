@@ -1,13 +1,13 @@
 import type { FastifyInstance } from "fastify";
+import { addAdminRoutes } from "../../../admin/http/routes/admin.js";
+import { addHealthRoutes } from "../../../admin/http/routes/health.js";
 import type { Queries } from "../../../session/index.js";
 import type { HttpContext } from "../database-context.js";
 import { addNeo4jRoutes } from "../neo4j/routes.js";
-import { addAdminRoutes } from "./admin.js";
 import { addChangeRoutes } from "./changes.js";
 import { addCypherRoutes } from "./cypher.js";
 import { addExportRoute } from "./export.js";
 import { addGraphRoutes } from "./graph.js";
-import { addHealthRoutes } from "./health.js";
 import { addTransactionRoutes } from "./transactions.js";
 import { addUserRoutes } from "./users.js";
 

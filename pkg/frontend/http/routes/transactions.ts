@@ -1,12 +1,12 @@
 import type { FastifyInstance, FastifyRequest } from "fastify";
+import { originOf } from "../../../admin/http/audit.js";
+import { principalOf } from "../../../admin/http/principal.js";
+import { sendJson } from "../../../admin/http/response.js";
+import { addRoute } from "../../../admin/http/route.js";
+import { ANY } from "../../../admin/http/schemas.js";
 import { ReplicationError } from "../../../service/index.js";
 import type { ListedActivity, Registry, Viewer } from "../../../txn/index.js";
-import { originOf } from "../audit.js";
 import type { HttpContext } from "../database-context.js";
-import { principalOf } from "../principal.js";
-import { sendJson } from "../response.js";
-import { addRoute } from "../route.js";
-import { ANY } from "../schemas.js";
 
 const SUMMARIES = {
   cancel: "Cancel the running statement of a transaction",

@@ -1,14 +1,14 @@
 import type { FastifyInstance } from "fastify";
+import { originOf } from "../../../admin/http/audit.js";
+import { idempotencyKey } from "../../../admin/http/headers.js";
+import { objectBody, rejectUnknownFields } from "../../../admin/http/object-body.js";
+import { principalOf } from "../../../admin/http/principal.js";
+import { invalid } from "../../../admin/http/query-string.js";
+import { sendJson } from "../../../admin/http/response.js";
+import { addRoute, type Route, type RouteCall } from "../../../admin/http/route.js";
+import { ANY, listOf, object, type Schema, WRITE_HEADERS } from "../../../admin/http/schemas.js";
 import { ROLES, type UserInfo, type UserRequest } from "../../../service/index.js";
-import { originOf } from "../audit.js";
 import type { HttpContext } from "../database-context.js";
-import { idempotencyKey } from "../headers.js";
-import { objectBody, rejectUnknownFields } from "../object-body.js";
-import { principalOf } from "../principal.js";
-import { invalid } from "../query-string.js";
-import { sendJson } from "../response.js";
-import { addRoute, type Route, type RouteCall } from "../route.js";
-import { ANY, listOf, object, type Schema, WRITE_HEADERS } from "../schemas.js";
 
 type Body = Readonly<Record<string, unknown>>;
 

@@ -1,13 +1,9 @@
 /** Admission control for the bodies of requests and responses. */
 import type { IncomingMessage } from "node:http";
 import type { FastifyReply, FastifyRequest } from "fastify";
-import {
-  executionBytes,
-  MEMORY_LIMITS,
-  type RequestSize,
-} from "../../admin/memory/request-memory.js";
-import { Reservation } from "../../admin/memory/reservation.js";
 import type { Awaitable } from "../../base/index.js";
+import { executionBytes, MEMORY_LIMITS, type RequestSize } from "../memory/request-memory.js";
+import { Reservation } from "../memory/reservation.js";
 import type { AdminContext } from "./context.js";
 
 const QUOTE = 0x22;

@@ -1,9 +1,9 @@
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
-import type { Principal } from "../../../admin/auth/principal.js";
 import { stringifyJson } from "../../../base/index.js";
 import { ReplicationError } from "../../../replication/errors.js";
+import type { Principal } from "../../auth/principal.js";
 import { originOf } from "../audit.js";
 import type { AdminContext } from "../context.js";
 import { toProblem, toReplicationError } from "../problem.js";

@@ -1,8 +1,8 @@
 import { setMaxListeners } from "node:events";
 import type { Socket } from "node:net";
 import type { FastifyRequest } from "fastify";
-import type { Authenticator } from "../../admin/auth/authentication.js";
-import type { Principal } from "../../admin/auth/principal.js";
+import type { Authenticator } from "../auth/authentication.js";
+import type { Principal } from "../auth/principal.js";
 import { principalOf } from "./principal.js";
 
 /** The abort reason of a request whose client has disconnected. */

@@ -1,11 +1,11 @@
 import type { FastifyInstance } from "fastify";
+import type { Health } from "../../../replication/index.js";
 import {
   CHECK_NAMES,
   type CheckName,
   type CheckResult,
   toCheckName,
-} from "../../../admin/monitoring/health-checks.js";
-import type { Health } from "../../../replication/index.js";
+} from "../../monitoring/health-checks.js";
 import type { AdminContext } from "../context.js";
 import { booleanParam, integerParam } from "../query-string.js";
 import { sendJson } from "../response.js";

@@ -6,10 +6,10 @@ import type {
   FastifySchema,
   FastifyServerOptions,
 } from "fastify";
-import type { Credentials } from "../../admin/auth/authentication.js";
-import type { Principal, Role } from "../../admin/auth/principal.js";
 import { type Awaitable, andThen } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
+import type { Credentials } from "../auth/authentication.js";
+import type { Principal, Role } from "../auth/principal.js";
 import { originOf } from "./audit.js";
 import { admitBody } from "./body-memory.js";
 import type { AdminContext } from "./context.js";

@@ -1,5 +1,5 @@
 import type { FastifyReply, FastifyRequest } from "fastify";
-import type { OriginGuard } from "../socket/origin-guard.js";
+import type { OriginGuard } from "./origin-guard.js";
 
 const EXPOSED = "ETag, Location, Nornic-Bookmark, Nornic-Served-By, Retry-After";
 const PREFLIGHT_SECONDS = "600";

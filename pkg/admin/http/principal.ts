@@ -1,7 +1,7 @@
 import type { FastifyInstance, FastifyRequest } from "fastify";
-import type { AdminService } from "../../admin/admin-api.js";
-import type { Principal } from "../../admin/auth/principal.js";
 import { ReplicationError } from "../../replication/errors.js";
+import type { AdminService } from "../admin-api.js";
+import type { Principal } from "../auth/principal.js";
 
 type Context = { readonly service: Pick<AdminService, "authenticator"> };
 type AdmittedRequest = FastifyRequest & { principal: Principal | null };

@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { isIP, isIPv4 } from "node:net";
-import type { Authenticator } from "../../admin/auth/authentication.js";
 import { ReplicationError } from "../../replication/errors.js";
+import type { Authenticator } from "../auth/authentication.js";
 
 export interface OriginPolicy {
   /** Origins whose pages are trusted, such as `https://app.example`; `*` for all. */

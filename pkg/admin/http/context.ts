@@ -1,11 +1,11 @@
-import type { AdminService } from "../../admin/admin-api.js";
 import type { Awaitable } from "../../base/index.js";
 import type { Logger, Random, Timers } from "../../runtime/index.js";
-import type { OriginGuard } from "../socket/origin-guard.js";
+import type { AdminService } from "../admin-api.js";
 import type { ClientAddressOf } from "./client-address.js";
 import type { ConnectionSignals } from "./connection-signals.js";
 import type { Cors } from "./cors.js";
 import type { HttpLimits } from "./limits.js";
+import type { OriginGuard } from "./origin-guard.js";
 import type { PathTable } from "./path-table.js";
 
 /** Dependencies shared by all route handlers. */

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from "node:http";
 import type { FastifyRequest } from "fastify";
-import type { AuditEntry, Origin } from "../../admin/auth/audit-log.js";
+import type { AuditEntry, Origin } from "../auth/audit-log.js";
 import type { AdminContext } from "./context.js";
 import { principalOf } from "./principal.js";
 
