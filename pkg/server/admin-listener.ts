@@ -1,4 +1,9 @@
 import { NodeAdminService } from "../admin/admin-service.js";
+import { FrontEndAddresses } from "../admin/front-end-addresses.js";
+import { authenticationOf } from "../admin/listeners/authentication.js";
+import { clientTlsOf } from "../admin/listeners/client-tls.js";
+import { listenAdmin } from "../admin/listeners/listen-http.js";
+import { Monitoring } from "../admin/monitoring/monitoring.js";
 import { once } from "../base/index.js";
 import type { Config } from "../config/index.js";
 import type { StateKind } from "../data-dir/identity.js";
@@ -8,11 +13,6 @@ import type { Logger, Metrics } from "../runtime/index.js";
 import { systemRandom } from "../runtime/node/random.js";
 import { systemClock, systemTimers } from "../runtime/node/time.js";
 import type { ServiceStorage } from "../service/service-storage.js";
-import { FrontEndAddresses } from "./front-end-addresses.js";
-import { authenticationOf } from "./listeners/authentication.js";
-import { clientTlsOf } from "./listeners/client-tls.js";
-import { listenAdmin } from "./listeners/listen-http.js";
-import { Monitoring } from "./monitoring.js";
 import { nodeServiceDeps } from "./service-deps.js";
 
 export interface AdminListenerDeps {

@@ -7,5 +7,5 @@
  * storage. Components close in reverse order, also after a failed start.
  */
 
-export { ProcessGauges } from "./process-gauges.js";
+export { ProcessGauges } from "../admin/monitoring/process-gauges.js";
 export { type RunningServer, startServer } from "./server.js";

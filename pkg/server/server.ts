@@ -1,5 +1,11 @@
 import { createSecureContext } from "node:tls";
+import { FrontEndAddresses } from "../admin/front-end-addresses.js";
 import type { HttpTls, ListenerDeps } from "../admin/http/listener.js";
+import { advertised, publicUrl } from "../admin/listeners/advertised.js";
+import { authenticationOf } from "../admin/listeners/authentication.js";
+import { clientTlsOf } from "../admin/listeners/client-tls.js";
+import { type HttpListener, listenAdmin, listenHttp } from "../admin/listeners/listen-http.js";
+import type { Monitoring } from "../admin/monitoring/monitoring.js";
 import { closeAllInOrder, type NodeId } from "../base/index.js";
 import { type Config, formatHostPort } from "../config/index.js";
 import { type PreparedNode, prepareNode } from "../database/wiring/prepare-node.js";
@@ -12,14 +18,8 @@ import { createQueryPool, openQueries, type Queries, type QueryPool } from "../s
 import { TransactionManager } from "../txn/index.js";
 import { toPeerCredentials } from "../wiring/modes/node-setup.js";
 import { type BoltOptions, isBoltRequired, startBolt } from "./bolt.js";
-import { FrontEndAddresses } from "./front-end-addresses.js";
-import { advertised, publicUrl } from "./listeners/advertised.js";
-import { authenticationOf } from "./listeners/authentication.js";
-import { clientTlsOf } from "./listeners/client-tls.js";
-import { type HttpListener, listenAdmin, listenHttp } from "./listeners/listen-http.js";
 import { listenSql } from "./listeners/listen-sql.js";
 import { LocalSql } from "./local-sql.js";
-import type { Monitoring } from "./monitoring.js";
 import { memoryPlanOf, NodeMemory, type NodeMemoryDeps } from "./node-memory.js";
 import { nodeServiceDeps } from "./service-deps.js";
 
@@ -57,7 +57,9 @@ export async function startServer(
   options: ServerOptions = {},
 ): Promise<RunningServer & Pick<Components, "replicator" | "service" | "queries" | "localSql">> {
   const monitoring =
-    loaded.http.enabled || loaded.admin ? new (await import("./monitoring.js")).Monitoring() : null;
+    loaded.http.enabled || loaded.admin
+      ? new (await import("../admin/monitoring/monitoring.js")).Monitoring()
+      : null;
   // Import the HTTP server while the storage threads start; both take about as long.
   if (loaded.http.enabled) loadHttp().catch(() => {});
   let adminUrl: string | null = null;

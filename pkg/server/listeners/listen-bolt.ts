@@ -1,3 +1,4 @@
+import { originPolicyOf } from "../../admin/listeners/origin-policy.js";
 import { type Config, formatHostPort } from "../../config/index.js";
 import type { BoltServer, RoutingTable } from "../../frontend/bolt/index.js";
 import type { ServerTls } from "../../frontend/socket/socket-server.js";
@@ -6,7 +7,6 @@ import type { Logger } from "../../runtime/index.js";
 import { systemClock, systemTimers } from "../../runtime/node/time.js";
 import type { Service } from "../../service/index.js";
 import type { Queries } from "../../session/index.js";
-import { originPolicyOf } from "./origin-policy.js";
 
 /** Lifetime of a driver's routing table; short because leaders change. */
 const ROUTES_TTL_SECONDS = 10;

@@ -1,10 +1,10 @@
-import type { HttpServer, ListenerDeps } from "../../admin/http/listener.js";
 import { formatHostPort, isLoopback } from "../../config/address.js";
 import type { Config } from "../../config/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { systemRandom } from "../../runtime/node/random.js";
 import { systemTimers } from "../../runtime/node/time.js";
 import type { FrontEndAddresses } from "../front-end-addresses.js";
+import type { HttpServer, ListenerDeps } from "../http/listener.js";
 import { advertised } from "./advertised.js";
 import { originPolicyOf } from "./origin-policy.js";
 
@@ -70,7 +70,7 @@ export async function listenAdmin(config: Config, deps: NodeDeps): Promise<HttpL
         },
       );
     }
-    return (await import("../../admin/http/admin-server.js")).createAdminServer(common);
+    return (await import("../http/admin-server.js")).createAdminServer(common);
   });
   if (listener !== null)
     deps.logger.log("info", "admin_listening", "The admin listener is open", { url: listener.url });

@@ -1,12 +1,12 @@
+import type { Config } from "../../config/index.js";
+import { readText } from "../../config/read-text.js";
+import { systemRandom } from "../../runtime/node/random.js";
 import {
   type AuthenticationPolicy,
   parsePasswordPolicy,
   parseTokens,
-} from "../../admin/auth/authentication.js";
-import { ScramSalts } from "../../admin/auth/scram.js";
-import type { Config } from "../../config/index.js";
-import { readText } from "../../config/read-text.js";
-import { systemRandom } from "../../runtime/node/random.js";
+} from "../auth/authentication.js";
+import { ScramSalts } from "../auth/scram.js";
 
 const SALT_KEY_BYTES = 32;
 

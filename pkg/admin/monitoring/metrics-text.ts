@@ -1,7 +1,11 @@
-import { SERVICE_LIMITS } from "../admin/limits.js";
-import type { ReplicatorClient } from "../replication/index.js";
-import type { EventLoopDelay } from "../runtime/node/index.js";
-import { type MetricsJson, mergeMetrics, type PrometheusMetrics } from "../runtime/node/metrics.js";
+import type { ReplicatorClient } from "../../replication/index.js";
+import type { EventLoopDelay } from "../../runtime/node/index.js";
+import {
+  type MetricsJson,
+  mergeMetrics,
+  type PrometheusMetrics,
+} from "../../runtime/node/metrics.js";
+import { SERVICE_LIMITS } from "../limits.js";
 import type { ProcessGauges } from "./process-gauges.js";
 
 export interface MetricsTextDeps {

@@ -1,7 +1,7 @@
-import type { Config } from "../config/index.js";
-import type { ReplicatorClient } from "../replication/index.js";
-import { eventLoopDelay } from "../runtime/node/event-loop-delay.js";
-import { prometheusMetrics } from "../runtime/node/metrics.js";
+import type { Config } from "../../config/index.js";
+import type { ReplicatorClient } from "../../replication/index.js";
+import { eventLoopDelay } from "../../runtime/node/event-loop-delay.js";
+import { prometheusMetrics } from "../../runtime/node/metrics.js";
 import { MetricsText } from "./metrics-text.js";
 import { ProcessGauges } from "./process-gauges.js";
 

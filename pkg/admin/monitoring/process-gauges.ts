@@ -1,9 +1,9 @@
 import { readFileSync } from "node:fs";
-import { VERSION } from "../base/version.js";
-import type { Config } from "../config/index.js";
-import type { Gauge, Metrics } from "../runtime/index.js";
-import { expiryOf, toCertificates } from "../runtime/node/certificates.js";
-import { freeBytes, volumeBytes } from "../runtime/node/volume.js";
+import { VERSION } from "../../base/version.js";
+import type { Config } from "../../config/index.js";
+import type { Gauge, Metrics } from "../../runtime/index.js";
+import { expiryOf, toCertificates } from "../../runtime/node/certificates.js";
+import { freeBytes, volumeBytes } from "../../runtime/node/volume.js";
 
 /**
  * Process-level gauges: identity, disk space and certificate expiry. Used by database nodes and by

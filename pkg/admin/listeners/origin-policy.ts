@@ -1,5 +1,5 @@
-import type { OriginPolicy } from "../../admin/http/origin-guard.js";
 import type { Config } from "../../config/index.js";
+import type { OriginPolicy } from "../http/origin-guard.js";
 
 /**
  * Builds the policy for allowed `Origin` and `Host` headers. It is shared by HTTP, Bolt over
