@@ -9,7 +9,6 @@ export {
   ConfigError,
   type LoadedConfig,
   type LoadOptions,
-  loadConfig,
 } from "../config/index.js";
 export { Graph } from "../embedded/graph.js";
 export type {
@@ -149,3 +148,4 @@ export { type CreateReplicatorOptions, createReplicator } from "../wiring/create
 export type { ConfigSources, ReplicatorNode } from "../wiring/index.js";
 export { openReplicator } from "../wiring/open-replicator.js";
 export { openStateMachine } from "../wiring/open-state-machine.js";
+export { loadSettings as loadConfig } from "../wiring/settings/load-settings.js";

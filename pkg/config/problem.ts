@@ -13,6 +13,7 @@ export interface Problem {
 /** Reports all problems of a configuration at once, and aborts startup. */
 export class ConfigError extends Error {
   override readonly name = "ConfigError";
+  readonly code = "INVALID";
   constructor(readonly problems: readonly Problem[]) {
     super(`the configuration has ${problems.length} problem(s):\n${renderProblems(problems)}`);
   }

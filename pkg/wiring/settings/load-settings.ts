@@ -1,6 +1,5 @@
 import { networkInterfaces } from "node:os";
 import {
-  type Environment,
   type LoadedConfig,
   type LoadOptions,
   loadConfig,
@@ -8,35 +7,34 @@ import {
 } from "../../config/index.js";
 import { readText } from "../../config/read-text.js";
 
-export interface SettingsSources {
-  readonly env: Environment;
-  /**
-   * Command-line flag values, keyed by name without the leading dashes: `mode`, `node-id`,
-   * `data-dir`.
-   */
-  readonly flags?: LoadOptions["flags"];
-  /** The value of `--config`; defaults to `NORNICDB_CONFIG`. */
-  readonly file?: string | undefined;
-  readonly overrides?: LoadOptions["overrides"];
+export interface SettingsSources extends Omit<LoadOptions, "file"> {
+  /** The configuration file, or its path. Defaults to the file that `NORNICDB_CONFIG` names. */
+  readonly file?: LoadOptions["file"] | string;
 }
 
 /**
- * Loads the settings as a server on this machine would.
+ * Loads the settings as a server on this machine would. Precedence, highest first: override, flag,
+ * environment, file, default.
  * @throws ConfigError listing every problem, including an unreadable file
  */
-export function loadSettings(sources: SettingsSources): LoadedConfig {
-  const { env, flags, file, overrides = {} } = sources;
-  const path = file ?? readEnvironment(env).variables.get("NORNICDB_CONFIG");
+export function loadSettings(sources: SettingsSources = {}): LoadedConfig {
+  const { file: given, ...options } = sources;
+  const { env = {}, flags } = options;
+  const named = given ?? readEnvironment(env).variables.get("NORNICDB_CONFIG");
   const setting = flags === undefined ? "NORNICDB_CONFIG" : "--config";
-  const interfaces = Object.values(networkInterfaces())
-    .flatMap((addresses) => addresses ?? [])
-    .filter(({ internal, scopeid }) => !internal && !scopeid)
-    .map(({ address }) => address);
-  return loadConfig({
-    env,
-    flags: flags ?? {},
-    overrides,
-    ...(path === undefined ? {} : { file: { path, text: readText(path, setting) } }),
-    interfaces,
-  });
+  const file = typeof named === "string" ? { path: named, text: readText(named, setting) } : named;
+  const interfaces = options.interfaces ?? externalAddresses();
+  return loadConfig({ ...options, ...(file && { file }), interfaces });
+}
+
+function externalAddresses(): readonly string[] {
+  try {
+    return Object.values(networkInterfaces())
+      .flatMap((addresses) => addresses ?? [])
+      .filter(({ internal, scopeid }) => !internal && !scopeid)
+      .map(({ address }) => address);
+  } catch {
+    // Some sandboxes forbid the call. A node that needs an address then asks for the setting.
+    return [];
+  }
 }
