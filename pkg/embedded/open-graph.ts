@@ -42,10 +42,13 @@ export interface OpenGraphOptions extends ConfigSources {
  * @throws ConfigError for invalid settings; ReplicationError or StateMachineError if the data
  * directory is in use or unreadable
  */
-export async function openGraph(given: WithAnyLogger<OpenGraphOptions> = {}): Promise<Graph> {
-  const options = { ...given, logger: toLogger(given.logger) };
-  const { dataDir, env, settings } = options;
-  if ((dataDir ?? env ?? settings?.data_dir) !== undefined) return open(options, []);
+export async function openGraph(
+  source: string | WithAnyLogger<OpenGraphOptions> = {},
+): Promise<Graph> {
+  const given = typeof source === "string" ? { dataDir: source } : source;
+  const named = Object.entries(given).find(([name]) => /^data_?dir$/i.test(name));
+  const options = { ...given, dataDir: named?.[1] as string, logger: toLogger(given.logger) };
+  if ((named ?? options.env ?? options.settings?.data_dir) !== undefined) return open(options, []);
   const directory = mkdtempSync(join(tmpdir(), "nornic-"));
   const remove = () => rmSync(directory, { recursive: true, force: true });
   try {
