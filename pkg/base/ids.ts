@@ -1,7 +1,8 @@
 import { invariant } from "./invariant.js";
 
 declare const brand: unique symbol;
-type Branded<Base, Name extends string> = Base & { readonly [brand]: Name };
+/** The brand is optional: an application may pass a plain value, but a term is not a log index. */
+type Branded<Base, Name extends string> = Base & { readonly [brand]?: Name };
 
 /**
  * A leader's or primary's term, counted from 1; 0 means none yet. See section 5.1 of the Raft

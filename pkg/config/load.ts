@@ -1,8 +1,8 @@
 import envVar from "env-var";
+import { isMisspelling, nearestName } from "../base/nearest.js";
 import { aliasNotice, canonicalValue, VARIABLE_ALIASES } from "./aliases.js";
 import { buildConfig, type Config } from "./config.js";
 import { OTHER_VARIABLES, readEnvironment } from "./environment.js";
-import { isMisspelling, nearestName } from "./nearest.js";
 import { whyNoEffect } from "./no-effect.js";
 import { ConfigError, type Problem } from "./problem.js";
 import { readYaml } from "./read-yaml.js";

@@ -27,6 +27,11 @@ export interface ApplyOptions {
 
 export interface WriteOptions extends ApplyOptions {
   /**
+   * The idempotency key: 1 to 128 printable ASCII characters. A write is applied once per id, and a
+   * retry receives the first result. Generated if missing.
+   */
+  readonly requestId?: string | undefined;
+  /**
    * Minimum durability before the write is acknowledged. A level below the mode's own has no
    * effect. The highest level is `local` for `standalone`, `persisted` for `ha_standby`, `quorum`
    * for `raft`, and `region` (stored in a second region) for `multi_region`. A higher one fails

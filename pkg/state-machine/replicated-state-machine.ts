@@ -1,4 +1,4 @@
-import { isPromiseLike, parseRequestId } from "../base/index.js";
+import { isPromiseLike } from "../base/index.js";
 import type { AnyReplicator } from "../replication/client/index.js";
 import { ReplicationError } from "../replication/errors.js";
 import type {
@@ -18,13 +18,7 @@ import { validateCommand } from "./validate-command.js";
 import type { FirstVersion } from "./versions.js";
 import { type WatchEvent, Watchers, type WatchOptions } from "./watchers.js";
 
-export interface CommandOptions extends WriteOptions {
-  /**
-   * The idempotency key: 1 to 128 printable ASCII characters. A command is applied once per id, and
-   * a retry receives the first result. Generated if missing.
-   */
-  readonly requestId?: string | undefined;
-}
+export type CommandOptions = WriteOptions;
 
 export interface StateReadOptions
   extends Pick<ReadOptions, "after" | "maxLagEntries" | "timeoutMs"> {
@@ -144,13 +138,8 @@ export class StateMachineNode<State extends object, Command, Result>
     }
     const problem = findNonJson(command, "command", true);
     if (problem !== undefined) throw invalid("command", `${problem}, and commands must be JSON`);
-    const given = options.requestId;
-    const requestId = typeof given === "string" ? parseRequestId(given) : undefined;
-    if (given !== undefined && requestId === undefined) {
-      throw invalid("requestId", "requestId must be 1 to 128 printable ASCII characters");
-    }
     const data = Buffer.from(JSON.stringify(command));
-    const receipt = await this.replicator.apply({ type: JSON_COMMAND, data, requestId }, options);
+    const receipt = await this.replicator.apply({ type: JSON_COMMAND, data }, options);
     this.#ownWrites.record(receipt);
     const { index, term, durability, replayed } = receipt;
     const result = receipt.result === "" ? undefined : JSON.parse(receipt.result as string);

@@ -10,7 +10,13 @@ import {
   type Term,
   unreachable,
 } from "../../base/index.js";
-import type { Cancel, Clock, Timers } from "../../runtime/index.js";
+import {
+  type Cancel,
+  type Clock,
+  type Logger,
+  silentLogger,
+  type Timers,
+} from "../../runtime/index.js";
 import type { Command } from "../command.js";
 import { extraTimeoutMs } from "../driver/large-entries.js";
 import type { AdminCommand } from "../driver/mode.js";
@@ -20,6 +26,8 @@ import { withTerm } from "../driver/term-fence.js";
 import { type ErrorData, fromErrorData, ReplicationError } from "../errors.js";
 import { checkTimeline, NO_TIMELINES, timelineOf } from "../history/index.js";
 import type { ReplicationLimits } from "../limits.js";
+import { WRITE_OPTIONS } from "../options/call-options.js";
+import { withRequestId } from "../options/request-id.js";
 import { toTimestamp } from "../payload.js";
 import type { PeerCredentials } from "../peer-credentials.js";
 import type {
@@ -57,6 +65,8 @@ export interface ClientDeps {
   readonly timers: Timers;
   readonly createRequestId: () => RequestId;
   readonly limits: ReplicationLimits;
+  /** Receives the warnings about options. */
+  readonly logger?: Logger | undefined;
   /** Records the metrics of a write, and returns its outcome. */
   readonly observeWrite?: ((write: Promise<Receipt>) => Promise<Receipt> | undefined) | undefined;
   /**
@@ -106,6 +116,7 @@ export class ReplicatorClient implements Replicator {
     const timeoutMs = call.timeoutMs + this.#deps.limits.commitTimeoutMs;
     return (await this.order(CALL_MEMBERS, call, { timeoutMs })) as readonly MemberReply[];
   });
+  protected readonly logger: Logger;
   readonly #deps: ClientDeps;
   readonly #batcher: WriteBatcher;
   readonly #pending: PendingWrites;
@@ -128,6 +139,7 @@ export class ReplicatorClient implements Replicator {
 
   constructor(deps: ClientDeps) {
     this.#deps = deps;
+    this.logger = deps.logger ?? silentLogger;
     this.#batcher = new WriteBatcher(deps.timers, deps.limits, (message) =>
       this.#channel?.send(message),
     );
@@ -183,9 +195,18 @@ export class ReplicatorClient implements Replicator {
     return this.#started.promise;
   }
 
-  apply(command: Command, options: WriteOptions = {}): Promise<Receipt> {
+  apply(command: Command, given?: WriteOptions): Promise<Receipt> {
+    try {
+      const options = WRITE_OPTIONS.check(given, this.logger);
+      return this.#apply(withRequestId(command, options.requestId, this.logger), options);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  #apply(command: Command, options: WriteOptions): Promise<Receipt> {
     if (this.#phase === "starting")
-      return this.#onceStarted(options, (o) => this.apply(command, o));
+      return this.#onceStarted(options, (o) => this.#apply(command, o));
     const write = this.#write(command, options);
     return this.#deps.observeWrite?.(write) ?? write;
   }
@@ -259,10 +280,16 @@ export class ReplicatorClient implements Replicator {
     return this.#pending.wait(call, timeoutMs, signal, !explicitMs);
   }
 
-  applyBatch(
+  async applyBatch(
     commands: readonly Command[],
-    options: WriteOptions = {},
+    given?: WriteOptions,
   ): Promise<readonly PromiseSettledResult<Receipt>[]> {
+    const options = WRITE_OPTIONS.check(given, this.logger);
+    if (options.requestId !== undefined && commands.some(({ requestId }) => !requestId)) {
+      const message = "no command was applied: each command of a batch needs its own requestId";
+      const hint = "pass { ...command, requestId }";
+      throw new ReplicationError("INVALID", message, { field: "requestId", hint });
+    }
     return Promise.allSettled(commands.map((command) => this.apply(command, options)));
   }
 

@@ -1,0 +1,155 @@
+/**
+ * The one policy for the options of public calls. An option whose meaning is plain takes
+ * effect. One that cannot be ignored safely is rejected. Any other is ignored with a warning,
+ * because earlier releases accepted it.
+ */
+
+import { isMisspelling } from "../../base/nearest.js";
+import type { Logger } from "../../runtime/index.js";
+import { ReplicationError } from "../errors.js";
+
+export interface OptionRule {
+  /** Completes the sentence "NAME must be". */
+  readonly expected: string;
+  /** @returns the value to use; undefined if the given one is unusable */
+  readonly parse: (value: unknown) => unknown;
+  /** Other names of the option. Case, `_` and `-` never matter. */
+  readonly aliases?: readonly string[];
+  /** An unusable value is rejected, not ignored. */
+  readonly isStrict?: boolean;
+  /**
+   * Set if a call without the option can lose or repeat a write. In place of the option, a
+   * misspelling or a name that matches (in lower case, without `_` and `-`) is then rejected.
+   */
+  readonly resembles?: RegExp;
+  /** Never suggested. */
+  readonly isInternal?: boolean;
+}
+
+/** A rule for every option, so that a new option without one does not compile. */
+export type OptionRules<Options> = { readonly [Name in keyof Options]-?: OptionRule };
+
+type Values = Record<string, unknown>;
+
+/** The option that an unknown name stands for, or is closest to. */
+interface Match {
+  readonly name: string | undefined;
+  readonly isCertain: boolean;
+}
+
+/** Bounds the caches of unknown names and of warnings. Further warnings are dropped. */
+const REMEMBERED_MAX = 256;
+const NO_OPTIONS = Object.freeze({});
+const warnings = new WeakMap<Logger, Set<string>>();
+
+export class OptionChecker<Options extends object> {
+  readonly #rules: ReadonlyMap<string, OptionRule>;
+  readonly #publicNames: readonly string[];
+  readonly #matches = new Map<string, Match>();
+  readonly #toError: (name: string, problem: string) => Error;
+
+  constructor(rules: OptionRules<Options>, toError = invalidOption) {
+    this.#rules = new Map(Object.entries(rules));
+    this.#publicNames = [...this.#rules].flatMap(([name, rule]) => (rule.isInternal ? [] : name));
+    this.#toError = toError;
+  }
+
+  /**
+   * @returns the options under their proper names and types: `given` itself if it has them
+   * @throws ReplicationError `INVALID` naming the option
+   */
+  check(given: unknown, logger: Logger): Options {
+    if (given === undefined || given === null) return NO_OPTIONS as Options;
+    if (typeof given !== "object") return this.#withoutOptions(given, logger);
+    for (const name in given) {
+      const value = (given as Values)[name];
+      const rule = this.#rules.get(name);
+      const isProper =
+        rule && value !== null && (value === undefined || rule.parse(value) === value);
+      if (!isProper) return this.#normalize(given as Values, logger) as Options;
+    }
+    return given as Options;
+  }
+
+  #withoutOptions(given: unknown, logger: Logger): Options {
+    const problem = `must be an object with some of ${this.#publicNames.join(", ")}`;
+    const mayBeRequestId = typeof given === "string" && this.#rules.has("requestId");
+    if (mayBeRequestId) throw this.#toError("options", problem);
+    warnOnce(logger, "option_ignored", `A ${typeof given} is ignored: options ${problem}`);
+    return NO_OPTIONS as Options;
+  }
+
+  #normalize(given: Values, logger: Logger): Values {
+    const options: Values = {};
+    for (const name of this.#rules.keys()) {
+      if (name in given) options[name] = this.#parse(name, given[name], logger);
+    }
+    for (const key in given) {
+      if (this.#rules.has(key)) continue;
+      const { name, isCertain } = this.#match(key);
+      const isMissing = name !== undefined && options[name] === undefined;
+      if (isCertain && isMissing) {
+        options[name] = this.#parse(name, given[key], logger);
+        warnOnce(logger, "option_renamed", `The option ${key} is read as ${name}; rename it`);
+      } else if (given[key] !== undefined && given[key] !== null) {
+        const advice = name ? `did you mean ${name}?` : `use ${this.#publicNames.join(", ")}`;
+        const problem = `is not an option of this call; ${advice}`;
+        if (isMissing && this.#rules.get(name)?.resembles) throw this.#toError(key, problem);
+        warnOnce(logger, "option_ignored", `${key} is ignored: it ${problem}`);
+      }
+    }
+    return options;
+  }
+
+  #parse(name: string, given: unknown, logger: Logger): unknown {
+    if (given === undefined || given === null) return undefined;
+    const { parse, expected, isStrict } = this.#rules.get(name) as OptionRule;
+    const value = parse(given);
+    if (value !== undefined) return value;
+    if (isStrict) throw this.#toError(name, `must be ${expected}`);
+    warnOnce(logger, "option_ignored", `${name} is ignored: it must be ${expected}`);
+    return undefined;
+  }
+
+  #match(key: string): Match {
+    const match = this.#matches.get(key) ?? this.#search(fold(key));
+    if (this.#matches.size < REMEMBERED_MAX) this.#matches.set(key, match);
+    return match;
+  }
+
+  #search(folded: string): Match {
+    for (const [name, { aliases = [] }] of this.#rules) {
+      if ([name, ...aliases].map(fold).includes(folded)) return { name, isCertain: true };
+    }
+    const names = this.#publicNames;
+    const name =
+      names.find((one) => isTypo(folded, fold(one)) || isTypo(folded, stem(one))) ??
+      names.find((one) => this.#rules.get(one)?.resembles?.test(folded));
+    return { name, isCertain: false };
+  }
+}
+
+const fold = (name: string): string => name.toLowerCase().replace(/[_-]/g, "");
+/** A name without its unit. */
+const stem = (name: string): string => fold(name.replace(/Ms$/, ""));
+
+/** Two edits make another word of a short name, so only exchanged letters count there. */
+function isTypo(given: string, known: string): boolean {
+  if (known.length > 4) return isMisspelling(given, known);
+  return [...given].sort().join() === [...known].sort().join();
+}
+
+function invalidOption(field: string, problem: string): Error {
+  return new ReplicationError("INVALID", `the call had no effect: ${field} ${problem}`, { field });
+}
+
+export function warnOnce(
+  logger: Logger,
+  event: "option_ignored" | "option_renamed",
+  message: string,
+): void {
+  const logged = warnings.get(logger) ?? new Set<string>();
+  if (logged.has(message) || logged.size >= REMEMBERED_MAX) return;
+  warnings.set(logger, logged.add(message));
+  logger.log("warn", event, message);
+}
