@@ -1,8 +1,8 @@
 /** Converts between the JavaScript values of `Graph` and the forms that the database uses. */
 
+import { parseBookmark } from "../replication/bookmark.js";
 import { ReplicationError } from "../replication/index.js";
 import { isReadOnlyRequest } from "../service/access-mode.js";
-import { parseBookmark } from "../service/bookmark.js";
 import type { Queries, QueryTransaction, TransactionOptions } from "../session/index.js";
 import type {
   GraphEdge,

@@ -5,6 +5,7 @@ import { BudgetQueue, type Release } from "../admin/memory/budget-queue.js";
 import { executionBytes } from "../admin/memory/request-memory.js";
 import { byteBudget, type JsonValue, NO_POSITION, type Position } from "../base/index.js";
 import type { AdminAction } from "../replication/admin/commands.js";
+import { parseBookmark, toBookmark } from "../replication/bookmark.js";
 import {
   type Command,
   READ_LEVELS,
@@ -40,7 +41,6 @@ import type {
 import { encodeRows } from "../storage/tables/row-command.js";
 import type { TransactionManager } from "../txn/index.js";
 import { auditSignals } from "./audit-signals.js";
-import { parseBookmark, toBookmark } from "./bookmark.js";
 import { ChangeFeed } from "./change-feed.js";
 import { checkChangeMemory, checkChangeSize } from "./change-size.js";
 import { conflictActions } from "./conflict-actions.js";

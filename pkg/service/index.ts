@@ -49,6 +49,7 @@ export {
   toCheckName,
 } from "../admin/monitoring/health-checks.js";
 export type { HistoryEntry } from "../admin/monitoring/history.js";
+export { latestBookmark, parseBookmark, toBookmark } from "../replication/bookmark.js";
 export type { MemberCalls } from "../replication/index.js";
 export {
   DURABILITIES,
@@ -84,7 +85,6 @@ export type {
 } from "../storage/index.js";
 export { DEFINITION_TYPES, INDEX_TYPES, OPERATION_FIELDS } from "../storage/index.js";
 export { isReadOnlyRequest } from "./access-mode.js";
-export { latestBookmark, parseBookmark, toBookmark } from "./bookmark.js";
 export { createService, type ServiceDeps } from "./create-service.js";
 export { type FindRequest, findOutcome } from "./request-id.js";
 export type {

@@ -2,9 +2,9 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import neo4j, { type Driver } from "neo4j-driver";
 import { afterEach, describe, expect, it } from "vitest";
 import { openQueryFixture } from "../../../test/support/query-fixture.js";
+import { toBookmark } from "../../replication/bookmark.js";
 import { silentLogger } from "../../runtime/index.js";
 import { systemClock, systemTimers } from "../../runtime/node/index.js";
-import { toBookmark } from "../../service/bookmark.js";
 import { Authenticator, parseTokens } from "../../service/index.js";
 import { BoltServer, type QueryRunner, QuerySessions } from "./index.js";
 

@@ -1,10 +1,10 @@
 import { expect, it } from "vitest";
+import { parseBookmark, toBookmark } from "../../../pkg/replication/bookmark.js";
 import { decodeReport, encodeReport } from "../../../pkg/replication/history/codec.js";
 import {
   readHistoryFile,
   writeHistoryFile,
 } from "../../../pkg/replication/history/history-file.js";
-import { parseBookmark, toBookmark } from "../../../pkg/service/bookmark.js";
 import { SimDisk, seededRandom, VirtualTime } from "../../support/index.js";
 import { expectFixture, readFixture } from "./fixture.js";
 

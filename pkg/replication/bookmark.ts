@@ -1,6 +1,7 @@
 import { beginsHistory, isSafeCount, type Position, toLogIndex, toTerm } from "../base/index.js";
 import { STABLE_SHAPE } from "../base/stable-shape.js";
-import { type Bookmark, ReplicationError } from "../replication/index.js";
+import { ReplicationError } from "./errors.js";
+import type { Bookmark } from "./replicator.js";
 
 const FORM = /^nb1:(0|[1-9a-z][0-9a-z]{0,10}):(0|[1-9a-z][0-9a-z]{0,10})(?::([0-9a-f]{16}))?$/;
 
