@@ -1,6 +1,6 @@
 import { serialize } from "node:v8";
 import { isPromiseLike } from "../base/index.js";
-import { atVersion, migrate } from "./at-version.js";
+import { atVersion, type Migration, migrate } from "./at-version.js";
 import { compare } from "./capture/compare.js";
 import { inspect } from "./capture/inspect.js";
 import { copyAsDecoded, decodeState, encodeTable } from "./capture/state-codec.js";
@@ -17,7 +17,10 @@ import { type Outcome, OutcomeKind } from "./request-cache.js";
 import { hashState, mix } from "./state-hash.js";
 import { contractError, userCodeError } from "./user-error.js";
 
-export type AnyDefinition<State extends object> = StateMachineDefinition<State, unknown, unknown>;
+export interface AnyDefinition<State extends object>
+  extends StateMachineDefinition<State, unknown, unknown> {
+  readonly commands?: object | undefined;
+}
 
 /**
  * One instance of an application's state. All calls to the functions that the application passed to
@@ -26,7 +29,7 @@ export type AnyDefinition<State extends object> = StateMachineDefinition<State, 
 export class ApplicationState<State extends object> {
   readonly value: State;
   readonly #definition: AnyDefinition<State>;
-  /** The hash of `value`; undefined after a command. */
+  /** The hash of `value`; undefined after a command or a read. */
   #hash: number | undefined;
 
   private constructor(definition: AnyDefinition<State>, method: string, create: () => State) {
@@ -58,10 +61,7 @@ export class ApplicationState<State extends object> {
   }
 
   /** Returns the state of a later version. This instance must not be used afterwards. */
-  migrated(
-    definition: AnyDefinition<State>,
-    step: Parameters<typeof migrate>[2],
-  ): ApplicationState<State> {
+  migrated(definition: AnyDefinition<State>, step: Migration): ApplicationState<State> {
     const state = migrate(definition, this.value, step);
     return new ApplicationState(atVersion(definition, step.to), "migrate", () => state);
   }
@@ -93,6 +93,12 @@ export class ApplicationState<State extends object> {
     // Serialize the result now: it may refer to part of the state, which the next command changes.
     if (problem === undefined) return { kind: OutcomeKind.applied, text: JSON.stringify(result) };
     return { kind: OutcomeKind.unavailable, text: `${problem}, and results must be JSON` };
+  }
+
+  /** Returns the state for a query, which may change it by mistake. */
+  read(): State {
+    this.#hash = undefined;
+    return this.value;
   }
 
   /** The application may have changed the state outside `apply`. */

@@ -1,5 +1,6 @@
 import { isPromiseLike } from "../base/index.js";
 import type { StateMachineDefinition } from "./definition.js";
+import { guardMigration } from "./migration-guard.js";
 import { contractError, userCodeError } from "./user-error.js";
 
 type Definition<State extends object> = StateMachineDefinition<State, unknown, unknown>;
@@ -24,21 +25,34 @@ export function atVersion<State extends object>(
   };
 }
 
+export interface Migration {
+  readonly from: number;
+  readonly to: number;
+  /** The log entry that raises the version. */
+  readonly index?: number;
+  /** False for an entry that a release without the check may have applied. */
+  readonly isChecked?: boolean;
+  /** Whether any command has been applied. */
+  readonly hasData?: boolean;
+}
+
 /**
- * Runs the migration of each version after `from`, for the log entry at `index`.
+ * Runs the migration of each version after `from`.
  * @throws ReplicationError `STORAGE_FAILED`; the state may then be partly migrated
  */
 export function migrate<State extends object>(
   definition: Definition<State>,
   before: State,
-  { from, to, index }: { readonly from: number; readonly to: number; readonly index?: number },
+  { from, to, index, isChecked = false, hasData = false }: Migration,
 ): State {
+  if (definition.migrate === undefined) return before;
   const where = index === undefined ? "" : ` at entry ${index}`;
   let state = before;
   for (let version = from + 1; version <= to; version += 1) {
+    const guard = isChecked ? guardMigration(state, hasData) : undefined;
     let returned: unknown;
     try {
-      returned = definition.migrate?.(state, version);
+      returned = definition.migrate(state, version);
     } catch (error) {
       throw userCodeError(`migrate() to version ${version} threw${where}`, error, index);
     }
@@ -47,8 +61,11 @@ export function migrate<State extends object>(
       throw contractError(`migrate() returned a promise${where}; it must be synchronous`, index);
     }
     // `(state) => (state.tags = [])` would replace the whole state by the new field.
-    if (Object.values(state).includes(returned)) {
-      const problem = `migrate() returned a field of the state${where}; return nothing, or a new object`;
+    const accident = Object.values(state).includes(returned)
+      ? "a field of the state"
+      : guard?.(returned);
+    if (accident !== undefined) {
+      const problem = `migrate() returned ${accident}${where}, which would replace the whole state; change the state in place and return nothing, or leave it unchanged and return a new object`;
       throw contractError(problem, index);
     }
     state = returned as State;

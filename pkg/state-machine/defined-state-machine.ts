@@ -80,6 +80,8 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
    */
   #isUnchecked = false;
   #snapshotDefect: string | undefined;
+  /** The states before migrations that are not on disk yet, by the version that replaced them. */
+  readonly #unmigrated = new Map<number, MachineImage>();
   /**
    * The tail of the queue that serializes snapshot saves, restores and `close`. This promise never
    * rejects.
@@ -124,7 +126,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
 
   /** @throws ReplicationError after `apply` has thrown: the state may be half changed */
   get state(): State {
-    return this.#validState().application.value;
+    return this.#validState().application.read();
   }
 
   /** Why no snapshot can be taken; undefined if the last attempt succeeded. */
@@ -145,7 +147,12 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     const results: ApplyResult[] = [];
     try {
       for (const entry of entries) {
+        const unmigrated = state.isMigratedBy(entry) ? this.#captureUnmigrated() : undefined;
         const result = state.apply(entry, reportProgress);
+        if (unmigrated !== undefined) {
+          this.#unmigrated.set(state.format.version, unmigrated);
+          void this.#inBackground(() => this.#saveUnmigrated());
+        }
         if (result === undefined) continue;
         this.#deps.outcomes?.record(entry, result);
         results.push(result);
@@ -188,7 +195,10 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
 
   digest(): Digest {
     const state = this.#validState();
-    if (this.#isUnchecked && !this.#isLarge()) {
+    const isSmall = !this.#isLarge();
+    // The application may have changed an object that it kept from an earlier read.
+    if (isSmall) this.invalidateDigest();
+    if (this.#isUnchecked && isSmall) {
       try {
         this.#onSerialized(runAtOnce(state.serializeApplication()).length);
       } catch (error) {
@@ -257,14 +267,18 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
   #scheduleCheck(): void {
     if (this.#closing !== undefined || this.#failure !== undefined) return;
     this.#timer = this.#deps.timers.after(MACHINE_LIMITS.snapshotCheckMs, () => {
-      void this.#enqueue(() => this.#saveIfDue()).then(() => this.#scheduleCheck());
+      void this.#inBackground(() => this.#saveIfDue()).then(() => this.#scheduleCheck());
     });
   }
 
   async #saveIfDue(): Promise<void> {
+    if (await this.#shouldSave()) await this.#save();
+  }
+
+  async #inBackground(save: () => Promise<void>): Promise<void> {
     const { logger } = this.#deps;
     try {
-      if (await this.#shouldSave()) await this.#save();
+      await this.#enqueue(save);
     } catch (error) {
       // No warning is needed: a failure of the application's `snapshot` or `restore` is already
       // logged, and a closed state machine needs no snapshot.
@@ -304,6 +318,8 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     const image = await this.#capture();
     const { index } = image.position;
     const parts = await this.#encode(image);
+    // SM-16: until this snapshot exists, a replay of the log captures those states again.
+    await this.#saveUnmigrated();
     await store.save(index, parts, settings.snapshotsRetained);
     // Retain the log back to the previous snapshot, in case the new one becomes corrupt.
     const hasFallback = settings.snapshotsRetained > 1 && this.#saved.index > 0;
@@ -315,6 +331,29 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
       sizeBytes: totalBytes(parts),
       durationMs: Math.round(clock.monotonicMs() - startMs),
     });
+  }
+
+  /** A state that cannot be saved does not prevent the migration, which may be what repairs it. */
+  #captureUnmigrated(): MachineImage | undefined {
+    try {
+      return runAtOnce(this.#state.toImage());
+    } catch (error) {
+      const text = "[snapshot] The state before the migration cannot be kept";
+      this.#deps.logger.log("error", "snapshot_incomplete", text, { reason: String(error) });
+      return undefined;
+    } finally {
+      this.#reportProgress();
+    }
+  }
+
+  async #saveUnmigrated(): Promise<void> {
+    const { store, logger } = this.#deps;
+    for (const [version, image] of this.#unmigrated) {
+      const file = await store.keep(version, await this.#encode(image));
+      this.#unmigrated.delete(version);
+      const text = `[snapshot] Kept the state before the migration to version ${version}`;
+      logger.log("info", "snapshot_kept", text, { index: image.position.index, file });
+    }
   }
 
   /**

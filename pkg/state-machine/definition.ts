@@ -19,6 +19,7 @@ const REJECTION = Symbol.for("nornic-replication.rejection");
 interface Rejection {
   readonly code: RejectionCode;
   readonly message: string;
+  readonly unknownCode?: string;
 }
 
 /**
@@ -26,8 +27,17 @@ interface Rejection {
  * of this function; after `context.reject` it does so only if `context` has a type annotation.
  */
 export function reject(code: RejectionCode, message: string): never {
-  const rejection = { code: REJECTION_CODES.includes(code) ? code : "INVALID", message };
-  throw Object.assign(new Error(`${rejection.code}:${message}`), { [REJECTION]: rejection });
+  // Peers and clients know only the library's codes, so another one travels in the message.
+  const rejection: Rejection = REJECTION_CODES.includes(code)
+    ? { code, message }
+    : {
+        code: "INVALID",
+        message: message === undefined ? `${code}` : `${code}: ${message}`,
+        unknownCode: `${code}`,
+      };
+  throw Object.assign(new Error(`${rejection.code}:${rejection.message}`), {
+    [REJECTION]: rejection,
+  });
 }
 
 export function rejectionOf(thrown: unknown): Rejection | undefined {

@@ -2,7 +2,11 @@ import { deserialize, serialize } from "node:v8";
 import { crc32 } from "node:zlib";
 import { type LogIndex, NO_POSITION, type Position } from "../base/index.js";
 import type { ErrorCode } from "../replication/errors.js";
-import { FIRST_FORMAT, VERSIONS_LEVEL } from "../replication/ports/format-level.js";
+import {
+  APPLY_CHECKS_LEVEL,
+  FIRST_FORMAT,
+  VERSIONS_LEVEL,
+} from "../replication/ports/format-level.js";
 import type { ApplyResult, Digest, Entry } from "../replication/ports/index.js";
 import { VERIFY_LIMITS } from "../replication/verification/core/limits.js";
 import { type AnyDefinition, ApplicationState } from "./application-state.js";
@@ -18,7 +22,12 @@ import {
   type RequestCacheImage,
 } from "./request-cache.js";
 import { hashString, mix } from "./state-hash.js";
-import { checkSupported, readLevelEntry, type VersionedFormat } from "./versions.js";
+import {
+  checkSupported,
+  readLevelEntry,
+  unknownOpMessage,
+  type VersionedFormat,
+} from "./versions.js";
 
 /** The command type used by `defineStateMachine`. Its data is the command as JSON. */
 export const JSON_COMMAND = 128;
@@ -42,6 +51,8 @@ interface Header {
   readonly level?: number;
   readonly version?: number;
   readonly isEmpty?: boolean;
+  /** From format level 9. */
+  readonly commands?: string[];
 }
 
 const RESULTS_SHARD = 1;
@@ -72,7 +83,15 @@ export class MachineState<State extends object> {
     const header: Partial<Header> = headerBytes ? deserialize(headerBytes) : { isEmpty: true };
     const { level = FIRST_FORMAT.level, version = FIRST_VERSION, isEmpty = false } = header;
     const newestVersion = definition.version ?? FIRST_VERSION;
-    this.#format = { level, newest: VERSIONS_LEVEL, version, newestVersion, isEmpty };
+    this.#format = {
+      level,
+      newest: APPLY_CHECKS_LEVEL,
+      version,
+      newestVersion,
+      isEmpty,
+      ...(header.commands && { commands: header.commands }),
+      ...(definition.commands && { newestCommands: Object.keys(definition.commands).sort() }),
+    };
     checkSupported(this.#format, "the snapshot");
     this.#definition = definition;
     this.#position = image?.position ?? NO_POSITION;
@@ -123,9 +142,10 @@ export class MachineState<State extends object> {
   *toImage(): Steps<MachineImage> {
     const state = yield* this.serializeApplication();
     const requests = this.#requests.toImage(this.#position.index);
-    const { level, version, isEmpty = false } = this.#format;
+    const { level, version, isEmpty = false, commands } = this.#format;
     const hashes = { outcomesHash: this.#outcomesHash, markedHash: this.#markedHash };
-    const header = serialize({ requests, ...hashes, level, version, isEmpty } satisfies Header);
+    const format = { level, version, isEmpty, ...(commands && { commands }) };
+    const header = serialize({ requests, ...hashes, ...format } satisfies Header);
     const length = Buffer.alloc(4);
     length.writeUInt32BE(header.length);
     return { position: this.#position, body: [length, header, state], stateBytes: state.length };
@@ -136,6 +156,12 @@ export class MachineState<State extends object> {
     shards[0] = this.application.hash();
     shards[RESULTS_SHARD] = (this.#outcomesHash ^ this.#markedHash) >>> 0;
     return { position: this.#position, shards, resultsShard: RESULTS_SHARD };
+  }
+
+  /** Whether applying the entry runs a migration on the effects of earlier commands. */
+  isMigratedBy(entry: Entry): boolean {
+    if (entry.kind !== "level" || this.#format.isEmpty || !this.#definition.migrate) return false;
+    return readLevelEntry(entry, this.#format).format.version > this.#format.version;
   }
 
   /** @returns undefined for an entry that is not a command */
@@ -158,8 +184,9 @@ export class MachineState<State extends object> {
 
   /** @returns the command that the entry carries, if any */
   #raise(entry: Entry): Entry | undefined {
-    const { format, command } = readLevelEntry(entry, this.#format);
-    const step = { from: this.#format.version, to: format.version, index: entry.index };
+    const { format, command, isChecked } = readLevelEntry(entry, this.#format);
+    const { version: from, isEmpty } = this.#format;
+    const step = { from, to: format.version, index: entry.index, isChecked, hasData: !isEmpty };
     if (step.to > step.from) this.#application = this.#application.migrated(this.#definition, step);
     this.#format = format;
     return command;
@@ -184,16 +211,15 @@ export class MachineState<State extends object> {
     const { version } = this.#format;
     const parsed = parseCommand(command);
     const outcome =
-      parsed === undefined
-        ? NOT_A_COMMAND
-        : this.application.apply(parsed, {
-            index,
-            term,
-            timestampMs,
-            requestId,
-            version,
-            reportProgress,
-          });
+      rejectUnknown(parsed, this.#format) ??
+      this.application.apply(parsed, {
+        index,
+        term,
+        timestampMs,
+        requestId,
+        version,
+        reportProgress,
+      });
     if (requestId !== "") this.#requests.add(requestId, index, checksum, outcome);
     // Hash the text of successful results only: the wording of an error may change between
     // versions.
@@ -214,6 +240,18 @@ const NOT_A_COMMAND: Outcome = {
   kind: OutcomeKind.rejected,
   text: `INVALID:a command must have type ${JSON_COMMAND} and JSON data`,
 };
+
+/** SM-14. @returns undefined if the application may receive the command */
+function rejectUnknown(
+  command: unknown,
+  { commands, version }: VersionedFormat,
+): Outcome | undefined {
+  if (command === undefined) return NOT_A_COMMAND;
+  if (commands === undefined) return undefined;
+  const { op } = Object(command);
+  if (commands.includes(op)) return undefined;
+  return { kind: OutcomeKind.rejected, text: `INVALID:${unknownOpMessage(op, version)}` };
+}
 
 function parseCommand({ type, data }: DecodedEntry): unknown {
   try {

@@ -139,7 +139,13 @@ export class StateMachineNode<State extends object, Command, Result>
     const problem = findNonJson(command, "command", true);
     if (problem !== undefined) throw invalid("command", `${problem}, and commands must be JSON`);
     const data = Buffer.from(JSON.stringify(command));
-    const receipt = await this.replicator.apply({ type: JSON_COMMAND, data }, options);
+    let receipt: Receipt;
+    try {
+      receipt = await this.replicator.apply({ type: JSON_COMMAND, data }, options);
+    } catch (error) {
+      await this.#firstVersion.settleCommand(error, options.timeoutMs);
+      receipt = await this.replicator.apply({ type: JSON_COMMAND, data }, options);
+    }
     this.#ownWrites.record(receipt);
     const { index, term, durability, replayed } = receipt;
     const result = receipt.result === "" ? undefined : JSON.parse(receipt.result as string);

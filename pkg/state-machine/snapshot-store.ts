@@ -65,16 +65,25 @@ export class SnapshotStore {
     const { fileSystem, directory } = this.#deps;
     const older = this.#names();
     const sequence = Number(SNAPSHOT_NAME.exec(older.at(-1) ?? "")?.[1] ?? 0) + 1;
-    await this.#writeTemporary(parts);
     const name = `${String(sequence).padStart(12, "0")}-${index}.snapshot`;
-    fileSystem.rename(this.#path(TEMPORARY_NAME), this.#path(name));
-    await fileSystem.syncDirectory(directory);
+    await this.#write(name, parts);
     const obsolete = older.slice(0, Math.max(0, older.length + 1 - retain));
     for (const old of obsolete) fileSystem.remove(this.#path(old));
     if (obsolete.length > 0) await fileSystem.syncDirectory(directory);
   }
 
-  async #writeTemporary(parts: readonly Uint8Array[]): Promise<void> {
+  /**
+   * Writes the state that preceded a migration. The store never loads or removes that file.
+   * @returns its path
+   * @throws StateMachineError `STORAGE_FULL`
+   */
+  async keep(version: number, parts: readonly Uint8Array[]): Promise<string> {
+    const name = `before-version-${version}.snapshot`;
+    await this.#write(name, parts);
+    return this.#path(name);
+  }
+
+  async #write(name: string, parts: readonly Uint8Array[]): Promise<void> {
     const { fileSystem, directory, reserveBytes } = this.#deps;
     const sizeBytes = totalBytes(parts);
     const full = () =>
@@ -98,6 +107,8 @@ export class SnapshotStore {
       this.#removeTemporary();
       throw isNoSpace(error) ? full() : error;
     }
+    fileSystem.rename(this.#path(TEMPORARY_NAME), this.#path(name));
+    await fileSystem.syncDirectory(directory);
   }
 
   /** A later snapshot may get the name of one that was set aside. */

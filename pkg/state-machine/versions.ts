@@ -18,24 +18,34 @@ export interface VersionedFormat extends FormatInfo {
   readonly newestVersion: number;
 }
 
+export interface LevelEntry {
+  /** The format in force from this entry on. */
+  readonly format: VersionedFormat;
+  /** The command that the entry carries, if any. */
+  readonly command: Entry | undefined;
+  /** Whether the return value of its migrations is checked. */
+  readonly isChecked: boolean;
+}
+
 /**
  * Interprets an entry of kind `level`. Neither the level nor the version ever decreases.
- * @returns the format in force from this entry on, and the command that the entry carries, if any
  * @throws ReplicationError `STORAGE_FAILED` if this program is too old for the entry
  */
 export function readLevelEntry(
   entry: Entry,
-  before: VersionedFormat,
-): { readonly format: VersionedFormat; readonly command: Entry | undefined } {
+  { commands: listed, ...before }: VersionedFormat,
+): LevelEntry {
   const raised = decodeLevel(entry.payload);
-  const format = {
-    ...before,
-    level: Math.max(before.level, raised?.level ?? 0),
-    version: Math.max(before.version, raised?.version ?? 0),
-  };
+  const level = Math.max(before.level, raised?.level ?? 0);
+  const version = Math.max(before.version, raised?.version ?? 0);
+  // A list of commands ends with its version.
+  const keepsList = version === before.version && raised?.commands === undefined;
+  const commands = keepsList ? listed : raised?.commands;
+  const format = { ...before, level, version, ...(commands && { commands: [...commands] }) };
   checkSupported(format, `entry ${entry.index}`);
   const payload = raised?.command;
-  return { format, command: payload && { ...entry, kind: "command", payload } };
+  const isChecked = raised?.checked === true;
+  return { format, command: payload && { ...entry, kind: "command", payload }, isChecked };
 }
 
 /** SM-8. @throws ReplicationError `STORAGE_FAILED` if this program is too old for the data */
@@ -83,6 +93,10 @@ export async function settleVersion(
   }
 }
 
+export function unknownOpMessage(op: unknown, version: number): string {
+  return `unknown op ${JSON.stringify(op)} in version ${version}; a new command is accepted once every member has it`;
+}
+
 /** Delays the first requests to a new cluster, so that they do not see the state of version 1. */
 export class FirstVersion {
   readonly #format: () => VersionedFormat;
@@ -109,6 +123,23 @@ export class FirstVersion {
   settle(timeoutMs: number | undefined): Promise<void> {
     this.#settling ??= this.#settle(timeoutMs);
     return this.#settling;
+  }
+
+  /**
+   * Negotiates at once if `error` rejects a command that this release added without a new version.
+   * Every member may have it already, and the application has no version to wait for.
+   * @throws `error`, unless the command is now in force and can be sent again
+   */
+  async settleCommand(error: unknown, timeoutMs: number | undefined): Promise<void> {
+    if (!(error instanceof ReplicationError) || error.code !== "INVALID") throw error;
+    const { newestCommands, newestVersion } = this.#format();
+    const op = newestCommands?.find(
+      (name) => error.message === unknownOpMessage(name, newestVersion),
+    );
+    if (op === undefined) throw error;
+    // The rejection remains the command's outcome if no leader responds.
+    await this.#negotiate(timeoutMs).catch(() => {});
+    if (!this.#format().commands?.includes(op)) throw error;
   }
 
   async #settle(timeoutMs: number | undefined): Promise<void> {

@@ -48,7 +48,7 @@ export class Instance {
 
   migrateTo(version: number): this {
     if (version <= this.#version) return this;
-    const step = { from: this.#version, to: version };
+    const step = { from: this.#version, to: version, isChecked: true };
     this.#state = this.#sandbox(() => this.#state.migrated(this.#definition, step));
     this.#version = version;
     return this;

@@ -55,6 +55,7 @@ export class Recording {
     return {
       version: versionOf(machine),
       ...(versionOf(machine) > FIRST_VERSION && { migrate }),
+      ...(machine.commands && { commands: machine.commands }),
       ...(machine.validate && { validate: machine.validate }),
       initial: () => sandbox(() => machine.initial()),
       apply: (state, command, context) => {

@@ -15,6 +15,10 @@ export interface FormatInfo {
   readonly version?: number;
   /** The highest version that the application's code supports. */
   readonly newestVersion?: number;
+  /** The names of the commands in force, sorted. Absent if no entry has listed them. */
+  readonly commands?: string[];
+  /** The names of the commands that the application's code has, sorted. */
+  readonly newestCommands?: string[];
   /** True until the first command is applied. */
   readonly isEmpty?: boolean;
 }
@@ -33,30 +37,44 @@ export const FIRST_FORMAT: FormatInfo = { level: 1, newest: 1 };
 
 /** Parses a peer's reported format. A peer that reports none predates format levels. */
 export function toFormat(reported: unknown): FormatInfo {
-  const { level, newest, version, newestVersion } = (reported ?? {}) as Required<FormatInfo>;
+  const { level, newest, version, newestVersion, newestCommands } = (reported ??
+    {}) as Required<FormatInfo>;
   if (![level, newest].every(Number.isSafeInteger)) return FIRST_FORMAT;
   const hasVersions = [version, newestVersion].every(Number.isSafeInteger);
-  return { level, newest, ...(hasVersions && { version, newestVersion }) };
+  return {
+    level,
+    newest,
+    ...(hasVersions && { version, newestVersion }),
+    ...(Array.isArray(newestCommands) && { newestCommands }),
+  };
+}
+
+/** What a `level` entry changes in an application's own rules. */
+export interface ApplicationRules {
+  readonly version?: number;
+  /** Every member checks the return value of the migrations to `version`. */
+  readonly checked?: true;
+  /** The names of the commands that are accepted from now on; null for any name. */
+  readonly commands?: readonly string[] | null | undefined;
 }
 
 /**
  * Encodes the payload of a log entry that raises the format level.
  * @param command - the payload of the first command to apply at that level
  */
-export function encodeLevel(level: number, command?: Uint8Array): Uint8Array {
-  if (command === undefined) return new Uint8Array(Buffer.from(JSON.stringify({ level })));
-  const [head, end] = [`{"level":${level},"command":`, "}"].map((text) => Buffer.from(text));
-  return new Uint8Array(Buffer.concat([head as Buffer, command, end as Buffer]));
+export function encodeLevel(
+  level: number,
+  command?: Uint8Array,
+  rules?: ApplicationRules,
+): Uint8Array {
+  const fields = JSON.stringify({ level, ...rules });
+  if (command === undefined) return new Uint8Array(Buffer.from(fields));
+  const head = Buffer.from(`${fields.slice(0, -1)},"command":`);
+  return new Uint8Array(Buffer.concat([head, command, Buffer.from("}")]));
 }
 
-/** Encodes the payload of a `level` entry that also raises the application's version. */
-export function encodeVersion(level: number, version: number): Uint8Array {
-  return new Uint8Array(Buffer.from(JSON.stringify({ level, version })));
-}
-
-export interface RaisedLevel {
+export interface RaisedLevel extends ApplicationRules {
   readonly level: number;
-  readonly version?: number;
   readonly command?: Uint8Array;
 }
 
@@ -66,11 +84,15 @@ export interface RaisedLevel {
  */
 export function decodeLevel(payload: Uint8Array): RaisedLevel | undefined {
   try {
-    const { level, version, command } = JSON.parse(Buffer.from(payload).toString("utf8"));
+    const { level, version, checked, commands, command } = JSON.parse(
+      Buffer.from(payload).toString("utf8"),
+    );
     if (!Number.isSafeInteger(level) || level < 1) return undefined;
-    if (Number.isSafeInteger(version)) return { level, version };
-    if (command === undefined) return { level };
-    return { level, command: new Uint8Array(Buffer.from(JSON.stringify(command))) };
+    const raised = commands === null || Array.isArray(commands) ? { level, commands } : { level };
+    if (Number.isSafeInteger(version))
+      return { ...raised, version, ...(checked === true && { checked }) };
+    if (command === undefined) return raised;
+    return { ...raised, command: new Uint8Array(Buffer.from(JSON.stringify(command))) };
   } catch {
     return undefined;
   }

@@ -32,9 +32,9 @@ export {
 } from "./content.js";
 export { describeRange, type Entry, type EntryKind, NAMED_KINDS } from "./entry.js";
 export {
+  type ApplicationRules,
   decodeLevel,
   encodeLevel,
-  encodeVersion,
   FIRST_FORMAT,
   type FormatInfo,
   RAISE_VERSION_ACTION,

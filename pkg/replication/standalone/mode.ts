@@ -58,18 +58,19 @@ export class StandaloneMode implements Mode<StandaloneState, StandaloneInput, ne
 
   recovered(applied: Position): StandaloneInput {
     const { hardState, last } = this.#deps.log;
-    const newest = this.#deps.level?.current?.newest;
-    return { kind: "recovered", hard: hardState, last, applied, newest };
+    const { newest, newestCommands: commands } = this.#deps.level?.current ?? {};
+    return { kind: "recovered", hard: hardState, last, applied, newest, commands };
   }
 
   /**
-   * The format level in effect. For an empty log, returns the newest supported level, because the
-   * first entry will set that level.
+   * The format level in effect. For an empty log, returns the newest level and commands, because
+   * the first entry will set them.
    */
   get current(): FormatInfo | undefined {
     const format = this.#deps.level?.current;
-    const isNew = this.#deps.log.last.index === 0;
-    return format !== undefined && isNew ? { ...format, level: format.newest } : format;
+    if (format === undefined || this.#deps.log.last.index > 0) return format;
+    const { newest: level, newestCommands: commands } = format;
+    return { ...format, level, ...(commands && { commands }) };
   }
 
   /** Raises the application's version before the first command. */

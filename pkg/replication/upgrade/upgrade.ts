@@ -3,14 +3,15 @@ import type { AdminCommand } from "../driver/mode.js";
 import type { Write, WriteResult } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import {
+  type ApplicationRules,
   encodeLevel,
-  encodeVersion,
   FIRST_FORMAT,
   type FormatInfo,
   RAISE_VERSION_ACTION,
   toFormat,
   VERSIONS_LEVEL,
 } from "../ports/index.js";
+import { awaitsRules, negotiateRules } from "./application-rules.js";
 import type { FormatLevelCache } from "./format-level-cache.js";
 
 export interface MemberResponse {
@@ -66,6 +67,7 @@ interface MemberFormat {
   readonly level: number | null;
   readonly newest: number | null;
   readonly newestVersion?: number;
+  readonly newestCommands?: string[];
   readonly reason: string | null;
 }
 
@@ -171,23 +173,26 @@ export class Upgrade {
       if (this.#followed > format.level) return () => this.#follow();
       if (isFirstLeader && !this.#isDeclined) return () => this.#raiseNewCluster();
     }
-    return awaitsVersion(format) ? () => this.raiseVersion(false) : undefined;
+    return awaitsRules(format) ? () => this.raiseVersion(false) : undefined;
   }
 
   /**
-   * SM-7: raises the application's version to the highest that every member supports.
+   * SM-7: puts into force the application's version and commands that every member supports.
    * @param isAwaited - a client waits. A cluster without any command then disregards members that
    * do not respond, so that a majority can start it at the current version.
    * @param levelMin - the format level of a new log, which all members are known to support
    */
   async raiseVersion(isAwaited: boolean, levelMin = 0): Promise<null> {
-    if (!awaitsVersion(this.#deps.level?.current)) return null;
+    if (!awaitsRules(this.#deps.level?.current)) return null;
     const { members } = await this.#queryFormats(0);
     await this.#deps.level?.refresh?.();
-    const { level, version = 0, isEmpty } = this.#deps.level?.current ?? FIRST_FORMAT;
-    const counted = members.filter(({ state }) => !(isAwaited && isEmpty && state === "silent"));
-    const supported = Math.min(...counted.map(({ newestVersion = version }) => newestVersion));
-    if (supported > version) await this.raise(Math.max(level, levelMin, VERSIONS_LEVEL), supported);
+    const format = this.#deps.level?.current ?? FIRST_FORMAT;
+    const level = Math.max(format.level, levelMin, VERSIONS_LEVEL);
+    const counted = members.filter(
+      ({ state }) => !(isAwaited && format.isEmpty && state === "silent"),
+    );
+    const rules = negotiateRules({ ...format, level }, counted);
+    if (rules !== undefined) await this.raise(level, rules);
     return null;
   }
 
@@ -195,8 +200,8 @@ export class Upgrade {
    * UP-1: appends a log entry that raises the format level. Every node applies later entries at the
    * new level.
    */
-  async raise(level: number, version?: number): Promise<void> {
-    const payload = version === undefined ? encodeLevel(level) : encodeVersion(level, version);
+  async raise(level: number, rules?: ApplicationRules): Promise<void> {
+    const payload = encodeLevel(level, undefined, rules);
     const response = await new Promise<WriteResult>((onResult) =>
       this.#deps.append({ kind: "level", payload, onResult }),
     );
@@ -220,7 +225,7 @@ export class Upgrade {
     const level = Math.min(...all.map(({ newest }) => newest ?? format.newest));
     if (level > format.level) {
       if (all.some(({ state }) => state === "silent")) return;
-      await this.raise(level);
+      await this.raise(level, negotiateRules({ ...format, level }, members));
     }
     this.#isDeclined = level < format.newest;
   }
@@ -241,7 +246,7 @@ export class Upgrade {
       );
     }
     if (toLeader !== undefined) return toLeader();
-    await this.raise(format.newest);
+    await this.raise(format.newest, negotiateRules({ ...format, level: format.newest }, members));
     return { ...toStatus(await this.#queryFormats()), raised: true };
   }
 
@@ -267,11 +272,6 @@ export class Upgrade {
       neighbours: linked.map(({ name, response }) => toMember(name, response, format.newest)),
     };
   }
-}
-
-/** Whether the application's code has a version that is not in force yet. */
-export function awaitsVersion(format: FormatInfo | undefined): boolean {
-  return (format?.version ?? 0) < (format?.newestVersion ?? 0);
 }
 
 interface FormatSurvey {

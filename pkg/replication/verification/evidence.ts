@@ -1,8 +1,8 @@
 import type { NodeId } from "../../base/index.js";
 import type { NodeHistory } from "../history/index.js";
 import { isAccepted, type OutcomeFiles } from "../outcomes/outcome-files.js";
+import { awaitsVersion } from "../upgrade/application-rules.js";
 import type { FormatLevelCache } from "../upgrade/index.js";
-import { awaitsVersion } from "../upgrade/upgrade.js";
 import { type Evidence, RANGES_MAX } from "./core/review.js";
 
 export interface EvidenceDeps {

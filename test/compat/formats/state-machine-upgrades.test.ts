@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { toLogIndex, toTerm } from "../../../pkg/base/index.js";
 import { refuseEarlierReleases, writeIdentity } from "../../../pkg/data-dir/identity.js";
 import { OutcomeLog } from "../../../pkg/replication/outcomes/outcome-log.js";
-import { decodeLevel, encodeVersion } from "../../../pkg/replication/ports/format-level.js";
+import { decodeLevel, encodeLevel } from "../../../pkg/replication/ports/format-level.js";
 import { filesUnder } from "../../../pkg/replication/set-aside/inventory.js";
 import { ProgressFile } from "../../../pkg/replication/skip/apply-progress.js";
 import { SkipList, skipOf } from "../../../pkg/replication/skip/skip-list.js";
@@ -39,7 +39,7 @@ it("version entries, recorded outcomes and skips keep their bytes", async () => 
   ]);
   expectFixture("state-machine-upgrades", {
     ...Object.fromEntries(files),
-    version: encodeVersion(8, 2),
+    version: encodeLevel(8, undefined, { version: 2 }),
   });
   expect(decodeLevel(readFixture("state-machine-upgrades").get("version") as Buffer)).toEqual({
     level: 8,

@@ -12,4 +12,6 @@ export interface StandaloneInput {
    * version those rules.
    */
   readonly newest?: number | undefined;
+  /** The names of the commands that a newly created log accepts. */
+  readonly commands?: readonly string[] | undefined;
 }

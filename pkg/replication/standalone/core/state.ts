@@ -37,6 +37,8 @@ export interface StandaloneState {
    * version those rules.
    */
   readonly newest?: number | undefined;
+  /** The names of the commands that a newly created log accepts. */
+  readonly commands?: readonly string[] | undefined;
 }
 
 const ZERO = 0 as LogIndex;

@@ -38,6 +38,7 @@ function onRecovered(state: StandaloneState, input: StandaloneInput): Standalone
     applied: input.applied.index,
     answered: input.applied.index,
     newest: input.newest,
+    commands: input.commands,
   };
   return { state: next, effects: [{ kind: "persist", seq: 0, hard, entries: [] }] };
 }
@@ -80,13 +81,13 @@ function refusalOf(
  * version.
  */
 function toEntries(state: StandaloneState, proposals: readonly Proposal[]): Entry[] {
-  const { newest, last, term } = state;
+  const { newest, commands, last, term } = state;
   return proposals.map(({ kind: named, payload }, offset): Entry => {
     const kind = named ?? "command";
     const index = (last + 1 + offset) as LogIndex;
     const isFirst = index === 1 && kind === "command" && newest !== undefined;
     if (!isFirst) return { index, term, kind, payload };
-    return { index, term, kind: "level", payload: encodeLevel(newest, payload) };
+    return { index, term, kind: "level", payload: encodeLevel(newest, payload, { commands }) };
   });
 }
 
