@@ -73,6 +73,8 @@ export interface ReadOptions extends ApplyOptions {
   readonly key?: string | undefined;
   /** Internal: the read has no `key`, and need not be ordered after any unacknowledged write. */
   readonly ignoresUncommitted?: boolean | undefined;
+  /** Internal: the read also waits for every write that was acknowledged through this node. */
+  readonly seesOwnWrites?: boolean | undefined;
 }
 
 export interface PeerHealth {

@@ -359,7 +359,8 @@ class NodeService extends NodeAdminService implements Service {
     this.admission.enter(0);
     try {
       const { key, maxLagEntries, timeoutMs, signal } = options;
-      const wanted = { key, after, maxLagEntries, timeoutMs, signal };
+      const seesOwnWrites = options.level === undefined;
+      const wanted = { key, after, maxLagEntries, timeoutMs, signal, seesOwnWrites };
       const at = await readAtBookmark(this.#deps.replicator, this.#deps.storage, level, wanted);
       try {
         return { value: await run(at), bookmark: this.bookmark(at) };

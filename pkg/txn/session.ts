@@ -115,10 +115,13 @@ export class Session {
     return at;
   }
 
-  /** The position that a statement must reflect. It is applied, but snapshots may still lack it. */
-  async readPosition(level: ReadLevel): Promise<Position> {
+  /**
+   * The position that a statement must reflect. It is applied, but snapshots may still lack it.
+   * @param seesOwnWrites - includes the writes of this node's other sessions
+   */
+  async readPosition(level: ReadLevel, seesOwnWrites = true): Promise<Position> {
     const observed = this.#observed;
-    const at = await this.#deps.readPosition(level, observed, this.#readOptions());
+    const at = await this.#deps.readPosition(level, observed, this.#readOptions(seesOwnWrites));
     // The observed index is beyond the leader's if a restore or an asynchronous failover lost it.
     if (at.index < observed && observed === this.#observed) this.#observed = at.index;
     return at;
@@ -129,9 +132,9 @@ export class Session {
     return this.#deps.catchUp(index, this.#readOptions());
   }
 
-  #readOptions(): ReadOptions {
+  #readOptions(seesOwnWrites = false): ReadOptions {
     const { timeoutMs, signal } = this.#options;
-    return { timeoutMs, signal };
+    return { timeoutMs, signal, seesOwnWrites };
   }
 
   #observe(index: number): void {

@@ -72,7 +72,8 @@ export class PendingWrites {
   }
 
   acknowledge({ index, term }: Position): void {
-    if (index > this.lastAcknowledged.index) this.lastAcknowledged = { index, term };
+    const last = this.lastAcknowledged;
+    if (index > last.index || term > last.term) this.lastAcknowledged = { index, term };
   }
 
   reject(call: number, error: ReplicationError): void {

@@ -368,6 +368,12 @@ export class ReplicatorClient implements Replicator {
     const { position: reached, grant } = (await this.#request(read, options)) as PositionResponse;
     if (grant !== undefined && level === "LEADER") this.#lease?.accept(reached, grant, nowMs);
     if (options.after !== undefined) checkTimeline(this.#timelines, options.after, reached.index);
+    // The leader acknowledges a forwarded write before this node has applied it. A write that is
+    // still missing in a later term was lost in a failover, and never arrives.
+    if (options.seesOwnWrites && reached.index < seen.index && reached.term <= seen.term) {
+      const leftMs = Math.max(1, Math.ceil(nowMs + timeoutMs - this.#deps.clock.monotonicMs()));
+      return this.read("ONE", { ...options, after: seen, timeoutMs: leftMs, seesOwnWrites: false });
+    }
     if (after <= reached.index) return reached;
     throw new ReplicationError(
       "LAGGING",

@@ -69,8 +69,8 @@ export async function openQueries(parts: OpenQueriesParts): Promise<Queries> {
     defersBegin: replicator.mode() !== "ha_standby" || readLevel !== "LEADER",
     isLeader: () => replicator.isLeader(),
     findRequest: (requestId) => storage.findRequest(requestId),
-    read: (level, { after, timeoutMs, signal }) => {
-      const options = { after, timeoutMs, signal, ignoresUncommitted: true };
+    read: (level, { after, timeoutMs, signal, seesOwnWrites }) => {
+      const options = { after, timeoutMs, signal, seesOwnWrites, ignoresUncommitted: true };
       return readAtBookmark(replicator, storage, level, options);
     },
     committed: (at) => storage.committed(at),

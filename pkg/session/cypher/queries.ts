@@ -109,7 +109,8 @@ export class Queries {
 
   async #barrier(options: TransactionOptions): Promise<Position> {
     const { level = this.#parts.readLevel, after, timeoutMs, signal } = options;
-    const position = await this.#parts.read(level, { after, timeoutMs, signal });
+    const seesOwnWrites = options.level === undefined;
+    const position = await this.#parts.read(level, { after, timeoutMs, signal, seesOwnWrites });
     this.#shared.history.observe(position, after);
     return position;
   }

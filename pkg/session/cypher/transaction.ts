@@ -6,7 +6,12 @@ import {
   type Position,
 } from "../../base/index.js";
 import { STABLE_SHAPE } from "../../base/stable-shape.js";
-import { type ReadLevel, type Receipt, ReplicationError } from "../../replication/index.js";
+import {
+  type ReadLevel,
+  type ReadOptions,
+  type Receipt,
+  ReplicationError,
+} from "../../replication/index.js";
 import type { Random, Timers } from "../../runtime/index.js";
 import { type FindRequest, rolesOf, type Service, type UserRequest } from "../../service/index.js";
 import { CLAIM_MARKER } from "../../storage/apply/claim-marker.js";
@@ -49,7 +54,6 @@ import {
 } from "./protocol.js";
 import type {
   CommittedResult,
-  PlaceOptions,
   QueryResult,
   QueryTransaction,
   TransactionOptions,
@@ -82,7 +86,7 @@ export interface QueriesParts extends LifetimeDeps {
   readonly isMultiRegion: boolean;
   readonly isLeader: () => boolean;
   /** The read barrier at BEGIN, which also checks the bookmark. */
-  readonly read: (level: ReadLevel, options: Omit<PlaceOptions, "level">) => Promise<Position>;
+  readonly read: (level: ReadLevel, options: ReadOptions) => Promise<Position>;
   /** Whether that barrier may be left to the first statement, and replace its own. */
   readonly defersBegin?: boolean | undefined;
   /** Makes everything up to the position readable for the host. This node must have applied it. */
@@ -102,7 +106,7 @@ export interface QueriesParts extends LifetimeDeps {
 
 type Writes = readonly Operation[] | CreationBatch;
 
-interface CommitOptions extends Pick<PlaceOptions, "timeoutMs" | "signal"> {
+interface CommitOptions extends Pick<ReadOptions, "timeoutMs" | "signal"> {
   readonly requestId?: string | undefined;
   readonly claim?: JsonValue | undefined;
 }
@@ -361,7 +365,7 @@ export class OpenTransaction implements QueryTransaction {
     const { options, inline } = this.#own;
     this.#required = await (this.#owesBarrier
       ? this.#shared.beginBarrier(options)
-      : this.#lifetime.session.readPosition(level));
+      : this.#lifetime.session.readPosition(level, options.level === undefined));
     this.#owesBarrier = false;
     if (inline === undefined) await this.#deps.committed(this.#required);
     this.#advanceTo(this.#required);

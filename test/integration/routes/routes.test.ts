@@ -9,6 +9,7 @@ import { scaled } from "../../support/lane-sampling.js";
 import { boltFeatures } from "./bolt-features.js";
 import { cliFeatures } from "./cli-features.js";
 import { httpFeatures } from "./http-features.js";
+import { ownWrites } from "./own-writes.js";
 import { type CurrentRoute, clientsOf, type Route, startCluster, TX } from "./route.js";
 import { sqlFeatures } from "./sql-features.js";
 import { transactionFeatures } from "./transaction-features.js";
@@ -46,7 +47,7 @@ function features(find: () => Promise<Route>, suites: readonly ((route: CurrentR
 }
 
 const OVER_HTTP = [httpFeatures, transactionFeatures, cliFeatures];
-const ALL = [...OVER_HTTP, boltFeatures, sqlFeatures];
+const ALL = [...OVER_HTTP, boltFeatures, sqlFeatures, ownWrites];
 
 describe("a Raft cluster", { timeout: 120_000 }, () => {
   const { cluster, nodes, direct } = useCluster({ mode: "raft", voters: IDS }, IDS);
@@ -100,6 +101,11 @@ describe("a Raft cluster", { timeout: 120_000 }, () => {
   });
 });
 
+describe("through a standby", { timeout: 120_000 }, () => {
+  const { direct } = useCluster({ mode: "ha_standby", members: PAIR }, PAIR);
+  features(() => direct("standby"), scaled([ownWrites], ALL));
+});
+
 for (const _ of scaled([], ["full"])) {
   describe("a Raft cluster with the default write timeout", { timeout: 300_000 }, () => {
     const { nodes } = useCluster({ mode: "raft", voters: IDS }, IDS, [], "5s");
@@ -124,11 +130,6 @@ for (const _ of scaled([], ["full"])) {
       }
       expect(await Promise.all(small)).toEqual([[], [], []]);
     });
-  });
-
-  describe("through a standby", { timeout: 120_000 }, () => {
-    const { direct } = useCluster({ mode: "ha_standby", members: PAIR }, PAIR);
-    features(() => direct("standby"), ALL);
   });
 
   describe("through a standby that knows its primary by address", { timeout: 120_000 }, () => {

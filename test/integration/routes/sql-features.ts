@@ -7,7 +7,7 @@ import { until } from "../../harness/until.js";
 import { sqlClient } from "../../harness/users.js";
 import { type CurrentRoute, clientsOf, ROOT_USER, unique } from "./route.js";
 
-async function connect(node: { readonly url: string }) {
+export async function connect(node: { readonly url: string }) {
   const { client, error } = await sqlClient(node, ...ROOT_USER);
   await client.query("SET default_transaction_read_only = off");
   const rows = async (statement: string, values: unknown[] = []) =>
@@ -62,13 +62,11 @@ export function sqlFeatures(route: CurrentRoute): void {
     await expect(missing).rejects.toMatchObject({ code: "42P01" });
   });
 
-  it("SQL: a view of the graph shows its nodes", async () => {
+  it("SQL: a view of the graph shows a write of the same node", async () => {
     const label = unique("Person");
     await clientsOf(route()).rows(`CREATE (:${label} {name: 'Ann'})`);
     const { rows } = await connect(route());
-    // A follower serves SQL from its own replica, which may lag.
-    const names = await until("the view exists", () => rows(`SELECT name FROM "${label}"`));
-    expect(names).toEqual([["Ann"]]);
+    expect(await rows(`SELECT name FROM "${label}"`)).toEqual([["Ann"]]);
   });
 
   it("TX-9 SQL: finds, cancels and terminates the sessions of another node", async () => {
