@@ -74,6 +74,7 @@ describe("the generator", () => {
     /UNWIND/,
     /ORDER BY .* LIMIT/,
     /UNION/,
+    /hop\d <> hop\d/,
     /SHORTEST \d/,
     /GROUP/,
     /REPEATABLE ELEMENTS/,

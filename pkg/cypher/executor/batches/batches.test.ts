@@ -148,6 +148,14 @@ it.each([
     expect(() => measure(session, text)).toThrow(message);
 });
 
+it("excludes a relationship from a count once, although two variables hold it", () => {
+  const session = new Session(new CypherEngine(), new TestGraph(CACHES.on));
+  session.run("CREATE (a:S) WITH a UNWIND [1, 2, 3] AS i CREATE (a)-[:R]->()");
+  const text = `MATCH (a:S)-[x:R]->() MATCH (a)-[y:R]->() MATCH (a)-[z:R]->()
+    WHERE z <> x AND z <> y RETURN count(*)`;
+  expect(session.run(text).rows).toEqual([[3 * 2 * 2]]);
+});
+
 it("does not read ahead of a limit", () => {
   const text = "MATCH (n:N) WHERE 1 / (n.i - 5) <= 0 RETURN n.i LIMIT 2";
   expect(measure(cached, text).rows).toEqual(["0", "1"]);

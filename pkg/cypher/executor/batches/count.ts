@@ -22,7 +22,7 @@ const POSITION_SLOT = -1;
 /** Gives each row the number of rows that expanding it would yield, and drops it if that is 0. */
 export function compileExpandCount(step: Step, c: Compiler): Stage {
   const createWeigh = step.predicates.length === 0 ? byDegree(step) : byFilteredCount(step, c);
-  const createReused = step.excluded.map((other) => compileIsReused(step, other, c));
+  const createReused = step.excluded.map((_, position) => compileIsReused(step, position, c));
   return function* (input, run) {
     const memory = new Reservation(run.memory);
     const weigh = createWeigh(run, memory);
@@ -142,10 +142,12 @@ type IsReused = (batch: Batch, at: number) => boolean;
 
 /** Tests whether the count of a row includes a relationship that the row has already used. */
 function compileIsReused(
-  { relationship, isForward, predicates }: Step,
-  used: Relationship,
+  { relationship, isForward, predicates, excluded }: Step,
+  position: number,
   c: Compiler,
 ): (run: ExecutionState) => IsReused {
+  const used = excluded[position] as Relationship;
+  const earlier = excluded.slice(0, position).map(({ edge }) => edge.slot);
   const [near, far] = endsOf(relationship, isForward);
   const adjacency = adjacencyOf(relationship, isForward);
   const passes = c.test(predicates);
@@ -162,6 +164,8 @@ function compileIsReused(
       const second = keyAt(batch, other, at, run) as Key;
       if (first !== node && second !== node) return false;
       const edge = keyAt(batch, used.edge.slot, at, run) as Key;
+      // Variables of different clauses may hold the same relationship, which was counted only once.
+      for (const slot of earlier) if (keyAt(batch, slot, at, run) === edge) return false;
       for (neighbors.start(node, first === node ? second : first); neighbors.next(); ) {
         if (neighbors.edge !== edge) continue;
         row[near] = node;

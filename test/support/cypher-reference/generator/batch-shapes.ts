@@ -1,6 +1,14 @@
 /** Generates the query shapes for which batches have special operators. */
 
-import type { Chain, Element, Expression, Item, Labels, SingleQuery } from "../query.js";
+import type {
+  Chain,
+  Element,
+  Expression,
+  Item,
+  Labels,
+  Projection,
+  SingleQuery,
+} from "../query.js";
 import { KEYS, LABELS, TYPES } from "./data.js";
 import { property, propertyPredicate, variable } from "./expressions.js";
 import { matchOf } from "./optimizer-shapes.js";
@@ -49,6 +57,32 @@ export function cycleQuery(source: Source): SingleQuery {
 export function countQuery(source: Source): SingleQuery {
   const nodes = ["a", "b", "c", "d"].slice(0, source.pick([2, 3, 3, 4]));
   const [chain, , where] = hops(source, nodes);
+  return { clauses: [matchOf(where, chain)], result: counts(source, nodes) };
+}
+
+/** Each hop is a clause, so two may be the same relationship unless a comparison excludes that. */
+export function comparedHopsQuery(source: Source): SingleQuery {
+  const nodes = ["a", "b", "c", "d", "e"].slice(0, source.pick([3, 4, 4, 4, 5]));
+  const [{ steps }, scope] = hops(source, nodes);
+  const clauses = steps.map((step, at) => {
+    let where: Expression | undefined;
+    for (let earlier = 0; earlier < at; earlier += 1) {
+      if (!source.percent(at === steps.length - 1 ? 90 : 20)) continue;
+      const [left, right] = source.random
+        .shuffle([at, earlier])
+        .map((n) => variable(`hop${n + 1}`));
+      const operator = source.percent(90) ? "<>" : "=";
+      const test: Expression = { kind: "binary", operator, left: left!, right: right! };
+      where = where ? { kind: "binary", operator: "AND", left: where, right: test } : test;
+    }
+    const first = { variable: source.pick(nodes.slice(0, at + 1)) };
+    return matchOf(where, { first, steps: [step] });
+  });
+  const result = source.percent(85) ? counts(source, nodes) : projection(source, scope, true)[0];
+  return { clauses, result };
+}
+
+function counts(source: Source, nodes: readonly string[]): Projection {
   const operand = source.maybe(40, () => variable(source.pick(nodes)));
   const items: Item[] = [
     { alias: "matches", value: { kind: "aggregate", name: "count", distinct: false, operand } },
@@ -61,6 +95,5 @@ export function countQuery(source: Source): SingleQuery {
     const distinct = source.percent(40);
     items.push({ alias: "other", value: { kind: "aggregate", name, distinct, operand: value } });
   }
-  const result = { distinct: false, star: false, items, orderBy: [] };
-  return { clauses: [matchOf(where, chain)], result };
+  return { distinct: false, star: false, items, orderBy: [] };
 }

@@ -1,7 +1,7 @@
 /** Generates read queries. */
 
 import type { Clause, Expression, Query, SingleQuery } from "../query.js";
-import { countQuery, cycleQuery } from "./batch-shapes.js";
+import { comparedHopsQuery, countQuery, cycleQuery } from "./batch-shapes.js";
 import { condition, entityLists, valueList } from "./expressions.js";
 import { type Generated, matchClause } from "./match.js";
 import {
@@ -83,6 +83,7 @@ export function readQuery(source: Source): Query {
     [2, () => queryOf(correlatedQuery(source))],
     [2, () => queryOf(cycleQuery(source))],
     [2, () => queryOf(countQuery(source))],
+    [3, () => queryOf(comparedHopsQuery(source))],
     [1, () => queryOf(shortestTiesQuery(source))],
     [1, () => union(source)],
   );
