@@ -44,7 +44,7 @@ it.each([
 });
 
 describe("identity checks", () => {
-  it.each(MUTATIONS)("removing $rule violates an invariant", async (mutation) => {
+  it.each(MUTATIONS)("removing $rule is detected in $configuration", async (mutation) => {
     const restore = mutation.plant();
     onTestFinished(restore);
     for (let seed = mutation.seed; seed < mutation.seed + SEARCH_SEEDS; seed += 1) {

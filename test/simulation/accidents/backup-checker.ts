@@ -7,11 +7,10 @@ import {
   Repository,
   replay,
 } from "../../../pkg/backup/index.js";
-import { createMemoryStorage } from "../../../pkg/storage/index.js";
 import { MemoryBucket } from "../../support/backup/memory-bucket.js";
-import { areEqual, union, type Writes, without, writesInGraph } from "./ledger.js";
+import { areEqual, union, type Writes, without } from "./ledger.js";
 import type { Machine } from "./machine.js";
-import { REMEMBERED_REQUESTS } from "./stores.js";
+import { openMemoryStore } from "./stores.js";
 import type { World } from "./world.js";
 
 const REPORT_MS = 90_000;
@@ -65,16 +64,16 @@ export class BackupChecker {
 
   /** A restore that fails returns no writes. */
   async #restore(repository: Repository, choose: () => History): Promise<Writes> {
-    const storage = createMemoryStorage({ rememberedRequestsMax: REMEMBERED_REQUESTS });
+    const store = await openMemoryStore(this.#world.layout, new Map());
     try {
       const history = choose();
-      await replay(planRecovery(history, history.end.index), repository, storage);
+      await replay(planRecovery(history, history.end.index), repository, store.storage);
     } catch (error) {
       if (!(error instanceof BackupError)) throw error;
       this.#world.trace?.(`RESTORE FAILS: ${error.message}`);
       return new Set();
     }
-    const content = await writesInGraph(storage);
+    const content = await store.content();
     const mixture = this.#world.ledger.findMixture(content, false);
     if (mixture !== undefined) this.#world.violate("mixture", `the backup has ${mixture}`);
     return content;

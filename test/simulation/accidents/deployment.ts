@@ -3,7 +3,6 @@ import { ReplicationError } from "../../../pkg/replication/index.js";
 import { delay } from "../../../pkg/runtime/index.js";
 import { SimWitness } from "../../../pkg/simulation/sim-witness.js";
 import { WITNESS } from "../../../pkg/simulation/topology.js";
-import { encodeOperations } from "../../../pkg/storage/index.js";
 import { MemoryBucket } from "../../support/backup/memory-bucket.js";
 import { SimNetwork } from "../../support/index.js";
 import { EtcdModel } from "./etcd-model.js";
@@ -135,11 +134,11 @@ export class Deployment {
   async writeTo(machine: Machine): Promise<boolean> {
     const { ledger, layout } = this.world;
     const before = layout.mode === "multi_region" ? await machine.content() : undefined;
-    const replicator = machine.process?.replicator;
-    if (!replicator?.isLeader()) return false;
+    if (!machine.process?.replicator.isLeader()) return false;
+    const { replicator, store } = machine.process;
     await this.onWrite(machine);
     const id = ledger.nextId();
-    const command = encodeOperations([{ op: "put_node", id, labels: [], properties: {} }]);
+    const command = store.commandOf(id);
     try {
       const { durability, index, term } = await replicator.apply(command, {
         timeoutMs: WRITE_TIMEOUT_MS,

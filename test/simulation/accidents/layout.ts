@@ -9,6 +9,9 @@ export const CONFIGURATIONS = [
   "pair-etcd",
   "pair-peer",
   "regions",
+  "own-standalone",
+  "own-raft",
+  "own-pair",
 ] as const;
 export type Configuration = (typeof CONFIGURATIONS)[number];
 
@@ -17,6 +20,8 @@ export type Settings = Readonly<Record<string, string>>;
 /** The nodes of a deployment and their settings. */
 export interface Layout {
   readonly mode: Mode;
+  /** Whether the nodes run an application's own state machine instead of the graph. */
+  readonly hasOwnState?: boolean;
   /** The nodes that share a log: one group for each region, otherwise a single one. */
   readonly groups: readonly (readonly string[])[];
   /** `converted`: the first node began as standalone, and has `bootstrap: true` without peers. */
@@ -28,6 +33,7 @@ export interface Layout {
   readonly compacts: boolean;
 }
 
+const PAIRS = ["pair-witness", "pair-etcd", "pair-peer"] as const;
 const BOOTSTRAPS = ["once", "once", "true", "true"] as const;
 
 export function chooseLayout(configuration: Configuration, random: SeededRandom): Layout {
@@ -39,6 +45,12 @@ export function chooseLayout(configuration: Configuration, random: SeededRandom)
       const bootstrap = random.pick([...BOOTSTRAPS, "converted"] as const);
       return { mode: "raft", groups: [["a", "b", "c"]], bootstrap, compacts };
     }
+    case "own-standalone":
+      return { ...chooseLayout("standalone", random), hasOwnState: true };
+    case "own-raft":
+      return { ...chooseLayout("raft", random), hasOwnState: true };
+    case "own-pair":
+      return { ...chooseLayout(random.pick(PAIRS), random), hasOwnState: true };
     case "regions": {
       const first = random.chance(1, 5) ? ["eu1", "eu2", "eu3"] : ["eu1"];
       const third = first.length === 1 && random.chance(1, 5) ? [["ap1"]] : [];

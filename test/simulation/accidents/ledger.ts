@@ -1,8 +1,6 @@
-import { NO_POSITION } from "../../../pkg/base/index.js";
 import type { Durability } from "../../../pkg/replication/index.js";
-import type { GraphReader } from "../../../pkg/storage/index.js";
 
-/** Each write creates one graph node, and is known by that node's id. */
+/** Each write creates one graph node or counter, and is known by its name. */
 export type Writes = ReadonlySet<string>;
 
 export interface Acknowledgement {
@@ -29,11 +27,6 @@ export function writesInBytes({ buffer, byteOffset, length }: Uint8Array): Write
   const commands = text.match(/(?<="Data":")[\w+/=]+/g) ?? [];
   const decoded = commands.map((data) => Buffer.from(data, "base64").toString("latin1"));
   return new Set([text, ...decoded].join().match(/write-\d{3}/g));
-}
-
-export async function writesInGraph(graph: GraphReader): Promise<Writes> {
-  const { items } = await graph.findNodes({ limit: 1_000 }, NO_POSITION);
-  return new Set(items.map(({ id }) => id));
 }
 
 /** What the clients know. It uses no index, term or history id. */

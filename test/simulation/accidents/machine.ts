@@ -1,6 +1,6 @@
 import { posix } from "node:path";
 import { type Config, loadConfig } from "../../../pkg/config/index.js";
-import { walDirectory } from "../../../pkg/data-dir/layout.js";
+import { PENDING_RESTORE, walDirectory } from "../../../pkg/data-dir/layout.js";
 import type { AnyReplicator } from "../../../pkg/replication/client/index.js";
 import type { Logger } from "../../../pkg/runtime/index.js";
 import { readLog } from "../../../pkg/wal/index.js";
@@ -8,7 +8,7 @@ import { createReplicatorOn } from "../../../pkg/wiring/create-replicator.js";
 import type { NodeSystem } from "../../../pkg/wiring/node-system.js";
 import { type NodeTime, ProcessNetwork, SimDisk, type SimNetwork } from "../../support/index.js";
 import { DIRECTORIES, limitsOf, type Settings, settingsOf } from "./layout.js";
-import { union, type Writes, writesInBytes, writesInGraph } from "./ledger.js";
+import { union, type Writes, writesInBytes } from "./ledger.js";
 import { type Files, openMemoryStore, openRegionStore, type Store } from "./stores.js";
 import type { World } from "./world.js";
 
@@ -46,6 +46,9 @@ interface NodeProcess {
   readonly replicator: AnyReplicator;
   readonly startedAtMs: number;
 }
+
+/** The next start loads it into an application's state machine. */
+const STAGED_SNAPSHOT = posix.join(DIRECTORIES.replicationDir, PENDING_RESTORE.snapshot);
 
 const configs = new Map<string, Config>();
 
@@ -91,7 +94,7 @@ export class Machine {
     const { mode, cluster } = this.config;
     const store = await (mode === "multi_region"
       ? openRegionStore(files, cluster.clusterId, clock)
-      : openMemoryStore(files));
+      : openMemoryStore(this.#deps.world.layout, files));
     this.#deps.world.stores.push(store);
     return store;
   }
@@ -196,7 +199,9 @@ export class Machine {
 
   /** The writes in the store, which a local read returns. */
   async content(): Promise<Writes> {
-    if (this.process !== undefined) return writesInGraph(this.process.store.storage);
+    if (this.process !== undefined) return this.process.store.content();
+    const staged = this.disk.snapshotFiles().get(STAGED_SNAPSHOT);
+    if (staged !== undefined) return writesInBytes(staged);
     return union(...[...this.#storeFiles.values()].map(writesInBytes));
   }
 

@@ -40,4 +40,5 @@ export const MUTATIONS: readonly Mutation[] = [
   mutation("standalone", 3, BACKUP_RULES, { isFailover: () => true }),
   mutation("standalone", 9, BACKUP_RULES, { isNewRestore: () => true }),
   mutation("standalone", 2, BACKUP_RULES, { isContained: () => true }),
+  mutation("own-standalone", 1, BACKUP_RULES, { continuesOwner: () => true }),
 ];

@@ -14,6 +14,7 @@ export async function runScenario(
   scenario: (world: World) => Promise<void>,
 ): Promise<World> {
   await preloadModes();
+  await import("../../../pkg/wiring/restore/complete-restore.js");
   // The production values of these limits would dominate the CPU time.
   const restorers = [
     override(DEFAULT_HA_LIMITS, { skippedEntries: 20 }),
@@ -35,6 +36,6 @@ export function runSeed(configuration: Configuration, seed: number, trace?: Trac
   const random = seededRandom(`accidents-${configuration}-${seed}`);
   const layout = chooseLayout(configuration, random);
   trace?.(JSON.stringify(layout));
-  const scenario = configuration === "standalone" ? backupScenario : clusterScenario;
+  const scenario = layout.mode === "standalone" ? backupScenario : clusterScenario;
   return runScenario(new World(layout, random, trace), scenario);
 }

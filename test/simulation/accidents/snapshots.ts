@@ -4,6 +4,7 @@ import { decodeHistory, type History } from "../../../pkg/replication/history/in
 import { forceSingleVoter } from "../../../pkg/replication/raft/index.js";
 import { noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
 import { openSegmentedLog } from "../../../pkg/wal/index.js";
+import { stageApplication } from "../../../pkg/wiring/restore/stage-application.js";
 import { stageReplication } from "../../../pkg/wiring/restore/stage-replication.js";
 import { addressOf, DIRECTORIES } from "./layout.js";
 import type { Machine } from "./machine.js";
@@ -40,12 +41,18 @@ export async function restoreSnapshot(
   const position = await store.storage.restore(streamOf(bytes));
   await store.storage.close();
   clock.halt();
-  await machine.mount({ replication: new Map(), store: await store.files(false) });
+  const files = layout.hasOwnState ? new Map() : await store.files(false);
+  await machine.mount({ replication: new Map(), store: files });
   const joins = purpose === "join";
   if (joins) machine.settings = { ...machine.settings, NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "false" };
   const source = { clusterId: machine.config.cluster.clusterId, history };
   const options = { source, stage: DIRECTORIES, wanted: machine.name, joins, bootstrap: undefined };
-  await stageReplication(options, position, { fileSystem: machine.disk, clock: time, random });
+  const system = { fileSystem: machine.disk, clock: time, random };
+  if (layout.hasOwnState) {
+    const snapshot = { position, chunks: () => streamOf(bytes) };
+    const staged = { ...source, application: "custom", snapshot, position } as const;
+    await stageApplication({ ...options, source: staged }, system);
+  } else await stageReplication(options, position, system);
   const isMember = layout.groups.some((group) => group.length > 2 && group.includes(machine.name));
   if (!joins && isMember) await recover(world, machine);
 }

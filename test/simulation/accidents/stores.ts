@@ -1,17 +1,23 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Position } from "../../../pkg/base/index.js";
-import type { SnapshotReader } from "../../../pkg/replication/ports/index.js";
-import { openRegionStorage, type Storage } from "../../../pkg/storage/index.js";
+import { NO_POSITION, type Position } from "../../../pkg/base/index.js";
+import type { Command } from "../../../pkg/replication/command.js";
+import type { SnapshotReader, StateMachine } from "../../../pkg/replication/ports/index.js";
+import { encodeOperations, openRegionStorage, type Storage } from "../../../pkg/storage/index.js";
 import { MemoryStorage } from "../../../pkg/storage/memory/memory-storage.js";
+import { CounterMachine, increment } from "../../support/counter-machine.js";
 import type { NodeTime } from "../../support/index.js";
+import type { Layout } from "./layout.js";
+import type { Writes } from "./ledger.js";
 
 export type Files = ReadonlyMap<string, Uint8Array>;
 
 /** The state machine of one process. */
 export interface Store {
-  readonly storage: Storage;
+  readonly storage: StateMachine;
+  commandOf(write: string): Command;
+  content(): Promise<Writes>;
   /** The files that the next process would find if this one ended now. */
   files(isPowerLost: boolean): Promise<Files>;
   dispose(): Promise<void>;
@@ -29,8 +35,19 @@ export async function* streamOf(bytes: Uint8Array): AsyncIterable<Uint8Array> {
 }
 
 const FILE = "graph.db";
+const COUNTERS_FILE = "counters.json";
 /** More than a run writes. The default allocates megabytes at each start. */
-export const REMEMBERED_REQUESTS = 1_000;
+const REMEMBERED_REQUESTS = 1_000;
+
+/** Each write creates one graph node. */
+const graphAccess = (storage: Storage): Pick<Store, "storage" | "commandOf" | "content"> => ({
+  storage,
+  commandOf: (id) => encodeOperations([{ op: "put_node", id, labels: [], properties: {} }]),
+  content: async () => {
+    const { items } = await storage.findNodes({ limit: 1_000 }, NO_POSITION);
+    return new Set(items.map(({ id }) => id));
+  },
+});
 
 /** The in-memory graph with checkpoints, which costs a fraction of SQLite's CPU time. */
 class CheckpointedStorage extends MemoryStorage {
@@ -60,12 +77,53 @@ class CheckpointedStorage extends MemoryStorage {
   }
 }
 
-export async function openMemoryStore(files: Files): Promise<Store> {
+/** An application's own state machine, which is durable only as far as it was flushed. */
+class CheckpointedCounters extends CounterMachine {
+  readonly commandRules = "none";
+  checkpoint: CounterMachine["state"] = structuredClone(this.state);
+
+  override durablePosition(): Position {
+    return this.checkpoint.position;
+  }
+
+  override flush(): Position {
+    this.checkpoint = structuredClone(this.state);
+    return this.checkpoint.position;
+  }
+
+  override async restore(chunks: AsyncIterable<Uint8Array>): Promise<Position> {
+    await super.restore(chunks);
+    return this.flush();
+  }
+}
+
+export function openMemoryStore({ hasOwnState }: Layout, files: Files): Promise<Store> {
+  return hasOwnState ? openCounters(files) : openMemoryGraph(files);
+}
+
+/** Each write increments its own counter. */
+async function openCounters(files: Files): Promise<Store> {
+  const storage = new CheckpointedCounters();
+  const stored = files.get(COUNTERS_FILE);
+  if (stored !== undefined) await storage.restore(streamOf(stored));
+  return {
+    storage,
+    commandOf: increment,
+    content: async () => new Set(Object.keys(storage.state.counters)),
+    files: async (isPowerLost) => {
+      const state = isPowerLost ? storage.checkpoint : storage.state;
+      return new Map([[COUNTERS_FILE, Buffer.from(JSON.stringify(state))]]);
+    },
+    dispose: async () => {},
+  };
+}
+
+async function openMemoryGraph(files: Files): Promise<Store> {
   const storage = new CheckpointedStorage(REMEMBERED_REQUESTS);
   const stored = files.get(FILE);
   if (stored !== undefined) await storage.restore(streamOf(stored));
   return {
-    storage,
+    ...graphAccess(storage),
     files: async (isPowerLost) => {
       const snapshot = await (isPowerLost ? storage.checkpoint : storage.snapshot());
       return new Map([[FILE, await bytesOf(snapshot)]]);
@@ -90,7 +148,7 @@ export async function openRegionStore(
     rememberedRequestsMax: REMEMBERED_REQUESTS,
   });
   return {
-    storage,
+    ...graphAccess(storage),
     files: async () => {
       const names = [FILE, `${FILE}-wal`].filter((name) => existsSync(join(folder, name)));
       return new Map(names.map((name) => [name, readFileSync(join(folder, name))]));
