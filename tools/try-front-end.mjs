@@ -23,13 +23,25 @@ const CLUSTERS = {
   multi_region: { ids: [...THREE, "d"], regions: { eu: THREE, us: ["d"] } },
 };
 
-/** One process of the front end, which prints `MODE node at URL` when it is listening. */
-function frontEndNode(cluster, id, mode) {
-  const parseListening = (line) => ({ line, http: /http:\/\/[\d.:]+/.exec(line)?.[0] });
+/**
+ * One process of the front end, which prints `MODE node at URL` when it is listening.
+ * @param expected - matches what it prints before that line
+ */
+export function frontEndNode(cluster, id, mode, expected = /^$/) {
   return {
     async start() {
+      let output = "";
+      const parseListening = (line) => {
+        const http = /http:\/\/[\d.:]+/.exec(line)?.[0];
+        if (http !== undefined) return { line, http, output };
+        output += line;
+      };
       const { listening } = await cluster.launch(id, { parseListening });
       assert.ok(listening.line.startsWith(`${mode} node`), listening.line);
+      assert.match(listening.output, expected);
+    },
+    async isLeader() {
+      return (await this.request("/health"))?.body.isLeader;
     },
     kill: (signal) => cluster.kill(id, signal),
     /** @returns undefined if the node does not respond */
@@ -74,8 +86,8 @@ async function assertHas(node, keys, mayLag) {
 
 function findLeader(nodes) {
   return until("a leader is elected", async () => {
-    const health = await Promise.all(nodes.map((node) => node.request("/health")));
-    return nodes.find((_, at) => health[at]?.body.isLeader);
+    const leads = await Promise.all(nodes.map((node) => node.isLeader()));
+    return nodes.find((_, at) => leads[at]);
   });
 }
 
@@ -102,6 +114,25 @@ async function killLeaderUnderLoad(nodes) {
 }
 
 /**
+ * Starts the nodes, kills and restarts the leader, reads every acknowledged write, and stops them.
+ * @param nodes - those after the third are in another region
+ * @param onRestart - receives the restarted node, and a key that was written before the kill
+ */
+export async function survivesLeaderKill(nodes, onRestart) {
+  await Promise.all(nodes.map((node) => node.start()));
+  const local = nodes.slice(0, 3);
+  const { leader, acknowledged } = await killLeaderUnderLoad(local);
+  const survivors = local.filter((node) => node !== leader);
+  if (survivors.length > 0) await assertHas(await findLeader(survivors), acknowledged, false);
+  await leader.start();
+  await onRestart?.(leader, acknowledged[0]);
+  await until("writes resume", () => put(leader, "last"));
+  const keys = [...acknowledged, "last"];
+  await Promise.all(nodes.map((node) => assertHas(node, keys, !local.includes(node))));
+  for (const node of nodes) assert.equal(await node.kill("SIGTERM"), 0);
+}
+
+/**
  * @param program - the front end
  * @param nornicd - the server's program, which runs the pair's witness
  * @param folder - an existing directory for the data
@@ -120,18 +151,10 @@ export async function tryFrontEnd(mode, { program, nornicd, folder, env = proces
   const nodes = ids.map((id) => frontEndNode(cluster, id, mode));
   try {
     if (mode === "ha_standby") await cluster.launch(WITNESS, { program: nornicd });
-    await Promise.all(nodes.map((node) => node.start()));
-    const local = nodes.slice(0, 3);
-    const { leader, acknowledged } = await killLeaderUnderLoad(local);
-    const survivors = local.filter((node) => node !== leader);
-    if (survivors.length > 0) await assertHas(await findLeader(survivors), acknowledged, false);
-    await leader.start();
-    const retried = await until("a retry succeeds", () => put(leader, acknowledged[0]));
-    assert.equal(retried.replayed, true);
-    await until("writes resume", () => put(leader, "last"));
-    const keys = [...acknowledged, "last"];
-    await Promise.all(nodes.map((node) => assertHas(node, keys, !local.includes(node))));
-    for (const node of nodes) assert.equal(await node.kill("SIGTERM"), 0);
+    await survivesLeaderKill(nodes, async (node, key) => {
+      const retried = await until("a retry succeeds", () => put(node, key));
+      assert.equal(retried.replayed, true);
+    });
   } finally {
     await cluster.close();
   }

@@ -20,7 +20,8 @@ import { parseArgs } from "node:util";
 import { run } from "./programs.mjs";
 import { tryConsole } from "./try-console.mjs";
 import { MODES, tryFrontEnd } from "./try-front-end.mjs";
-import { tryPrograms, tryReadme, tryTypes } from "./try-programs.mjs";
+import { tryPrograms, tryTypes } from "./try-programs.mjs";
+import { tryReadme, tryReadmeOnThreeNodes } from "./try-readme.mjs";
 
 const SOURCES = ["file", "git", "clone"];
 const RUNNING = process.versions.node.split(".")[0];
@@ -177,6 +178,7 @@ async function tryInstalled(root, modes, inFolder) {
   copyFileSync(path.join(root, "examples/front-end/server.mjs"), program);
   const nornicd = path.join(folder, "node_modules/nornic-replication/dist/cmd/nornicd/main.js");
   for (const mode of modes) await tryFrontEnd(mode, { program, nornicd, folder, env });
+  await tryReadmeOnThreeNodes(root, nornicd, inFolder);
   await tryPrograms(root, inFolder);
   await tryServer(["npx", "--no-install", "nornicd"], root, inFolder);
 }
@@ -214,7 +216,7 @@ async function tryServer([program, ...args], root, { cwd, env }) {
     const { status } = await fetch(`${http}/readyz`);
     if (status !== 200) throw new Error(`GET /readyz: ${status}`);
     await tryConsole(http);
-    tryReadme(root, new URL(bolt).port, { cwd, env });
+    tryReadme(root, new URL(bolt).host, { cwd, env });
   } finally {
     process.kill(-child.pid, "SIGINT");
   }

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { createInterface } from "node:readline";
 import { run } from "./programs.mjs";
@@ -98,13 +98,13 @@ console.log(JSON.stringify([result, records[0].n, events.includes("became_leader
 `;
 
 /** Gives the application one of the checkout's packages. */
-function link(root, name, cwd) {
+export function link(root, name, cwd) {
   const target = path.join(cwd, "node_modules", name);
   mkdirSync(path.dirname(target), { recursive: true });
   if (!existsSync(target)) symlinkSync(path.join(root, "node_modules", name), target, "junction");
 }
 
-function outputOf(file, text, inFolder) {
+export function outputOf(file, text, inFolder) {
   writeFileSync(path.join(inFolder.cwd, file), text);
   const { stdout } = run("node", [file, path.extname(file)], { ...inFolder, timeout: RUN_MS_MAX });
   rmSync(path.join(inFolder.cwd, file));
@@ -134,15 +134,4 @@ export async function tryPrograms(root, inFolder) {
   child.kill();
   await closed;
   assert.equal(first.value, "[2,3000,true]", `under node --watch: ${first.value}`);
-}
-
-/** Runs every program of the README, with only the Bolt port changed. */
-export function tryReadme(root, boltPort, inFolder) {
-  link(root, "neo4j-driver", inFolder.cwd);
-  const readme = readFileSync(path.join(root, "README.md"), "utf8");
-  const programs = readme.match(/(?<=^```js\n).*?(?=^```)/gms);
-  for (const program of programs) {
-    const output = outputOf("readme.mjs", program.replace("7687", boltPort), inFolder);
-    assert.match(output, program.includes("Ada") ? /Ada/ : /./);
-  }
 }
