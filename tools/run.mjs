@@ -155,7 +155,7 @@ const COMMANDS = {
   format: async () => runTool("biome", ["check", "--write", "."]),
   lint: async () => {
     runTool("biome", ["ci", "."]);
-    runTool("tsc", ["-p", "tsconfig.lint.json"]);
+    runTool("tsc", []);
     runTool("tsc", ["-p", "console"]);
     runTool("depcruise", ["pkg", "cmd", "console", "examples"]);
     runTool("knip", []);
