@@ -12,11 +12,14 @@ export class EndpointInput implements GraphInput {
   readonly kinds = ["node"] as const;
   readonly size: number;
   readonly impliedGroup: IdGroup;
+  readonly idColumn: GraphInput["idColumn"];
   readonly #inputs: readonly GraphInput[];
   #type: "long" | "string" | undefined;
 
   constructor(group: IdGroup, inputs: readonly GraphInput[]) {
     this.impliedGroup = group;
+    const { label, property } = group;
+    this.idColumn = property === undefined ? undefined : { label, property };
     this.#inputs = inputs;
     this.size = inputs.reduce((sum, { size }) => sum + size, 0);
   }

@@ -38,6 +38,8 @@ export interface IdGroup extends NodeGroup {
   readonly hasIntegerIds: boolean;
   /** Whether its nodes hold the property as a string. */
   readonly hasStringIds: boolean;
+  /** A property that may be the key, although most element ids do not show its value. */
+  readonly possibleKey?: string | undefined;
 }
 
 export interface PropertyColumn {
@@ -66,7 +68,6 @@ export class CsvGraphInput implements GraphInput {
   readonly table: CsvTable;
   readonly roles: GraphColumns;
   readonly spec: Spec;
-  /** The labels of all its nodes. */
   readonly labels: readonly string[];
   readonly columns: readonly string[];
   /** The columns whose type or decimal separator is inferred. */
@@ -75,6 +76,7 @@ export class CsvGraphInput implements GraphInput {
   readonly hasIntegerIds: boolean;
   properties: readonly PropertyColumn[] = [];
   idColumn: GraphInput["idColumn"];
+  readonly idSource: NodeGroup | undefined;
   endpoints: { readonly from: IdGroup; readonly to: IdGroup } | undefined;
   readonly #run: ImportRun;
   readonly #header: GraphHeader;
@@ -114,7 +116,8 @@ export class CsvGraphInput implements GraphInput {
       id &&
       properties.some(({ at }) => at === id.at)
     )
-      this.idColumn = { label, property: id.name };
+      this.idColumn = { label, property: id.name, group: id.role && (id.group ?? "") };
+    this.idSource = id && { label: id.group ?? "", property: id.name };
     if (direction !== undefined)
       run.warn(
         `${this.table.path}: column ${shown(direction.name)} is the direction; each edge is one ${DEFAULT_TYPE} relationship, from its source to its target`,

@@ -1,7 +1,8 @@
 /** Decides which nodes the values of an endpoint column refer to. */
 import type { JsonObject } from "../../base/index.js";
-import { plainName } from "../../values/stored.js";
+import { plainName, storedName } from "../../values/stored.js";
 import { inputError, shown } from "../errors.js";
+import { isReadFrom, originalId } from "../import/element-ids.js";
 import { declaredKeys, valueText } from "../import/entity-key.js";
 import { type NodeProbe, prefixOf } from "../import/graph-input.js";
 import type { ImportRun } from "../import/import-run.js";
@@ -62,12 +63,10 @@ export class IdGroups {
     const key = declaredKeys(options).find((one) => one.label === label)?.properties;
     const declared = key?.length === 1 ? key[0] : undefined;
     const nodes = await this.sample(label);
-    const property =
-      label === ""
-        ? undefined
-        : file
-          ? file.roles.id?.name || undefined
-          : (declared ?? idProperty(label, nodes));
+    const { property, possibleKey }: StoredKey =
+      file || declared
+        ? { property: (label && (file ? file.roles.id?.name : declared)) || undefined }
+        : storedKey(label, nodes);
     const hasStringIds =
       file?.properties.some(({ name, type }) => name === property && type === "string") ||
       nodes.some(({ properties }) => typeof properties[property ?? ""] === "string");
@@ -75,7 +74,9 @@ export class IdGroups {
     return {
       label,
       property,
+      isIdGroup: file !== undefined && file.idColumn?.label !== label,
       isDeclared: declared !== undefined && property === declared,
+      possibleKey,
       hasIntegerIds,
       hasStringIds,
     };
@@ -187,21 +188,31 @@ export class IdGroups {
   }
 }
 
+type StoredKey = Pick<IdGroup, "property" | "possibleKey">;
+
 /** The property that an earlier import has used for the element ids, or else one named like an id. */
-function idProperty(label: string, nodes: readonly SampledNode[]): string | undefined {
+function storedKey(label: string, nodes: readonly SampledNode[]): StoredKey {
   const prefix = prefixOf(label);
   const imported = nodes.filter(({ id }) => id.startsWith(prefix));
-  const names = [...new Set(nodes.flatMap(({ properties }) => Object.keys(properties)))]
-    .filter((name) =>
-      imported.every(({ id, properties }) => id === prefix + valueText(properties[name] ?? null)),
-    )
-    .map(plainName);
-  const like = (usual: string) => names.find((name) => looseName(name) === looseName(usual));
-  return (
-    like("id") ??
-    like(`${label}id`) ??
-    (imported.length > 0 && names.length === 1 ? names[0] : undefined)
+  const names = [...new Set(nodes.flatMap(({ properties }) => Object.keys(properties)))];
+  const agreeing = names.map(
+    (name) =>
+      imported.filter(
+        ({ id, properties }) => originalId(id) === prefix + valueText(properties[name] ?? null),
+      ).length,
   );
+  const most = Math.max(0, ...agreeing);
+  const best = names.filter((_, at) => agreeing[at] === most).map(plainName);
+  const like = (usual: string) => best.find((name) => looseName(name) === looseName(usual));
+  const usual = like("id") ?? like(`${label}id`);
+  const property = usual ?? (most > 0 && best.length === 1 ? best[0] : undefined);
+  if (property === undefined) return {};
+  // Keys can change after an import, and another property can equal a few ids by chance.
+  const { length } = imported.filter(({ id, properties }) =>
+    isReadFrom(properties[storedName(property)] ?? null, originalId(id).slice(prefix.length)),
+  );
+  const isKey = usual ? 2 * length >= imported.length : 2 * length > imported.length;
+  return isKey ? { property } : { possibleKey: property };
 }
 
 function firstValues(table: CsvTable, at: number): readonly string[] {

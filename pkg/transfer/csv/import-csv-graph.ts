@@ -27,7 +27,7 @@ export async function importCsvGraph(
   chooseRelationshipIds(run, inputs);
   const groups = new IdGroups(run, inputs);
   for (const input of inputs) await compareWithStoredTypes(run, input, groups);
-  await importGraph(run, inputs, (probe) => link(inputs, groups, probe));
+  await importGraph(run, inputs, (probe) => link(run, inputs, groups, probe));
 }
 
 /** Gives the inferred columns of one label and property a type that holds the values of all. */
@@ -111,6 +111,7 @@ function haveUniqueIds(inputs: readonly CsvGraphInput[]): boolean {
 }
 
 async function link(
+  run: ImportRun,
   inputs: readonly CsvGraphInput[],
   groups: IdGroups,
   probe: NodeProbe,
@@ -126,9 +127,12 @@ async function link(
     if (start === undefined || end === undefined) continue;
     const usual =
       kinds.length > 1 ? "" : typeof createEndpoints === "string" ? createEndpoints : undefined;
-    const resolve = (column: HeaderColumn, flag: string) => {
+    const resolve = async (column: HeaderColumn, flag: string) => {
       const label = column.group ?? usual;
-      return label === undefined ? groups.find(table, column, flag, probe) : groups.named(label);
+      const group = await (label === undefined
+        ? groups.find(table, column, flag, probe)
+        : groups.named(label));
+      return group && forColumn(run, table.path, column, group);
     };
     const from = await resolve(start, "--from");
     const to = await resolve(end, "--to");
@@ -145,4 +149,17 @@ async function link(
   }
   const sources = inputs.filter(({ spec }) => spec.createEndpoints);
   return [...created.values()].map((group) => new EndpointInput(group, sources));
+}
+
+/** A plain endpoint column holds keys. One of `neo4j-admin` may hold ids that no property has. */
+function forColumn(run: ImportRun, path: string, { role }: HeaderColumn, group: IdGroup): IdGroup {
+  const { label, possibleKey } = group;
+  if (possibleKey !== undefined) {
+    const problem = `the nodes of ${label} were imported with ids that differ from their ${possibleKey}`;
+    const byKey = `--key ${label}:${possibleKey} finds endpoints by that property`;
+    const byId = `the columns :START_ID(${label}) and :END_ID(${label}) by the imported ids`;
+    if (role === undefined) throw inputError(path, problem, `${byKey}, and ${byId}`);
+    run.warn(`${path}: ${problem}; ${byKey}`);
+  }
+  return role === undefined ? group : { ...group, isIdGroup: true };
 }

@@ -13,6 +13,8 @@ export interface EntityKey {
   readonly properties: readonly string[];
   /** Named by `--key`, rather than taken from an id column. */
   readonly isDeclared?: boolean;
+  /** The id group of a column `:ID`; empty if it names none. */
+  readonly group?: string | undefined;
 }
 
 export const ALL = "";
@@ -69,3 +71,6 @@ export function keyText(key: EntityKey, put: Put): string | undefined {
     ? undefined
     : JSON.stringify([put.op, keyName(key), ...values.map(valueText)]);
 }
+
+export const hasSameKey = (key: EntityKey, stored: Put, put: Put): boolean =>
+  covers(key, stored) && keyText(key, stored) === keyText(key, put);

@@ -4,7 +4,8 @@ import type { Operation } from "../../storage/graph/graph.js";
 import { storedName } from "../../values/stored.js";
 import { shown } from "../errors.js";
 import type { EntityCounts, ImportOptions } from "../options.js";
-import { covers, type EntityKey, keyName, keyText } from "./entity-key.js";
+import { cypherName } from "../quoting.js";
+import { type EntityKey, hasSameKey, keyName } from "./entity-key.js";
 import type { EntityKind, EntityRecord, Put } from "./graph-input.js";
 import type { ImportRun } from "./import-run.js";
 
@@ -24,6 +25,17 @@ export async function existingIds(
 ): Promise<ReadonlySet<string>> {
   if (ids.length === 0) return new Set();
   return new Set((await run.query(lookup(kind, "id"), { ids })).map(([id]) => id as string));
+}
+
+/** Reads one property of the nodes that exist, because whole nodes can be large. */
+export async function readProperty(
+  run: ImportRun,
+  ids: readonly string[],
+  property: string,
+): Promise<readonly (readonly [id: string, labels: string[], value: JsonValue])[]> {
+  if (ids.length === 0) return [];
+  const rows = await run.query(lookup("node", `id, labels(e), e.${cypherName(property)}`), { ids });
+  return rows as [string, string[], JsonValue][];
 }
 
 export async function readStored(
@@ -82,8 +94,7 @@ export function decide(record: KeyedRecord, stored: Put | undefined): Decision {
 function update({ put, key, policy, columns = [] }: KeyedRecord, stored: Put): Decision {
   const before = valuesOf(stored);
   const given = valuesOf(put);
-  const hasKey =
-    key !== undefined && covers(key, stored) && keyText(key, stored) === keyText(key, put);
+  const hasKey = key !== undefined && hasSameKey(key, stored, put);
   // The stored key keeps its type.
   const fixed = hasKey ? key.properties.map(storedName) : [];
   const changes = [...new Set([...columns, ...given.keys()])]

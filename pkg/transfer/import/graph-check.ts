@@ -270,10 +270,12 @@ export class GraphCheck {
       ),
     );
     if (unknown.size === 0 || !this.#isStored.node) return unknown;
-    for (const [id, isUnique] of await this.#matcher.findNodes(group, [...unknown])) {
+    for (const [id, [stored = id, other]] of await this.#matcher.findNodes(group, [...unknown])) {
       unknown.delete(id);
       this.#keys.add(SPACES.storedNode, id);
-      if (!isUnique && this.#keys.add(SPACES.ambiguousNode, id)) this.#hasRejectedNodes = true;
+      this.#matcher.assignEndpoint(id, stored);
+      if (other !== undefined && this.#keys.add(SPACES.ambiguousNode, id))
+        this.#hasRejectedNodes = true;
     }
     return unknown;
   }
@@ -281,8 +283,8 @@ export class GraphCheck {
   async #probe(group: NodeGroup, values: readonly string[]): Promise<boolean> {
     const prefix = (this.#run.options.idPrefix ?? "") + prefixOf(group.label);
     const ids = values.map((value) => prefix + value);
-    const unknown = await this.#unknownNodes(group, ids);
-    return ids.some((id) => !unknown.has(id));
+    if (ids.some((id) => this.#keys.has(SPACES.node, id))) return true;
+    return this.#isStored.node && (await this.#matcher.findNodes(group, ids)).size > 0;
   }
 }
 

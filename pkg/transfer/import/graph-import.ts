@@ -2,6 +2,8 @@ import { basename } from "node:path";
 import { DatabaseError, isRefusal } from "../errors.js";
 import { TRANSFER_LIMITS } from "../limits.js";
 import { importKey } from "./checkpoint.js";
+import { alternativeId } from "./element-ids.js";
+import { hasSameKey } from "./entity-key.js";
 import { EntityMatcher } from "./entity-matcher.js";
 import {
   type Decision,
@@ -30,7 +32,7 @@ export async function importGraph(
   inputs: readonly GraphInput[],
   link?: Linker,
 ): Promise<void> {
-  const matcher = new EntityMatcher(run);
+  const matcher = new EntityMatcher(run, inputs);
   const check = new GraphCheck(run, matcher);
   try {
     const passes = await check.run(inputs, link);
@@ -188,6 +190,15 @@ class PassWriter {
       this.#pass.kind,
       records.map(({ put }) => put.id),
     );
+    // The check cannot see that an id derived from the input's content now has another key.
+    let isDisplaced = false;
+    for (const { inputId, key, put } of records) {
+      const stored = existing.get(put.id);
+      if (inputId !== NO_ID || !key || !stored || hasSameKey(key, stored, put)) continue;
+      put.id = alternativeId(key, put);
+      isDisplaced = true;
+    }
+    if (isDisplaced) return this.#plan(records, true);
     if (existing.size === 0 && !this.#run.options.dryRun) this.#expectsExisting = false;
     return records.map((record) => {
       const decision = decide(record, existing.get(record.put.id));

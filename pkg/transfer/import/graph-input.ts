@@ -35,10 +35,12 @@ export interface SchemaRecord {
 export interface NodeGroup {
   /** A label or an id group; empty for bare element ids. */
   readonly label: string;
-  /** The property with the value, for nodes whose element id is not `Label:value`. */
+  /** The property with the value. Without one, the element id `Label:value` identifies a node. */
   readonly property?: string | undefined;
   /** The property was named by `--key`, so the element ids of stored nodes are irrelevant. */
   readonly isDeclared?: boolean;
+  /** As in `neo4j-admin`, its nodes need not have the label or the property. */
+  readonly isIdGroup?: boolean;
 }
 
 /** The id of a node from CSV is its id group, or its label, and its value: `Person:42`. */
@@ -61,10 +63,16 @@ export interface GraphInput {
   read(kind: EntityKind): Iterable<GraphRecord>;
   /** Called after the check. */
   plan?(): ImportPlan;
-  /** Its ids come from a store of ours, so they take precedence over keys. */
+  /** Its ids come from a store of ours, so they identify the entities that have no key. */
   readonly isLossless?: boolean;
   /** The property of the id column, and for nodes the label within which it is unique. */
-  readonly idColumn?: { readonly label?: string; readonly property: string } | undefined;
+  readonly idColumn?:
+    | { readonly label?: string; readonly property: string; readonly group?: string | undefined }
+    | undefined;
+  /** The labels of all its nodes. */
+  readonly labels?: readonly string[];
+  /** The id group and the column from which the element ids of its nodes are made. */
+  readonly idSource?: NodeGroup | undefined;
   /** The stored names of the properties that an update removes if a record has no value for them. */
   readonly columns?: readonly string[];
   readonly endpoints?: { readonly from: NodeGroup; readonly to: NodeGroup } | undefined;

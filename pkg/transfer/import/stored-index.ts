@@ -7,7 +7,12 @@ import { ALL, type EntityKey, keyName, keyText, keyValues, valueText } from "./e
 import type { Put } from "./graph-input.js";
 import type { ImportRun } from "./import-run.js";
 
-export type StoredEntity = readonly [id: string, from?: string, to?: string];
+export type StoredEntity = readonly [
+  id: string,
+  labels: readonly string[],
+  from?: string,
+  to?: string,
+];
 
 export interface Lookup {
   readonly key: EntityKey;
@@ -100,13 +105,13 @@ export class StoredIndex {
     const values = key.properties.includes(ALL)
       ? "properties(e)"
       : `e {${key.properties.map((one) => `.${cypherName(one)}`).join(", ")}}`;
-    const ends = op === "put_edge" ? ", elementId(a), elementId(b)" : "";
+    const shape = op === "put_edge" ? "[], elementId(a), elementId(b)" : "labels(e)";
     const statement = {
-      text: `${clauses} RETURN ${values}, elementId(e)${ends}`,
+      text: `${clauses} RETURN ${values}, elementId(e), ${shape}`,
       parameters: { rows },
     };
     return this.#run.scan(statement, ([properties, ...entity]) => {
-      const [id, from, to] = entity as unknown as StoredEntity;
+      const [id, , from, to] = entity as unknown as StoredEntity;
       const text = keyText(key, { op, id, from, to, properties: properties as JsonObject } as Put);
       if (text === undefined || this.#entries.increment(`seen ${name} ${id}`) > 0) return;
       this.#entries.set(`${this.#entries.increment(text)} ${text}`, JSON.stringify(entity));
