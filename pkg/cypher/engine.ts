@@ -84,7 +84,6 @@ export class CypherEngine {
 /** A bound statement that can be executed any number of times. */
 export class PreparedQuery {
   readonly mode: Statement["mode"];
-  /** Names of the result's columns. */
   readonly columns: readonly string[];
   /** Whether the query can change the graph. */
   readonly writes: boolean;

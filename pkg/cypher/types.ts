@@ -45,7 +45,6 @@ export function typeOfValue(value: Value): StaticType {
   return { kind: kindOf(value) };
 }
 
-/** Whether a value of the type can be one of the kinds. */
 export function canBe(type: StaticType, kinds: readonly StaticType["kind"][]): boolean {
   const { kind } = type;
   if (kind === "any" || kind === "null" || kinds.includes(kind)) return true;

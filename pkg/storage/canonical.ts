@@ -71,10 +71,7 @@ export function valueKey(value: JsonValue): string {
   return valueKeyOfText(canonicalText(value));
 }
 
-/**
- * Prefix of a tagged value, which encodes a non-JSON type as an object such as `{"$float": "NaN"}`.
- * The prefix cannot occur inside a JSON string, where quotes are escaped.
- */
+/** Begins a tagged value. It cannot occur inside a JSON string, where quotes are escaped. */
 const TAG = '{"$';
 
 /**
@@ -88,10 +85,7 @@ export function valueKeyOfText(stored: string): string {
   return text.length <= VALUE_KEY_LENGTH_MAX ? text : `#${hash("sha256", text, "hex")}`;
 }
 
-/**
- * A 48-bit hash of a record's canonical content. The hashes of all records are summed into a
- * digest, a checksum of the whole store that replicas compare to detect divergence.
- */
+/** The 48-bit hash of a record's canonical content, which is summed into the digest. */
 export function contentHash(content: string): number {
   const bytes = hash("sha1", content, "binary");
   let sum = 0;
@@ -100,8 +94,7 @@ export function contentHash(content: string): number {
 }
 
 /**
- * Returns the shard (hash partition of the keys) that a record belongs to. The digest keeps one sum
- * of record hashes per shard.
+ * The shard of the digest that a record belongs to.
  * @param key - record key: the id prefixed with `n:` for a node, `e:` for an edge or `i:` for an
  * index
  */

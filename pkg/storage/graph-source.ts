@@ -36,10 +36,7 @@ export interface GraphSource {
   usesProperty(key: string): boolean;
   /** Single-property indexes on nodes, named or unnamed. */
   indexes(): readonly SourceIndex[];
-  /**
-   * Indexes that were created without a name. Property names are escaped as in storage: a leading
-   * `$` is doubled.
-   */
+  /** Property names are escaped by `storedName`. */
   unnamedIndexes(): readonly SourceIndex[];
   /** Named indexes and constraints. A leading `$` in a property name is doubled, as in storage. */
   definitions(): readonly SchemaDefinition[];

@@ -8,18 +8,12 @@ import { readStore } from "./sqlite/connection.js";
 import { openProblem, readState, storedClusterId, storedModel } from "./sqlite/schema.js";
 
 export interface StoreInfo {
-  /**
-   * The kind of state machine in the file. A database node's store is `graph`, or `region` in
-   * multi-region mode.
-   */
+  /** The name of the file's `SqliteModel`, such as `graph` or `region`. */
   readonly model: string;
   readonly clusterId: string | undefined;
   /** Position of the last applied entry. */
   readonly position: Position;
-  /**
-   * Whether the command that initializes multi-region replication has been applied. Until then, a
-   * `region` store holds only graph data, without replication metadata.
-   */
+  /** Until its bootstrap, a `region` store holds only graph data. */
   readonly isBootstrapped: boolean;
 }
 
@@ -43,10 +37,7 @@ export function inspectStore(path: string): StoreInfo | undefined {
   });
 }
 
-/**
- * Returns the reason why the existing store cannot be opened as the given kind of state machine, if
- * any. Does not modify the store.
- */
+/** The reason why the store cannot be opened with this model, if any. Does not modify it. */
 export function storeProblem(
   path: string,
   model: "graph" | "region",

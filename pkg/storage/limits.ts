@@ -23,19 +23,13 @@ export const STORAGE_LIMITS = {
    * changed record.
    */
   changedCharsMax: 128 * 1024 * 1024,
-  /**
-   * Characters in the text of a `note` operation, which changes no data and only stores its text in
-   * the command's result, so that a retried request receives the same text.
-   */
+  /** Characters in the text of a `note` operation. */
   noteCharsMax: 65_536,
   /** UTF-8 bytes of a row key: the primary key, or the values of a unique constraint. */
   rowKeyBytesMax: 2_048,
   /** Row changes and preconditions in one command that writes SQL tables. */
   rowStepsMax: 200_000,
-  /**
-   * Nodes or edges that one `check` operation may examine. That operation repeats a transaction's
-   * read at commit, to detect a concurrent change.
-   */
+  /** Nodes or edges that one `check` operation may examine. */
   checkedMax: 10_000,
   /**
    * The idempotency window: the number of most recent log entries whose request ids, results and

@@ -11,7 +11,6 @@ interface LocalSessions {
   signal(signal: Signal): SignalOutcome;
 }
 
-/** The node that runs the session with this id. */
 export const nodeOfSession = (id: string): string => id.replace(/-transaction-\d+$/, "");
 
 /** Lists and signals the sessions of the other members, and serves this node's to them. */

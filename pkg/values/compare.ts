@@ -192,10 +192,7 @@ function compareSameKind(a: Value, b: Value): number {
   }
 }
 
-/**
- * Compares two times by their UTC instant. The same instant at two offsets gives two distinct
- * values, ordered west before east.
- */
+/** By UTC instant. The same instant at two offsets is two values, ordered west before east. */
 function compareTimes(a: TimeValue, b: TimeValue): number {
   const offset = a.offsetSeconds - b.offsetSeconds;
   return a.nanoOfDay - b.nanoOfDay - offset * NANOS_PER_SECOND || offset;

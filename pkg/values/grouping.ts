@@ -1,10 +1,7 @@
 import { Float } from "./numbers.js";
 import { isList, isMap, type Value } from "./value.js";
 
-/**
- * Prefix of the grouping keys that encode a value as a string, such as a list or a date. It keeps
- * them distinct from plain strings, which are their own keys.
- */
+/** Keeps encoded values, such as lists, distinct from strings, which are their own keys. */
 const KEY_PREFIX = "\u0001";
 
 /**
@@ -25,10 +22,7 @@ export function groupingKey(value: Value): string | number | bigint | boolean | 
   }
 }
 
-/**
- * Returns the grouping key of a large INTEGER: a `number` if a double represents it exactly, so
- * that it groups with the equal FLOAT, and otherwise the `bigint` itself.
- */
+/** A `number` if a double represents it exactly, so that it groups with the equal FLOAT. */
 function exactNumber(value: bigint): number | bigint {
   const number = Number(value);
   return BigInt(number) === value ? number : value;
@@ -36,10 +30,7 @@ function exactNumber(value: bigint): number | bigint {
 
 const sized = (tag: string, text: string) => `${tag}${text.length}:${text}`;
 
-/**
- * Encodes a value as a string for its grouping key. The encoding is self-delimiting, so distinct
- * values never share a key.
- */
+/** The encoding is self-delimiting, so distinct values never share a key. */
 function keyText(value: Value): string {
   if (value === null) return "0";
   if (typeof value === "string") return sized("s", value);

@@ -1,10 +1,8 @@
 import { isUnescaped, storedName } from "./stored.js";
 
 /**
- * Returns a write operation with its property names escaped for storage. Stored JSON marks value
- * types with keys such as `$float`, so a leading `$` in a property name is doubled. Applies to the
- * `property` field of any operation and to the `properties` of `create_schema`. A malformed
- * operation is returned unchanged, for validation to reject.
+ * Applies `storedName` to the `property` of any operation and to the `properties` of
+ * `create_schema`. A malformed operation is returned unchanged, for validation to reject.
  * @param isExact - if true, the names are expected to be escaped already, and only a name with a
  * single leading `$` is changed
  */

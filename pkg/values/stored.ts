@@ -78,10 +78,7 @@ export const storedName = (name: string): string => (name.startsWith("$") ? `$${
 export const plainName = (stored: string): string =>
   stored.startsWith("$$") ? stored.slice(1) : stored;
 
-/**
- * Whether a name starts with a single `$`. No property is stored under such a name, because
- * `storedName` doubles a leading `$`.
- */
+/** No property is stored under such a name, because `storedName` doubles a leading `$`. */
 export const isUnescaped = (stored: string): boolean => /^\$(?!\$)/.test(stored);
 
 function tagged(value: Value): readonly [Tag, JsonValue] {

@@ -67,7 +67,6 @@ export class Config<Key extends string> {
     return isMap(value) ? value : this.#refuse(key, "a MAP");
   }
 
-  /** Whether the list under the key has the value. */
   includes(key: Key, value: Value): boolean {
     const list = this.get(key) ?? [];
     if (!isList(list)) return this.#refuse(key, "a LIST");

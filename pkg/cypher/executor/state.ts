@@ -25,7 +25,6 @@ export interface PlanShape {
 
 const ITEMS_PER_STEP_LOG2 = 8;
 
-/** The state of one execution of a statement. */
 export class ExecutionState {
   readonly context: QueryContext;
   readonly writeSet: WriteSet;

@@ -16,7 +16,6 @@ export const BATCH_RULES = [
 
 export interface BatchOptions {
   uses(rule: (typeof BATCH_RULES)[number]): boolean;
-  /** The number of all relationships. */
   relationships(): number;
 }
 

@@ -16,7 +16,6 @@ export interface Move {
   readonly step: Step;
   readonly cost: number;
   readonly rows: number;
-  /** The variables that it binds. */
   readonly binds: readonly Variable[];
   /** Predicates whose selectivity `rows` includes. They are still tested, unless they are `solved`. */
   readonly counted?: readonly Expr[];

@@ -5,7 +5,6 @@ function childrenOf(node: RegexNode): readonly RegexNode[] {
   return "body" in node ? [node.body] : [];
 }
 
-/** Whether the node or one of its descendants satisfies the predicate. */
 export function contains(node: RegexNode, predicate: (node: RegexNode) => boolean): boolean {
   return predicate(node) || childrenOf(node).some((child) => contains(child, predicate));
 }

@@ -92,10 +92,7 @@ export class BoltConnection {
     return this.#isClosed;
   }
 
-  /**
-   * Called periodically. Enforces the authentication, idle and send timeouts, and sends
-   * keep-alives.
-   */
+  /** Called periodically, to enforce timeouts and send keep-alives. */
   check(nowMs: number): void {
     const { authTimeoutMs, idleTimeoutMs, stallTimeoutMs, keepAliveMs } = this.#deps.limits;
     const isAuthenticated = this.#revoked !== undefined || this.#protocol?.isAuthenticated === true;

@@ -5,7 +5,6 @@ export const TOO_LARGE = Symbol("too large");
 export class Dechunker {
   #parts: Buffer[] = [];
   #size = 0;
-  /** Bytes remaining in the current chunk. */
   #chunkRemaining = 0;
   /** The high byte of a chunk header whose low byte has not arrived yet. */
   #headerHighByte: number | undefined;

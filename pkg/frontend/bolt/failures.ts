@@ -63,7 +63,6 @@ export class BoltError extends Error {
 export const invalidRequest = (message: string) =>
   new BoltError("Neo.ClientError.Request.Invalid", message);
 
-/** Builds the metadata of a FAILURE message. */
 export function failureFields({ code, message }: Failure, version: BoltVersion): ValueMap {
   if (!isAtLeast(version, 5, 7))
     return new Map([

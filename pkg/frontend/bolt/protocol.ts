@@ -35,16 +35,10 @@ const SUCCESS = 0x70;
 const IGNORED = 0x7e;
 const FAILURE = 0x7f;
 
-/**
- * The server agent string. The official drivers reject a server whose agent string does not start
- * with `Neo4j/`.
- */
+/** The official drivers reject a server whose agent string does not start with `Neo4j/`. */
 const SERVER_NAME = `Neo4j/${NEO4J_VERSION}-nornicdb`;
 
-/**
- * Configuration hints sent to the driver in the HELLO response. After the receive timeout, a driver
- * treats the server as down and tries another server.
- */
+/** Sent with HELLO's response. After the receive timeout, a driver tries another server. */
 const HINTS = new Map<string, Value>([
   ["telemetry.enabled", false],
   ["connection.recv_timeout_seconds", 60],
@@ -244,10 +238,7 @@ export class BoltProtocol {
     this.#unsubscribe = authenticator.grantOf(principal).onRevoked(onRevoked);
   }
 
-  /**
-   * Authenticates the client and returns its principal. Rate limiting is reported as a client
-   * error, not as overload, so that drivers do not retry.
-   */
+  /** Rate limiting is a client error, not overload, so that drivers do not retry. */
   async #authenticate(extra: ValueMap): Promise<Principal> {
     const { authenticator, remote } = this.#deps;
     try {
@@ -263,9 +254,7 @@ export class BoltProtocol {
     }
   }
 
-  /**
-   * Returns the session. Throws unless it is in Bolt's READY state: no open transaction or result.
-   */
+  /** Throws if a transaction or result is open. */
   #requireReady(name: string): QuerySession {
     const session = this.#requireSession(name);
     if (this.#inTransaction) throw invalidRequest(`${name} is not allowed inside a transaction`);
@@ -320,10 +309,7 @@ export class BoltProtocol {
     this.success(this.#database(extra));
   }
 
-  /**
-   * Returns the response metadata that names the user's default ("home") database. It is sent from
-   * Bolt 5.8 on, and only if the client did not select a database.
-   */
+  /** From Bolt 5.8 on, a client that selected no database is told its home database. */
   #database(extra: ValueMap | null): Map<string, Value> {
     const reportsDatabase = extra !== null && isAtLeast(this.#version, 5, 8) && !extra.get("db");
     return new Map<string, Value>(reportsDatabase ? [["db", "neo4j"]] : []);

@@ -130,7 +130,6 @@ export interface PullRequest {
   readonly result: number | undefined;
 }
 
-/** Parses the arguments of PULL and DISCARD. */
 export function parsePullRequest(request: BoltRequest): PullRequest {
   const extra = mapField(request, 0);
   const rows = extra.get("n");

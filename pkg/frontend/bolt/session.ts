@@ -8,7 +8,6 @@ import type { PackStreamFormat, Value, ValueMap } from "../../values/index.js";
  * `ValueError`, or an error whose `code` is a Neo4j status code (`Neo.ClientError.…`).
  */
 export interface QueryRunner {
-  /** Opens a session for an authenticated client. */
   openSession(client: SessionClient): QuerySession;
   /** Returns this node's current view of the routing table. */
   routes(): Awaitable<RoutingTable>;
@@ -22,10 +21,7 @@ export interface SessionClient {
   readonly connectionId: string;
   /** True for a routing driver (a `neo4j:` URI), which can follow a redirect to the leader. */
   readonly isRouted: boolean;
-  /**
-   * The variant of PackStream (Bolt's value encoding) that the client uses, so that rows can be
-   * encoded on the thread that runs the query.
-   */
+  /** Lets the thread that runs the query encode its rows. */
   readonly format: PackStreamFormat;
 }
 

@@ -1,6 +1,5 @@
 import type { PackStreamFormat } from "../../values/index.js";
 
-/** A Bolt protocol version. */
 export interface BoltVersion {
   readonly major: number;
   readonly minor: number;
@@ -68,10 +67,7 @@ function manifest(): Buffer {
   return Buffer.from([0, 0, 1, 0xff, VERSION_RANGES.length, ...ranges, 0]);
 }
 
-/**
- * Maximum length of the client's choice: a 4-byte version and a capability varint of up to 10
- * bytes.
- */
+/** A 4-byte version and a capability varint of up to 10 bytes. */
 const CHOICE_BYTES_MAX = 14;
 
 /**

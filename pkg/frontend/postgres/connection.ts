@@ -50,10 +50,7 @@ const NONCE_BYTES = 18;
 /** Time the client gets to read the final response before the socket is destroyed. */
 const LINGER_MS = 1_000;
 
-/**
- * One PostgreSQL connection. The wire protocol is a generator that yields effects (requests for
- * I/O), and this class performs them: socket I/O, timers and calls to the SQL session.
- */
+/** One connection. Performs the effects that the protocol yields. */
 export class PostgresConnection {
   readonly #deps: ConnectionDeps;
   readonly #stream: Duplex;
@@ -176,10 +173,6 @@ export class PostgresConnection {
     this.close();
   }
 
-  /**
-   * Logs an unexpected error and sends it as FATAL. An invariant violation also crashes the
-   * process.
-   */
   #handleUnexpected(error: unknown): void {
     if (this.#isClosed) return;
     if (error instanceof InvariantViolation)

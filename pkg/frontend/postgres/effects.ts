@@ -146,10 +146,8 @@ type ResultOf<K extends Effect["kind"]> = K extends keyof EffectResults
   ? EffectResults[K]
   : undefined;
 
-/** A protocol routine: a generator that yields effects and returns `T`. */
 export type Routine<T = void> = Generator<Effect, T, unknown>;
 
-/** Yields one effect and returns its typed result. */
 export function* perform<S extends Effect>(effect: S): Routine<ResultOf<S["kind"]>> {
   return (yield effect) as ResultOf<S["kind"]>;
 }

@@ -1,9 +1,6 @@
 import { type ErrorCode, ReplicationError } from "../../service/index.js";
 
-/**
- * Maps each replication error code to a SQLSTATE. Errors of classes 40, 53 and 57 are safe to
- * retry.
- */
+/** Errors of classes 40, 53 and 57 are safe to retry. */
 const REPLICATION_ERROR_CODES: Readonly<Record<ErrorCode, string>> = {
   INVALID: "22023",
   UNAUTHENTICATED: "28P01",

@@ -1,4 +1,3 @@
-/** The kind of the first packet on a connection. */
 export type FirstPacket =
   /** More bytes are needed to decide. */
   | { readonly kind: "incomplete" }

@@ -47,10 +47,7 @@ export class FrameDecoder {
     return { type, content: all.subarray(head, size) };
   }
 
-  /**
-   * Returns a contiguous buffer of at least `bytes` bytes. A large message is concatenated only
-   * once.
-   */
+  /** A large message is concatenated only once. */
   #contiguous(bytes: number): Buffer {
     const [first] = this.#parts;
     if (first !== undefined && first.length >= bytes) return first;

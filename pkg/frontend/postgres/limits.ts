@@ -6,10 +6,7 @@ export interface PostgresLimits {
   readonly authTimeoutMs: number;
   /** Send timeout for a client that has stopped reading. */
   readonly stallTimeoutMs: number;
-  /**
-   * Maximum size of a message from an authenticated client. Before authentication,
-   * `preAuthBytesMax` applies.
-   */
+  /** For an authenticated client; see `preAuthBytesMax`. */
   readonly messageBytesMax: number;
   readonly preAuthBytesMax: number;
   /**

@@ -2,10 +2,7 @@ import { Writer } from "pg-protocol/dist/buffer-writer.js";
 import { type Encoding, type SqlColumn, type SqlNotice, UTF8 } from "../../session/sql/index.js";
 import type { Failure } from "./failures.js";
 
-/**
- * The encoding buffer shared by all connections. Sharing is safe because each message is encoded in
- * one synchronous call.
- */
+/** All connections can share it, because each message is encoded in one synchronous call. */
 const writer = new Writer(64);
 
 /**

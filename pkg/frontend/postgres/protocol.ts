@@ -35,10 +35,7 @@ import { type Request, readRequest } from "./requests.js";
 import type { Settings, SettingsState } from "./settings.js";
 import { startup } from "./startup.js";
 
-/**
- * Runs the PostgreSQL wire protocol for one connection. Performs no I/O itself: it yields effects
- * for the caller to execute.
- */
+/** The wire protocol of one connection. */
 export function* runProtocol(limits: PostgresLimits): Routine {
   try {
     const settings = yield* startup(limits);
@@ -67,7 +64,6 @@ interface Portal {
 
 const NO_ARGUMENTS: SqlArguments = { values: [], formats: [], resultFormats: [] };
 
-/** Statements allowed in an aborted transaction. */
 const ALLOWED_WHEN_ABORTED: readonly SqlAction["kind"][] = ["commit", "rollback", "rollback-to"];
 
 /** Statements that take a snapshot, after which the isolation level is fixed. */
@@ -99,10 +95,7 @@ function failedAfterCommit(tag: string, cause: Error): PostgresError {
   return new PostgresError("08007", message, { hint: "do not run the statement again" });
 }
 
-/**
- * Builds the error for a write in a read-only transaction or on a node that is not the leader.
- * @param isRequested - true if the client itself requested a read-only transaction
- */
+/** @param isRequested - true if the client itself requested a read-only transaction */
 function readOnly(isRequested: boolean): PostgresError {
   if (isRequested) return new PostgresError("25006", "cannot write in a read-only transaction");
   return new PostgresError("25006", "cannot write on a node that is not the leader", {
@@ -208,10 +201,6 @@ class PostgresProtocol {
     if (this.#state === "T") this.#state = "E";
   }
 
-  /**
-   * Sends ReadyForQuery. Outside a transaction block, first closes all portals and discards `SET
-   * LOCAL` values.
-   */
   *#readyForQuery(): Routine {
     const isListening = this.#state === "I" && this.#listening.size > 0;
     if (this.#state === "I") yield* this.#closePortals();
@@ -303,10 +292,7 @@ class PostgresProtocol {
     this.#listening = channels;
   }
 
-  /**
-   * Ends the transaction. LISTEN takes effect before the commit, so that a transaction receives its
-   * own NOTIFY.
-   */
+  /** LISTEN takes effect before the commit, so that a transaction receives its own NOTIFY. */
   *#end(isCommit: boolean): Routine {
     const before = this.#listening;
     const hasWritten = this.#hasWritten;
@@ -800,10 +786,7 @@ class PostgresProtocol {
     yield* send(commandComplete(kind.toUpperCase()));
   }
 
-  /**
-   * Handles BEGIN. Statements already run in an implicit transaction become part of the new
-   * transaction block.
-   */
+  /** Statements already run in an implicit transaction become part of the new block. */
   *#begin({ modes }: Extract<SqlAction, { readonly kind: "begin" }>): Routine {
     if (this.#state !== "I")
       yield* this.#warn({ code: "25001", message: "there is already a transaction in progress" });
@@ -837,9 +820,7 @@ class PostgresProtocol {
     yield* perform({ kind: "begin" });
   }
 
-  /**
-   * Handles SAVEPOINT, RELEASE and ROLLBACK TO. ROLLBACK TO also recovers an aborted transaction.
-   */
+  /** ROLLBACK TO also recovers an aborted transaction. */
   *#savepoint({
     kind,
     name,

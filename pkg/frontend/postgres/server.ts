@@ -122,10 +122,7 @@ export class PostgresServer {
     this.#refuse(socket, "28000", "TLS is required: connect with sslmode=require");
   }
 
-  /**
-   * Returns an unused backend process ID. Clients recognize their own notifications by process ID,
-   * so IDs are random to avoid collisions across nodes.
-   */
+  /** Random, to avoid collisions across nodes: clients recognize their notifications by it. */
   #newProcessId(): number {
     for (;;) {
       const number = Buffer.from(this.#deps.random.bytes(4)).readUInt32BE() >>> 1;

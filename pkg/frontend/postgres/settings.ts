@@ -122,10 +122,7 @@ export class Settings {
     return this.#text;
   }
 
-  /**
-   * The names and values of the settings that ParameterStatus reports at startup and after each
-   * change.
-   */
+  /** The settings that ParameterStatus reports at startup and after each change. */
   get reported(): readonly (readonly [name: string, value: string])[] {
     return REPORTED.map((name) => [name, this.#get(name.toLowerCase())]);
   }
@@ -172,10 +169,7 @@ export class Settings {
     return this.#get("client_min_messages") !== "error";
   }
 
-  /**
-   * The transaction characteristics, such as the isolation level, that the next transaction
-   * inherits with `AND CHAIN`.
-   */
+  /** What the next transaction inherits with `AND CHAIN`. */
   get characteristics(): Values {
     return new Map(
       CHARACTERISTICS.flatMap((key) => {
@@ -196,10 +190,7 @@ export class Settings {
     this.#forStatement = undefined;
   }
 
-  /**
-   * Handles RELEASE SAVEPOINT: the read-only mode reverts to its value at the savepoint, and all
-   * other settings keep their current values.
-   */
+  /** RELEASE SAVEPOINT reverts only the read-only mode to its value at the savepoint. */
   release(saved: SettingsState): void {
     const { session, local } = this.#state;
     if (local.get(READ_ONLY) !== saved.local.get(READ_ONLY))

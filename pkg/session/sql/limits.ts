@@ -1,4 +1,3 @@
-/** Limits of SQL sessions. */
 export const SQL_LIMITS = {
   /** Approximate size of a batch of result rows. */
   batchBytes: 64 * 1024,

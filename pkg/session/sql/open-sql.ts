@@ -31,7 +31,6 @@ export interface OpenSqlParts {
   readonly logger: Logger;
 }
 
-/** SQL on one node. */
 export interface Sql {
   openSession(client: SqlClient): SqlSession;
   readonly notices: Pick<NoticeFeed, "listener">;

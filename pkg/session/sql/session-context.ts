@@ -67,7 +67,6 @@ export interface SqlClient
   onTerminate(reason: TerminateReason): void;
 }
 
-/** The settings in effect for one statement. */
 export interface StatementSettings {
   /** See `SqlEnvironment.settings`. */
   readonly text: string;

@@ -49,7 +49,6 @@ export interface CatalogSource {
   readonly objects: readonly TableObject[];
   readonly views: readonly { readonly oid: number; readonly view: Relation }[];
   readonly sequences: readonly { readonly oid: number; readonly sequence: Sequence }[];
-  /** The definitions of the user-defined schemas. */
   readonly userSchemas: readonly TableDefinition[];
   readonly naming: Naming;
   /** Schema OIDs by name. */

@@ -55,7 +55,6 @@ export const arrayOfInputs = (cells: Sql, type: SqlType): Typed =>
 export const flattened = ({ sql: array, type }: Typed): Sql =>
   call("_array_elements", array, literal(elementOf(type)));
 
-/** `ARRAY(SELECT …)` */
 export const arrayOfQuery = (query: Sql, type: SqlType): Typed =>
   arrayOfInputs(sql`(${meteredArray(outputName(0), sql`(${query})`)})`, type);
 

@@ -49,7 +49,6 @@ import {
 type Coerce = CoreInput["coerce"];
 const AS_IS: Coerce = (value) => value;
 
-/** Compiles queries. */
 export class SelectCompiler extends ExpressionCompiler {
   readonly #relations: Relations;
   readonly #recorder: AccessRecorder;

@@ -21,7 +21,6 @@ import { findIndexTable, withIndexChange } from "./indexes.js";
 import { putTable } from "./put-table.js";
 import { findSequence, putSequence } from "./sequences.js";
 
-/** COMMENT ON. */
 export function setComment(command: CommentCommand, ddl: DdlContext): void {
   const { target, path, position } = command;
   const comment = command.text ?? undefined;

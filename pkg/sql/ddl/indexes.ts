@@ -113,7 +113,6 @@ export function findIndexTable(
   return table && currentTable(table.name, ddl);
 }
 
-/** Returns the table with one of its indexes changed. */
 export function withIndexChange(
   table: TableDefinition,
   name: string,

@@ -201,7 +201,6 @@ export function renameSequence(
     }));
 }
 
-/** DROP SEQUENCE. */
 export function dropSequence(sequence: Sequence, isCascade: boolean, ddl: DdlContext): void {
   const { owner, name } = sequence;
   const column = owner?.table.columns[owner.ordinal];

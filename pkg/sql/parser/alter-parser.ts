@@ -2,7 +2,6 @@ import { unsupported } from "../errors.js";
 import type { AlterAction, ConstraintSpec, DdlCommand, SequenceSpec } from "./ast.js";
 import { TableParser } from "./table-parser.js";
 
-/** Parses ALTER statements. */
 export class AlterParser extends TableParser {
   /** Parses the rest of a statement after ALTER. */
   alter(): DdlCommand {

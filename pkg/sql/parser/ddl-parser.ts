@@ -19,7 +19,6 @@ const FEATURES: Readonly<Record<string, string>> = {
   materialized: "Materialized views",
 };
 
-/** Parses DDL statements. */
 export class DdlParser extends AlterParser {
   /** Parses the rest of a statement after CREATE. */
   create(): DdlCommand {

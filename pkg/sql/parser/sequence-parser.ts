@@ -4,7 +4,6 @@ import { DmlParser } from "./dml-parser.js";
 
 /** Parses the options of sequences and identity columns. */
 export class SequenceParser extends DmlParser {
-  /** Parses any number of options. */
   protected sequenceOptions(): SequenceSpec {
     let options: SequenceSpec = {};
     for (;;) {

@@ -23,7 +23,6 @@ export class TableParser extends SequenceParser {
     return this.inParentheses(() => this.list(() => this.name().text));
   }
 
-  /** Parses an expression and returns its source text. */
   protected expressionText(): string {
     const start = this.token.position;
     this.expression();

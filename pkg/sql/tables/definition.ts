@@ -132,7 +132,6 @@ export interface RelationName {
   readonly schema?: string | undefined;
 }
 
-/** The relation name without its schema. */
 export const unqualifiedName = ({ name, schema }: RelationName) =>
   schema === undefined ? name : name.slice(schema.length + 1);
 
@@ -215,7 +214,6 @@ export const INDEX_DEFINITIONS = "look_ups";
 /** The keyspace that stores, for each sequence, the first value not yet reserved for `nextval`. */
 export const SEQUENCES = "sequences";
 
-/** The primary key, the unique indexes and the other indexes. */
 export const indexesOf = ({ primary, unique, indexes }: TableDefinition): readonly TableIndex[] => [
   ...(primary === null ? [] : [primary]),
   ...unique,

@@ -27,7 +27,6 @@ export type { Cell } from "./arrays.js";
 
 /** The session state that text conversion needs: its settings, OID names and the current time. */
 export interface TextContext {
-  /** The client encoding. */
   readonly encoding: Encoding;
   readonly style: TextStyle;
   /** Whether a compiled statement counts the memory of every concatenation, which slows it down. */

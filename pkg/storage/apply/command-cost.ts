@@ -9,18 +9,14 @@ import { INDEX_KEYSPACE } from "../tables/row-store.js";
  */
 export const SHORT_COST_MAX = 2_000;
 /**
- * Highest cost, in records touched, of a batch that is applied in slices (short steps between which
- * the thread runs other work). A limit is needed because parsing a command and serializing its
- * changed records cannot yield.
+ * Highest cost of a batch that is applied in slices. A limit is needed because parsing a command
+ * and serializing its changed records cannot yield.
  */
 export const SLICED_COST_MAX = 10_000;
 export const SLICED_BYTES_MAX = 4 * 1024 * 1024;
 /** Converting floats to this many bytes of text costs as much as touching a record. */
 export const BYTES_PER_STEP = 2_048;
-/**
- * Estimated cost of a `check` operation (commit-time validation of an earlier read) that cannot use
- * an index and may scan 10,000 nodes.
- */
+/** The cost of a `check` operation that cannot use an index and may scan 10,000 nodes. */
 const SCAN_COST = 250;
 /** Schema operations have unbounded cost: they may process a whole label or index. */
 const SCHEMA_OPERATION = /index|schema/;
@@ -45,10 +41,7 @@ export function estimateCost(operations: readonly Operation[], stats: StoreStats
   return cost;
 }
 
-/**
- * Whether a command can be applied in slices, yielding the thread between them. A slice can end
- * only between operations, so every operation must touch at most one record.
- */
+/** A slice can end only between operations, so each must touch at most one record. */
 export function isSliceable(operations: readonly Operation[], stats: StoreStats): boolean {
   return operations.every((operation) => {
     if (operation.op === "check") return checkCost(operation, stats) <= 1;

@@ -5,10 +5,7 @@ import type { Operation, OperationResult, Properties } from "../graph/graph.js";
 import { validateOperations } from "../graph/validate.js";
 import type { Outcome } from "./state-engine.js";
 
-/**
- * Base class for offline writes: the methods of `Storage` that bypass the replicated log, to load a
- * store before replication starts. Each method calls `writeOffline`.
- */
+/** The methods of `Storage` that bypass the log, to load a store before replication starts. */
 export abstract class OfflineWrites {
   /**
    * Applies one command directly to the store and returns its result.

@@ -59,10 +59,7 @@ export const VERSION_GUARDS: VersionGuards = {
   },
 };
 
-/**
- * Parses a command's data. Returns undefined for invalid JSON, which needs no rewriting because the
- * state machine refuses the command.
- */
+/** Returns undefined for invalid JSON, which the state machine refuses anyway. */
 function parse(data: Buffer): { readonly ops?: unknown; readonly rows?: unknown } | undefined {
   try {
     return JSON.parse(data.toString("utf8")) ?? undefined;
@@ -71,11 +68,7 @@ function parse(data: Buffer): { readonly ops?: unknown; readonly rows?: unknown 
   }
 }
 
-/**
- * Replaces the version in the precondition of one graph operation or row write with the result of
- * `versionOf`.
- * @returns whether the version changed
- */
+/** @returns whether the version changed */
 function rewriteStep(step: GuardedStep, versionOf: (guard: VersionGuard) => number): boolean {
   const guard = step.if ?? step;
   const { version } = guard;

@@ -1,7 +1,4 @@
-/**
- * Limits of the CRDT state that merges the writes of several regions. A limit that affects the
- * result of applying a log entry must be identical on every replica.
- */
+/** A limit that affects the result of applying an entry must be identical on every replica. */
 export const REGION_LIMITS = {
   othersMax: 15,
   /** Maximum number of resolved conflicts that are retained for listing. */
@@ -10,10 +7,7 @@ export const REGION_LIMITS = {
   forgetMax: 500,
   /** Maximum number of changes from other regions that one log entry may carry. */
   receiveMax: 1_000,
-  /**
-   * Maximum size, in characters, of the encoded changes that are buffered in memory before they are
-   * stored for sending to other regions.
-   */
+  /** Characters of encoded changes that are buffered in memory before they are stored. */
   pendingCharsMax: 4 * 1024 * 1024,
   /** Maximum number of conflict notifications buffered for listeners. */
   noticesMax: 256,

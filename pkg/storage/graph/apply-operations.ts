@@ -16,10 +16,7 @@ import type { WriteSet } from "./write-set.js";
 type Step<Op extends Operation["op"]> = Extract<Operation, { readonly op: Op }>;
 type Outcome = OperationResult["outcome"];
 
-/**
- * Thrown to reject the command being applied. `applyOperations` catches it and returns the
- * rejection as its result.
- */
+/** Rejects the command. `applyOperations` catches it and returns it as its result. */
 class Refused extends Error {
   constructor(readonly refusal: Refusal) {
     super(refusal.message);
@@ -27,9 +24,8 @@ class Refused extends Error {
 }
 
 /**
- * The write set size limit, in characters, at older format levels (versions of the rules for
- * applying log entries). Those levels had no explicit limit, but no write set could exceed the 4
- * GiB V8 heap, so this limit rejects nothing when an old log is replayed.
+ * The write set size limit at older format levels. They had no explicit limit, but no write set
+ * could exceed the 4 GiB V8 heap, so this one rejects nothing when an old log is replayed.
  */
 const HEAP_CHARS_MAX = 4 * 1024 ** 3;
 
@@ -150,10 +146,7 @@ function checkPrecondition(
   );
 }
 
-/**
- * Evaluates a `check` operation, which validates an earlier read by repeating it against the state
- * before the command.
- */
+/** Repeats the read against the state before the command. */
 function check({ base }: WriteSet, operation: Step<"check">): void {
   const { checkedMax } = STORAGE_LIMITS;
   const name = checkName(operation);
@@ -335,10 +328,7 @@ function dropIndex(writeSet: WriteSet, op: Step<"drop_index">): OperationResult 
   return indexResult(op, "deleted", 0);
 }
 
-/**
- * Creates a named index or constraint. Does nothing if an identical definition exists, and refuses
- * a different definition with the same name.
- */
+/** Does nothing if an identical definition exists, and refuses another with the same name. */
 function createSchema(
   writeSet: WriteSet,
   op: Step<"create_schema">,

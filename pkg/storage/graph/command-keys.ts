@@ -13,10 +13,7 @@ export interface CommandKeys {
   readonly keys: readonly string[];
 }
 
-/**
- * Extracts the request id and the written keys from an entry's payload. A payload that would be
- * refused yields no keys.
- */
+/** A payload that would be refused yields no keys. */
 export function keysOfCommand(payload: Uint8Array): CommandKeys {
   const { requestId, operations } = decodeCommand(payload, LEVEL_NEWEST);
   return { requestId, keys: operations.flatMap((operation) => keyOf(operation) ?? []) };

@@ -119,9 +119,8 @@ function encoded(content: string | Buffer): EncodedOperations {
 }
 
 /**
- * Decodes a log entry's payload into graph operations. Never throws: a malformed payload yields a
- * refusal that is identical on every replica.
- * @param level - the format level (the version of the rules for applying log entries) in effect
+ * Never throws: a malformed payload yields a refusal that is identical on every replica.
+ * @param level - the format level in effect
  */
 export function decodeCommand(payload: Uint8Array, level: number = LEVEL_FIRST): DecodedCommand {
   return readCommand(decodeEnvelope(payload), level);

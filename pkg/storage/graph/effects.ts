@@ -6,10 +6,7 @@ import type { WriteSet } from "./write-set.js";
 
 /** Maximum length of a V8 string, and so of any string passed to SQLite. */
 const STRING_BYTES_MAX = 536_870_888;
-/**
- * Bytes reserved for the JSON brackets that enclose a command's effects (its change stream events)
- * when they are stored.
- */
+/** Bytes of the JSON brackets around a command's stored effects. */
 const BRACKETS = 4;
 
 /**
@@ -97,10 +94,7 @@ function resultText({ op, id, outcome, version, value, text }: OperationResult):
   return `{"op":"${op}","id":"${escaped(id)}","outcome":"${outcome}","version":${version}${sum}${note}}`;
 }
 
-/**
- * Returns a lower bound on the length of the serialized effects, so that an oversized write set is
- * detected without building the string.
- */
+/** A lower bound, which detects an oversized write set without building the string. */
 function charsAtLeast({ nodes, edges }: WriteSet): number {
   let chars = 0;
   for (const { after } of nodes.values()) chars += after?.properties.length ?? 0;

@@ -24,10 +24,7 @@ import type { OperationResult } from "./graph.js";
 import type { EdgeRecord, IndexRecord, NodeRecord } from "./records.js";
 import { type Change, type GraphView, WriteSet } from "./write-set.js";
 
-/**
- * Storage of the graph. For each node, edge or index that a command changed, `changeNode`,
- * `changeEdge` or `changeIndex` is called once.
- */
+/** Each `change…` method is called once for each record that a command changed. */
 export interface GraphStore extends GraphView {
   changeNode(id: string, before: NodeRecord | undefined, after: NodeRecord | undefined): void;
   changeEdge(id: string, before: EdgeRecord | undefined, after: EdgeRecord | undefined): void;

@@ -10,10 +10,7 @@ import type {
 import type { SchemaDefinition } from "../index/schema-definition.js";
 import type { WriteIntent } from "./write-intent.js";
 
-/**
- * The value of a node or edge property: a scalar, list or map. Map keys that begin with `$` require
- * the cluster's data format version to be 2 or later.
- */
+/** A scalar, list or map. Map keys that begin with `$` need format level 2. */
 export type PropertyValue = JsonValue;
 export type Properties = JsonObject;
 
@@ -291,10 +288,7 @@ export interface GraphReader {
    * predates a restore or was lost in a failover
    */
   changes(after: LogIndex | Position, limit: number): Promise<readonly Change[]>;
-  /**
-   * Returns the log position at which each timeline of this store begins. As in PostgreSQL, a
-   * restore, for example, begins a new timeline. Optional.
-   */
+  /** The log position at which each timeline of this store begins. */
   histories?(atLeast: Position): Promise<readonly NewHistory[]>;
   /**
    * Returns the first log index of every leader term since the first failover that may have lost

@@ -143,8 +143,7 @@ export function changesFloor(
 }
 
 /**
- * Checks that a bookmark belongs to this store's history. A history is like a PostgreSQL timeline:
- * a restore begins a new one and reuses log indexes.
+ * Checks that a bookmark belongs to this store's timeline.
  * @param after - the client's bookmark
  * @param at - the position of the read
  * @throws ReplicationError `INVALID` for a bookmark from another history

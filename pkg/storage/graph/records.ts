@@ -4,10 +4,7 @@ import { contentHash } from "../canonical.js";
 import { corruptionError } from "../integrity/corruption.js";
 import type { GraphEdge, GraphNode } from "./graph.js";
 
-/**
- * A stored node. `labels` and `properties` are canonical JSON. `hash` is the record's checksum,
- * which is also summed into the digest that replicas compare.
- */
+/** A stored node. `labels` and `properties` are canonical JSON, and `hash` is its checksum. */
 export interface NodeRecord {
   readonly id: string;
   readonly labels: string;

@@ -113,7 +113,6 @@ export function numberOf(text: string): Value {
   return Number.isNaN(number) ? null : float(number);
 }
 
-/** A node's position in the sort order. */
 interface SortPosition {
   readonly key: Value;
   readonly id: string;
@@ -168,10 +167,7 @@ function partitionPoint<T>(sorted: readonly T[], isBefore: (one: T) => boolean):
   return low;
 }
 
-/**
- * Prefix of a sorted query's cursor. Cursors of unsorted queries are base64url, so they never start
- * with this character.
- */
+/** Begins a sorted query's cursor. Other cursors are base64url, which lacks this character. */
 const SORTED = "~";
 
 const sortedCursor = ({ key, id }: SortPosition) =>

@@ -29,10 +29,7 @@ interface Budget {
   needs: number;
 }
 
-/**
- * Maps each operation that was added in a later format level to the feature flag that enables it.
- * Older format levels reject these operations.
- */
+/** The operations that lower format levels reject. */
 const OPERATION_FEATURES: Readonly<Partial<Record<Operation["op"], LevelFeature>>> = {
   touch_node: "touch",
   touch_edge: "touch",

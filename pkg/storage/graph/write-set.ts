@@ -27,8 +27,7 @@ export interface GraphView extends IdProbe {
   /** Edges of the type with an id greater than `after`, ordered by id. */
   edgesWithType(type: string, after: string, limit: number): readonly EdgeRecord[];
   /**
-   * Versions of up to `limit` nodes that match a `check` operation, which validates an earlier
-   * read.
+   * Versions of up to `limit` nodes that match a `check` operation.
    * @returns undefined if there is no index and more than `limit` nodes would have to be scanned
    */
   checkedNodes(check: CheckNodes, limit: number): readonly number[] | undefined;
@@ -81,10 +80,7 @@ export class WriteSet implements Pick<GraphView, "node" | "edge" | "edgesOf" | "
     return this.#indexes ?? NONE;
   }
 
-  /**
-   * The total amount by which the command incremented each numeric property, by node or edge and
-   * then by property name.
-   */
+  /** The sum of the command's increments, by entity and then by property. */
   get increments(): ReadonlyMap<string, Map<string, number>> {
     return this.#increments ?? NONE;
   }
@@ -211,10 +207,7 @@ function set<R>(
   return grown;
 }
 
-/**
- * Characters added to the write set's size for each changed record: an upper bound on the JSON
- * overhead of the record's change stream event.
- */
+/** An upper bound on the JSON overhead of a changed record's effect. */
 const RECORD_OVERHEAD_CHARS = 150;
 
 function nodeChars({ id, labels, properties }: NodeRecord): number {

@@ -5,9 +5,6 @@ import { type ContentSource, ContentTotals, type Pause } from "./inspect-content
 /** Maximum number of corrupt record keys that a check reports. */
 export const CORRUPT_KEYS_MAX = 100;
 
-/**
- * The running totals of an integrity check: the number of records read and the corruption found.
- */
 export interface Findings {
   things: number;
   readonly damaged: string[];

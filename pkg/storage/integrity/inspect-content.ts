@@ -12,10 +12,7 @@ import { contentHash } from "../canonical.js";
 import { STORAGE_LIMITS } from "../limits.js";
 import { bucketOfSlot, shardOfSlot, slotOf } from "./digest-slot.js";
 
-/**
- * Accessors for the records of one kind of state machine, such as the graph or the object
- * catalogue.
- */
+/** Accessors for the records of one model. */
 export interface ContentShape<R> {
   /** Returns the record's key in the form `kind:id`, such as `n:42` for a node. */
   keyOf(record: R): string;
@@ -40,10 +37,7 @@ export interface ContentSource<R> {
   /** Every record key exactly once, in any order. */
   keys(): Iterable<readonly string[]>;
   record(key: string): R | undefined;
-  /**
-   * Whether every secondary index has an entry for the record. Omitted by stores without such
-   * indexes.
-   */
+  /** Whether every secondary index has an entry for the record. */
   isFindable?(record: R): boolean;
   /**
    * Counts orphaned index entries, yielding one count per batch. Call only after `isFindable` has
@@ -58,10 +52,7 @@ export type Pause = () => Promise<void>;
 
 const SHARDS = STORAGE_LIMITS.digestShards;
 const MODULUS = 2 ** 48;
-/**
- * Maximum number of point reads between two yields. Kept small because each record may be very
- * large.
- */
+/** Between two yields. Kept small because each record may be very large. */
 const POINT_READS_MAX = 16;
 
 /**
@@ -94,10 +85,7 @@ export async function inspectContent<R>(
   }
 }
 
-/**
- * Accumulates record counts and sums of record hashes during a scan. The sums are kept per shard (a
- * hash partition of the record keys).
- */
+/** Accumulates record counts and the sums of the shards during a scan. */
 export class ContentTotals {
   readonly #sums = new Array<number>(SHARDS).fill(0);
   readonly #counts = new Array<number>(SHARDS).fill(0);

@@ -34,8 +34,7 @@ export function encodeSnapshot(store: MemoryStore, state: EngineState): Buffer {
 }
 
 /**
- * Verifies a snapshot written by `encodeSnapshot`, and returns its store and its metadata, such as
- * the applied log position.
+ * Verifies and reads a snapshot written by `encodeSnapshot`.
  * @throws StateMachineError `SNAPSHOT_INVALID`
  */
 export function decodeSnapshot(bytes: Buffer): { store: MemoryStore; state: EngineState } {

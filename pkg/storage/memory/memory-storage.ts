@@ -103,10 +103,7 @@ export class MemoryStorage extends OfflineWrites implements Storage {
     return this.#engine.format;
   }
 
-  /**
-   * Returns the start of the log as the durable position. In-memory state does not survive a
-   * restart, so the whole log must be retained to rebuild it.
-   */
+  /** The start of the log, because the whole log is needed to rebuild the state on restart. */
   durablePosition(): Position {
     return NO_POSITION;
   }
@@ -124,10 +121,7 @@ export class MemoryStorage extends OfflineWrites implements Storage {
     return { position: this.#engine.position, shards: this.#engine.shards() };
   }
 
-  /**
-   * Recomputes the data checksum from the records themselves, ignoring their stored hashes.
-   * Replicas compare this checksum to detect divergence.
-   */
+  /** Recomputes the digest from the records, ignoring their stored hashes. */
   recomputeDigest(): Digest {
     const { nodes, edges, indexes, tableRows } = this.#store;
     const content = {

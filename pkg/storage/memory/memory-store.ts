@@ -10,10 +10,7 @@ import { definitionOf, entryKey, isDefinition } from "../index/definitions.js";
 import { scanCovered } from "../index/membership.js";
 import { MemoryTableRows } from "./memory-table-rows.js";
 
-/**
- * An in-memory graph store. Results are sorted wherever map insertion order could differ between
- * replicas.
- */
+/** Results are sorted wherever map insertion order could differ between replicas. */
 export class MemoryStore implements GraphStore, AppliedRows {
   readonly nodes = new Map<string, NodeRecord>();
   readonly edges = new Map<string, EdgeRecord>();

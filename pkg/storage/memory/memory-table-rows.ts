@@ -1,10 +1,7 @@
 import type { RowHead, RowRecord } from "../tables/row.js";
 import type { RowStore } from "../tables/row-store.js";
 
-/**
- * Holds SQL table rows in memory, with one map per keyspace (a named set of rows, such as a table
- * or a unique index). Secondary index definitions are stored, but not used for lookups.
- */
+/** One map per keyspace. Index definitions are stored, but not used for lookups. */
 export class MemoryTableRows implements RowStore {
   readonly #keyspaces = new Map<string, Map<string, RowRecord>>();
 

@@ -25,10 +25,8 @@ export interface AppliedOperation {
 }
 
 /**
- * Applies one operation to the object catalogue, which records where the copies of each object are
- * stored. The changes go to `writeSet`, which must be discarded if the operation is refused. Leases
- * and pins that protect an object from removal are checked before the operation is proposed, not
- * here.
+ * Applies one operation to `writeSet`, which must be discarded if the operation is refused. Leases
+ * and pins are checked before the operation is proposed, not here.
  * @throws ReplicationError if the operation is refused
  */
 export function applyObjectOperation(
@@ -189,10 +187,7 @@ function evict(writeSet: CatalogueWriteSet, op: Step<"evict">, entry: EntryInfo)
   };
 }
 
-/**
- * Reserves space for one copy of an object in a segment, a storage area that was registered
- * (mounted) in the catalogue.
- */
+/** Reserves space for one copy of an object in a segment. */
 function allocate(
   writeSet: CatalogueWriteSet,
   key: string,
@@ -216,10 +211,7 @@ function allocate(
   return { segment, offset, bytes, mount: before.mount };
 }
 
-/**
- * Deletes an object and frees the space of its copies. Copies in a segment that has since been
- * unmounted are skipped, because unmounting already discarded them.
- */
+/** Skips the copies in unmounted segments, because unmounting already discarded them. */
 function drop(writeSet: CatalogueWriteSet, object: ObjectRecord, index: number): void {
   for (const { segment, bytes } of liveReplicas(
     object,

@@ -100,10 +100,7 @@ export class CatalogueReader {
     return { objects, pending, segments };
   }
 
-  /**
-   * Recomputes the per-partition checksums that replicas compare. Hashes the content of each row
-   * instead of trusting its stored hash.
-   */
+  /** Hashes the content of each row instead of trusting its stored hash. */
   recomputeShards(): readonly number[] {
     return this.#connection.transaction(() => {
       const totals = new ContentTotals();
@@ -114,7 +111,6 @@ export class CatalogueReader {
     })();
   }
 
-  /** Runs `body` in one read transaction. */
   #inSnapshot<T>(body: (mountOf: MountOf) => T): T {
     const mount = this.#prepared("SELECT mount FROM segments WHERE segment = ?").pluck();
     const known = new Map<string, number | undefined>();

@@ -9,10 +9,7 @@ import {
   segmentRecord,
 } from "./records.js";
 
-/**
- * An object or a storage segment, as covered by the checksum that replicas compare. Read leases and
- * eviction pins are not replicated, so they are not covered.
- */
+/** A record that the digest covers. Leases and pins are not replicated, so they are not. */
 export type CatalogueRecord =
   | { readonly kind: "o"; readonly row: ObjectRecord }
   | { readonly kind: "s"; readonly row: SegmentRecord };

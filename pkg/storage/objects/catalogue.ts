@@ -82,7 +82,6 @@ export interface Segment {
   readonly version: LogIndex;
 }
 
-/** A candidate for eviction. */
 export interface Evictable {
   readonly key: string;
   readonly version: number;

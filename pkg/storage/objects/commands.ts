@@ -9,10 +9,7 @@ import { checkIdentifier } from "../graph/validate.js";
 import type { ObjectOperation } from "./catalogue.js";
 import { OBJECT_LIMITS } from "./limits.js";
 
-/**
- * The command types of the object catalogue, a state machine that records where stored objects are
- * located. The codes come from the range reserved for state machines other than the graph.
- */
+/** The codes come from the range reserved for state machines other than the graph. */
 export const ObjectCommandType = {
   putStart: 128,
   putEnd: 129,

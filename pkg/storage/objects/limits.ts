@@ -1,8 +1,4 @@
-/**
- * Limits of the object catalogue, the replicated metadata that records where the copies of each
- * object (a blob) are stored. They are enforced when a log entry is applied, so they must be
- * identical on every node.
- */
+/** Enforced when a log entry is applied, so they must be identical on every node. */
 export const OBJECT_LIMITS = {
   /** Maximum UTF-8 bytes of an object key, and of the name of a segment (a storage area). */
   keyBytesMax: 512,

@@ -29,15 +29,9 @@ export interface ObjectCatalogueOptions {
   readonly sizeBytesMax?: number | undefined;
 }
 
-/**
- * An object catalogue, the state machine that records the locations of objects. It is stored in one
- * SQLite file and runs in the calling thread.
- */
+/** An object catalogue that is stored in one SQLite file and runs in the calling thread. */
 export interface SqliteObjectCatalogue extends ObjectCatalogue {
-  /**
-   * Recomputes the checksum that is used to compare replicas. It hashes the stored rows again
-   * instead of using their stored hashes.
-   */
+  /** Recomputes the digest from the rows, ignoring their stored hashes. */
   recomputeDigest(): Promise<Digest>;
 }
 

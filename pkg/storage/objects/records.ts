@@ -1,18 +1,12 @@
 import { canonicalText, contentHash } from "../canonical.js";
 import type { Replica } from "./catalogue.js";
 
-/**
- * One stored copy of an object. It resides on a segment, a storage area that is registered by
- * mounting it. Unmounting the segment invalidates the copy, even if the segment is mounted again.
- */
+/** Unmounting its segment invalidates a copy, even if the segment is mounted again. */
 export interface MountedReplica extends Replica {
   readonly mount: number;
 }
 
-/**
- * An object's metadata record. `replicas` lists its copies as canonical JSON. `hash` is the
- * record's checksum, which is also summed into the digest that nodes compare to detect divergence.
- */
+/** A stored object. `replicas` is canonical JSON, and `hash` is the record's checksum. */
 export interface ObjectRecord {
   readonly key: string;
   /** 1 once the object's upload has completed. */
@@ -67,10 +61,7 @@ export function replicasText(replicas: readonly MountedReplica[]): string {
 /** Returns the log index at which a segment was mounted; undefined if it is not mounted. */
 export type MountOf = (segment: string) => number | undefined;
 
-/**
- * Returns the object's copies on currently mounted segments. An object with no such copy is hidden
- * from reads.
- */
+/** The copies on mounted segments. An object without one is hidden from reads. */
 export function liveReplicas(object: ObjectRecord, mountOf: MountOf): readonly Replica[] {
   return (JSON.parse(object.replicas) as MountedReplica[])
     .filter(({ segment, mount }) => mountOf(segment) === mount)

@@ -14,11 +14,7 @@ import { readOperation } from "./commands.js";
 import type { ObjectRecord, SegmentRecord } from "./records.js";
 import { type CatalogueView, CatalogueWriteSet } from "./write-set.js";
 
-/**
- * Storage of the object catalogue, the metadata that records on which storage areas (segments) the
- * copies of each object are kept. `changeObject` or `changeSegment` is called once for each changed
- * record.
- */
+/** Each `change…` method is called once for each record that a command changed. */
 export interface CatalogueStore extends CatalogueView {
   changeObject(before: ObjectRecord | undefined, after: ObjectRecord | undefined): void;
   changeSegment(before: SegmentRecord | undefined, after: SegmentRecord | undefined): void;

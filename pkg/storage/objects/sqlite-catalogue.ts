@@ -42,10 +42,6 @@ export const SEGMENT_COLUMNS = "segment, address, bytes, used, mount, version, h
 const SLICE_ROWS_MAX = 256;
 const SLICE_KEYS_MAX = 1_024;
 
-/**
- * The SQLite schema and command logic of the object catalogue, the state machine that records where
- * stored objects are located.
- */
 export const catalogueModel: SqliteModel<CatalogueRules> = {
   name: "objects",
   layout: TEXT_KEY_LAYOUT,
@@ -126,10 +122,6 @@ class SqliteCatalogueStore implements CatalogueStore {
   }
 }
 
-/**
- * Overwrites the given records, recomputes every stored hash, and returns the new record counts and
- * the checksums that replicas compare.
- */
 function repair(
   connection: Connection,
   store: SqliteCatalogueStore,
@@ -155,10 +147,6 @@ function repair(
   return { content: totals.result(), counts };
 }
 
-/**
- * Scans the catalogue's records through one SQLite connection. No statement stays open between
- * batches.
- */
 export class CatalogueContent implements ContentSource<CatalogueRecord> {
   readonly shape: ContentShape<CatalogueRecord> = catalogueShape;
   readonly #connection: Connection;

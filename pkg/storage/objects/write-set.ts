@@ -28,10 +28,7 @@ class Changes<R> {
   }
 }
 
-/**
- * One command's uncommitted changes to the object metadata. A failed command discards them and
- * needs no rollback.
- */
+/** One command's uncommitted changes to the catalogue. */
 export class CatalogueWriteSet {
   readonly objects: Changes<ObjectRecord>;
   readonly segments: Changes<SegmentRecord>;

@@ -21,11 +21,7 @@ function expanded(row: StoredRow): AppliedRow {
   return { ...row, results: expandText(row.results), effects: expandText(row.effects) };
 }
 
-/**
- * The `applied` table, which stores the request ids, results and change stream events (effects) of
- * applied commands. Each row covers a range of log indexes. Every kind of state machine has this
- * table.
- */
+/** The `applied` table, which every model has; see `AppliedRow`. */
 export class SqliteRows implements AppliedRows {
   readonly #connection: Connection;
   readonly #compresses: boolean;

@@ -10,10 +10,7 @@ export interface CheckpointOptions {
   readonly path: string;
   readonly timers: Timers | undefined;
   readonly logger: Logger;
-  /**
-   * Requests a checkpoint from another thread. If undefined, the writer runs checkpoints in its own
-   * thread.
-   */
+  /** Requests a checkpoint from another thread. Without it, the writer runs its own. */
   readonly requestCheckpoint: (() => void) | undefined;
 }
 

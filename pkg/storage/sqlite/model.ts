@@ -16,10 +16,7 @@ import type { Connection } from "./connection.js";
  * schema, the rules for applying commands, and the integrity checks.
  */
 export interface SqliteModel<Rules extends StateRules> {
-  /**
-   * The name of this kind of state machine. It is stored in the file, and a file of another kind is
-   * refused.
-   */
+  /** Stored in the file. A file of another model is refused. */
   readonly name: string;
   /** The version of the layout that `tables` defines. A file in an older one is converted. */
   readonly layout: number;
@@ -58,10 +55,7 @@ export interface SqliteModel<Rules extends StateRules> {
 /** The write side of a model. Its caller, which holds the connection, manages the transactions. */
 export interface ModelStore<Rules extends StateRules> {
   readonly rules: Rules;
-  /**
-   * In multi-region mode, gives access to the writes that this region exchanges with other regions;
-   * see `StateMachine.regions`.
-   */
+  /** See `StateMachine.regions`. */
   readonly regions?: RegionLog | undefined;
   /** Reloads cached state from the database after a rollback. */
   reload(): void;

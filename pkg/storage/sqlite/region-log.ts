@@ -1,9 +1,6 @@
 import { type RegionLog, StateMachineError } from "../../replication/ports/index.js";
 
-/**
- * Returns a view of the multi-region change log that delegates each call to `latest()`. The view
- * stays valid when a snapshot restore replaces the underlying database writer.
- */
+/** A view that stays valid when a restore replaces the writer. */
 export function latestRegionLog(latest: () => RegionLog | undefined): RegionLog {
   const current = () => {
     const log = latest();

@@ -117,10 +117,7 @@ function conversionProblem(connection: Connection): string | undefined {
   return "the store has SQL tables, which multi_region mode does not support; start in the previous mode and drop them";
 }
 
-/**
- * Returns the name of the file's model (its kind of state machine). Files from the first release
- * record none, and hold a graph.
- */
+/** Files from the first release record no model, and hold a graph. */
 export function storedModel(connection: Connection): unknown {
   return readMeta(connection, "model") ?? "graph";
 }
@@ -155,18 +152,12 @@ function identityProblem(connection: Connection, identity: StoreIdentity): strin
 
 const otherModel = (stored: string, wanted: string) => `the file holds ${stored}, not ${wanted}`;
 
-/**
- * Whether the error means that a file or snapshot was written in multi-region mode, and was refused
- * because it was opened as a plain graph store.
- */
+/** Whether a region's file or snapshot was refused because it was opened as a plain graph. */
 export function isRegionFileError(error: unknown): boolean {
   return error instanceof StateMachineError && error.message === otherModel("region", "graph");
 }
 
-/**
- * The file's idempotency window: the number of recent log entries whose request ids are retained to
- * detect retries.
- */
+/** The file's `rememberedRequestsMax`. */
 export function idempotencyWindow(connection: Connection): number {
   return readMeta(connection, "remembered_requests_max") as number;
 }
@@ -202,10 +193,7 @@ function readMeta(connection: Connection, key: string): unknown {
 const STATE_KEY = "state";
 const DIGEST_KEY = "digest";
 
-/**
- * Stores the engine state: the applied position, record counts, digest and other metadata. Must run
- * in the same transaction as the changes that `state` describes.
- */
+/** Must run in the same transaction as the changes that `state` describes. */
 export function writeState(connection: Connection, state: EngineState): void {
   const { digest, ...rest } = state;
   const { level = LEVEL_FIRST } = state;
@@ -219,10 +207,7 @@ export function writeState(connection: Connection, state: EngineState): void {
 
 const stateReaders = new WeakMap<Connection, Statement>();
 
-/**
- * Reads the engine state and the digest in one statement, so that they come from the same commit
- * even outside a transaction.
- */
+/** One statement, so that state and digest are of the same commit outside a transaction too. */
 function readStateRows(connection: Connection): readonly unknown[] {
   let statement = stateReaders.get(connection);
   if (statement === undefined) {
@@ -233,10 +218,7 @@ function readStateRows(connection: Connection): readonly unknown[] {
   return statement.get(STATE_KEY, DIGEST_KEY) as unknown[];
 }
 
-/**
- * Matches the checksum of the engine state, stored as its last JSON field. Releases without
- * checksums ignore the field.
- */
+/** The checksum is the state's last JSON field, which releases without checksums ignore. */
 const SUM = /,"sum":(\d+)\}$/;
 
 /**

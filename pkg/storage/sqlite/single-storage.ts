@@ -11,10 +11,7 @@ import type { SqliteReader } from "./graph/sqlite-reader.js";
 import { type MachineOptions, SqliteMachine } from "./sqlite-machine.js";
 import type { SqliteStorage } from "./sqlite-storage.js";
 
-/**
- * The deterministic logic that evaluates graph commands. The plain graph store and the multi-region
- * store each implement it.
- */
+/** What the rules of a plain graph and of a region have in common. */
 export interface GraphCommandRules extends StateRules {
   readonly counts: Counts & GraphCounts;
   prepareCommand(command: DecodedCommand, version: number): Prepared;
@@ -130,9 +127,7 @@ export class SingleThreadStorage<
     return this.#machine.rules;
   }
 
-  /**
-   * Commits the open SQLite transaction, and returns a reader that sees all applied log entries.
-   */
+  /** Commits first, so that the reader sees all applied entries. */
   protected latest(): Reader {
     return this.#machine.latest().reader;
   }

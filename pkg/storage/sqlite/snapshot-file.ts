@@ -26,9 +26,6 @@ import { openProblem, readState, type StoreIdentity, storedFormat, storedModel }
 
 const CHUNK_BYTES = 1024 * 1024;
 
-/**
- * Returns the path of a temporary file, next to the database, for an outgoing or incoming snapshot.
- */
 export function snapshotPath(path: string, number: number): string {
   return `${path}.snapshot-${number}`;
 }
@@ -145,8 +142,7 @@ type SnapshotModel = Pick<SqliteModel<StateRules>, "check" | "growsFrom" | "layo
 
 /**
  * Verifies a received snapshot, and converts it to the model's layout. It must come from the same
- * kind of store, or from a kind that is converted on opening, as a plain graph store is converted to
- * a multi-region store.
+ * model, or from its `growsFrom`.
  * @throws StateMachineError `SNAPSHOT_INVALID` describing the defect, or `STORAGE_FULL`
  */
 export async function checkSnapshot(

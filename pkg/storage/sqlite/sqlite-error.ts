@@ -3,10 +3,7 @@ import { isNoSpace } from "../../base/index.js";
 import { StateMachineError } from "../../replication/ports/index.js";
 import { isSqliteCorruption } from "../integrity/corruption.js";
 
-/**
- * Size of the test write that detects a full disk. Large enough that no file system stores the data
- * inline in its metadata.
- */
+/** Large enough that no file system stores the test write inline in its metadata. */
 const PROBE_BYTES = 64 * 1024;
 
 /** Converts a SQLite error to a `StateMachineError`. Other errors are returned unchanged. */

@@ -113,9 +113,7 @@ export class SqliteMachine<Rules extends StateRules, Reader> implements StateMac
     return this.#writer.applyBatch(entries);
   }
 
-  /**
-   * The object that evaluates commands for the current writer. Restoring a snapshot replaces it.
-   */
+  /** Restoring a snapshot replaces them. */
   get rules(): Rules {
     this.#assertOpen();
     return this.#writer.rules;
@@ -212,10 +210,7 @@ export class SqliteMachine<Rules extends StateRules, Reader> implements StateMac
     return this.#closing;
   }
 
-  /**
-   * Commits the open SQLite transaction, and returns a reader that sees all applied log entries,
-   * with its log position.
-   */
+  /** Commits first, so that the reader sees all applied entries. */
   latest(): { readonly reader: Reader; readonly position: Position } {
     this.#assertOpen();
     const position = this.#writer.commit();
@@ -237,11 +232,7 @@ export class SqliteMachine<Rules extends StateRules, Reader> implements StateMac
     return () => void this.#releaseCallbacks.delete(release);
   }
 
-  /**
-   * Makes the entries up to log position `atLeast` visible to other connections, committing the
-   * SQLite transaction if necessary, and returns the committed position. Writes that bypassed the
-   * log have no position, so they always force a commit.
-   */
+  /** See `SqliteStorage.committed`. Offline writes have no position, so they force a commit. */
   committed(atLeast: Position): Position {
     this.#assertOpen();
     checkApplied(this.#writer.applied, atLeast);

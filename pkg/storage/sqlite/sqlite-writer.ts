@@ -71,10 +71,7 @@ const COMMIT_ENTRIES_MAX = 16_384;
 const LOW_SPACE_RETRY_MS = 5_000;
 /** Maximum delay between a commit and its `fdatasync`. */
 const SYNC_INTERVAL_MS = 1_000;
-/**
- * The `applied` table keeps the results of recent commands for a fixed number of log entries, to
- * deduplicate retries. Older rows are pruned once the excess is above this fraction of that number.
- */
+/** The `applied` table is pruned once it exceeds the idempotency window by this fraction. */
 const PRUNE_FRACTION = 0.05;
 /** The copies that the writer makes of a large value, in JavaScript and in SQLite. */
 const COMMAND_COPIES = 10;
@@ -204,10 +201,7 @@ export class SqliteWriter<Rules extends StateRules> {
     return this.#pragma("freelist_count") * this.#pragma("page_size");
   }
 
-  /**
-   * Whether any write that bypassed the replication log is uncommitted. Such writes do not advance
-   * the applied log position.
-   */
+  /** Whether an offline write is uncommitted. Those do not advance the applied position. */
   get hasOfflineWrites(): boolean {
     return !this.#isDrivenByLog && this.#uncommitted > 0;
   }
@@ -369,10 +363,6 @@ export class SqliteWriter<Rules extends StateRules> {
     return outcome;
   }
 
-  /**
-   * Overwrites the given records to repair them, and recomputes the checksums that replicas
-   * compare.
-   */
   async repair(records: readonly ContentRecord[], proof?: readonly number[]): Promise<Position> {
     this.commit();
     this.#inTransaction(() => {
@@ -402,10 +392,7 @@ export class SqliteWriter<Rules extends StateRules> {
     this.#engine.discardHistory();
   }
 
-  /**
-   * Repairs the corruption in `found` from local data, and returns descriptions of the repaired
-   * items.
-   */
+  /** Repairs from local data, and returns descriptions of the repaired items. */
   async mend(found: ContentCheck): Promise<readonly string[]> {
     this.commit();
     const repaired = selfRepairStore(this.#connection, found);
@@ -489,10 +476,7 @@ export class SqliteWriter<Rules extends StateRules> {
     }
   }
 
-  /**
-   * Schedules one step of background work, such as an index backfill, between batches. Backs off
-   * while disk space is low.
-   */
+  /** Schedules one step of background work. Backs off while disk space is low. */
   #scheduleWork(): void {
     const { timers } = this.#options;
     if (timers === undefined || this.#closed || !this.#store.work?.isPending) return;
@@ -651,10 +635,7 @@ async function syncWal(path: string): Promise<void> {
   }
 }
 
-/**
- * Syncs files that a previous process may have left unsynced, before their content is reported as
- * durable.
- */
+/** A previous process may have left unsynced what is about to be reported as durable. */
 function syncFilesNow(path: string): void {
   // Do not open the database file: closing any descriptor of it drops SQLite's POSIX locks.
   syncFileNow(`${path}-wal`);

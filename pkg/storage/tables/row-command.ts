@@ -12,10 +12,7 @@ import {
   parseNotification,
 } from "./row-store.js";
 
-/**
- * One write or precondition in a row command, the log command that changes table rows.
- * Preconditions are evaluated against the state before the command.
- */
+/** A write, or a precondition on the state before the command. */
 export type RowStep =
   /**
    * Writes a row, subject to an optional precondition. Null `data` deletes the row. If `data` is
@@ -27,10 +24,7 @@ export type RowStep =
       readonly data?: string | null;
       readonly if?: Precondition;
     }
-  /**
-   * Range precondition: exactly `count` keys of the keyspace (a named set of rows, such as one SQL
-   * table) begin with `prefix`, and none of those rows has a version above `version`.
-   */
+  /** Precondition: exactly `count` keys begin with `prefix`, none newer than `version`. */
   | {
       readonly space: string;
       readonly prefix: string;

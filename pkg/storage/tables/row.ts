@@ -15,10 +15,7 @@ export interface RowRecord {
   readonly hash: number;
 }
 
-/**
- * A stored row's version and hash, which suffice to check write preconditions and to update the
- * store's checksum.
- */
+/** Suffices to check preconditions and to update the digest. */
 export type RowHead = Pick<RowRecord, "version" | "hash">;
 
 const KEYSPACE_NAME = /^[a-z][a-z0-9_]{0,62}$/;

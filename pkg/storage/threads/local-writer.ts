@@ -35,10 +35,7 @@ import type { ReaderCalls } from "./reader-worker.js";
 import { threadModel } from "./thread-models.js";
 import type { StoreSettings } from "./worker-messages.js";
 
-/**
- * The writer of a store: its state machine, plus a control interface for the thread that opened the
- * storage.
- */
+/** A store's state machine, and the calls of the thread that opened the storage. */
 export interface StorageWriter {
   readonly machine: StateMachine;
   /**
@@ -233,10 +230,7 @@ export class LocalWriter implements StorageWriter {
     return this.applied;
   }
 
-  /**
-   * Replaces the database with a snapshot file. All other connections must close first, or the -wal
-   * file cannot be checkpointed and removed.
-   */
+  /** All other connections must close first, or the -wal file cannot be removed. */
   async #install(file: string): Promise<void> {
     const { owner, settings } = this.#deps;
     await owner.call("suspend", []);

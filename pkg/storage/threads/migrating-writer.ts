@@ -16,15 +16,9 @@ import type { OperationResult } from "../graph/graph.js";
 import { hasBulkEntry } from "../sqlite/bulk-writes.js";
 import type { BackgroundReader, StorageWriter } from "./local-writer.js";
 
-/**
- * Initial delay before the store's writer, having moved to a dedicated worker thread for a long
- * operation, migrates back to the thread that it shares with other work.
- */
+/** Initial delay before the writer migrates back to the shared thread. */
 const RETURN_DELAY_MS = 10_000;
-/**
- * Upper limit of the delay before the writer migrates back to the shared thread. The delay doubles
- * with each migration.
- */
+/** The delay doubles with each migration, up to this limit. */
 const RETURN_DELAY_MS_MAX = 640_000;
 
 type Results = readonly ApplyResult[];
@@ -91,10 +85,7 @@ export class MigratingWriter implements StorageWriter {
     return this.#local?.open();
   }
 
-  /**
-   * Marks the thread as shared with other work. From then on, large batches are applied
-   * incrementally or in a worker thread.
-   */
+  /** From now on, large batches are applied incrementally or in a worker thread. */
   share(): void {
     this.#isShared = true;
   }

@@ -26,10 +26,7 @@ const { settings, ports } = workerData as ReaderWorkerData;
 let connection: Connection | undefined;
 const view = new ContentView(threadModel(settings), settings.path, (run) => systemTimers.soon(run));
 
-/**
- * A separate read snapshot for scrubs (background corruption checks), so that they do not replace
- * the snapshot that is being compared with another replica.
- */
+/** Scrubs must not replace the snapshot that is being compared with another replica. */
 const scrubView = new ContentView(
   threadModel(settings),
   settings.path,

@@ -9,11 +9,7 @@ import type { SqliteModel } from "../sqlite/model.js";
 import type { GraphCommandRules } from "../sqlite/single-storage.js";
 import type { StoreSettings } from "./worker-messages.js";
 
-/**
- * Returns the storage implementation for the store's data model: plain graph or multi-region graph.
- * A worker thread receives only the model's name, because functions cannot be passed between
- * threads.
- */
+/** A worker receives only the model's name, because functions cannot cross threads. */
 export function threadModel({ identity }: StoreSettings): SqliteModel<GraphCommandRules> {
   if (identity.model === graphModel.name) return graphModel;
   const model = regionModel(REGIONAL);

@@ -74,15 +74,9 @@ export function checkStorageThreads(): void {
 
 export interface WorkerStorageOptions {
   readonly settings: StoreSettings;
-  /**
-   * A custom entry script for the writer thread, so that other work can share that thread. The
-   * script must call `serveSharedWriter`. By default the writer has a dedicated thread.
-   */
+  /** See `SqliteStorageOptions.writerProgram`. */
   readonly writerProgram?: URL | undefined;
-  /**
-   * The lock on the database file. Held by this thread, because a terminated worker could not
-   * release it. Released by `close`.
-   */
+  /** Held by this thread, because a terminated worker could not release it. */
   readonly lock: FileLock;
   readonly logger: Logger;
   readonly timers: Timers | undefined;
@@ -117,11 +111,7 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
   #reader: SqliteReader | undefined;
   #committed: Position = NO_POSITION;
   readonly #releaseCallbacks = new Set<() => Awaitable<void>>();
-  /**
-   * True after a write that bypassed the replication log; forces a commit before the next read.
-   * Reads normally detect uncommitted writes by the applied log index, which such writes do not
-   * advance.
-   */
+  /** Forces a commit before the next read, because offline writes do not advance the index. */
   #dirty = false;
   /** A requested commit that has not started yet. Concurrent reads share it. */
   #nextCommit: Promise<Position> | undefined;
@@ -361,10 +351,7 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
     return this.#nextCommit;
   }
 
-  /**
-   * Returns the proxy for the writer thread's state machine. Throws if the storage is closed or has
-   * failed.
-   */
+  /** Throws if the storage is closed or has failed. */
   protected live(): StateMachine {
     if (this.#closing !== undefined) throw new ReplicationError("CLOSED", "the storage is closed");
     if (this.#failure !== undefined) throw this.#failure;
@@ -436,10 +423,7 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
     return worker;
   }
 
-  /**
-   * Fails the whole storage when any of its threads dies, and reports the failure to the code that
-   * opened it (FC-191).
-   */
+  /** FC-191: the whole storage fails when any of its threads dies. */
   #onDeath(reason: string): void {
     if (this.#failure !== undefined || this.#closing !== undefined) return;
     const error = new StateMachineError("STORAGE_FAILED", reason);

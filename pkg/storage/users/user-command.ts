@@ -26,7 +26,6 @@ export type UserOperation =
 export const USER_OPERATIONS_MAX = 10_000;
 const TEXT_CHARS_MAX = 1_024;
 
-/** Encodes operations as one atomic command for the log. */
 export function encodeUserCommand(operations: readonly UserOperation[]): {
   readonly type: number;
   readonly data: Uint8Array;

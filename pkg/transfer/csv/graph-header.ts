@@ -11,7 +11,6 @@ export interface HeaderColumn {
   /** The property's name; empty if the column sets none. */
   readonly name: string;
   readonly role?: Role | undefined;
-  /** The id group. */
   readonly group?: string | undefined;
   /** Undefined if the header declares none. */
   readonly type?: TextType | undefined;

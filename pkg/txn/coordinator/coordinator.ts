@@ -16,7 +16,6 @@ import {
 import { CommitHistory } from "./commit-history.js";
 import type { WritesSince } from "./write-history.js";
 
-/** The coordinator's view of the log. */
 export interface CoordinatorLog {
   lastIndex(): number;
   appliedIndex(): number;

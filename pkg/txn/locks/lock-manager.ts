@@ -73,7 +73,6 @@ export class LockManager {
     return this.#entries.size === 0;
   }
 
-  /** The locks that an owner holds. */
   heldBy(owner: string): readonly Lock[] {
     return this.#owners.get(owner)?.holds ?? [];
   }
@@ -120,7 +119,6 @@ export class LockManager {
     return this.#settle();
   }
 
-  /** Releases one lock. */
   unlock(id: string, { key, mode }: Lock): readonly LockEvent[] {
     const owner = this.#owners.get(id);
     if (owner === undefined) return [];

@@ -18,7 +18,6 @@ export type LockMode = (typeof LOCK_MODES)[number];
 /** Lock keys, grouped by mode. */
 export type LockSet = { readonly [Mode in LockMode]?: readonly string[] };
 
-/** One key in one mode. */
 export interface Lock {
   readonly key: string;
   readonly mode: LockMode;

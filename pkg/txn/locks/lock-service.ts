@@ -17,7 +17,6 @@ export interface LockService {
   commit<R extends Position>(claim: CommitClaim, propose: Propose<R>): Promise<R>;
 }
 
-/** The leader's coordinator. */
 export function leaderLockService(replicator: Pick<ReplicatorClient, "order">): LockService {
   return {
     isClusterWide: true,

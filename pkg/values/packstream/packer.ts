@@ -265,10 +265,7 @@ export class Packer {
     this.#at += bytes.length;
   }
 
-  /**
-   * Writes the header of a string, list or map. A size below 16 goes in the low bits of the
-   * PackStream marker byte; a larger size follows that byte.
-   */
+  /** A size below 16 goes in the low bits of the marker byte; a larger size follows it. */
   #header(small: number, marker: number, size: number): void {
     if (size < 16) this.#byte(small | size);
     else this.#sized(marker, size);

@@ -6,10 +6,7 @@ import { type DurationValue, durationOf } from "./duration.js";
 import type { DateTimeValue, Instant } from "./instants.js";
 import { atZone, inZone, utcOf, zoneText } from "./zoned.js";
 
-/**
- * The variant of `durationBetween`: `between` returns months, days and seconds, and each of the
- * others returns only the unit that it names.
- */
+/** `between` gives months, days and seconds; each of the others only the unit that it names. */
 export type BetweenUnit = "between" | "inMonths" | "inDays" | "inSeconds";
 
 /**

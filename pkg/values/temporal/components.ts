@@ -37,10 +37,7 @@ const ZONED: Readonly<Record<string, (value: TimeValue | DateTimeValue) => Value
   offsetSeconds: ({ offsetSeconds }) => offsetSeconds,
 };
 
-/**
- * The `epochSeconds` and `epochMillis` components of a datetime. Both round toward negative
- * infinity, even before 1970.
- */
+/** Both round toward negative infinity, even before 1970. */
 const EPOCH: Readonly<Record<string, (value: DateTimeValue) => Value>> = {
   epochSeconds: (value) => integer(epochMillis(value, 0) / 1000n),
   epochMillis: (value) => integer(epochMillis(value, Math.floor(value.nanoOfSecond / 1_000_000))),

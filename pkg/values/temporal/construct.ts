@@ -37,10 +37,7 @@ import {
 import { offsetText } from "./zone.js";
 import { atZone, inZone, normalised, utcOf, zoneText } from "./zoned.js";
 
-/**
- * The date, time of day and zone of a temporal value, each undefined if the type lacks it. The zone
- * is an offset or a name.
- */
+/** Each is undefined if the type lacks it. The zone is an offset or a name. */
 export interface TemporalComponents {
   readonly days: number | undefined;
   readonly nanos: number | undefined;

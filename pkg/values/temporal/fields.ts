@@ -35,10 +35,7 @@ export const CLOCK_FIELDS = [
   "nanosecond",
 ] as const;
 
-/**
- * Returns the named integer field of a temporal constructor's map, or undefined if it is absent.
- * @throws ValueError unless the field is an integer from `min` to `max`
- */
+/** @throws ValueError unless the field is an integer from `min` to `max` */
 export function integerField(
   fields: ValueMap,
   name: string,

@@ -137,10 +137,7 @@ export function parseDateTime(text: string, defaultZone = "Z"): DateTimeValue {
   return value;
 }
 
-/**
- * Parses a stored datetime. Its offset is used as it is, regardless of this machine's time zone
- * database.
- */
+/** Uses the stored offset, regardless of this machine's time zone database. */
 export function parseStoredDateTime(text: string): DateTimeValue {
   const { days, nanos, offsetSeconds, zone } = readDateTime(text);
   if (offsetSeconds === undefined) throw parseError("stored datetime", text, "2015-07-21T21:40Z");

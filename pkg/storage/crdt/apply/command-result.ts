@@ -7,19 +7,13 @@ import type { Region } from "../codec/region-record.js";
 import type { Change } from "../merge/change.js";
 import type { Session } from "./materialize.js";
 
-/**
- * An applied change (the replicated effect of one command) with its JSON encoding, which is sent to
- * other regions.
- */
+/** An applied change with the JSON that is sent to other regions. */
 export interface EncodedChange {
   readonly change: Change;
   readonly text: string;
 }
 
-/**
- * The uncommitted result of one command in a region that has been bootstrapped for multi-region
- * replication.
- */
+/** The uncommitted result of one command in a bootstrapped region. */
 export interface CommandResult extends Session {
   readonly changes: readonly EncodedChange[];
   /**
@@ -28,15 +22,9 @@ export interface CommandResult extends Session {
    */
   readonly published?: readonly EncodedChange[] | undefined;
   readonly value: JsonValue;
-  /**
-   * The region's new metadata. Set if the command changed the region's settings, or changed which
-   * region is designated to serve clients.
-   */
+  /** The new metadata, if the command changed the settings or the promoted region. */
   readonly region?: Region | undefined;
-  /**
-   * Keys of the nodes, edges and indexes whose CRDT state did not change but whose stored records
-   * must be recomputed from it.
-   */
+  /** Entities whose CRDT state did not change, but whose records must be recomputed from it. */
   readonly keys?: readonly string[] | undefined;
   /** The node, edge and index records that the command writes. Set only for a client command. */
   readonly writeSet?: WriteSet | undefined;
@@ -44,10 +32,7 @@ export interface CommandResult extends Session {
   readonly dropsChanges?: boolean | undefined;
 }
 
-/**
- * Bytes reserved for the header line of a `receive` command, the log entry in which another region
- * applies changes from this one.
- */
+/** Reserved for the header line of a `receive` command. */
 const HEADER_BYTES = 64 * 1024;
 
 /**

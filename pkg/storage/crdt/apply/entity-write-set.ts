@@ -15,29 +15,20 @@ import { type BaseWrite, baseEntity } from "./base-write.js";
 interface StagedEntity {
   readonly key: string;
   readonly before: TextRecord | undefined;
-  /**
-   * The CRDT state of the entity (node, edge or index) before the command ran; undefined if there
-   * was none.
-   */
+  /** The CRDT state before the command ran. */
   readonly was: Entity | undefined;
   entity: Entity | undefined;
   changed: boolean;
   marks: number;
 }
 
-/**
- * The range of keys that one tombstone GC command scans. Limiting the range bounds the command's
- * duration.
- */
+/** The keys that one tombstone GC command scans. The range bounds its duration. */
 export interface GcRange {
   readonly after: string;
   readonly limit: number;
 }
 
-/**
- * One command's uncommitted changes to the CRDT state of entities, layered over the store.
- * Discarding the write set leaves the store unchanged.
- */
+/** One command's uncommitted changes to the CRDT state, layered over the store. */
 export class EntityWriteSet implements EntityStore {
   readonly #store: RegionStore;
   readonly #base: BaseWrite | undefined;
@@ -95,9 +86,8 @@ export class EntityWriteSet implements EntityStore {
   }
 
   /**
-   * Sets the entity's status flags, which are stored in its CRDT metadata row. If the entity has no
-   * such row yet, one is created only for two flags: a constraint violation, and an edge that is
-   * hidden because an endpoint is deleted.
+   * Sets the entity's `Mark` flags. If it has no CRDT metadata row yet, one is created only for a
+   * constraint violation or a hidden edge.
    */
   mark(key: string, marks: number): void {
     const staged = this.#load(key);
@@ -105,10 +95,7 @@ export class EntityWriteSet implements EntityStore {
     if (staged.before === undefined && (marks & NEEDS_ROW) !== 0) staged.changed = true;
   }
 
-  /**
-   * Returns the keys of the entities that this command flagged as having conflicting versions, or
-   * as edges hidden by a deleted endpoint.
-   */
+  /** The entities that this command flagged as conflicting, or as hidden edges. */
   conflictedKeys(): readonly string[] {
     return this.#keysWhere(
       ({ marks }) => marks !== UNKNOWN && (marks & (Mark.conflicted | Mark.hidden)) !== 0,

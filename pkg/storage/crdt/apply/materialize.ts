@@ -19,19 +19,15 @@ export interface Session {
 }
 
 interface MaterializeOptions {
-  /**
-   * The graph records that the command wrote, if it came from a client of this region; otherwise
-   * undefined.
-   */
+  /** The graph records that the command wrote, if it came from a client of this region. */
   readonly own: WriteSet | undefined;
   /** The record version (log index) given to the graph records that change. */
   readonly version: number;
 }
 
 /**
- * Derives the stored graph records from the merged CRDT state of the entities (nodes, edges and
- * indexes) with these keys. Also covers the edges that become visible or hidden because an endpoint
- * was created or deleted.
+ * Derives the graph records of these entities from their merged CRDT state. Also covers the edges
+ * that become visible or hidden because an endpoint was created or deleted.
  */
 export function materialize(
   { state, entities, view }: Session,
@@ -88,10 +84,7 @@ export function materialize(
   return writeSet;
 }
 
-/**
- * Returns the status flags that depend only on the entity itself: whether it contains a tombstone,
- * and whether it has conflicting versions.
- */
+/** The `Mark` flags that depend only on the entity itself. */
 export function marksOf(entity: Entity | undefined, conflictResolver: ConflictResolver): number {
   return summarize(entity, conflictResolver).marks;
 }

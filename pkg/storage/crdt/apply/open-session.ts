@@ -12,10 +12,7 @@ import type { Session } from "./materialize.js";
 
 export interface RegionalOptions {
   readonly rules: RegionRules;
-  /**
-   * The application's conflict resolution function, required if the conflict strategy is
-   * `resolver`. It must be the same function on every node of every region.
-   */
+  /** Required if the conflict strategy is `resolver`. */
   readonly resolver: Resolver | undefined;
 }
 

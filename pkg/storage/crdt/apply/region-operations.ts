@@ -31,10 +31,7 @@ export interface OperationContext {
   readonly counts: Counts;
   readonly rules: RegionRules;
   open(region: Region, slice?: GcRange): Session;
-  /**
-   * Creates and returns one change (a write that is sent to other regions) for each index and
-   * constraint that is not replicated yet.
-   */
+  /** Creates one change for each index and constraint that is not replicated yet. */
   publishSchema(session: Session): readonly EncodedChange[];
 }
 
@@ -43,8 +40,7 @@ interface BootstrappedContext extends OperationContext {
 }
 
 /**
- * Executes a multi-region command in memory, such as a settings update, a merge of remote changes
- * or a conflict resolution. The caller commits the result.
+ * Executes the operation in memory. The caller commits the result.
  * @throws ReplicationError if the command is refused
  */
 export function runRegionOperation(
@@ -111,10 +107,7 @@ function bootstrap(settings: RegionSettings, context: OperationContext): Command
   };
 }
 
-/**
- * Replaces the region's settings. A new conflict resolution strategy can pick different winning
- * versions, so the stored records of all nodes, edges and indexes in conflict are then recomputed.
- */
+/** A new strategy can pick other winners, so the records in conflict are recomputed. */
 function applySettings(
   settings: RegionSettings,
   known: ReadonlyMap<RegionId, VersionVector>,
@@ -236,11 +229,7 @@ function giveUp(region: RegionId, context: BootstrappedContext): CommandResult {
   return { ...session, changes: [], value: { op: "give_up", region } };
 }
 
-/**
- * Records the region that the operator has promoted, which clients should use. Each promotion
- * carries an epoch number. The highest epoch wins and the greater region name breaks ties, so all
- * regions converge.
- */
+/** The highest epoch wins and the greater region name breaks ties, so all regions converge. */
 function promote({ region, epoch }: Step<"promote">, context: BootstrappedContext): CommandResult {
   const { settings, promotion: before, meta } = context.region;
   if (region !== settings.self && !meta.known.has(region)) {

@@ -66,8 +66,7 @@ const OMITTED = '[{"kind":"omitted"}]';
 
 /**
  * Applies log entries to the graph of a region: every write also records CRDT metadata, and changes
- * from other regions are merged in. Until the region is bootstrapped for multi-region replication,
- * commands are passed on to `GraphRules`, the single-region implementation.
+ * from other regions are merged in. Until the bootstrap, `GraphRules` applies them.
  */
 export class RegionalRules implements StateRules {
   readonly #store: RegionStore;
@@ -79,10 +78,7 @@ export class RegionalRules implements StateRules {
   readonly #notifications = new ConflictNotificationBuffer();
   #region: Region | undefined;
   #note: TextRecord | undefined;
-  /**
-   * Log index of an update to the region's metadata that has not been encoded and hashed yet;
-   * undefined if none is pending.
-   */
+  /** Log index of an update to the region's metadata that is not encoded and hashed yet. */
   #noteDue: number | undefined;
   #closed = new Map<string, TextRecord>();
   #droppedTo: Region["floor"] = new Map();
@@ -129,10 +125,7 @@ export class RegionalRules implements StateRules {
     return { ...this.#notifications.since(after), strategy: this.#region?.settings.strategy };
   }
 
-  /**
-   * Returns the changes made in region `origin` that are applied here but not yet written to
-   * SQLite.
-   */
+  /** The changes of `origin` that are applied here but not yet written to SQLite. */
   pendingChanges(origin: RegionId): Omit<ChangeRun, "origin"> | undefined {
     return this.#pending.of(origin);
   }
@@ -172,10 +165,7 @@ export class RegionalRules implements StateRules {
     this.#closed = notes;
   }
 
-  /**
-   * Writes the buffered changes and the region's metadata row to the store. Runs before every
-   * commit, after `settle` has encoded the metadata.
-   */
+  /** Runs before every commit, after `settle` has encoded the metadata. */
   flush(): void {
     this.#writeChanges();
     if (this.#note !== undefined) this.#store.changeNote(undefined, this.#note);
@@ -403,10 +393,7 @@ export class RegionalRules implements StateRules {
     if (!isChanged) this.settle(digest);
   }
 
-  /**
-   * Encodes the region's metadata if an update is pending, and adds its hash to the state digest
-   * that replicas compare.
-   */
+  /** Encodes a pending update of the region's metadata, and adds its hash to the digest. */
   settle(digest: DigestSums): void {
     const version = this.#noteDue;
     this.#noteDue = undefined;
@@ -450,9 +437,6 @@ function noteOf(entry: ClosedEntry): string {
 interface RegionUpdate {
   readonly digest: DigestSums;
   readonly version: number;
-  /**
-   * True if the command applied a local or remote write, so the region's metadata is certain to
-   * differ.
-   */
+  /** The command applied a write, so the region's metadata is certain to differ. */
   readonly isChanged: boolean;
 }

@@ -30,10 +30,7 @@ export function schemaKeyOf(index: IndexRecord): string {
   return keyOfShape(shapeOf(index));
 }
 
-/**
- * Whether `shape`, received from another region, is a valid definition of the index or constraint
- * that `key` names.
- */
+/** Validates a definition from another region against its key. */
 export function isShapeOf(key: string, shape: Fields, level: number): boolean {
   const { label, property } = shape;
   const isValid =
@@ -54,10 +51,7 @@ function isValidDefinition(shape: Fields, level: number): boolean {
   );
 }
 
-/**
- * Returns the CRDT writes for a command's index and constraint changes. A drop and a create of the
- * same name become one write.
- */
+/** A drop and a create of the same name become one write. */
 export function schemaWrites(writeSet: WriteSet): readonly EntityWrite[] {
   const writes = new Map<string, EntityWrite>();
   for (const { before, after } of writeSet.indexes.values()) {

@@ -91,7 +91,7 @@ function runWithResultData(run: CounterRun) {
 
 /**
  * Decodes and validates a change from another region.
- * @param level - the format level (the version of the rules for applying log entries) in effect
+ * @param level - the format level in effect
  * @throws ReplicationError `INVALID` naming the bad field
  */
 export function parseChange(data: unknown, level: number = LEVEL_NEWEST): Change {

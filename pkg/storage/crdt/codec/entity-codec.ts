@@ -17,10 +17,9 @@ type RunData = readonly [
   createdAt?: number,
 ];
 /**
- * The stored form of one version of a field. A field is a multi-value register, which keeps all
- * concurrent versions. The tuple holds the write that created the version, the value, and any
- * counter increments that the value already includes. A tombstone omits the value; if it must list
- * the increments that it cancels, it stores null as the value and is marked by a trailing 0.
+ * One version of a field: the write that created it, the value, and any counter increments that the
+ * value already includes. A tombstone omits the value; if it must list the increments that it
+ * cancels, it stores null as the value and is marked by a trailing 0.
  */
 type VersionData =
   | readonly [write: number]
@@ -72,17 +71,10 @@ export function writesOf(text: string): readonly WriteData[] {
   return (JSON.parse(text) as EntityData)[0];
 }
 
-/**
- * Encodes one entity and collects its list of distinct writes. Concatenates the JSON directly for
- * speed, because it runs on every write.
- */
+/** Concatenates the JSON directly for speed, because it runs on every write. */
 class EntityEncoder {
   readonly #writes: (Version | CounterRun)[] = [];
 
-  /**
-   * Returns the complete encoded entity: the list of writes, followed by the encoded fields in
-   * `body`.
-   */
   close(body: string): string {
     let writes = "";
     for (const { origin, seq, ms, counter } of this.#writes) {

@@ -41,10 +41,7 @@ interface RegionData {
   readonly history?: RegionHistory | undefined;
 }
 
-/**
- * Encodes the region's metadata, except for the resolved conflicts, which are stored in one row
- * each.
- */
+/** Omits the resolved conflicts, which are stored in one row each. */
 export function encodeRegion({ settings, base, meta, floor, promotion, history }: Region): string {
   const known = [...meta.known].sort(([a], [b]) => (a < b ? -1 : 1));
   return JSON.stringify({

@@ -3,10 +3,7 @@ import { type Fields, invalid } from "../../../replication/command-envelope.js";
 import { REGION_LIMITS } from "../limits.js";
 
 export const STRATEGIES = ["last_write_wins", "first_write_wins", "manual", "resolver"] as const;
-/**
- * The name of a conflict resolution strategy. `resolver` uses a custom function, which must be
- * supplied on every node of every region.
- */
+/** `resolver` needs a custom `Resolver`. */
 export type StrategyName = (typeof STRATEGIES)[number];
 
 /** Settings that affect how commands are applied, and are therefore stored in the log. */

@@ -52,10 +52,7 @@ export class ConflictResolver {
     this.#rules = rules;
   }
 
-  /**
-   * Returns the concurrent versions of one field (a multi-value register), ranked by the conflict
-   * strategy with the winner first.
-   */
+  /** The concurrent versions of one field, with the winner first. */
   ranked(register: Register): readonly Version[] {
     const sign = this.strategy === "first_write_wins" ? 1 : -1;
     return [...register.versions].sort((a, b) => sign * this.#rules.compare(a, b));

@@ -16,9 +16,6 @@ import {
 import type { Dot } from "../merge/version-vector.js";
 import type { ConflictResolver } from "./conflict-resolver.js";
 
-/**
- * One of the conflicting values, with the region, sequence number and HLC timestamp of its write.
- */
 export interface ConflictVersion {
   readonly origin: RegionId;
   readonly seq: number;
@@ -41,10 +38,7 @@ export interface Conflict {
    * is the same in all regions.
    */
   readonly id: string;
-  /**
-   * The entity in conflict: `n:ID` for a node, `e:ID` for an edge, `d:NAME` for a named index or
-   * constraint, or the prefix `i:` for an unnamed index.
-   */
+  /** The key of the `Entity` in conflict. */
   readonly key: string;
   /**
    * The subject of the conflict: `property:NAME`, `shape` (an edge's endpoints and type, or a
@@ -61,9 +55,6 @@ export interface Conflict {
     | "not_null_violation"
     | "type_violation";
   readonly winner: ConflictVersion;
-  /**
-   * The versions that lost, ranked by the conflict resolution strategy, such as last write wins.
-   */
   readonly losers: readonly ConflictVersion[];
 }
 

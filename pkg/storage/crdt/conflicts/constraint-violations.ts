@@ -87,8 +87,7 @@ function opponentOf(
   session: Session,
 ): ConflictVersion | undefined {
   const { view, entities, state } = session;
-  // A constraint produces conflicts only once it has been replicated, which requires format level
-  // (the version of the rules for applying log entries) 3 or later.
+  // A constraint produces conflicts only once it is replicated, from format level 3 on.
   const replicated = entities.get(schemaKeyOf(constraint));
   const created = replicated && state.conflictResolver.winner(replicated.shape);
   if (created === undefined) return undefined;

@@ -15,10 +15,7 @@ export type ConflictNotice = Pick<Conflict, "id" | "key" | "field" | "kind">;
  */
 export interface ConflictNotifications {
   readonly total: number;
-  /**
-   * The region's conflict resolution strategy, such as last-write-wins; undefined until the region
-   * is bootstrapped.
-   */
+  /** Undefined until the region is bootstrapped. */
   readonly strategy: StrategyName | undefined;
   /** The buffered notifications that follow the last one the caller has seen, oldest first. */
   readonly notices: readonly ConflictNotice[];

@@ -3,26 +3,17 @@ import { Mark } from "../store/region-store.js";
 import type { Conflict } from "./conflict.js";
 import { violationsOf } from "./constraint-violations.js";
 
-/**
- * The flags that indicate an unresolved conflict. Every entity (such as a node or edge) with such a
- * conflict has at least one of them.
- */
+/** Every entity with an unresolved conflict has at least one of these flags. */
 export const CONFLICT_MARKS = Mark.conflicted | Mark.hidden | Mark.violating;
 
-/**
- * Returns the entity's unresolved conflicts: first those between concurrent writes, then constraint
- * violations.
- */
+/** Conflicts between concurrent writes come first, then constraint violations. */
 export function openConflictsOf(key: string, session: Session): readonly Conflict[] {
   const entity = session.entities.get(key);
   if (entity === undefined) return [];
   return [...session.state.conflictsOf(entity), ...violationsOf(key, session)];
 }
 
-/**
- * Finds an unresolved conflict by id. An id is an entity key, a slash and a suffix. Keys may
- * contain slashes too, so every slash is tried as the separator.
- */
+/** An id is an entity key, a slash and a suffix. Keys may contain slashes, so each is tried. */
 export function findConflict(id: string, session: Session): Conflict | undefined {
   for (let at = id.indexOf("/", 3); at > 0; at = id.indexOf("/", at + 1)) {
     const found = openConflictsOf(id.slice(0, at), session).find((conflict) => conflict.id === id);

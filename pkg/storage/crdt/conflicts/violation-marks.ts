@@ -17,10 +17,7 @@ const PAGE = 1_000;
 
 export interface ViolationMarksDeps {
   readonly store: RegionStore;
-  /**
-   * Runs `body` on the committed state, then stores the conflict flags that `body` set on graph
-   * nodes and edges.
-   */
+  /** Runs `body` on the committed state, then stores the flags that it set. */
   withSession(body: (session: Session) => void): void;
   /** Reports a constraint violation that the applied command introduced. */
   report(notice: ConflictNotice): void;

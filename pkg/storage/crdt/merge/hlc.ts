@@ -1,9 +1,6 @@
 import { invariant, parseRegionId, type RegionId } from "../../../base/index.js";
 
-/**
- * The hybrid logical clock (HLC) timestamp of a write. It is unique: a region's clock never repeats
- * a reading, and the timestamp includes the region.
- */
+/** Unique: a region's clock never repeats a reading, and the timestamp includes the region. */
 export interface HlcTimestamp {
   readonly ms: number;
   readonly counter: number;

@@ -230,10 +230,7 @@ export class RegionState {
     return this.#lost.has(region);
   }
 
-  /**
-   * Returns the version vector of the changes that every region has, ignoring regions excluded by
-   * `giveUp`.
-   */
+  /** The changes that every region has, ignoring regions excluded by `giveUp`. */
   stable(): VersionVector {
     return stableVector(this.#have, this.#known, this.#lost);
   }
@@ -347,10 +344,7 @@ export class RegionState {
     return node !== undefined && this.conflictResolver.isAlive(node);
   }
 
-  /**
-   * Whether any edge, even a deleted one, has this node as an endpoint. If so, the node's tombstone
-   * must be retained.
-   */
+  /** A node's tombstone must be retained while any edge, even a deleted one, ends at it. */
   #isReferenced(entity: Entity): boolean {
     if (!isNodeKey(entity.key)) return false;
     for (const _edge of this.#store.edgesAt(entity.key.slice(2))) return true;

@@ -5,10 +5,7 @@ import type { ClockReading } from "./hlc.js";
 import type { RegionRules } from "./rules.js";
 import type { Dot, VersionVector } from "./version-vector.js";
 
-/**
- * The value that one write assigned to a register (a CRDT that holds one field of a node or edge).
- * An undefined `value` is a tombstone.
- */
+/** The value that one write assigned to a register. An undefined `value` is a tombstone. */
 export interface Version extends Dot, ClockReading {
   readonly value: JsonValue | undefined;
   /**

@@ -16,17 +16,11 @@ export interface RegionRules {
   knew(seen: VersionVector, writer: Dot, other: Dot): boolean;
   /** Whether a received change was originally made in this region (rule MR-9). */
   isEcho(origin: RegionId, self: RegionId): boolean;
-  /**
-   * Classifies a change with sequence number `seq` as next in sequence, a duplicate (`known`) or
-   * out of order (`gap`), given that its region's changes are applied up to `have` (rule MR-10).
-   */
+  /** MR-10: classifies the change `seq` of a region whose changes are applied up to `have`. */
   order(have: number, seq: number): "next" | "known" | "gap";
   /** Whether all causal dependencies of a change have been applied (rule MR-11). */
   isReady(have: VersionVector, seen: VersionVector): boolean;
-  /**
-   * Whether a write is causally stable (no concurrent write can still arrive), so that its
-   * tombstones may be collected (rule MR-14).
-   */
+  /** MR-14: whether a write is causally stable, so that its tombstones may be collected. */
   mayForget(stable: VersionVector, dot: Dot): boolean;
 }
 

@@ -3,7 +3,6 @@ import { isConflicted, isContained, type Register } from "./register.js";
 import type { RegionRules } from "./rules.js";
 import { meet, type VersionVector } from "./version-vector.js";
 
-/** The criteria for tombstone GC. */
 export interface GcCriteria {
   /**
    * The version vector of the causally stable changes: every region has applied them, so no write
@@ -72,8 +71,7 @@ function retain(
 }
 
 /**
- * Whether every concurrent version of a field (a multi-value register) is a tombstone that is
- * causally stable and old enough to collect.
+ * Whether every version of a field is a tombstone that is causally stable and old enough.
  * @param tombstone - the value that denotes a deletion in this field
  */
 function isCollectable(

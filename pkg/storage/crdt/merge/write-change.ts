@@ -82,9 +82,7 @@ export interface WriteContext {
   getEntity(key: string): Entity | undefined;
 }
 
-/**
- * Builds the change record that replicates one command's writes to other regions. Stores nothing.
- */
+/** Builds the change of one command. Stores nothing. */
 export function makeChange(writes: readonly EntityWrite[], context: WriteContext): Change {
   const closed: ClosedConflict[] = [];
   const { how, resolves } = context;

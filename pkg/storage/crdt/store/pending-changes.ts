@@ -2,10 +2,7 @@ import type { RegionId } from "../../../base/index.js";
 import type { Change } from "../merge/change.js";
 import type { ChangeRun } from "./region-store.js";
 
-/**
- * Buffers applied changes (the writes that regions replicate to each other), so that many can be
- * stored with one SQLite insert.
- */
+/** Buffers applied changes, so that many can be stored with one SQLite insert. */
 export class PendingChanges {
   readonly #runs = new Map<RegionId, { readonly firstSeq: number; readonly texts: string[] }>();
   #chars = 0;
@@ -14,10 +11,6 @@ export class PendingChanges {
     return this.#chars;
   }
 
-  /**
-   * Returns the buffered changes that were written in the given region; undefined if there are
-   * none.
-   */
   of(origin: RegionId): Omit<ChangeRun, "origin"> | undefined {
     return this.#runs.get(origin);
   }
@@ -30,10 +23,7 @@ export class PendingChanges {
     this.#chars += text.length;
   }
 
-  /**
-   * Empties the buffer and returns its changes grouped into table rows. Rows are kept small,
-   * because reading one change loads its whole row.
-   */
+  /** Empties the buffer into small rows, because reading one change loads its whole row. */
   take(): readonly ChangeRun[] {
     const taken: ChangeRun[] = [];
     for (const [origin, { firstSeq, texts }] of this.#runs) {

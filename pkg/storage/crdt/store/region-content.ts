@@ -27,10 +27,7 @@ import {
 } from "./region-store.js";
 import { ENTITY_COLUMNS, NOTE_COLUMNS, type SqliteRegionStore } from "./sqlite-regions.js";
 
-/**
- * A record covered by the state digest: a graph record, an entity's CRDT metadata or a row of
- * region metadata.
- */
+/** A record that the digest covers. */
 export type RegionRecord =
   | { readonly kind: "graph"; readonly graph: GraphThing }
   | { readonly kind: "entity" | "note"; readonly row: TextRecord };

@@ -59,10 +59,7 @@ export class WriterRegionLog implements RegionLog {
     return { firstSeq: after + 1, texts: page.texts };
   }
 
-  /**
-   * Yields batches of one region's changes: first those stored in SQLite, then those still buffered
-   * in memory.
-   */
+  /** Yields a region's stored changes, then the buffered ones. */
   *#runs(origin: RegionId, after: number): Iterable<Omit<ChangeRun, "origin">> {
     const pending = this.#rules.pendingChanges(origin);
     if (pending === undefined || after + 1 < pending.firstSeq) {

@@ -10,10 +10,7 @@ import { regionFile } from "./region-file.js";
 import { WriterRegionLog } from "./region-log.js";
 import { REGION_TABLES, SqliteRegionStore } from "./sqlite-regions.js";
 
-/**
- * The SQLite schema and state machine for multi-region mode. A file that holds a graph without
- * region data is upgraded in place.
- */
+/** A file that holds a graph without region data is upgraded in place. */
 export function regionModel(options: RegionalOptions): SqliteModel<RegionalRules> {
   return {
     name: "region",

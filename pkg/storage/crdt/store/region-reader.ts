@@ -42,10 +42,7 @@ export class RegionFileReader extends SqliteReader {
     return regionOfNotes(new Map(notes), rules);
   }
 
-  /**
-   * Returns a page of unresolved conflicts in entity key order. `limit` counts entities, and an
-   * entity's conflicts stay on one page.
-   */
+  /** In key order. `limit` counts entities, and an entity's conflicts stay on one page. */
   conflicts(after: string, limit: number): ConflictPage {
     checkLimit(limit);
     return this.#inTransaction(() => {
@@ -85,10 +82,7 @@ export class RegionFileReader extends SqliteReader {
     return { conflicts: page.map(toEnded), next: last && closedName(last) };
   }
 
-  /**
-   * Recomputes the checksums that replicas compare, by hashing every stored record, including the
-   * CRDT metadata.
-   */
+  /** Includes the CRDT metadata. */
   override recomputeShards(read?: Int32Array): readonly number[] {
     return this.#inTransaction(() => {
       const totals = new ContentTotals();

@@ -3,10 +3,7 @@ import type { GraphStore } from "../../graph/graph-rules.js";
 import type { IndexRecord } from "../../graph/records.js";
 import type { RowStore } from "../../tables/row-store.js";
 
-/**
- * A row of encoded CRDT metadata. Its hash is summed into the state digest, the checksum that
- * replicas compare.
- */
+/** A row of encoded CRDT metadata. */
 export interface TextRecord {
   readonly id: string;
   readonly text: string;
@@ -33,15 +30,9 @@ export const Mark = {
 export interface EntityIndexing {
   /** A bit mask of `Mark` values. */
   readonly marks: number;
-  /**
-   * For an edge, whose concurrent versions may have different endpoints: the ids of the nodes that
-   * become an endpoint of some version with this update.
-   */
+  /** For an edge: the nodes that become an endpoint of one of its versions. */
   readonly addedEndpoints: readonly string[];
-  /**
-   * For an edge: the ids of nodes that, after this update, are no longer an endpoint of any
-   * version.
-   */
+  /** For an edge: the nodes that are no longer an endpoint of any version. */
   readonly removedEndpoints: readonly string[];
 }
 

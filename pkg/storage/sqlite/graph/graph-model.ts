@@ -46,7 +46,6 @@ CREATE TABLE key_changes (
 );
 `;
 
-/** The graph's SQLite schema and rules. */
 export const graphModel: SqliteModel<GraphRules> = {
   name: "graph",
   layout: INTEGER_KEY_LAYOUT,

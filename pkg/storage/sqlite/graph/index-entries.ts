@@ -135,10 +135,7 @@ export class IndexEntries implements BackgroundWork {
     this.#isSaved = true;
   }
 
-  /**
-   * Returns an index id above all current and dropped ones, so that a new index cannot inherit the
-   * undeleted entries of a dropped one.
-   */
+  /** Above all dropped ids too, so that a new index cannot inherit their undeleted entries. */
   newId(): number {
     const ids = [...this.#sets.map(({ id }) => id), ...this.#droppedIds];
     return Math.max(0, ...ids.map(Math.abs)) + 1;
@@ -382,9 +379,8 @@ export class IndexEntries implements BackgroundWork {
 }
 
 /**
- * Returns the background work that backfills new indexes and deletes dropped ones. Once the
- * cluster's data format is at version 2 or later, the work also builds range scan entries for
- * indexes that lack them.
+ * The background work that backfills new indexes and deletes dropped ones. From format level 2 on,
+ * it also builds range scan entries for indexes that lack them.
  */
 export function indexMaintenance(
   entries: IndexEntries,
@@ -447,10 +443,7 @@ function decodeCursors(stored: unknown): BackfillCursors | undefined {
   return sum === String(crc32(text)) ? new Map(JSON.parse(text)) : undefined;
 }
 
-/**
- * The entries of an index for equality lookups or for range scans, with their backfill progress as
- * visible to a reader.
- */
+/** An entry set with its backfill progress, as visible to a reader. */
 export interface ReadableEntries extends EntrySet {
   /** The last indexed id. Set only during the backfill, when the set cannot serve lookups. */
   readonly filledTo?: string;

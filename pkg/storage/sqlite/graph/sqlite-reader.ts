@@ -122,10 +122,7 @@ export class SqliteReader {
     });
   }
 
-  /**
-   * Total bytes of properties of the nodes and edges with these keys (`n:ID` or `e:ID`). Missing
-   * ones count as 0.
-   */
+  /** Total bytes of the properties of the entities with these keys, such as `n:ID`. */
   storedBytes(keys: readonly string[]): number {
     let bytes = 0;
     for (const key of keys) {
@@ -179,8 +176,7 @@ export class SqliteReader {
   }
 
   /**
-   * Recomputes the checksums that are used to compare replicas. It hashes the stored rows again
-   * instead of using their stored hashes.
+   * Hashes the content of each row instead of trusting its stored hash.
    * @param read - progress counter: element 0 is incremented for each row
    */
   recomputeShards(read?: Int32Array): readonly number[] {
@@ -198,10 +194,7 @@ export class SqliteReader {
     return this.#connection.prepare(sql).iterate() as IterableIterator<R>;
   }
 
-  /**
-   * Yields the nodes that may match the query. No statement is opened until the first node is
-   * requested.
-   */
+  /** No statement is opened until the first node is requested. */
   *#candidates(query: NodeQuery): Iterable<NodeRecord> {
     if (query.ids !== undefined) {
       yield* this.#nodesOf(remainingIds(query));
@@ -254,7 +247,6 @@ export class SqliteReader {
       : undefined;
   }
 
-  /** Runs `body` in one read transaction. */
   #inSnapshot<T>(body: () => T): T {
     return guardRead(this.#connection.transaction(body));
   }

@@ -38,10 +38,7 @@ const FIRST: EdgePageRequest = { limit: 1 };
 /** Size limit of the cache of parsed label lists. A graph has few distinct ones. */
 const LABEL_CACHE_MAX = 1_000;
 
-/**
- * Maximum number of duplicates that an index's statistics list as examples. Each is a pair of nodes
- * with the same indexed value.
- */
+/** The pairs of nodes with equal values that an index's statistics list as examples. */
 const DUPLICATES_MAX = 3;
 
 /** The property of a single-property index on nodes; undefined for any other definition. */
@@ -97,10 +94,7 @@ export class SqliteSource implements GraphSource {
     return this.#keyed;
   }
 
-  /**
-   * The state machine's metadata in the current snapshot, such as the applied position and record
-   * counts; undefined if the store has never been written.
-   */
+  /** Undefined if the store has never been written. */
   get state(): EngineState | undefined {
     this.#state ??= readState(this.#connection);
     return this.#state;
@@ -325,10 +319,7 @@ export class SqliteSource implements GraphSource {
     return (100 * filled) / Math.max(1, this.countNodes(label));
   }
 
-  /**
-   * Returns the indexes, each with the backfill progress of its equality lookup entries. An index
-   * also keeps a separate set of entries for range scans; those sets are left out.
-   */
+  /** The entry sets for equality lookups, one per index. */
   #declared(): readonly ReadableEntries[] {
     return this.#entries().filter(({ id }) => id > 0);
   }
@@ -359,10 +350,7 @@ export class SqliteSource implements GraphSource {
     return rows.map(toEdge);
   }
 
-  /**
-   * Returns the prepared statement for a node's edges in one direction. Cached by query shape,
-   * because building and hashing the SQL took a third of a lookup's time.
-   */
+  /** Cached, because building and hashing the SQL took a third of a lookup's time. */
   #sideOf(shape: Side): Statement {
     const { direction, isTyped, hasOther, extraCondition } = shape;
     const at =

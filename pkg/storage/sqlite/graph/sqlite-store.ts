@@ -217,10 +217,7 @@ export class SqliteStore implements GraphStore {
     );
   }
 
-  /**
-   * Reads a record and verifies it against its stored hash. With `selfRepairs`, a corrupt record is
-   * repaired in place if the hash proves the repaired value correct.
-   */
+  /** With `selfRepairs`, repairs a corrupt record if its hash proves the repair correct. */
   #readVerified<R extends { readonly id: string }>(
     key: string,
     read: () => R | undefined,
@@ -331,10 +328,6 @@ export class SqliteStore implements GraphStore {
       .all({ node: this.#storedKey(node) ?? null, type, limit }) as number[];
   }
 
-  /**
-   * Runs `body` with its inserts batched. `body` may change each entity once, and must not read
-   * entities or change indexes.
-   */
   batchInserts(body: () => void): void {
     const withIndexes = (): void => this.#addLabel.batch(() => this.entries.inserts.batch(body));
     this.#addNode.batch(() => this.#insertEdge.batch(withIndexes));

@@ -32,7 +32,6 @@ export interface StoreBuilderOptions {
   readonly position: Position;
 }
 
-/** The local keys of nodes by id. */
 export interface NodeKeys {
   /** @returns 0 for an unknown id */
   get(id: string): number;

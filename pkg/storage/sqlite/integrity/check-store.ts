@@ -14,10 +14,7 @@ import type { Connection } from "../connection.js";
 import type { SqliteModel } from "../model.js";
 import { idempotencyWindow, readState } from "../schema.js";
 
-/**
- * Verifies the state machine's metadata, all records and the stored results of applied commands,
- * and returns the corruption found. `connection` must hold one read snapshot throughout.
- */
+/** `connection` must hold one read snapshot throughout. */
 export async function checkStore(
   connection: Connection,
   model: Pick<SqliteModel<StateRules>, "check">,

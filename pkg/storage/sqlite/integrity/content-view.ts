@@ -12,10 +12,7 @@ import { readState } from "../schema.js";
 import { checkStore } from "./check-store.js";
 import { walGrowthGuard } from "./scrub-pace.js";
 
-/**
- * Page cache of the scan connection. Small, because a scan reads most pages once and the thread
- * never releases cache memory.
- */
+/** Small, because a scan reads most pages once and the thread never releases cache memory. */
 const CACHE_KIB = 512;
 
 /** A read snapshot on a dedicated connection, for integrity checks and replica comparison. */
@@ -61,7 +58,7 @@ export class ContentView {
   }
 
   /**
-   * Runs an integrity check: opens a snapshot, verifies all data, and closes the snapshot.
+   * Verifies all data in a snapshot of its own.
    * @throws StateMachineError `STORAGE_FULL` if the snapshot makes the -wal file grow too large
    */
   async check(): Promise<ContentCheck> {

@@ -14,10 +14,7 @@ import { keyspaceTable } from "../tables/table-rows.js";
 import { rebuildKeys } from "./rebuild-keys.js";
 import { SqliteContent } from "./sqlite-content.js";
 
-/**
- * Overwrites the given records, recomputes every stored hash, rebuilds the derived structures, and
- * returns the new record counts and the state digest.
- */
+/** Overwrites the records, recomputes every stored hash and rebuilds the derived structures. */
 export function repairStore(
   connection: Connection,
   store: SqliteStore,

@@ -49,10 +49,7 @@ const LAYOUTS: Readonly<Record<string, RecordLayout>> = {
 /** Number of bits in a record's version (a log index) in which to search for a flipped bit. */
 const VERSION_BITS = 53;
 
-/**
- * The layout of an SQL table row. Each keyspace (a named set of rows, such as a table or a unique
- * index) has its own SQLite table.
- */
+/** Each keyspace has its own SQLite table. */
 function rowLayout(connection: Connection, key: string): RecordLayout | undefined {
   const end = key.indexOf("\0");
   const space = key.slice(2, end);
@@ -143,10 +140,7 @@ function hashOf(
 
 const ZERO = Buffer.alloc(1);
 
-/**
- * Recovers a node or edge from the change stream event of its last write, if that is still
- * retained.
- */
+/** Recovers an entity from the effect of its last write, if that is still retained. */
 function recoverFromEffects(
   connection: Connection,
   layout: RecordLayout,

@@ -130,9 +130,8 @@ export function logRepaired(logger: Logger, repaired: readonly string[]): void {
 }
 
 /**
- * Maximum number of corrupt rows to try to repair in the `applied` table, which stores the results
- * of applied commands. Searching for a flipped bit blocks writes, and more corrupt rows suggest a
- * larger fault.
+ * Maximum number of corrupt rows to try to repair in the `applied` table. Searching for a flipped
+ * bit blocks writes, and more corrupt rows suggest a larger fault.
  */
 const TRIED_MAX = 4;
 

@@ -8,10 +8,7 @@ import { indexColumns, keyspaceTable, listKeyspaces } from "./table-rows.js";
 /** A row as a transaction sees it. Null `data` means that it does not exist. */
 export interface VisibleRow {
   readonly data: string | null;
-  /**
-   * The row's version (log index of its last write) in the transaction's read snapshot; 0 if the
-   * row did not exist.
-   */
+  /** The row's version in the transaction's snapshot; 0 if the row did not exist. */
   readonly version: number;
 }
 
@@ -20,10 +17,7 @@ export interface UncommittedRow extends VisibleRow {
   readonly key: string;
 }
 
-/**
- * The parts of a transaction's write set other than rows: the preconditions to check at commit, and
- * the keyspaces to drop. A keyspace is a named set of rows, such as one SQL table.
- */
+/** A write set apart from its rows: preconditions, and the keyspaces to drop. */
 export interface UncommittedSteps {
   readonly guards: readonly RowStep[];
   readonly drop: readonly string[];
@@ -35,10 +29,7 @@ export interface UncommittedSteps {
 const overlayTable = (space: string) => `own_${space}`;
 
 interface RowBefore extends Pick<UncommittedRow, "space" | "key"> {
-  /**
-   * The transaction's earlier uncommitted version of the row; undefined if it had not written the
-   * row before.
-   */
+  /** The transaction's earlier uncommitted version of the row, if any. */
   readonly own: VisibleRow | undefined;
 }
 
@@ -47,10 +38,7 @@ interface Savepoint {
   readonly number: number;
   /** Before images of the rows written since the savepoint. */
   readonly before: Map<string, RowBefore>;
-  /**
-   * Last rowid of the temporary `steps` table when the savepoint was set. That table holds the
-   * transaction's preconditions and keyspace drops.
-   */
+  /** Last rowid of the temporary table of `UncommittedSteps` when the savepoint was set. */
   readonly steps: number;
 }
 
@@ -69,10 +57,7 @@ export class RowOverlay {
   /** The keyspaces of the snapshot, which change only with its schema version. */
   #state: ReadonlySet<string> | undefined;
   #schemaVersion: number | undefined;
-  /**
-   * Cached fingerprint (row count and highest row version) of each keyspace in the current
-   * snapshot.
-   */
+  /** The row count and highest version of each keyspace in the current snapshot. */
   readonly #fingerprints = new Map<string, string>();
   readonly #written = new Set<string>();
   /** Keyspaces that have a temporary table, possibly empty. */
@@ -162,7 +147,6 @@ export class RowOverlay {
     }
   }
 
-  /** The rows whose keys begin with `prefix`. */
   *under(space: string, prefix: string): Iterable<readonly [key: string, data: string]> {
     const hasWrites = this.#written.has(space);
     const begins = "key >= @prefix AND key < @prefix || char(1114111)";

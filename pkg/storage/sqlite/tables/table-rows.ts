@@ -7,10 +7,7 @@ import {
 } from "../../tables/row-store.js";
 import type { Connection, Statement } from "../connection.js";
 
-/**
- * Name prefix of the SQLite tables that hold keyspaces. A keyspace is a named set of rows, such as
- * one SQL table.
- */
+/** Begins the names of the SQLite tables that hold keyspaces. */
 const PREFIX = "rows_";
 
 /** The SQLite table of a keyspace. The name needs no quoting. */
