@@ -93,7 +93,7 @@ export class NodeHost<State, I extends Kind, E extends Kind> {
         node.read(message.call, message.request);
         return;
       case "order":
-        node.order(message.call, message.order);
+        node.administer(message.call, message.order);
         return;
       case "health":
         this.#deps.deliver({ kind: "health", call: message.call, health: node.health() });

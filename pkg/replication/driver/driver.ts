@@ -43,7 +43,7 @@ export interface DriverDeps<E> extends WalApplierDeps {
    * Executes an effect specific to one replication mode. Any input that it passes to the driver is
    * queued until the current step ends.
    */
-  readonly carryOut: (effect: E) => void;
+  readonly execute: (effect: E) => void;
 }
 
 /** Input kinds that the core must handle before any input that is already queued. */
@@ -199,7 +199,7 @@ export class Driver<
         this.#deps.listener.onNote(shared.event, shared.reason);
         return;
       default:
-        this.#deps.carryOut(effect as E);
+        this.#deps.execute(effect as E);
     }
   }
 

@@ -56,7 +56,7 @@ async function start() {
       timers: time,
       isAwaited: () => true,
       listener,
-      carryOut: () => {},
+      execute: () => {},
     },
     NO_POSITION,
   );

@@ -26,6 +26,7 @@ import { Compactor } from "./compactor.js";
 import { FULL, NEARLY_FULL } from "./disk-conditions.js";
 import { Driver, type TicketResult } from "./driver.js";
 import { type CoreView, lagOf } from "./effects.js";
+import { info } from "./events.js";
 import { HistoryKeeper } from "./history-keeper.js";
 import { LargeEntries } from "./large-entries.js";
 import { LatencyHistory } from "./latency-history.js";
@@ -128,7 +129,7 @@ const DISK_CHECK_BYTES = 1024 * 1024;
  * Minimum interval between leadership transfers caused by a stalled state machine. Without it, an
  * entry that stalls every replica would cause an election each second.
  */
-const ABDICATION_INTERVAL_MS = 5_000;
+const STEP_DOWN_INTERVAL_MS = 5_000;
 /** Time that a stopping node has for the backup's last upload, beyond what draining left unused. */
 const ARCHIVE_EXTRA_MS = 1_000;
 
@@ -184,7 +185,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   #bytesNeeded = 0;
   /** The last reason why the state machine could not serve, as reported to event listeners. */
   #lastOutage: string | undefined;
-  #nextAbdicationMs = Number.NEGATIVE_INFINITY;
+  #nextStepDownMs = Number.NEGATIVE_INFINITY;
   #closing: Promise<void> | undefined;
 
   private constructor(deps: NodeDeps<State, I, E>, applied: Position) {
@@ -215,23 +216,23 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       onSync: (ms: number) => this.#latency.sync(ms),
       onFailure: (error: Error) => this.#onFailure(error),
     };
-    const carryOut = (effect: E) => mode.carryOut(effect);
-    const atMarker = mode.atMarker?.bind(mode);
+    const execute = (effect: E) => mode.execute(effect);
+    const atMarker = mode.atMarker.bind(mode);
     const isAwaited = () => this.#isAwaited();
-    const driverDeps = { ...deps, listener, carryOut, atMarker, isAwaited };
+    const driverDeps = { ...deps, listener, execute, atMarker, isAwaited };
     this.#driver = new Driver(mode.core, driverDeps, applied);
     this.#lastView = this.#driver.view();
     this.#compactor = new Compactor({
       ...deps,
       beforeCompaction: (upTo) => mode.beforeCompaction(upTo),
       compactable: (upTo) => this.#archive?.compactable(upTo) ?? upTo,
-      cut: (base) => mode.cut(base),
+      cut: (base) => mode.compacted(base),
       detectRollback: () => this.#driver.applier.detectRollback(),
     });
     this.#scrubber = new Scrubber({
       ...deps,
       intervalMs: deps.limits.scrubIntervalMs,
-      onDamage: (found) => mode.damaged?.(found),
+      onDamage: (found) => mode.setCorruption(found),
     });
     this.#gate = deps.openGate?.(this.#gateHost());
     this.#archive = deps.openArchive?.({
@@ -250,7 +251,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       mode: identity.mode,
       history,
       view: () => this.#driver.view(),
-      causeOf: (first) => mode.timelineCause?.(first) ?? "election",
+      causeOf: (first) => mode.timelineCause(first),
       publish: (timelines) => listener.onTimelines?.(timelines),
     });
   }
@@ -316,7 +317,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     node.#driver.input(mode.recovered(applied));
     deps.historyGate?.bind({
       view: () => node.#driver.view(),
-      yieldTo: (peer) => mode.yieldTo?.(peer),
+      yieldTo: (peer) => mode.yieldTo(peer),
       fail: (error) => node.#driver.fail(error),
     });
     await node.#ready.promise;
@@ -352,7 +353,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   /** DR-16: returns the calls that wait only for the apply of these committed entries, if any. */
   callsAcknowledgedBy(entries: readonly Entry[]): WaitingCalls | undefined {
     const last = this.#pendingCount === 0 ? undefined : entries.at(-1);
-    const ready = last && this.#deps.mode.acknowledgedOnApply?.(last.index);
+    const ready = last && this.#deps.mode.acknowledgedOnApply(last.index);
     if (ready === undefined) return undefined;
     const { batches, durability } = ready;
     return { ids: this.#tickets.callsWaitingFor(entries, batches), durability };
@@ -374,18 +375,20 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   }
 
   #isReadable(durationMs: number): boolean {
-    return this.#deps.mode.isReadable?.(durationMs) === true && !this.#readError(false);
+    return this.#deps.mode.isReadable(durationMs) && !this.#readError(false);
   }
 
   /** Runs an admin command and responds through the listener. */
-  order(call: number, command: AdminCommand): void {
+  administer(call: number, command: AdminCommand): void {
     const failure = this.#failureError();
     if (failure !== undefined) this.#deps.listener.onAdminResult(call, failure);
     else if (command.action === "compact") void this.#compact(call);
     else if (command.action === HISTORY_ACTION) this.#reportHistory(call);
     else if (command.action === COORDINATE_ACTION) void this.#coordinate(call, command.args);
     else
-      this.#deps.mode.order(command, (outcome) => this.#deps.listener.onAdminResult(call, outcome));
+      this.#deps.mode.administer(command, (outcome) =>
+        this.#deps.listener.onAdminResult(call, outcome),
+      );
   }
 
   #reportHistory(call: number): void {
@@ -398,7 +401,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     { request = null, timeoutMs }: AdminCommand["args"],
   ): Promise<void> {
     const { mode, listener } = this.#deps;
-    const response = mode.coordinate?.(request, Number(timeoutMs));
+    const response = mode.coordinate(request, Number(timeoutMs));
     listener.onAdminResult(call, await (response ?? this.#handleAtGate(request, false)));
   }
 
@@ -495,7 +498,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   }
 
   #explained(result: TicketResult): TicketResult {
-    const refused = "refused" in result ? this.#deps.mode.explain?.(result.refused) : undefined;
+    const refused = "refused" in result ? this.#deps.mode.explain(result.refused) : undefined;
     return refused === undefined ? result : { ticket: result.ticket, refused };
   }
 
@@ -539,9 +542,9 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   }
 
   #onNote(event: string, reason: string): void {
-    const { level, text } = this.#deps.mode.describe(event);
+    const { level, text } = this.#deps.mode.events[event] ?? info(event);
     this.#deps.logger.log(level, event, text, { reason, term: this.#driver.view().term });
-    this.#deps.mode.noted?.(event, reason);
+    this.#deps.mode.onEvent(event, reason);
   }
 
   #onStep(): void {
@@ -554,7 +557,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     if (before.state === "starting" && view.state !== "starting") this.#ready.resolve();
     this.#gate?.stepped();
     if (view.isLeader !== before.isLeader) this.#archive?.leadershipChanged(view);
-    this.#deps.mode.stepped?.();
+    this.#deps.mode.stepped();
     this.#reads.release();
     const { listener, clock } = this.#deps;
     const leaderId = this.#leaderOf(view);
@@ -577,9 +580,9 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
 
   #onFailure(error: Error): void {
     this.readLease.check();
-    this.#deps.mode.noted?.("node_failed", error.message);
+    this.#deps.mode.onEvent("node_failed", error.message);
     this.#ready.reject(error);
-    this.#deps.mode.failed?.(error);
+    this.#deps.mode.failed(error);
     this.#drained?.resolve();
     this.#deps.logger.log(
       "error",
@@ -622,7 +625,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     const { watchdog, stateMachine, mode } = this.#deps;
     const { state } = this.#driver.view();
     if (this.#driver.failure !== undefined || state === "stopping") return undefined;
-    return this.#history?.isolation() ?? watchdog?.stall ?? stateMachine.lost ?? mode.defect?.();
+    return this.#history?.isolation() ?? watchdog?.stall ?? stateMachine.lost ?? mode.defect();
   }
 
   /**
@@ -638,13 +641,13 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       const { state, reason } = this.health();
       listener.onEvent({ kind: "state", state, reason, at: clock.wallMs() });
     }
-    if (watchdog?.stall === undefined || clock.monotonicMs() < this.#nextAbdicationMs) return;
+    if (watchdog?.stall === undefined || clock.monotonicMs() < this.#nextStepDownMs) return;
     const view = this.#driver.view();
     // Detect leadership by node id, because `isLeader` stays false on a new leader until it has
     // applied its first entry.
     if (this.#leaderOf(view) !== identity.nodeId && view.role !== "primary") return;
-    this.#nextAbdicationMs = clock.monotonicMs() + ABDICATION_INTERVAL_MS;
-    mode.abdicate?.();
+    this.#nextStepDownMs = clock.monotonicMs() + STEP_DOWN_INTERVAL_MS;
+    mode.stepDown();
   }
 
   /**
@@ -776,7 +779,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       ...(failed === undefined && this.#history?.health(ofMode.peers)),
       ...this.#gate?.health?.(),
       ...(this.#archive && { backup: this.#archive.health() }),
-      ...(failed === undefined && divergenceHealth(mode.divergence?.(), reason)),
+      ...(failed === undefined && divergenceHealth(mode.divergence(), reason)),
       ...(damage === undefined || failed !== undefined ? {} : { healthy: false, reason: damage }),
       ...(outage === undefined ? {} : { state: "unavailable", healthy: false, reason: outage }),
     };

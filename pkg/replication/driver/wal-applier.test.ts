@@ -56,7 +56,7 @@ async function start(isAwaited: boolean) {
   const timing = { clock: time, timers: time, isAwaited: () => isAwaited };
   const driver = new Driver(
     core,
-    { log, stateMachine, limits: DEFAULT_LIMITS, listener, carryOut: nothing, ...timing },
+    { log, stateMachine, limits: DEFAULT_LIMITS, listener, execute: nothing, ...timing },
     NO_POSITION,
   );
   const commit = async (upTo: number) => {

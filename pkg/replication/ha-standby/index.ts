@@ -22,7 +22,8 @@ export type { HaEffect, HaInput, HaNote } from "./core/effects.js";
 export type { HaState } from "./core/state.js";
 export type { HaMessage } from "./messages.js";
 export type { HaMode } from "./mode.js";
-export { type HaSettings, type OpenHaStandbyDeps, openHaStandby } from "./open-ha-standby.js";
+export type { HaSettings } from "./mode-deps.js";
+export { openHaStandby } from "./open-ha-standby.js";
 export type { PeerAddress } from "./peers.js";
 export {
   type SalvagedEntry,

@@ -26,10 +26,20 @@ export class NodeNames {
     this.#deps = deps;
   }
 
-  /** The id of the node with this name; undefined if it is not a member. */
-  idOf(name: NodeId): NodeId | undefined {
+  /**
+   * Returns the id of the member named by the command argument `value`.
+   * @throws ReplicationError `NOT_FOUND` if no member has that name
+   */
+  nodeOf(value: JsonValue | undefined, field: string): NodeId {
     const { own, peers, of } = this.#deps;
-    return [own, ...peers].find(({ id }) => id === name || of().nameOf(id) === name)?.id;
+    const member = [own, ...peers].find(({ id }) => id === value || of().nameOf(id) === value);
+    if (member !== undefined) return member.id;
+    const problem =
+      typeof value === "string" ? `"${value}" is not a node of this pair` : "must be a node name";
+    throw new ReplicationError("NOT_FOUND", `${field}: ${problem}`, {
+      field,
+      hint: "name a standby: nornicctl member list",
+    });
   }
 
   view(view: CoreView): CoreView {
@@ -64,15 +74,6 @@ export class NodeNames {
     // Replace the longest ids first: one address may be a prefix of another.
     const ids = [own, ...peers].map(({ id }) => id).sort((a, b) => b.length - a.length);
     return ids.reduce((replaced, id) => replaced.replaceAll(id, of().nameOf(id)), text);
-  }
-
-  /** Re-keys a per-node result from node ids to node names. */
-  byName(result: JsonValue): JsonValue {
-    if (this.#deps.named) return result;
-    const entries = Object.entries(result as { readonly [id: string]: JsonValue });
-    return Object.fromEntries(
-      entries.map(([id, of]) => [this.#deps.of().nameOf(id as NodeId), of]),
-    );
   }
 
   /** HB-21: adds the primary's name and address to a `NOT_LEADER` error. */

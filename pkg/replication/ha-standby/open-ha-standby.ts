@@ -1,100 +1,14 @@
 import { join } from "node:path";
-import type { NodeId } from "../../base/index.js";
-import {
-  type Clock,
-  type FileSystem,
-  type Logger,
-  type Metrics,
-  noMetrics,
-  type Random,
-  type Timers,
-} from "../../runtime/index.js";
-import { FailoverLog } from "../failover-log.js";
-import type { Arbiter, LogStore, StateMachine, Transport, VersionGuards } from "../ports/index.js";
-import type { SetAside } from "../set-aside/index.js";
-import type { FormatLevelCache } from "../upgrade/index.js";
-import type { EvidenceDeps } from "../verification/evidence.js";
-import { Verification } from "../verification/index.js";
-import { DEFAULT_HA_LIMITS, type HaTicks, type SyncMode } from "./core/options.js";
+import { noMetrics } from "../../runtime/index.js";
+import type { LogStore, StateMachine } from "../ports/index.js";
+import { DEFAULT_HA_LIMITS, type HaTicks } from "./core/options.js";
 import { createHaCore } from "./core/step.js";
 import { FailoverPause } from "./failover-pause.js";
 import { InstallMarker } from "./install-marker.js";
 import { HaMode } from "./mode.js";
-import type { HaTiming } from "./mode-deps.js";
-import type { PeerAddress } from "./peers.js";
+import type { HaSettings, HaTiming, OpenHaStandbyDeps } from "./mode-deps.js";
 import { SalvageFiles } from "./salvage/salvage-files.js";
 import { SalvageSnapshots } from "./salvage/salvage-snapshots.js";
-import { HaSnapshots } from "./snapshots.js";
-
-/** Operator settings; durations are in milliseconds. */
-export interface HaSettings {
-  /** This node's id and address as its peers know them. */
-  readonly own: PeerAddress;
-  readonly peers: readonly PeerAddress[];
-  /** False if nodes are configured by address only; `id` is then derived from the address. */
-  readonly named: boolean;
-  /**
-   * Whether peers may run NornicDB, a separate database whose replication protocol this project
-   * extends. If set, a peer is sent the extensions only once it is known to support them.
-   */
-  readonly open?: boolean | undefined;
-  readonly startsAsPrimary: boolean;
-  readonly arbiter: "peer" | "witness" | "etcd";
-  readonly policy: "consistency" | "availability";
-  readonly syncMode: SyncMode;
-  /** In `sync` mode, accept writes without a standby after this long. Null: keep refusing them. */
-  readonly fallbackMs: number | null;
-  readonly autoFailover: boolean;
-  readonly heartbeatMs: number;
-  readonly failoverTimeoutMs: number;
-  readonly leaseTtlMs: number;
-  readonly batchEntriesMax: number;
-  /**
-   * The longest time that the primary may batch WAL entries before sending them, unless a write
-   * waits for a standby's acknowledgement.
-   */
-  readonly batchTimeoutMs: number;
-  /** How long a write with an unknown outcome is retried. */
-  readonly retryMs: number;
-  readonly verifyIntervalMs: number;
-  readonly verifySampleRatio?: number | undefined;
-}
-
-export interface OpenHaStandbyDeps {
-  /** The node's name in the cluster. */
-  readonly nodeId: NodeId;
-  readonly clusterId: string;
-  /**
-   * Identifies the data directory. Wiping the directory changes the id, so that peers can detect
-   * the data loss.
-   */
-  readonly diskId: string;
-  readonly settings: HaSettings;
-  /**
-   * Directory for verification reports, incoming snapshots and salvage files (writes that a
-   * failover discarded).
-   */
-  readonly directory: string;
-  readonly log: LogStore;
-  readonly stateMachine: StateMachine;
-  readonly setAside: SetAside;
-  readonly evidence?: EvidenceDeps | undefined;
-  readonly level?: FormatLevelCache | undefined;
-  /**
-   * Rewrites the expected record versions of conditional writes when writes lost in a failover are
-   * replayed. This is needed because a version is a log index, and replayed writes get new indexes.
-   * If omitted, commands are replayed unchanged.
-   */
-  readonly guards?: VersionGuards | undefined;
-  readonly transport: Transport;
-  readonly arbiter: Arbiter;
-  readonly fileSystem: FileSystem;
-  readonly clock: Clock;
-  readonly timers: Timers;
-  readonly random: Random;
-  readonly logger: Logger;
-  readonly metrics?: Metrics | undefined;
-}
 
 /**
  * Opens the hot standby mode, first completing a snapshot install that a crash interrupted. The
@@ -102,52 +16,24 @@ export interface OpenHaStandbyDeps {
  * @throws ReplicationError `STORAGE_FAILED` if one of the mode's files is corrupt
  */
 export async function openHaStandby(deps: OpenHaStandbyDeps): Promise<HaMode> {
-  const { settings, log, stateMachine, fileSystem, clock, timers, logger, directory } = deps;
+  const { settings, log, stateMachine, fileSystem, directory } = deps;
   const metrics = deps.metrics ?? noMetrics;
   const installing = new InstallMarker(fileSystem, directory);
   await finishInstall(installing, stateMachine, log);
   const timing = toTiming(settings);
   const salvageFolder = join(directory, "salvage");
   return new HaMode({
+    ...deps,
     core: newCore(deps, timing),
     syncMode: settings.syncMode,
-    nodeId: deps.nodeId,
     own: settings.own,
     peers: settings.peers,
     named: settings.named,
     open: settings.open === true,
-    disk: deps.diskId,
-    level: deps.level,
-    log,
-    transport: deps.transport,
-    arbiter: deps.arbiter,
-    failovers: FailoverLog.open({ fileSystem, directory, clock, logger }),
-    pause: FailoverPause.open({ fileSystem, directory, clock, logger, metrics }),
+    installing,
+    pause: FailoverPause.open({ ...deps, metrics }),
     salvage: new SalvageFiles({ ...deps, directory: salvageFolder }),
-    guards: deps.guards,
     salvageSnapshots: new SalvageSnapshots({ ...deps, directory: salvageFolder }),
-    openSnapshots: (host) =>
-      HaSnapshots.open({ ...deps, directory: join(directory, "incoming"), installing }, host),
-    openVerification: (host) =>
-      new Verification(
-        {
-          setAside: deps.setAside,
-          evidence: deps.evidence,
-          stateMachine,
-          fileSystem,
-          directory: join(directory, "verification"),
-          clock,
-          timers,
-          logger,
-          metrics,
-          intervalMs: settings.verifyIntervalMs,
-          sampleRatio: settings.verifySampleRatio,
-        },
-        host,
-      ),
-    clock,
-    timers,
-    logger,
     metrics,
     timing,
   });

@@ -1,40 +1,22 @@
 import type { LogIndex, NodeId, Position, Term } from "../../base/index.js";
 import { ReplicationError } from "../errors.js";
-import { type LogStore, MessageType, type PeerMessage } from "../ports/index.js";
+import { MessageType, type PeerMessage } from "../ports/index.js";
 import {
-  openReceiver,
   type ReceivedSnapshot,
-  type SnapshotReceiver,
   SnapshotTransfers,
   type SnapshotTransfersDeps,
   type SnapshotTransfersHost,
 } from "../snapshot/index.js";
-import type { IncomingSnapshot } from "../verification/index.js";
 import { PayloadFields } from "../wire/index.js";
 import type { HaInput } from "./core/effects.js";
 import type { InstallMarker } from "./install-marker.js";
 
 export interface HaSnapshotsDeps extends SnapshotTransfersDeps {
-  readonly log: LogStore;
   readonly installing: InstallMarker;
 }
 
-/**
- * Callbacks from snapshot transfers into `HaMode`, which runs primary/standby replication. The
- * inherited `term()` returns the current epoch, the equivalent of a Raft term.
- */
-export interface HaSnapshotsHost extends SnapshotTransfersHost {
-  input(input: HaInput): void;
+export interface HaSnapshotsHost extends SnapshotTransfersHost<HaInput> {
   isPrimary(): boolean;
-  restored(position: Position): void;
-  exclusively(body: () => Promise<void>): Promise<void>;
-  fail(error: unknown): void;
-  /**
-   * Passes a snapshot that this standby did not request to replica verification, which compares the
-   * nodes' data and repairs a corrupt replica from such a snapshot.
-   * @returns whether replica verification accepted the snapshot
-   */
-  takeForced(snapshot: IncomingSnapshot): boolean;
 }
 
 /** Timeout of a whole snapshot transfer. */
@@ -50,17 +32,10 @@ export class HaSnapshots extends SnapshotTransfers {
   /** The full sync in flight, if any. */
   #fetching: { readonly from: NodeId; readonly epoch: Term } | undefined;
 
-  private constructor(deps: HaSnapshotsDeps, host: HaSnapshotsHost, receiver: SnapshotReceiver) {
-    super(deps, host, receiver);
+  constructor(deps: HaSnapshotsDeps, host: HaSnapshotsHost) {
+    super(deps, host);
     this.#deps = deps;
     this.#host = host;
-  }
-
-  static async open(deps: HaSnapshotsDeps, host: HaSnapshotsHost): Promise<HaSnapshots> {
-    let made: HaSnapshots | undefined;
-    const receiver = await openReceiver(deps, host, (snapshot) => made?.onReceived(snapshot));
-    made = new HaSnapshots(deps, host, receiver);
-    return made;
   }
 
   /**
@@ -106,7 +81,7 @@ export class HaSnapshots extends SnapshotTransfers {
     return { type: MessageType.fullSyncResponse, payload: { outcome: sent.kind } };
   }
 
-  onReceived(snapshot: ReceivedSnapshot): void {
+  protected override onReceived(snapshot: ReceivedSnapshot): void {
     const { offer, from } = snapshot;
     const fetching = this.#fetching;
     if (fetching?.from === from && fetching.epoch === offer.term) {
@@ -116,34 +91,16 @@ export class HaSnapshots extends SnapshotTransfers {
       this.#host.input({ kind: "copy_received", from, epoch, position });
       return;
     }
-    const { index } = offer.position;
-    const done = (used: boolean) => this.ended(snapshot, used);
     // Discard a snapshot that nothing waits for, such as one requested before a restart.
-    if (!this.#host.takeForced({ index, chunks: () => snapshot.chunks(), done })) void done(false);
+    if (!this.offerForRepair(snapshot)) void this.ended(snapshot, false);
   }
 
-  /**
-   * HB-11: restores the state machine, then resets the log, each step durable before the next.
-   * Startup completes an install that crashed between the two.
-   */
-  async install(position: Position): Promise<void> {
-    const { stateMachine, installing, log } = this.#deps;
-    const snapshot = this.take(position);
-    if (snapshot === undefined) return;
-    try {
-      await installing.write(position);
-      await stateMachine.restore(snapshot.chunks(), position);
-      await this.#host.exclusively(async () => {
-        await log.reset(position, position.index);
-        this.#host.restored(position);
-        // Report the install while the replication protocol is still paused. Otherwise the protocol
-        // could persist its old commit index, which does not match the reset log.
-        this.#host.input({ kind: "installed", position });
-      });
-      await installing.clear();
-      await this.ended(snapshot, true);
-    } catch (error) {
-      this.#host.fail(error);
-    }
+  install(position: Position): Promise<void> {
+    const { installing, log } = this.#deps;
+    return this.installWith(position, {
+      begin: () => installing.write(position),
+      resetLog: () => log.reset(position, position.index),
+      end: () => installing.clear(),
+    });
   }
 }

@@ -1,5 +1,5 @@
+import type { AdminRouter } from "../driver/peers/admin-router.js";
 import { ReplicationError } from "../errors.js";
-import type { RaftMode } from "../raft/index.js";
 
 /**
  * Checks that all other members of this region's Raft cluster respond and run in `multi_region`
@@ -7,13 +7,13 @@ import type { RaftMode } from "../raft/index.js";
  * @returns a message naming the members that do not; undefined if all do
  */
 export async function checkMemberModes(
-  raft: Pick<RaftMode, "callMembers">,
+  admin: Pick<AdminRouter, "atOthers">,
 ): Promise<string | undefined> {
-  const answers = await raft.callMembers({ action: "describe", args: {} });
-  const objections = answers.flatMap(({ node, response: answer }) => {
-    if (answer instanceof ReplicationError)
-      return [`${node} did not report its mode (${answer.message})`];
-    const mode = (answer as { readonly mode?: unknown } | null)?.mode;
+  const responses = await admin.atOthers({ action: "describe", args: {} });
+  const objections = responses.flatMap(({ node, response }) => {
+    if (response instanceof ReplicationError)
+      return [`${node} did not report its mode (${response.message})`];
+    const mode = (response as { readonly mode?: unknown } | null)?.mode;
     return mode === "multi_region" ? [] : [`${node} runs mode ${String(mode)}`];
   });
   if (objections.length === 0) return undefined;

@@ -1,28 +1,14 @@
-import type { JsonValue, RegionId } from "../../base/index.js";
+import type { RegionId } from "../../base/index.js";
 import type { Logger, Metrics, Random } from "../../runtime/index.js";
-import type { AdminCommand } from "../driver/mode.js";
-import type { PeerMessage, PeerPayload, RegionLog } from "../ports/index.js";
-import type { RaftMode } from "../raft/index.js";
+import type { RegionLog } from "../ports/index.js";
 import type { SetAside } from "../set-aside/index.js";
-import type { FormatLevelCache, LinkedClusters } from "../upgrade/index.js";
+import type { FormatLevelCache } from "../upgrade/index.js";
 import type { RegionCore } from "./core/index.js";
 import type { RegionLinksDeps } from "./links.js";
 import type { EncodeRegionOperation, RegionSettings } from "./operations.js";
 
-export type RegionAdminHandler = (command: AdminCommand) => (() => Promise<JsonValue>) | undefined;
-export type RegionMessageHandler = (from: string, payload: PeerPayload) => Promise<PeerMessage>;
-
 export interface MultiRegionDeps extends Omit<RegionLinksDeps, "metadata" | "formats"> {
   readonly settings: RegionSettings;
-  /**
-   * Opens the Raft cluster within the region, which the multi-region mode then owns. `work` is the
-   * handler for admin commands that concern regions.
-   */
-  readonly openRaft: (work: RegionAdminHandler, neighbours: LinkedClusters) => RaftMode;
-  /**
-   * Cache of the state machine's format level, the version of the rules by which it applies log
-   * entries. Omitted if the state machine is unversioned.
-   */
   readonly level?: FormatLevelCache | undefined;
   readonly regionCore: RegionCore;
   readonly regions: RegionLog;
@@ -39,8 +25,6 @@ export interface MultiRegionDeps extends Omit<RegionLinksDeps, "metadata" | "for
   readonly waitMs: number;
   /** How long a tombstone is retained before it may be garbage-collected, in milliseconds. */
   readonly tombstoneMs: number;
-  /** Registers the handler for messages from other regions. Called once. */
-  readonly onChanges: (handler: RegionMessageHandler) => void;
   /** Closes the cross-region transport. */
   readonly closeLinks: () => Promise<void>;
   /** Interval between periodic comparisons with the other regions, in milliseconds. */

@@ -293,10 +293,10 @@ test("MR-53 bootstrap and writes wait until all members run the mode", async () 
 
 test("MR-53 a member in another mode is named", async () => {
   const answer = { mode: "raft" };
-  const raft = { callMembers: async () => [{ node: "n2" as never, response: answer }] };
-  expect(await checkMemberModes(raft)).toMatch(/n2 runs mode raft/);
+  const admin = { atOthers: async () => [{ node: "n2" as never, response: answer }] };
+  expect(await checkMemberModes(admin)).toMatch(/n2 runs mode raft/);
   answer.mode = "multi_region";
-  expect(await checkMemberModes(raft)).toBeUndefined();
+  expect(await checkMemberModes(admin)).toBeUndefined();
 });
 
 test("a stopped region is not reported as streaming, even when idle", async () => {

@@ -1,19 +1,17 @@
-import type { JsonValue, LogIndex, Position, RegionId } from "../../base/index.js";
-import type { LogLevel } from "../../runtime/index.js";
-import type {
-  AdminCommand,
-  Mode,
-  ModeHealth,
-  ModeHost,
-  SettleAdminCommand,
-  SettleRead,
-} from "../driver/mode.js";
+import type { LogIndex, NodeId, RegionId } from "../../base/index.js";
+import type { AdminCommand, AdminTask, ModeHealth, SettleRead } from "../driver/mode.js";
 import { TickClock } from "../driver/peers/tick-clock.js";
 import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
-import type { ContentCheck, Entry, RegionInfo } from "../ports/index.js";
-import type { RaftCore, RaftInput, RaftMode, RaftOwnEffect, RaftState } from "../raft/index.js";
-import type { Divergence, ReadLevel, RegionHealth } from "../replicator.js";
+import {
+  type ContentCheck,
+  MessageType,
+  type PeerMessage,
+  type RegionInfo,
+} from "../ports/index.js";
+import { RaftMode, type RaftModeDeps } from "../raft/index.js";
+import { RAFT_EVENTS } from "../raft/notes.js";
+import type { ReadLevel, RegionHealth } from "../replicator.js";
 import type { LinkedClusters } from "../upgrade/index.js";
 import { RegionAdminCommands } from "./admin-commands.js";
 import { RegionBootstrap } from "./bootstrap.js";
@@ -28,7 +26,7 @@ import { RegionLinks } from "./links.js";
 import { checkMemberModes } from "./members-mode.js";
 import { RegionMetrics } from "./metrics.js";
 import { allRegions, type MultiRegionDeps } from "./mode-deps.js";
-import { REGION_NOTES, type RegionEvent } from "./notes.js";
+import { REGION_EVENTS, type RegionEvent } from "./notes.js";
 import { Promotions } from "./promotions.js";
 import { RegionFormats } from "./region-formats.js";
 import { type OperationOutcome, RegionProposals } from "./region-proposals.js";
@@ -43,10 +41,9 @@ import type { MessageMetadata } from "./wire/index.js";
 const MAINTENANCE_MS = 1_000;
 
 /** Raft within the region, plus a change stream to and from every other region. */
-export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect> {
-  readonly core: RaftCore;
+export class MultiRegionMode extends RaftMode {
+  override readonly events = { ...RAFT_EVENTS, ...REGION_EVENTS };
   readonly #deps: MultiRegionDeps;
-  readonly #raft: RaftMode;
   readonly #proposals: RegionProposals;
   readonly #bootstrap: RegionBootstrap;
   readonly #links: RegionLinks;
@@ -61,11 +58,10 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
   readonly #requestHandler: RequestHandler;
   readonly #adminCommands: RegionAdminCommands;
   readonly #ticks: TickClock;
-  #host: ModeHost<RaftState, RaftInput> | undefined;
   #info: RegionInfo | undefined;
   #leadership: Leadership | undefined;
   #isFirstLeader = true;
-  #isDamaged = false;
+  #isCorrupt = false;
   #read = { chars: 0, changes: 0 };
   #leader: string | null = null;
   #lastMaintenanceMs: number;
@@ -73,14 +69,10 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
   #following = false;
   #wanted = false;
 
-  constructor(deps: MultiRegionDeps) {
+  constructor(raft: RaftModeDeps, deps: MultiRegionDeps) {
+    super(raft);
     const { settings, clock, metrics } = deps;
     this.#deps = deps;
-    this.#raft = deps.openRaft(
-      (command) => this.#adminCommands.work(command),
-      (timeoutMs) => this.#surveyFormats(timeoutMs),
-    );
-    this.core = this.#raft.core;
     this.#lastMaintenanceMs = clock.monotonicMs();
     this.#ticks = new TickClock({ clock, tickMs: deps.tickMs, stallMs: Number.MAX_SAFE_INTEGER });
     this.#formats = new RegionFormats(() => deps.level?.current);
@@ -96,14 +88,14 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     this.#proposals = new RegionProposals({
       clock,
       encode: deps.encode,
-      append: (write) => this.#bound().append([write]),
+      append: (write) => this.host.append([write]),
     });
     this.#bootstrap = new RegionBootstrap({
       settings,
-      objection: () => checkMemberModes(this.#raft),
+      objection: () => checkMemberModes(this.admin),
       propose,
-      append: (writes) => this.#admit(writes),
-      applied: () => this.#bound().applied().index,
+      append: (writes) => this.#admitByHistory(writes),
+      applied: () => this.host.applied().index,
       lookAgain: () => this.#poller.invalidate(),
       note: (event, reason) => this.#note(event, settings.self, reason),
     });
@@ -127,7 +119,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     this.#poller = new RegionInfoPoller({
       log: deps.regions,
       clock,
-      applied: () => this.#bound().applied().index,
+      applied: () => this.host.applied().index,
       pauseMs: () => this.#pauseMs(),
       seen: (info, index) => this.#seen(info, index),
       failed: (error) => this.#note("region_facts_unknown", settings.self, String(error)),
@@ -142,8 +134,8 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
       leadership: () => this.#leadership,
       take: (message) => this.#streamer.request(message),
       format: () => this.#deps.level?.current,
-      surveyFormat: () => this.#raft.surveyFormat(),
-      followFormat: (level) => this.#raft.followFormat(level),
+      surveyFormat: () => this.upgrade.survey(),
+      followFormat: (level) => this.upgrade.follow(level),
       note: (region, reason) => this.#note("region_disagrees", region, reason),
     });
   }
@@ -187,7 +179,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
       note: (event, region, reason) => {
         if (event !== "region_clock_ahead") this.#note(event, region, reason);
       },
-      fail: (error) => this.#bound().fail(error),
+      fail: (error) => this.host.fail(error),
     });
   }
 
@@ -201,7 +193,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
       metrics: this.#metrics,
       isFirstLeader: this.#isFirstLeader,
       info: () => this.#info as RegionInfo,
-      applied: () => this.#bound().applied().index,
+      applied: () => this.host.applied().index,
       propose: this.#propose.bind(this),
       append: (writes) => this.#append(writes),
       note: this.#note.bind(this),
@@ -215,13 +207,13 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     ended?.end();
   }
 
-  #admit(writes: readonly Write[]): void {
+  #admitByHistory(writes: readonly Write[]): void {
     if (this.#bootstrap.isOpen && this.#leads()) this.#lead().admission.pass(writes);
     else this.#append(writes);
   }
 
   #append(writes: readonly Write[]): void {
-    this.#bound().append(writes.map((write) => this.#waits.hold(write)));
+    this.host.append(writes.map((write) => this.#waits.hold(write)));
   }
 
   #historyObstacle(): ReplicationError | undefined {
@@ -233,85 +225,59 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     return this.#info !== undefined && conditionOf(this.#info) === "copying";
   }
 
-  bind(host: ModeHost<RaftState, RaftInput>): void {
-    this.#host = host;
-    this.#raft.bind({
-      ...host,
-      append: (writes) => this.#bootstrap.pass(writes, host.state().lead !== null),
-    });
-  }
-
-  recovered(applied: Position): RaftInput {
-    return this.#raft.recovered(applied);
-  }
-
-  async started(): Promise<void> {
-    this.#deps.onChanges((from, payload) => this.#requestHandler.handle(from, payload));
+  override async started(): Promise<void> {
     // A node that stopped during a copy must refuse its first read.
     this.#info = await this.#deps.regions.facts();
-    await this.#raft.started();
+    await super.started();
     this.#ticks.restart();
     this.#started = true;
     this.#poller.invalidate();
     this.#follow();
   }
 
-  carryOut(effect: RaftOwnEffect): void {
-    this.#raft.carryOut(effect);
+  protected override admit(writes: readonly Write[]): void {
+    this.#bootstrap.pass(writes, this.#leads());
   }
 
-  propose(writes: readonly Write[]): void {
-    this.#raft.propose(writes);
+  /** An applied write may still have to wait for another region. */
+  override acknowledgedOnApply(): undefined {
+    return undefined;
   }
 
-  atMarker(marker: Entry): Promise<void> {
-    return this.#raft.atMarker(marker);
+  protected override handleRequest(from: NodeId, message: PeerMessage): Promise<PeerMessage> {
+    return message.type === MessageType.regionChanges
+      ? this.#requestHandler.handle(from, message.payload)
+      : super.handleRequest(from, message);
   }
 
-  divergence(): Divergence | undefined {
-    return this.#raft.divergence?.();
+  protected override taskOf(command: AdminCommand): AdminTask | undefined {
+    return super.taskOf(command) ?? this.#adminCommands.work(command);
   }
 
-  damaged(found: ContentCheck | undefined): void {
-    this.#raft.damaged?.(found);
-    if (found !== undefined && !this.#isDamaged) this.#leadership?.verifier.hurry();
-    this.#isDamaged = found !== undefined;
+  override setCorruption(found: ContentCheck | undefined): void {
+    super.setCorruption(found);
+    if (found !== undefined && !this.#isCorrupt) this.#leadership?.verifier.hurry();
+    this.#isCorrupt = found !== undefined;
   }
 
-  read(level: ReadLevel, key: string | undefined, settle: SettleRead): void {
+  override read(level: ReadLevel, key: string | undefined, settle: SettleRead): void {
     const isLocal = level === "ONE" || level === "LOCAL_ONE";
     const obstacle = isLocal && !this.#isCopying() ? undefined : this.#historyObstacle();
-    if (obstacle === undefined) this.#raft.read(level, key, settle);
+    if (obstacle === undefined) super.read(level, key, settle);
     else settle(obstacle);
   }
 
-  isReadable(durationMs: number): boolean {
-    return this.#raft.isReadable(durationMs) && this.#historyObstacle() === undefined;
+  override isReadable(durationMs: number): boolean {
+    return super.isReadable(durationMs) && this.#historyObstacle() === undefined;
   }
 
-  stepped(): void {
-    this.#raft.stepped();
+  override stepped(): void {
+    super.stepped();
     this.#follow();
   }
 
-  order(command: AdminCommand, settle: SettleAdminCommand): void {
-    this.#raft.order(command, settle);
-  }
-
-  coordinate(request: JsonValue, timeoutMs: number): ReturnType<RaftMode["coordinate"]> {
-    return this.#raft.coordinate(request, timeoutMs);
-  }
-
-  describe(note: string): { readonly level: LogLevel; readonly text: string } {
-    return this.#raft.describe(note);
-  }
-
-  noted(event: string, cause: string): void {
-    this.#raft.noted(event, cause);
-  }
-
-  health(): ModeHealth {
-    const health = this.#raft.health();
+  override health(): ModeHealth {
+    const health = super.health();
     const ofHistory = this.#historyObstacle();
     const obstacle = this.#bootstrap.obstacle ?? ofHistory;
     return {
@@ -323,36 +289,23 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     };
   }
 
-  beforeCompaction(upTo: LogIndex): Promise<LogIndex> {
-    return this.#raft.beforeCompaction(upTo);
-  }
-
-  cut(base: Position): void {
-    this.#raft.cut(base);
-  }
-
-  async leaving(): Promise<void> {
+  override async leaving(): Promise<void> {
     this.#waits.end("this node is stopping");
-    await this.#raft.leaving();
+    await super.leaving();
   }
 
-  async close(): Promise<void> {
+  override async close(): Promise<void> {
     this.#started = false;
     this.#poller.close();
     this.#endLeadership();
     this.#streamer.close();
     this.#links.disconnect();
-    await this.#raft.close();
+    await super.close();
     await this.#deps.closeLinks();
   }
 
-  #bound(): ModeHost<RaftState, RaftInput> {
-    if (this.#host === undefined) throw new Error("the mode is bound before it is used");
-    return this.#host;
-  }
-
   #leads(): boolean {
-    return this.#bound().state().lead !== null;
+    return this.host.state().lead !== null;
   }
 
   #propose(
@@ -436,7 +389,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
   }
 
   #advance(): void {
-    const host = this.#bound();
+    const { host } = this;
     const leads = this.#leads();
     this.#bootstrap.follow({ leads, serves: leads && host.view().isLeader });
     this.#followRole();
@@ -466,13 +419,13 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
   #followRole(): void {
     const leading = this.#bootstrap.isOpen;
     const was = this.#streamer.isLeading;
-    const { leader, role } = this.#bound().state();
+    const { leader, role } = this.host.state();
     if (!leading) this.#endLeadership();
     if (leader !== null && role !== "leader") this.#isFirstLeader = false;
     if (leading === was && leader === this.#leader) return;
     this.#leader = leader;
     // A leader that is not serving yet must not redirect other regions to its own address.
-    const elsewhere = role === "leader" ? null : this.#raft.health().leaderAddr;
+    const elsewhere = role === "leader" ? null : super.health().leaderAddr;
     this.#streamer.input({ kind: "role", leading, leader: elsewhere });
     if (leading && !was) this.#promotions.begin();
     if (!was || leading) return;
@@ -506,20 +459,17 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     return { agreement, promotion: this.#info?.promotion, format, history };
   }
 
-  /**
-   * Requests from each other region, except those excluded from replication, the format levels
-   * (versions of the rules for applying log entries) that it supports.
-   */
-  #surveyFormats(timeoutMs: number): ReturnType<LinkedClusters> {
+  /** Queries every other region, except those that are given up. */
+  protected override linkedFormats(timeoutMs: number): ReturnType<LinkedClusters> {
     const { self, others } = this.#deps.settings;
     const message = { from: self, contains: this.#info?.have ?? new Map(), runs: [] };
-    const asked = others.filter((region) => this.#info?.lost.has(region) !== true);
+    const queried = others.filter((region) => this.#info?.lost.has(region) !== true);
     return Promise.all(
-      asked.map(async (region) => {
-        const answer = await this.#links
+      queried.map(async (region) => {
+        const response = await this.#links
           .survey(region, message, { timeoutMs, isStreaming: () => this.#streamer.isLeading })
           .catch((error: Error) => new ReplicationError("NO_LEADER", error.message));
-        return { name: `region ${region}`, response: answer };
+        return { name: `region ${region}`, response };
       }),
     );
   }
@@ -531,8 +481,8 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
   }
 
   #note(event: RegionEvent, region: RegionId, reason: string): void {
-    const { level, text } = REGION_NOTES[event];
+    const { level, text } = REGION_EVENTS[event];
     this.#deps.logger.log(level, event, text, { region, reason });
-    this.#raft.noted(event, `${region}: ${reason}`);
+    this.onEvent(event, `${region}: ${reason}`);
   }
 }

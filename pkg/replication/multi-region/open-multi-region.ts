@@ -1,13 +1,12 @@
 import type { RegionId } from "../../base/index.js";
 import { noMetrics } from "../../runtime/index.js";
+import { VERIFY_INTERVAL_MS } from "../driver/peers/peer-deps.js";
 import { ReplicationError } from "../errors.js";
-import { MessageType, type Transport } from "../ports/index.js";
-import { type OpenRaftDeps, openRaft, raftTickMs, VERIFY_INTERVAL_MS } from "../raft/index.js";
-import type { LinkedClusters } from "../upgrade/index.js";
+import type { Transport } from "../ports/index.js";
+import { type OpenRaftDeps, recoverRaft } from "../raft/index.js";
 import { createRegionCore, type RegionCoreOptions } from "./core/index.js";
 import { REGION_STREAM_LIMITS } from "./limits.js";
 import { MultiRegionMode } from "./mode.js";
-import type { RegionAdminHandler, RegionMessageHandler } from "./mode-deps.js";
 import type { EncodeRegionOperation, RegionSettings } from "./operations.js";
 import { REGION_WIRE_LIMITS } from "./wire/index.js";
 
@@ -36,7 +35,7 @@ export interface MultiRegionSettings {
   readonly keptChangesMax: number;
 }
 
-export interface OpenMultiRegionDeps extends Omit<OpenRaftDeps, "work" | "neighbours"> {
+export interface OpenMultiRegionDeps extends OpenRaftDeps {
   readonly region: MultiRegionSettings;
   /**
    * The transport for outgoing cross-region connections. It authenticates with a name of the form
@@ -53,7 +52,7 @@ export interface OpenMultiRegionDeps extends Omit<OpenRaftDeps, "work" | "neighb
  * `STORAGE_FAILED` if the membership file is unreadable
  */
 export async function openMultiRegion(deps: OpenMultiRegionDeps): Promise<MultiRegionMode> {
-  const { region, stateMachine, settings, clock, logger } = deps;
+  const { region, stateMachine, settings } = deps;
   const { regions } = stateMachine;
   if (regions === undefined) {
     throw new ReplicationError(
@@ -65,39 +64,14 @@ export async function openMultiRegion(deps: OpenMultiRegionDeps): Promise<MultiR
       },
     );
   }
-  let handle: RegionMessageHandler | undefined;
-  let work: RegionAdminHandler = () => undefined;
-  const transport: Transport = {
-    listen: (handler) =>
-      deps.transport.listen((from, message, cluster) =>
-        message.type === MessageType.regionChanges && handle !== undefined
-          ? handle(from, message.payload)
-          : handler(from, message, cluster),
-      ),
-    connect: (peer) => deps.transport.connect(peer),
-    close: () => deps.transport.close(),
-  };
-  let neighbours: LinkedClusters = async () => [];
-  const raft = await openRaft({
+  const raft = await recoverRaft(deps);
+  const { tickMs } = raft.timing;
+  return new MultiRegionMode(raft, {
     ...deps,
-    transport,
-    work: (command) => work(command),
-    neighbours: (timeoutMs) => neighbours(timeoutMs),
-  });
-  const own = regionSettings(region);
-  const tickMs = raftTickMs(settings);
-  return new MultiRegionMode({
-    settings: own,
-    openRaft: (ordered, asked) => {
-      work = ordered;
-      neighbours = asked;
-      return raft;
-    },
-    level: deps.level,
+    settings: regionSettings(region),
     regionCore: createRegionCore(coreOptions(region, tickMs)),
     regions,
     lostState: () => stateMachine.lost,
-    encode: deps.encode,
     transport: deps.links,
     remotes: addressesOf(region),
     callTimeoutMs: REGION_STREAM_LIMITS.callMsMax,
@@ -105,16 +79,8 @@ export async function openMultiRegion(deps: OpenMultiRegionDeps): Promise<MultiR
     semiSync: region.mode === "semi_sync",
     waitMs: Math.floor(settings.retryMs * WAIT_SHARE),
     tombstoneMs: region.tombstoneMs,
-    onChanges: (handler) => {
-      handle = handler;
-    },
     closeLinks: () => deps.links.close(),
-    clock,
-    timers: deps.timers,
-    random: deps.random,
-    setAside: deps.setAside,
     verifyIntervalMs: settings.verifyIntervalMs ?? VERIFY_INTERVAL_MS,
-    logger,
     metrics: deps.metrics ?? noMetrics,
   });
 }

@@ -72,7 +72,7 @@ export class RegionStreamer {
         const { state, effects } = core.step(this.#state, next);
         core.assertInvariants(state);
         this.#state = state;
-        for (const effect of effects) this.#carryOut(effect);
+        for (const effect of effects) this.#execute(effect);
       }
     } finally {
       this.#running = false;
@@ -96,7 +96,7 @@ export class RegionStreamer {
     this.#calls.clear();
   }
 
-  #carryOut(effect: RegionEffect): void {
+  #execute(effect: RegionEffect): void {
     const deps = this.#deps;
     switch (effect.kind) {
       case "load":

@@ -1,44 +1,18 @@
 import { type JsonValue, type NodeId, parseNodeId } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
-import type { AdminCommand, SettleAdminCommand } from "../driver/mode.js";
-import {
-  type AdminResult,
-  callAdminCommand,
-  callLeaderCommand,
-  handleAdminCommand,
-  toReplicationError,
-} from "../driver/peers/admin-rpc.js";
+import type { AdminCommand, AdminResult, SettleAdminCommand } from "../driver/mode.js";
 import type { CoreRequest, Refusal } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
-import type { PeerMessage } from "../ports/index.js";
 import type { RaftEffect, RaftInput } from "./core/effects.js";
 
 export interface RaftAdminCommandsDeps {
-  readonly self: NodeId;
-  leader(): NodeId | null;
-  /** Submits a request, such as a membership change, to the Raft core (the consensus algorithm). */
+  /** Submits a request, such as a membership change, to the Raft core. */
   submit(request: CoreRequest<RaftInput>, callback: (response: Done | Refusal) => void): void;
   /** True while a membership change is in progress. */
   isChanging(): boolean;
   readonly clock: Clock;
   /** How long a membership change waits for the previous one to finish, in milliseconds. */
   readonly waitMs: number;
-  forward(leader: NodeId, message: PeerMessage, action: string): Promise<PeerMessage>;
-  /**
-   * Returns the handler for an admin command that runs outside the Raft core; undefined for any
-   * other command.
-   */
-  work(command: AdminCommand): (() => Promise<JsonValue>) | undefined;
-  /**
-   * Returns the result of an admin action that only queries this node; undefined for any other
-   * action.
-   */
-  queryLocal(action: string): JsonValue | undefined;
-}
-
-export interface MemberResponse {
-  readonly node: NodeId;
-  readonly response: AdminResult;
 }
 
 type Args = AdminCommand["args"];
@@ -87,7 +61,7 @@ const ACTIONS: Readonly<Record<string, (args: Args) => CoreRequest<RaftInput>>> 
   "step down": () => ({ kind: "step_down" }),
 };
 
-/** Executes admin commands on the leader. Any other node forwards them to it. */
+/** Submits membership changes and leadership transfers to the core. */
 export class RaftAdminCommands {
   readonly #deps: RaftAdminCommandsDeps;
   /** Membership changes waiting for the one in progress. */
@@ -95,36 +69,6 @@ export class RaftAdminCommands {
 
   constructor(deps: RaftAdminCommandsDeps) {
     this.#deps = deps;
-  }
-
-  begin(command: AdminCommand, settle: SettleAdminCommand): void {
-    const { self, forward } = this.#deps;
-    const leader = this.#deps.leader();
-    if (leader === null || leader === self) this.#execute(command, settle);
-    else {
-      const call = (message: PeerMessage) => forward(leader, message, command.action);
-      void callLeaderCommand(leader, command, call).then(settle);
-    }
-  }
-
-  /** Runs the command on `node`. Resolves with the result or the error; never rejects. */
-  at(node: NodeId, command: AdminCommand): Promise<AdminResult> {
-    const { self, forward } = this.#deps;
-    if (node === self) return new Promise((settle) => this.#execute(command, settle));
-    return callAdminCommand(node, command, (message) => forward(node, message, command.action));
-  }
-
-  /** Runs the command on each of `nodes` except this one. */
-  atOthers(nodes: readonly NodeId[], command: AdminCommand): Promise<readonly MemberResponse[]> {
-    const others = nodes.filter((node) => node !== this.#deps.self);
-    return Promise.all(
-      others.map(async (node) => ({ node, response: await this.at(node, command) })),
-    );
-  }
-
-  /** Handles a command forwarded by another node. */
-  handle(message: PeerMessage): Promise<PeerMessage> {
-    return handleAdminCommand(message, (command) => this.at(this.#deps.self, command));
   }
 
   #refused(command: PendingCommand, error: ReplicationError): void {
@@ -141,30 +85,11 @@ export class RaftAdminCommands {
     for (const command of waiting) this.#submit(command);
   }
 
-  #execute({ action, args }: AdminCommand, settle: SettleAdminCommand): void {
-    const localResult = this.#deps.queryLocal(action);
-    if (localResult !== undefined) {
-      settle(localResult);
-      return;
-    }
-    const work = this.#deps.work({ action, args });
-    if (work !== undefined) {
-      work().then(settle, (error: unknown) => settle(toReplicationError(error)));
-      return;
-    }
-    const make = ACTIONS[action];
-    if (make === undefined) {
-      settle(new ReplicationError("CONFLICT", `mode raft has no "${action}"`));
-      return;
-    }
-    let request: CoreRequest<RaftInput>;
-    try {
-      request = make(args);
-    } catch (error) {
-      if (!(error instanceof ReplicationError)) throw error;
-      settle(error);
-      return;
-    }
+  /** @throws ReplicationError if the action is unknown or an argument is invalid */
+  execute({ action, args }: AdminCommand, settle: SettleAdminCommand): void {
+    const request = Object.hasOwn(ACTIONS, action) ? ACTIONS[action]?.(args) : undefined;
+    if (request === undefined)
+      throw new ReplicationError("CONFLICT", `mode raft has no "${action}"`);
     const { clock, waitMs } = this.#deps;
     this.#submit({ request, settle, untilMs: clock.monotonicMs() + waitMs });
   }

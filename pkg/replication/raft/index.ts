@@ -50,11 +50,6 @@ export {
 } from "./force-recovery.js";
 export { MembersFile } from "./membership/members-file.js";
 export type { RaftMessage } from "./messages.js";
-export type { RaftMode, RaftOwnEffect } from "./mode.js";
-export {
-  type OpenRaftDeps,
-  openRaft,
-  type RaftSettings,
-  raftTickMs,
-  VERIFY_INTERVAL_MS,
-} from "./open-raft.js";
+export { RaftMode, type RaftOwnEffect } from "./mode.js";
+export type { OpenRaftDeps, RaftModeDeps, RaftSettings } from "./mode-deps.js";
+export { openRaft, recoverRaft } from "./open-raft.js";

@@ -1,160 +1,27 @@
-import { join } from "node:path";
-import type { NodeId } from "../../base/index.js";
-import {
-  type Clock,
-  type FileSystem,
-  type Logger,
-  type Metrics,
-  noMetrics,
-  type Random,
-  type Timers,
-} from "../../runtime/index.js";
-import { FailoverLog } from "../failover-log.js";
-import type { LogStore, StateMachine, Transport } from "../ports/index.js";
-import type { SetAside } from "../set-aside/index.js";
-import type { FormatLevelCache } from "../upgrade/index.js";
-import type { EvidenceDeps } from "../verification/evidence.js";
-import { Verification } from "../verification/index.js";
 import { DEFAULT_RAFT_LIMITS, type RaftLimits, type RaftTicks } from "./core/options.js";
 import { createRaftCore, type RaftCore } from "./core/step.js";
 import type { DiscoverySettings } from "./membership/discovery.js";
 import { MembersFile } from "./membership/members-file.js";
 import { RaftMode } from "./mode.js";
-import type { RaftModeDeps, RaftTiming } from "./mode-deps.js";
-import type { KeysOf } from "./requests/blocked-keys.js";
-import { RaftSnapshots } from "./snapshots.js";
+import type { OpenRaftDeps, RaftModeDeps, RaftSettings, RaftTiming } from "./mode-deps.js";
 
-/** Operator settings. Times are in milliseconds. */
-export interface RaftSettings {
-  readonly bootstrap: boolean;
-  /**
-   * If true, a node without a membership asks the other initial voters and joins their cluster. With
-   * `bootstrap`, it founds one if all of them are empty; without, it keeps them from doing so.
-   */
-  readonly bootstrapOnce?: boolean | undefined;
-  /** Addresses of members, which a node without a membership asks to add it. */
-  readonly join?: readonly string[] | undefined;
-  /**
-   * The voters at bootstrap, including this node. After bootstrap, these addresses are tried when a
-   * member is unreachable at the address in the log.
-   */
-  readonly initialVoters: readonly { readonly id: NodeId; readonly address: string }[];
-  /** This node's advertised address. */
-  readonly address: string;
-  readonly electionTimeoutMs: number;
-  readonly heartbeatMs: number;
-  readonly leaderLeaseMs: number;
-  readonly inflightMessagesMax: number;
-  /** How long a write with an unknown outcome is retried. */
-  readonly retryMs: number;
-  /** Interval between the checks that all replicas hold the same data. Defaults to 30 s. */
-  readonly verifyIntervalMs?: number | undefined;
-  readonly verifySampleRatio?: number | undefined;
-  /** Maximum entries per append request. By default only the byte limit applies. */
-  readonly appendEntriesMax?: number | undefined;
-  /** If true, this node asks the leader to demote it to learner whenever it is a voter. */
-  readonly learner?: boolean | undefined;
-}
-
-export interface OpenRaftDeps {
-  readonly nodeId: NodeId;
-  /** Identifies the data directory. Wiping the directory changes it. */
-  readonly diskId: string;
-  readonly renewDiskId?: RaftModeDeps["renewDiskId"];
-  readonly settings: RaftSettings;
-  /**
-   * The directory for the stored cluster configurations (the members file) and incoming snapshots.
-   */
-  readonly directory: string;
-  readonly log: LogStore;
-  readonly stateMachine: StateMachine;
-  readonly setAside: SetAside;
-  readonly evidence?: EvidenceDeps | undefined;
-  readonly level?: FormatLevelCache | undefined;
-  readonly transport: Transport;
-  readonly fileSystem: FileSystem;
-  readonly clock: Clock;
-  readonly timers: Timers;
-  readonly random: Random;
-  readonly logger: Logger;
-  readonly metrics?: Metrics | undefined;
-  /**
-   * Extracts the keys that a command writes, so that reads and writes can be checked against
-   * uncommitted writes of the same key. If undefined, those checks are skipped.
-   */
-  readonly keysOf?: KeysOf | undefined;
-  /**
-   * Returns the handler for an additional admin command that runs on the leader; undefined for an
-   * unknown action.
-   */
-  readonly work?: RaftModeDeps["work"];
-  readonly neighbours?: RaftModeDeps["neighbours"];
+export async function openRaft(deps: OpenRaftDeps): Promise<RaftMode> {
+  return new RaftMode(await recoverRaft(deps));
 }
 
 /**
- * Opens Raft mode on a node's data directory, after completing any interrupted snapshot install.
+ * Reads a member's files, and completes any interrupted snapshot install.
  * @throws ReplicationError `STORAGE_FAILED` if the members file cannot be parsed
  */
-export async function openRaft(deps: OpenRaftDeps): Promise<RaftMode> {
-  const { nodeId, settings, log, stateMachine, fileSystem, clock, timers, random } = deps;
-  const members = new MembersFile(fileSystem, deps.directory);
+export async function recoverRaft(deps: OpenRaftDeps): Promise<RaftModeDeps> {
+  const members = new MembersFile(deps.fileSystem, deps.directory);
   const stored = members.read();
   await recoverInterruptedInstall(deps, members, stored);
-  const timing = toTiming(settings);
+  const timing = toTiming(deps.settings);
   const discovery = toDiscovery(deps);
-  return new RaftMode({
-    core: newCore(deps, discovery, timing.tickMs),
-    discovery,
-    renewDiskId: deps.renewDiskId,
-    own: { id: nodeId, address: settings.address },
-    configured: settings.initialVoters,
-    isLearner: settings.learner,
-    logger: deps.logger,
-    log,
-    transport: deps.transport,
-    members,
-    storedConfigs: stored.configs,
-    openSnapshots: (host) =>
-      RaftSnapshots.open(
-        {
-          nodeId,
-          directory: join(deps.directory, "incoming"),
-          log,
-          stateMachine,
-          members,
-          fileSystem,
-          timers,
-          random,
-          logger: deps.logger,
-        },
-        host,
-      ),
-    openVerification: (host) =>
-      new Verification(
-        {
-          setAside: deps.setAside,
-          evidence: deps.evidence,
-          stateMachine,
-          fileSystem,
-          directory: join(deps.directory, "verification"),
-          clock,
-          timers,
-          logger: deps.logger,
-          metrics: deps.metrics ?? noMetrics,
-          intervalMs: settings.verifyIntervalMs ?? VERIFY_INTERVAL_MS,
-          sampleRatio: settings.verifySampleRatio,
-        },
-        host,
-      ),
-    failovers: FailoverLog.open(deps),
-    level: deps.level,
-    keysOf: deps.keysOf,
-    work: deps.work,
-    neighbours: deps.neighbours,
-    clock,
-    timers,
-    timing,
-  });
+  const core = newCore(deps, discovery, timing.tickMs);
+  const own = { id: deps.nodeId, address: deps.settings.address };
+  return { ...deps, core, own, discovery, members, storedConfigs: stored.configs, timing };
 }
 
 function toDiscovery({ nodeId, settings }: OpenRaftDeps): DiscoverySettings {
@@ -203,7 +70,6 @@ async function recoverInterruptedInstall(
   await members.write({ configs, installing: null });
 }
 
-export const VERIFY_INTERVAL_MS = 30_000;
 const TICK_MS_MAX = 50;
 /**
  * Timer ticks per heartbeat interval. Kept low because timer wake-ups are most of an idle node's
@@ -216,11 +82,6 @@ const TICKS_PER_HEARTBEAT = 2;
  */
 const HEARTBEATS_MISSED = 2;
 
-/** The tick length for these settings, in milliseconds. */
-export function raftTickMs({ heartbeatMs }: RaftSettings): number {
-  return Math.max(1, Math.min(TICK_MS_MAX, Math.floor(heartbeatMs / TICKS_PER_HEARTBEAT)));
-}
-
 function toLimits({ inflightMessagesMax, appendEntriesMax }: RaftSettings): RaftLimits {
   const limits = { ...DEFAULT_RAFT_LIMITS, inflightMessagesMax };
   return appendEntriesMax === undefined ? limits : { ...limits, batchEntriesMax: appendEntriesMax };
@@ -228,7 +89,7 @@ function toLimits({ inflightMessagesMax, appendEntriesMax }: RaftSettings): Raft
 
 function toTiming(settings: RaftSettings): RaftTiming {
   const { electionTimeoutMs, leaderLeaseMs, heartbeatMs, retryMs } = settings;
-  const tickMs = raftTickMs(settings);
+  const tickMs = Math.max(1, Math.min(TICK_MS_MAX, Math.floor(heartbeatMs / TICKS_PER_HEARTBEAT)));
   return {
     tickMs,
     electionMs: electionTimeoutMs,

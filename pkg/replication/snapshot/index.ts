@@ -40,7 +40,6 @@ export {
   type TransferOutcome,
 } from "./snapshot-sender.js";
 export {
-  openReceiver,
   SnapshotTransfers,
   type SnapshotTransfersDeps,
   type SnapshotTransfersHost,

@@ -5,7 +5,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { deferred } from "../../base/index.js";
 import { silentLogger } from "../../runtime/index.js";
 import { nodeFileSystem, systemRandom, systemTimers } from "../../runtime/node/index.js";
-import { openReceiver, SnapshotTransfers } from "./transfers.js";
+import { SnapshotTransfers } from "./transfers.js";
 
 it("RA-21 retains the log while a snapshot is still being created, and releases it after a failure", async () => {
   const directory = mkdtempSync(path.join(tmpdir(), "transfers-"));
@@ -22,14 +22,15 @@ it("RA-21 retains the log while a snapshot is still being created, and releases 
     random: systemRandom,
     logger: silentLogger,
   };
-  const receiver = await openReceiver(deps as never, host as never, () => {});
   const transfers = new (class extends SnapshotTransfers {
     constructor() {
-      super(deps as never, host as never, receiver);
+      super(deps as never, host as never);
     }
+    onReceived = () => {};
     forced = () => ({ term: 1 as never, force: false, configAt: () => null });
     send = () => this.transfer("b" as never, this.forced());
   })();
+  await transfers.open();
 
   const sent = transfers.send();
   index = 50_000;

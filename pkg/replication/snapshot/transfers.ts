@@ -1,6 +1,14 @@
+import { join } from "node:path";
 import type { JsonValue, LogIndex, NodeId, Position, Term } from "../../base/index.js";
 import type { FileSystem, Logger, Random, Timers } from "../../runtime/index.js";
-import type { PeerConnection, PeerMessage, SnapshotReader, StateMachine } from "../ports/index.js";
+import type {
+  LogStore,
+  PeerConnection,
+  PeerMessage,
+  SnapshotReader,
+  StateMachine,
+} from "../ports/index.js";
+import type { IncomingSnapshot } from "../verification/replica.js";
 import { CatchUpRetention } from "./catch-up-retention.js";
 import { SNAPSHOT_LIMITS } from "./core/limits.js";
 import { type ReceivedSnapshot, SnapshotReceiver } from "./snapshot-receiver.js";
@@ -8,8 +16,9 @@ import { SnapshotSender, type TransferOutcome } from "./snapshot-sender.js";
 
 export interface SnapshotTransfersDeps {
   readonly nodeId: NodeId;
-  /** A dedicated directory for incoming snapshots. */
+  /** The replication directory. */
   readonly directory: string;
+  readonly log: LogStore;
   readonly stateMachine: StateMachine;
   readonly fileSystem: FileSystem;
   readonly timers: Timers;
@@ -18,10 +27,27 @@ export interface SnapshotTransfersDeps {
 }
 
 /** Callbacks from snapshot transfers into the replication mode. */
-export interface SnapshotTransfersHost {
+export interface SnapshotTransfersHost<I> {
+  input(input: I): void;
+  /** The term, or in a pair the epoch. */
   term(): Term;
   applied(): Position;
   connection(id: NodeId): PeerConnection | undefined;
+  restored(position: Position): void;
+  exclusively(body: () => Promise<void>): Promise<void>;
+  fail(error: unknown): void;
+  /** @returns true if replica verification takes ownership of the snapshot to repair this node */
+  offerForRepair(snapshot: IncomingSnapshot): boolean;
+}
+
+type Installed = { readonly kind: "installed"; readonly position: Position };
+
+/** A mode's part of a snapshot install. Each step is durable on return. */
+interface InstallSteps {
+  /** Records the install, so that the next start can complete it after a crash. */
+  begin(): Promise<void>;
+  resetLog(): Promise<void> | undefined;
+  end(): Promise<void>;
 }
 
 /** The parameters of a snapshot offer, the request that starts a transfer. */
@@ -39,50 +65,39 @@ export interface OfferOptions {
 const CATCH_UP_TICKS = 600;
 
 /**
- * Opens the snapshot receiver, and recovers any incoming snapshot that was partly or fully written
- * to disk before a restart.
- */
-export function openReceiver(
-  { directory, fileSystem, timers, logger }: SnapshotTransfersDeps,
-  host: SnapshotTransfersHost,
-  onReceived: (snapshot: ReceivedSnapshot) => void,
-): Promise<SnapshotReceiver> {
-  return SnapshotReceiver.open({
-    directory,
-    fileSystem,
-    timers,
-    logger,
-    limits: SNAPSHOT_LIMITS,
-    term: host.term(),
-    applied: () => host.applied().index,
-    onReceived,
-  });
-}
-
-/**
  * A node's outgoing snapshot transfers and its one incoming transfer. Each replication mode
  * subclasses it to decide what a received snapshot is for and how to install it.
  */
 export abstract class SnapshotTransfers {
   readonly #deps: SnapshotTransfersDeps;
-  readonly #host: SnapshotTransfersHost;
-  readonly #receiver: SnapshotReceiver;
+  readonly #host: SnapshotTransfersHost<Installed>;
+  #receiver!: SnapshotReceiver;
   /** The outgoing transfers, each with this node's applied index when the transfer began. */
   readonly #senders = new Map<NodeId, { sender: SnapshotSender; applied: LogIndex }>();
   readonly #catchUp = new CatchUpRetention(CATCH_UP_TICKS);
   #pending: ReceivedSnapshot | undefined;
   #term: Term;
 
-  protected constructor(
-    deps: SnapshotTransfersDeps,
-    host: SnapshotTransfersHost,
-    receiver: SnapshotReceiver,
-  ) {
+  protected constructor(deps: SnapshotTransfersDeps, host: SnapshotTransfersHost<Installed>) {
     this.#deps = deps;
     this.#host = host;
-    this.#receiver = receiver;
     this.#term = host.term();
   }
+
+  /** Call first. Recovers a snapshot that was partly or fully received before a restart. */
+  async open(): Promise<this> {
+    this.#receiver = await SnapshotReceiver.open({
+      ...this.#deps,
+      directory: join(this.#deps.directory, "incoming"),
+      limits: SNAPSHOT_LIMITS,
+      term: this.#term,
+      applied: () => this.#host.applied().index,
+      onReceived: (snapshot) => this.onReceived(snapshot),
+    });
+    return this;
+  }
+
+  protected abstract onReceived(snapshot: ReceivedSnapshot): void;
 
   /** This mode's offer parameters for a snapshot that overwrites the receiver's state. */
   protected abstract forced(): OfferOptions;
@@ -181,7 +196,36 @@ export abstract class SnapshotTransfers {
     this.#pending = snapshot;
   }
 
-  protected take(position: Position): ReceivedSnapshot | undefined {
+  protected offerForRepair(snapshot: ReceivedSnapshot): boolean {
+    return this.#host.offerForRepair({
+      index: snapshot.offer.position.index,
+      chunks: () => snapshot.chunks(),
+      done: (used) => this.ended(snapshot, used),
+    });
+  }
+
+  /** RA-21, HB-11: restores the state machine from the held snapshot, then resets the log. */
+  protected async installWith(position: Position, steps: InstallSteps): Promise<void> {
+    const snapshot = this.#take(position);
+    if (snapshot === undefined) return;
+    try {
+      await steps.begin();
+      await this.#deps.stateMachine.restore(snapshot.chunks(), position);
+      await this.#host.exclusively(async () => {
+        await steps.resetLog();
+        this.#host.restored(position);
+        // Report the install while the core is still paused. Otherwise its next log write could
+        // carry the commit index from before the snapshot.
+        this.#host.input({ kind: "installed", position });
+      });
+      await steps.end();
+      await this.ended(snapshot, true);
+    } catch (error) {
+      this.#host.fail(error);
+    }
+  }
+
+  #take(position: Position): ReceivedSnapshot | undefined {
     const snapshot = this.#pending;
     if (snapshot?.offer.position.index !== position.index) return undefined;
     this.#pending = undefined;
@@ -189,7 +233,7 @@ export abstract class SnapshotTransfers {
   }
 
   discard(position: Position): void {
-    const snapshot = this.take(position);
+    const snapshot = this.#take(position);
     if (snapshot !== undefined) void this.ended(snapshot, false);
   }
 

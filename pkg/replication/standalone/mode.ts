@@ -1,12 +1,12 @@
-import { type LogIndex, type NodeId, type Position, unreachable } from "../../base/index.js";
+import { type NodeId, type Position, unreachable } from "../../base/index.js";
 import { CLUSTER_DIAGNOSTICS_ACTION, toClusterDiagnostics } from "../diagnostics.js";
-import type {
-  AdminCommand,
+import { COMMON_EVENTS, info } from "../driver/events.js";
+import {
+  type AdminCommand,
   Mode,
-  ModeHealth,
-  ModeHost,
-  SettleAdminCommand,
-  SettleRead,
+  type ModeHealth,
+  type SettleAdminCommand,
+  type SettleRead,
 } from "../driver/mode.js";
 import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
@@ -17,32 +17,23 @@ import type { StandaloneInput } from "./core/inputs.js";
 import type { StandaloneState } from "./core/state.js";
 import { standaloneCore } from "./core/step.js";
 
-const NOTES: Readonly<Record<string, string>> = {
-  became_leader: "[replication] Accepting writes",
-  writes_refused: "[replication] Refusing writes",
-  writes_resumed: "[replication] Accepting writes again",
-  stopping: "[replication] Stopping",
-};
-
 export interface StandaloneDeps {
   readonly nodeId: NodeId;
   readonly log: LogStore;
-  /**
-   * Cache of the state machine's format level, the version of the rules by which entries are
-   * applied. Undefined if the state machine has no format levels.
-   */
+  /** Undefined if the state machine has no format levels. */
   readonly level?: FormatLevelCache | undefined;
 }
 
 /** The replication mode of a single node without peers. */
-export class StandaloneMode implements Mode<StandaloneState, StandaloneInput, never> {
+export class StandaloneMode extends Mode<StandaloneState, StandaloneInput, never> {
   readonly core = standaloneCore;
-  failed: (error: Error) => void = () => {};
+  readonly events = { ...COMMON_EVENTS, became_leader: info("[replication] Accepting writes") };
   readonly #deps: StandaloneDeps;
   readonly #upgrade: Upgrade;
-  #host: ModeHost<StandaloneState, StandaloneInput> | undefined;
+  #rejectStart: ((error: Error) => void) | undefined;
 
   constructor(deps: StandaloneDeps) {
+    super();
     this.#deps = deps;
     this.#upgrade = new Upgrade({
       self: deps.nodeId,
@@ -52,11 +43,7 @@ export class StandaloneMode implements Mode<StandaloneState, StandaloneInput, ne
     });
   }
 
-  bind(host: ModeHost<StandaloneState, StandaloneInput>): void {
-    this.#host = host;
-  }
-
-  recovered(applied: Position): StandaloneInput {
+  override recovered(applied: Position): StandaloneInput {
     const { hardState, last } = this.#deps.log;
     const { newest, newestCommands: commands } = this.#deps.level?.current ?? {};
     return { kind: "recovered", hard: hardState, last, applied, newest, commands };
@@ -74,31 +61,35 @@ export class StandaloneMode implements Mode<StandaloneState, StandaloneInput, ne
   }
 
   /** Raises the application's version before the first command. */
-  started(): Promise<void> {
+  override started(): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.failed = reject;
+      this.#rejectStart = reject;
       // A full disk refuses the entry. The node then serves at the version in force.
       const done = () => resolve();
       this.#upgrade.raiseVersion(false, this.current?.level).then(done, done);
     });
   }
 
-  carryOut(effect: never): void {
+  override failed(error: Error): void {
+    this.#rejectStart?.(error);
+  }
+
+  override execute(effect: never): void {
     unreachable(effect);
   }
 
-  propose(writes: readonly Write[]): void {
-    this.#host?.append(writes);
+  override propose(writes: readonly Write[]): void {
+    this.host.append(writes);
   }
 
   /** Serves a read at once. With one node, the applied state satisfies every consistency level. */
-  read(_level: ReadLevel, _key: string | undefined, settle: SettleRead): void {
-    if (this.#host !== undefined) settle(this.#host.applied());
+  override read(_level: ReadLevel, _key: string | undefined, settle: SettleRead): void {
+    settle(this.host.applied());
   }
 
-  order({ action, args }: AdminCommand, settle: SettleAdminCommand): void {
-    if (action === CLUSTER_DIAGNOSTICS_ACTION && this.#host !== undefined) {
-      const { health, latencyHistory } = this.#host;
+  override administer({ action, args }: AdminCommand, settle: SettleAdminCommand): void {
+    if (action === CLUSTER_DIAGNOSTICS_ACTION) {
+      const { health, latencyHistory } = this.host;
       const diagnostics = { health: health(), failovers: [], pace: latencyHistory() };
       settle(toClusterDiagnostics(diagnostics.health.nodeId, diagnostics, []));
       return;
@@ -112,20 +103,7 @@ export class StandaloneMode implements Mode<StandaloneState, StandaloneInput, ne
     settle(new ReplicationError("CONFLICT", message));
   }
 
-  describe(note: string) {
-    const level = note === "writes_refused" ? ("warn" as const) : ("info" as const);
-    return { level, text: NOTES[note] ?? note };
-  }
-
-  health(): ModeHealth {
+  override health(): ModeHealth {
     return { address: null, leaderAddr: null, peers: [], lagMs: 0 };
   }
-
-  async beforeCompaction(upTo: LogIndex): Promise<LogIndex> {
-    return upTo;
-  }
-
-  cut(): void {}
-  async leaving(): Promise<void> {}
-  async close(): Promise<void> {}
 }

@@ -75,7 +75,7 @@ test("VF-1 pauses apply until a marker is handled, and answers its proposer", as
           throw error;
         },
       },
-      carryOut: () => {},
+      execute: () => {},
       atMarker: async (marker) => {
         markers.push(marker);
         if (marker.index === 3) await paused.promise;

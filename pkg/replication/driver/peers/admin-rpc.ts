@@ -1,12 +1,9 @@
-import type { JsonValue } from "../../../base/index.js";
 import { messageOf } from "../../../base/message-of.js";
 import { type ErrorData, fromErrorData, ReplicationError, toErrorData } from "../../errors.js";
 import { toLeaderCallError } from "../../leader-call-error.js";
 import { MessageType, type PeerMessage, type PeerPayload } from "../../ports/index.js";
 import { PayloadFields } from "../../wire/index.js";
-import type { AdminCommand } from "../mode.js";
-
-export type AdminResult = JsonValue | ReplicationError;
+import type { AdminCommand, AdminResult } from "../mode.js";
 
 type Call = (message: PeerMessage) => Promise<PeerMessage>;
 

@@ -1,9 +1,16 @@
+import { join } from "node:path";
 import type { JsonValue, LogIndex, NodeId, Position } from "../../../base/index.js";
-import type { Cancel, Clock, Timers } from "../../../runtime/index.js";
+import { type Cancel, delay, noMetrics } from "../../../runtime/index.js";
 import type { LogState } from "../../core/state.js";
-import type { NodeDiagnostics } from "../../diagnostics.js";
+import {
+  CLUSTER_DIAGNOSTICS_ACTION,
+  DIAGNOSTICS_ACTION,
+  type NodeDiagnostics,
+  toClusterDiagnostics,
+} from "../../diagnostics.js";
 import { ReplicationError } from "../../errors.js";
-import type { FailoverLog } from "../../failover-log.js";
+import { FailoverLog } from "../../failover-log.js";
+import type { WriteRouter } from "../../forwarding/index.js";
 import {
   type ContentCheck,
   type Entry,
@@ -13,71 +20,117 @@ import {
 } from "../../ports/index.js";
 import { CatchUp, type ReplicaPosition } from "../../progress/index.js";
 import type { Divergence } from "../../replicator.js";
-import type { SnapshotTransfers } from "../../snapshot/index.js";
-import type { Upgrade } from "../../upgrade/index.js";
-import type { Verification, VerificationHost } from "../../verification/index.js";
-import type { AdminCommand, ModeHost, SettleAdminCommand } from "../mode.js";
+import type { SnapshotTransfers, SnapshotTransfersHost } from "../../snapshot/index.js";
+import { type LinkedClusters, Upgrade } from "../../upgrade/index.js";
+import { VERIFY_LIMITS, Verification, type VerificationHost } from "../../verification/index.js";
+import {
+  type AdminCommand,
+  type AdminResult,
+  type AdminTask,
+  Mode,
+  type ModeHost,
+  type SettleAdminCommand,
+} from "../mode.js";
 import type { CoreRequest, Refusal, Write } from "../tickets.js";
 import { COORDINATE_ACTION } from "../write-gate.js";
-import { type AdminResult, callLeaderCommand, handleAdminCommand } from "./admin-rpc.js";
-import { CALL_MEMBERS, callMembers, type MemberCall, type NamedPeer } from "./member-requests.js";
+import { AdminRouter } from "./admin-router.js";
+import { callLeaderCommand, handleAdminCommand } from "./admin-rpc.js";
+import { CALL_MEMBERS, callMembers, MEMBER_REQUEST, type MemberCall } from "./member-requests.js";
+import { type PeerDeps, type PeerTiming, VERIFY_INTERVAL_MS } from "./peer-deps.js";
 import { TickClock } from "./tick-clock.js";
 
 /** Interval of periodic housekeeping, such as expiring peer requests, in milliseconds. */
 const SLOW_TICK_MS = 100;
+/** The admin action that collects the addresses at which the members serve clients. */
+const FRONT_ENDS = "front ends";
+const FRONT_ENDS_TIMEOUT_MS = 1_000;
+/** These admin commands read or replace all data. */
+const LONG_COMMANDS: ReadonlySet<string> = new Set([
+  "verify",
+  "reseed",
+  "keep replica",
+  "verify regions",
+  "repair region",
+  "rejoin region",
+]);
 
-export interface PeerModeDeps {
+export interface PeerModeDeps extends PeerDeps {
   readonly own: { readonly id: NodeId };
-  readonly failovers: FailoverLog;
-  readonly clock: Clock;
-  readonly timers: Timers;
-  /** The mode's timing parameters, in milliseconds. */
-  readonly timing: {
-    /** Tick length. */
-    readonly tickMs: number;
-    /** An event loop stall longer than this revokes the leader's lease. */
-    readonly stallMs: number;
-    /** How long a leader that is shutting down waits for another node to take over. */
-    readonly handOverMs: number;
-  };
+  readonly timing: PeerTiming;
 }
 
 type PeerState = LogState & { readonly lead: { readonly readyIndex: LogIndex } | null };
 type TickInput = { readonly kind: "tick" } | { readonly kind: "stalled" };
 
 /**
- * Base class of the replication modes that have peers. It sends timer ticks to the mode's protocol
- * state machine (the core), and provides peer calls, replica verification (comparing the nodes'
- * data), data format upgrades and diagnostics.
+ * Base class of the replication modes that have peers. It sends timer ticks to the core, and
+ * provides peer calls, admin commands, replica verification, format upgrades and diagnostics.
  */
-export abstract class PeerMode<State extends PeerState, I> {
+export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State, I, E> {
   readonly #deps: PeerModeDeps;
   readonly #ticks: TickClock;
   readonly #catchUp = new CatchUp();
-  #host: ModeHost<State, I | TickInput> | undefined;
+  /** The addresses at which this node serves clients, as its application last gave them. */
+  #frontEnds: AdminCommand["args"] = {};
   #slowMs: number;
   #ticking: Cancel | undefined;
   #closing: Promise<void> | undefined;
 
-  protected abstract readonly verification: Verification;
-  protected abstract readonly upgrade: Upgrade;
-  protected abstract readonly adminCommands: {
-    at(node: NodeId, command: AdminCommand): Promise<AdminResult>;
-  };
+  protected readonly failovers: FailoverLog;
+  protected readonly verification: Verification;
+  protected readonly upgrade: Upgrade;
+  protected readonly admin: AdminRouter;
+  protected abstract readonly writes: WriteRouter;
+  /** The admin action that transfers leadership. */
+  protected abstract readonly transferAction: string;
+  /** Undefined while the node is starting. */
+  protected abstract snapshots: SnapshotTransfers | undefined;
 
   protected constructor(deps: PeerModeDeps) {
-    const { clock, timing } = deps;
+    super();
+    const { clock, timing, settings } = deps;
     this.#deps = deps;
     this.#ticks = new TickClock({ clock, ...timing });
     this.#slowMs = clock.monotonicMs();
+    this.failovers = FailoverLog.open(deps);
+    this.admin = new AdminRouter({
+      self: deps.own.id,
+      leader: () => this.leader(),
+      otherMembers: () => this.otherMembers(),
+      nameOf: (id) => this.nameOf(id),
+      call: (to, message, action) => this.call(to, message, this.commandTimeoutMs(action)),
+      taskOf: (command) => this.taskOf(command),
+      submit: (command, settle) => this.submitCommand(command, settle),
+    });
+    const verificationDeps = {
+      ...deps,
+      directory: join(deps.directory, "verification"),
+      metrics: deps.metrics ?? noMetrics,
+      intervalMs: settings.verifyIntervalMs ?? VERIFY_INTERVAL_MS,
+      sampleRatio: settings.verifySampleRatio,
+    };
+    this.verification = new Verification(verificationDeps, this.#verificationHost());
+    this.upgrade = new Upgrade({
+      self: deps.nodeId,
+      level: deps.level,
+      others: (command) => this.admin.atOthers(command),
+      neighbours: (timeoutMs) => this.linkedFormats(timeoutMs),
+      append: (write) => this.append([write]),
+    });
   }
 
   /** The leader known to this node. */
   protected abstract leader(): NodeId | null;
   protected abstract connection(id: NodeId): PeerConnection | undefined;
-  /** The other members, with the names under which clients know them. */
-  protected abstract namedPeers(): readonly NamedPeer[];
-  protected abstract snapshots(): SnapshotTransfers | undefined;
+  protected abstract otherMembers(): readonly NodeId[];
+  /** The name by which operators know a member. */
+  protected abstract nameOf(id: NodeId): NodeId;
+  /** @throws ReplicationError if the argument `field` of an admin command names no node */
+  protected abstract nodeOf(value: JsonValue | undefined, field: string): NodeId;
+  /** Passes an operator's command to the node that must run it. */
+  protected abstract routeCommand(command: AdminCommand, settle: SettleAdminCommand): void;
+  /** @throws ReplicationError if the command is not a valid request to the core */
+  protected abstract submitCommand(command: AdminCommand, settle: SettleAdminCommand): void;
   /**
    * Returns the voters and learners that replica verification compares. Only voters count toward a
    * majority.
@@ -88,22 +141,13 @@ export abstract class PeerMode<State extends PeerState, I> {
   protected abstract onStateChange(): void;
   protected abstract onTick(nowMs: number): void;
   protected abstract onSlowTick(nowMs: number): void;
-  /** Closes the mode's components, starting with its peer connections. */
+  /** Closes the components that use the transport. */
   protected abstract closeComponents(): Promise<void>;
-
-  bind(host: ModeHost<State, I>): void {
-    this.#host = host;
-  }
-
-  protected bound(): ModeHost<State, I> {
-    if (this.#host === undefined) throw new ReplicationError("NO_LEADER", "the node is starting");
-    return this.#host;
-  }
 
   protected input(input?: I): void {
     if (this.#closing !== undefined) return;
     this.#advanceTime();
-    if (input !== undefined) this.bound().input(input);
+    if (input !== undefined) this.host.input(input);
     this.#observe();
     this.onStateChange();
   }
@@ -128,8 +172,17 @@ export abstract class PeerMode<State extends PeerState, I> {
   protected append(writes: readonly Write[]): void {
     if (this.#closing !== undefined) return;
     this.#advanceTime();
-    this.bound().append(writes);
+    this.admit(writes);
     this.onStateChange();
+  }
+
+  /** Passes writes to the node. A subclass may hold them back. */
+  protected admit(writes: readonly Write[]): void {
+    this.host.append(writes);
+  }
+
+  override propose(writes: readonly Write[]): void {
+    this.writes.submit(writes);
   }
 
   /**
@@ -138,20 +191,17 @@ export abstract class PeerMode<State extends PeerState, I> {
    */
   #advanceTime(): void {
     const ticks = this.#ticks.advance();
-    const host: ModeHost<State, I | TickInput> = this.bound();
+    const host: ModeHost<State, I | TickInput> = this.host;
     if (ticks === "stalled") host.input({ kind: "stalled" });
     else for (let tick = 0; tick < ticks; tick += 1) host.input({ kind: "tick" });
   }
 
-  /**
-   * Submits a read or an admin request to the core under a new ticket, the number that matches the
-   * core's response to its callback.
-   */
+  /** Submits a read or an admin request to the core under a new ticket. */
   protected submitRequest<T>(
     request: CoreRequest<I>,
     callback: (result: T | Refusal) => void,
   ): void {
-    this.input({ ...request, ticket: this.bound().tickets.issue(callback) } as I);
+    this.input({ ...request, ticket: this.host.tickets.issue(callback) } as I);
   }
 
   /** Starts the tick timer and the background work that involves peers. */
@@ -159,8 +209,8 @@ export abstract class PeerMode<State extends PeerState, I> {
     this.verification.start();
     this.#ticks.restart();
     this.onStateChange();
-    this.snapshots()?.start();
-    this.#deps.failovers.recordStart(this.bound().state().hard.term);
+    this.snapshots?.start();
+    this.failovers.recordStart(this.host.state().hard.term);
     this.#scheduleTick();
   }
 
@@ -172,10 +222,10 @@ export abstract class PeerMode<State extends PeerState, I> {
       this.onTick(nowMs);
       if (nowMs - this.#slowMs >= SLOW_TICK_MS) {
         this.#slowMs = nowMs;
-        this.snapshots()?.tick();
+        this.snapshots?.tick();
         this.onSlowTick(nowMs);
         this.verification.tick();
-        this.upgrade.tick(this.bound().state().lead?.readyIndex ?? null, nowMs);
+        this.upgrade.tick(this.host.state().lead?.readyIndex ?? null, nowMs);
       }
       if (this.#closing === undefined) this.#scheduleTick();
     });
@@ -189,7 +239,7 @@ export abstract class PeerMode<State extends PeerState, I> {
     return connection.call(message, { timeoutMs, priority: "normal" });
   }
 
-  coordinate(request: JsonValue, timeoutMs: number): Promise<AdminResult> | undefined {
+  override coordinate(request: JsonValue, timeoutMs: number): Promise<AdminResult> | undefined {
     const leader = this.leader();
     if (leader === null || leader === this.#deps.own.id) return undefined;
     return callLeaderCommand(leader, { action: COORDINATE_ACTION, args: { request } }, (message) =>
@@ -197,51 +247,126 @@ export abstract class PeerMode<State extends PeerState, I> {
     );
   }
 
-  protected handleCoordinate(message: PeerMessage): Promise<PeerMessage> {
-    return handleAdminCommand(message, ({ args }) => this.bound().coordinate(args.request ?? null));
+  /** Handles the peer requests that bypass the core. */
+  protected async handleRequest(from: NodeId, message: PeerMessage): Promise<PeerMessage> {
+    const { type } = message;
+    if (type === MessageType.installSnapshot && this.snapshots !== undefined)
+      return this.snapshots.handle(from, message);
+    if (type === MessageType.forward) return this.writes.take(message);
+    if (type === MessageType.verify) return this.verification.handle(message);
+    if (type === MessageType.order) return this.admin.handle(message);
+    if (type === MessageType.coordinate)
+      return handleAdminCommand(message, ({ args }) => this.host.coordinate(args.request ?? null));
+    const { mode } = this.host.health();
+    throw new ReplicationError("INVALID", `mode ${mode} does not support message type ${type}`);
   }
 
-  /** @returns false, without starting anything, for a command other than `CALL_MEMBERS` */
-  protected beginMemberCall({ action, args }: AdminCommand, settle: SettleAdminCommand): boolean {
-    if (action !== CALL_MEMBERS) return false;
-    void callMembers(args as MemberCall, this.namedPeers(), (...call) => this.call(...call)).then(
-      settle,
+  override administer(command: AdminCommand, settle: SettleAdminCommand): void {
+    const task = this.#clientTaskOf(command);
+    if (task === undefined) this.routeCommand(command, settle);
+    else task().then(settle, settle);
+  }
+
+  /** The commands that run on the node whose client sent them, whichever node leads. */
+  #clientTaskOf(command: AdminCommand): AdminTask | undefined {
+    const { action, args } = command;
+    if (action === "failovers") return this.taskOf(command);
+    if (action === FRONT_ENDS) return () => this.#collectFrontEnds(args);
+    if (action === CLUSTER_DIAGNOSTICS_ACTION) return () => this.#collectDiagnostics();
+    if (action === CALL_MEMBERS) {
+      const peers = this.otherMembers().map((id) => ({ id, name: this.nameOf(id) }));
+      return () => callMembers(args as MemberCall, peers, (...call) => this.call(...call));
+    }
+    const leader = this.leader();
+    const isRemote = leader !== null && leader !== this.#deps.own.id;
+    const toLeader = isRemote ? () => this.#callOrThrow(leader, command) : undefined;
+    return this.upgrade.begin(action, toLeader, args);
+  }
+
+  /** @returns undefined for a command that the core handles, or an unknown one */
+  protected taskOf({ action, args }: AdminCommand): AdminTask | undefined {
+    const { host, verification, upgrade } = this;
+    const node = (): NodeId => this.nodeOf(args.node_id, "node_id");
+    switch (action) {
+      case "verify":
+        return () => verification.verify();
+      case "keep replica":
+        return () => verification.keep(node(), args.successor === true);
+      case "reseed":
+        return () => verification.reseed(node());
+      case "describe":
+        return async () => host.health() as never;
+      case "failovers":
+        return async () => this.failovers.list() as never;
+      case FRONT_ENDS:
+        return async () => this.#frontEnds;
+      case DIAGNOSTICS_ACTION:
+        return async () => this.#diagnostics() as never;
+      case MEMBER_REQUEST:
+        return () => host.serveMember({ topic: String(args.topic), body: String(args.body) });
+    }
+    const format = upgrade.queryLocal(action);
+    return format === undefined ? upgrade.work(action) : async () => format;
+  }
+
+  protected commandTimeoutMs(action: string): number {
+    const { retryMs, callTimeoutMs } = this.#deps.timing;
+    if (LONG_COMMANDS.has(action)) return 2 * VERIFY_LIMITS.responseMsMax;
+    if (action === FRONT_ENDS) return FRONT_ENDS_TIMEOUT_MS;
+    return action === DIAGNOSTICS_ACTION ? callTimeoutMs : retryMs;
+  }
+
+  /** Omits a member that is unreachable or too old to know the request. */
+  async #collectFrontEnds(own: AdminCommand["args"]): Promise<JsonValue> {
+    this.#frontEnds = own;
+    const responses = await this.admin.atOthers({ action: FRONT_ENDS, args: {} });
+    const others = responses.flatMap(({ node, response }) =>
+      response instanceof ReplicationError ? [] : [[node, response]],
     );
-    return true;
+    return Object.fromEntries([[this.#deps.nodeId, own], ...others]);
   }
 
-  protected serveMember({ topic, body }: AdminCommand["args"]): Promise<JsonValue> {
-    return this.bound().serveMember({ topic: String(topic), body: String(body) });
+  async #collectDiagnostics(): Promise<JsonValue> {
+    const others = await this.admin.atOthers({ action: DIAGNOSTICS_ACTION, args: {} });
+    return toClusterDiagnostics(this.#deps.nodeId, this.#diagnostics(), others);
   }
 
-  cut(base: Position): void {
+  /** The format levels of the clusters that replicate from this one, which an upgrade waits for. */
+  protected async linkedFormats(_timeoutMs: number): ReturnType<LinkedClusters> {
+    return [];
+  }
+
+  override onEvent(event: string, cause: string): void {
+    if (this.events[event]?.isRecorded !== true) return;
+    this.failovers.record({ event, epoch: this.host.state().hard.term, cause });
+  }
+
+  override compacted(base: Position): void {
     this.input({ kind: "compacted", base } as I);
   }
 
-  atMarker(marker: Entry): Promise<void> {
+  override atMarker(marker: Entry): Promise<void> {
     this.#observe();
     return this.verification.atMarker(marker, this.#catchUp.target ?? 0);
   }
 
-  damaged(found: ContentCheck | undefined): void {
+  override setCorruption(found: ContentCheck | undefined): void {
     this.verification.setCorruption(found);
   }
 
-  divergence(): Divergence | undefined {
+  override divergence(): Divergence | undefined {
     return this.verification.divergence;
   }
 
-  defect(): string | undefined {
+  override defect(): string | undefined {
     return this.verification.defect;
   }
 
-  protected diagnostics(): NodeDiagnostics {
-    const host = this.bound();
-    const { clock, failovers } = this.#deps;
-    const at = clock.wallMs();
+  #diagnostics(): NodeDiagnostics {
+    const { host, failovers } = this;
     const { lastRound } = this.verification;
     return {
-      at,
+      at: this.#deps.clock.wallMs(),
       health: host.health(),
       failovers: failovers.list(),
       pace: host.latencyHistory(),
@@ -249,62 +374,47 @@ export abstract class PeerMode<State extends PeerState, I> {
     };
   }
 
-  /**
-   * Starts `command` if it is an admin command for upgrading the cluster's data format, and passes
-   * its result to `settle`.
-   * @returns false, without starting anything, for any other command
-   */
-  protected beginUpgrade(command: AdminCommand, settle: SettleAdminCommand): boolean {
-    const leader = this.leader();
-    const isRemoteLeader = leader !== null && leader !== this.#deps.own.id;
-    const toLeader = () => this.#callOrThrow(leader as NodeId, command);
-    const work = this.upgrade.begin(
-      command.action,
-      isRemoteLeader ? toLeader : undefined,
-      command.args,
-    );
-    work?.().then(settle, settle);
-    return work !== undefined;
-  }
-
   /** Runs an admin command on `node` and throws its error, if any. */
   async #callOrThrow(node: NodeId, command: AdminCommand): Promise<JsonValue> {
-    const outcome = await this.adminCommands.at(node, command);
+    const outcome = await this.admin.at(node, command);
     if (outcome instanceof ReplicationError) throw outcome;
     return outcome;
   }
 
-  /**
-   * Returns the callbacks through which replica verification uses this mode.
-   * @param transferAction - the name of the admin command that transfers leadership
-   */
-  protected verificationHost(
-    transferAction: string,
-    nameOf: (id: NodeId) => string = (id) => id,
-  ): VerificationHost {
+  protected snapshotsHost(): SnapshotTransfersHost<I> {
+    return {
+      ...this.host,
+      input: (input) => this.input(input),
+      term: () => this.host.state().hard.term,
+      connection: (id) => this.connection(id),
+      offerForRepair: (snapshot) => this.verification.acceptSnapshot(snapshot),
+    };
+  }
+
+  #verificationHost(): VerificationHost {
     const self = this.#deps.own.id;
     return {
       self,
       members: () => this.verifiedMembers(),
       append: (write) => this.append([write]),
-      leads: () => this.bound().view().isLeader,
+      leads: () => this.host.view().isLeader,
       leader: () => this.leader(),
-      applied: () => this.bound().applied().index,
+      applied: () => this.host.applied().index,
       connection: (id) => this.connection(id),
       sendSnapshot: async (to, snapshot) => {
-        const snapshots = this.snapshots();
+        const { snapshots } = this;
         if (snapshots === undefined) await snapshot.close();
         else await snapshots.sendForced(to, snapshot);
       },
-      handOver: () => void this.adminCommands.at(self, { action: transferAction, args: {} }),
+      handOver: () => void this.admin.at(self, { action: this.transferAction, args: {} }),
       verifyAtLeader: (leader) => this.#callOrThrow(leader, { action: "verify", args: {} }),
       keepAtLeader: (leader, source) =>
         this.#callOrThrow(leader, {
           action: "keep replica",
-          args: { node_id: nameOf(source), successor: true },
+          args: { node_id: this.nameOf(source), successor: true },
         }),
-      nameOf,
-      fail: (error) => this.bound().fail(error),
+      nameOf: (id) => this.nameOf(id),
+      fail: (error) => this.host.fail(error),
     };
   }
 
@@ -312,12 +422,10 @@ export abstract class PeerMode<State extends PeerState, I> {
   protected async waitForSuccessor(isExpected: () => boolean): Promise<void> {
     const { clock, timers, timing } = this.#deps;
     const untilMs = clock.monotonicMs() + timing.handOverMs;
-    while (isExpected() && clock.monotonicMs() < untilMs) {
-      await new Promise<void>((done) => void timers.after(timing.tickMs, done));
-    }
+    while (isExpected() && clock.monotonicMs() < untilMs) await delay(timers, timing.tickMs);
   }
 
-  close(): Promise<void> {
+  override close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
   }
@@ -325,6 +433,8 @@ export abstract class PeerMode<State extends PeerState, I> {
   async #close(): Promise<void> {
     this.#ticking?.();
     await this.closeComponents();
-    await this.#deps.failovers.close();
+    await this.#deps.transport.close();
+    await this.snapshots?.close();
+    await this.failovers.close();
   }
 }

@@ -1,7 +1,7 @@
 import type { NodeId } from "../../../base/index.js";
 import type { Clock, Logger } from "../../../runtime/index.js";
-import type { AdminCommand } from "../../driver/mode.js";
-import { type AdminResult, callAdminCommand } from "../../driver/peers/admin-rpc.js";
+import type { AdminCommand, AdminResult } from "../../driver/mode.js";
+import { callAdminCommand } from "../../driver/peers/admin-rpc.js";
 import { ReplicationError } from "../../errors.js";
 import { type PeerConnection, type Transport, TransportError } from "../../ports/index.js";
 import type { Health } from "../../replicator.js";
@@ -37,7 +37,7 @@ export interface DiscoverySettings {
 export interface DiscoveryDeps {
   readonly discovery: DiscoverySettings;
   readonly own: { readonly id: NodeId; readonly address: string };
-  readonly isLearner?: boolean | undefined;
+  readonly settings: { readonly learner?: boolean | undefined };
   readonly transport: Transport;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -174,8 +174,8 @@ export class Discovery {
   }
 
   async #join({ leader, address }: Extract<DiscoveryPlan, { kind: "join" }>): Promise<void> {
-    const { own, isLearner = false, logger, discovery } = this.#deps;
-    const args = { node_id: own.id, address: own.address, learner: isLearner };
+    const { own, settings, logger, discovery } = this.#deps;
+    const args = { node_id: own.id, address: own.address, learner: settings.learner === true };
     const result = await this.#call(address, { action: "add member", args });
     if (!discovery.seeds.some((seed) => seed.address === address)) this.#disconnectFrom(address);
     if (result instanceof ReplicationError) {

@@ -1,0 +1,58 @@
+import type { NodeId } from "../../../base/index.js";
+import type { Clock, FileSystem, Logger, Metrics, Random, Timers } from "../../../runtime/index.js";
+import type { LogStore, StateMachine, Transport } from "../../ports/index.js";
+import type { SetAside } from "../../set-aside/index.js";
+import type { FormatLevelCache } from "../../upgrade/index.js";
+import type { EvidenceDeps } from "../../verification/evidence.js";
+
+export const VERIFY_INTERVAL_MS = 30_000;
+
+/** The operator settings of every mode that has peers. */
+export interface PeerSettings {
+  readonly heartbeatMs: number;
+  /** How long a write with an unknown outcome is retried. */
+  readonly retryMs: number;
+  /** Interval between verification rounds. Defaults to `VERIFY_INTERVAL_MS`. */
+  readonly verifyIntervalMs?: number | undefined;
+  readonly verifySampleRatio?: number | undefined;
+}
+
+/** What every mode that has peers is opened with. */
+export interface PeerDeps<Settings extends PeerSettings = PeerSettings> {
+  /** The name under which this node authenticates to its peers. */
+  readonly nodeId: NodeId;
+  /** Identifies the data directory. A wipe changes it, so that peers can detect the data loss. */
+  readonly diskId: string;
+  readonly settings: Settings;
+  /** The replication directory. */
+  readonly directory: string;
+  readonly log: LogStore;
+  readonly stateMachine: StateMachine;
+  readonly setAside: SetAside;
+  readonly evidence?: EvidenceDeps | undefined;
+  /** Undefined if the state machine has no format levels. */
+  readonly level?: FormatLevelCache | undefined;
+  readonly transport: Transport;
+  readonly fileSystem: FileSystem;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly metrics?: Metrics | undefined;
+}
+
+/** The timeouts and intervals that each mode derives from its settings. */
+export interface PeerTiming {
+  /** Interval of the timer that drives the core. */
+  readonly tickMs: number;
+  /** An event loop stall longer than this revokes the leader's lease. */
+  readonly stallMs: number;
+  /** Timeout of one call to a peer. */
+  readonly callTimeoutMs: number;
+  /** How long a request waits for a leader before it is refused. */
+  readonly leaderWaitMs: number;
+  /** Timeout of a request that is forwarded to another node, including its retries. */
+  readonly retryMs: number;
+  /** How long a leader that is shutting down waits for its successor. */
+  readonly handOverMs: number;
+}
