@@ -4,7 +4,7 @@ import path from "node:path";
 import { generate } from "selfsigned";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { ConfigError, renderProblems } from "../pkg/config/index.js";
-import { loadSettings } from "../pkg/wiring/index.js";
+import { loadSettings } from "../pkg/wiring/settings/load-settings.js";
 import { withFilesChecked } from "./check-files.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "check-files-"));

@@ -4,7 +4,7 @@ import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
 import { parse, parseAllDocuments } from "yaml";
 import { formatHostPort } from "../pkg/config/index.js";
-import { loadSettings } from "../pkg/wiring/index.js";
+import { loadSettings } from "../pkg/wiring/settings/load-settings.js";
 
 const FILES = path.resolve(path.dirname(fileURLToPath(import.meta.url)), "../examples/deploy");
 const read = (name: string) => readFileSync(path.join(FILES, name), "utf8");

@@ -26,12 +26,13 @@ const PUBLISHED = {
 };
 
 /**
- * Every `*-worker.ts` file in `pkg` is a thread's entry point. All output goes to one directory, so
+ * Every `*-worker.ts` file in `pkg` is a thread's entry point, and the replication thread imports
+ * each `*-command-rules.ts` by its URL. All output goes to one directory, so
  * `new URL("./…-worker.js", import.meta.url)` resolves from any chunk.
  */
 const threadsOf = (root) =>
   readdirSync(path.join(root, "pkg"), { recursive: true })
-    .filter((file) => file.endsWith("-worker.ts"))
+    .filter((file) => /-(worker|command-rules)\.ts$/.test(file))
     .map((file) => ({ [path.basename(file, ".ts")]: path.join("pkg", file) }));
 
 /** Not published: examples, and programs that tests run. */

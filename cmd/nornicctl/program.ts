@@ -49,6 +49,7 @@ import {
 import type { SkipEntryOptions } from "./commands/skip-entry.js";
 import { failoverPause, failoverResume, promote, switchOver } from "./commands/standby.js";
 import { history, lag, status, verify } from "./commands/status.js";
+import type { StateOptions } from "./commands/stopped-state.js";
 import { signalTransaction, transactionList } from "./commands/transactions.js";
 import { addTransferCommands } from "./commands/transfer/options.js";
 import { upgradeFinish, upgradeStatus } from "./commands/upgrade.js";
@@ -562,22 +563,29 @@ function addWalCommands(program: Command, io: Io, print: Print): void {
     });
 }
 
+type StateFlags = SettingsOptions & StateOptions;
+
+function withStateKind(command: Command): Command {
+  const help = "for your own StateMachine: a module that exports its stateKind";
+  return withSettings(command).option("--state-kind <module>", help);
+}
+
 function addDamageCommands(program: Command, io: Io, print: Print): void {
   const damage = program
     .command("damage")
     .description("finds and repairs corrupt data on a stopped node");
-  withSettings(damage.command("list"))
+  withStateKind(damage.command("list"))
     .description("scans all stored data and lists corrupt records; exit 2 if there are any")
-    .action(async (options: SettingsOptions) => {
+    .action(async (options: StateFlags) => {
       const { damageList, settingsFrom } = await offlineCommands();
-      print(await damageList(settingsFrom(options, io)));
+      print(await damageList(settingsFrom(options, io), options));
     });
-  withSettings(damage.command("repair"))
+  withStateKind(damage.command("repair"))
     .description("repairs the records that can be recovered exactly")
     .option("--accept-loss", "drop the records that cannot be repaired")
-    .action(async (options: SettingsOptions & { acceptLoss?: boolean }) => {
+    .action(async (options: StateFlags & { acceptLoss?: boolean }) => {
       const { damageRepair, settingsFrom } = await offlineCommands();
-      print(await damageRepair(settingsFrom(options, io), options.acceptLoss === true));
+      print(await damageRepair(settingsFrom(options, io), options.acceptLoss === true, options));
     });
 }
 
@@ -642,15 +650,22 @@ function addSetAsideCommands(program: Command, io: Io, print: Print): void {
 
 function addSnapshotCommands(program: Command, io: Io, print: Print): void {
   const snapshot = program.command("snapshot").description("saves, verifies and restores backups");
-  withSettings(snapshot.command("save"))
+  withStateKind(snapshot.command("save"))
     .description("saves a snapshot of the running node")
     .argument("<file>", "output file, or - for standard output")
     .option("--offline", "read the local data directory of a stopped node instead")
-    .action(async (file: string, options: SettingsOptions & { offline?: boolean }, command) => {
+    .action(async (file: string, options: StateFlags & { offline?: boolean }, command) => {
+      if (options.stateKind !== undefined && !options.offline)
+        throw new Failure(
+          EXIT.usage,
+          "USAGE",
+          "--state-kind needs --offline",
+          "add it, or omit --state-kind",
+        );
       const { settingsFrom, snapshotSave, snapshotSaveOffline } = await offlineCommands();
       print(
         options.offline
-          ? await snapshotSaveOffline(settingsFrom(options, io), file, io)
+          ? await snapshotSaveOffline(settingsFrom(options, io), file, io, options)
           : await snapshotSave(clientOf(command, io), file, io),
       );
     });

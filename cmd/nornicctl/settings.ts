@@ -1,5 +1,5 @@
 import type { LoadedConfig } from "../../pkg/config/index.js";
-import type { DataDirectories } from "../../pkg/wiring/index.js";
+import { type DataDirectories, directoriesIn } from "../../pkg/data-dir/layout.js";
 import { loadSettings } from "../../pkg/wiring/settings/load-settings.js";
 import type { Io } from "./io.js";
 import { chownToDirectoryOwner } from "./owner.js";
@@ -17,5 +17,5 @@ export function settingsFrom({ config, dataDir }: SettingsOptions, io: Io): Load
 }
 
 export function directoriesOf({ config }: LoadedConfig): DataDirectories {
-  return { dataDir: config.dataDir, replicationDir: config.cluster.dataDir };
+  return directoriesIn(config);
 }

@@ -10,6 +10,7 @@ export {
   type LoadedConfig,
   type LoadOptions,
 } from "../config/index.js";
+export type { ReplicatorNode } from "../database/wiring/prepare-node.js";
 export { Graph } from "../embedded/graph.js";
 export type {
   Condition,
@@ -92,6 +93,7 @@ export type {
   StateMachine,
 } from "../replication/ports/index.js";
 export { StateMachineError } from "../replication/ports/index.js";
+export type { OfflineState, StateKindDescriptor } from "../replication/ports/state-kind.js";
 export type { Divergence } from "../replication/replicator.js";
 export type { KeepReplicaResult } from "../replication/verification/report.js";
 export type {
@@ -144,8 +146,9 @@ export type {
   ImportSource,
   Progress as TransferProgress,
 } from "../transfer/index.js";
-export { type CreateReplicatorOptions, createReplicator } from "../wiring/create-replicator.js";
-export type { ConfigSources, ReplicatorNode } from "../wiring/index.js";
+export type { CreateReplicatorOptions } from "../wiring/create-replicator.js";
 export { openReplicator } from "../wiring/open-replicator.js";
 export { openStateMachine } from "../wiring/open-state-machine.js";
+export type { ConfigSources } from "../wiring/settings/config-sources.js";
 export { loadSettings as loadConfig } from "../wiring/settings/load-settings.js";
+export { createReplicator } from "./create-replicator.js";

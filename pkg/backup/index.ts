@@ -10,13 +10,6 @@
  * Only `stores` touches the machine. See docs/architecture/wal.md for the rules.
  */
 
-export {
-  listTransactions,
-  RECORD_KINDS,
-  type RecordCounts,
-  type TransactionSummary,
-  totalOf,
-} from "../database/backup/transactions.js";
 export { Archiver, type ArchiverDeps, type ArchiveSchedule } from "./archive/archiver.js";
 export { CompletionFile } from "./archive/completion-file.js";
 export { NodeArchive, type RunningArchiver } from "./archive/node-archive.js";

@@ -20,7 +20,7 @@ export type SnapshotOrigin = {
   readonly clusterId: string;
   readonly nodeId: string;
   /** The kind of store, which determines how entries are applied. */
-  readonly model: "graph" | "region" | "defined" | "custom" | "sqlite";
+  readonly model: string;
   /** Set instead of a body for the state of a new database. */
   readonly isEmpty?: true;
 };

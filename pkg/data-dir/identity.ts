@@ -1,26 +1,14 @@
 import { type NodeId, parseNodeId } from "../base/index.js";
 import { ReplicationError } from "../replication/errors.js";
+import { readFile, replaceFile } from "../runtime/files.js";
 import type { FileSystem, Random } from "../runtime/index.js";
+import { FILES } from "./layout.js";
 
-export const IDENTITY_FILE = "node.json";
+export const IDENTITY_FILE = FILES.identity;
+const BYTES_MAX = 64 * 1024;
 const FORMAT = 1;
 /** The same fields. Releases before 0.4.0 refuse it. */
 const FORMAT_WITH_VERSIONS = 2;
-
-/** The built-in graph, a `defineStateMachine`, or any other `StateMachine`. The names are stored. */
-const STATE_KINDS = ["graph", "defined", "custom", "sqlite"] as const;
-export type StateKind = (typeof STATE_KINDS)[number];
-
-/** The kinds of state that only the application's code can restore. */
-export type ApplicationKind = Exclude<StateKind, "graph">;
-
-/** The `storage` of a snapshot file's manifest. That of a graph depends on its store. */
-export const SNAPSHOT_FORMATS = {
-  graph: undefined,
-  defined: "own:defined",
-  custom: "own",
-  sqlite: "own:sqlite",
-} as const satisfies Record<StateKind, string | undefined>;
 
 export interface StoredIdentity {
   readonly nodeId: NodeId;
@@ -30,8 +18,10 @@ export interface StoredIdentity {
    * has lost its disk.
    */
   readonly diskId: string;
-  /** Absent if a restore or a release before 0.4.0 created the directory. */
-  readonly state?: StateKind | undefined;
+  /** The name of the kind of state. Absent if a restore or a release before 0.4.0 created the directory. */
+  readonly state?: string | undefined;
+  /** The files that an application's own kind has declared. */
+  readonly stateFiles?: readonly string[] | undefined;
   /** Set once an application's state machine has reached format level 8. */
   readonly hasVersions?: true;
 }
@@ -42,20 +32,21 @@ export interface StoredIdentity {
  * @throws ReplicationError `INVALID` if the directory belongs to another node or cluster (FC-050)
  */
 export async function loadOrCreateIdentity(
-  wanted: {
-    readonly nodeId: string | null;
-    readonly clusterId: string;
-    readonly state?: StateKind;
-  },
+  wanted: { readonly nodeId: string | null } & Pick<
+    StoredIdentity,
+    "clusterId" | "state" | "stateFiles"
+  >,
   directory: string,
   { fileSystem, random }: { readonly fileSystem: FileSystem; readonly random: Random },
 ): Promise<StoredIdentity> {
   await fileSystem.makeDirectory(directory);
   const identity = resolveIdentity(wanted, directory, { fileSystem, random });
-  if (fileSystem.exists(`${directory}/${IDENTITY_FILE}`)) return identity;
-  const created = { ...identity, state: wanted.state };
-  await writeIdentity(fileSystem, directory, created);
-  return created;
+  const isStored = fileSystem.exists(`${directory}/${IDENTITY_FILE}`);
+  const { stateFiles = identity.stateFiles } = wanted;
+  if (isStored && String(stateFiles) === String(identity.stateFiles)) return identity;
+  const updated = { ...identity, state: (isStored ? identity : wanted).state, stateFiles };
+  await writeIdentity(fileSystem, directory, updated);
+  return updated;
 }
 
 /** The stored identity, or a new one that is not stored yet. Throws as `loadOrCreateIdentity` does. */
@@ -138,20 +129,62 @@ function confirm(
   return stored;
 }
 
-export function readIdentity(fileSystem: FileSystem, path: string): StoredIdentity {
-  const file = fileSystem.open(path, "read");
+/** A name that cannot leave its directory. */
+export const isPlainName = (name: unknown): name is string =>
+  typeof name === "string" && /^\w[\w.-]{0,127}$/.test(name);
+
+function readFields(fileSystem: FileSystem, path: string) {
+  const stored = JSON.parse(readFile(fileSystem, path, BYTES_MAX).toString()) as Record<
+    string,
+    unknown
+  >;
+  return {
+    stored,
+    nodeId: typeof stored.node_id === "string" ? parseNodeId(stored.node_id) : undefined,
+    state: isPlainName(stored.state) ? stored.state : undefined,
+    stateFiles: Array.isArray(stored.state_files)
+      ? stored.state_files.filter(isPlainName)
+      : undefined,
+  };
+}
+
+/** Reads the identity or the marker in its place. The result is empty if the file is unreadable. */
+export function peekIdentity(
+  fileSystem: FileSystem,
+  directory: string,
+): Partial<ReturnType<typeof readFields>> {
   try {
-    const bytes = new Uint8Array(Math.min(file.sizeBytes(), 64 * 1024));
-    file.read(bytes, 0);
-    const stored = JSON.parse(Buffer.from(bytes).toString("utf8")) as Record<string, unknown>;
-    const nodeId = typeof stored.node_id === "string" ? parseNodeId(stored.node_id) : undefined;
+    return readFields(fileSystem, `${directory}/${IDENTITY_FILE}`);
+  } catch {
+    // Startup creates a missing identity, and reports a corrupt one.
+    return {};
+  }
+}
+
+/**
+ * Replaces the identity with a marker that no release accepts, so that nothing opens a node whose
+ * files are being moved. The marker keeps the kind, which a repeated attempt needs.
+ */
+export function writeMarker(
+  fileSystem: FileSystem,
+  directory: string,
+  marker: { readonly format: string; readonly node_id: NodeId; readonly name?: string },
+): Promise<void> {
+  const { state, stateFiles } = peekIdentity(fileSystem, directory);
+  return writeFields(fileSystem, directory, { ...marker, state, state_files: stateFiles });
+}
+
+export function readIdentity(fileSystem: FileSystem, path: string): StoredIdentity {
+  // A missing or forbidden file is not corrupt, and keeps its system error.
+  fileSystem.open(path, "read").close();
+  try {
+    const { stored, nodeId, ...kind } = readFields(fileSystem, path);
     const { format, cluster_id: clusterId, disk_id: diskId } = stored;
     const known = typeof clusterId === "string" && typeof diskId === "string" && diskId !== "";
-    const state = STATE_KINDS.find((kind) => kind === stored.state);
     const hasVersions = format === FORMAT_WITH_VERSIONS;
     if ((format === FORMAT || hasVersions) && nodeId !== undefined && known)
-      return { nodeId, clusterId, diskId, state, ...(hasVersions && { hasVersions }) };
-    throw new Error(`format ${String(stored.format)}`);
+      return { nodeId, clusterId, diskId, ...kind, ...(hasVersions && { hasVersions }) };
+    throw new Error(`format ${String(format)}`);
   } catch (cause) {
     throw new ReplicationError(
       "INVALID",
@@ -161,32 +194,24 @@ export function readIdentity(fileSystem: FileSystem, path: string): StoredIdenti
       },
       { cause },
     );
-  } finally {
-    file.close();
   }
 }
 
-export async function writeIdentity(
+export function writeIdentity(
   fileSystem: FileSystem,
   directory: string,
   identity: StoredIdentity,
 ): Promise<void> {
-  const temporary = `${directory}/${IDENTITY_FILE}.tmp`;
-  if (fileSystem.exists(temporary)) fileSystem.remove(temporary);
-  const file = fileSystem.open(temporary, "create");
-  const text = {
+  return writeFields(fileSystem, directory, {
     format: identity.hasVersions ? FORMAT_WITH_VERSIONS : FORMAT,
     node_id: identity.nodeId,
     cluster_id: identity.clusterId,
     disk_id: identity.diskId,
     state: identity.state,
-  };
-  try {
-    file.write(Buffer.from(`${JSON.stringify(text)}\n`), 0);
-    await file.sync();
-  } finally {
-    file.close();
-  }
-  fileSystem.rename(temporary, `${directory}/${IDENTITY_FILE}`);
-  await fileSystem.syncDirectory(directory);
+    state_files: identity.stateFiles,
+  });
+}
+
+function writeFields(fileSystem: FileSystem, directory: string, fields: object): Promise<void> {
+  return replaceFile(fileSystem, `${directory}/${IDENTITY_FILE}`, `${JSON.stringify(fields)}\n`);
 }

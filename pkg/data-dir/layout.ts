@@ -2,6 +2,7 @@ import path from "node:path";
 import { ReplicationError } from "../replication/errors.js";
 import type { FileLock, FileSystem, Logger } from "../runtime/index.js";
 import { lockObstacle } from "../runtime/node/volume.js";
+import { STORED_DEFINED, STORED_GRAPH, STORED_SQLITE } from "./stored-kinds.js";
 
 /** A node's two directories, which may be on different disks. */
 export interface DataDirectories {
@@ -11,21 +12,48 @@ export interface DataDirectories {
   readonly replicationDir: string;
 }
 
+export function directoriesIn(config: {
+  readonly dataDir: string;
+  readonly cluster: { readonly dataDir: string };
+}): DataDirectories {
+  return { dataDir: config.dataDir, replicationDir: config.cluster.dataDir };
+}
+
+/** Names that several modules use. `node-files.ts` gives their directory and their treatment. */
+export const FILES = {
+  identity: "node.json",
+  wal: "wal",
+  /** This empty node must not bootstrap a cluster or a pair. */
+  rejoining: "rejoining",
+  /**
+   * The last log index at which the store was modified without a log entry. The backup needs a
+   * snapshot from after that index.
+   */
+  modifiedAt: "modified-at",
+  /**
+   * The source of a restore. A renamed cluster, or one from a snapshot of an earlier release, has a
+   * new origin, and only this file connects it with its backup.
+   */
+  restoredFrom: "restored-from.json",
+  /** Distinguishes an interrupted restore at start, which is repeated, from an operator's. */
+  restoringAtStart: "restoring-at-start",
+  restoreStage: "restoring.tmp",
+  revertStage: "reverting.tmp",
+} as const;
+
 export const databaseFile = ({ dataDir }: Pick<DataDirectories, "dataDir">): string =>
-  path.join(dataDir, "graph.db");
+  path.join(dataDir, STORED_GRAPH.storeFile);
 
 /** The replica of `openSqlite`. */
 export const sqliteFile = ({ dataDir }: Pick<DataDirectories, "dataDir">): string =>
-  path.join(dataDir, "sqlite", "main.db");
+  path.join(dataDir, STORED_SQLITE.storeFile);
 
 export const walDirectory = ({ replicationDir }: Pick<DataDirectories, "replicationDir">): string =>
-  path.join(replicationDir, "wal");
+  path.join(replicationDir, FILES.wal);
 
-/** The directories in the data directory in which the library keeps an application's state. */
-export const STATE_DIRECTORIES: Readonly<Partial<Record<string, string>>> = {
-  defined: "snapshots",
-  sqlite: "sqlite",
-};
+/** The snapshots of `defineStateMachine`. */
+export const snapshotDirectory = ({ dataDir }: Pick<DataDirectories, "dataDir">): string =>
+  path.join(dataDir, STORED_DEFINED.files[0].directory);
 
 /** The files in the replication directory of a restore that the next start completes. */
 export const PENDING_RESTORE = {

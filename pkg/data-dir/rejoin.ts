@@ -6,42 +6,29 @@
  * opens half a node. The next start, or the command, resumes from the marker.
  */
 
-import { basename, dirname, join, relative } from "node:path";
-import { OUTCOMES_DIRECTORY } from "../replication/outcomes/outcome-files.js";
+import { basename, join } from "node:path";
 import {
-  filesUnder,
   listSetAside,
   REJOIN_REQUEST,
   SET_ASIDE_DIRECTORY,
   unusedName,
 } from "../replication/set-aside/inventory.js";
-import { APPLY_DIRECTORY } from "../replication/skip/skip-list.js";
-import { readChunks, writeChunks } from "../replication/snapshot/snapshot-file.js";
+import { replaceFile } from "../runtime/files.js";
 import type { Clock, FileSystem, Logger, Random } from "../runtime/index.js";
-import { IDENTITY_FILE, readIdentity, writeIdentity } from "./identity.js";
-import { type DataDirectories, PENDING_RESTORE } from "./layout.js";
+import {
+  IDENTITY_FILE,
+  peekIdentity,
+  readIdentity,
+  renewDiskId,
+  writeIdentity,
+  writeMarker,
+} from "./identity.js";
+import { type DataDirectories, FILES } from "./layout.js";
+import { moveFiles, removeFile } from "./move-files.js";
+import { filesMovedBy, findFiles, ROOTS, recordedFiles } from "./node-files.js";
 
-/** In the replication directory: this empty node must not bootstrap a cluster or a pair. */
-export const REJOINING = "rejoining";
 /** The `format` of node.json during the move. */
 const IN_PROGRESS = "a rejoin is in progress";
-
-/** Only these are moved: the directories may also hold the operator's settings and certificates. */
-const STATE_FILES = ["graph.db", "graph.db-wal", "graph.db-shm", "snapshots", "sqlite"];
-const APPLY_RECORDS = [OUTCOMES_DIRECTORY, APPLY_DIRECTORY];
-const REPLICATION_FILES = [
-  "wal",
-  "history.json",
-  "members.json",
-  "modified-at",
-  "backup-complete.json",
-  "restored-from.json",
-  ...Object.values(PENDING_RESTORE),
-  "incoming",
-  "installing.json",
-  "salvage",
-  ...APPLY_RECORDS,
-];
 
 interface RejoinSystem {
   readonly fileSystem: FileSystem;
@@ -62,9 +49,14 @@ export function pendingRejoin(
     : undefined;
 }
 
-/** Whether the data directory holds the built-in store or the snapshots of `defineStateMachine`. */
-export function holdsState(dataDir: string, fileSystem: FileSystem): boolean {
-  return STATE_FILES.some((name) => fileSystem.exists(join(dataDir, name)));
+/** False if the state is in memory, or in files that only the application knows. */
+export function holdsState(
+  { dataDir, replicationDir }: DataDirectories,
+  fileSystem: FileSystem,
+): boolean {
+  const files = recordedFiles(peekIdentity(fileSystem, replicationDir));
+  const paths = files.map((file) => (typeof file === "string" ? file : file.directory));
+  return findFiles(fileSystem, dataDir, paths).length > 0;
 }
 
 /** Makes the next start rejoin. Safe while the node runs. */
@@ -72,7 +64,7 @@ export function requestRejoin(
   { replicationDir }: ReplicationDirectory,
   fileSystem: FileSystem,
 ): Promise<void> {
-  return writeChunks(fileSystem, join(replicationDir, REJOIN_REQUEST), []);
+  return replaceFile(fileSystem, join(replicationDir, REJOIN_REQUEST), []);
 }
 
 /**
@@ -84,19 +76,7 @@ export async function cancelRejoin(
   fileSystem: FileSystem,
 ): Promise<boolean> {
   const hadRequest = await removeFile(fileSystem, join(replicationDir, REJOIN_REQUEST));
-  return hadRequest || removeFile(fileSystem, join(replicationDir, REJOINING));
-}
-
-/** Call when a restore replaces the data that a rejoin applied to. */
-export async function clearRejoin(
-  { replicationDir }: ReplicationDirectory,
-  fileSystem: FileSystem,
-): Promise<void> {
-  for (const name of [REJOIN_REQUEST, REJOINING])
-    await removeFile(fileSystem, join(replicationDir, name));
-  for (const name of APPLY_RECORDS)
-    for (const path of filesUnder(fileSystem, join(replicationDir, name)))
-      await removeFile(fileSystem, path);
+  return hadRequest || removeFile(fileSystem, join(replicationDir, FILES.rejoining));
 }
 
 /** Call at startup, with the directory locked and before any file is opened. */
@@ -117,19 +97,20 @@ export async function rejoinIfPending(
  */
 export async function rejoin(directories: DataDirectories, system: RejoinSystem): Promise<string> {
   const { dataDir, replicationDir } = directories;
-  const { fileSystem, random } = system;
+  const { fileSystem } = system;
   const name = interruptedName(directories, fileSystem) ?? (await begin(directories, system));
   const kept = keptDirectories(dataDir, name);
   // A killed process may have left the marker unsynced.
   await fileSystem.syncDirectory(replicationDir);
   await removeFile(fileSystem, join(replicationDir, REJOIN_REQUEST));
-  await writeChunks(fileSystem, join(replicationDir, REJOINING), []);
-  await moveFiles(fileSystem, STATE_FILES, dataDir, kept.dataDir);
-  await moveFiles(fileSystem, REPLICATION_FILES, replicationDir, kept.replicationDir);
-  // The new disk id tells the peers that this node has forgotten its votes and entries.
-  const diskId = Buffer.from(random.bytes(8)).toString("hex");
+  await replaceFile(fileSystem, join(replicationDir, FILES.rejoining), []);
   const identity = readIdentity(fileSystem, join(kept.replicationDir, IDENTITY_FILE));
-  await writeIdentity(fileSystem, replicationDir, { ...identity, diskId });
+  for (const root of ROOTS) {
+    const files = filesMovedBy("rejoin", root, recordedFiles(identity));
+    await moveFiles(fileSystem, files, directories[root], kept[root]);
+  }
+  // The new disk id tells the peers that this node has forgotten its votes and entries.
+  await renewDiskId(identity, replicationDir, system);
   return kept.dataDir;
 }
 
@@ -144,7 +125,7 @@ async function begin(
   await fileSystem.makeDirectory(replicationDir);
   await writeIdentity(fileSystem, replicationDir, identity);
   const marker = { format: IN_PROGRESS, node_id: identity.nodeId, name };
-  await writeChunks(fileSystem, path, [Buffer.from(`${JSON.stringify(marker)}\n`)]);
+  await writeMarker(fileSystem, directories.replicationDir, marker);
   return name;
 }
 
@@ -157,45 +138,6 @@ function interruptedName(
   { replicationDir }: ReplicationDirectory,
   fileSystem: FileSystem,
 ): string | undefined {
-  try {
-    const chunks = [...readChunks(fileSystem, join(replicationDir, IDENTITY_FILE))];
-    const { format, name } = JSON.parse(Buffer.concat(chunks).toString("utf8"));
-    return format === IN_PROGRESS ? String(name) : undefined;
-  } catch {
-    // Startup creates a missing identity, and reports a corrupt one.
-    return undefined;
-  }
-}
-
-async function moveFiles(
-  fileSystem: FileSystem,
-  names: readonly string[],
-  from: string,
-  to: string,
-): Promise<void> {
-  for (const source of names.flatMap((name) => filesUnder(fileSystem, join(from, name)))) {
-    if (basename(source).startsWith("LOCK")) continue;
-    const target = join(to, relative(from, source));
-    await fileSystem.makeDirectory(dirname(target));
-    try {
-      fileSystem.rename(source, target);
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== "EXDEV") throw error;
-      await writeChunks(fileSystem, target, readChunks(fileSystem, source));
-      fileSystem.remove(source);
-    }
-  }
-  // Derived from the moved files, so that the moves of an interrupted run are synced too.
-  const moved = names.flatMap((name) => filesUnder(fileSystem, join(to, name)));
-  for (const directory of new Set(moved.map((path) => relative(to, dirname(path))))) {
-    await fileSystem.syncDirectory(join(to, directory));
-    await fileSystem.syncDirectory(join(from, directory));
-  }
-}
-
-export async function removeFile(fileSystem: FileSystem, path: string): Promise<boolean> {
-  if (!fileSystem.exists(path)) return false;
-  fileSystem.remove(path);
-  await fileSystem.syncDirectory(dirname(path));
-  return true;
+  const { stored } = peekIdentity(fileSystem, replicationDir);
+  return stored?.format === IN_PROGRESS ? String(stored.name) : undefined;
 }

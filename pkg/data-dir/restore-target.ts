@@ -1,29 +1,12 @@
-import {
-  copyFileSync,
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  rmdirSync,
-  rmSync,
-} from "node:fs";
-import { basename, dirname, join } from "node:path";
-import { type NodeId, parseNodeId } from "../base/index.js";
-import { HISTORY_FILE } from "../replication/history/index.js";
+import { copyFileSync, existsSync, readdirSync, rmdirSync, rmSync } from "node:fs";
+import { dirname, join } from "node:path";
+import type { NodeId } from "../base/index.js";
 import type { FileLock, FileSystem } from "../runtime/index.js";
-import { modificationFile } from "../wiring/backup/backup-setup.js";
-import { RESTORED_FROM_FILE } from "../wiring/restore/restored-from.js";
-import type { ApplicationKind } from "./identity.js";
-import {
-  type DataDirectories,
-  databaseFile,
-  PENDING_RESTORE,
-  STATE_DIRECTORIES,
-  walDirectory,
-} from "./layout.js";
-import { clearRejoin } from "./rejoin.js";
+import { peekIdentity, writeMarker } from "./identity.js";
+import { type DataDirectories, FILES, walDirectory } from "./layout.js";
+import { filesMovedBy, findFiles, ROOTS, recordedFiles } from "./node-files.js";
+import type { FilePattern, StoredKind } from "./stored-kinds.js";
 
-const IDENTITY = "node.json";
 /**
  * The restore-in-progress flag, written to the node's identity file (node.json) to prevent startup.
  * It is stored on disk, so the text must not change.
@@ -31,14 +14,6 @@ const IDENTITY = "node.json";
 const RESTORE_MARKER = "a restore is under way";
 /** The same for an offline import, which began in an empty directory. */
 const IMPORT_MARKER = "an import is in progress";
-const OPTIONAL_FILES = [HISTORY_FILE, RESTORED_FROM_FILE, ...Object.values(PENDING_RESTORE)];
-const STAGE = "restoring.tmp";
-
-/** One directory of the node and the entries in it that a restore replaces. */
-interface TargetDirectory {
-  readonly directory: string;
-  readonly names: readonly string[];
-}
 
 /**
  * Swaps a restored snapshot into a data directory.
@@ -50,25 +25,15 @@ interface TargetDirectory {
 export class RestoreTarget {
   readonly #fileSystem: FileSystem;
   readonly #paths: DataDirectories;
-  readonly #directories: readonly [TargetDirectory, TargetDirectory];
+  readonly #stateFiles: readonly FilePattern[];
   readonly #identity: string;
 
-  /** @param application - the kind of state to be restored, unless it is a graph */
-  constructor(directories: DataDirectories, fileSystem: FileSystem, application?: ApplicationKind) {
-    const { dataDir, replicationDir } = directories;
+  /** @param restored - the kind of state to be restored, whose files must make way too */
+  constructor(directories: DataDirectories, fileSystem: FileSystem, restored?: StoredKind) {
     this.#paths = directories;
     this.#fileSystem = fileSystem;
-    this.#identity = join(replicationDir, IDENTITY);
-    // Beside a graph, a directory named `snapshots` is the operator's own.
-    const kinds = new Set([application, this.#readIdentity().state]);
-    const stateNames = [...kinds].flatMap((kind) => STATE_DIRECTORIES[String(kind)] ?? []);
-    this.#directories = [
-      { directory: dataDir, names: ["graph.db", "graph.db-wal", "graph.db-shm", ...stateNames] },
-      {
-        directory: replicationDir,
-        names: ["wal", "members.json", ...OPTIONAL_FILES, basename(modificationFile(directories))],
-      },
-    ];
+    this.#identity = join(directories.replicationDir, FILES.identity);
+    this.#stateFiles = [...recordedFiles(this.#peek()), ...(restored?.files ?? [])];
   }
 
   /**
@@ -76,38 +41,36 @@ export class RestoreTarget {
    * on the same file systems, so that files can be moved into place by rename.
    */
   get stage(): DataDirectories {
-    const [data, replication] = this.#directories;
     return {
-      dataDir: join(data.directory, STAGE),
-      replicationDir: join(replication.directory, STAGE),
+      dataDir: join(this.#paths.dataDir, FILES.restoreStage),
+      replicationDir: join(this.#paths.replicationDir, FILES.restoreStage),
     };
   }
 
   /** The existing files that a restore would replace. */
   contents(): string[] {
-    const all = this.#directories.flatMap(({ directory, names }) =>
-      names.map((name) => join(directory, name)),
+    const all = ROOTS.flatMap((root) =>
+      this.#find(root, this.#paths[root]).map((name) => join(this.#paths[root], name)),
     );
     return [...all, this.#identity].filter((path) => this.#fileSystem.exists(path));
   }
 
   /** The directory's node id; also available during an interrupted restore. */
   nodeId(): NodeId | undefined {
-    const { node_id } = this.#readIdentity();
-    return typeof node_id === "string" ? parseNodeId(node_id) : undefined;
+    return this.#peek().nodeId;
   }
 
   /** Whether a restore was killed during the swap. */
   isInterrupted(): boolean {
-    return this.#readIdentity().format === RESTORE_MARKER;
+    return this.#peek().stored?.format === RESTORE_MARKER;
   }
 
-  #readIdentity(): Readonly<Record<string, unknown>> {
-    try {
-      return Object(JSON.parse(readFileSync(this.#identity, "utf8")));
-    } catch {
-      return {};
-    }
+  #peek(): ReturnType<typeof peekIdentity> {
+    return peekIdentity(this.#fileSystem, this.#paths.replicationDir);
+  }
+
+  #find(root: keyof DataDirectories, parent: string): string[] {
+    return findFiles(this.#fileSystem, parent, filesMovedBy("restore", root, this.#stateFiles));
   }
 
   /** @throws Error with code `ELOCKED` while a node is running on the directory */
@@ -147,10 +110,7 @@ export class RestoreTarget {
   }
 
   async clearStage(): Promise<void> {
-    const { dataDir, replicationDir } = this.stage;
-    for (const directory of [dataDir, replicationDir]) {
-      rmSync(directory, { recursive: true, force: true });
-    }
+    for (const root of ROOTS) rmSync(this.stage[root], { recursive: true, force: true });
   }
 
   /**
@@ -159,24 +119,17 @@ export class RestoreTarget {
    * @returns those directories; empty if there were no old contents
    */
   async swap(nodeId: NodeId, suffix: string): Promise<string[]> {
-    const fileSystem = this.#fileSystem;
-    const backup = this.contents().length > 0 ? `before-restore-${suffix}` : undefined;
-    if (backup !== undefined) await this.#backUpIdentity(backup);
+    const { dataDir, replicationDir } = this.#paths;
+    const name = `before-restore-${suffix}`;
+    const kept = { dataDir: join(dataDir, name), replicationDir: join(replicationDir, name) };
+    const directories = this.contents().length > 0 ? ROOTS.map((root) => kept[root]) : [];
+    for (const directory of directories) await this.#fileSystem.makeDirectory(directory);
+    if (this.#fileSystem.exists(this.#identity))
+      copyFileSync(this.#identity, join(kept.replicationDir, FILES.identity));
     await this.#writeMarker(nodeId, RESTORE_MARKER);
-    await clearRejoin(this.#paths, fileSystem);
-    for (const { directory, names } of this.#directories) {
-      for (const name of names) {
-        const path = join(directory, name);
-        if (backup === undefined || !fileSystem.exists(path)) continue;
-        fileSystem.rename(path, join(directory, backup, name));
-      }
-      if (backup !== undefined) await fileSystem.syncDirectory(join(directory, backup));
-      await fileSystem.syncDirectory(directory);
-    }
+    if (directories.length > 0) await this.#move(this.#paths, kept);
     await this.#install();
-    return backup === undefined
-      ? []
-      : this.#directories.map(({ directory }) => join(directory, backup));
+    return directories;
   }
 
   /** NC-55: like `swap`, for an offline import into an empty directory. */
@@ -187,7 +140,7 @@ export class RestoreTarget {
 
   /** Empties the directory if `installImport` was interrupted in it. The flag is removed last. */
   async discardInterruptedImport(): Promise<void> {
-    if (this.#readIdentity().format !== IMPORT_MARKER) return;
+    if (this.#peek().stored?.format !== IMPORT_MARKER) return;
     for (const path of this.contents()) {
       rmSync(path, { recursive: true });
       await this.#fileSystem.syncDirectory(dirname(path));
@@ -195,41 +148,28 @@ export class RestoreTarget {
   }
 
   async #install(): Promise<void> {
-    const fileSystem = this.#fileSystem;
-    const { stage } = this;
-    if (fileSystem.exists(databaseFile(stage)))
-      fileSystem.rename(databaseFile(stage), databaseFile(this.#paths));
-    fileSystem.rename(walDirectory(stage), walDirectory(this.#paths));
-    for (const name of OPTIONAL_FILES) {
-      const staged = join(stage.replicationDir, name);
-      if (fileSystem.exists(staged))
-        fileSystem.rename(staged, join(this.#paths.replicationDir, name));
-    }
-    for (const { directory } of this.#directories) await fileSystem.syncDirectory(directory);
-    fileSystem.rename(join(stage.replicationDir, IDENTITY), this.#identity);
-    await fileSystem.syncDirectory(this.#paths.replicationDir);
+    await this.#move(this.stage, this.#paths);
+    this.#fileSystem.rename(join(this.stage.replicationDir, FILES.identity), this.#identity);
+    await this.#fileSystem.syncDirectory(this.#paths.replicationDir);
     await this.clearStage();
   }
 
-  async #backUpIdentity(backup: string): Promise<void> {
-    for (const { directory } of this.#directories) {
-      mkdirSync(join(directory, backup), { mode: 0o700 });
-      await this.#fileSystem.syncDirectory(directory);
+  async #move(from: DataDirectories, to: DataDirectories): Promise<void> {
+    const fileSystem = this.#fileSystem;
+    for (const root of ROOTS) {
+      const changed = new Set([to[root]]);
+      for (const name of this.#find(root, from[root])) {
+        const source = join(from[root], name);
+        const target = join(to[root], name);
+        if (!fileSystem.exists(dirname(target))) await fileSystem.makeDirectory(dirname(target));
+        fileSystem.rename(source, target);
+        changed.add(dirname(target)).add(dirname(source));
+      }
+      for (const directory of changed) await fileSystem.syncDirectory(directory);
     }
-    if (!this.#fileSystem.exists(this.#identity)) return;
-    copyFileSync(this.#identity, join(this.#paths.replicationDir, backup, IDENTITY));
   }
 
-  async #writeMarker(nodeId: NodeId, format: string): Promise<void> {
-    const fileSystem = this.#fileSystem;
-    const temporary = `${this.#identity}.gate`;
-    if (fileSystem.exists(temporary)) fileSystem.remove(temporary);
-    const file = fileSystem.open(temporary, "create");
-    const text = { format, node_id: nodeId };
-    file.write(Buffer.from(`${JSON.stringify(text)}\n`), 0);
-    await file.sync();
-    file.close();
-    fileSystem.rename(temporary, this.#identity);
-    await fileSystem.syncDirectory(this.#paths.replicationDir);
+  #writeMarker(nodeId: NodeId, format: string): Promise<void> {
+    return writeMarker(this.#fileSystem, this.#paths.replicationDir, { format, node_id: nodeId });
   }
 }

@@ -1,4 +1,5 @@
-import { NodeAdminService } from "../admin/admin-service.js";
+import type { AdminService } from "../admin/admin-api.js";
+import { type AdminServiceDeps, NodeAdminService } from "../admin/admin-service.js";
 import { FrontEndAddresses } from "../admin/front-end-addresses.js";
 import { authenticationOf } from "../admin/listeners/authentication.js";
 import { clientTlsOf } from "../admin/listeners/client-tls.js";
@@ -6,21 +7,26 @@ import { listenAdmin } from "../admin/listeners/listen-http.js";
 import { Monitoring } from "../admin/monitoring/monitoring.js";
 import { once } from "../base/index.js";
 import type { Config } from "../config/index.js";
-import type { StateKind } from "../data-dir/identity.js";
 import type { Receipt, ReplicatorClient } from "../replication/index.js";
 import type { StateMachine } from "../replication/ports/index.js";
 import type { Logger, Metrics } from "../runtime/index.js";
-import { systemRandom } from "../runtime/node/random.js";
 import { systemClock, systemTimers } from "../runtime/node/time.js";
-import type { ServiceStorage } from "../service/service-storage.js";
-import { nodeServiceDeps } from "./service-deps.js";
+import { clusterDeps } from "./service-deps.js";
+
+export type OpenAdminService = (
+  deps: AdminServiceDeps & {
+    readonly replicator: ReplicatorClient;
+    readonly storage: StateMachine;
+  },
+) => Promise<AdminService & Pick<NodeAdminService, "observeWrite">>;
 
 export interface AdminListenerDeps {
   readonly config: Config;
   readonly nodeId: string;
   readonly replicator: ReplicatorClient;
   readonly stateMachine: StateMachine;
-  readonly kind: StateKind;
+  readonly files: Pick<AdminServiceDeps, "freeBytes" | "snapshot">;
+  readonly openService?: OpenAdminService | undefined;
   readonly logger: Logger;
 }
 
@@ -40,7 +46,19 @@ export async function openAdminListener(node: AdminListenerDeps): Promise<AdminL
   const { config, nodeId, replicator, logger } = node;
   const tls = clientTlsOf(config);
   const monitoring = new Monitoring();
-  const service = await openService(node, monitoring.metrics);
+  const deps = {
+    nodeId,
+    replicator,
+    logger,
+    storage: node.stateMachine,
+    ...node.files,
+    ...clusterDeps(config, replicator),
+    authentication: authenticationOf(config),
+    clock: systemClock,
+    timers: systemTimers,
+    metrics: monitoring.metrics,
+  };
+  const service = (await node.openService?.(deps)) ?? new NodeAdminService(deps);
   const monitor = monitoring.start(config, replicator, nodeId);
   const addresses = new FrontEndAddresses(replicator, systemTimers);
   const release = (): void => {
@@ -73,28 +91,4 @@ export async function openAdminListener(node: AdminListenerDeps): Promise<AdminL
     release();
     throw error;
   }
-}
-
-async function openService(
-  { config, stateMachine, kind, ...node }: AdminListenerDeps,
-  metrics: Metrics,
-) {
-  const deps = {
-    ...node,
-    ...nodeServiceDeps(config, node.replicator, stateMachine, kind),
-    authentication: authenticationOf(config),
-    clock: systemClock,
-    timers: systemTimers,
-    metrics,
-  };
-  if (!isGraph(stateMachine)) return new NodeAdminService({ ...deps, storage: stateMachine });
-  // The graph adds stored users, conflicts between regions and a check of every row.
-  const { createService } = await import("../service/create-service.js");
-  const service = createService({ ...deps, storage: stateMachine, random: systemRandom });
-  service.watchUsers();
-  return service;
-}
-
-function isGraph(stateMachine: StateMachine): stateMachine is StateMachine & ServiceStorage {
-  return "getNode" in stateMachine;
 }

@@ -8,6 +8,7 @@ import { type HttpListener, listenAdmin, listenHttp } from "../admin/listeners/l
 import type { Monitoring } from "../admin/monitoring/monitoring.js";
 import { closeAllInOrder, type NodeId } from "../base/index.js";
 import { type Config, formatHostPort } from "../config/index.js";
+import { STORED_GRAPH } from "../data-dir/stored-kinds.js";
 import { type PreparedNode, prepareNode } from "../database/wiring/prepare-node.js";
 import { type Logger, type Network, noMetrics } from "../runtime/index.js";
 import { setProcessMemoryPlan } from "../runtime/node/process-memory.js";
@@ -17,11 +18,12 @@ import { createService, type Service } from "../service/index.js";
 import { createQueryPool, openQueries, type Queries, type QueryPool } from "../session/index.js";
 import { TransactionManager } from "../txn/index.js";
 import { toPeerCredentials } from "../wiring/modes/node-setup.js";
+import { nodeFilesOf } from "../wiring/restore/saved-snapshot.js";
 import { type BoltOptions, isBoltRequired, startBolt } from "./bolt.js";
 import { listenSql } from "./listeners/listen-sql.js";
 import { LocalSql } from "./local-sql.js";
 import { memoryPlanOf, NodeMemory, type NodeMemoryDeps } from "./node-memory.js";
-import { nodeServiceDeps } from "./service-deps.js";
+import { clusterDeps } from "./service-deps.js";
 
 /** A handle on a running database node or witness (a failover arbiter that stores no data). */
 export interface RunningServer {
@@ -200,7 +202,8 @@ async function openComponents(
     workers,
     memory: memory.requests,
     limits: memory.serviceLimits,
-    ...nodeServiceDeps(config, replicator, storage, "graph"),
+    ...nodeFilesOf(storage, { config, replicator, kind: STORED_GRAPH }),
+    ...clusterDeps(config, replicator),
   });
   const readLevel = config.cluster.readConsistency;
   const sessionDeps = { replicator, storage, service, readLevel, workers, transactions, ...ports };

@@ -78,3 +78,20 @@ export function findCorruption(connection: Connection): string | undefined {
     throw error;
   }
 }
+
+/** Compares every index with its table. An index that calls an unknown function cannot be checked. */
+export function findCorruptIndex(connection: Connection): string | undefined {
+  for (const { name } of storedTables(connection)) {
+    try {
+      const findings = selectColumn<string>(
+        connection,
+        `PRAGMA integrity_check(${quoteName(name)})`,
+      );
+      const finding = findings.find((one) => / (in|from) index /.test(one));
+      if (finding !== undefined) return finding;
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "SQLITE_ERROR") throw error;
+    }
+  }
+  return undefined;
+}

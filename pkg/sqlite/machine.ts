@@ -34,8 +34,6 @@ export interface SqliteMachineDeps extends WriterSetup {
 
 /** The `StateMachine` of a SQLite file. It runs in the application's thread, and delegates all slow work. */
 export class SqliteMachine implements StateMachine {
-  readonly stateKind = "sqlite";
-  readonly commandRules = "none";
   readonly applyAheadMax = 2;
   readonly file: string;
   readonly content: Scans;

@@ -20,6 +20,14 @@ export interface SnapshotStoreDeps {
   readonly reserveBytes: number;
 }
 
+/** A later snapshot may get the name of one that was set aside. */
+export function corruptPath(fileSystem: FileSystem, snapshot: string): string {
+  for (let copy = 1; ; copy += 1) {
+    const path = `${snapshot}.${copy}.corrupt`;
+    if (!fileSystem.exists(path)) return path;
+  }
+}
+
 /** Snapshot files in one directory. A file appears under its name only when complete and durable. */
 export class SnapshotStore {
   readonly #deps: SnapshotStoreDeps;
@@ -49,7 +57,7 @@ export class SnapshotStore {
         return await decodeImage(readFile(file)).finally(() => file.close());
       } catch (error) {
         if (!(error instanceof StateMachineError)) throw error;
-        fileSystem.rename(this.#path(name), this.#corruptPath(name));
+        fileSystem.rename(this.#path(name), corruptPath(fileSystem, this.#path(name)));
         const text = "[snapshot] A snapshot is corrupt; recovering from an older one and the log";
         logger.log("error", "snapshot_corrupt", text, { file: name, reason: error.message });
       }
@@ -109,14 +117,6 @@ export class SnapshotStore {
     }
     fileSystem.rename(this.#path(TEMPORARY_NAME), this.#path(name));
     await fileSystem.syncDirectory(directory);
-  }
-
-  /** A later snapshot may get the name of one that was set aside. */
-  #corruptPath(name: string): string {
-    for (let copy = 1; ; copy += 1) {
-      const path = this.#path(`${name}.${copy}.corrupt`);
-      if (!this.#deps.fileSystem.exists(path)) return path;
-    }
   }
 
   #removeTemporary(): void {

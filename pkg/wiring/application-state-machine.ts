@@ -16,7 +16,7 @@ import {
   type LocalAcknowledgement,
   serveStateMachine,
 } from "../state-machine/state-machine-port.js";
-import type { CallPort } from "../storage/index.js";
+import type { CallPort } from "../threads/thread-calls.js";
 import type { Host } from "./open-host.js";
 
 type Port = Pick<MessagePort, "postMessage"> & {

@@ -1,7 +1,7 @@
-import { once, parseNodeId } from "../base/index.js";
+import { invariant, once, parseNodeId } from "../base/index.js";
 import type { Config } from "../config/index.js";
 import { settingOf } from "../config/settings.js";
-import type { StateKind, StoredIdentity } from "../data-dir/identity.js";
+import type { StoredIdentity } from "../data-dir/identity.js";
 import type { ReplicatorDeps } from "../replication/client/base-replicator.js";
 import {
   type AnyReplicator,
@@ -10,7 +10,6 @@ import {
   RaftReplicator,
   StandaloneReplicator,
 } from "../replication/client/index.js";
-import { ReplicationError } from "../replication/errors.js";
 import type { FromNode, OpenChannel } from "../replication/index.js";
 import { checkLimits, DEFAULT_LIMITS, type ReplicationLimits } from "../replication/limits.js";
 import type { StateMachine } from "../replication/ports/index.js";
@@ -21,19 +20,18 @@ import {
   type Network,
   noMetrics,
   silentLogger,
-  toLogger,
-  type WithAnyLogger,
 } from "../runtime/index.js";
 import type { Clock } from "../runtime/time.js";
-import { CheckedStateMachine, DefinedStateMachine } from "../state-machine/index.js";
+import { CheckedStateMachine } from "../state-machine/index.js";
 import { connectStateMachine, type WriterPortSource } from "../state-machine/state-machine-port.js";
-import type { ConflictReads } from "../storage/index.js";
 import { observedMetrics, recorderOf } from "./forwarding-metrics.js";
+import { checkMode, peerNameOf } from "./kinds/check-kind.js";
+import { type RegionDeps, type StateKind, traitsOf } from "./kinds/state-kind.js";
 import { toHaSetup } from "./modes/ha-setup.js";
 import { toNodeSetup } from "./modes/node-setup.js";
 import { toWritePolicy } from "./modes/write-policy.js";
 import { NodeStartup } from "./node-startup.js";
-import { type NodeSystem, nodeSystem } from "./node-system.js";
+import type { NodeSystem } from "./node-system.js";
 import { openWorkerChannel } from "./worker-channel.js";
 
 export interface CreateReplicatorOptions {
@@ -58,46 +56,32 @@ export interface NodeOptions extends CreateReplicatorOptions {
   };
 }
 
-/**
- * Builds the replicator of the configured mode. It takes ownership of the state machine, which
- * `shutdown` closes. No I/O happens before `start`.
- * @throws ReplicationError `INVALID` for `multi_region` on a storage without multi-region support
- */
-export function createReplicator(
-  config: Config,
-  storage: StateMachine & Partial<WriterPortSource>,
-  given: WithAnyLogger<CreateReplicatorOptions> = {},
-): AnyReplicator {
-  const options = { ...given, logger: toLogger(given.logger) };
-  const system = nodeSystem();
-  const { network = system.network } = options;
-  return createReplicatorOn({ ...system, network }, config, storage, options);
-}
-
 const loadHost = once(() => import("./open-host.js"));
 
 /**
  * Imports the code of the clustered modes in advance. Simulations need this because a dynamic
  * import takes real time, during which simulated time would advance.
  */
-export async function preloadModes(): Promise<void> {
-  const { loadBackup, loadGraphRules, loadHaMode, loadRaftMode, loadSkipping } = await loadHost();
-  await Promise.all([loadBackup(), loadGraphRules(), loadHaMode(), loadRaftMode()]);
+export async function preloadModes(kind?: StateKind): Promise<void> {
+  const { loadBackup, loadHaMode, loadRaftMode, loadSkipping } = await loadHost();
+  await Promise.all([loadBackup(), kind?.commandRules?.load(), loadHaMode(), loadRaftMode()]);
   await (await loadSkipping()).loadWithMembers();
 }
 
 /**
- * Like `createReplicator`, with an injected clock, timers, random source, file system and network.
+ * Builds the replicator of the configured mode on an injected clock, timers, random source, file system and network.
  * Simulations need `config.cluster.threads` to be `single`.
  */
 export function createReplicatorOn(
   system: NodeSystem,
   config: Config,
   storage: StateMachine & Partial<WriterPortSource>,
-  options: NodeOptions,
+  options: NodeOptions & { readonly kind: StateKind },
 ): AnyReplicator {
-  checkStorageSupports(config, storage);
-  const checked = isBuiltIn(storage) ? undefined : new CheckedStateMachine(storage, system.clock);
+  const { kind } = options;
+  checkMode(kind, config.mode);
+  kind.checkConfig?.(config, storage);
+  const checked = kind.runsUserCode ? new CheckedStateMachine(storage, system.clock) : undefined;
   const stateMachine = checked ?? storage;
   const limits: ReplicationLimits = {
     ...DEFAULT_LIMITS,
@@ -111,9 +95,8 @@ export function createReplicatorOn(
     ...options.limits,
   };
   checkLimits(limits);
-  if (kindOf(storage) !== "defined") warnOfSnapshotSettings(config, options.logger);
+  warnOfSnapshotSettings(config, kind, options.logger);
   const { clock, timers, random } = system;
-  const kind = kindOf(storage);
   const { server, logger = silentLogger } = options;
   const startup = new NodeStartup({
     system,
@@ -150,28 +133,20 @@ export function createReplicatorOn(
         return openOn(system, config, stateMachine, { ...options, registry }, limits, identity);
       }),
   };
-  const replicator = replicatorOfMode(config, deps, storage);
+  const replicator = replicatorOfMode(config, deps, kind.regionDeps?.(storage));
   return replicator;
 }
 
 function replicatorOfMode(
   config: Config,
   deps: ReplicatorDeps,
-  storage: StateMachine,
+  regionDeps: RegionDeps | undefined,
 ): AnyReplicator {
   if (config.mode === "standalone") return new StandaloneReplicator(deps);
   if (config.mode === "ha_standby") return new HaStandbyReplicator(deps);
   if (config.mode === "raft") return new RaftReplicator(deps);
-  return new MultiRegionReplicator({
-    ...deps,
-    conflictStore: listsConflicts(storage) ? storage : undefined,
-    encodeResolution: async (id, choice) =>
-      (await import("../storage/crdt/codec/region-commands.js")).encodeRegionOperation({
-        op: "resolve",
-        id,
-        choice,
-      }),
-  });
+  invariant(regionDeps !== undefined, "the kind supports multi_region");
+  return new MultiRegionReplicator({ ...deps, ...regionDeps });
 }
 
 /**
@@ -199,36 +174,6 @@ function logClock(clock: Clock, storage: StateMachine): Clock {
   };
 }
 
-function checkStorageSupports(config: Config, storage: StateMachine): void {
-  if (config.mode === "multi_region" && storage.regions === undefined) {
-    throw new ReplicationError(
-      "INVALID",
-      "this storage does not support multi-region replication",
-      {
-        field: "storage",
-        hint: "use openReplicator, or open the storage with openRegionStorage",
-      },
-    );
-  }
-  if (kindOf(storage) !== "graph") return;
-  if (config.backup.url !== null && !("path" in storage && "committed" in storage)) {
-    throw new ReplicationError("INVALID", "continuous backup of a graph needs its SQLite store", {
-      field: "NORNICDB_BACKUP_URL",
-      hint: "use openSqliteStorage, or unset it",
-    });
-  }
-  if (config.backup.restoreIfEmpty === true) {
-    throw new ReplicationError("INVALID", "a store that is already open cannot be restored", {
-      field: "NORNICDB_BACKUP_RESTORE_IF_EMPTY",
-      hint: "use openReplicator or openGraph, or unset it",
-    });
-  }
-}
-
-function listsConflicts(storage: StateMachine): storage is StateMachine & ConflictReads {
-  return "conflicts" in storage && "endedConflicts" in storage;
-}
-
 /**
  * Default timeout for an application-defined state machine that makes no progress applying entries.
  * The built-in stores have none by default, because a long statement cannot report progress.
@@ -244,7 +189,12 @@ const APPLY_BATCH_ENTRIES_MAX = 512;
  * Warns about snapshot settings that have no effect on this store. Configuration validation cannot
  * do so, because it does not know the type of the state machine.
  */
-function warnOfSnapshotSettings({ logKeeping }: Config, logger: Logger | undefined): void {
+function warnOfSnapshotSettings(
+  { logKeeping }: Config,
+  { unsupported }: StateKind,
+  logger: Logger | undefined,
+): void {
+  if (unsupported.snapshotSettings === undefined) return;
   const values = [
     ["cluster.raft.snapshot_interval", logKeeping.snapshotIntervalMs],
     ["cluster.raft.snapshot_retain", logKeeping.snapshotsRetained],
@@ -252,46 +202,37 @@ function warnOfSnapshotSettings({ logKeeping }: Config, logger: Logger | undefin
   for (const [setting, value] of values) {
     const { kind, default: preset } = settingOf(setting);
     if (value === kind.parse(preset as string)) continue;
-    const text = `${setting} has no effect: this store is durable without snapshot files; the setting applies to defineStateMachine`;
+    const text = `${setting} has no effect: ${unsupported.snapshotSettings}`;
     logger?.log("warn", "setting_without_effect", text, { setting });
   }
-}
-
-function kindOf(storage: StateMachine): StateKind {
-  if (storage instanceof DefinedStateMachine) return "defined";
-  if ("stateKind" in storage && storage.stateKind === "sqlite") return "sqlite";
-  return "getNode" in storage ? "graph" : "custom";
-}
-
-function isBuiltIn(storage: StateMachine & Partial<WriterPortSource>): boolean {
-  return "writeOffline" in storage || storage.writerPort !== undefined;
 }
 
 async function openOn(
   system: NodeSystem,
   config: Config,
   stateMachine: StateMachine & Partial<WriterPortSource>,
-  options: CreateReplicatorOptions & { readonly registry: Metrics | undefined },
+  options: CreateReplicatorOptions & {
+    readonly kind: StateKind;
+    readonly registry: Metrics | undefined;
+  },
   limits: ReplicationLimits,
   identity: StoredIdentity,
 ): Promise<OpenChannel> {
-  const logger = options.logger ?? silentLogger;
+  const { kind, logger = silentLogger } = options;
   const ofMode =
     config.mode === "ha_standby"
       ? toHaSetup(config, identity)
       : toNodeSetup(config, identity, stateMachine.regions?.resolves);
   const setup = {
     ...ofMode,
-    hasOwnCommands: stateMachine.commandRules === "none",
-    canSkip: stateMachine instanceof CheckedStateMachine && config.mode !== "multi_region",
+    stateName: peerNameOf(config, kind, system.fileSystem),
     forwardsMetrics: options.metrics !== undefined,
   };
   // An application-supplied network object cannot be passed to another thread.
   const needsThisThread = options.network !== undefined && config.mode !== "standalone";
   if (config.cluster.isReplicationApart && !needsThisThread) {
     return openWorkerChannel({
-      setup,
-      limits,
+      node: { setup, limits, kind: traitsOf(kind), rulesUrl: kind.commandRules?.url().href },
       stateMachine,
       logger,
       metrics: options.metrics,
@@ -310,6 +251,8 @@ async function openOn(
   const port = config.cluster.threads === "worker" ? stateMachine.writerPort?.() : undefined;
   const host = await openHost({
     setup,
+    kind,
+    rules: await kind.commandRules?.load(),
     stateMachine: port ? connectStateMachine(port, stateMachine.applyAheadMax) : stateMachine,
     logger,
     metrics,

@@ -1,14 +1,15 @@
 import { closeAllInOrder } from "../base/index.js";
 import type { Config } from "../config/index.js";
-import { loadOrCreateIdentity, type StateKind, type StoredIdentity } from "../data-dir/identity.js";
+import { loadOrCreateIdentity, type StoredIdentity } from "../data-dir/identity.js";
 import { PENDING_RESTORE } from "../data-dir/layout.js";
 import { describeFailure } from "../replication/client/node-host.js";
 import type { FromNode, NodeChannel, OpenChannel, ReplicatorClient } from "../replication/index.js";
 import type { StateMachine } from "../replication/ports/index.js";
 import type { Logger } from "../runtime/index.js";
 import type { AdminListener } from "../server/admin-listener.js";
+import { checkStateKind } from "./kinds/check-kind.js";
+import type { StateKind } from "./kinds/state-kind.js";
 import type { NodeSystem } from "./node-system.js";
-import { checkStateKind } from "./state-kind.js";
 
 interface StartupDeps {
   readonly system: NodeSystem;
@@ -72,23 +73,29 @@ export class NodeStartup {
   async #prepare(replicator: ReplicatorClient): Promise<StoredIdentity> {
     const { system, config, stateMachine, kind, logger, servesAdmin } = this.#deps;
     const { clusterId, dataDir: replicationDir } = config.cluster;
-    // `openStateMachine` has checked before it created the snapshot directory.
-    if (kind !== "defined") checkStateKind(config, kind, system.fileSystem);
-    if (kind !== "graph" && config.backup.restoreIfEmpty === true) {
+    checkStateKind(config, kind, system.fileSystem);
+    if (config.backup.restoreIfEmpty === true) {
       const { stageRestoreIfEmpty } = await import("./restore/restore-if-empty.js");
       await stageRestoreIfEmpty(config, kind, stateMachine, logger);
     }
-    const wanted = { nodeId: config.nodeId, clusterId, state: kind };
+    const wanted = {
+      nodeId: config.nodeId,
+      clusterId,
+      state: kind.name,
+      stateFiles: kind.declaredFiles,
+    };
     const identity = {
       ...(await loadOrCreateIdentity(wanted, replicationDir, system)),
-      state: kind,
+      state: kind.name,
     };
     if (servesAdmin) {
       const { openAdminListener } = await import("../server/admin-listener.js");
+      const { nodeFilesOf } = await import("./restore/saved-snapshot.js");
       this.#admin = await openAdminListener({
         config,
         stateMachine,
-        kind,
+        openService: kind.openAdminService,
+        files: nodeFilesOf(stateMachine, { config, replicator, kind }),
         logger,
         replicator,
         nodeId: identity.nodeId,
@@ -100,7 +107,7 @@ export class NodeStartup {
       )
     ) {
       const { completeRestore } = await import("./restore/complete-restore.js");
-      await completeRestore({ ...system, replicationDir, identity, stateMachine, logger });
+      await completeRestore({ ...system, replicationDir, identity, kind, stateMachine, logger });
     }
     return identity;
   }

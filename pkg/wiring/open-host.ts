@@ -1,6 +1,6 @@
+import { join } from "node:path";
 import { isNoSpace, type JsonValue, once } from "../base/index.js";
-import { refuseEarlierReleases, SNAPSHOT_FORMATS } from "../data-dir/identity.js";
-import { databaseFile, sqliteFile } from "../data-dir/layout.js";
+import { refuseEarlierReleases } from "../data-dir/identity.js";
 import { holdsState } from "../data-dir/rejoin.js";
 import { NodeHost } from "../replication/client/node-host.js";
 import { ApplyWatchdog } from "../replication/driver/apply-watchdog.js";
@@ -28,6 +28,8 @@ import { ReplaceableState } from "../replication/verification/replaceable-state.
 import type { Logger, Metrics } from "../runtime/index.js";
 import { LeaderClock } from "../state-machine/leader-clock.js";
 import { openSegmentedLog } from "../wal/index.js";
+import { type CommandRules, deleteRuleOf } from "./kinds/command-rules.js";
+import type { KindTraits } from "./kinds/state-kind.js";
 import { ClusterTransports } from "./modes/cluster-transports.js";
 import { checkModeChange } from "./modes/mode-change.js";
 import type { NodeSetup } from "./modes/node-setup.js";
@@ -37,6 +39,8 @@ import type { Skipping } from "./skip/open-skipping.js";
 
 export interface OpenHostDeps {
   readonly setup: NodeSetup;
+  readonly kind: KindTraits;
+  readonly rules: CommandRules | undefined;
   readonly stateMachine: StateMachine;
   readonly limits: ReplicationLimits;
   readonly logger: Logger;
@@ -55,9 +59,6 @@ export interface Host {
 }
 
 export const loadHaMode = once(() => import("./modes/open-ha-mode.js"));
-export const loadGraphRules = once(
-  async () => (await import("../database/wiring/graph-command-rules.js")).GRAPH_RULES,
-);
 export const loadBackup = once(() => import("./backup/prepare-archive.js"));
 export const loadSkipping = once(() => import("./skip/open-skipping.js"));
 export const loadRaftMode = once(() => import("./modes/open-raft-mode.js"));
@@ -67,14 +68,15 @@ export const loadRaftMode = once(() => import("./modes/open-raft-mode.js"));
  * to open.
  */
 export async function openHost(deps: OpenHostDeps): Promise<Host> {
-  const { logger } = deps;
+  const { kind, rules, logger } = deps;
   const { fileSystem, clock } = deps.system;
   const log = await openLog(deps);
   let skipping: Skipping | undefined;
   try {
     const setup = await toRejoiningSetup(deps.setup, log.last.index === 0, { fileSystem, logger });
     checkModeChange(setup, log, fileSystem);
-    if (setup.canSkip) skipping = await (await loadSkipping()).openSkipping(deps, log);
+    if (kind.unsupported.skipEntry === undefined && setup.raft?.region === undefined)
+      skipping = await (await loadSkipping()).openSkipping(deps, log);
     const watchdog = openWatchdog(deps, skipping);
     const watched = watchdog ?? skipping?.stateMachine ?? deps.stateMachine;
     const setAside = openSetAside(deps, watched);
@@ -82,12 +84,11 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
     const level = await openLevel(deps, stateMachine);
     const links = new ClusterTransports(skipping?.member);
     const histories = openHistory(deps, log, level);
-    const graphRules = setup.hasOwnCommands ? undefined : await loadGraphRules();
+    const openGate = rules?.openGate;
     const levelled = {
       ...deps,
       ...histories,
       evidence: await openEvidence(deps, histories.history, level),
-      graphRules,
       skips: skipping?.member.skips,
       suspects: skipping?.failed,
       setup,
@@ -103,10 +104,10 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
       ...deps.system,
       logDirectory: setup.logDirectory,
       dataDirectory: fileSystem.exists(setup.dataDirectory) ? setup.dataDirectory : undefined,
-      onlyDeletes: graphRules?.onlyDeletes,
+      onlyDeletes: rules && deleteRuleOf(rules),
       openGate:
         (await prepareLeaderClock(levelled)) ??
-        (graphRules && ((host: GateHost) => graphRules.openGate(host, clock))),
+        (openGate && ((host: GateHost) => openGate(host, clock))),
       openArchive: setup.backup && (await (await loadBackup()).prepareArchive(levelled, log)),
       renew: (proof: PeerCredentials) => links.renew(proof),
     };
@@ -187,24 +188,23 @@ async function openEvidence(
 }
 
 function openSetAside(
-  { setup, limits, system, logger }: OpenHostDeps,
+  { setup, kind, limits, system, logger }: OpenHostDeps,
   stateMachine: StateMachine,
 ): SetAside {
   const { directory, dataDirectory, identity } = setup;
   // An application that opens its own state machine need not have a data directory.
-  const dataDir = holdsState(dataDirectory, system.fileSystem) ? dataDirectory : directory;
+  const directories = { dataDir: dataDirectory, replicationDir: directory };
+  const dataDir = holdsState(directories, system.fileSystem) ? dataDirectory : directory;
   return new SetAside({
     ...system,
     directories: { dataDir, replicationDir: directory },
     origin: {
       clusterId: identity.clusterId,
       nodeId: identity.nodeId,
-      storage: SNAPSHOT_FORMATS[identity.state ?? "graph"],
+      storage: kind.snapshotFormat,
     },
     stateMachine,
-    storeFile: system.fileSystem.exists(sqliteFile({ dataDir }))
-      ? sqliteFile({ dataDir })
-      : databaseFile({ dataDir }),
+    storeFile: kind.storeFile && join(dataDir, kind.storeFile),
     bytesMax: setup.setAsideBytesMax,
     reserveBytes: limits.freeBytesMin,
     logger,

@@ -11,9 +11,10 @@ import { SqliteMachine } from "../sqlite/machine.js";
 import type { TransactionFunctions } from "../sqlite/transactions.js";
 import type { SqliteDatabase, SqliteDefinition } from "../sqlite/types.js";
 import { type CreateReplicatorOptions, createReplicatorOn } from "./create-replicator.js";
-import { checkMode, openApplicationNode } from "./open-state-machine.js";
+import { checkMode, checkStateKind } from "./kinds/check-kind.js";
+import { SQLITE_KIND } from "./kinds/sqlite.js";
+import { openApplicationNode } from "./open-state-machine.js";
 import type { ConfigSources } from "./settings/config-sources.js";
-import { checkStateKind } from "./state-kind.js";
 
 export type SqliteOptions<Functions extends TransactionFunctions = TransactionFunctions> =
   SqliteDefinition<Functions> & ConfigSources & WithAnyLogger<CreateReplicatorOptions>;
@@ -41,14 +42,14 @@ export async function openSqlite<Functions extends TransactionFunctions = Record
   const { env, dataDir, settings, migrations, from, transactions, version, ...rest } = all;
   const definition = checkDefinition({ migrations, from, transactions, version });
   // Before the settings are loaded, which would ask for the region's other settings first.
-  checkMode("openSqlite", settings?.["cluster.mode"] ?? env?.NORNICDB_CLUSTER_MODE);
+  checkMode(SQLITE_KIND, settings?.["cluster.mode"] ?? env?.NORNICDB_CLUSTER_MODE);
   return openApplicationNode(
-    "openSqlite",
+    SQLITE_KIND,
     { env, dataDir, settings },
     rest,
     async (system, config, options) => {
       const { logger, onClosed } = options;
-      checkStateKind(config, "sqlite", system.fileSystem);
+      checkStateKind(config, SQLITE_KIND, system.fileSystem);
       const machine = await SqliteMachine.open({
         file: replicaFile(config, from),
         program: threadProgram("sqlite-worker", import.meta.url),
@@ -63,7 +64,7 @@ export async function openSqlite<Functions extends TransactionFunctions = Record
       });
       let replicator: AnyReplicator | undefined;
       try {
-        replicator = createReplicatorOn(system, config, machine, options);
+        replicator = createReplicatorOn(system, config, machine, { ...options, kind: SQLITE_KIND });
         const node = new SqliteNode({
           ...system,
           replicator,

@@ -1,6 +1,5 @@
-import path from "node:path";
 import type { Config } from "../config/index.js";
-import { databaseFile, openDirectories } from "../data-dir/layout.js";
+import { openDirectories, snapshotDirectory } from "../data-dir/layout.js";
 import { rejoinIfPending } from "../data-dir/rejoin.js";
 import { ReplicationError } from "../replication/errors.js";
 import { OutcomeLog } from "../replication/outcomes/outcome-log.js";
@@ -18,9 +17,11 @@ import {
 } from "../state-machine/index.js";
 import { FirstVersion, settleVersion } from "../state-machine/versions.js";
 import { type CreateReplicatorOptions, createReplicatorOn } from "./create-replicator.js";
+import { checkMode, checkStateKind } from "./kinds/check-kind.js";
+import { DEFINED_KIND } from "./kinds/defined.js";
+import type { StateKind } from "./kinds/state-kind.js";
 import { type NodeSystem, nodeSystem } from "./node-system.js";
 import { type ConfigSources, toConfig } from "./settings/config-sources.js";
-import { checkStateKind } from "./state-kind.js";
 
 /**
  * The default logger: emits errors as process warnings, so that an application without a logger
@@ -58,7 +59,7 @@ export async function openStateMachine<State extends object, Command, Result, Sn
   given: WithAnyLogger<CreateReplicatorOptions> = {},
 ): Promise<ApplicationNode<State, Command, Result>> {
   const definition = defineStateMachine(members);
-  return openApplicationNode("defineStateMachine", source, given, (system, config, options) =>
+  return openApplicationNode(DEFINED_KIND, source, given, (system, config, options) =>
     openStateMachineOn(system, definition, config, options),
   );
 }
@@ -66,10 +67,9 @@ export async function openStateMachine<State extends object, Command, Result, Sn
 /**
  * Loads the settings and locks the data directory for `open`. Its state machine calls `onClosed`,
  * which releases the lock.
- * @param feature - the name of the public function, for error messages
  */
 export async function openApplicationNode<Node>(
-  feature: string,
+  kind: StateKind,
   source: Config | ConfigSources,
   given: WithAnyLogger<CreateReplicatorOptions>,
   open: (
@@ -82,7 +82,7 @@ export async function openApplicationNode<Node>(
   const config = toConfig(source, options.logger);
   const system = nodeSystem();
   const { logger = errorsAsWarnings, network = system.network } = options;
-  checkConfig(feature, config, system);
+  checkConfig(kind, config);
   const directories = { dataDir: config.dataDir, replicationDir: config.cluster.dataDir };
   const lock = await openDirectories(directories, system.fileSystem, logger);
   let isLocked = true;
@@ -110,11 +110,11 @@ export async function openStateMachineOn<State extends object, Command, Result, 
   options: CreateReplicatorOptions & { readonly logger: Logger; readonly onClosed?: () => void },
 ): Promise<ApplicationNode<State, Command, Result>> {
   const { logger, onClosed } = options;
-  checkStateKind(config, "defined", system.fileSystem);
+  checkStateKind(config, DEFINED_KIND, system.fileSystem);
   const store = await SnapshotStore.open({
     fileSystem: system.fileSystem,
     logger,
-    directory: path.join(config.dataDir, "snapshots"),
+    directory: snapshotDirectory(config),
     // Snapshots may use half of the free space that is reserved on the disk, because saving one
     // lets a node that is low on space compact its log.
     reserveBytes: config.diskReserveBytes / 2,
@@ -147,7 +147,11 @@ export async function openStateMachineOn<State extends object, Command, Result, 
     ...options.limits,
   };
   try {
-    replicator = createReplicatorOn(system, config, machine, { ...options, limits });
+    replicator = createReplicatorOn(system, config, machine, {
+      ...options,
+      limits,
+      kind: DEFINED_KIND,
+    });
     await replicator.start();
     const started = replicator;
     const firstVersion = new FirstVersion(
@@ -168,30 +172,12 @@ export async function openStateMachineOn<State extends object, Command, Result, 
   }
 }
 
-export function checkMode(feature: string, mode: unknown): void {
-  if (mode !== "multi_region") return;
-  throw new ReplicationError(
-    "INVALID",
-    `${feature} does not support multi_region: regions apply concurrent writes in different orders, so the state needs conflict resolution, which only the built-in graph has`,
-    {
-      field: "NORNICDB_CLUSTER_MODE",
-      hint: "use raft with members in several regions, or openGraph",
-    },
-  );
-}
-
-function checkConfig(feature: string, config: Config, { fileSystem }: NodeSystem): void {
+function checkConfig(kind: StateKind, config: Config): void {
   if (config.witness) {
     throw new ReplicationError("INVALID", "a witness stores no data and has no state machine", {
       field: "NORNICDB_WITNESS",
       hint: "run it with nornicd --witness",
     });
   }
-  checkMode(feature, config.mode);
-  if (fileSystem.exists(databaseFile(config))) {
-    throw new ReplicationError("INVALID", `${config.dataDir} holds a graph, not a state machine`, {
-      field: "NORNICDB_DATA_DIR",
-      hint: "choose another directory",
-    });
-  }
+  checkMode(kind, config.mode);
 }

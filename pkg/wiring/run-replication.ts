@@ -17,7 +17,7 @@ import type { FromWorker, ReplicationSetup } from "./worker-messages.js";
  * client in another thread sends over the message port.
  */
 export async function runReplication(
-  { setup, limits }: ReplicationSetup,
+  { setup, limits, kind, rulesUrl }: ReplicationSetup,
   stateMachine: StateMachine,
   port: MessagePort,
   acknowledged?: AcknowledgedCalls,
@@ -38,6 +38,8 @@ export async function runReplication(
   try {
     const host = await openHost({
       setup,
+      kind,
+      rules: rulesUrl === undefined ? undefined : await import(rulesUrl),
       stateMachine,
       logger,
       metrics: setup.forwardsMetrics

@@ -1,10 +1,5 @@
 import type { MessagePort } from "node:worker_threads";
-import type {
-  FromNode,
-  NodeChannel,
-  OpenChannel,
-  ReplicationLimits,
-} from "../replication/index.js";
+import type { FromNode, NodeChannel, OpenChannel } from "../replication/index.js";
 import type { StateMachine } from "../replication/ports/index.js";
 import type { Cancel, Logger, Timers } from "../runtime/index.js";
 import { type Metrics, noMetrics } from "../runtime/metrics.js";
@@ -13,8 +8,7 @@ import { startThread, threadProgram } from "../runtime/node/threads.js";
 import { optionalMembersOf, type WriterPortSource } from "../state-machine/state-machine-port.js";
 import { isChannelMessage, serveApplicationStateMachine } from "./application-state-machine.js";
 import { type MetricUpdate, recorderOf } from "./forwarding-metrics.js";
-import type { NodeSetup } from "./modes/node-setup.js";
-import type { FromWorker, ReplicationWorkerData } from "./worker-messages.js";
+import type { FromWorker, ReplicationSetup, ReplicationWorkerData } from "./worker-messages.js";
 
 /**
  * Startup timeout for a worker's first message (FC-193). It is long because a worker can take
@@ -23,8 +17,7 @@ import type { FromWorker, ReplicationWorkerData } from "./worker-messages.js";
 const WORKER_START_MS_MAX = 600_000;
 
 export interface WorkerChannelDeps {
-  readonly setup: NodeSetup;
-  readonly limits: ReplicationLimits;
+  readonly node: ReplicationSetup;
   readonly stateMachine: StateMachine & Partial<WriterPortSource>;
   readonly logger: Logger;
   readonly metrics?: Metrics | undefined;
@@ -61,20 +54,18 @@ class WorkerChannel implements NodeChannel {
     this.#logger = deps.logger;
     this.#recordMetric = recorderOf(deps.metrics ?? noMetrics);
     this.#stateMachine = deps.stateMachine;
-    const { setup, limits, stateMachine } = deps;
-    const port = stateMachine.lodge?.({ setup, limits });
+    const port = deps.stateMachine.lodge?.(deps.node);
     this.#thread = port === undefined ? this.#startThread(deps) : this.#join(port);
     this.#cancelStartTimeout = deps.timers.after(WORKER_START_MS_MAX, () =>
       this.#onThreadExit(`it did not start within ${WORKER_START_MS_MAX / 1_000} s`),
     );
   }
 
-  #startThread({ setup, limits, stateMachine }: WorkerChannelDeps): NodeThread {
+  #startThread({ node, stateMachine }: WorkerChannelDeps): NodeThread {
     const port = stateMachine.writerPort?.();
     const applyAheadMax = stateMachine.applyAheadMax ?? 1;
     const workerData: ReplicationWorkerData = {
-      setup,
-      limits,
+      ...node,
       stateMachine: port,
       applyAheadMax,
       members: optionalMembersOf(stateMachine),

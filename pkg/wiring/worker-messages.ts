@@ -1,14 +1,18 @@
 import type { MessagePort } from "node:worker_threads";
 import type { FromNode, ReplicationLimits } from "../replication/index.js";
 import type { LogFields, LogLevel } from "../runtime/index.js";
-import type { OptionalMembers } from "../storage/index.js";
+import type { OptionalMembers } from "../state-machine/state-machine-port.js";
 import type { MetricUpdate } from "./forwarding-metrics.js";
+import type { KindTraits } from "./kinds/state-kind.js";
 import type { NodeSetup } from "./modes/node-setup.js";
 
 /** The data needed to build a node in another thread. */
 export interface ReplicationSetup {
   readonly setup: NodeSetup;
   readonly limits: ReplicationLimits;
+  readonly kind: KindTraits;
+  /** The module of the kind's command rules, if it has any. */
+  readonly rulesUrl: string | undefined;
 }
 
 /** The `workerData` of the replication worker. */

@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { createReplicator } from "../../pkg/api/create-replicator.js";
 import type { JsonValue } from "../../pkg/base/index.js";
 import { loadConfig } from "../../pkg/config/index.js";
 import type { Procedure } from "../../pkg/cypher/index.js";
@@ -19,7 +20,6 @@ import { CALLER_SLOT, createSharedBudgets, openBudgets } from "../../pkg/session
 import { type CreationBatch, expandCreations } from "../../pkg/storage/graph/creation-batch.js";
 import { GraphSnapshots, type Operation, openSqliteStorage } from "../../pkg/storage/index.js";
 import { TransactionManager } from "../../pkg/txn/index.js";
-import { createReplicator } from "../../pkg/wiring/create-replicator.js";
 
 const JSON_ROWS: RowFormat = { kind: "json", jsonFormat: "readable" };
 const PORTS = {

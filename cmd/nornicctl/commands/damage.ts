@@ -1,138 +1,127 @@
 import { writeFileSync } from "node:fs";
-import { NO_POSITION } from "../../../pkg/base/index.js";
+import { join } from "node:path";
+import { messageOf } from "../../../pkg/base/message-of.js";
 import type { LoadedConfig } from "../../../pkg/config/index.js";
-import { type DataDirectories, databaseFile, walDirectory } from "../../../pkg/data-dir/layout.js";
-import { setAside } from "../../../pkg/database/wiring/open-storage.js";
+import { FILES, walDirectory } from "../../../pkg/data-dir/layout.js";
+import { moveFiles } from "../../../pkg/data-dir/move-files.js";
+import { fileCheck } from "../../../pkg/replication/ports/content.js";
 import {
   type ContentCheck,
   damageText,
   isValidContent,
   nameOfKey,
-  StateMachineError,
 } from "../../../pkg/replication/ports/index.js";
+import {
+  listSetAside,
+  SET_ASIDE_DIRECTORY,
+  unusedName,
+} from "../../../pkg/replication/set-aside/inventory.js";
 import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
 import { systemClock } from "../../../pkg/runtime/node/time.js";
-import type { SqliteStorage } from "../../../pkg/storage/index.js";
 import { firstIndexOf } from "../../../pkg/wal/index.js";
-import { modificationFile } from "../../../pkg/wiring/backup/backup-setup.js";
+import type { StoppedState } from "../../../pkg/wiring/kinds/state-kind.js";
 import { EXIT } from "../../exit-codes.js";
 import type { CommandResult } from "../output.js";
-import { directoriesOf } from "../settings.js";
-import { type StoreAccess, withStored } from "./snapshot/save.js";
-import { lockStoppedStore } from "./stopped-store.js";
+import { type LockedNode, type StateOptions, withStoppedNode } from "./stopped-state.js";
 
 const REPAIR = "next: nornicctl damage repair";
 const RESTORE = "next: nornicctl snapshot restore --force FILE";
 const ACCEPT = `${RESTORE}\nor drop the corrupt records: nornicctl damage repair --accept-loss`;
 
-/** Scans the whole store of a stopped node and lists the corrupt records. */
-export function damageList(loaded: LoadedConfig): Promise<CommandResult> {
-  return withStore(loaded, "read", async (storage) => {
-    const found = await check(storage);
-    const next = found.other.length > 0 || !isValidContent(found) ? REPAIR : "";
-    return toResult(found, [], next);
-  });
+/** Scans the whole state of a stopped node and lists what is corrupt. */
+export function damageList(
+  loaded: LoadedConfig,
+  options: StateOptions = {},
+): Promise<CommandResult> {
+  return withStoppedNode(loaded, { ...options, access: "read" }, (node) =>
+    withState(node, async (state) => toResult(state, await check(state), [], REPAIR)),
+  );
 }
 
 /** Repairs what is recoverable. `acceptLoss` drops the rest so that the node can start. */
-export async function damageRepair(
+export function damageRepair(
   loaded: LoadedConfig,
   acceptLoss: boolean,
+  options: StateOptions = {},
 ): Promise<CommandResult> {
-  const directories = directoriesOf(loaded);
-  const outcome = await withStore(loaded, "write", async (storage) => {
-    let found = await check(storage);
-    if (!isValidContent(found)) await storage.content?.mend?.(found);
-    found = await check(storage);
-    if (isValidContent(found) || isLogComplete(directories) || !acceptLoss)
-      return toResult(found, [], ACCEPT);
-    writeFileSync(modificationFile(directories), String(found.position.index), { flush: true });
-    const lost = await dropCorrupt(storage, found);
-    return toResult(await check(storage), lost, RESTORE);
+  return withStoppedNode(loaded, { ...options, access: "write" }, async (node) => {
+    const outcome = await withState(node, (state) => repair(node, state, acceptLoss));
+    if (outcome.exit === EXIT.ok || !canRebuild(node)) return outcome;
+    const kept = node.offline.setAside?.(node, systemClock.wallMs()) ?? (await setStateAside(node));
+    const text = `the log is complete: the next start rebuilds the data from it\nthe corrupt data is kept in ${kept}\n`;
+    return { exit: EXIT.ok, json: { sound: false, from_log: true, kept }, text };
   });
-  if (outcome.exit === EXIT.ok || !isLogComplete(directories)) return outcome;
-  const kept = setAside(databaseFile(directories), systemClock.wallMs());
-  const text = `the log is complete: the next start rebuilds the data from it\nthe corrupt data is kept in ${kept}\n`;
-  return { exit: EXIT.ok, json: { sound: false, from_log: true, kept }, text };
 }
 
-function isLogComplete(directories: DataDirectories): boolean {
-  return firstIndexOf({ directory: walDirectory(directories), fileSystem: nodeFileSystem() }) === 1;
-}
-
-async function check(storage: SqliteStorage): Promise<ContentCheck> {
-  const found = await storage.content?.check?.();
-  if (found !== undefined) return found;
-  throw new StateMachineError("STORAGE_FAILED", "this store does not support integrity checks");
-}
-
-/**
- * Deletes corrupt records and the edges attached to corrupt graph nodes, then recomputes checksums
- * and counts.
- * @returns descriptions of what was lost
- */
-async function dropCorrupt(
-  storage: SqliteStorage,
-  first: ContentCheck,
-): Promise<readonly string[]> {
-  const lost = new Set<string>();
-  let found = first;
-  do {
-    const keys = new Set(found.damaged);
-    for (const key of found.damaged.filter((one) => one.startsWith("n:"))) {
-      for (const id of await edgesAt(storage, key.slice(2))) keys.add(`e:${id}`);
-    }
-    for (const key of keys) lost.add(nameOfKey(key));
-    await storage.content?.repair([...keys].map((key) => ({ key, value: null })));
-    const { other } = found;
-    found = await check(storage);
-    if (other.length > found.other.length) lost.add("the idempotency cache and the change history");
-  } while (found.damaged.length > 0);
-  return [...lost];
-}
-
-async function edgesAt(storage: SqliteStorage, nodeId: string): Promise<readonly string[]> {
-  const ids: string[] = [];
-  let cursor: string | undefined;
-  try {
-    do {
-      const query = { nodeId, direction: "both", limit: 1_000, cursor } as const;
-      const page = await storage.findEdges(query, NO_POSITION);
-      ids.push(...page.items.map(({ id }) => id));
-      cursor = page.cursor;
-    } while (cursor !== undefined);
-  } catch {
-    // A corrupt edge ends the scan early. The caller deletes that edge with the other corrupt
-    // records.
-  }
-  return ids;
-}
-
-async function withStore(
-  loaded: LoadedConfig,
-  mode: StoreAccess["mode"],
-  inspect: (storage: SqliteStorage) => Promise<CommandResult>,
+async function repair(
+  node: LockedNode,
+  state: StoppedState,
+  acceptLoss: boolean,
 ): Promise<CommandResult> {
-  const { directories, path, lock } = await lockStoppedStore(loaded);
+  let found = await check(state);
+  if (!isValidContent(found) && (await state.content?.mend?.(found))) found = await check(state);
+  if (isValidContent(found) || canRebuild(node) || !acceptLoss)
+    return toResult(state, found, [], state.dropCorrupt ? ACCEPT : RESTORE);
+  if (state.dropCorrupt === undefined) {
+    const refusal = `--accept-loss cannot drop single records from ${node.kind.description}`;
+    return toResult(state, found, [], `${refusal}\n${RESTORE}`);
+  }
+  const modifiedAt = join(node.replicationDir, FILES.modifiedAt);
+  writeFileSync(modifiedAt, String(found.position.index), { flush: true });
+  const lost = await state.dropCorrupt(found);
+  return toResult(state, await check(state), lost, RESTORE);
+}
+
+/** The log must be complete, and the files that make way for its replay must be known. */
+function canRebuild(node: LockedNode): boolean {
+  const first = firstIndexOf({ directory: walDirectory(node), fileSystem: nodeFileSystem() });
+  return first === 1 && node.kind.files.length > 0;
+}
+
+async function setStateAside(node: LockedNode): Promise<string> {
+  const fileSystem = nodeFileSystem();
+  const name = unusedName(listSetAside(fileSystem, node), "corrupt", systemClock.wallMs());
+  const kept = join(node.dataDir, SET_ASIDE_DIRECTORY, name);
+  await moveFiles(fileSystem, node.kind.files, node.dataDir, kept);
+  return kept;
+}
+
+async function check(state: StoppedState): Promise<ContentCheck> {
+  if (state.content?.check) return state.content.check();
+  const reader = await state.snapshot();
   try {
-    return await withStored({ path, clusterId: loaded.config.cluster.clusterId, mode }, inspect);
-  } catch (error) {
-    if (!(error instanceof StateMachineError && error.code === "STORAGE_DAMAGED")) throw error;
-    const next = isLogComplete(directories) ? REPAIR : RESTORE;
-    const text = `the data cannot be read: ${error.message}\n${next}\n`;
-    return { exit: EXIT.problemFound, json: { sound: false, reason: error.message }, text };
+    for await (const _ of reader.chunks());
+    return fileCheck(reader.position, reader.sizeBytes, []);
   } finally {
-    lock.release();
+    await reader.close();
   }
 }
 
-function toResult(found: ContentCheck, lost: readonly string[], next: string): CommandResult {
+async function withState(
+  node: LockedNode,
+  use: (state: StoppedState) => Promise<CommandResult>,
+): Promise<CommandResult> {
+  try {
+    return await node.offline.withState(node, use);
+  } catch (error) {
+    // An application's module may have its own copy of the error class.
+    if (Object(error).code !== "STORAGE_DAMAGED") throw error;
+    const reason = messageOf(error);
+    const text = `the data cannot be read: ${reason}\n${canRebuild(node) ? REPAIR : RESTORE}\n`;
+    return { exit: EXIT.problemFound, json: { sound: false, reason }, text };
+  }
+}
+
+function toResult(
+  { content, unit = content?.check ? "records" : "bytes" }: StoppedState,
+  found: ContentCheck,
+  lost: readonly string[],
+  next: string,
+): CommandResult {
   const { position, things, damaged, damagedCount, shards, lookUps, other } = found;
   const sound = isValidContent(found);
   const dropped = lost.length === 0 ? "" : `dropped: ${lost.join(", ")}\n`;
-  const state = sound
-    ? `no damage in ${things} nodes, edges and indexes\n`
-    : `${damageText(found)}\n${next}\n`;
+  const state = sound ? `no damage in ${things} ${unit}\n` : `${damageText(found)}\n${next}\n`;
   return {
     exit: sound ? EXIT.ok : EXIT.problemFound,
     json: {

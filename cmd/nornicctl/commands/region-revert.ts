@@ -1,8 +1,14 @@
 import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { LoadedConfig } from "../../../pkg/config/index.js";
-import { type DataDirectories, databaseFile, walDirectory } from "../../../pkg/data-dir/layout.js";
+import {
+  type DataDirectories,
+  databaseFile,
+  FILES,
+  walDirectory,
+} from "../../../pkg/data-dir/layout.js";
 import { RestoreTarget } from "../../../pkg/data-dir/restore-target.js";
+import { GRAPH_KIND } from "../../../pkg/database/graph-kind.js";
 import { hasRegionHistory } from "../../../pkg/database/wiring/check-store-mode.js";
 import { readRecoveryInfo } from "../../../pkg/replication/raft/force-recovery.js";
 import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
@@ -15,13 +21,14 @@ import type { Io } from "../io.js";
 import { type CommandResult, table } from "../output.js";
 import { directoriesOf } from "../settings.js";
 import { restoreLocked, snapshotSource } from "./snapshot/restore.js";
-import { saveStorage } from "./snapshot/save.js";
+import { saveState } from "./snapshot/save.js";
+import { requireGraph } from "./stopped-state.js";
 
 /**
  * The temporary directory for the copy of the store that is converted from the multi-region format
  * to the single-region (graph) format.
  */
-const workDirectory = ({ dataDir }: DataDirectories) => join(dataDir, "reverting.tmp");
+const workDirectory = ({ dataDir }: DataDirectories) => join(dataDir, FILES.revertStage);
 const snapshotFile = (directories: DataDirectories) =>
   join(workDirectory(directories), "graph.snapshot");
 
@@ -43,10 +50,7 @@ export async function regionRevert(
   const path = databaseFile(directories);
   const fileSystem = nodeFileSystem();
   const target = new RestoreTarget(directories, fileSystem);
-  if (!existsSync(path) && !existsSync(snapshotFile(directories))) {
-    const next = "pass the node's data directory with --data-dir";
-    throw new Failure(EXIT.failed, "NO_DATA", `${path} does not exist`, next);
-  }
+  if (!existsSync(snapshotFile(directories))) requireGraph(directories);
   const lock = await target.lock();
   try {
     if (target.isInterrupted()) {
@@ -112,8 +116,9 @@ async function saveAsGraph(
         clusterId: store.clusterId ?? loaded.config.cluster.clusterId,
         nodeId: target.nodeId() ?? "unknown",
         replicationDir: directories.replicationDir,
+        kind: GRAPH_KIND,
       };
-      await saveStorage(graph, origin, snapshotFile(directories), io);
+      await saveState(graph, origin, snapshotFile(directories), io);
     } finally {
       await graph.close();
     }

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import type { LoadedConfig } from "../../../pkg/config/index.js";
 import { IDENTITY_FILE } from "../../../pkg/data-dir/identity.js";
+import type { DataDirectories } from "../../../pkg/data-dir/layout.js";
 import { pendingRejoin } from "../../../pkg/data-dir/rejoin.js";
 import {
   boundProblem,
@@ -13,7 +14,6 @@ import {
 import { decodeSnapshot } from "../../../pkg/replication/snapshot/container.js";
 import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
 import { decodeImage } from "../../../pkg/state-machine/snapshot-codec.js";
-import type { DataDirectories } from "../../../pkg/wiring/index.js";
 import { EXIT } from "../../exit-codes.js";
 import { Failure } from "../failure.js";
 import { bytesText, type CommandResult, table, timeText } from "../output.js";

@@ -1,13 +1,18 @@
 import type { LoadedConfig } from "../../../pkg/config/index.js";
+import { RestoreTarget } from "../../../pkg/data-dir/restore-target.js";
+import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
 import { revertLayout } from "../../../pkg/storage/store-layout.js";
 import { EXIT } from "../../exit-codes.js";
 import type { Io } from "../io.js";
 import { type CommandResult, table } from "../output.js";
-import { lockStoppedStore } from "./stopped-store.js";
+import { directoriesOf } from "../settings.js";
+import { requireGraph } from "./stopped-state.js";
 
 /** Converts the store of a stopped node back to the layout that older versions read. */
 export async function upgradeRevert(loaded: LoadedConfig, io: Io): Promise<CommandResult> {
-  const { directories, path, lock } = await lockStoppedStore(loaded);
+  const directories = directoriesOf(loaded);
+  const path = requireGraph(directories);
+  const lock = await new RestoreTarget(directories, nodeFileSystem()).lock();
   try {
     const { layout, level, isChanged } = await revertLayout(path, (rows, total) =>
       io.progress(`converted ${rows} of ${total} rows`),

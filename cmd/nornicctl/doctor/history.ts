@@ -1,3 +1,4 @@
+import type { DataDirectories } from "../../../pkg/data-dir/layout.js";
 import { pendingRejoin } from "../../../pkg/data-dir/rejoin.js";
 import { readHistoryFile } from "../../../pkg/replication/history/history-file.js";
 import { describeConflict } from "../../../pkg/replication/history/index.js";
@@ -8,7 +9,6 @@ import {
   totalBytes,
 } from "../../../pkg/replication/set-aside/index.js";
 import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
-import type { DataDirectories } from "../../../pkg/wiring/index.js";
 import { bytesText } from "../output.js";
 import type { Finding } from "./finding.js";
 

@@ -1,3 +1,4 @@
+import { readFile } from "../../runtime/files.js";
 import type { FileSystem } from "../../runtime/index.js";
 
 const COMPLETION_FILE = "backup-complete.json";
@@ -20,15 +21,10 @@ export class CompletionFile {
   /** @returns undefined if the file is absent or corrupt, or is that of another backup */
   read(): number | undefined {
     try {
-      const file = this.#fileSystem.open(this.#path, "read");
-      try {
-        const bytes = Buffer.alloc(file.sizeBytes());
-        file.read(bytes, 0);
-        const { url, time_ms: timeMs } = JSON.parse(bytes.toString("utf8"));
-        return url === this.#url && Number.isFinite(timeMs) ? timeMs : undefined;
-      } finally {
-        file.close();
-      }
+      const { url, time_ms: timeMs } = JSON.parse(
+        readFile(this.#fileSystem, this.#path).toString(),
+      );
+      return url === this.#url && Number.isFinite(timeMs) ? timeMs : undefined;
     } catch {
       return undefined;
     }

@@ -6,11 +6,12 @@ import { StateMachineError } from "../../replication/ports/index.js";
 import type { Listener, TlsOptions } from "../../runtime/index.js";
 import { threadProgram } from "../../runtime/node/threads.js";
 import { readLog } from "../../wal/index.js";
+import { checkStateKind } from "../../wiring/kinds/check-kind.js";
 import { toHaSetup } from "../../wiring/modes/ha-setup.js";
 import { checkModeChange } from "../../wiring/modes/mode-change.js";
 import { crossRegionNodeId, type NodeSetup, toNodeSetup } from "../../wiring/modes/node-setup.js";
 import { nodeSystem } from "../../wiring/node-system.js";
-import { checkStateKind } from "../../wiring/state-kind.js";
+import { GRAPH_KIND } from "../graph-kind.js";
 import { checkStoreMode } from "./check-store-mode.js";
 
 const PROTOCOLS = { bolt: "Bolt", sql: "SQL", http: "HTTP", admin: "The admin listener" } as const;
@@ -55,7 +56,7 @@ export async function preflight(config: Config, options: PreflightOptions): Prom
   try {
     const { fileSystem } = system;
     const log = readLog({ directory: setup.logDirectory, fileSystem }, identity.clusterId);
-    checkStateKind(config, "graph", fileSystem);
+    checkStateKind(config, GRAPH_KIND, fileSystem);
     checkStoreMode(config, log);
     checkModeChange(setup, log, fileSystem);
   } catch (error) {

@@ -2,18 +2,20 @@ import { closeAllInOrder } from "../../base/index.js";
 import type { Config } from "../../config/index.js";
 import { openDirectories } from "../../data-dir/layout.js";
 import { rejoinIfPending } from "../../data-dir/rejoin.js";
+import type { AnyReplicator } from "../../replication/client/index.js";
 import { type Logger, silentLogger } from "../../runtime/index.js";
 import { nodeFileSystem } from "../../runtime/node/file-system.js";
 import type { SqliteStorage } from "../../storage/index.js";
-import { createReplicator, type NodeOptions } from "../../wiring/create-replicator.js";
+import { createReplicatorOn, type NodeOptions } from "../../wiring/create-replicator.js";
 import { nodeSystem } from "../../wiring/node-system.js";
+import { GRAPH_KIND } from "../graph-kind.js";
 import { openStorage } from "./open-storage.js";
 import { checkThreadPrograms, type PreflightOptions, preflight } from "./preflight.js";
 
 /** One node of the replicated graph, without front ends. */
 export interface ReplicatorNode extends AsyncDisposable {
   /** Accepts writes and enforces the consistency level of reads. */
-  readonly replicator: ReturnType<typeof createReplicator>;
+  readonly replicator: AnyReplicator;
   /** This node's replica. Read it at the position that `replicator.read` returns. */
   readonly storage: SqliteStorage;
   /** The effective configuration, including the node id. */
@@ -60,10 +62,7 @@ export async function prepareNode(
   try {
     await rejoinIfPending(directories, nodeSystem(), parent);
     if (loaded.backup.restoreIfEmpty === true)
-      await (await import("../../wiring/restore/restore-if-empty.js")).restoreIfEmpty(
-        loaded,
-        parent,
-      );
+      await (await import("./restore-if-empty.js")).restoreIfEmpty(loaded, parent);
     const bindsClusterPort = options.network === undefined;
     const nodeId = await preflight(loaded, { listeners, checkCredentials, bindsClusterPort });
     const config = { ...loaded, nodeId };
@@ -71,7 +70,12 @@ export async function prepareNode(
     const storage = await openStorage(config, logger);
     closeStorage = () => storage.close();
     const restored = { ...config, backup: { ...config.backup, restoreIfEmpty: false } };
-    const replicator = createReplicator(restored, storage, { ...options, logger });
+    const system = { ...nodeSystem(), ...(options.network && { network: options.network }) };
+    const replicator = createReplicatorOn(system, restored, storage, {
+      ...options,
+      logger,
+      kind: GRAPH_KIND,
+    });
     const start = () => {
       // Once started, the replicator owns the storage and closes it on shutdown.
       closeStorage = () => replicator.shutdown();

@@ -72,6 +72,15 @@ export interface ContentCheck {
   readonly other: readonly string[];
 }
 
+/** The result of a check that finds corrupt files, and cannot name single records. */
+export function fileCheck(
+  position: Position,
+  things: number,
+  other: readonly string[],
+): ContentCheck {
+  return { position, things, damaged: [], damagedCount: 0, shards: [], lookUps: 0, other };
+}
+
 export type ContentQuery =
   | { readonly kind: "sums" }
   /**

@@ -71,7 +71,6 @@ export abstract class ForwardingStateMachine {
   readonly applyAheadMax: number;
   readonly content: ComparableContent | undefined;
   readonly regions: RegionLog | undefined;
-  readonly commandRules: StateMachine["commandRules"];
   protected readonly inner: StateMachine;
 
   constructor(inner: StateMachine) {
@@ -79,7 +78,6 @@ export abstract class ForwardingStateMachine {
     this.applyAheadMax = inner.applyAheadMax ?? 1;
     this.content = inner.content;
     this.regions = inner.regions;
-    this.commandRules = inner.commandRules;
   }
 
   protected abstract invoke<T>(method: StateMachineMethod, call: () => Awaitable<T>): Awaitable<T>;

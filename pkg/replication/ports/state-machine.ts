@@ -5,6 +5,8 @@ import type { ComparableContent } from "./content.js";
 import type { Entry } from "./entry.js";
 import type { FormatInfo } from "./format-level.js";
 import type { RegionLog } from "./regions.js";
+import type { SnapshotReader } from "./snapshot-reader.js";
+import type { StateKindDescriptor } from "./state-kind.js";
 
 /** The result of one command. A rejection is also a result, and is identical on every node. */
 export type ApplyResult = {
@@ -39,14 +41,7 @@ export interface Digest {
   readonly resultsShard?: number | undefined;
 }
 
-/** A consistent snapshot at `position` as a byte stream. The caller must close it. */
-export interface SnapshotReader {
-  readonly position: Position;
-  readonly sizeBytes: number;
-  /** Streams the snapshot's bytes. The stream can be read only once. */
-  chunks(): AsyncIterable<Uint8Array>;
-  close(): Promise<void>;
-}
+export type { SnapshotReader };
 
 /**
  * The replicated state machine. Applying must be deterministic: it reads no clock, randomness or
@@ -67,6 +62,8 @@ export interface StateMachine {
    * commands are opaque and no database code is loaded.
    */
   readonly commandRules?: "graph" | "none" | undefined;
+  /** Declares the name, files and command rules of the state. It takes precedence over `commandRules`. */
+  readonly stateKind?: StateKindDescriptor | undefined;
   /**
    * Record-level access for comparing and repairing replicas. If undefined, replicas are compared
    * only by their shard checksums (`digest`).

@@ -24,15 +24,19 @@ export interface SetAsideItem {
 }
 
 /** The subdirectory and file names of each kind. The first group is the item's name. */
-const LOCATIONS: readonly (readonly [SetAsideItem["kind"], string, RegExp])[] = [
-  ["repair", SET_ASIDE_DIRECTORY, /^(repair-.+)\.(?:json|snapshot)$/],
-  ["corrupt", SET_ASIDE_DIRECTORY, /^(corrupt-.+)\.db(?:-wal|-shm)?$/],
-  ["corrupt", ".", /^(graph\.db\.damaged-\d+)(?:-wal|-shm)?$/],
-  ["corrupt", "snapshots", /^(.+\.corrupt)$/],
-  ["rejoin", SET_ASIDE_DIRECTORY, /^(rejoin-.+)$/],
-  ["restore", ".", /^(before-restore-.+)$/],
-  ["cut", "wal", /^(.+\.cut)$/],
-];
+export const SET_ASIDE_LOCATIONS = [
+  { kind: "repair", directory: SET_ASIDE_DIRECTORY, names: /^(repair-.+)\.(?:json|snapshot)$/ },
+  {
+    kind: "corrupt",
+    directory: SET_ASIDE_DIRECTORY,
+    names: /^(corrupt-.+Z)(?:\.db(?:-wal|-shm)?)?$/,
+  },
+  { kind: "corrupt", directory: ".", names: /^(graph\.db\.damaged-\d+)(?:-wal|-shm)?$/ },
+  { kind: "corrupt", directory: "snapshots", names: /^(\d+-\d+\.snapshot.*\.corrupt)$/ },
+  { kind: "rejoin", directory: SET_ASIDE_DIRECTORY, names: /^(rejoin-.+)$/ },
+  { kind: "restore", directory: ".", names: /^(before-restore-.+)$/ },
+  { kind: "cut", directory: "wal", names: /^(.+\.cut)$/ },
+] as const;
 
 /** Lists all set-aside data of a node, by name. Another process may discard items meanwhile. */
 export function listSetAside(
@@ -41,9 +45,9 @@ export function listSetAside(
 ): SetAsideItem[] {
   const items = new Map<string, SetAsideItem>();
   for (const root of new Set([resolve(dataDir), resolve(replicationDir)])) {
-    for (const [kind, directory, pattern] of LOCATIONS) {
+    for (const { kind, directory, names } of SET_ASIDE_LOCATIONS) {
       for (const entry of entriesOf(fileSystem, join(root, directory)) ?? []) {
-        const name = pattern.exec(entry)?.[1];
+        const name = names.exec(entry)?.[1];
         if (name === undefined) continue;
         const path = join(root, directory, entry);
         const { paths = [], bytes = 0 } = items.get(name) ?? {};
@@ -75,6 +79,10 @@ export function boundProblem(
   return `repairs have set aside ${automatic.length} items, and the limit is ${SET_ASIDE_ITEMS_MAX}`;
 }
 
+/** A time as part of a file name. */
+export const fileStamp = (wallMs: number): string =>
+  new Date(wallMs).toISOString().replace(/[-:]/g, "");
+
 /** A name such as `repair-20261121T060602.955Z` that no item has, even if the clock repeats. */
 export function unusedName(
   items: readonly SetAsideItem[],
@@ -82,7 +90,7 @@ export function unusedName(
   wallMs: number,
 ): string {
   for (let atMs = wallMs; ; atMs += 1) {
-    const name = `${kind}-${new Date(atMs).toISOString().replace(/[-:]/g, "")}`;
+    const name = `${kind}-${fileStamp(atMs)}`;
     if (!items.some((item) => item.name === name)) return name;
   }
 }
@@ -110,7 +118,7 @@ export function sizeOf(fileSystem: FileSystem, path: string): number {
 }
 
 /** Undefined for a file; empty for a path that does not exist. */
-function entriesOf(fileSystem: FileSystem, path: string): string[] | undefined {
+export function entriesOf(fileSystem: FileSystem, path: string): string[] | undefined {
   try {
     return fileSystem.exists(path) ? fileSystem.list(path) : [];
   } catch (error) {

@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import type { LogIndex } from "../../base/index.js";
+import { type Chunks, readChunks, replaceFile } from "../../runtime/files.js";
 import type { Clock, FileSystem, Logger } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
 import {
@@ -9,7 +10,7 @@ import {
   StateMachineError,
 } from "../ports/index.js";
 import type { SetAsideHealth } from "../replicator.js";
-import { type Chunks, readChunks, toSnapshotFile, writeChunks } from "../snapshot/snapshot-file.js";
+import { toSnapshotFile } from "../snapshot/snapshot-file.js";
 import {
   boundProblem,
   listSetAside,
@@ -181,7 +182,7 @@ export class SetAside {
     const pathOf = (suffix: string): string => join(this.#directory, name + suffix);
     const copy = files.map(([suffix]) => pathOf(suffix));
     try {
-      for (const [suffix, chunks] of files) await writeChunks(fileSystem, pathOf(suffix), chunks);
+      for (const [suffix, chunks] of files) await replaceFile(fileSystem, pathOf(suffix), chunks);
     } catch (error) {
       this.withdraw(copy);
       this.#removeIncomplete();

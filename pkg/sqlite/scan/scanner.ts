@@ -34,7 +34,7 @@ export class Scanner {
   }
 
   checksums(slices: readonly Slice[] | undefined): Promise<ContentSums> {
-    const connection = this.#pinned();
+    const connection = this.pinned();
     const result = this.#queue.then(async () => {
       const scan = checksums(connection, slices);
       this.#scan = scan;
@@ -50,13 +50,13 @@ export class Scanner {
   }
 
   findCorruption(): string | undefined {
-    return findCorruption(this.#pinned());
+    return findCorruption(this.pinned());
   }
 
   /** Copies page by page: `VACUUM INTO` may renumber rowids. */
   async copy(target: string): Promise<void> {
     try {
-      await this.#pinned().backup(target, { progress: () => COPY_STEP_PAGES });
+      await this.pinned().backup(target, { progress: () => COPY_STEP_PAGES });
       this.release();
       const corruption = withConnection(target, (copy) => {
         copy.exec(`PRAGMA cache_size = -${CACHE_KIB}; PRAGMA journal_mode = DELETE`);
@@ -68,7 +68,7 @@ export class Scanner {
     }
   }
 
-  #pinned(): Connection {
+  pinned(): Connection {
     if (this.#connection === undefined) throw new Error("no content is pinned");
     return this.#connection;
   }

@@ -1,5 +1,6 @@
 import { createReadStream, statSync } from "node:fs";
 import type { Position } from "../../base/index.js";
+import { fileCheck } from "../../replication/ports/content.js";
 import type {
   ComparableContent,
   ContentCheck,
@@ -66,7 +67,7 @@ export class Scans implements ComparableContent {
       const position = await this.#pin(calls);
       const corruption = await calls.call("findCorruption", []);
       const other = corruption === undefined ? [] : [`${this.#deps.file}: ${corruption}`];
-      return { position, things: 0, damaged: [], damagedCount: 0, shards: [], lookUps: 0, other };
+      return fileCheck(position, 0, other);
     });
   }
 
@@ -77,25 +78,14 @@ export class Scans implements ComparableContent {
     });
   }
 
-  async snapshot(): Promise<SnapshotReader> {
-    const copy = temporaryFile(this.#deps.file);
-    try {
-      return await this.inThread(async (calls) => {
+  snapshot(): Promise<SnapshotReader> {
+    return snapshotOfCopy(this.#deps.file, (copy) =>
+      this.inThread(async (calls) => {
         const position = await this.#pin(calls);
         await calls.call("copy", [copy]);
-        return {
-          position,
-          sizeBytes: statSync(copy).size,
-          chunks: async function* () {
-            yield* createReadStream(copy, { highWaterMark: CHUNK_BYTES });
-          },
-          close: () => removeDatabase(copy),
-        };
-      });
-    } catch (error) {
-      await removeDatabase(copy);
-      throw error;
-    }
+        return position;
+      }),
+    );
   }
 
   async inThread<T>(job: (calls: Calls) => Promise<T>): Promise<T> {
@@ -147,6 +137,27 @@ export class Scans implements ComparableContent {
   async #pin(calls: Calls): Promise<Position> {
     await this.#deps.replacing();
     return calls.call("pin", [this.#deps.file]);
+  }
+}
+
+/** Streams a temporary copy of the database, which `copyTo` writes. */
+export async function snapshotOfCopy(
+  database: string,
+  copyTo: (copy: string) => Promise<Position>,
+): Promise<SnapshotReader> {
+  const copy = temporaryFile(database);
+  try {
+    return {
+      position: await copyTo(copy),
+      sizeBytes: statSync(copy).size,
+      chunks: async function* () {
+        yield* createReadStream(copy, { highWaterMark: CHUNK_BYTES });
+      },
+      close: () => removeDatabase(copy),
+    };
+  } catch (error) {
+    await removeDatabase(copy);
+    throw error;
   }
 }
 

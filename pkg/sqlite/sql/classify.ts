@@ -116,7 +116,7 @@ function kindOf(verb: string): StatementInfo["kind"] {
 }
 
 /** The first keyword, or the one after the common table expressions. */
-function verbOf(tokens: readonly Token[]): string {
+export function verbOf(tokens: readonly Token[]): string {
   const first = tokens[0]?.word ?? "";
   for (let at = 1; first === "with" && at < tokens.length; at += 1) {
     if (tokens[at]?.word !== "(") continue;

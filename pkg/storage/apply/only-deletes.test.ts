@@ -1,6 +1,7 @@
 import { expect, it } from "vitest";
 import { Entries } from "../../../test/contract/entries.js";
 import { CommandType } from "../../replication/command.js";
+import { decodeEnvelope } from "../../replication/command-envelope.js";
 import { encodeOperations } from "../graph/commands.js";
 import { encodeObjectOperation, ObjectCommandType } from "../objects/commands.js";
 import { CLAIM_MARKER } from "./claim-marker.js";
@@ -19,5 +20,5 @@ it.each([
   ["an application's command", false, { type: ObjectCommandType.remove, data }],
   ["a malformed row command", false, { type: CommandType.rows, data }],
 ])("DR-12 %s only deletes: %s", (_, expected, command) => {
-  expect(onlyDeletes(new Entries().plain(command).payload)).toBe(expected);
+  expect(onlyDeletes(decodeEnvelope(new Entries().plain(command).payload))).toBe(expected);
 });

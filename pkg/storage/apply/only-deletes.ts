@@ -1,5 +1,5 @@
 import { CommandType } from "../../replication/command.js";
-import { decodeEnvelope } from "../../replication/command-envelope.js";
+import type { Envelope } from "../../replication/command-envelope.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { readCommand } from "../graph/commands.js";
 import type { Operation } from "../graph/graph.js";
@@ -37,8 +37,7 @@ const SYSTEM_KEYSPACES: ReadonlySet<string> = new Set([
  * DR-12: whether a command deletes data and adds none. Such a command is accepted while the disk is
  * nearly full, because it frees space.
  */
-export function onlyDeletes(payload: Uint8Array): boolean {
-  const envelope = decodeEnvelope(payload);
+export function onlyDeletes(envelope: Envelope): boolean {
   try {
     if (envelope.type === CommandType.rows) return onlyDeletesRows(decodeRows(envelope.data));
     if (envelope.type === CommandType.users) {

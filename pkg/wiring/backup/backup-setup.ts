@@ -1,9 +1,8 @@
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import type { ArchiveSchedule, SnapshotOrigin, StoreLocation } from "../../backup/index.js";
 import type { Config, Secret } from "../../config/index.js";
 import type { StoredIdentity } from "../../data-dir/identity.js";
-import type { DataDirectories } from "../../data-dir/layout.js";
+import { STORED_GRAPH, storedKind } from "../../data-dir/stored-kinds.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { locationWarnings } from "./location-warnings.js";
 
@@ -26,19 +25,11 @@ export interface BackupSetup extends BackupAccess {
 const KEY_CHARS_MIN = 32;
 const FREE_BYTES_MIN = 64 * 1024 * 1024;
 
-/**
- * The file with the last log index at which the store was modified without a log entry. The backup
- * needs a snapshot from after that index.
- */
-export const modificationFile = ({
-  replicationDir,
-}: Pick<DataDirectories, "replicationDir">): string => join(replicationDir, "modified-at");
-
 /** @throws ReplicationError `INVALID` if a secret is missing or unreadable */
 export function toBackupSetup(config: Config, identity: StoredIdentity): BackupSetup | undefined {
   const { url, intervalMs, snapshotIntervalMs, retentionMs, snapshotsMin } = config.backup;
   if (url === null) return undefined;
-  const { nodeId, clusterId, state = "graph" } = identity;
+  const { nodeId, clusterId, state = STORED_GRAPH.name } = identity;
   const { location, encryptionKey } = toBackupAccess(config, backupUrlOf(config, url));
   const { appendOnly = false } = config.backup;
   return {
@@ -48,7 +39,7 @@ export function toBackupSetup(config: Config, identity: StoredIdentity): BackupS
     origin: {
       clusterId,
       nodeId,
-      model: state === "graph" && config.mode === "multi_region" ? "region" : state,
+      model: (config.mode === "multi_region" && storedKind(state).regionName) || state,
     },
     logBytesMax: config.backup.logBytesMax,
     warnings: locationWarnings(config, location.url),

@@ -1,25 +1,28 @@
 import { existsSync, readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
 import { Archiver } from "../../backup/archive/archiver.js";
 import { CompletionFile } from "../../backup/archive/completion-file.js";
 import { NodeArchive, type RunningArchiver } from "../../backup/archive/node-archive.js";
 import type { ArchiveSource } from "../../backup/index.js";
 import { Repository } from "../../backup/repository.js";
 import { openStore } from "../../backup/stores/open-store.js";
-import { databaseFile, STATE_DIRECTORIES, sqliteFile } from "../../data-dir/layout.js";
+import { FILES } from "../../data-dir/layout.js";
 import type { NodeHistory } from "../../replication/history/index.js";
 import type { ArchiveHost, LogArchive } from "../../replication/index.js";
 import type { FormatInfo, LogStore, StateMachine } from "../../replication/ports/index.js";
 import type { SkipList } from "../../replication/skip/skip-list.js";
 import type { Logger } from "../../runtime/index.js";
+import type { KindTraits } from "../kinds/state-kind.js";
 import type { NodeSetup } from "../modes/node-setup.js";
 import type { NodeSystem } from "../node-system.js";
 import { readRestoredFrom } from "../restore/restored-from.js";
 import { type ArchiverSetup, ArchiverThread } from "./archiver-thread.js";
-import { type BackupSetup, modificationFile } from "./backup-setup.js";
+import type { BackupSetup } from "./backup-setup.js";
 import { throttledDigest } from "./throttled-digest.js";
 
 interface ArchiveDeps {
   readonly setup: NodeSetup;
+  readonly kind: KindTraits;
   readonly stateMachine: StateMachine;
   readonly history: NodeHistory;
   readonly skips?: SkipList | undefined;
@@ -33,10 +36,9 @@ export async function prepareArchive(
   deps: ArchiveDeps,
   log: LogStore,
 ): Promise<(host: ArchiveHost) => LogArchive> {
-  const { setup, stateMachine, system, logger } = deps;
-  const { state = "graph" } = setup.identity;
+  const { setup, kind, stateMachine, system, logger } = deps;
   const backup = setup.backup as BackupSetup;
-  const file = modificationFile({ replicationDir: setup.directory });
+  const file = join(setup.directory, FILES.modifiedAt);
   const modifiedAt = existsSync(file) ? Number(readFileSync(file, "utf8")) : -1;
   const restoredFrom = readRestoredFrom(system.fileSystem, setup.directory);
   const archiverSetup = { backup, modifiedAt, restoredFrom };
@@ -45,10 +47,9 @@ export async function prepareArchive(
     : await inThisThread(deps, archiverSetup);
   const isNew = log.last.index === 0 && stateMachine.lost === undefined;
   const digest = isNew ? await stateMachine.digest() : undefined;
-  // A graph or a custom state machine may have been filled without log entries.
   const startedEmpty =
     digest?.position.index === 0 &&
-    (state in STATE_DIRECTORIES || digest.shards.every((sum) => sum === 0));
+    (!kind.canBePreloaded || digest.shards.every((sum) => sum === 0));
   return (host) =>
     new NodeArchive({
       ...system,
@@ -66,7 +67,7 @@ export async function prepareArchive(
       formatLevel: () => deps.level.current?.level,
       startedEmpty,
       checkSnapshotSpace: () => checkSnapshotSpace(deps, backup),
-      digest: state === "graph" ? undefined : throttledDigest(stateMachine, system),
+      digest: kind.hasIncrementalDigest ? undefined : throttledDigest(stateMachine, system),
       startArchiver,
     });
 }
@@ -86,9 +87,9 @@ async function inThisThread(
 }
 
 /** A snapshot is first copied beside the store, and must not take the space that writes need. */
-function checkSnapshotSpace({ setup, system }: ArchiveDeps, { location }: BackupSetup): void {
-  const fileOf = setup.identity.state === "sqlite" ? sqliteFile : databaseFile;
-  const store = statSync(fileOf({ dataDir: setup.dataDirectory }), { throwIfNoEntry: false });
+function checkSnapshotSpace({ setup, kind, system }: ArchiveDeps, { location }: BackupSetup): void {
+  if (kind.storeFile === undefined) return;
+  const store = statSync(join(setup.dataDirectory, kind.storeFile), { throwIfNoEntry: false });
   if (store === undefined) return;
   const free = system.fileSystem.freeBytes(setup.dataDirectory);
   const needed = store.size + location.freeBytesMin;

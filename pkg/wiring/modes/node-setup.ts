@@ -54,12 +54,8 @@ export interface NodeSetup {
   readonly ha?: HaSetup | undefined;
   /** Set only if continuous backup is configured. */
   readonly backup?: BackupSetup | undefined;
-  /** True if no command is one of the built-in store, so that its rules need not be loaded. */
-  readonly hasOwnCommands?: boolean | undefined;
   /** The application has a metrics registry in another thread. */
   readonly forwardsMetrics?: boolean | undefined;
-  /** True for an application's state machine, whose failed entries an operator can skip. */
-  readonly canSkip?: boolean | undefined;
 }
 
 /**

@@ -1,4 +1,3 @@
-import type { GraphRules } from "../../database/wiring/graph-command-rules.js";
 import { openArbiter } from "../../replication/arbiter/index.js";
 import { openHaStandby } from "../../replication/ha-standby/index.js";
 import type { LogStore, PeerGate, StateMachine } from "../../replication/ports/index.js";
@@ -7,6 +6,7 @@ import type { FormatLevelCache } from "../../replication/upgrade/index.js";
 import type { EvidenceDeps } from "../../replication/verification/evidence.js";
 import type { HttpClient, HttpRequest, Logger, Metrics } from "../../runtime/index.js";
 import { nodeHttpClient } from "../../runtime/node/http-client.js";
+import type { CommandRules } from "../kinds/command-rules.js";
 import type { NodeSystem } from "../node-system.js";
 import type { ClusterTransports } from "./cluster-transports.js";
 import type { HaSetup, NodeSetup } from "./node-setup.js";
@@ -25,7 +25,7 @@ export function openHaMode(
     readonly evidence?: EvidenceDeps | undefined;
     readonly level: FormatLevelCache;
     readonly historyGate: PeerGate;
-    readonly graphRules: GraphRules | undefined;
+    readonly rules: CommandRules | undefined;
     readonly links: ClusterTransports;
     readonly logger: Logger;
     readonly metrics: Metrics;
@@ -62,7 +62,7 @@ export function openHaMode(
     log,
     stateMachine,
     level,
-    guards: deps.graphRules?.guards,
+    guards: deps.rules?.guards,
     transport,
     arbiter: openArbiter(arbiter, {
       transport,

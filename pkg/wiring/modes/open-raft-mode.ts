@@ -1,6 +1,5 @@
 import { invariant } from "../../base/index.js";
 import { renewDiskId } from "../../data-dir/identity.js";
-import type { GraphRules } from "../../database/wiring/graph-command-rules.js";
 import { type MultiRegionSettings, openMultiRegion } from "../../replication/multi-region/index.js";
 import type { LogStore, PeerGate, StateMachine } from "../../replication/ports/index.js";
 import { openRaft } from "../../replication/raft/index.js";
@@ -8,6 +7,7 @@ import type { SetAside } from "../../replication/set-aside/index.js";
 import type { FormatLevelCache } from "../../replication/upgrade/index.js";
 import type { EvidenceDeps } from "../../replication/verification/evidence.js";
 import type { Logger, Metrics } from "../../runtime/index.js";
+import type { CommandRules } from "../kinds/command-rules.js";
 import type { NodeSystem } from "../node-system.js";
 import type { ClusterTransports } from "./cluster-transports.js";
 import { crossRegionNodeId, type NodeSetup, type RaftSetup } from "./node-setup.js";
@@ -19,7 +19,7 @@ export interface OpenRaftModeDeps {
   readonly evidence?: EvidenceDeps | undefined;
   readonly level: FormatLevelCache;
   readonly historyGate: PeerGate;
-  readonly graphRules: GraphRules | undefined;
+  readonly rules: CommandRules | undefined;
   readonly links: ClusterTransports;
   readonly logger: Logger;
   readonly metrics: Metrics;
@@ -41,7 +41,10 @@ export function openRegionMode(
   region: MultiRegionSettings,
   log: LogStore,
 ) {
-  invariant(deps.graphRules !== undefined, "only the built-in store runs in a region");
+  invariant(
+    deps.rules?.encodeRegionOperation !== undefined,
+    "only the built-in store runs in a region",
+  );
   const { nodeId, clusterId } = deps.setup.identity;
   const links = deps.links.open({
     ...portsOf(deps),
@@ -55,7 +58,7 @@ export function openRegionMode(
     ...memberDeps(deps, setup, log, REGION_ACCEPT_LIMITS),
     region,
     links,
-    encode: deps.graphRules.encodeRegionOperation,
+    encode: deps.rules.encodeRegionOperation,
   });
 }
 
@@ -93,7 +96,7 @@ function memberDeps(
     stateMachine: deps.stateMachine,
     level: deps.level,
     transport,
-    keysOf: deps.graphRules?.keysOf,
+    keysOf: deps.rules?.keysOf,
   };
 }
 

@@ -1,5 +1,6 @@
 import { join } from "node:path";
-import { REJOINING, removeFile } from "../../data-dir/rejoin.js";
+import { FILES } from "../../data-dir/layout.js";
+import { removeFile } from "../../data-dir/move-files.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { REJOIN_REQUEST } from "../../replication/set-aside/inventory.js";
 import type { FileSystem, Logger } from "../../runtime/index.js";
@@ -21,8 +22,8 @@ export async function toRejoiningSetup(
       "run nornicctl rejoin --yes while the node is stopped, or nornicctl rejoin --cancel";
     throw new ReplicationError("INVALID", message, { hint });
   }
-  if (!isLogEmpty) await removeFile(fileSystem, join(directory, REJOINING));
-  if (!fileSystem.exists(join(directory, REJOINING))) return setup;
+  if (!isLogEmpty) await removeFile(fileSystem, join(directory, FILES.rejoining));
+  if (!fileSystem.exists(join(directory, FILES.rejoining))) return setup;
   logger.log("info", "rejoining", "Rejoining: waiting for the data of the other nodes");
   if (raft !== undefined)
     return {

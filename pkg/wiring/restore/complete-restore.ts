@@ -3,16 +3,15 @@ import { digestHash } from "../../backup/entry-codec.js";
 import { batchesOf } from "../../backup/recovery/replay.js";
 import type { SegmentContent } from "../../backup/repository.js";
 import { messageOf } from "../../base/message-of.js";
-import { SNAPSHOT_FORMATS, type StoredIdentity } from "../../data-dir/identity.js";
+import type { StoredIdentity } from "../../data-dir/identity.js";
 import { PENDING_RESTORE, walDirectory } from "../../data-dir/layout.js";
+import type { StoredKind } from "../../data-dir/stored-kinds.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { StateMachine } from "../../replication/ports/index.js";
+import { fileStamp } from "../../replication/set-aside/inventory.js";
 import { type DecodedSnapshot, decodeSnapshot } from "../../replication/snapshot/container.js";
-import {
-  readChunks,
-  toSnapshotFile,
-  writeChunks,
-} from "../../replication/snapshot/snapshot-file.js";
+import { toSnapshotFile } from "../../replication/snapshot/snapshot-file.js";
+import { readChunks, replaceFile } from "../../runtime/files.js";
 import type { Logger } from "../../runtime/index.js";
 import type { NodeSystem } from "../node-system.js";
 import { decodeSegments } from "./pending-log.js";
@@ -20,6 +19,7 @@ import { decodeSegments } from "./pending-log.js";
 interface RestoreDeps extends Pick<NodeSystem, "fileSystem" | "clock" | "timers"> {
   readonly replicationDir: string;
   readonly identity: StoredIdentity;
+  readonly kind: StoredKind;
   readonly stateMachine: StateMachine;
   readonly logger: Logger;
 }
@@ -95,7 +95,7 @@ async function restore(deps: RestoreDeps, log: DecodedSnapshot): Promise<boolean
   if (!has(deps, "replayed") || (await stateMachine.getWALPosition()).index < index) {
     logger.log("info", "restore_started", `Restoring the state at position ${index}`, { index });
     await load(deps, log);
-    await writeChunks(deps.fileSystem, pathOf(deps, "replayed"), []);
+    await replaceFile(deps.fileSystem, pathOf(deps, "replayed"), []);
     logger.log("info", "restore_completed", `Restored the state at position ${index}`, { index });
   }
   await stateMachine.flush();
@@ -107,7 +107,7 @@ async function load(deps: RestoreDeps, log: DecodedSnapshot): Promise<void> {
   const { index, term } = log.manifest.position;
   if (!has(deps, "started")) {
     await keepOldState(deps);
-    await writeChunks(deps.fileSystem, pathOf(deps, "started"), []);
+    await replaceFile(deps.fileSystem, pathOf(deps, "started"), []);
   }
   const base = has(deps, "snapshot")
     ? await withStaged(deps, "snapshot", ({ chunks, manifest }) =>
@@ -141,20 +141,17 @@ async function keepOldState(deps: RestoreDeps): Promise<void> {
       remedy,
     );
   const createdAt = clock.wallMs();
-  const file = join(
-    deps.replicationDir,
-    `before-restore-${new Date(createdAt).toISOString().replace(/[-:]/g, "")}.snapshot`,
-  );
-  const { clusterId, nodeId, state = "custom" } = identity;
+  const file = join(deps.replicationDir, `before-restore-${fileStamp(createdAt)}.snapshot`);
+  const { clusterId, nodeId } = identity;
   try {
     const reader = await stateMachine.snapshot();
     const chunks = toSnapshotFile(reader, {
       clusterId,
       nodeId,
       createdAt,
-      storage: SNAPSHOT_FORMATS[state],
+      storage: deps.kind.snapshotFormat,
     });
-    await writeChunks(deps.fileSystem, file, chunks).finally(() => reader.close());
+    await replaceFile(deps.fileSystem, file, chunks).finally(() => reader.close());
   } catch (cause) {
     throw failure(`the old state cannot be saved: ${messageOf(cause)}`, remedy, cause);
   }

@@ -1,8 +1,9 @@
 import type { Config } from "../../config/index.js";
-import { SNAPSHOT_FORMATS, type StateKind } from "../../data-dir/identity.js";
+import type { StoredKind } from "../../data-dir/stored-kinds.js";
 import type { ReplicatorClient } from "../../replication/index.js";
-import type { SnapshotReader } from "../../replication/ports/index.js";
-import { toSnapshotFile, writeChunks } from "../../replication/snapshot/snapshot-file.js";
+import type { SnapshotReader, StateMachine } from "../../replication/ports/index.js";
+import { toSnapshotFile } from "../../replication/snapshot/snapshot-file.js";
+import { replaceFile } from "../../runtime/files.js";
 import { nodeFileSystem } from "../../runtime/node/file-system.js";
 import { systemClock } from "../../runtime/node/time.js";
 import { runningHistoryAt } from "./snapshot-history.js";
@@ -10,11 +11,11 @@ import { runningHistoryAt } from "./snapshot-history.js";
 interface RunningNode {
   readonly config: Config;
   readonly replicator: ReplicatorClient;
-  readonly kind: StateKind;
+  readonly kind: StoredKind;
 }
 
 /** Wraps a state machine's snapshot in the checksummed file format that `nornicctl snapshot` reads. */
-export function toSavedSnapshot(
+function toSavedSnapshot(
   reader: SnapshotReader,
   { config, replicator, kind }: RunningNode,
 ): SnapshotReader {
@@ -24,7 +25,7 @@ export function toSavedSnapshot(
       clusterId: config.cluster.clusterId,
       nodeId: replicator.nodeId(),
       createdAt: systemClock.wallMs(),
-      storage: SNAPSHOT_FORMATS[kind],
+      storage: kind.snapshotFormat,
       history: await runningHistoryAt(replicator, config.cluster.dataDir, position),
     });
   }
@@ -36,5 +37,19 @@ export function writeSnapshot(
   path: string,
   node: RunningNode,
 ): Promise<void> {
-  return writeChunks(nodeFileSystem(), path, toSavedSnapshot(reader, node).chunks());
+  return replaceFile(nodeFileSystem(), path, toSavedSnapshot(reader, node).chunks());
+}
+
+/** The dependencies of an admin service that reach the node's disk. */
+export function nodeFilesOf(
+  machine: StateMachine,
+  node: RunningNode,
+): { freeBytes(): number; snapshot(): Promise<SnapshotReader> } {
+  const { config, kind } = node;
+  // An application that opens its own state machine need not have a data directory.
+  const directory = kind.files.length === 0 ? config.cluster.dataDir : config.dataDir;
+  return {
+    freeBytes: () => nodeFileSystem().freeBytes(directory),
+    snapshot: async () => toSavedSnapshot(await machine.snapshot(), node),
+  };
 }

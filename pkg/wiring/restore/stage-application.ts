@@ -7,11 +7,11 @@ import { join } from "node:path";
 import { type RecoveryPlan, readSegments } from "../../backup/recovery/plan.js";
 import type { Repository, SegmentContent } from "../../backup/repository.js";
 import { type Position, toLogIndex, toTerm } from "../../base/index.js";
-import { type ApplicationKind, SNAPSHOT_FORMATS } from "../../data-dir/identity.js";
 import { PENDING_RESTORE } from "../../data-dir/layout.js";
+import { STORED_OWN, type StoredKind } from "../../data-dir/stored-kinds.js";
 import type { History } from "../../replication/history/index.js";
 import { encodeSnapshot } from "../../replication/snapshot/container.js";
-import { writeChunks } from "../../replication/snapshot/snapshot-file.js";
+import { replaceFile } from "../../runtime/files.js";
 import { nodeSystem } from "../node-system.js";
 import { encodeSegment, PENDING_LOG_FORMAT } from "./pending-log.js";
 import {
@@ -33,7 +33,7 @@ export interface ApplicationContent {
 }
 
 export interface ApplicationSource extends ApplicationContent {
-  readonly application: ApplicationKind;
+  readonly application: StoredKind;
   readonly clusterId: string;
   readonly history: History | undefined;
   /** Additional fields for the command's result. */
@@ -54,7 +54,7 @@ export async function stageApplication(
     body: AsyncIterable<Uint8Array>,
   ) => {
     const manifest = { clusterId, nodeId: "", createdAt: clock.wallMs(), storage, position };
-    return writeChunks(
+    return replaceFile(
       fileSystem,
       join(stage.replicationDir, name),
       encodeSnapshot(manifest, body),
@@ -67,7 +67,7 @@ export async function stageApplication(
   if (snapshot !== undefined)
     await write(
       PENDING_RESTORE.snapshot,
-      SNAPSHOT_FORMATS[source.application],
+      source.application.snapshotFormat ?? STORED_OWN.snapshotFormat,
       snapshot.position,
       snapshot.chunks(),
     );

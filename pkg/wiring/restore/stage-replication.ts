@@ -1,7 +1,7 @@
 import { type NodeId, type Position, termOfNewHistory, toLogIndex } from "../../base/index.js";
-import type { ApplicationKind } from "../../data-dir/identity.js";
 import { loadOrCreateIdentity } from "../../data-dir/identity.js";
 import { type DataDirectories, walDirectory } from "../../data-dir/layout.js";
+import type { StoredKind } from "../../data-dir/stored-kinds.js";
 import { type History, historyUpTo, writeStoredHistory } from "../../replication/history/index.js";
 import { forceSingleVoter } from "../../replication/raft/force-recovery.js";
 import { noMetrics, silentLogger } from "../../runtime/index.js";
@@ -20,7 +20,7 @@ export interface ReplicationOptions {
   readonly source: {
     readonly clusterId: string;
     readonly history: History | undefined;
-    readonly application?: ApplicationKind;
+    readonly application?: StoredKind;
     /** The data is new, so it supersedes no entries and has no claim to an existing backup. */
     readonly isImport?: boolean;
   };
@@ -54,7 +54,7 @@ export async function stageReplication(
   await fileSystem.makeDirectory(stage.replicationDir);
   await seedHistory(options, position, system);
   const identity = await loadOrCreateIdentity(
-    { nodeId: wanted, clusterId, ...(source.application && { state: source.application }) },
+    { nodeId: wanted, clusterId, state: source.application?.name },
     stage.replicationDir,
     system,
   );

@@ -1,7 +1,7 @@
 import { mkdirSync } from "node:fs";
 import { createReplicator, loadConfig, type Replicator } from "../../../pkg/api/index.js";
+import { databaseFile } from "../../../pkg/data-dir/layout.js";
 import { encodeOperations, openSqliteStorage } from "../../../pkg/storage/index.js";
-import { databaseFile } from "../../../pkg/wiring/index.js";
 import {
   benchCluster,
   type Environment,

@@ -49,8 +49,9 @@ function recordModules() {
 
 const LIBRARY =
   /^pkg\/(api|base|config|data-dir|replication|runtime|state-machine|threads|transport|wal|wiring)\//;
-/** The entry point must define its exports: `Graph`, `openGraph` and two error classes. */
+/** The entry point must define its exports: `Graph`, `openGraph`, its descriptor and two error classes. */
 const EXPORTED_NAMES = [
+  "pkg/database/graph-kind.ts",
   "pkg/embedded/graph.ts",
   "pkg/embedded/open-graph.ts",
   "pkg/session/cypher/error.ts",

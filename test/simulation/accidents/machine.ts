@@ -1,4 +1,5 @@
 import { posix } from "node:path";
+import { kindOf } from "../../../pkg/api/kind-of.js";
 import { type Config, loadConfig } from "../../../pkg/config/index.js";
 import { PENDING_RESTORE, walDirectory } from "../../../pkg/data-dir/layout.js";
 import type { AnyReplicator } from "../../../pkg/replication/client/index.js";
@@ -118,7 +119,10 @@ export class Machine {
       ...connect(clock),
     };
     const options = { logger: this.#logger(), limits: limitsOf(world.layout) };
-    const replicator = createReplicatorOn(system, this.config, store.storage, options);
+    const replicator = createReplicatorOn(system, this.config, store.storage, {
+      ...options,
+      kind: kindOf(store.storage),
+    });
     this.process = { clock, network, store, replicator, startedAtMs: world.time.monotonicMs() };
     this.#watch(replicator);
     await replicator

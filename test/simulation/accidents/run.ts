@@ -1,3 +1,4 @@
+import { GRAPH_KIND } from "../../../pkg/database/graph-kind.js";
 import { DEFAULT_HA_LIMITS } from "../../../pkg/replication/ha-standby/core/options.js";
 import { LOG_LIMITS } from "../../../pkg/wal/limits.js";
 import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
@@ -13,7 +14,7 @@ export async function runScenario(
   world: World,
   scenario: (world: World) => Promise<void>,
 ): Promise<World> {
-  await preloadModes();
+  await preloadModes(GRAPH_KIND);
   await import("../../../pkg/wiring/restore/complete-restore.js");
   // The production values of these limits would dominate the CPU time.
   const restorers = [

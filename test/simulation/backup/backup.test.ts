@@ -1,4 +1,5 @@
 import { beforeAll, describe, expect, it } from "vitest";
+import { GRAPH_KIND } from "../../../pkg/database/graph-kind.js";
 import { MODES } from "../../../pkg/simulation/topology.js";
 import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
 import { useSmallBackupLimits } from "../../support/backup/small-limits.js";
@@ -13,7 +14,7 @@ const ROUNDS = 5;
 
 beforeAll(async () => {
   await import("../../../pkg/session/cypher/local-host.js");
-  await preloadModes();
+  await preloadModes(GRAPH_KIND);
 });
 
 describe("continuous backup under failovers, outages of the bucket and clean stops", () => {

@@ -2,6 +2,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { beforeAll, expect, it, onTestFinished, vi } from "vitest";
 import { requestReplacement } from "../../../pkg/backup/index.js";
+import { GRAPH_KIND } from "../../../pkg/database/graph-kind.js";
 import type { ModeName } from "../../../pkg/simulation/topology.js";
 import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
 import { run } from "../../support/nornicctl.js";
@@ -11,7 +12,7 @@ const HOUR_MS = 3_600_000;
 
 beforeAll(async () => {
   await import("../../../pkg/session/cypher/local-host.js");
-  await preloadModes();
+  await preloadModes(GRAPH_KIND);
 });
 
 async function open(settings = {}, mode: ModeName = "standalone") {

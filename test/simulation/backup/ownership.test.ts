@@ -1,5 +1,6 @@
 import { beforeAll, describe, expect, it, onTestFinished, vi } from "vitest";
 import { BACKUP_RULES, requestReplacement } from "../../../pkg/backup/index.js";
+import { GRAPH_KIND } from "../../../pkg/database/graph-kind.js";
 import { MODES, type ModeName } from "../../../pkg/simulation/topology.js";
 import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
 import { LIMIT, SharedBucket } from "./shared-bucket.js";
@@ -21,7 +22,7 @@ const MANY = Array.from({ length: 20 }, (_, at) => `x${at}`);
 
 beforeAll(async () => {
   await import("../../../pkg/session/cypher/local-host.js");
-  await preloadModes();
+  await preloadModes(GRAPH_KIND);
 });
 
 /** A running deployment whose backup has the writes a and b. */

@@ -9,18 +9,18 @@ import {
   replay,
 } from "../../../pkg/backup/index.js";
 import { parseName } from "../../../pkg/backup/names.js";
+import { loadOrCreateIdentity } from "../../../pkg/data-dir/identity.js";
+import {
+  OPEN_STORAGE,
+  type RestoreSource,
+  stageNode,
+} from "../../../pkg/database/wiring/stage-node.js";
 import type { BackupHealth } from "../../../pkg/replication/index.js";
 import { forceSingleVoter } from "../../../pkg/replication/raft/index.js";
 import { noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
 import type { ModeName } from "../../../pkg/simulation/topology.js";
 import { encodeOperations } from "../../../pkg/storage/index.js";
 import { openSegmentedLog } from "../../../pkg/wal/index.js";
-import {
-  loadOrCreateIdentity,
-  OPEN_STORAGE,
-  type RestoreSource,
-  stageNode,
-} from "../../../pkg/wiring/index.js";
 import { MemoryBucket } from "../../support/backup/memory-bucket.js";
 import { readMarkers } from "../../support/backup/model.js";
 import { seededRandom, VirtualTime } from "../../support/index.js";

@@ -1,4 +1,5 @@
 import { beforeAll, describe, expect, it, vi } from "vitest";
+import { GRAPH_KIND } from "../../../pkg/database/graph-kind.js";
 import { STORAGE_COMMAND_RULES } from "../../../pkg/txn/coordinator/command-rules.js";
 import { CommitHistory } from "../../../pkg/txn/coordinator/commit-history.js";
 import { Coordinator } from "../../../pkg/txn/coordinator/coordinator.js";
@@ -16,7 +17,7 @@ const COUNT = runsOf(8);
 /** A module that is imported during a run would make virtual time pass. */
 beforeAll(async () => {
   await import("../../../pkg/session/cypher/local-host.js");
-  await preloadModes();
+  await preloadModes(GRAPH_KIND);
 });
 
 it.each(LOCK_MODES)(

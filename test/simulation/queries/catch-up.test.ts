@@ -1,4 +1,5 @@
 import { beforeAll, expect, it } from "vitest";
+import { GRAPH_KIND } from "../../../pkg/database/graph-kind.js";
 import { encodeOperations } from "../../../pkg/storage/index.js";
 import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
 import type { Machine } from "./machine.js";
@@ -12,7 +13,7 @@ const SEED = 1;
  */
 beforeAll(async () => {
   await import("../../../pkg/session/cypher/local-host.js");
-  await preloadModes();
+  await preloadModes(GRAPH_KIND);
 });
 
 it.each(["ha_standby", "multi_region"] as const)(

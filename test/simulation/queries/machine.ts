@@ -1,5 +1,6 @@
 import { copyFileSync, existsSync, mkdirSync, statSync, truncateSync } from "node:fs";
 import { join } from "node:path";
+import { kindOf } from "../../../pkg/api/kind-of.js";
 import type { ObjectStore } from "../../../pkg/backup/index.js";
 import { type Deferred, deferred } from "../../../pkg/base/index.js";
 import { type Config, loadConfig } from "../../../pkg/config/index.js";
@@ -141,7 +142,11 @@ export class Machine {
         DEFAULT_LIMITS.compactionThresholdEntries,
       ),
     };
-    const replicator = createReplicatorOn(system, config, storage, { logger, limits });
+    const replicator = createReplicatorOn(system, config, storage, {
+      logger,
+      limits,
+      kind: kindOf(storage),
+    });
     process.replicator = replicator;
     replicator.onEvent((event) => {
       if (event.kind !== "state" || event.state !== "failed" || this.process !== process) return;

@@ -1,4 +1,5 @@
 import { beforeAll, describe, expect, it } from "vitest";
+import { GRAPH_KIND } from "../../../pkg/database/graph-kind.js";
 import { MODES } from "../../../pkg/simulation/topology.js";
 import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
 import { runsOf } from "../../support/lane-sampling.js";
@@ -15,7 +16,7 @@ const COUNT = runsOf(3);
  */
 beforeAll(async () => {
   await import("../../../pkg/session/cypher/local-host.js");
-  await preloadModes();
+  await preloadModes(GRAPH_KIND);
 });
 
 describe("concurrent transactions under crashes and partitions", () => {

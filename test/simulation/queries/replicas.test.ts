@@ -1,4 +1,5 @@
 import { beforeAll, describe, expect, it } from "vitest";
+import { GRAPH_KIND } from "../../../pkg/database/graph-kind.js";
 import { latestBookmark, parseBookmark } from "../../../pkg/service/index.js";
 import type { Queries } from "../../../pkg/session/index.js";
 import type { ModeName } from "../../../pkg/simulation/topology.js";
@@ -15,7 +16,7 @@ const CONVERGENCE_MS = 20_000;
 // Virtual time does not wait for the modules that a node imports at startup.
 beforeAll(async () => {
   await import("../../../pkg/session/cypher/local-host.js");
-  await preloadModes();
+  await preloadModes(GRAPH_KIND);
 }, 120_000);
 
 async function rows({ process }: Machine, text: string): Promise<unknown[][]> {

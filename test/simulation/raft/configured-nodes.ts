@@ -2,6 +2,7 @@ import { posix } from "node:path";
 import { NO_POSITION } from "../../../pkg/base/index.js";
 import { loadConfig } from "../../../pkg/config/index.js";
 import { resolveIdentity } from "../../../pkg/data-dir/identity.js";
+import { GRAPH_KIND } from "../../../pkg/database/graph-kind.js";
 import type { Health, ReplicatorClient } from "../../../pkg/replication/index.js";
 import { forceSingleVoter } from "../../../pkg/replication/raft/index.js";
 import { type Logger, noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
@@ -56,7 +57,7 @@ export class ConfiguredNodes {
 
   async start(hosts: readonly string[], settings: Settings): Promise<void> {
     // Virtual time does not wait for an import.
-    await preloadModes();
+    await preloadModes(GRAPH_KIND);
     for (const host of hosts) await this.run(this.#open(host, settings).start());
   }
 
@@ -82,7 +83,10 @@ export class ConfiguredNodes {
       child: () => logger,
     };
     const storage = createMemoryStorage();
-    const replicator = createReplicatorOn(system, loadConfig({ env }).config, storage, { logger });
+    const replicator = createReplicatorOn(system, loadConfig({ env }).config, storage, {
+      logger,
+      kind: GRAPH_KIND,
+    });
     const halt = (): void => {
       clock.halt();
       network.end();

@@ -14,6 +14,7 @@ import {
   onlyDeletes,
 } from "../../../pkg/storage/index.js";
 import { openSegmentedLog } from "../../../pkg/wal/index.js";
+import { deleteRuleOf } from "../../../pkg/wiring/kinds/command-rules.js";
 import { openDirectChannel } from "../../support/direct-channel.js";
 import type { NodeTime, SimDisk, VirtualTime } from "../../support/index.js";
 
@@ -65,7 +66,7 @@ export class SimNode {
               stateMachine: this.#options.wrapStorage?.(this.storage) ?? this.storage,
               fileSystem: disk,
               logDirectory: "/wal",
-              onlyDeletes,
+              onlyDeletes: deleteRuleOf({ onlyDeletes }),
               clock: timers,
               timers,
               logger: silentLogger,

@@ -1,6 +1,7 @@
 import { planRecovery } from "../../../../pkg/backup/recovery/plan.js";
 import { originOf, replay } from "../../../../pkg/backup/recovery/replay.js";
 import { chooseHistory, resolvePosition } from "../../../../pkg/backup/recovery/target.js";
+import { storedKind } from "../../../../pkg/data-dir/stored-kinds.js";
 import type { Entry } from "../../../../pkg/replication/ports/index.js";
 import { backupContent } from "../../../../pkg/wiring/restore/stage-application.js";
 import { EXIT } from "../../../exit-codes.js";
@@ -51,7 +52,7 @@ export function restore(options: RestoreOptions, io: Io): Promise<CommandResult>
         onProgress: io.progress,
       });
       return restoreNode({
-        source: { ...source, ...content, application: model },
+        source: { ...source, ...content, application: storedKind(model) },
         loaded,
         force,
         newCluster,

@@ -1,4 +1,5 @@
 import type { LoadedConfig } from "../../../../pkg/config/index.js";
+import type { DataDirectories } from "../../../../pkg/data-dir/layout.js";
 import {
   cancelRejoin,
   holdsState,
@@ -10,7 +11,6 @@ import { RestoreTarget } from "../../../../pkg/data-dir/restore-target.js";
 import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
 import { systemRandom } from "../../../../pkg/runtime/node/random.js";
 import { systemClock } from "../../../../pkg/runtime/node/time.js";
-import type { DataDirectories } from "../../../../pkg/wiring/index.js";
 import { EXIT } from "../../../exit-codes.js";
 import { Failure } from "../../failure.js";
 import type { CommandResult } from "../../output.js";
@@ -68,7 +68,7 @@ async function execute(directories: DataDirectories): Promise<CommandResult> {
   const fileSystem = nodeFileSystem();
   const lock = await new RestoreTarget(directories, fileSystem).lock().catch((error: unknown) => {
     // A state machine that the application opens is already open when the replicator starts.
-    const canDefer = holdsState(directories.dataDir, fileSystem);
+    const canDefer = holdsState(directories, fileSystem);
     if ((error as NodeJS.ErrnoException).code === "ELOCKED" && canDefer) return undefined;
     throw error;
   });
@@ -82,7 +82,9 @@ async function execute(directories: DataDirectories): Promise<CommandResult> {
       clock: systemClock,
       random: systemRandom,
     });
-    const ownFiles = [kept, directories.dataDir].some((one) => holdsState(one, fileSystem))
+    const ownFiles = [kept, directories.dataDir].some((dataDir) =>
+      holdsState({ ...directories, dataDir }, fileSystem),
+    )
       ? ""
       : "if the application's state machine has its own files, move them there too; then ";
     const text = `the old data is in ${kept}\nnext: ${ownFiles}start the node; it copies the data of the others\n`;

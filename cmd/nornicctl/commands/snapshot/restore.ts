@@ -4,14 +4,16 @@ import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { parseNodeId } from "../../../../pkg/base/index.js";
 import { formatHostPort, type LoadedConfig } from "../../../../pkg/config/index.js";
-import { type ApplicationKind, SNAPSHOT_FORMATS } from "../../../../pkg/data-dir/identity.js";
+import type { DataDirectories } from "../../../../pkg/data-dir/layout.js";
 import { RestoreTarget } from "../../../../pkg/data-dir/restore-target.js";
+import { kindOfSnapshot, STORED_DEFINED } from "../../../../pkg/data-dir/stored-kinds.js";
 import {
   type RestoreSource,
   type StageOptions,
   stageNode,
 } from "../../../../pkg/database/wiring/stage-node.js";
 import { StateMachineError } from "../../../../pkg/replication/ports/index.js";
+import { fileStamp } from "../../../../pkg/replication/set-aside/inventory.js";
 import {
   decodeSnapshot,
   type SnapshotManifest,
@@ -20,11 +22,11 @@ import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
 import { systemClock } from "../../../../pkg/runtime/node/time.js";
 import type { SqliteStorage } from "../../../../pkg/storage/index.js";
 import { isRegionFileError } from "../../../../pkg/storage/sqlite/schema.js";
-import type { DataDirectories, NewCluster, StagedNode } from "../../../../pkg/wiring/index.js";
 import {
   type ApplicationSource,
   stageApplication,
 } from "../../../../pkg/wiring/restore/stage-application.js";
+import type { NewCluster, StagedNode } from "../../../../pkg/wiring/restore/stage-replication.js";
 import { EXIT } from "../../../exit-codes.js";
 import { Failure } from "../../failure.js";
 import type { Io } from "../../io.js";
@@ -87,13 +89,13 @@ function applicationSource(
   const source = { clusterId, position, history };
   // The snapshot of `defineStateMachine` is itself a snapshot file.
   if (storage.startsWith("state-machine-"))
-    return { ...source, application: "defined", snapshot: { position, chunks: read } };
-  const [kind] = Object.entries(SNAPSHOT_FORMATS).find(([, format]) => format === storage) ?? [];
+    return { ...source, application: STORED_DEFINED, snapshot: { position, chunks: read } };
+  const kind = kindOfSnapshot(storage);
   if (kind === undefined) throw foreign(manifest);
   async function* chunks(): AsyncGenerator<Uint8Array> {
     yield* (await decodeSnapshot(read())).chunks();
   }
-  return { ...source, application: kind as ApplicationKind, snapshot: { position, chunks } };
+  return { ...source, application: kind, snapshot: { position, chunks } };
 }
 
 /**
@@ -134,7 +136,7 @@ export async function restoreLocked(
       "application" in source
         ? await stageApplication({ ...stageOptions, source })
         : await buildEither(loaded, { ...stageOptions, source }, target);
-    const stamp = new Date(systemClock.wallMs()).toISOString().replace(/[-:]/g, "");
+    const stamp = fileStamp(systemClock.wallMs());
     return { ...built, kept: await target.swap(built.nodeId, stamp) };
   } finally {
     await target.clearStage();

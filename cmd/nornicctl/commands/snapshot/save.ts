@@ -2,25 +2,18 @@ import { existsSync, renameSync, rmSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { LoadedConfig } from "../../../../pkg/config/index.js";
-import { databaseFile } from "../../../../pkg/data-dir/layout.js";
-import { RestoreTarget } from "../../../../pkg/data-dir/restore-target.js";
-import { encodeSnapshot } from "../../../../pkg/replication/snapshot/container.js";
+import type { OfflineState } from "../../../../pkg/replication/ports/state-kind.js";
+import { toSnapshotFile } from "../../../../pkg/replication/snapshot/snapshot-file.js";
 import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
 import { systemClock } from "../../../../pkg/runtime/node/time.js";
-import type { SqliteStorage } from "../../../../pkg/storage/index.js";
-import { openRegionStorage } from "../../../../pkg/storage/open-region-storage.js";
-import { openSqliteStorage } from "../../../../pkg/storage/open-sqlite-storage.js";
-import { isRegionFileError } from "../../../../pkg/storage/sqlite/schema.js";
-import { keepingLayout } from "../../../../pkg/storage/store-layout.js";
 import { storedHistoryAt } from "../../../../pkg/wiring/restore/snapshot-history.js";
 import { EXIT } from "../../../exit-codes.js";
 import type { Client } from "../../client.js";
 import { Failure } from "../../failure.js";
 import type { Io } from "../../io.js";
 import { bytesText, type CommandResult } from "../../output.js";
-import { directoriesOf } from "../../settings.js";
+import { type LockedNode, type StateOptions, withStoppedNode } from "../stopped-state.js";
 import { snapshotResult, verifySnapshotFile, verifySnapshotStream } from "./info.js";
-import { withApplicationSnapshot } from "./stopped-application.js";
 
 /**
  * Downloads a snapshot from the running node. `file` is created or replaced atomically, after the
@@ -31,90 +24,36 @@ export function snapshotSave(client: Client, file: string, io: Io): Promise<Comm
 }
 
 /** Saves a snapshot from the store of a stopped node. The WAL is not read, so it may be corrupt. */
-export async function snapshotSaveOffline(
+export function snapshotSaveOffline(
   loaded: LoadedConfig,
   file: string,
   io: Io,
+  options: StateOptions = {},
 ): Promise<CommandResult> {
-  const directories = directoriesOf(loaded);
-  const fileSystem = nodeFileSystem();
-  const path = databaseFile(directories);
-  if (!fileSystem.exists(path)) {
-    const saved = await withApplicationSnapshot(directories, (chunks) =>
-      save(async () => chunks, file, io),
-    );
-    if (saved !== undefined) return saved;
-    const next = "pass the node's data directory with --data-dir";
-    throw new Failure(EXIT.failed, "NO_DATA", `${path} does not exist`, next);
-  }
-  const target = new RestoreTarget(directories, fileSystem);
-  const lock = await target.lock();
-  try {
-    const { clusterId } = loaded.config.cluster;
-    const nodeId = target.nodeId() ?? loaded.config.nodeId ?? "unknown";
-    return await withStored({ path, clusterId, mode: "read" }, (storage) =>
-      saveStorage(storage, { clusterId, nodeId, ...directories }, file, io),
-    );
-  } finally {
-    lock.release();
-  }
+  return withStoppedNode(loaded, { ...options, access: "read" }, (node) =>
+    node.offline.withState(node, (state) => saveState(state, node, file, io)),
+  );
 }
 
-/** Saves a snapshot of a storage that this process has open. */
-export async function saveStorage(
-  storage: SqliteStorage,
-  origin: { readonly clusterId: string; readonly nodeId: string; readonly replicationDir: string },
+/** Saves a snapshot of a state that this process has open. */
+export async function saveState(
+  state: OfflineState,
+  node: Pick<LockedNode, "clusterId" | "nodeId" | "replicationDir" | "kind">,
   file: string,
   io: Io,
 ): Promise<CommandResult> {
-  const reader = await storage.snapshot();
-  const manifest = {
-    clusterId: origin.clusterId,
-    nodeId: origin.nodeId,
-    position: reader.position,
-    createdAt: systemClock.wallMs(),
-    storage: "sqlite",
-    history: storedHistoryAt(origin.replicationDir, reader.position),
-  };
+  const reader = await state.snapshot();
   try {
-    return await save(async () => encodeSnapshot(manifest, reader.chunks()), file, io);
+    const origin = {
+      clusterId: node.clusterId,
+      nodeId: node.nodeId,
+      createdAt: systemClock.wallMs(),
+      storage: node.kind.snapshotFormat,
+      history: storedHistoryAt(node.replicationDir, reader.position),
+    };
+    return await save(async () => toSnapshotFile(reader, origin), file, io);
   } finally {
     await reader.close();
-  }
-}
-
-export interface StoreAccess {
-  readonly path: string;
-  readonly clusterId: string;
-  readonly mode: "read" | "write";
-}
-
-/** Runs `use` on the store of a stopped node, which keeps its layout and its kind. */
-export function withStored<T>(
-  { path, clusterId, mode }: StoreAccess,
-  use: (storage: SqliteStorage) => Promise<T>,
-): Promise<T> {
-  return keepingLayout(path, mode, async (usable) => {
-    const storage = await openStored(usable, clusterId);
-    try {
-      return await use(storage);
-    } finally {
-      await storage.close();
-    }
-  });
-}
-
-/**
- * Opens a store as what it already is: a plain graph store or a multi-region store. Opening a plain
- * graph store as a multi-region store would convert it.
- */
-async function openStored(path: string, clusterId: string): Promise<SqliteStorage> {
-  const options = { path, threads: "single", clusterId } as const;
-  try {
-    return await openSqliteStorage(options);
-  } catch (error) {
-    if (!isRegionFileError(error)) throw error;
-    return openRegionStorage(options);
   }
 }
 

@@ -1,0 +1,45 @@
+import { GRAPH_KIND } from "../database/graph-kind.js";
+import type { StateMachine } from "../replication/ports/index.js";
+import { OWN_KIND, ownKind } from "../wiring/kinds/own.js";
+import type { StateKind } from "../wiring/kinds/state-kind.js";
+
+/** The required methods of `GraphReader`. */
+const GRAPH_READS = [
+  "getNode",
+  "getEdge",
+  "findNodes",
+  "findEdges",
+  "counts",
+  "indexes",
+  "changes",
+];
+
+/**
+ * The kind of a state machine that an application passes in. Without a descriptor it may be a
+ * built-in store or a wrapper around one, for which no release has required a declaration.
+ */
+export function kindOf(machine: StateMachine): StateKind {
+  const { stateKind } = machine;
+  // Release 0.4.0 recorded every state machine with this method as a graph.
+  const formerNames = has(machine, "getNode") ? [GRAPH_KIND.name] : [];
+  if (typeof stateKind === "object" && stateKind !== null)
+    return { ...ownKind(stateKind), formerNames };
+  const isGraph = has(machine, ...GRAPH_READS) || has(machine, "getNode", "path", "committed");
+  const kind: StateKind = isGraph ? GRAPH_KIND : { ...undeclaredKind(machine), formerNames };
+  const runsUserCode = !has(machine, "writerPort") && !(isGraph && has(machine, "writeOffline"));
+  const skipEntry = runsUserCode ? undefined : GRAPH_KIND.unsupported.skipEntry;
+  const commandRules = machine.commandRules === "none" ? undefined : GRAPH_KIND.commandRules;
+  return { ...kind, runsUserCode, commandRules, unsupported: { ...kind.unsupported, skipEntry } };
+}
+
+function undeclaredKind({ regions, commandRules }: StateMachine): StateKind {
+  const { name: peerName, regionDeps, storeFile } = GRAPH_KIND;
+  if (regions === undefined)
+    return { ...OWN_KIND, storeFile, ...(commandRules === "graph" && { peerName }) };
+  const unsupported = { ...OWN_KIND.unsupported, multi_region: undefined };
+  return { ...OWN_KIND, storeFile, peerName, unsupported, regionDeps };
+}
+
+function has(machine: StateMachine, ...members: readonly string[]): boolean {
+  return members.every((member) => Reflect.get(machine, member) !== undefined);
+}

@@ -1,0 +1,59 @@
+/** The graph's descriptor. Every application loads this file, so it imports the database lazily. */
+
+import { once } from "../base/index.js";
+import type { Config } from "../config/index.js";
+import { STORED_GRAPH } from "../data-dir/stored-kinds.js";
+import { ReplicationError } from "../replication/errors.js";
+import type { StateMachine } from "../replication/ports/index.js";
+import { threadProgram } from "../runtime/node/threads.js";
+import type { ConflictReads } from "../storage/index.js";
+import { NO_SNAPSHOT_FILES, type StateKind } from "../wiring/kinds/state-kind.js";
+
+export const GRAPH_KIND = {
+  ...STORED_GRAPH,
+  unsupported: {
+    skipEntry: "its entries run no application code",
+    snapshotSettings: NO_SNAPSHOT_FILES,
+  },
+  runsUserCode: false,
+  canBePreloaded: true,
+  hasIncrementalDigest: true,
+  commandRules: {
+    url: () => threadProgram("graph-command-rules", import.meta.url),
+    load: once(() => import("./wiring/graph-command-rules.js")),
+  },
+  checkConfig,
+  regionDeps: (machine) => ({
+    conflictStore: listsConflicts(machine) ? machine : undefined,
+    async encodeResolution(id, choice) {
+      const { encodeRegionOperation } = await import("../storage/crdt/codec/region-commands.js");
+      return encodeRegionOperation({ op: "resolve", id, choice });
+    },
+  }),
+  openAdminService: async (deps) => (await import("./wiring/admin-service.js")).openService(deps),
+  offline: () => import("./wiring/stopped-graph.js"),
+} satisfies StateKind;
+
+function listsConflicts(machine: StateMachine): machine is StateMachine & ConflictReads {
+  return "conflicts" in machine && "endedConflicts" in machine;
+}
+
+function checkConfig({ mode, backup }: Config, storage: StateMachine): void {
+  if (mode === "multi_region" && storage.regions === undefined) {
+    const hint = "use openReplicator, or open the storage with openRegionStorage";
+    const message = "this storage does not support multi-region replication";
+    throw new ReplicationError("INVALID", message, { field: "storage", hint });
+  }
+  if (backup.url !== null && !("path" in storage && "committed" in storage)) {
+    throw new ReplicationError("INVALID", "continuous backup of a graph needs its SQLite store", {
+      field: "NORNICDB_BACKUP_URL",
+      hint: "use openSqliteStorage, or unset it",
+    });
+  }
+  if (backup.restoreIfEmpty === true) {
+    throw new ReplicationError("INVALID", "a store that is already open cannot be restored", {
+      field: "NORNICDB_BACKUP_RESTORE_IF_EMPTY",
+      hint: "use openReplicator or openGraph, or unset it",
+    });
+  }
+}

@@ -1,0 +1,57 @@
+import { existsSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { replay } from "../../backup/recovery/replay.js";
+import type { Config } from "../../config/index.js";
+import { databaseFile, directoriesIn, FILES, walDirectory } from "../../data-dir/layout.js";
+import { RestoreTarget } from "../../data-dir/restore-target.js";
+import { STORED_GRAPH } from "../../data-dir/stored-kinds.js";
+import type { StateMachine } from "../../replication/ports/index.js";
+import { fileStamp } from "../../replication/set-aside/inventory.js";
+import type { FileSystem, Logger } from "../../runtime/index.js";
+import { nodeFileSystem } from "../../runtime/node/file-system.js";
+import { systemClock } from "../../runtime/node/time.js";
+import { latestState, withBackup } from "../../wiring/restore/restore-if-empty.js";
+import { stageNode } from "./stage-node.js";
+
+/**
+ * BK-12: restores the backup into a standalone node that has neither a store nor a log. The caller
+ * holds the directory lock.
+ * @throws ReplicationError if the backup cannot be restored; the directory then stays empty
+ */
+export async function restoreIfEmpty(
+  config: Config,
+  logger: Logger,
+  fileSystem: FileSystem = nodeFileSystem(),
+): Promise<void> {
+  const directories = directoriesIn(config);
+  // The emptied replica of a cluster must not become a database of its own.
+  if (existsSync(join(directories.replicationDir, FILES.rejoining))) return;
+  const target = new RestoreTarget(directories, fileSystem);
+  const intent = join(config.dataDir, FILES.restoringAtStart);
+  const isEmpty = ![databaseFile(directories), walDirectory(directories)].some(existsSync);
+  if (target.isInterrupted() ? existsSync(intent) : isEmpty) {
+    await withBackup(config, async (repository) => {
+      const { url } = repository.store;
+      const found = await latestState(repository, config, STORED_GRAPH, logger);
+      if (found === undefined) return;
+      const source = {
+        ...found,
+        load: (storage: StateMachine) => replay(found.plan, repository, storage),
+      };
+      await target.clearStage();
+      const wanted = config.nodeId ?? target.nodeId() ?? null;
+      const options = { source, stage: target.stage, wanted, joins: false, bootstrap: undefined };
+      try {
+        const { nodeId, position } = await stageNode(options, "graph");
+        writeFileSync(intent, "", { flush: true });
+        await fileSystem.syncDirectory(config.dataDir);
+        await target.swap(nodeId, fileStamp(systemClock.wallMs()));
+        const text = `Restored the backup up to position ${position.index}`;
+        logger.log("info", "backup_restored", text, { url, index: position.index });
+      } finally {
+        await target.clearStage();
+      }
+    });
+  }
+  if (!target.isInterrupted()) rmSync(intent, { force: true });
+}

@@ -1,0 +1,38 @@
+import { existsSync } from "node:fs";
+import type { Awaitable, Position } from "../../base/index.js";
+import { ReplicationError } from "../../replication/errors.js";
+import { fileCheck } from "../../replication/ports/content.js";
+import type { OfflineState } from "../../replication/ports/state-kind.js";
+import { findCorruptIndex, findCorruption, storedTables } from "../catalog.js";
+import { toStorageError } from "../files.js";
+import { Scanner } from "./scanner.js";
+import { snapshotOfCopy } from "./scans.js";
+
+/** Reads the file of a stopped node in this thread, without changing it. */
+export function stoppedReplica(database: string): OfflineState {
+  // A crash may have interrupted a replacement after its commit point.
+  const file = [`${database}.new`, database].find((one) => existsSync(one));
+  if (file === undefined) throw new ReplicationError("NOT_FOUND", `${database} does not exist`);
+  const scan = async <T>(use: (scanner: Scanner, at: Position) => Awaitable<T>): Promise<T> => {
+    const scanner = new Scanner();
+    try {
+      return await use(scanner, scanner.pin(file));
+    } catch (error) {
+      throw toStorageError(error, file);
+    } finally {
+      scanner.release();
+    }
+  };
+  const check = () =>
+    scan((scanner, position) => {
+      const connection = scanner.pinned();
+      const problem = findCorruption(connection) ?? findCorruptIndex(connection);
+      return fileCheck(
+        position,
+        storedTables(connection).length,
+        problem ? [`${file}: ${problem}`] : [],
+      );
+    });
+  const copyTo = (copy: string) => scan((scanner, at) => scanner.copy(copy).then(() => at));
+  return { content: { check }, snapshot: () => snapshotOfCopy(file, copyTo) };
+}

@@ -1,0 +1,101 @@
+import type { Config } from "../../config/index.js";
+import { IDENTITY_FILE, readIdentity } from "../../data-dir/identity.js";
+import { databaseFile, snapshotDirectory, walDirectory } from "../../data-dir/layout.js";
+import { storedKind } from "../../data-dir/stored-kinds.js";
+import { REGION_COMMAND } from "../../replication/command.js";
+import { decodeEnvelope } from "../../replication/command-envelope.js";
+import { ReplicationError } from "../../replication/errors.js";
+import type { FileSystem } from "../../runtime/index.js";
+import { JSON_COMMAND } from "../../state-machine/machine-state.js";
+import { SNAPSHOT_NAME } from "../../state-machine/snapshot-store.js";
+import { readLog } from "../../wal/read-log.js";
+import type { StateKind } from "./state-kind.js";
+
+const COMMANDS_SAMPLED = 100;
+
+/** @throws ReplicationError `INVALID` if the kind does not support the mode */
+export function checkMode({ description, unsupported }: StateKind, mode: unknown): void {
+  if (mode !== "multi_region" || unsupported[mode] === undefined) return;
+  const message = `${description} does not support ${mode}: ${unsupported[mode]}`;
+  const hint = "use raft with members in several regions, or openGraph";
+  throw new ReplicationError("INVALID", message, { field: "NORNICDB_CLUSTER_MODE", hint });
+}
+
+/**
+ * Refuses a data directory that belongs to another kind of state machine, which would misread the
+ * log and add its own entries. Call before the state machine creates any file.
+ * @throws ReplicationError `INVALID`
+ */
+export function checkStateKind(config: Config, kind: StateKind, fileSystem: FileSystem): void {
+  const found = foreignKind(config, kind, fileSystem);
+  if (found === undefined) return;
+  throw new ReplicationError(
+    "INVALID",
+    `${config.dataDir} holds ${storedKind(found).description}, not ${kind.description}; its data is unchanged`,
+    { field: "NORNICDB_DATA_DIR", hint: "choose another directory" },
+  );
+}
+
+/** The name of the kind that a node announces to its peers. */
+export function peerNameOf(config: Config, kind: StateKind, fileSystem: FileSystem): string {
+  const isWrapper = kind.name === "custom" && isGraphOpen(config, fileSystem);
+  return kind.peerName ?? (isWrapper ? "graph" : kind.name);
+}
+
+function foreignKind(config: Config, kind: StateKind, fileSystem: FileSystem): string | undefined {
+  const path = `${config.cluster.dataDir}/${IDENTITY_FILE}`;
+  const hasGraph = fileSystem.exists(databaseFile(config));
+  if (!fileSystem.exists(path)) return hasGraph && !kind.canBePreloaded ? "graph" : undefined;
+  const found = readIdentity(fileSystem, path).state ?? inferKind(config, kind.name, fileSystem);
+  if (found === kind.name) return undefined;
+  if (!hasGraph) return kind.formerNames?.includes(found) ? undefined : found;
+  // An application may add its own `StateMachine` around the graph's storage, or remove it again.
+  const isUnwrapped = found === "custom" && kind.name === "graph";
+  if (isUnwrapped && commandTypes(config, fileSystem).some(isGraphCommand)) return undefined;
+  return found === peerNameOf(config, kind, fileSystem) ? undefined : found;
+}
+
+/** Releases before 0.4.0 did not record the kind. Without evidence of another, it is `wanted`. */
+function inferKind(config: Config, wanted: string, fileSystem: FileSystem): string {
+  const hasGraph = fileSystem.exists(databaseFile(config));
+  if (hasGraph && wanted === "graph") return wanted;
+  const snapshots = snapshotDirectory(config);
+  const names = fileSystem.exists(snapshots) ? fileSystem.list(snapshots) : undefined;
+  if (names?.some((name) => SNAPSHOT_NAME.test(name))) return "defined";
+  if (wanted === "custom" && !hasGraph) return wanted;
+  const types = commandTypes(config, fileSystem);
+  if (types.length === 0) return hasGraph ? "graph" : wanted;
+  if (types.some(isGraphCommand)) return "graph";
+  const mayBeDefined = wanted === "defined" || (wanted === "graph" && names !== undefined);
+  return mayBeDefined && types.every((type) => type === JSON_COMMAND) ? "defined" : "custom";
+}
+
+/** A wrapper has opened the graph's storage by now, which holds its lock. */
+function isGraphOpen(config: Config, fileSystem: FileSystem): boolean {
+  const file = databaseFile(config);
+  if (!fileSystem.exists(file)) return false;
+  try {
+    fileSystem.lock(`${file}.lock`).release();
+    return false;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ELOCKED") return true;
+    throw error;
+  }
+}
+
+const isGraphCommand = (type: number): boolean => type < JSON_COMMAND || type === REGION_COMMAND;
+
+/** The types of the first commands in the log. */
+function commandTypes(config: Config, fileSystem: FileSystem): readonly number[] {
+  const directory = walDirectory({ replicationDir: config.cluster.dataDir });
+  try {
+    for (const batch of readLog({ directory, fileSystem }).batchesAfter(0)) {
+      const commands = batch.filter(({ kind }) => kind === "command").slice(0, COMMANDS_SAMPLED);
+      if (commands.length > 0)
+        return commands.map(({ payload }) => Number(decodeEnvelope(payload).type));
+    }
+  } catch {
+    // Startup reports an unreadable log, with its remedy.
+  }
+  return [];
+}

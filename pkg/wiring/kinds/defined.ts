@@ -1,0 +1,15 @@
+import { STORED_DEFINED } from "../../data-dir/stored-kinds.js";
+import { NO_CONFLICT_RESOLUTION, type StateKind } from "./state-kind.js";
+
+/** The state of `defineStateMachine`: an object in memory, saved in snapshot files. */
+export const DEFINED_KIND: StateKind = {
+  ...STORED_DEFINED,
+  unsupported: {
+    multi_region: NO_CONFLICT_RESOLUTION,
+    lowDiskDeletes: "only running a command shows whether it deletes",
+  },
+  runsUserCode: true,
+  canBePreloaded: false,
+  hasIncrementalDigest: false,
+  offline: () => import("./defined-offline.js"),
+};

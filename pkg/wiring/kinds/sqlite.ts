@@ -1,0 +1,23 @@
+import { sqliteFile } from "../../data-dir/layout.js";
+import { STORED_SQLITE } from "../../data-dir/stored-kinds.js";
+import { threadProgram } from "../../runtime/node/threads.js";
+import { NO_CONFLICT_RESOLUTION, NO_SNAPSHOT_FILES, type StateKind } from "./state-kind.js";
+
+/** The SQLite file of `openSqlite`. */
+export const SQLITE_KIND: StateKind = {
+  ...STORED_SQLITE,
+  unsupported: { multi_region: NO_CONFLICT_RESOLUTION, snapshotSettings: NO_SNAPSHOT_FILES },
+  runsUserCode: true,
+  canBePreloaded: false,
+  hasIncrementalDigest: false,
+  commandRules: {
+    url: () => threadProgram("sqlite-command-rules", import.meta.url),
+    load: () => import("../../sqlite/sqlite-command-rules.js"),
+  },
+  async offline() {
+    const { stoppedReplica } = await import("../../sqlite/scan/stopped-replica.js");
+    return {
+      withState: (node, use) => use({ ...stoppedReplica(sqliteFile(node)), unit: "tables" }),
+    };
+  },
+};
