@@ -19,8 +19,8 @@ import { OpenSockets } from "./open-sockets.js";
 import { isBrowserNavigation, OriginGuard, type OriginPolicy } from "./origin-guard.js";
 import { PathTable } from "./path-table.js";
 import { declarePrincipal } from "./principal.js";
-import { HttpError, toProblem, toReplicationError } from "./problem.js";
-import { sendJson, sendProblem } from "./response.js";
+import { HttpError } from "./problem.js";
+import { endWithProblem, sendJson, sendProblem } from "./response.js";
 import { type HttpApi, NO_SCHEMAS } from "./route.js";
 import { EventSockets } from "./routes/events.js";
 
@@ -389,17 +389,8 @@ function handleClientError(
   error: NodeJS.ErrnoException,
   socket: Duplex,
 ): void {
-  if (error.code === "ECONNRESET" || !socket.writable) {
-    socket.destroy();
-    return;
-  }
-  const cause = toClientError(error.code);
-  const problem = toProblem(toReplicationError(cause, false), context.httpOf);
-  const body = JSON.stringify(problem);
-  socket.end(
-    `HTTP/1.1 ${problem.status} Refused\r\nconnection: close\r\n` +
-      `content-type: application/problem+json\r\ncontent-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`,
-  );
+  if (error.code === "ECONNRESET" || !socket.writable) socket.destroy();
+  else endWithProblem(context, socket, toClientError(error.code));
 }
 
 function toClientError(code: string | undefined): ReplicationError {

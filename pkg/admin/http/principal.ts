@@ -28,12 +28,14 @@ export function principalOf(request: FastifyRequest): Principal | undefined {
 /**
  * Returns the error to report if the credentials of this request have been revoked.
  */
-export function revocationOf(
-  { service }: Context,
-  request: FastifyRequest,
-): ReplicationError | undefined {
+function revocationOf({ service }: Context, request: FastifyRequest): ReplicationError | undefined {
   const principal = principalOf(request);
   return principal && service.authenticator.grantOf(principal).revocation;
+}
+
+export function throwIfRevoked(context: Context, request: FastifyRequest): void {
+  const revocation = revocationOf(context, request);
+  if (revocation !== undefined) throw revocation;
 }
 
 /**

@@ -1,6 +1,8 @@
-import type { ServerResponse } from "node:http";
+import type { OutgoingHttpHeaders, ServerResponse } from "node:http";
+import type { FastifyReply } from "fastify";
 import { deferred } from "../../base/index.js";
 import type { Cancel, Timers } from "../../runtime/index.js";
+import type { AdminContext } from "./context.js";
 
 /**
  * A streaming response with backpressure. `write` waits for the socket to drain, and a client that
@@ -62,4 +64,21 @@ export class ResponseStream {
       this.#scheduleHeartbeat(everyMs, text);
     });
   }
+}
+
+/**
+ * Takes over a reply, and starts a 200 response whose body the caller streams.
+ * @param heartbeat - written periodically, unless it is empty
+ */
+export function openStream(
+  { limits, timers }: AdminContext,
+  reply: FastifyReply,
+  headers: OutgoingHttpHeaders,
+  heartbeat = "",
+): ResponseStream {
+  reply.hijack();
+  const { streamStallMs: stallMs, streamHeartbeatMs: heartbeatMs } = limits;
+  const out = new ResponseStream(reply.raw, timers, { stallMs, heartbeatMs, heartbeat });
+  reply.raw.writeHead(200, headers);
+  return out;
 }

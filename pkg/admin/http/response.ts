@@ -1,3 +1,4 @@
+import type { Duplex } from "node:stream";
 import type { FastifyReply, FastifyRequest } from "fastify";
 import { InvariantViolation, withCanonicalIntegers } from "../../base/index.js";
 import { ClientDisconnected } from "./connection-signals.js";
@@ -73,4 +74,14 @@ export function sendProblem(
     .header("content-type", fields ? JSON_TYPE : "application/problem+json; charset=utf-8")
     .header("cache-control", CACHE_CONTROL)
     .send(JSON.stringify({ ...fields, ...problem }));
+}
+
+/** Sends a problem document on a socket that has no Fastify reply, and closes it. */
+export function endWithProblem(context: AdminContext, socket: Duplex, thrown: unknown): void {
+  const problem = toProblem(toReplicationError(thrown, false), context.httpOf);
+  const body = JSON.stringify(problem);
+  socket.end(
+    `HTTP/1.1 ${problem.status} ${problem.title}\r\nconnection: close\r\n` +
+      `content-type: application/problem+json\r\ncontent-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`,
+  );
 }

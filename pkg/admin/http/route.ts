@@ -14,7 +14,7 @@ import { originOf } from "./audit.js";
 import { admitBody } from "./body-memory.js";
 import type { AdminContext } from "./context.js";
 import { type Dialect, setDialect } from "./dialect.js";
-import { orRevocation, revocationOf, setPrincipal } from "./principal.js";
+import { orRevocation, setPrincipal, throwIfRevoked } from "./principal.js";
 import { checkEncoding, checkQuery, type Query } from "./query-string.js";
 import { sendProblem } from "./response.js";
 import { PROBLEM_REF, type Schema } from "./schemas.js";
@@ -113,8 +113,7 @@ export function addRoute(app: FastifyInstance, context: AdminContext, route: Rou
     handler: (request, reply) => {
       try {
         // The credentials may have been revoked while the body was arriving.
-        const revocation = revocationOf(context, request);
-        if (revocation !== undefined) throw revocation;
+        throwIfRevoked(context, request);
         let query = NO_QUERY;
         const at = request.raw.url?.indexOf("?") ?? -1;
         if (at >= 0) {

@@ -1,11 +1,17 @@
+import type { OutgoingHttpHeaders } from "node:http";
 import type { FastifyReply, FastifyRequest } from "fastify";
 import { admitResponse } from "../../admin/http/body-memory.js";
 import type { AdminContext } from "../../admin/http/context.js";
 import { sendJsonText } from "../../admin/http/response.js";
+import { openStream, type ResponseStream } from "../../admin/http/response-stream.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { ReadResult, Receipt } from "../../service/index.js";
 import type { JsonFormat } from "../../values/index.js";
 import { serializeResponse } from "./plain-data.js";
+
+export function setBookmark(context: AdminContext, reply: FastifyReply, bookmark: string): void {
+  reply.header("nornic-bookmark", bookmark).header("nornic-served-by", context.service.nodeId);
+}
 
 export function sendRead<T>(
   context: AdminContext,
@@ -18,9 +24,7 @@ export function sendRead<T>(
 ): void {
   const text = serializeResponse(body, jsonFormat);
   admitResponse(context, reply, text.length);
-  reply
-    .header("nornic-bookmark", result.bookmark)
-    .header("nornic-served-by", context.service.nodeId);
+  setBookmark(context, reply, result.bookmark);
   sendJsonText(reply, 200, text);
 }
 
@@ -74,4 +78,20 @@ export async function redirectToLeader(
   if (http === undefined) return false;
   redirect(request, reply, http);
   return true;
+}
+
+export const NDJSON_TYPE = "application/x-ndjson; charset=utf-8";
+
+/** Starts a stream of data, with the headers that have been set on the reply. */
+export function streamData(
+  context: AdminContext,
+  reply: FastifyReply,
+  type = NDJSON_TYPE,
+  heartbeat = "",
+): ResponseStream {
+  reply
+    .header("content-type", type)
+    .header("cache-control", "no-store")
+    .header("nornic-served-by", context.service.nodeId);
+  return openStream(context, reply, reply.getHeaders() as OutgoingHttpHeaders, heartbeat);
 }

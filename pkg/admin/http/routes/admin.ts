@@ -6,15 +6,14 @@ import { auditEntry } from "../audit.js";
 import type { AdminContext } from "../context.js";
 import { idempotencyKey } from "../headers.js";
 import { objectBody, rejectUnknownFields } from "../object-body.js";
-import { principalOf, revocationOf } from "../principal.js";
+import { principalOf, throwIfRevoked } from "../principal.js";
 import { stringParam } from "../query-string.js";
 import { sendJson } from "../response.js";
-import { ResponseStream } from "../response-stream.js";
+import { openStream } from "../response-stream.js";
 import { addRoute } from "../route.js";
-import { ANY, object, type Schema, WRITE_HEADERS } from "../schemas.js";
+import { ANY, object, string, WRITE_HEADERS } from "../schemas.js";
 import { clusterStatus, members, raftState, replicationLag } from "./health-body.js";
 
-const string: Schema = { type: "string" };
 const READ_ROUTE = { method: "GET", role: "read", responses: { 200: ANY } } as const;
 
 /**
@@ -184,23 +183,15 @@ function addSnapshotRoute(app: FastifyInstance, context: AdminContext): void {
     handle: async ({ request, reply }) => {
       const entry = auditEntry(context, request, { event: "snapshot_download", action: "save" });
       const snapshot = await service.audit.record(entry, () => service.snapshot());
-      reply.hijack();
-      const { streamStallMs: stallMs, streamHeartbeatMs: heartbeatMs } = context.limits;
-      const out = new ResponseStream(reply.raw, context.timers, {
-        stallMs,
-        heartbeatMs,
-        heartbeat: "",
-      });
       try {
-        reply.raw.writeHead(200, {
+        const out = openStream(context, reply, {
           "content-type": "application/octet-stream",
           "content-disposition": `attachment; filename="snapshot-${snapshot.position.index}.nornic"`,
           "nornic-snapshot-index": String(snapshot.position.index),
           "nornic-snapshot-term": String(snapshot.position.term),
         });
         for await (const chunk of snapshot.chunks()) {
-          const revocation = revocationOf(context, request);
-          if (revocation !== undefined) throw revocation;
+          throwIfRevoked(context, request);
           if (!(await out.write(chunk))) return;
         }
         out.end();

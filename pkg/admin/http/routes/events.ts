@@ -6,7 +6,7 @@ import { ReplicationError } from "../../../replication/errors.js";
 import type { Principal } from "../../auth/principal.js";
 import { originOf } from "../audit.js";
 import type { AdminContext } from "../context.js";
-import { toProblem, toReplicationError } from "../problem.js";
+import { endWithProblem } from "../response.js";
 import { authenticate } from "../route.js";
 import { replicationHealth } from "./health-body.js";
 
@@ -27,7 +27,7 @@ export class EventSockets {
         this.#server.handleUpgrade(request, socket, head, (client) =>
           this.#serve(client, principal),
         ),
-      (error) => refuse(socket, this.#context, error),
+      (error) => endWithProblem(this.#context, socket, error),
     );
   }
 
@@ -80,13 +80,4 @@ export class EventSockets {
       () => client.close(1011, "the node is not responding"),
     );
   }
-}
-
-function refuse(socket: Duplex, context: AdminContext, thrown: unknown): void {
-  const problem = toProblem(toReplicationError(thrown, false), context.httpOf);
-  const body = JSON.stringify(problem);
-  socket.end(
-    `HTTP/1.1 ${problem.status} ${problem.title}\r\nconnection: close\r\n` +
-      `content-type: application/problem+json\r\ncontent-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`,
-  );
 }

@@ -1,10 +1,8 @@
-import type { OutgoingHttpHeaders } from "node:http";
 import type { FastifyInstance } from "fastify";
 import { singleHeader } from "../../../admin/http/headers.js";
-import { revocationOf } from "../../../admin/http/principal.js";
+import { throwIfRevoked } from "../../../admin/http/principal.js";
 import { toProblem, toReplicationError } from "../../../admin/http/problem.js";
 import { booleanParam, invalid, stringParam } from "../../../admin/http/query-string.js";
-import { ResponseStream } from "../../../admin/http/response-stream.js";
 import { addRoute, type RouteCall } from "../../../admin/http/route.js";
 import { ANY } from "../../../admin/http/schemas.js";
 import {
@@ -21,6 +19,7 @@ import {
   parseBookmark,
 } from "../../../service/index.js";
 import type { JsonFormat } from "../../../values/index.js";
+import { NDJSON_TYPE, streamData } from "../data-response.js";
 import type { HttpContext } from "../database-context.js";
 import { TYPES_QUERY } from "../graph-schemas.js";
 import { serializeResponse } from "../plain-data.js";
@@ -50,7 +49,7 @@ function toEventId(change: Change, bookmark: string): string {
 }
 
 const NDJSON: Framing = {
-  type: "application/x-ndjson; charset=utf-8",
+  type: NDJSON_TYPE,
   change: (change, bookmark, jsonFormat) => `${serializeChange(change, bookmark, jsonFormat)}\n`,
   error: (problem) => `{"error":${problem}}\n`,
   heartbeat: "",
@@ -130,27 +129,14 @@ async function stream(
     reply.header("content-type", framing.type).send();
     return;
   }
-  reply.hijack();
-  const { streamStallMs: stallMs, streamHeartbeatMs: heartbeatMs } = context.limits;
-  const { heartbeat } = framing;
-  const out = new ResponseStream(reply.raw, context.timers, { stallMs, heartbeatMs, heartbeat });
-  reply.raw.writeHead(200, {
-    ...(reply.getHeaders() as OutgoingHttpHeaders),
-    "content-type": framing.type,
-    "cache-control": "no-store",
-    "nornic-served-by": context.service.nodeId,
-    ...(context.closing.aborted ? { connection: "close" } : {}),
-  });
+  if (context.closing.aborted) reply.header("connection", "close");
+  const out = streamData(context, reply, framing.type, framing.heartbeat);
   reply.raw.flushHeaders();
-  const checkAccess = () => {
-    const revocation = revocationOf(context, request);
-    if (revocation !== undefined) throw revocation;
-  };
   try {
     for await (const batch of batches) {
       let chars = 0;
       for (const change of batch) {
-        checkAccess();
+        throwIfRevoked(context, request);
         const bookmark = context.service.bookmark(change);
         const text = framing.change(change, bookmark, jsonFormat);
         chars += text.length;
@@ -158,7 +144,7 @@ async function stream(
       }
       if (chars > MEMORY_LIMITS.mediumBytes) await makeRoomForBatch(context);
     }
-    checkAccess();
+    throwIfRevoked(context, request);
   } catch (thrown) {
     const problem = toProblem(toReplicationError(thrown, false), context.httpOf);
     await out.write(framing.error(JSON.stringify(problem)));

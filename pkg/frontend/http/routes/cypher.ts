@@ -1,10 +1,8 @@
-import type { OutgoingHttpHeaders } from "node:http";
 import type { FastifyInstance, FastifyReply } from "fastify";
 import { orRevocation } from "../../../admin/http/principal.js";
 import { toProblem, toReplicationError } from "../../../admin/http/problem.js";
 import { invalid, stringParam } from "../../../admin/http/query-string.js";
 import { sendJsonText } from "../../../admin/http/response.js";
-import { ResponseStream } from "../../../admin/http/response-stream.js";
 import { addRoute, type RouteCall } from "../../../admin/http/route.js";
 import { listOf, object } from "../../../admin/http/schemas.js";
 import { withCanonicalIntegers } from "../../../base/index.js";
@@ -15,6 +13,7 @@ import {
   type TransactionOptions,
   toNotification,
 } from "../../../session/index.js";
+import { setBookmark, streamData } from "../data-response.js";
 import type { HttpContext } from "../database-context.js";
 import { TYPES_QUERY } from "../graph-schemas.js";
 import { jsonFormatParam } from "../request-options.js";
@@ -75,9 +74,7 @@ async function handleQuery(context: HttpContext, queries: Queries, call: RouteCa
   const format = { kind: "json", jsonFormat } as const;
   const options = withTag(transactionOptions(context, call, parsed), stringParam(query, "tag"));
   const result = await queries.run(parsed.statement, parsed.parameters, format, options);
-  reply
-    .header("nornic-bookmark", context.service.bookmark(result.bookmark))
-    .header("nornic-served-by", context.service.nodeId);
+  setBookmark(context, reply, context.service.bookmark(result.bookmark));
   if (request.raw.headers.accept?.includes("application/x-ndjson")) {
     await stream(context, reply, result);
     return;
@@ -114,15 +111,7 @@ async function stream(
   reply: FastifyReply,
   result: CommittedResult,
 ): Promise<void> {
-  reply.hijack();
-  const { streamStallMs: stallMs, streamHeartbeatMs: heartbeatMs } = context.limits;
-  const options = { stallMs, heartbeatMs, heartbeat: "" };
-  const out = new ResponseStream(reply.raw, context.timers, options);
-  reply.raw.writeHead(200, {
-    ...(reply.getHeaders() as OutgoingHttpHeaders),
-    "content-type": "application/x-ndjson; charset=utf-8",
-    "cache-control": "no-store",
-  });
+  const out = streamData(context, reply);
   let text = `{"columns":${JSON.stringify(result.columns)}}\n`;
   try {
     for (;;) {

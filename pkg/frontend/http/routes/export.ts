@@ -3,8 +3,9 @@ import { auditEntry } from "../../../admin/http/audit.js";
 import { orRevocation } from "../../../admin/http/principal.js";
 import { toProblem, toReplicationError } from "../../../admin/http/problem.js";
 import { enumParam } from "../../../admin/http/query-string.js";
-import { ResponseStream } from "../../../admin/http/response-stream.js";
+import type { ResponseStream } from "../../../admin/http/response-stream.js";
 import { addRoute, type RouteCall } from "../../../admin/http/route.js";
+import { streamData } from "../data-response.js";
 import type { HttpContext } from "../database-context.js";
 import { READ_QUERY } from "../graph-schemas.js";
 import { readOptions } from "../request-options.js";
@@ -41,7 +42,7 @@ async function stream(context: HttpContext, call: RouteCall, dump: Dump): Promis
       read.signal?.throwIfAborted();
       context.closing.throwIfAborted();
       if (out === undefined) audit.succeeded(entry);
-      out ??= begin(context, call);
+      out ??= streamData(context, reply);
       if (!(await out.write(text))) return;
     }
   } catch (error) {
@@ -53,18 +54,4 @@ async function stream(context: HttpContext, call: RouteCall, dump: Dump): Promis
     await out.write(`{"error":${JSON.stringify(toProblem(cause, context.httpOf))}}\n`);
   }
   out?.end();
-}
-
-function begin({ limits, timers, service }: HttpContext, { reply }: RouteCall): ResponseStream {
-  reply.hijack();
-  const options = { stallMs: limits.streamStallMs, heartbeatMs: 0, heartbeat: "" };
-  const out = new ResponseStream(reply.raw, timers, options);
-  for (const [name, value] of Object.entries(reply.getHeaders()))
-    if (value !== undefined) reply.raw.setHeader(name, value);
-  reply.raw.writeHead(200, {
-    "content-type": "application/x-ndjson; charset=utf-8",
-    "cache-control": "no-store",
-    "nornic-served-by": service.nodeId,
-  });
-  return out;
 }

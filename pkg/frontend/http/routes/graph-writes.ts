@@ -1,4 +1,3 @@
-import type { FastifyReply } from "fastify";
 import { booleanParam } from "../../../admin/http/query-string.js";
 import { sendJsonText } from "../../../admin/http/response.js";
 import type { RouteCall } from "../../../admin/http/route.js";
@@ -8,7 +7,12 @@ import {
   type WriteOptions,
   type WriteResult,
 } from "../../../service/index.js";
-import { receiptText, redirectFromFollower, redirectToLeader } from "../data-response.js";
+import {
+  receiptText,
+  redirectFromFollower,
+  redirectToLeader,
+  setBookmark,
+} from "../data-response.js";
 import type { HttpContext } from "../database-context.js";
 import { toStoredData } from "../plain-data.js";
 import { jsonFormatParam, parsePrecondition, toETag, writeOptions } from "../request-options.js";
@@ -35,7 +39,7 @@ export async function writeOne(
   if (!written) return;
   const [result] = written.results;
   const { id, outcome, version, value } = result!;
-  setWriteHeaders(context, reply, written);
+  setBookmark(context, reply, written.bookmark);
   if (outcome !== "deleted") reply.header("etag", toETag(version));
   const text = `{"id":${JSON.stringify(id)},"outcome":"${outcome}","version":${version}${value === undefined ? "" : `,"value":${value}`},"receipt":${receiptText(written.receipt)}}`;
   sendJsonText(reply, outcome === "created" && request.method !== "PATCH" ? 201 : 200, text);
@@ -70,7 +74,7 @@ export async function writeBatch(
   const { operations, requestId } = batch;
   const written = await write(context, call, operations, rename, { requestId, omitsResults });
   if (!written) return;
-  setWriteHeaders(context, call.reply, written);
+  setBookmark(context, call.reply, written.bookmark);
   const results = JSON.stringify(omitsResults ? [] : written.results);
   sendJsonText(call.reply, 200, `{"results":${results},"receipt":${receiptText(written.receipt)}}`);
 }
@@ -122,10 +126,4 @@ function renamed(error: unknown, rename: (field: string) => string): unknown {
     ? `${name}${error.message.slice(field.length)}`
     : error.message;
   return new ReplicationError(error.code, message, { ...error.details, field: name });
-}
-
-function setWriteHeaders(context: HttpContext, reply: FastifyReply, written: WriteResult): void {
-  reply
-    .header("nornic-bookmark", written.bookmark)
-    .header("nornic-served-by", context.service.nodeId);
 }
