@@ -23,6 +23,7 @@ export interface AdminContext {
   readonly cors: Cors;
   /** Resolves the client address, for rate limiting of failed authentication. */
   readonly addressOf: ClientAddressOf;
+  /** Renders the body of `/metrics`. */
   readonly metricsText: () => Awaitable<string>;
   /** Returns the HTTP URL of a node, if it is known. */
   readonly httpOf: (nodeId: string) => string | undefined;

@@ -2,10 +2,9 @@ import { createServer, type RequestListener, type Server, type ServerOptions } f
 import { createServer as createTlsServer, type Server as TlsServer } from "node:https";
 import type { Duplex } from "node:stream";
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
-import { type Awaitable, deferred } from "../../base/index.js";
+import { deferred } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
-import type { Address, Logger, Random, Timers } from "../../runtime/index.js";
-import type { AdminService } from "../admin-api.js";
+import type { Address, Timers } from "../../runtime/index.js";
 import { admitExecution } from "./body-memory.js";
 import { clientAddresses } from "./client-address.js";
 import { ConnectionSignals } from "./connection-signals.js";
@@ -32,20 +31,13 @@ export interface HttpTls {
   readonly minVersion?: "TLSv1.2" | "TLSv1.3" | undefined;
 }
 
-export interface ListenerDeps extends OriginPolicy {
-  readonly service: AdminService;
+export interface ListenerDeps
+  extends OriginPolicy,
+    Pick<AdminContext, "service" | "timers" | "random" | "logger" | "metricsText">,
+    Partial<Pick<AdminContext, "httpOf" | "findHttp">> {
   /** The listen address. Port 0 selects a free port. */
   readonly address: Address;
-  readonly timers: Timers;
-  readonly random: Random;
-  readonly logger: Logger;
   readonly tls?: HttpTls | undefined;
-  /** Renders the body of `/metrics`. */
-  readonly metricsText: () => Awaitable<string>;
-  /** Returns the HTTP URL of a node (`http://host:port`), for redirects and errors. */
-  readonly httpOf?: ((nodeId: string) => string | undefined) | undefined;
-  /** Like `httpOf`, but queries the node if its URL is not known yet. */
-  readonly findHttp?: ((nodeId: string) => Awaitable<string | undefined>) | undefined;
   readonly limits?: Partial<HttpLimits> | undefined;
   /** Addresses or CIDR ranges of proxies whose `X-Forwarded-For` is trusted. */
   readonly trustedProxies?: readonly string[] | undefined;

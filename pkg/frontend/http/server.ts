@@ -1,10 +1,19 @@
+import type { FastifyInstance } from "fastify";
 import { createListener, type HttpServer, type ListenerDeps } from "../../admin/http/listener.js";
+import { addAdminRoutes } from "../../admin/http/routes/admin.js";
+import { addHealthRoutes } from "../../admin/http/routes/health.js";
 import type { Service } from "../../service/index.js";
 import { NEO4J_VERSION, type Queries } from "../../session/index.js";
 import type { HttpContext } from "./database-context.js";
 import { SHARED_SCHEMAS } from "./graph-schemas.js";
+import { addNeo4jRoutes } from "./neo4j/routes.js";
 import { TYPED_JSON } from "./neo4j/typed-json.js";
-import { addRoutes } from "./routes/register.js";
+import { addChangeRoutes } from "./routes/changes.js";
+import { addCypherRoutes } from "./routes/cypher.js";
+import { addExportRoute } from "./routes/export.js";
+import { addGraphRoutes } from "./routes/graph.js";
+import { addTransactionRoutes } from "./routes/transactions.js";
+import { addUserRoutes } from "./routes/users.js";
 
 export interface HttpServerDeps
   extends ListenerDeps,
@@ -52,4 +61,18 @@ export function createHttpServer(deps: HttpServerDeps): Promise<HttpServer> {
 
 function boltUrls(bolt: string | null) {
   return bolt === null ? {} : { bolt_direct: bolt, bolt_routing: bolt.replace(/^bolt/, "neo4j") };
+}
+
+function addRoutes(app: FastifyInstance, context: HttpContext, queries?: Queries): void {
+  addGraphRoutes(app, context);
+  if (queries !== undefined) {
+    addCypherRoutes(app, context, queries);
+    addNeo4jRoutes(app, context, queries);
+  }
+  addChangeRoutes(app, context);
+  if (context.dump !== undefined) addExportRoute(app, context, context.dump);
+  addHealthRoutes(app, context);
+  addAdminRoutes(app, context, { hasDatabase: true });
+  addUserRoutes(app, context);
+  if (context.registry !== undefined) addTransactionRoutes(app, context, context.registry);
 }

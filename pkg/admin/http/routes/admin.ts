@@ -14,7 +14,7 @@ import { addRoute } from "../route.js";
 import { ANY, object, string, WRITE_HEADERS } from "../schemas.js";
 import { clusterStatus, members, raftState, replicationLag } from "./health-body.js";
 
-const READ_ROUTE = { method: "GET", role: "read", responses: { 200: ANY } } as const;
+const READ_ROUTE = { method: "GET", role: "monitor", responses: { 200: ANY } } as const;
 
 /**
  * Registers the operator routes: cluster status, WAL position, verification, snapshots and admin
@@ -28,7 +28,7 @@ export function addAdminRoutes(
   addStatusRoutes(app, context);
   addWhoamiRoute(app, context, hasDatabase);
   addClusterHealthRoute(app, context);
-  addVerifyRoutes(app, context);
+  addVerifyRoute(app, context);
   addSnapshotRoute(app, context);
   addAdminCommandRoutes(app, context);
   addMetricsRoute(app, context);
@@ -39,7 +39,6 @@ function addStatusRoutes(app: FastifyInstance, context: AdminContext): void {
   const addStatusRoute = (url: string, summary: string, body: () => Promise<unknown>) =>
     addRoute(app, context, {
       ...READ_ROUTE,
-      role: "monitor",
       tag: url.startsWith("/admin") ? "admin" : "cluster",
       url,
       summary,
@@ -79,6 +78,8 @@ function addStatusRoutes(app: FastifyInstance, context: AdminContext): void {
       };
     },
   );
+  const progress = "Progress of the running verification, or the result of the last one";
+  addStatusRoute("/admin/verify", progress, () => service.verification());
   const history =
     "Role, leader and state events since startup, and the persistent failover history";
   addStatusRoute("/admin/history", history, async () => ({
@@ -103,7 +104,6 @@ function addStatusRoutes(app: FastifyInstance, context: AdminContext): void {
 function addWhoamiRoute(app: FastifyInstance, context: AdminContext, hasDatabase: boolean): void {
   addRoute(app, context, {
     ...READ_ROUTE,
-    role: "monitor",
     tag: "admin",
     url: "/whoami",
     summary: "The name and role that the credentials belong to",
@@ -130,7 +130,6 @@ function addWhoamiRoute(app: FastifyInstance, context: AdminContext, hasDatabase
 function addClusterHealthRoute(app: FastifyInstance, context: AdminContext): void {
   addRoute(app, context, {
     ...READ_ROUTE,
-    role: "monitor",
     tag: "cluster",
     url: "/cluster/health",
     summary: "Health of all members; 503 if one is unhealthy or there is no leader",
@@ -144,7 +143,7 @@ function addClusterHealthRoute(app: FastifyInstance, context: AdminContext): voi
   });
 }
 
-function addVerifyRoutes(app: FastifyInstance, context: AdminContext): void {
+function addVerifyRoute(app: FastifyInstance, context: AdminContext): void {
   const { service } = context;
   addRoute(app, context, {
     method: "POST",
@@ -158,14 +157,6 @@ function addVerifyRoutes(app: FastifyInstance, context: AdminContext): void {
       const entry = auditEntry(context, request, { event: "admin_command", action: "verify" });
       sendJson(reply, 200, await service.audit.record(entry, () => service.verify()));
     },
-  });
-  addRoute(app, context, {
-    ...READ_ROUTE,
-    role: "monitor",
-    tag: "admin",
-    url: "/admin/verify",
-    summary: "Progress of the running verification, or the result of the last one",
-    handle: async ({ reply }) => sendJson(reply, 200, await service.verification()),
   });
 }
 
@@ -267,7 +258,6 @@ function describeCommand(action: AdminAction, args: { readonly [name: string]: J
 function addMetricsRoute(app: FastifyInstance, context: AdminContext): void {
   addRoute(app, context, {
     ...READ_ROUTE,
-    role: "monitor",
     tag: "health",
     url: "/metrics",
     summary: "Metrics in the Prometheus text format",

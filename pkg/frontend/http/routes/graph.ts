@@ -62,7 +62,7 @@ const DIRECTIONS = ["out", "in", "both"] as const;
  */
 const METADATA_FIELDS = ["id", "version"];
 const PATCH_DESCRIPTION =
-  "Each given property replaces the old value entirely. Nested maps are " + "not merged.";
+  "Each given property replaces the old value entirely. Nested maps are not merged.";
 const PUT_DESCRIPTION =
   "The ETag identifies the stored entity as a GET returns it: with id and version, and with its keys " +
   "possibly reordered.";
@@ -74,133 +74,108 @@ const WRITE_ROUTE = {
   query: WRITE_QUERY,
   headers: { ...WRITE_HEADERS, ...PRECONDITION_HEADERS },
   problems: [404, 409, 412, 413, 422, 423, 504],
+  responses: { 200: ref("Written") },
 } as const;
 const WRITE_DATA_ROUTE = { ...WRITE_ROUTE, query: { ...WRITE_QUERY, ...TYPES_QUERY } } as const;
 
+/** What differs between the routes of nodes and those of edges. */
+const ENTITY_ROUTES = {
+  node: {
+    put: { summary: "Create or replace a node", body: ref("NodeBody") },
+    patch: {
+      summary: "Update properties, and labels if given; null removes a property",
+      body: ref("NodeBody"),
+    },
+    remove: {
+      summary: "Delete a node; if it has edges, requires ?detach=true, which also deletes them",
+      query: { ...WRITE_QUERY, detach: { type: "boolean" } },
+    },
+    get: {
+      summary: "Read a node",
+      description:
+        "Many clients remove the segments . and .. from a path. Read nodes with these ids through " +
+        "POST /query with elementId(n), and write them through POST /commands.",
+      responses: { 200: ref("Node") },
+    },
+  },
+  edge: {
+    put: { summary: "Create or replace an edge; both endpoints must exist", body: ref("EdgeBody") },
+    patch: {
+      summary: "Update properties of an edge; null removes a property",
+      body: ref("EdgePatch"),
+    },
+    remove: { summary: "Delete an edge" },
+    get: { summary: "Read an edge", responses: { 200: ref("Edge") } },
+  },
+};
+
 /** Registers the routes for nodes, edges, increments, batches, counts and indexes. */
 export function addGraphRoutes(app: FastifyInstance, context: HttpContext): void {
-  addNodeRoutes(app, context);
-  addEdgeRoutes(app, context);
-  addIncrementRoutes(app, context);
+  addEntityRoutes(app, context, "node");
+  addEntityRoutes(app, context, "edge");
   addPageRoutes(app, context);
   addSummaryRoutes(app, context);
   addBatchRoutes(app, context);
 }
 
-function addNodeRoutes(app: FastifyInstance, context: HttpContext): void {
+function addEntityRoutes(
+  app: FastifyInstance,
+  context: HttpContext,
+  entity: "node" | "edge",
+): void {
+  const { put, patch, remove, get } = ENTITY_ROUTES[entity];
+  const url = `/${entity}s/:id`;
   addRoute(app, context, {
     ...WRITE_DATA_ROUTE,
+    ...put,
     method: "PUT",
-    url: "/nodes/:id",
-    summary: "Create or replace a node",
+    url,
     description: PUT_DESCRIPTION,
-    body: ref("NodeBody"),
     responses: { 200: ref("Written"), 201: ref("Written") },
-    handle: (call) => writeOne(context, call, operationFromBody(call.request, "put_node")),
+    handle: (call) => writeOne(context, call, operationFromBody(call.request, `put_${entity}`)),
   });
   addRoute(app, context, {
     ...WRITE_DATA_ROUTE,
+    ...patch,
     method: "PATCH",
-    url: "/nodes/:id",
-    summary: "Update properties, and labels if given; null removes a property",
+    url,
     description: PATCH_DESCRIPTION,
-    body: ref("NodeBody"),
-    responses: { 200: ref("Written") },
-    handle: (call) => writeOne(context, call, operationFromBody(call.request, "patch_node")),
+    handle: (call) => writeOne(context, call, operationFromBody(call.request, `patch_${entity}`)),
   });
   addRoute(app, context, {
     ...WRITE_ROUTE,
+    ...remove,
     method: "DELETE",
-    url: "/nodes/:id",
-    summary: "Delete a node; if it has edges, requires ?detach=true, which also deletes them",
-    query: { ...WRITE_QUERY, detach: { type: "boolean" } },
-    responses: { 200: ref("Written") },
+    url,
     handle: (call) => {
-      const { request, query } = call;
-      const detach = booleanParam(query, "detach");
-      return writeOne(context, call, {
-        op: "delete_node",
-        id: idOf(request),
-        ...(detach === undefined ? {} : { detach }),
-      });
+      const operation = { op: `delete_${entity}`, id: idOf(call.request) };
+      const detach = booleanParam(call.query, "detach");
+      return writeOne(context, call, detach === undefined ? operation : { ...operation, detach });
     },
   });
+  const read = entity === "node" ? "getNode" : "getEdge";
   addRoute(app, context, {
     ...READ_ROUTE,
-    url: "/nodes/:id",
-    summary: "Read a node",
-    description:
-      "Many clients remove the segments . and .. from a path. Read nodes with these ids through " +
-      "POST /query with elementId(n), and write them through POST /commands.",
+    ...get,
+    url,
     query: { ...READ_QUERY, ...TYPES_QUERY },
     problems: [404],
-    responses: { 200: ref("Node") },
     handle: async (call) => {
       const id = idOf(call.request);
       const options = readOptions(context, call.request, call.query);
-      sendEntity(context, call, await context.service.getNode(id, options), `node "${id}"`);
+      sendEntity(context, call, await context.service[read](id, options), `${entity} "${id}"`);
     },
-  });
-}
-
-function addEdgeRoutes(app: FastifyInstance, context: HttpContext): void {
-  addRoute(app, context, {
-    ...WRITE_DATA_ROUTE,
-    method: "PUT",
-    url: "/edges/:id",
-    summary: "Create or replace an edge; both endpoints must exist",
-    description: PUT_DESCRIPTION,
-    body: ref("EdgeBody"),
-    responses: { 200: ref("Written"), 201: ref("Written") },
-    handle: (call) => writeOne(context, call, operationFromBody(call.request, "put_edge")),
-  });
-  addRoute(app, context, {
-    ...WRITE_DATA_ROUTE,
-    method: "PATCH",
-    url: "/edges/:id",
-    summary: "Update properties of an edge; null removes a property",
-    description: PATCH_DESCRIPTION,
-    body: ref("EdgePatch"),
-    responses: { 200: ref("Written") },
-    handle: (call) => writeOne(context, call, operationFromBody(call.request, "patch_edge")),
   });
   addRoute(app, context, {
     ...WRITE_ROUTE,
-    method: "DELETE",
-    url: "/edges/:id",
-    summary: "Delete an edge",
-    responses: { 200: ref("Written") },
-    handle: (call) => writeOne(context, call, { op: "delete_edge", id: idOf(call.request) }),
+    method: "POST",
+    url: `${url}/increment`,
+    summary: `Add an integer to a property of the ${entity}; a missing property counts as 0`,
+    description: "Concurrent increments from several regions add up.",
+    body: ref("Increment"),
+    handle: (call) =>
+      writeOne(context, call, operationFromBody(call.request, `increment_${entity}`, [])),
   });
-  addRoute(app, context, {
-    ...READ_ROUTE,
-    url: "/edges/:id",
-    summary: "Read an edge",
-    query: { ...READ_QUERY, ...TYPES_QUERY },
-    problems: [404],
-    responses: { 200: ref("Edge") },
-    handle: async (call) => {
-      const id = idOf(call.request);
-      const options = readOptions(context, call.request, call.query);
-      sendEntity(context, call, await context.service.getEdge(id, options), `edge "${id}"`);
-    },
-  });
-}
-
-function addIncrementRoutes(app: FastifyInstance, context: HttpContext): void {
-  for (const what of ["node", "edge"] as const) {
-    addRoute(app, context, {
-      ...WRITE_ROUTE,
-      method: "POST",
-      url: `/${what}s/:id/increment`,
-      summary: `Add an integer to a property of the ${what}; a missing property counts as 0`,
-      description: "Concurrent increments from several regions add up.",
-      body: ref("Increment"),
-      responses: { 200: ref("Written") },
-      handle: (call) =>
-        writeOne(context, call, operationFromBody(call.request, `increment_${what}`, [])),
-    });
-  }
 }
 
 function addPageRoutes(app: FastifyInstance, context: HttpContext): void {
