@@ -1,3 +1,4 @@
+import { invalid } from "../admin/invalid-field.js";
 import { ReplicationError } from "../replication/index.js";
 
 /**
@@ -16,12 +17,12 @@ export function isReadOnlyRequest(fields: object): boolean {
       case "accessmode":
       case "defaultaccessmode": {
         const mode = typeof value === "string" ? value.toLowerCase() : undefined;
-        if (mode !== "read" && mode !== "write") throw invalid(field, '"Read" or "Write"');
+        if (mode !== "read" && mode !== "write") throw invalid(field, 'must be "Read" or "Write"');
         readOnly ||= mode === "read";
         break;
       }
       case "readonly":
-        if (typeof value !== "boolean") throw invalid(field, "true or false");
+        if (typeof value !== "boolean") throw invalid(field, "must be true or false");
         readOnly ||= value;
         break;
       case "impersonateduser":
@@ -34,8 +35,4 @@ export function isReadOnlyRequest(fields: object): boolean {
     }
   }
   return readOnly;
-}
-
-function invalid(field: string, expected: string): ReplicationError {
-  return new ReplicationError("INVALID", `${field}: must be ${expected}`, { field });
 }

@@ -1,6 +1,7 @@
 import type { VerifyReport } from "../admin/admin-api.js";
 import { type AdminServiceDeps, NodeAdminService } from "../admin/admin-service.js";
 import type { Principal } from "../admin/auth/principal.js";
+import { invalid } from "../admin/invalid-field.js";
 import { BudgetQueue, type Release } from "../admin/memory/budget-queue.js";
 import { executionBytes } from "../admin/memory/request-memory.js";
 import { byteBudget, type JsonValue, NO_POSITION, type Position } from "../base/index.js";
@@ -349,10 +350,11 @@ class NodeService extends NodeAdminService implements Service {
   ): Promise<ReadResult<T>> {
     const level = options.level ?? this.#readLevel;
     if (!READ_LEVELS.includes(level)) {
-      throw new ReplicationError("INVALID", "consistency: unknown read level", {
-        field: "consistency",
-        hint: `the levels are ${READ_LEVELS.join(", ")}`,
-      });
+      throw invalid(
+        "consistency",
+        "unknown read level",
+        `the levels are ${READ_LEVELS.join(", ")}`,
+      );
     }
     const after = options.after === undefined ? undefined : parseBookmark(options.after);
     this.#checkTimeout(options.timeoutMs);
@@ -398,13 +400,7 @@ class NodeService extends NodeAdminService implements Service {
 
   #checkTimeout(timeoutMs: number | undefined): void {
     if (timeoutMs === undefined || (timeoutMs > 0 && timeoutMs <= this.limits.timeoutMsMax)) return;
-    throw new ReplicationError(
-      "INVALID",
-      `timeout: must be above 0 and at most ${this.limits.timeoutMsMax} ms`,
-      {
-        field: "timeout",
-      },
-    );
+    throw invalid("timeout", `must be above 0 and at most ${this.limits.timeoutMsMax} ms`);
   }
 }
 

@@ -1,5 +1,5 @@
+import { invalid } from "../admin/invalid-field.js";
 import { parseRequestId, type RequestId } from "../base/index.js";
-import { ReplicationError } from "../replication/index.js";
 import type { CachedRequest } from "../storage/index.js";
 
 /** @throws ReplicationError `INVALID` if the string is not a valid request id */
@@ -7,9 +7,7 @@ export function toRequestId(text: string | undefined): RequestId | undefined {
   if (text === undefined) return undefined;
   const id = parseRequestId(text);
   if (id !== undefined) return id;
-  throw new ReplicationError("INVALID", "requestId: 1 to 128 printable ASCII characters", {
-    field: "requestId",
-  });
+  throw invalid("requestId", "1 to 128 printable ASCII characters");
 }
 
 export type FindRequest = (requestId: string) => Promise<CachedRequest | undefined>;

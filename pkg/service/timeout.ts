@@ -1,5 +1,5 @@
+import { invalid } from "../admin/invalid-field.js";
 import { parseDurationMs } from "../base/index.js";
-import { ReplicationError } from "../replication/errors.js";
 
 /**
  * Parses a timeout such as `250ms`.
@@ -10,9 +10,9 @@ export function parseTimeoutMs(text: string, options: { field: string; maxMs: nu
   const { field, maxMs } = options;
   const ms = parseDurationMs(text);
   if (ms !== undefined && ms > 0 && ms <= maxMs) return ms;
-  throw new ReplicationError(
-    "INVALID",
-    `${field}: must be a duration above 0 and at most ${maxMs / 1_000} s`,
-    { field, hint: "include the unit, as in 250ms, 1.5s or 1m" },
+  throw invalid(
+    field,
+    `must be a duration above 0 and at most ${maxMs / 1_000} s`,
+    "include the unit, as in 250ms, 1.5s or 1m",
   );
 }

@@ -2,6 +2,7 @@ import { createHash, createHmac, timingSafeEqual } from "node:crypto";
 import { type Awaitable, andThen, invariant } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { type Clock, type Logger, silentLogger } from "../../runtime/index.js";
+import { invalid } from "../invalid-field.js";
 import { ANONYMOUS, type AuditEntry, type AuditLog, type Origin } from "./audit-log.js";
 import { Grant } from "./grant.js";
 import { accessError, includesRole, type Principal, ROLES, type Role } from "./principal.js";
@@ -114,9 +115,7 @@ export function parsePasswordPolicy(text: string, salts?: ScramSalts): Authentic
   if (text === "none") return { kind: "none" };
   const colon = text.indexOf(":");
   if (colon < 1 || colon === text.length - 1) {
-    throw new ReplicationError("INVALID", "authentication: neither `none` nor `user:password`", {
-      field: "authentication",
-    });
+    throw invalid("authentication", "neither `none` nor `user:password`");
   }
   const [user, password] = [text.slice(0, colon), text.slice(colon + 1)];
   const token = SecretDigest.of(password);

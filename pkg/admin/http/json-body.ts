@@ -4,6 +4,7 @@ import { promisify } from "node:util";
 import { brotliDecompress, gunzip, inflate } from "node:zlib";
 import { type Awaitable, andThen, endOfJsonString, findRoundedInteger } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
+import { invalid } from "../invalid-field.js";
 import type { HttpLimits } from "./limits.js";
 import { HttpError } from "./problem.js";
 
@@ -84,15 +85,16 @@ function parseBytes(
     const isUtf16 = UTF_16_BOMS.some((mark) => bytes.subarray(0, 2).equals(mark));
     const found = isUtf16 ? "UTF-16" : isPlain ? undefined : charset.slice(0, 32);
     const named = found === undefined ? "" : `, not ${found}`;
-    throw new ReplicationError("INVALID", `body: must be encoded as UTF-8${named}`, {
-      field: "body",
-      hint: `convert it first: iconv -f ${isUtf16 ? "UTF-16" : "ISO-8859-1"} -t UTF-8`,
-    });
+    throw invalid(
+      "body",
+      `must be encoded as UTF-8${named}`,
+      `convert it first: iconv -f ${isUtf16 ? "UTF-16" : "ISO-8859-1"} -t UTF-8`,
+    );
   }
   const read = bytes.toString("utf8");
   const text = read.startsWith(BOM) ? read.slice(BOM.length) : read;
   if (deeperThan(text, limits.jsonDepthMax))
-    throw invalidBody(`nested deeper than ${limits.jsonDepthMax} levels`);
+    throw invalid("body", `nested deeper than ${limits.jsonDepthMax} levels`);
   return text === "" ? undefined : parse(text);
 }
 
@@ -105,10 +107,11 @@ function charsetOf(type: string | undefined): string {
 function parseDoubles(text: string): unknown {
   const rounded = findRoundedInteger(text)?.slice(0, 64);
   if (rounded !== undefined) {
-    throw new ReplicationError("INVALID", `body: the number ${rounded} would be rounded`, {
-      field: "body",
-      hint: 'send it as a string, as {"$int": "DIGITS"} with ?types=exact, or with ".0" appended if it is a float',
-    });
+    throw invalid(
+      "body",
+      `the number ${rounded} would be rounded`,
+      'send it as a string, as {"$int": "DIGITS"} with ?types=exact, or with ".0" appended if it is a float',
+    );
   }
   return parseJson(text);
 }
@@ -121,7 +124,7 @@ export function parseJson(text: string): unknown {
     const { message } = error as Error;
     // V8 quotes the input around the error.
     const isSecret = message.includes('"') && /password/i.test(text);
-    throw invalidBody(isSecret ? "not JSON" : `not JSON: ${message.slice(0, 120)}`);
+    throw invalid("body", isSecret ? "not JSON" : `not JSON: ${message.slice(0, 120)}`);
   }
 }
 
@@ -140,8 +143,4 @@ function deeperThan(text: string, depthMax: number): boolean {
     }
   }
   return false;
-}
-
-function invalidBody(what: string): ReplicationError {
-  return new ReplicationError("INVALID", `body: ${what}`, { field: "body" });
 }

@@ -5,6 +5,7 @@ import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest }
 import { deferred } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { Address, Timers } from "../../runtime/index.js";
+import { invalid } from "../invalid-field.js";
 import { admitExecution } from "./body-memory.js";
 import { clientAddresses } from "./client-address.js";
 import { ConnectionSignals } from "./connection-signals.js";
@@ -396,13 +397,10 @@ function toClientError(code: string | undefined): ReplicationError {
         hint: "use an https:// URL",
       });
     case "HPE_INVALID_URL":
-      return new ReplicationError(
-        "INVALID",
-        "path: contains characters that are not allowed in a URL",
-        {
-          field: "path",
-          hint: "percent-encode the path and the query as UTF-8",
-        },
+      return invalid(
+        "path",
+        "contains characters that are not allowed in a URL",
+        "percent-encode the path and the query as UTF-8",
       );
     default:
       return new ReplicationError("INVALID", "the request is not valid HTTP");

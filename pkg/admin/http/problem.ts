@@ -4,6 +4,7 @@ import {
   type Outcome,
   ReplicationError,
 } from "../../replication/errors.js";
+import { invalid } from "../invalid-field.js";
 
 /** The HTTP status and problem title of each error code. */
 export const PROBLEMS: Readonly<Record<ErrorCode, { status: number; title: string }>> = {
@@ -157,12 +158,9 @@ function fromFramework(error: unknown): ReplicationError | undefined {
         hint: "send the header content-type: application/json",
       });
     case "FST_ERR_CTP_EMPTY_JSON_BODY":
-      return new ReplicationError("INVALID", "body: must not be empty", { field: "body" });
+      return invalid("body", "must not be empty");
     case "FST_ERR_BAD_URL":
-      return new ReplicationError("INVALID", "path: invalid percent-encoding", {
-        field: "path",
-        hint: "percent-encode the path as UTF-8",
-      });
+      return invalid("path", "invalid percent-encoding", "percent-encode the path as UTF-8");
     case "FST_ERR_CTP_INVALID_CONTENT_LENGTH":
       return new ReplicationError(
         "INVALID",

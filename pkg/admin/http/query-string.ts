@@ -1,5 +1,6 @@
 import { distance } from "fastest-levenshtein";
-import { ReplicationError } from "../../replication/errors.js";
+import type { ReplicationError } from "../../replication/errors.js";
+import { invalid } from "../invalid-field.js";
 
 /**
  * Matches consecutive percent-encoded bytes. A `%` without two hex digits is a literal character.
@@ -20,10 +21,7 @@ export function checkEncoding(query: string): void {
   try {
     decodeURIComponent(encoded.join(" "));
   } catch {
-    throw new ReplicationError("INVALID", "query: invalid percent-encoding", {
-      field: "query",
-      hint: "percent-encode the query string as UTF-8",
-    });
+    throw invalid("query", "invalid percent-encoding", "percent-encode the query string as UTF-8");
   }
 }
 
@@ -42,11 +40,11 @@ export function checkQuery(query: Query, known: readonly string[]): void {
 
 function unknownParameter(key: string, known: readonly string[]): ReplicationError {
   const nearest = known.toSorted((a, b) => distance(key, a) - distance(key, b))[0];
-  return new ReplicationError("INVALID", `${key.slice(0, 64)}: unknown query parameter`, {
-    field: key.slice(0, 64),
-    hint:
-      nearest === undefined ? "this route takes no query parameters" : `did you mean ${nearest}?`,
-  });
+  return invalid(
+    key.slice(0, 64),
+    "unknown query parameter",
+    nearest === undefined ? "this route takes no query parameters" : `did you mean ${nearest}?`,
+  );
 }
 
 /** @throws ReplicationError `INVALID` if the parameter is repeated */
@@ -87,8 +85,4 @@ export function enumParam<T extends string>(
   const found = allowed.find((one) => one === value);
   if (found !== undefined) return found;
   throw invalid(name, `must be one of ${allowed.join(", ")}`);
-}
-
-export function invalid(field: string, what: string): ReplicationError {
-  return new ReplicationError("INVALID", `${field}: ${what}`, { field });
 }

@@ -1,4 +1,5 @@
-import { booleanParam, invalid, type Query, stringParam } from "../../admin/http/query-string.js";
+import { booleanParam, type Query, stringParam } from "../../admin/http/query-string.js";
+import { invalid } from "../../admin/invalid-field.js";
 import { findRoundedInteger } from "../../base/index.js";
 import type { NodeQuery, PropertyRange, PropertyValue } from "../../service/index.js";
 import { storedName } from "../../values/stored.js";

@@ -1,5 +1,5 @@
+import { invalid } from "../../admin/invalid-field.js";
 import type { JsonObject, JsonValue } from "../../base/index.js";
-import { ReplicationError } from "../../replication/errors.js";
 import { ValueError } from "../../values/error.js";
 import { fromJson, type JsonFormat, toJson } from "../../values/json.js";
 import { fromStored, setOwn, storedName, toStored } from "../../values/stored.js";
@@ -38,7 +38,7 @@ function typed(properties: unknown, field: string): unknown {
     } catch (error) {
       if (!(error instanceof ValueError)) throw error;
       const where = `${field}.${name}`;
-      throw new ReplicationError("INVALID", `${where}: ${error.message}`, { field: where });
+      throw invalid(where, error.message);
     }
   }
   return stored;

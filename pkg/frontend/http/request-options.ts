@@ -1,13 +1,8 @@
 import type { FastifyRequest } from "fastify";
 import { idempotencyKey } from "../../admin/http/headers.js";
 import { principalOf } from "../../admin/http/principal.js";
-import {
-  enumParam,
-  integerParam,
-  invalid,
-  type Query,
-  stringParam,
-} from "../../admin/http/query-string.js";
+import { enumParam, integerParam, type Query, stringParam } from "../../admin/http/query-string.js";
+import { invalid } from "../../admin/invalid-field.js";
 import { DURABILITIES, READ_LEVELS, type ReadLevel } from "../../replication/replicator.js";
 import type { ReadOptions, WriteOptions } from "../../service/index.js";
 import { parseTimeoutMs } from "../../service/timeout.js";

@@ -1,9 +1,9 @@
 import type { FastifyRequest } from "fastify";
 import { originOf } from "../../admin/http/audit.js";
 import { principalOf } from "../../admin/http/principal.js";
-import { invalid } from "../../admin/http/query-string.js";
 import type { RouteCall } from "../../admin/http/route.js";
 import { ANY } from "../../admin/http/schemas.js";
+import { invalid } from "../../admin/invalid-field.js";
 import type { JsonObject, JsonValue } from "../../base/index.js";
 import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import {

@@ -1,5 +1,5 @@
 import { parseJson } from "../../../admin/http/json-body.js";
-import { invalid } from "../../../admin/http/query-string.js";
+import { invalid } from "../../../admin/invalid-field.js";
 import { endOfJsonString, findRoundedInteger } from "../../../base/index.js";
 import { float, integer, type Value, type ValueMap } from "../../../values/index.js";
 

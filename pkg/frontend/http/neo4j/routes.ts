@@ -1,10 +1,10 @@
 import type { FastifyInstance } from "fastify";
 import type { Dialect } from "../../../admin/http/dialect.js";
 import { orRevocation } from "../../../admin/http/principal.js";
-import { invalid } from "../../../admin/http/query-string.js";
 import { sendVerbatim } from "../../../admin/http/response.js";
 import { addRoute, type Route, type RouteCall } from "../../../admin/http/route.js";
 import { ANY, object } from "../../../admin/http/schemas.js";
+import { invalid } from "../../../admin/invalid-field.js";
 import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import type { ReplicationError } from "../../../service/index.js";
 import { type DatabaseName, databaseNamed, type Queries } from "../../../session/index.js";

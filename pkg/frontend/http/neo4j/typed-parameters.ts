@@ -1,4 +1,4 @@
-import { ReplicationError } from "../../../service/index.js";
+import { invalid } from "../../../admin/invalid-field.js";
 import {
   constructPoint,
   float,
@@ -62,10 +62,11 @@ function fromTyped(typed: Value): Value {
     : undefined;
   if (value !== undefined) return value;
   const shown = JSON.stringify(toJson(typed, "readable")).slice(0, 100);
-  throw new ReplicationError("INVALID", `parameters: ${shown} is not a valid typed value`, {
-    field: "parameters",
-    hint: 'write {"$type": "Integer", "_value": "1"}, or send Content-Type: application/json',
-  });
+  throw invalid(
+    "parameters",
+    `${shown} is not a valid typed value`,
+    'write {"$type": "Integer", "_value": "1"}, or send Content-Type: application/json',
+  );
 }
 
 function toInteger(value: Value): Value | undefined {

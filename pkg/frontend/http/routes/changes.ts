@@ -2,9 +2,10 @@ import type { FastifyInstance } from "fastify";
 import { singleHeader } from "../../../admin/http/headers.js";
 import { throwIfRevoked } from "../../../admin/http/principal.js";
 import { toProblem, toReplicationError } from "../../../admin/http/problem.js";
-import { booleanParam, invalid, stringParam } from "../../../admin/http/query-string.js";
+import { booleanParam, stringParam } from "../../../admin/http/query-string.js";
 import { addRoute, type RouteCall } from "../../../admin/http/route.js";
 import { ANY } from "../../../admin/http/schemas.js";
+import { invalid } from "../../../admin/invalid-field.js";
 import {
   isTermOfNewHistory,
   type LogIndex,

@@ -1,10 +1,11 @@
 import type { FastifyInstance, FastifyReply } from "fastify";
 import { orRevocation } from "../../../admin/http/principal.js";
 import { toProblem, toReplicationError } from "../../../admin/http/problem.js";
-import { invalid, stringParam } from "../../../admin/http/query-string.js";
+import { stringParam } from "../../../admin/http/query-string.js";
 import { sendJsonText } from "../../../admin/http/response.js";
 import { addRoute, type RouteCall } from "../../../admin/http/route.js";
 import { listOf, object } from "../../../admin/http/schemas.js";
+import { invalid } from "../../../admin/invalid-field.js";
 import { withCanonicalIntegers } from "../../../base/index.js";
 import {
   type CommittedResult,

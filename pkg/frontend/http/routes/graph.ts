@@ -5,12 +5,12 @@ import {
   booleanParam,
   enumParam,
   integerParam,
-  invalid,
   stringParam,
 } from "../../../admin/http/query-string.js";
 import { CACHE_CONTROL } from "../../../admin/http/response.js";
 import { addRoute, type RouteCall } from "../../../admin/http/route.js";
 import { listOf, object, ref, WRITE_HEADERS } from "../../../admin/http/schemas.js";
+import { invalid } from "../../../admin/invalid-field.js";
 import {
   type GraphEdge,
   type GraphNode,

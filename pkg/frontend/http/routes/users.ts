@@ -3,10 +3,10 @@ import { originOf } from "../../../admin/http/audit.js";
 import { idempotencyKey } from "../../../admin/http/headers.js";
 import { objectBody, rejectUnknownFields } from "../../../admin/http/object-body.js";
 import { principalOf } from "../../../admin/http/principal.js";
-import { invalid } from "../../../admin/http/query-string.js";
 import { sendJson } from "../../../admin/http/response.js";
 import { addRoute, type Route, type RouteCall } from "../../../admin/http/route.js";
 import { ANY, listOf, object, type Schema, WRITE_HEADERS } from "../../../admin/http/schemas.js";
+import { invalid } from "../../../admin/invalid-field.js";
 import { ROLES, type UserInfo, type UserRequest } from "../../../service/index.js";
 import type { HttpContext } from "../database-context.js";
 

@@ -1,0 +1,6 @@
+import { ReplicationError } from "../replication/errors.js";
+
+/** The error for a field of a request. Its message begins with the field's name. */
+export function invalid(field: string, what: string, hint?: string): ReplicationError {
+  return new ReplicationError("INVALID", `${field}: ${what}`, { field, ...(hint && { hint }) });
+}
