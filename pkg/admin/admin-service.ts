@@ -1,4 +1,4 @@
-import type { Awaitable, JsonValue, Position } from "../base/index.js";
+import type { JsonValue, Position } from "../base/index.js";
 import { messageOf } from "../base/message-of.js";
 import type { AdminAction } from "../replication/admin/commands.js";
 import { sendAdminCommand } from "../replication/admin/send.js";
@@ -23,6 +23,7 @@ import { type ConflictSource, EventBroadcaster } from "./monitoring/event-broadc
 import {
   CHECK_NAMES,
   type CheckName,
+  type HealthSources,
   runChecks,
   withCheckTimeout,
 } from "./monitoring/health-checks.js";
@@ -32,7 +33,7 @@ import { ReplicationGauges } from "./monitoring/replication-gauges.js";
 import { WriteMetrics } from "./monitoring/write-metrics.js";
 import { VerificationRunner } from "./verification-runner.js";
 
-export interface AdminServiceDeps {
+export interface AdminServiceDeps extends Pick<HealthSources, "freeBytes" | "workers"> {
   readonly replicator: Replicator & Pick<ReplicatorClient, "order">;
   /** Needed if the replicator learns its id only when it starts. */
   readonly nodeId?: string | undefined;
@@ -49,10 +50,6 @@ export interface AdminServiceDeps {
   readonly limits?: Partial<ServiceLimits> | undefined;
   /** Absent if the node has no memory budget. */
   readonly memory?: RequestMemory | undefined;
-  /** Returns the free bytes on the data volume, for the `disk` health check. */
-  readonly freeBytes?: (() => Awaitable<number>) | undefined;
-  /** The threads that run statements, for the `queries` health check. */
-  readonly workers?: { stuckReason(): string | null } | undefined;
   /** Opens a snapshot for a backup. Defaults to the storage's `snapshot` method. */
   readonly snapshot?: (() => Promise<SnapshotReader>) | undefined;
   /** Compares this region with the others. Present only in mode `multi_region`. */

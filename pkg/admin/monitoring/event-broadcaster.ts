@@ -2,6 +2,7 @@ import type { Awaitable } from "../../base/index.js";
 import { ReplicationError, type Replicator } from "../../replication/index.js";
 import type { Cancel, Clock, Timers } from "../../runtime/index.js";
 import type { ServiceEvent } from "../admin-api.js";
+import type { ServiceLimits } from "../limits.js";
 
 type ConflictNotice = Readonly<Record<"id" | "key" | "field" | "kind", string>>;
 
@@ -24,27 +25,18 @@ export interface EventSources {
  * polls replication lag and write conflicts between regions, and emits an event when they change.
  */
 export class EventBroadcaster {
-  readonly #replicator: Replicator;
-  readonly #clock: Clock;
-  readonly #timers: Timers;
-  readonly #limits: { readonly eventListenersMax: number; readonly lagPollMs: number };
+  readonly #sources: EventSources;
+  readonly #limits: ServiceLimits;
   readonly #listeners = new Set<(event: ServiceEvent) => void>();
-  readonly #storage: ConflictSource;
   readonly #stop: () => void;
   #cancelPoll: Cancel = () => {};
   #lag = "";
   #conflictsSeen = 0;
 
-  constructor(
-    { replicator, clock, timers, storage }: EventSources,
-    limits: { readonly eventListenersMax: number; readonly lagPollMs: number },
-  ) {
-    this.#replicator = replicator;
-    this.#clock = clock;
-    this.#timers = timers;
-    this.#storage = storage;
+  constructor(sources: EventSources, limits: ServiceLimits) {
+    this.#sources = sources;
     this.#limits = limits;
-    this.#stop = replicator.onEvent((event) => this.#emit(event));
+    this.#stop = sources.replicator.onEvent((event) => this.#emit(event));
   }
 
   /** @throws ReplicationError `OVERLOADED` */
@@ -78,7 +70,7 @@ export class EventBroadcaster {
 
   #poll(): void {
     this.#cancelPoll();
-    this.#cancelPoll = this.#timers.after(this.#limits.lagPollMs, () => {
+    this.#cancelPoll = this.#sources.timers.after(this.#limits.lagPollMs, () => {
       void Promise.allSettled([this.#emitLag(), this.#emitConflicts()]).finally(() => {
         if (this.#listeners.size > 0) this.#poll();
       });
@@ -86,16 +78,16 @@ export class EventBroadcaster {
   }
 
   async #emitLag(): Promise<void> {
-    const { lagEntries, lagMs } = await this.#replicator.health();
+    const { lagEntries, lagMs } = await this.#sources.replicator.health();
     const lag = `${lagEntries} ${lagMs}`;
     if (lag === this.#lag) return;
     this.#lag = lag;
-    this.#emit({ kind: "lag", lagEntries, lagMs, at: this.#clock.wallMs() });
+    this.#emit({ kind: "lag", lagEntries, lagMs, at: this.#sources.clock.wallMs() });
   }
 
   async #emitConflicts(): Promise<void> {
     for (const { kind, ...notice } of await this.#newConflicts()) {
-      this.#emit({ kind: "conflict", conflict: kind, ...notice, at: this.#clock.wallMs() });
+      this.#emit({ kind: "conflict", conflict: kind, ...notice, at: this.#sources.clock.wallMs() });
     }
   }
 
@@ -104,7 +96,7 @@ export class EventBroadcaster {
    * skipped.
    */
   async #newConflicts(): Promise<readonly ConflictNotice[]> {
-    const update = await this.#storage.conflictNews?.(this.#conflictsSeen);
+    const update = await this.#sources.storage.conflictNews?.(this.#conflictsSeen);
     this.#conflictsSeen = update?.total ?? 0;
     return update?.notices ?? [];
   }
