@@ -7,10 +7,12 @@ import { OriginGuard } from "../../pkg/admin/http/origin-guard.js";
 import { PROBLEMS } from "../../pkg/admin/http/problem.js";
 import { toCredentials } from "../../pkg/admin/http/route.js";
 import { authenticationOf } from "../../pkg/admin/listeners/authentication.js";
+import { bind } from "../../pkg/admin/listeners/bind.js";
+import { cannotListen } from "../../pkg/admin/listeners/cannot-listen.js";
 import { clientTlsOf } from "../../pkg/admin/listeners/client-tls.js";
 import { originPolicyOf } from "../../pkg/admin/listeners/origin-policy.js";
 import { ProcessGauges } from "../../pkg/admin/monitoring/process-gauges.js";
-import { closeAllInOrder } from "../../pkg/base/index.js";
+import { closeAllInOrder, once } from "../../pkg/base/index.js";
 import { type Config, formatHostPort } from "../../pkg/config/index.js";
 import { ReplicationError } from "../../pkg/replication/errors.js";
 import type { Logger } from "../../pkg/runtime/index.js";
@@ -40,7 +42,6 @@ export async function startWitness(config: Config, logger: Logger): Promise<Runn
     });
     const pages = { witness, metricsText, authenticator };
     const server = config.http.enabled ? await listen(config, pages) : undefined;
-    let closing: Promise<void> | undefined;
     const close = () =>
       closeAllInOrder([() => server && closed(server), () => audit.close(), () => witness.close()]);
     return {
@@ -62,10 +63,7 @@ export async function startWitness(config: Config, logger: Logger): Promise<Runn
           server.setSecureContext(tls);
         gauges.readCertificates(next);
       },
-      close: () => {
-        closing ??= close();
-        return closing;
-      },
+      close: once(close),
     };
   } catch (error) {
     await witness.close().catch(() => {});
@@ -135,19 +133,10 @@ async function listen(config: Config, { witness, metricsText, authenticator }: P
   server.requestTimeout = REQUEST_TIMEOUT_MS;
   server.headersTimeout = REQUEST_TIMEOUT_MS;
   server.maxConnections = CONNECTIONS_MAX;
-  const { host, port } = config.http.address;
-  await new Promise<void>((resolve, reject) => {
-    server.once("error", (cause) => reject(cannotListen(cause)));
-    server.listen(port, host, resolve);
+  await bind(server, config.http.address).catch((cause: Error) => {
+    throw cannotListen("http", cause);
   });
   return server;
-}
-
-function cannotListen(cause: Error): Error {
-  return new ReplicationError("INVALID", `HTTP cannot listen: ${cause.message}`, {
-    field: "NORNICDB_HTTP_ADDR",
-    hint: "choose another address, or port 0 for a free one",
-  });
 }
 
 function addressOf(server: Server): string {

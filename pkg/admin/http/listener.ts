@@ -6,6 +6,7 @@ import { deferred } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { Address, Timers } from "../../runtime/index.js";
 import { invalid } from "../invalid-field.js";
+import { bind } from "../listeners/bind.js";
 import { admitExecution } from "./body-memory.js";
 import { clientAddresses } from "./client-address.js";
 import { ConnectionSignals } from "./connection-signals.js";
@@ -205,20 +206,13 @@ class FastifyHttpServer implements HttpServer {
   }
 
   async listen(): Promise<Address> {
-    const { host, port } = this.#deps.address;
-    const listening = deferred();
-    this.#server.once("error", listening.reject);
-    this.#server.listen({ host, port }, () => listening.resolve());
-    await listening.promise;
-    this.#server.off("error", listening.reject);
+    const bound = await bind(this.#server, this.#deps.address);
     this.#server.on("error", (error) =>
       this.#context.logger.log("error", "http_server_error", "The HTTP listener failed", {
         reason: error.message,
       }),
     );
-    const bound = this.#server.address();
-    if (bound === null || typeof bound === "string") throw new Error("the server has no port");
-    return { host, port: bound.port };
+    return bound;
   }
 
   reloadTls(tls: HttpTls): void {

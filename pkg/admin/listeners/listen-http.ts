@@ -6,10 +6,8 @@ import { systemTimers } from "../../runtime/node/time.js";
 import type { FrontEndAddresses } from "../front-end-addresses.js";
 import type { HttpServer, ListenerDeps } from "../http/listener.js";
 import { advertised } from "./advertised.js";
+import { explainAddressError } from "./cannot-listen.js";
 import { originPolicyOf } from "./origin-policy.js";
-
-const NAMES = { http: "HTTP", admin: "The admin listener" } as const;
-const ADDRESS_ERRORS: readonly unknown[] = ["EADDRINUSE", "EACCES", "EADDRNOTAVAIL"];
 
 export interface HttpListener extends Pick<HttpServer, "reloadTls" | "close"> {
   readonly url: string;
@@ -23,7 +21,7 @@ interface NodeDeps extends Pick<ListenerDeps, "service" | "logger" | "tls" | "me
 /** @returns null if the listener is disabled */
 export async function listenHttp(
   config: Config,
-  name: keyof typeof NAMES,
+  name: "http" | "admin",
   { addresses, ...deps }: NodeDeps,
   createServer: (deps: ListenerDeps) => Promise<HttpServer>,
 ): Promise<HttpListener | null> {
@@ -40,13 +38,7 @@ export async function listenHttp(
     httpOf: (nodeId) => addresses.of(nodeId),
     findHttp: (nodeId) => addresses.find(nodeId),
   });
-  const bound = await server.listen().catch((cause: NodeJS.ErrnoException) => {
-    if (!ADDRESS_ERRORS.includes(cause.code)) throw cause;
-    throw new ReplicationError("INVALID", `${NAMES[name]} cannot listen: ${cause.message}`, {
-      field: `NORNICDB_${name.toUpperCase()}_ADDR`,
-      hint: "choose another address, or port 0 for a free one",
-    });
-  });
+  const bound = await server.listen().catch(explainAddressError(name));
   const scheme = deps.tls ? "https" : "http";
   return {
     url: `${scheme}://${formatHostPort(bound)}`,

@@ -1,5 +1,6 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer, type Server as TlsServer } from "node:tls";
+import { bind } from "../../admin/listeners/bind.js";
 import { deferred } from "../../base/index.js";
 import {
   type Address,
@@ -79,19 +80,12 @@ export class SocketServer {
   /** @throws the operating system's error, such as `EADDRINUSE` */
   async listen(): Promise<Address> {
     const { address, logger, failure } = this.#deps;
-    const { host, port } = address;
-    const listening = deferred();
-    this.#server.once("error", listening.reject);
-    this.#server.listen({ host, port }, () => listening.resolve());
-    await listening.promise;
-    this.#server.off("error", listening.reject);
+    const bound = await bind(this.#server, address);
     this.#server.on("error", ({ message }) =>
       logger.log("error", failure.event, failure.text, { reason: message }),
     );
     this.#check();
-    const bound = this.#server.address();
-    if (bound === null || typeof bound === "string") throw new Error("the server has no port");
-    return { host, port: bound.port };
+    return bound;
   }
 
   /** Upgrades an accepted socket to TLS. `accept` is called again with the TLS socket. */

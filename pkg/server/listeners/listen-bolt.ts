@@ -1,8 +1,8 @@
+import { explainAddressError } from "../../admin/listeners/cannot-listen.js";
 import { originPolicyOf } from "../../admin/listeners/origin-policy.js";
 import { type Config, formatHostPort } from "../../config/index.js";
 import type { BoltServer, RoutingTable } from "../../frontend/bolt/index.js";
 import type { ServerTls } from "../../frontend/socket/socket-server.js";
-import { ReplicationError } from "../../replication/index.js";
 import type { Logger } from "../../runtime/index.js";
 import { systemClock, systemTimers } from "../../runtime/node/time.js";
 import type { Service } from "../../service/index.js";
@@ -57,27 +57,17 @@ export async function listenBolt(
     tls,
     tlsLevel: config.bolt.tlsLevel,
   });
-  try {
-    const address = await server.listen();
-    queries.advertise(async () => {
-      const { writer, readers } = await routes();
-      if (readers.length > 0)
-        return readers.map((reader) => ({ address: reader, isWriter: reader === writer }));
-      return [{ address: formatHostPort(address), isWriter: (await service.health()).isLeader }];
-    });
-    return {
-      port: address.port,
-      url: `bolt${tls ? "+s" : ""}://${formatHostPort(address)}`,
-      reloadTls: (renewed) => server.reloadTls(renewed),
-      close: () => server.close(),
-    };
-  } catch (cause) {
-    const { code, message } = cause as NodeJS.ErrnoException;
-    if (code !== "EADDRINUSE" && code !== "EACCES" && code !== "EADDRNOTAVAIL") throw cause;
-    const details = {
-      field: "NORNICDB_BOLT_ADDR",
-      hint: "choose another address, or port 0 for a free one",
-    };
-    throw new ReplicationError("INVALID", `Bolt cannot listen: ${message}`, details, { cause });
-  }
+  const address = await server.listen().catch(explainAddressError("bolt"));
+  queries.advertise(async () => {
+    const { writer, readers } = await routes();
+    if (readers.length > 0)
+      return readers.map((reader) => ({ address: reader, isWriter: reader === writer }));
+    return [{ address: formatHostPort(address), isWriter: (await service.health()).isLeader }];
+  });
+  return {
+    port: address.port,
+    url: `bolt${tls ? "+s" : ""}://${formatHostPort(address)}`,
+    reloadTls: (renewed) => server.reloadTls(renewed),
+    close: () => server.close(),
+  };
 }

@@ -1,7 +1,7 @@
+import { explainAddressError } from "../../admin/listeners/cannot-listen.js";
 import { type Config, formatHostPort } from "../../config/index.js";
 import type { PostgresServer } from "../../frontend/postgres/index.js";
 import type { ServerTls } from "../../frontend/socket/socket-server.js";
-import { ReplicationError } from "../../replication/index.js";
 import { systemRandom } from "../../runtime/node/random.js";
 import type { Service } from "../../service/index.js";
 import type { OpenSqlParts, Sql } from "../../session/sql/index.js";
@@ -43,20 +43,10 @@ export async function listenSql(config: Config, deps: SqlListenerDeps): Promise<
     logger,
     tls,
   });
-  try {
-    const address = await server.listen();
-    return {
-      url: `postgresql://${formatHostPort(address)}`,
-      reloadTls: (renewed) => server.reloadTls(renewed),
-      close: () => server.close(),
-    };
-  } catch (cause) {
-    const { code, message } = cause as NodeJS.ErrnoException;
-    if (code !== "EADDRINUSE" && code !== "EACCES" && code !== "EADDRNOTAVAIL") throw cause;
-    const details = {
-      field: "NORNICDB_SQL_ADDR",
-      hint: "choose another address, or port 0 for a free one",
-    };
-    throw new ReplicationError("INVALID", `SQL cannot listen: ${message}`, details, { cause });
-  }
+  const address = await server.listen().catch(explainAddressError("sql"));
+  return {
+    url: `postgresql://${formatHostPort(address)}`,
+    reloadTls: (renewed) => server.reloadTls(renewed),
+    close: () => server.close(),
+  };
 }

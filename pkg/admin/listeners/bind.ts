@@ -1,0 +1,12 @@
+import { once } from "node:events";
+import type { AddressInfo, Server } from "node:net";
+import type { Address } from "../../runtime/index.js";
+
+/**
+ * @returns the address with the port that was bound
+ * @throws the operating system's error, such as `EADDRINUSE`
+ */
+export async function bind(server: Server, { host, port }: Address): Promise<Address> {
+  await once(server.listen({ host, port }), "listening");
+  return { host, port: (server.address() as AddressInfo).port };
+}
