@@ -7,5 +7,4 @@
  * storage. Components close in reverse order, also after a failed start.
  */
 
-export { ProcessGauges } from "../admin/monitoring/process-gauges.js";
 export { type RunningServer, startServer } from "./server.js";

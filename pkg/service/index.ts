@@ -13,28 +13,17 @@
  * - Secrets are retained only as hashes and SCRAM verifiers.
  */
 
-export type { ReplicasReport, ServiceEvent, VerifyReport } from "../admin/admin-api.js";
-export { Admission } from "../admin/admission.js";
-export type { AuditEntry, Origin } from "../admin/auth/audit-log.js";
+export type { ReplicasReport } from "../admin/admin-api.js";
 export {
   type AuthenticationPolicy,
   Authenticator,
   type Credentials,
   parsePasswordPolicy,
   parseTokens,
-  SecretDigest,
-  type TokenEntry,
 } from "../admin/auth/authentication.js";
-export {
-  accessError,
-  mayWrite,
-  type Principal,
-  ROLES,
-  type Role,
-  rolesOf,
-} from "../admin/auth/principal.js";
-export { type ScramChallenge, ScramSalts } from "../admin/auth/scram.js";
-export { SERVICE_LIMITS, type ServiceLimits } from "../admin/limits.js";
+export { accessError, mayWrite, type Principal, ROLES, rolesOf } from "../admin/auth/principal.js";
+export type { ScramChallenge } from "../admin/auth/scram.js";
+export { SERVICE_LIMITS } from "../admin/limits.js";
 export {
   executionBytes,
   MEMORY_LIMITS,
@@ -42,60 +31,27 @@ export {
   type RequestSize,
 } from "../admin/memory/request-memory.js";
 export { Reservation } from "../admin/memory/reservation.js";
-export {
-  CHECK_NAMES,
-  type CheckName,
-  type CheckResult,
-  toCheckName,
-} from "../admin/monitoring/health-checks.js";
-export type { HistoryEntry } from "../admin/monitoring/history.js";
 export { latestBookmark, parseBookmark, toBookmark } from "../replication/bookmark.js";
 export type { MemberCalls } from "../replication/index.js";
 export {
-  DURABILITIES,
-  type Durability,
-  ERROR_CODES,
   type ErrorCode,
-  type ErrorDetails,
   type Health,
-  type Outcome,
-  type PeerHealth,
-  READ_LEVELS,
-  type ReadLevel,
   type Receipt,
   ReplicationError,
-  type ReplicatorEvent,
 } from "../replication/index.js";
-export type { SnapshotReader } from "../replication/ports/index.js";
 export type {
   Change,
-  EdgeQuery,
-  Effect,
-  GraphCounts,
   GraphEdge,
   GraphNode,
   NodeQuery,
-  Operation,
-  OperationResult,
-  Page,
   Precondition,
-  Properties,
   PropertyRange,
   PropertyValue,
 } from "../storage/index.js";
 export { DEFINITION_TYPES, INDEX_TYPES, OPERATION_FIELDS } from "../storage/index.js";
 export { isReadOnlyRequest } from "./access-mode.js";
-export { createService, type ServiceDeps } from "./create-service.js";
+export { createService } from "./create-service.js";
 export { type FindRequest, findOutcome } from "./request-id.js";
-export type {
-  ChangesRequest,
-  ReadOptions,
-  ReadResult,
-  Service,
-  WriteOptions,
-  WriteResult,
-} from "./service.js";
-export type { ServiceStorage } from "./service-storage.js";
-export { parseTimeoutMs } from "./timeout.js";
+export type { ReadOptions, ReadResult, Service, WriteOptions, WriteResult } from "./service.js";
 export type { UserRequest } from "./users/user-request.js";
 export type { UserInfo, UserTransaction } from "./users/user-transaction.js";
