@@ -1,6 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
+import { pathToFileURL } from "node:url";
 import { describe, expect, it, onTestFinished } from "vitest";
 import type { StateMachine } from "../../../pkg/replication/ports/index.js";
 import { directoryHashes } from "../../harness/directory-hashes.js";
@@ -15,6 +16,7 @@ import { startNornicd } from "../../harness/nornicd.js";
 import { requires } from "../../harness/prerequisites.js";
 import { buildReleased } from "../../harness/released.js";
 import { unpackReleased } from "../../harness/released-files.js";
+import { CounterMachine, increment } from "../../support/counter-machine.js";
 
 function newDirectory(): string {
   const directory = mkdtempSync(path.join(tmpdir(), "state-kinds-"));
@@ -123,4 +125,69 @@ it("20ce6cc reads an identity that records the kind", requires("history"), async
   expect(JSON.parse(readFileSync(file, "utf8")).state).toBe("graph");
   const node = await startNornicd({ dataDir, program: await buildReleased("20ce6cc") });
   expect(await node.kill("SIGTERM")).toMatchObject({ code: 0 });
+});
+
+describe("an application's own state machine", () => {
+  const counter = (members = {}) => Object.assign(new CounterMachine(), members);
+  const identityFile = (dataDir) => path.join(dataDir, "replication/node.json");
+  const identityOf = (dataDir) => JSON.parse(readFileSync(identityFile(dataDir), "utf8"));
+
+  it.each(["getNode", "getEdge", "writeOffline", "conflicts", "path", "stateKind"])(
+    "WI-22 keeps its directory and its backup when it gains a method %s",
+    async (name) => {
+      const dataDir = newDirectory();
+      await runOn(dataDir, counter(), increment("a"));
+      const env = {
+        NORNICDB_DATA_DIR: dataDir,
+        NORNICDB_CLUSTER_THREADS: "single",
+        NORNICDB_BACKUP_URL: pathToFileURL(newDirectory()).href,
+      };
+      const machine = counter({ [name]: () => undefined });
+      await using replicator = createReplicator(loadConfig({ env }).config, machine);
+      await replicator.start();
+      await replicator.apply(increment("a"));
+      expect(machine.state.counters).toEqual({ a: 2 });
+    },
+  );
+
+  it("opens a directory that 0.4.0 recorded as a graph because of getNode, but no real graph", async () => {
+    const dataDir = newDirectory();
+    await runOn(dataDir, counter(), increment("a"));
+    writeFileSync(
+      identityFile(dataDir),
+      JSON.stringify({ ...identityOf(dataDir), state: "graph" }),
+    );
+    const machine = counter({ getNode() {} });
+    await runOn(dataDir, machine, increment("a"));
+    expect(machine.state.counters).toEqual({ a: 2 });
+    const graph = newDirectory();
+    await PROGRAMS.graph(graph);
+    await expect(runOn(graph, counter({ getNode() {} }), PUT)).rejects.toThrow("holds a graph");
+  });
+
+  it("can declare its files later, but cannot change its name", async () => {
+    const dataDir = newDirectory();
+    await runOn(dataDir, counter(), increment("a"));
+    await runOn(dataDir, counter({ stateKind: { files: ["counts"] } }), increment("a"));
+    expect(identityOf(dataDir)).toMatchObject({ state: "custom", state_files: ["counts"] });
+    const renamed = counter({ stateKind: { name: "counts" } });
+    await expect(runOn(dataDir, renamed, PUT)).rejects.toThrow("not state of the kind counts");
+  });
+
+  it.each([
+    { name: "graph" },
+    { name: "region" },
+    { name: "" },
+    { files: "counts" },
+    { files: ["../counts"] },
+    { files: ["."] },
+    { files: ["replication"] },
+    { files: ["set-aside"] },
+    { file: ["counts"] },
+    { commandRules: "none" },
+  ])("rejects the descriptor %j", (stateKind) => {
+    expect(() => createReplicator(configOf(newDirectory()), counter({ stateKind }))).toThrow(
+      `stateKind.${Object.keys(stateKind)[0]} `,
+    );
+  });
 });
