@@ -4,18 +4,22 @@
  */
 
 import { createHash } from "node:crypto";
-import { toLogIndex, toTerm } from "../base/index.js";
+import { type JsonObject, toLogIndex, toTerm } from "../base/index.js";
+import { type AcknowledgedEntry, UNKNOWN_OUTCOME } from "../replication/outcomes/outcome-files.js";
 import {
   type Digest,
   decodeLevel,
   type Entry,
   type EntryKind,
 } from "../replication/ports/index.js";
+import { BACKUP_LIMITS } from "./limits.js";
 import type { Range } from "./names.js";
 
 /** By their code. */
 const KINDS: readonly EntryKind[] = ["command", "noop", "config", "marker", "level"];
 const HEADER_BYTES = 5;
+/** The metadata is one frame, in which an outcome takes less than 6 bytes. */
+const OUTCOMES_MAX = BACKUP_LIMITS.frameBytesMax / 6;
 
 export function packEntries(entries: readonly Entry[]): Uint8Array {
   let size = 0;
@@ -50,6 +54,35 @@ export function unpackEntries(
   }
   const isExact = at === bytes.length && entries.length === range.index - range.first + 1;
   return isExact ? entries : undefined;
+}
+
+/**
+ * Encodes one big-endian i32 per entry, in base64.
+ * @returns undefined if no outcome is known, or they would not fit in an object's metadata
+ */
+export function encodeOutcomes(outcomes: readonly (number | undefined)[]): string | undefined {
+  if (!outcomes.some(Boolean) || outcomes.length > OUTCOMES_MAX) return undefined;
+  const bytes = Buffer.alloc(4 * outcomes.length);
+  for (const [at, outcome] of outcomes.entries())
+    bytes.writeInt32BE(outcome ?? UNKNOWN_OUTCOME, 4 * at);
+  return bytes.toString("base64");
+}
+
+/** Without `encoded`, every outcome is unknown. */
+export function withOutcomes(entries: readonly Entry[], encoded = ""): AcknowledgedEntry[] {
+  const bytes = Buffer.from(encoded, "base64");
+  return entries.map((entry, at) => ({
+    ...entry,
+    outcome: 4 * at < bytes.length ? bytes.readInt32BE(4 * at) : UNKNOWN_OUTCOME,
+  }));
+}
+
+export function segmentMetadata(
+  digest: string | undefined,
+  known: readonly (number | undefined)[],
+): JsonObject {
+  const outcomes = encodeOutcomes(known);
+  return { ...(digest !== undefined && { digest }), ...(outcomes !== undefined && { outcomes }) };
 }
 
 /** A short hash of the checksums of all data, which a replay must reproduce. */

@@ -1,8 +1,9 @@
 import type { JsonObject } from "../base/index.js";
+import type { AcknowledgedEntry } from "../replication/outcomes/outcome-files.js";
 import type { Entry } from "../replication/ports/index.js";
 import type { Random } from "../runtime/index.js";
 import { buildCatalog, type Catalog, firstGapOf, type Segment } from "./catalog.js";
-import { unpackEntries } from "./entry-codec.js";
+import { unpackEntries, withOutcomes } from "./entry-codec.js";
 import { corruptObject, unlessUnreadable } from "./errors.js";
 import { decodeIdentity, type Identity } from "./identity.js";
 import { parseIdentityName, parseName, type Range } from "./names.js";
@@ -26,7 +27,7 @@ export type SnapshotOrigin = {
 };
 
 export interface SegmentContent {
-  readonly entries: readonly Entry[];
+  readonly entries: readonly AcknowledgedEntry[];
   /** The `digestHash` after the last entry, if the leader recorded it. */
   readonly digest: string | undefined;
 }
@@ -151,6 +152,8 @@ export class Repository {
     if (entries === undefined)
       throw corruptObject(segment.name, "its entries do not match its name");
     const digest = typeof metadata.digest === "string" ? metadata.digest : undefined;
-    return sliceOf({ entries, digest }, segment);
+    const { outcomes } = metadata;
+    const acknowledged = typeof outcomes === "string" ? withOutcomes(entries, outcomes) : entries;
+    return sliceOf({ entries: acknowledged, digest }, segment);
   }
 }

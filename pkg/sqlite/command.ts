@@ -10,6 +10,7 @@ import { parse, type Row, type SqlParams, type SqlValue, stringify } from "./val
 export const SQLITE_COMMAND = 129;
 export const SEED_BYTES = 16;
 const HEADER_BYTES = SEED_BYTES + 4;
+const CALL_PREFIX = '["call"';
 
 export type CommandBody =
   | readonly [kind: "sql", statements: readonly (readonly [sql: string, params: SqlParams])[]]
@@ -72,6 +73,11 @@ export function encodeCommand(header: Buffer, body: CommandBody, chunk?: Uint8Ar
 /** Equal for a retry through another node, whose header differs. */
 export function commandChecksum(data: Buffer): number {
   return crc32(data.subarray(HEADER_BYTES));
+}
+
+/** Recognizes the call of a transaction function without parsing it. */
+export function isCall(data: Buffer): boolean {
+  return data.toString("latin1", HEADER_BYTES, HEADER_BYTES + CALL_PREFIX.length) === CALL_PREFIX;
 }
 
 /** @returns undefined if the command is malformed */

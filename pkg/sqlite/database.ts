@@ -1,4 +1,4 @@
-import { deferred } from "../base/index.js";
+import { type Deferred, deferred } from "../base/index.js";
 import type { AnyReplicator } from "../replication/client/index.js";
 import { ReplicationError } from "../replication/errors.js";
 import type { ApplyOptions, Health, ReadLevel } from "../replication/replicator.js";
@@ -64,6 +64,8 @@ export class SqliteNode implements SqliteDatabase {
   #waiting: Set<() => void> | undefined = new Set();
   #setupError: Error | undefined;
   #isServing = true;
+  /** Defined until the start has ended, which may be after `openSqlite` has returned. */
+  #starting: Promise<void> | undefined;
 
   constructor(deps: SqliteNodeDeps) {
     const { replicator, machine } = deps;
@@ -81,11 +83,36 @@ export class SqliteNode implements SqliteDatabase {
     });
   }
 
-  /** Waits for the setup unless there is no leader, because the caller may start the other nodes next. */
+  /** Returns early if a replayed function needs the rest of the program; see `AwaitProgram`. */
   async start(): Promise<void> {
-    await this.replicator.start();
-    await this.#setup.prepare();
-    void this.#runSetup();
+    const { machine, timers, logger } = this.#deps;
+    const isNeeded = deferred();
+    let initialized: Deferred<void> | undefined = deferred();
+    machine.bind(this.#deps, () => {
+      isNeeded.resolve();
+      return initialized?.promise;
+    });
+    this.#starting = this.#startAndSetUp().finally(() => {
+      this.#starting = undefined;
+    });
+    await Promise.race([this.#starting, isNeeded.promise]).finally(() =>
+      timers.soon(() => {
+        initialized?.resolve();
+        initialized = undefined;
+      }),
+    );
+    this.#ready.promise.catch(({ code, message }: ReplicationError) => {
+      if (code === "CLOSED" || code === "SHUTTING_DOWN") return;
+      this.close().catch(() => {});
+      logger.log("error", "sqlite_setup_failed", `[sqlite] This node stops: ${message}`);
+    });
+  }
+
+  /** Waits for the setup unless there is no leader, because the caller may start the other nodes next. */
+  async #startAndSetUp(): Promise<void> {
+    const prepared = this.replicator.start().then(() => this.#setup.prepare());
+    void this.#runSetup(prepared);
+    await Promise.race([prepared, this.#ready.promise]);
     const leaderless = deferred();
     const check = (): void => {
       if (this.replicator.leaderId() === null || this.#setup.lacksPeers) leaderless.resolve();
@@ -93,11 +120,6 @@ export class SqliteNode implements SqliteDatabase {
     };
     let cancel = this.#deps.timers.after(SQLITE_LIMITS.openWaitMs, check);
     await Promise.race([this.#ready.promise, leaderless.promise]).finally(() => cancel());
-    this.#ready.promise.catch(({ code, message }: ReplicationError) => {
-      if (code === "CLOSED" || code === "SHUTTING_DOWN") return;
-      this.close().catch(() => {});
-      this.#deps.logger.log("error", "sqlite_setup_failed", `[sqlite] This node stops: ${message}`);
-    });
   }
 
   get version(): number {
@@ -180,6 +202,7 @@ export class SqliteNode implements SqliteDatabase {
   }
 
   async health(): Promise<Health> {
+    await this.#starting;
     const health = await this.replicator.health();
     const pending = this.#waiting && (this.#setupError ?? this.#notReady()).message;
     const reason = health.reason ?? pending ?? this.#deps.machine.defect ?? null;
@@ -188,7 +211,8 @@ export class SqliteNode implements SqliteDatabase {
 
   close(): Promise<void> {
     this.#tasks.close();
-    return this.replicator.shutdown();
+    // A replicator whose start has failed leaves the state machine open.
+    return this.replicator.shutdown().finally(() => this.#setupError && this.#deps.machine.close());
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -212,9 +236,10 @@ export class SqliteNode implements SqliteDatabase {
     return this.#afterSetup(options, () => this.#sender.send<T>(data, options));
   }
 
-  async #runSetup(): Promise<void> {
+  async #runSetup(prepared: Promise<void>): Promise<void> {
     const waiting = this.#waiting ?? [];
     try {
+      await prepared;
       await this.#setup.run();
       this.#waiting = undefined;
       this.#ready.resolve();
@@ -238,10 +263,12 @@ export class SqliteNode implements SqliteDatabase {
         if (this.#waiting === undefined) resolve(call());
         else reject(this.#setupError ?? this.#notReady());
       };
-      const cancel = this.#deps.timers.after(
-        options.timeoutMs || this.#deps.commitTimeoutMs,
-        resume,
-      );
+      const { timers, commitTimeoutMs } = this.#deps;
+      const expire = (): void => {
+        if (options.timeoutMs || this.#starting === undefined) resume();
+        else cancel = timers.after(commitTimeoutMs, expire);
+      };
+      let cancel = timers.after(options.timeoutMs || commitTimeoutMs, expire);
       options.signal?.addEventListener("abort", resume);
       waiting.add(resume);
     });

@@ -1,4 +1,5 @@
 import { type ErrorCode, ReplicationError } from "../replication/errors.js";
+import { StateMachineError } from "../replication/ports/state-machine.js";
 
 /** SQLite failed a statement. The call had no effect. */
 export class SqliteError extends Error {
@@ -64,4 +65,14 @@ export function invalid(message: string): ReplicationError {
 
 export function notReplicable(feature: string, remedy: string): ReplicationError {
   return invalid(`${feature} is not supported in a replicated database: ${remedy}`);
+}
+
+/** A call has another outcome here than its client received. A member is repaired with a snapshot. */
+export class OutcomeMismatch extends StateMachineError {
+  constructor(index: number, problem: string) {
+    super(
+      "STORAGE_DAMAGED",
+      `the call of a transaction function at entry ${index} ${problem}. It was rolled back, and is still in the log. Start the release that wrote it, and initialize everything that the function uses before openSqlite`,
+    );
+  }
 }

@@ -1,5 +1,6 @@
 import { isPromiseLike } from "../base/index.js";
 import { ReplicationError } from "../replication/errors.js";
+import { isAccepted, UNKNOWN_OUTCOME } from "../replication/outcomes/outcome-files.js";
 import { REJECTION_CODES, reject, rejectionOf } from "../state-machine/definition.js";
 import { type BlockingPort, receive, send } from "./blocking-port.js";
 import { type PackedResult, type StatementResult, unpackResult } from "./command.js";
@@ -12,7 +13,15 @@ import { checkParams, parse, type SqlParams, stringify } from "./values.js";
 interface Attempt {
   state: "running" | "waiting" | "differs" | "ended";
   statements: number;
+  /** The function has thrown something other than a rejection or the error of a statement. */
+  hasException?: boolean;
 }
+
+/**
+ * Makes `openSqlite` return, and resolves once the code after it has run.
+ * @returns undefined if that code has run already
+ */
+export type AwaitProgram = () => Promise<void> | undefined;
 
 /**
  * Runs one call of a transaction function. The function is a closure of the application's thread,
@@ -25,8 +34,18 @@ export class FunctionRunner {
   readonly #function: TransactionFunctions[string] | undefined;
   readonly #statements: string[] = [];
   readonly #responses: Completion[] = [];
+  readonly #awaitProgram: AwaitProgram | undefined;
+  /** The call may have been acknowledged, but its outcome is not recorded. */
+  #isUnchecked: boolean;
 
-  constructor(port: BlockingPort, functions: TransactionFunctions, call: FunctionCall) {
+  constructor(
+    port: BlockingPort,
+    functions: TransactionFunctions,
+    call: FunctionCall,
+    awaitProgram: AwaitProgram | undefined,
+  ) {
+    this.#awaitProgram = awaitProgram;
+    this.#isUnchecked = call.expected === UNKNOWN_OUTCOME;
     this.#port = port;
     this.#call = call;
     this.#function = Object.hasOwn(functions, call.name) ? functions[call.name] : undefined;
@@ -42,7 +61,19 @@ export class FunctionRunner {
       completion = this.#failure("is not deterministic: a second run gave other statements");
     }
     attempt.state = "ended";
+    if (typeof completion !== "string" && this.#retryAfterOpen(attempt)) return;
     send<ToWriter>(this.#port, { kind: "return", completion });
+  }
+
+  /** A replay can run inside `openSqlite`, before the program has initialized what the function uses. */
+  #retryAfterOpen({ hasException }: Attempt): boolean {
+    const { expected } = this.#call;
+    const mayHaveSucceeded = expected ? isAccepted(expected) : this.#isUnchecked || hasException;
+    const initialized = mayHaveSucceeded ? this.#awaitProgram?.() : undefined;
+    if (initialized === undefined) return false;
+    this.#isUnchecked = !expected;
+    void initialized.then(() => this.run());
+    return true;
   }
 
   #invoke(attempt: Attempt): Completion {
@@ -62,7 +93,7 @@ export class FunctionRunner {
       result.then(undefined, () => {});
       throw invalid(`transaction function ${this.#call.name} must be synchronous`);
     } catch (error) {
-      return this.#toRejection(error);
+      return this.#toRejection(error, attempt);
     }
   }
 
@@ -84,7 +115,7 @@ export class FunctionRunner {
     return parse(response) as PackedResult;
   }
 
-  #toRejection(error: unknown): Rejection {
+  #toRejection(error: unknown, attempt: Attempt): Rejection {
     const isOwn = error instanceof SqliteError || error instanceof ReplicationError;
     const rejection = isOwn ? toRejection(error) : rejectionOf(error);
     if (rejection !== undefined && REJECTION_CODES.some((code) => code === rejection.code)) {
@@ -94,11 +125,27 @@ export class FunctionRunner {
     if (name === "RangeError" && /call stack|allocation failed/.test(message)) {
       return this.#failure(`exceeded a limit of this node: ${message}`);
     }
+    attempt.hasException = true;
+    if (this.#isUnchecked && name === "ReferenceError" && this.#isOuterVariable(message)) {
+      return this.#failure(
+        `uses a variable that must be initialized before openSqlite: ${message}`,
+      );
+    }
     const thrown = name === undefined ? message : `${name}: ${message}`;
     return {
       code: "INVALID",
       message: `transaction function ${this.#call.name} was rolled back: ${thrown}`,
     };
+  }
+
+  /** A function that reads its own variable too early fails on every replica alike. */
+  #isOuterVariable(message: string): boolean {
+    const variable = /^Cannot access '([\p{ID_Continue}$]+)' before initialization$/u.exec(
+      message,
+    )?.[1];
+    if (variable === undefined) return false;
+    const declaration = `\\b(const|let|class)\\b[^=;(]*\\W${variable.replaceAll("$", "\\$")}\\W`;
+    return !new RegExp(declaration).test(String(this.#function));
   }
 
   /** Other replicas may succeed, so this stops the node and is not a result. */

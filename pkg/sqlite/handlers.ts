@@ -41,8 +41,12 @@ export function writerHandlers(port: MessagePort) {
       writer = new Writer({ ...setup, callbacks, outcomes });
       return writer.status();
     },
-    applyBatch: (packed: PackedEntries) => {
-      const results = packResults(writer.applyBatch(unpackEntries(packed), reportProgress));
+    applyBatch: (packed: PackedEntries, outcomes: readonly (number | undefined)[] | undefined) => {
+      const logged = unpackEntries(packed);
+      const entries = outcomes
+        ? logged.map((entry, at) => ({ ...entry, outcome: outcomes[at] }))
+        : logged;
+      const results = packResults(writer.applyBatch(entries, reportProgress));
       return { results, status: writer.status() };
     },
     flush: () => writer.flush(),

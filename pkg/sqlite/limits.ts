@@ -29,6 +29,11 @@ export const SQLITE_LIMITS = {
   /** Calls that wait for the setup. A further one fails with `NO_LEADER`. */
   waitingCallsMax: 10_000,
   retryMs: 200,
+  /** How long a follower waits for the leader's outcome of a call, and for each response. */
+  outcomeWaitMs: 10_000,
+  outcomeRequestMs: 500,
+  /** Outcomes kept for a follower or a backup that lags: 3 MiB. */
+  outcomesKept: 2 ** 18,
   /** How long a follower leaves it to another node to send the file that both have. */
   senderWaitMs: 2_000,
   /** How long a node without the file waits for another node to send it. */

@@ -1,13 +1,18 @@
 import { writeFile } from "node:fs/promises";
 import { type Deferred, deferred, type Position } from "../base/index.js";
+import {
+  type AcknowledgedEntry,
+  OutcomeFiles,
+  UNKNOWN_OUTCOME,
+} from "../replication/outcomes/outcome-files.js";
 import type {
   ApplyResult,
   Digest,
-  Entry,
   SnapshotReader,
   StateMachine,
 } from "../replication/ports/index.js";
 import type { Logger } from "../runtime/index.js";
+import { nodeFileSystem } from "../runtime/node/file-system.js";
 import { CommandFeed } from "../state-machine/command-feed.js";
 import { packEntries } from "../state-machine/packed-entries.js";
 import { unpackResults } from "../state-machine/packed-results.js";
@@ -15,9 +20,10 @@ import type { VersionedFormat } from "../state-machine/versions.js";
 import { type BlockingPort, blockingChannel, send } from "./blocking-port.js";
 import { selectColumn } from "./connection.js";
 import { removeDatabase, temporaryFile, toStorageError } from "./files.js";
-import { FunctionRunner } from "./function-runner.js";
+import { type AwaitProgram, FunctionRunner } from "./function-runner.js";
 import type { WriterSetup } from "./handlers.js";
 import type { FromWriter, ToWriter } from "./messages.js";
+import { PeerOutcomes, type PeerOutcomesDeps } from "./peer-outcomes.js";
 import { Reader } from "./reader.js";
 import { Scans } from "./scan/scans.js";
 import { closedError, startSqliteThread, type Thread } from "./thread.js";
@@ -44,6 +50,11 @@ export class SqliteMachine implements StateMachine {
   #status: WriterStatus;
   #reader: Reader | undefined;
   #runner: FunctionRunner | undefined;
+  #awaitProgram: AwaitProgram | undefined;
+  #peers: PeerOutcomes | undefined;
+  /** Keeps the writer's calls in order while a batch waits for its outcomes. */
+  #attaching: Promise<readonly AcknowledgedEntry[]> = Promise.resolve([]);
+  #hasLoggedUnchecked = false;
   #replacing: Deferred<void> | undefined;
   #closing: Promise<void> | undefined;
 
@@ -81,6 +92,15 @@ export class SqliteMachine implements StateMachine {
     }
   }
 
+  /** Call before the replicator starts. */
+  bind(deps: PeerOutcomesDeps, awaitProgram: AwaitProgram): void {
+    const { node, functions } = this.#deps;
+    this.#awaitProgram = awaitProgram;
+    if (node === undefined || node.isStandalone || Object.keys(functions).length === 0) return;
+    const files = new OutcomeFiles(nodeFileSystem(), node.replicationDir);
+    this.#peers = new PeerOutcomes(deps, files, () => this.getWALPosition());
+  }
+
   /** Defined while the file is being replaced. `reader` must not be used then. */
   get replacing(): Promise<void> | undefined {
     return this.#replacing?.promise;
@@ -98,14 +118,24 @@ export class SqliteMachine implements StateMachine {
   }
 
   async applyBatch(
-    entries: readonly Entry[],
+    logged: readonly AcknowledgedEntry[],
     reportProgress?: () => void,
   ): Promise<readonly ApplyResult[]> {
+    const peers = this.#peers;
+    if (peers !== undefined) this.#attaching = this.#attaching.then(() => peers.attach(logged));
+    const entries = peers === undefined ? logged : await this.#attaching;
+    if (entries !== logged) reportProgress?.();
     if (this.#closing !== undefined) throw closedError();
     const { calls } = this.#writer;
     calls.onProgress = reportProgress;
     const packed = packEntries(entries);
-    const response = await calls.call("applyBatch", [packed], [packed.bytes.buffer as ArrayBuffer]);
+    const hasOutcomes = entries.some(({ outcome }) => outcome !== undefined);
+    const outcomes = hasOutcomes ? entries.map(({ outcome }) => outcome) : undefined;
+    const response = await calls.call(
+      "applyBatch",
+      [packed, outcomes],
+      [packed.bytes.buffer as ArrayBuffer],
+    );
     const results = unpackResults(response.results);
     const hasAdopted = response.status.adopted !== this.#status.adopted;
     this.#status = response.status;
@@ -157,6 +187,7 @@ export class SqliteMachine implements StateMachine {
     const received = temporaryFile(this.file);
     try {
       await writeFile(received, chunks, { flush: true });
+      await this.#attaching;
       this.#status = await this.#writer.calls.call("restore", [received, expected]);
       this.content.isSuspect = false;
       this.feed.reset(this.#status.position);
@@ -188,7 +219,8 @@ export class SqliteMachine implements StateMachine {
   #onMessage(message: FromWriter): void {
     const { logger, functions } = this.#deps;
     if (message.kind === "call") {
-      this.#runner = new FunctionRunner(this.#port, functions, message);
+      if (message.expected === UNKNOWN_OUTCOME) this.#logUnchecked(message.context.index);
+      this.#runner = new FunctionRunner(this.#port, functions, message, this.#awaitProgram);
       this.#runner.run();
     } else if (message.kind === "response") this.#runner?.run(message.completion);
     else if (message.kind === "suspend") void this.#suspend();
@@ -199,6 +231,16 @@ export class SqliteMachine implements StateMachine {
       const hint = "open the file read-only; in a cluster, the next verification compares all rows";
       logger.log("error", "sqlite_file_modified", `[sqlite] ${this.defect}`, { hint });
     }
+  }
+
+  #logUnchecked(index: number): void {
+    if (this.#hasLoggedUnchecked) return;
+    this.#hasLoggedUnchecked = true;
+    const text =
+      "[sqlite] A transaction function runs without a record of its acknowledged outcome";
+    const hint =
+      "the data is correct if the function is unchanged and depends only on its arguments";
+    this.#deps.logger.log("warn", "sqlite_call_unchecked", text, { index, hint });
   }
 
   async #suspend(): Promise<void> {

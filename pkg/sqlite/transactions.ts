@@ -29,5 +29,7 @@ export type TransactionFunctions = Readonly<
 export interface FunctionCall {
   readonly name: string;
   readonly args: string;
+  /** See `OutcomeLog.expected`. */
+  readonly expected: number | undefined;
   readonly context: Omit<Transaction, "query" | "execute" | "reject">;
 }

@@ -10,6 +10,7 @@ import {
   symlinkSync,
 } from "node:fs";
 import path from "node:path";
+import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { build } from "esbuild";
 import { takeKernelLock } from "../../pkg/runtime/node/kernel-lock.js";
@@ -38,6 +39,14 @@ export async function buildReleased(release: Release, root: string = ROOT): Prom
     lock.release();
   }
   return program;
+}
+
+/** Imports an entry point of a release from 0.3.0 on. */
+export async function importReleased<Module>(
+  release: Release,
+  entry: "index" | "sqlite",
+): Promise<Module> {
+  return import(new URL(`../../lib/${entry}.js`, pathToFileURL(await buildReleased(release))).href);
 }
 
 async function buildInto(folder: string, release: Release, root: string): Promise<void> {

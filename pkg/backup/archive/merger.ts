@@ -1,6 +1,6 @@
-import type { Entry } from "../../replication/ports/index.js";
+import type { AcknowledgedEntry } from "../../replication/outcomes/outcome-files.js";
 import type { Catalog, Segment, Timeline } from "../catalog.js";
-import { commandOf, packEntries } from "../entry-codec.js";
+import { commandOf, packEntries, segmentMetadata } from "../entry-codec.js";
 import { BackupError } from "../errors.js";
 import { BACKUP_LIMITS } from "../limits.js";
 import { segmentName } from "../names.js";
@@ -68,12 +68,15 @@ export class Merger {
     const { segment: last, digest } = parts.at(-1) as Part;
     if (parts.length === 1) return last.name;
     const { first } = (parts[0] as Part).segment;
-    const entries: Entry[] = [];
+    const entries: AcknowledgedEntry[] = [];
     for (const part of parts)
       for (const entry of part.entries) entries[entry.index - first] = entry;
     const commands = entries.filter((entry) => commandOf(entry) !== undefined).length;
     const name = segmentName(timeline, { ...last, first, commands });
-    const metadata = digest === undefined ? {} : { digest };
+    const metadata = segmentMetadata(
+      digest,
+      entries.map(({ outcome }) => outcome),
+    );
     await this.#repository.write(name, { metadata, body: [packEntries(entries)] });
     return name;
   }

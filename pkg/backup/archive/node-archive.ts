@@ -1,6 +1,8 @@
 import { type LogIndex, toLogIndex } from "../../base/index.js";
 import type { History, NodeHistory } from "../../replication/history/index.js";
 import type { ArchiveHost, BackupHealth, LogArchive } from "../../replication/index.js";
+import type { OutcomeFiles } from "../../replication/outcomes/outcome-files.js";
+import { outcomeKey } from "../../replication/outcomes/outcome-log.js";
 import type { Entry } from "../../replication/ports/entry.js";
 import type { Digest, LogStore, StateMachine } from "../../replication/ports/index.js";
 import type { SkipList } from "../../replication/skip/skip-list.js";
@@ -37,6 +39,7 @@ export interface NodeArchiveDeps {
   readonly startedEmpty: boolean;
   /** @throws Error if the disk has no room for a temporary copy of the store */
   readonly checkSnapshotSpace: () => void;
+  readonly outcomes?: OutcomeFiles | undefined;
   /** Replaces the state machine's `digest`. A checkpoint for which it returns undefined has none. */
   readonly digest?: (() => Promise<Digest | undefined>) | undefined;
   readonly startArchiver: (source: ArchiveSource) => RunningArchiver;
@@ -210,7 +213,8 @@ export class NodeArchive implements LogArchive, ArchiveSource {
     let commands = 0;
     for (const entry of entries) if (commandOf(entry) !== undefined) commands += 1;
     const index = after.index + entries.length;
-    return { first, index, term, commands, bytes: packEntries(entries) };
+    const outcomes = this.#deps.outcomes?.lookUp(entries.map(outcomeKey));
+    return { first, index, term, commands, bytes: packEntries(entries), outcomes };
   }
 
   async snapshot(): ReturnType<ArchiveSource["snapshot"]> {

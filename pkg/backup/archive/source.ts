@@ -30,6 +30,8 @@ export interface PackedRange {
   readonly term: number;
   readonly commands: number;
   readonly bytes: Uint8Array;
+  /** One per entry, if the state machine records outcomes. */
+  readonly outcomes?: readonly number[] | undefined;
 }
 
 /** What the archiver reports to its node. */

@@ -1,6 +1,7 @@
 import { messageOf } from "../../base/message-of.js";
 import type { SnapshotReader } from "../../replication/ports/index.js";
 import type { Clock } from "../../runtime/index.js";
+import { segmentMetadata } from "../entry-codec.js";
 import { BackupError } from "../errors.js";
 import { BACKUP_LIMITS } from "../limits.js";
 import { type Point, pointName, segmentName, type TimelineName } from "../names.js";
@@ -140,7 +141,8 @@ export class TimelineWriter {
     }
     const first = this.archived.index + 1;
     const range = { first, index: last.index, term: last.term, timeMs, commands };
-    const metadata = last.index === upTo && digest !== undefined ? { digest } : {};
+    const outcomes = parts.flatMap((part) => part.outcomes ?? []);
+    const metadata = segmentMetadata(last.index === upTo ? digest : undefined, outcomes);
     const body = parts.map((part) => part.bytes);
     await repository.write(segmentName(this.name, range), { metadata, body });
     this.archived = range;

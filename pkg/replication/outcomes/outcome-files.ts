@@ -1,4 +1,5 @@
 import type { File, FileSystem } from "../../runtime/index.js";
+import type { Entry } from "../ports/index.js";
 import { openOrCreate, readMark, writeMark } from "./mark-file.js";
 
 /** In the replication directory. */
@@ -11,6 +12,16 @@ const SEGMENT_NAME = /^\d{12}$/;
 
 /** An outcome is a hash of the result, whose lowest bit is set if the command was accepted. */
 export const isAccepted = (outcome: number): boolean => (outcome & 1) === 1;
+
+/** In place of an outcome that has no record. */
+export const UNKNOWN_OUTCOME = 0;
+
+export type OutcomeKey = readonly [index: number, entryChecksum: number];
+
+export interface AcknowledgedEntry extends Entry {
+  /** From a backup or a peer. Undefined if no other node has applied the entry first. */
+  readonly outcome?: number | undefined;
+}
 
 const offsetOf = (index: number): number => (index % SEGMENT_ENTRIES) * RECORD_BYTES;
 
@@ -71,12 +82,22 @@ export class OutcomeFiles {
     return this.#fileSystem.exists(this.directory);
   }
 
-  read(index: number): OutcomeSegment {
+  /** @param keys - in ascending order */
+  lookUp(keys: readonly OutcomeKey[]): number[] {
+    let segment: OutcomeSegment | undefined;
+    return keys.map(([index, checksum]) => {
+      if (!segment?.covers(index)) segment = this.read(index, offsetOf(index));
+      return segment.get(index, checksum) ?? UNKNOWN_OUTCOME;
+    });
+  }
+
+  /** @param offset - the records before this byte are not read */
+  read(index: number, offset = 0): OutcomeSegment {
     const segment = new OutcomeSegment(index);
     if (!this.#fileSystem.exists(this.#pathOf(index))) return segment;
     const file = this.#fileSystem.open(this.#pathOf(index), "read");
     try {
-      file.read(segment.bytes, 0);
+      file.read(segment.bytes.subarray(offset), offset);
     } finally {
       file.close();
     }

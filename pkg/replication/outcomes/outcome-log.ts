@@ -2,7 +2,13 @@ import { crc32 } from "node:zlib";
 import type { File, FileSystem, Logger } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
 import type { ApplyResult, Entry } from "../ports/index.js";
-import { isAccepted, OutcomeFiles, type OutcomeSegment } from "./outcome-files.js";
+import {
+  type AcknowledgedEntry,
+  isAccepted,
+  OutcomeFiles,
+  type OutcomeKey,
+  type OutcomeSegment,
+} from "./outcome-files.js";
 
 /** Records kept before the durable position while they are unverified: 12 MiB. */
 const UNVERIFIED_ENTRIES_MAX = 2 ** 20;
@@ -17,6 +23,10 @@ export interface OutcomeLogDeps {
 /** Distinguishes entries that had the same index, as before and after a restore. */
 export function entryChecksum({ term, payload }: Entry): number {
   return crc32(payload) ^ term;
+}
+
+export function outcomeKey(entry: Entry): OutcomeKey {
+  return [entry.index, entryChecksum(entry)];
 }
 
 /**
@@ -46,23 +56,33 @@ export class OutcomeLog {
     return log;
   }
 
+  /** The outcome that the entry must have, which may be `UNKNOWN_OUTCOME`; undefined if it is new. */
+  expected(entry: AcknowledgedEntry): number | undefined {
+    return entry.outcome || this.#segmentOf(entry.index).get(...outcomeKey(entry)) || entry.outcome;
+  }
+
   /**
+   * @param effects - see `outcomeOf`
    * @throws ReplicationError `STORAGE_FAILED` if the result contradicts the recorded one. The state
    * must then not be saved.
    */
-  record(entry: Entry, result: ApplyResult): void {
-    const { index } = entry;
-    const segment = this.#segment?.covers(index) ? this.#segment : this.#load(index);
+  record(entry: AcknowledgedEntry, result: ApplyResult, effects = 0): void {
     const checksum = entryChecksum(entry);
-    const outcome = outcomeOf(result);
-    const recorded = segment.get(index, checksum);
+    const outcome = outcomeOf(result, effects);
+    const recorded = this.#segmentOf(entry.index).get(entry.index, checksum);
     if (recorded !== undefined) {
       if (!this.#hasReplayed) this.#attempt(() => this.#files.markReplayed());
       this.#hasReplayed = true;
-      if (recorded === outcome) return;
-      this.#reportChange(recorded, outcome, result);
     }
-    segment.set(index, checksum, outcome);
+    const expected = entry.outcome || recorded;
+    if (expected !== undefined && !matchesOutcome(expected, result, effects))
+      this.#reportChange(expected, outcome, result);
+    if (recorded !== outcome) this.set(entry.index, checksum, outcome);
+  }
+
+  /** Records an outcome without comparing it. */
+  set(index: number, checksum: number, outcome: number): void {
+    this.#segmentOf(index).set(index, checksum, outcome);
     this.#unwrittenFrom ||= index;
     this.#unwrittenTo = index;
   }
@@ -103,7 +123,8 @@ export class OutcomeLog {
     this.#unwrittenFrom = 0;
   }
 
-  #load(index: number): OutcomeSegment {
+  #segmentOf(index: number): OutcomeSegment {
+    if (this.#segment?.covers(index)) return this.#segment;
     this.write();
     this.close();
     this.#segment = this.#files.read(index);
@@ -152,10 +173,18 @@ export class OutcomeLog {
   }
 }
 
-/** The wording of an error may change between releases, so only its code counts. */
-function outcomeOf(result: ApplyResult): number {
+/** The records of 0.4.0 do not cover effects. */
+export function matchesOutcome(expected: number, result: ApplyResult, effects = 0): boolean {
+  return expected === outcomeOf(result, effects) || expected === outcomeOf(result, 0);
+}
+
+/**
+ * The wording of an error may change between releases, so only its code counts.
+ * @param effects - a checksum of the changes that the result does not show
+ */
+function outcomeOf(result: ApplyResult, effects: number): number {
   if (!result.ok) return result.applied ? 1 : crc32(result.code) & ~1;
   const { value } = result;
   if (value === "") return 1;
-  return crc32(typeof value === "string" ? value : JSON.stringify(value)) | 1;
+  return crc32(typeof value === "string" ? value : JSON.stringify(value), effects) | 1;
 }

@@ -1,5 +1,11 @@
 import { crc32 } from "node:zlib";
 import type { LogIndex, Position } from "../../base/index.js";
+import { isAccepted } from "../../replication/outcomes/outcome-files.js";
+import {
+  matchesOutcome,
+  type OutcomeLog,
+  outcomeKey,
+} from "../../replication/outcomes/outcome-log.js";
 import type { ApplyResult, Entry } from "../../replication/ports/index.js";
 import { systemClock } from "../../runtime/node/time.js";
 import { malformedCommand, resultUnavailable } from "../../state-machine/check-results.js";
@@ -7,18 +13,17 @@ import { decodeEntry } from "../../state-machine/decode-entry.js";
 import { readLevelEntry } from "../../state-machine/versions.js";
 import { commandChecksum, decodeCommand, type SqliteCommand, senderVersion } from "../command.js";
 import { type Connection, libraryVersion, type Statement } from "../connection.js";
-import { sqliteCodeOf, toRejection } from "../errors.js";
+import { OutcomeMismatch, sqliteCodeOf, toRejection } from "../errors.js";
 import { isDiskFull } from "../files.js";
 import { SQLITE_LIMITS } from "../limits.js";
 import { formatOf, type Metadata, readMetadata } from "../metadata.js";
 import type { WriterCallbacks } from "./callbacks.js";
-import { isPlainWrite, runCommand } from "./commands.js";
-import type { EntryContext } from "./entry-functions.js";
+import { type CommandContext, isPlainWrite, runCommand } from "./commands.js";
 import { Executor } from "./executor.js";
 import { resetMigrationPragmas } from "./migrate.js";
 import { type Outcome, Requests } from "./requests.js";
 
-interface Request extends EntryContext {
+interface Request extends CommandContext {
   readonly entry: Entry;
   readonly command: SqliteCommand;
 }
@@ -26,13 +31,18 @@ interface Request extends EntryContext {
 export interface ApplierDeps {
   readonly callbacks: WriterCallbacks;
   readonly newestVersion: number;
+  readonly outcomes?: OutcomeLog | undefined;
   /** Receives each result, before its commit where possible. It may throw to prevent that commit. */
-  onResult(entry: Entry, result: ApplyResult): void;
+  onResult(entry: Entry, result: ApplyResult, effects?: number): void;
 }
 
 const EXPIRED: Outcome = {
   code: "COMMIT_UNKNOWN",
   text: "this request id is older than the idempotency window, so it is unknown whether it was applied; read the data, then use a new id",
+};
+const DEFERRED_VIOLATION: Outcome = {
+  code: "CONSTRAINT_VIOLATED",
+  text: "SQLITE_CONSTRAINT_FOREIGNKEY: FOREIGN KEY constraint failed",
 };
 const MALFORMED: Outcome = { code: "INVALID", text: "the command is not one of openSqlite" };
 
@@ -95,7 +105,18 @@ export class Applier {
     const { upload } = this.metadata;
     if (kind === "adopt" && upload?.checksum === checksum && upload.chunks === chunks) return false;
     this.#checkSqliteVersion(data);
-    this.#execute({ entry, command, index, term, data, requestId, timestampMs });
+    const expected = kind === "call" ? this.#deps.outcomes?.expected(entry) : undefined;
+    this.#execute({
+      entry,
+      command,
+      index,
+      term,
+      data,
+      requestId,
+      timestampMs,
+      expected,
+      effects: 0,
+    });
     return true;
   }
 
@@ -168,18 +189,40 @@ export class Applier {
     if (this.committed !== this.metadata.position) this.commit();
     this.#begin();
     let outcome = attempt(() => this.#run(request));
+    const { index, expected } = request;
+    // A call that was rejected with this code may have failed only at its commit.
+    const mustFail =
+      expected !== undefined && matchesOutcome(expected, toResult(index, DEFERRED_VIOLATION));
+    if (!mustFail) this.#checkOutcome(request, outcome);
     this.#record(request, outcome);
     if (outcome.code === null) {
       const { text } = outcome;
-      outcome = attempt(() => {
-        this.commit();
-        return text;
-      });
+      outcome = mustFail
+        ? DEFERRED_VIOLATION
+        : attempt(() => {
+            this.commit();
+            return text;
+          });
       if (outcome.code !== null) this.#requests.reject(request.index, outcome);
     }
     this.#rollBack();
     if (request.command.body[0] === "migrate") resetMigrationPragmas(this.connection);
-    this.#deps.onResult(request.entry, toResult(request.entry.index, outcome));
+    this.#deps.onResult(request.entry, toResult(index, outcome), request.effects);
+  }
+
+  /** A function is the application's code, and may depend on more than its arguments. */
+  #checkOutcome({ entry, index, expected, effects }: Request, outcome: Outcome): void {
+    if (!expected || matchesOutcome(expected, toResult(index, outcome), effects)) return;
+    if (!isAccepted(expected) && outcome.code !== null) return;
+    // The next start may apply the entry before it can reach a peer.
+    this.#deps.outcomes?.set(...outcomeKey(entry), expected);
+    this.#deps.outcomes?.write();
+    if (!isAccepted(expected)) throw new OutcomeMismatch(index, "was rejected, but succeeds here");
+    const here =
+      outcome.code === null
+        ? "has other writes or another result here"
+        : `fails here (${outcome.text})`;
+    throw new OutcomeMismatch(index, `was acknowledged, but ${here}`);
   }
 
   /** `OR ROLLBACK` and `RAISE(ROLLBACK)` also undo the other requests of the transaction. */

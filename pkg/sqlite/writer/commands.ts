@@ -20,6 +20,13 @@ export interface CommandDeps {
   readonly callbacks: WriterCallbacks;
 }
 
+export interface CommandContext extends EntryContext {
+  /** For a call, see `OutcomeLog.expected`. */
+  readonly expected: number | undefined;
+  /** A call sets it to a checksum of its writing statements. */
+  effects: number;
+}
+
 /** True for a command that changes only rows, and so can share a transaction with others. */
 export function isPlainWrite(body: CommandBody): boolean {
   try {
@@ -38,7 +45,7 @@ export function isPlainWrite(body: CommandBody): boolean {
 export function runCommand(
   deps: CommandDeps,
   { body, chunk }: SqliteCommand,
-  entry: EntryContext,
+  entry: CommandContext,
 ): string {
   const { connection, executor, metadata } = deps;
   executor.functions.begin(entry);
@@ -65,7 +72,12 @@ export function runCommand(
   return `[${results}]`;
 }
 
-function callFunction(deps: CommandDeps, name: string, args: unknown, entry: EntryContext): string {
+function callFunction(
+  deps: CommandDeps,
+  name: string,
+  args: unknown,
+  entry: CommandContext,
+): string {
   const { connection, executor, metadata, callbacks } = deps;
   const { version, functions } = metadata;
   if (functions[version]?.includes(name) !== true) {
@@ -73,6 +85,8 @@ function callFunction(deps: CommandDeps, name: string, args: unknown, entry: Ent
       `transaction function ${name} does not exist in version ${version}, which is in force, and was not run: raise the option "version" and deploy that release to every member`,
     );
   }
+  // Not 0, which would make a call without writes look like a record of 0.4.0.
+  entry.effects = 1;
   // An error that the function cannot cancel by catching it.
   let abort: unknown;
   const execute = (statement: string): Completion => {
@@ -80,16 +94,19 @@ function callFunction(deps: CommandDeps, name: string, args: unknown, entry: Ent
       if (abort !== undefined) throw abort;
       metadata.trace = crc32(statement, metadata.trace);
       const [sql, params] = parse(statement) as [string, SqlParams];
-      return executor.atomically(() => stringify(executor.run(classifyWrite(sql), params)));
+      const classified = classifyWrite(sql);
+      if (classified.kind !== "select") entry.effects = crc32(statement, entry.effects);
+      return executor.atomically(() => stringify(executor.run(classified, params)));
     } catch (error) {
       const rejection = toRejection(error);
       if (rejection === undefined || !connection.inTransaction) abort = error;
       return rejection ?? { code: "STORAGE_FAILED", message: String(error) };
     }
   };
-  const { index, term, timestampMs, requestId } = entry;
+  const { index, term, timestampMs, requestId, expected } = entry;
   const context = { version, index, term, timestampMs, requestId };
-  const completion = callbacks.callFunction({ name, args: stringify(args), context }, execute);
+  const call = { name, args: stringify(args), context, expected };
+  const completion = callbacks.callFunction(call, execute);
   if (abort !== undefined) throw abort;
   if (typeof completion !== "string") {
     const hint = `fix the program and restart the node, or run nornicctl skip-entry ${index}`;

@@ -7,7 +7,7 @@ import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.js";
 import { checkSupported, type VersionedFormat } from "../../state-machine/versions.js";
 import { findCorruption } from "../catalog.js";
 import { type Connection, connect, selectColumn, withConnection } from "../connection.js";
-import { invalid, sqliteCodeOf } from "../errors.js";
+import { invalid, OutcomeMismatch, sqliteCodeOf } from "../errors.js";
 import {
   recordClose,
   recoverDirectory,
@@ -100,9 +100,11 @@ export class Writer {
       // A second fsync could succeed although the kernel has dropped the pages.
       this.#failure = new StateMachineError("STORAGE_FAILED", `${file} cannot be synced: ${error}`);
     }
-    if (this.#failure !== undefined) throw this.#failure;
+    // A mismatch leaves the file intact, and the node keeps running until it has a snapshot.
+    if (this.#failure !== undefined && !(this.#failure instanceof OutcomeMismatch))
+      throw this.#failure;
     this.#synced = this.#position;
-    outcomes?.compact(this.#synced.index);
+    outcomes?.compact(this.#synced.index - SQLITE_LIMITS.outcomesKept);
     return this.#synced;
   }
 
@@ -138,8 +140,8 @@ export class Writer {
   }
 
   #newApplier(): Applier {
-    const onResult = (entry: Entry, result: ApplyResult): void => {
-      this.#deps.outcomes?.record(entry, result);
+    const onResult = (entry: Entry, result: ApplyResult, effects?: number): void => {
+      this.#deps.outcomes?.record(entry, result, effects);
       this.#results.push(result);
     };
     return new Applier(this.#connection, { ...this.#deps, onResult });

@@ -11,6 +11,7 @@ import type { NodeHistory } from "../../replication/history/index.js";
 import type { ArchiveHost, LogArchive } from "../../replication/index.js";
 import type { FormatInfo, LogStore, StateMachine } from "../../replication/ports/index.js";
 import type { SkipList } from "../../replication/skip/skip-list.js";
+import type { EvidenceDeps } from "../../replication/verification/evidence.js";
 import type { Logger } from "../../runtime/index.js";
 import type { KindTraits } from "../kinds/state-kind.js";
 import type { NodeSetup } from "../modes/node-setup.js";
@@ -25,6 +26,7 @@ interface ArchiveDeps {
   readonly kind: KindTraits;
   readonly stateMachine: StateMachine;
   readonly history: NodeHistory;
+  readonly evidence?: EvidenceDeps | undefined;
   readonly skips?: SkipList | undefined;
   readonly level: { readonly current: FormatInfo | undefined };
   readonly system: NodeSystem;
@@ -57,6 +59,7 @@ export async function prepareArchive(
       log,
       history: deps.history,
       skips: deps.skips,
+      outcomes: deps.evidence?.files,
       stateMachine,
       logger,
       url: backup.location.url,

@@ -3,7 +3,12 @@
  * the packed entries.
  */
 
-import { packEntries, unpackEntries } from "../../backup/entry-codec.js";
+import {
+  encodeOutcomes,
+  packEntries,
+  unpackEntries,
+  withOutcomes,
+} from "../../backup/entry-codec.js";
 import type { SegmentContent } from "../../backup/repository.js";
 import { ByteReader } from "../../base/byte-reader.js";
 import { StateMachineError } from "../../replication/ports/state-machine.js";
@@ -13,8 +18,9 @@ export const PENDING_LOG_FORMAT = "pending-log-1";
 /** @param segment - at least one entry, all of one term */
 export function encodeSegment({ entries, digest }: SegmentContent): Uint8Array {
   const { index: first, term } = entries[0]!;
+  const outcomes = encodeOutcomes(entries.map(({ outcome }) => outcome));
   const header = Buffer.from(
-    JSON.stringify({ first, index: first + entries.length - 1, term, digest }),
+    JSON.stringify({ first, index: first + entries.length - 1, term, digest, outcomes }),
   );
   const packed = packEntries(entries);
   const lengths = Buffer.alloc(8);
@@ -39,6 +45,6 @@ export async function* decodeSegments(
     const entries = unpackEntries(await reader.take(lengths.readUInt32BE(4), what), header);
     if (entries === undefined || header.first !== last + 1) throw invalid(what);
     last = header.index;
-    yield { entries, digest: header.digest };
+    yield { entries: withOutcomes(entries, header.outcomes), digest: header.digest };
   }
 }

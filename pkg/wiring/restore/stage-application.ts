@@ -4,6 +4,7 @@
  */
 
 import { join } from "node:path";
+import { withOutcomes } from "../../backup/entry-codec.js";
 import { type RecoveryPlan, readSegments } from "../../backup/recovery/plan.js";
 import type { Repository, SegmentContent } from "../../backup/repository.js";
 import { type Position, toLogIndex, toTerm } from "../../base/index.js";
@@ -102,8 +103,9 @@ export async function backupContent(
       const due = entries.slice(last + 1 - segment.first, plan.position + 1 - segment.first);
       last += due.length;
       onProgress?.(`read the log to position ${last} of ${plan.position}`);
-      const isChecked = last === segment.index && !ignoreDigests;
-      if (due.length > 0) yield { entries: due, digest: isChecked ? digest : undefined };
+      if (due.length === 0) continue;
+      if (ignoreDigests) yield { entries: withOutcomes(due), digest: undefined };
+      else yield { entries: due, digest: last === segment.index ? digest : undefined };
     }
   }
   const position = { index: toLogIndex(index), term: toTerm(term) };

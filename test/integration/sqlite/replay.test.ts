@@ -1,0 +1,199 @@
+import { cpSync, rmSync } from "node:fs";
+import path from "node:path";
+import { pathToFileURL } from "node:url";
+import { describe, expect, it, onTestFinished } from "vitest";
+import type { RaftReplicator } from "../../../pkg/api/index.js";
+import type { SqliteOptions, Transaction } from "../../../pkg/api/sqlite.js";
+import {
+  clusterEnvironments,
+  type LogLine,
+  recordingLogger,
+} from "../../harness/embedded-cluster.js";
+import { requires } from "../../harness/prerequisites.js";
+import { importReleased } from "../../harness/released.js";
+import { until } from "../../harness/until.js";
+import { run } from "../../support/nornicctl.js";
+import { open, scratchDirectory, sqlite, type TestDatabase } from "../../support/sqlite/cluster.js";
+
+const CALLS = 20;
+const ACKNOWLEDGED = [{ rows: CALLS, total: 2 * CALLS }];
+const migrations = ["CREATE TABLE t (v)"];
+
+const totals = (db: TestDatabase) =>
+  db.query("SELECT count(*) AS rows, sum(v) AS total FROM t", [], { level: "QUORUM" });
+
+function program(fee: (tx: Transaction) => number, lines: LogLine[] = []) {
+  const transactions = {
+    add: (tx: Transaction) => void tx.execute("INSERT INTO t VALUES (?)", [fee(tx)]),
+    throwing: () => JSON.parse("{"),
+    misordered() {
+      const read = () => late;
+      const late: unknown = read();
+    },
+  };
+  return { env: {}, migrations, transactions, logger: recordingLogger(lines) };
+}
+
+async function write(db: TestDatabase): Promise<void> {
+  for (let call = 0; call < CALLS; call += 1) await db.transaction("add");
+  await expect(db.transaction("throwing")).rejects.toThrow("rolled back: SyntaxError");
+  await expect(db.transaction("misordered")).rejects.toThrow("rolled back: ReferenceError");
+}
+
+async function start(options: SqliteOptions, library = sqlite): Promise<TestDatabase> {
+  const db = await library.openSqlite(options);
+  onTestFinished(() => db.close().catch(() => {}));
+  return db;
+}
+
+/** Programs that finish their initialization after `openSqlite`. */
+const LATE = {
+  async constant(options: SqliteOptions) {
+    const db = await start({ ...program(() => FEE), ...options });
+    const FEE = 2;
+    return db;
+  },
+  async property(options: SqliteOptions) {
+    const prices: { fee: number }[] = [];
+    const db = await start({ ...program(() => prices[0]!.fee), ...options });
+    prices.push({ fee: 2 });
+    return db;
+  },
+  async lookup(options: SqliteOptions) {
+    const fees: number[] = [];
+    const db = await start({
+      ...program((tx) => fees[0] ?? tx.reject("INVALID", "no fee")),
+      ...options,
+    });
+    fees.push(2);
+    return db;
+  },
+};
+
+/** @returns a function that restores the backup into a new directory */
+async function backUp(library = sqlite) {
+  const url = pathToFileURL(scratchDirectory()).href;
+  const env = { NORNICDB_DATA_DIR: scratchDirectory(), NORNICDB_BACKUP_URL: url };
+  const db = await start({ ...program(() => 2), env }, library);
+  await write(db);
+  const { index } = await db.execute("SELECT 1");
+  await db.close();
+  return async (...flags: string[]) => {
+    const dataDir = scratchDirectory();
+    // A digest describes the end of a segment, so none checks this position.
+    const args = ["--from", url, "--data-dir", dataDir, "--before", `${index}`, ...flags];
+    const { exit, err } = await run(["restore", ...args]);
+    expect(exit, err).toBe(0);
+    return { dataDir };
+  };
+}
+
+describe("a restore", () => {
+  it.for(["this version", "37652fb"] as const)(
+    "of a backup of %s waits for the program's initialization",
+    requires("history"),
+    async (writer) => {
+      const restore = await backUp(
+        writer === "37652fb" ? await importReleased(writer, "sqlite") : sqlite,
+      );
+      for (const [name, late] of Object.entries(LATE))
+        expect(await totals(await late(await restore())), name).toEqual(ACKNOWLEDGED);
+
+      const restored = await restore();
+      const db = await start({ ...program(() => TOO_LATE), ...restored });
+      await expect(db.ready()).rejects.toThrow("TOO_LATE");
+      const TOO_LATE = 2;
+      await expect(totals(db)).rejects.toMatchObject({ code: "STORAGE_FAILED" });
+      await db.close().catch(() => {});
+      expect(await totals(await open({ ...program(() => 2), ...restored }))).toEqual(ACKNOWLEDGED);
+    },
+  );
+
+  it("refuses a function that writes other values, unless the operator accepts them", async () => {
+    const restore = await backUp();
+    const restored = await restore();
+    await expect(open({ ...program(() => 3), ...restored })).rejects.toThrow("acknowledged");
+    expect(await totals(await open({ ...program(() => 2), ...restored }))).toEqual(ACKNOWLEDGED);
+    const accepted = await open({ ...program(() => 3), ...(await restore("--ignore-digests")) });
+    expect(await totals(accepted)).toEqual([{ rows: CALLS, total: 3 * CALLS }]);
+  });
+});
+
+describe("a standalone node whose file has lost its unsynced commits", () => {
+  async function loseCommits(options: SqliteOptions, work: (db: TestDatabase) => Promise<unknown>) {
+    const dataDir = scratchDirectory();
+    const saved = scratchDirectory();
+    await (await open({ ...options, dataDir })).close();
+    cpSync(path.join(dataDir, "sqlite"), saved, { recursive: true });
+    const db = await open({ ...options, dataDir });
+    await work(db);
+    await db.close();
+    cpSync(saved, path.join(dataDir, "sqlite"), { recursive: true });
+    return dataDir;
+  }
+
+  it("replays them without the recorded outcomes", async () => {
+    const dataDir = await loseCommits(
+      program(() => 2),
+      write,
+    );
+    rmSync(path.join(dataDir, "replication/outcomes"), { recursive: true });
+    expect(await totals(await LATE.constant({ dataDir }))).toEqual(ACKNOWLEDGED);
+  });
+
+  it("refuses at every start to apply a call that was rejected", async () => {
+    const rejecting = program((tx) => tx.reject("CONFLICT", "closed"));
+    const dataDir = await loseCommits(rejecting, (db) =>
+      expect(db.transaction("add")).rejects.toThrow("closed"),
+    );
+    for (const _ of ["first", "second"])
+      await expect(open({ ...program(() => 2), dataDir })).rejects.toThrow("rejected");
+  });
+
+  it("replays a call that failed at its commit", async () => {
+    const options = {
+      ...program(() => 2),
+      migrations: [
+        "CREATE TABLE p (id PRIMARY KEY); CREATE TABLE t (v REFERENCES p DEFERRABLE INITIALLY DEFERRED)",
+      ],
+    };
+    const dataDir = await loseCommits(options, (db) =>
+      expect(db.transaction("add")).rejects.toThrow("FOREIGN KEY"),
+    );
+    expect(await totals(await open({ ...options, dataDir }))).toEqual([{ rows: 0, total: null }]);
+  });
+});
+
+describe.each(["raft", "ha_standby"] as const)("%s: a replica that has missed calls", (mode) => {
+  async function missCalls() {
+    const settings = mode === "raft" ? {} : { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" };
+    const environments = await clusterEnvironments(mode, settings);
+    const nodes = await Promise.all(environments.map((env) => open({ ...program(() => 2), env })));
+    const leader = await until("a node leads", async () =>
+      nodes.find((db) => db.replicator.isLeader()),
+    );
+    const at = nodes.findIndex((db) => db !== leader);
+    await nodes[at]?.close();
+    await write(leader);
+    return { leader, env: environments[at] };
+  }
+
+  it("applies them before a new migration, and can then lead", async () => {
+    const { leader, env } = await missCalls();
+    const db = await LATE.constant({ env, migrations: [...migrations, "CREATE TABLE u (v)"] });
+    await db.ready();
+    expect(await totals(db)).toEqual(ACKNOWLEDGED);
+    const admin = leader.replicator as RaftReplicator;
+    await until("the leader changes", () => admin.transferLeadership(db.replicator.nodeId()));
+    await until("it leads", async () => db.replicator.isLeader());
+    await expect(db.execute("INSERT INTO t (rowid) VALUES (1)")).rejects.toThrow("UNIQUE");
+  });
+
+  it("refuses reads until it has a snapshot, if its function writes other values", async () => {
+    const { env } = await missCalls();
+    const lines: LogLine[] = [];
+    const db = await open({ ...program(() => 3, lines), env });
+    expect(await until("it serves a read", () => totals(db))).toEqual(ACKNOWLEDGED);
+    expect(lines.map(({ event }) => event)).toContain("storage_lost");
+  });
+});
