@@ -14,8 +14,9 @@ import { atVersion, FIRST_VERSION } from "./at-version.js";
 import type { Steps } from "./capture/steps.js";
 import { malformedCommand, resultUnavailable } from "./check-results.js";
 import { type DecodedEntry, decodeEntry } from "./decode-entry.js";
-import { KEY_REUSED } from "./idempotency-cache.js";
+import { deduplicate, type RetryRules } from "./deduplicate.js";
 import {
+  type CachedRequest,
   type Outcome,
   OutcomeKind,
   RequestCache,
@@ -57,8 +58,17 @@ interface Header {
 
 const RESULTS_SHARD = 1;
 
-const EXPIRED =
-  "this request id is older than the idempotency window, so it is unknown whether it was applied; read the state, then use a new id";
+const RETRIES: RetryRules<CachedRequest, DecodedEntry> = {
+  expired: {
+    code: "COMMIT_UNKNOWN",
+    message:
+      "this request id is older than the idempotency window, so it is unknown whether it was applied; read the state, then use a new id",
+  },
+  replay(first, index, { data }) {
+    const isReused = first.kind !== OutcomeKind.rejected && first.checksum !== crc32(data);
+    return isReused ? "reused" : toResult(index, first, true);
+  },
+};
 
 /**
  * Everything that is replicated: the application's state and the idempotency cache, as of one log
@@ -198,16 +208,8 @@ export class MachineState<State extends object> {
     reportProgress: () => void,
   ): ApplyResult {
     const { requestId, timestampMs, data } = command;
-    const checksum = crc32(data);
-    const first = this.#requests.find(requestId, index);
-    if (first !== undefined) {
-      const isReused = first.checksum !== checksum && first.kind !== OutcomeKind.rejected;
-      if (isReused) return { index, replayed: false, ok: false, ...KEY_REUSED };
-      return toResult(index, first, true);
-    }
-    if (this.#requests.isExpired(requestId, timestampMs)) {
-      return { index, replayed: false, ok: false, code: "COMMIT_UNKNOWN", message: EXPIRED };
-    }
+    const known = deduplicate(this.#requests, RETRIES, index, command);
+    if (known !== undefined) return known;
     const { version } = this.#format;
     const parsed = parseCommand(command);
     const outcome =
@@ -220,7 +222,7 @@ export class MachineState<State extends object> {
         version,
         reportProgress,
       });
-    if (requestId !== "") this.#requests.add(requestId, index, checksum, outcome);
+    if (requestId !== "") this.#requests.add(requestId, index, crc32(data), outcome);
     // Hash the text of successful results only: the wording of an error may change between
     // versions.
     const text = outcome.kind === OutcomeKind.applied ? outcome.text : "";

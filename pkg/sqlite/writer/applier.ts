@@ -10,6 +10,7 @@ import type { ApplyResult, Entry } from "../../replication/ports/index.js";
 import { systemClock } from "../../runtime/node/time.js";
 import { malformedCommand, resultUnavailable } from "../../state-machine/check-results.js";
 import { decodeEntry } from "../../state-machine/decode-entry.js";
+import { deduplicate, type RetryRules } from "../../state-machine/deduplicate.js";
 import { readLevelEntry } from "../../state-machine/versions.js";
 import { commandChecksum, decodeCommand, type SqliteCommand, senderVersion } from "../command.js";
 import { type Connection, libraryVersion, type Statement } from "../connection.js";
@@ -36,9 +37,17 @@ export interface ApplierDeps {
   onResult(entry: Entry, result: ApplyResult, effects?: number): void;
 }
 
-const EXPIRED: Outcome = {
-  code: "COMMIT_UNKNOWN",
-  text: "this request id is older than the idempotency window, so it is unknown whether it was applied; read the data, then use a new id",
+const RETRIES: RetryRules<Outcome | "evicted"> = {
+  expired: {
+    code: "COMMIT_UNKNOWN",
+    message:
+      "this request id is older than the idempotency window, so it is unknown whether it was applied; read the data, then use a new id",
+  },
+  // `Sender` detects a reused id. Rejecting it here would contradict the outcomes that 0.4.0 recorded.
+  replay: (first, index) =>
+    first === "evicted"
+      ? resultUnavailable(index, "it is no longer cached", true)
+      : toResult(index, first, true),
 };
 const DEFERRED_VIOLATION: Outcome = {
   code: "CONSTRAINT_VIOLATED",
@@ -95,7 +104,7 @@ export class Applier {
     const { index, term } = entry;
     const { type, data, requestId, timestampMs } = decoded;
     const command = decodeCommand(type, data);
-    const known = this.#knownResult(index, requestId, timestampMs);
+    const known = deduplicate(this.#requests, RETRIES, index, decoded);
     if (known !== undefined || command === undefined) {
       this.#deps.onResult(entry, known ?? toResult(index, MALFORMED));
       this.#skip(entry);
@@ -149,13 +158,6 @@ export class Applier {
     this.metadata.level = format.level;
     this.metadata.version = format.version;
     return command;
-  }
-
-  #knownResult(index: LogIndex, requestId: string, timestampMs: number): ApplyResult | undefined {
-    const first = this.#requests.find(requestId, index);
-    if (first === "evicted") return resultUnavailable(index, "it is no longer cached", true);
-    if (first !== undefined) return toResult(index, first, true);
-    return this.#requests.isExpired(requestId, timestampMs) ? toResult(index, EXPIRED) : undefined;
   }
 
   #execute(request: Request): void {

@@ -18,7 +18,8 @@ import {
   type FormatInfo,
   StateMachineError,
 } from "../../replication/ports/index.js";
-import { IdempotencyCache, KEY_REUSED } from "../../state-machine/idempotency-cache.js";
+import { deduplicate, type RetryRules } from "../../state-machine/deduplicate.js";
+import { IdempotencyCache } from "../../state-machine/idempotency-cache.js";
 import { quoted } from "../canonical.js";
 import { DigestSums } from "../integrity/digest-sums.js";
 import {
@@ -207,6 +208,14 @@ export class StateEngine<Rules extends StateRules = StateRules> {
   readonly #rules: Rules;
   readonly #rows: AppliedRows;
   readonly #requests: IdempotencyCache;
+  readonly #retries: RetryRules<number, Envelope> = {
+    expired: EXPIRED,
+    replay: (firstIndex, index, envelope) => {
+      const { request, ...first } = this.#cachedOutcome(firstIndex);
+      const isReused = request !== undefined && request !== (requestChecksum(envelope) ?? request);
+      return isReused ? "reused" : { index, replayed: true, ...first };
+    },
+  };
   readonly #digest = new DigestSums();
   #position: Position = NO_POSITION;
   #changesFrom = 0;
@@ -413,24 +422,12 @@ export class StateEngine<Rules extends StateRules = StateRules> {
   }
 
   #applyCommand({ index }: Entry, { envelope, command }: ParsedEntry): ApplyResult {
-    const { requestId, timestampMs } = envelope;
-    if (requestId !== "") {
-      const known = this.#requests.find(requestId, index);
-      if (known !== undefined) {
-        this.#requests.advance(index, 0);
-        const { request, ...first } = this.#cachedOutcome(known);
-        const checksum = requestChecksum(envelope);
-        if (request !== undefined && checksum !== undefined && checksum !== request) {
-          return { index, replayed: false, ok: false, ...KEY_REUSED };
-        }
-        return { index, replayed: true, ...first };
-      }
-      if (this.#requests.isExpired(requestId, timestampMs)) {
-        this.#requests.advance(index, 0);
-        return { index, replayed: false, ok: false, ...EXPIRED };
-      }
+    const known = deduplicate(this.#requests, this.#retries, index, envelope);
+    if (known !== undefined) {
+      this.#requests.advance(index, 0);
+      return known;
     }
-    const { refusal, data } = envelope;
+    const { requestId, timestampMs, refusal, data } = envelope;
     this.#endStage(data.length);
     const prepared = refusal === undefined ? command.prepare(index) : refusedCommand(refusal);
     const { outcome, effects } = prepared;
