@@ -1,8 +1,7 @@
-import { pathToFileURL } from "node:url";
 import { expect, it, onTestFinished } from "vitest";
 import { clusterEnvironments } from "../harness/embedded-cluster.js";
 import { openStateMachine } from "../harness/library.js";
-import { buildReleased } from "../harness/released.js";
+import { importReleased } from "../harness/released.js";
 import { type Release, set, store } from "../support/release-cluster.js";
 
 const WAIT = { timeout: 60_000, interval: 50 };
@@ -13,8 +12,9 @@ const second: Release = {
 };
 
 it("SM-8 a state machine of 20ce6cc can be downgraded until its version rises, and is refused afterwards", async () => {
-  const library = new URL("../../lib/index.js", pathToFileURL(await buildReleased("20ce6cc")));
-  const openReleased: typeof openStateMachine = (await import(library.href)).openStateMachine;
+  const { openStateMachine: openReleased } = await importReleased<
+    typeof import("../../pkg/api/index.js")
+  >("20ce6cc", "index");
   const environments = await clusterEnvironments("raft", { NORNICDB_CLUSTER_THREADS: "single" });
   const nodes = await Promise.all(environments.map((env) => openReleased(store, { env })));
   onTestFinished(async () => void (await Promise.allSettled(nodes.map((node) => node.close()))));

@@ -19,8 +19,8 @@ import { requires } from "../harness/prerequisites.js";
 import { buildReleased } from "../harness/released.js";
 import { runNode } from "../harness/run-program.js";
 import { until } from "../harness/until.js";
+import { scaled } from "../support/lane-sampling.js";
 
-const RELEASED_LEVEL = 7;
 const PATIENT = { timeout: 120_000, interval: 100 };
 
 interface Shape {
@@ -37,6 +37,14 @@ const SHAPES: readonly Shape[] = [
     topology: { mode: "multi_region", regions: { eu: ["a", "b"], us: ["c"] } },
     groups: [["a", "b"], ["c"]],
   },
+];
+
+const UPGRADES = [
+  ...SHAPES.map((shape) => ({ ...shape, release: "20ce6cc" as const, level: 7 })),
+  ...scaled(
+    SHAPES.filter(({ topology }) => topology.mode === "raft"),
+    [...SHAPES],
+  ).map((shape) => ({ ...shape, release: "37652fb" as const, level: 8 })),
 ];
 
 /** Creates nodes through each server. A write is retried until it is acknowledged. */
@@ -93,11 +101,11 @@ async function keysIn(store: SqliteStorage): Promise<string[]> {
   return keys.sort();
 }
 
-it.for(SHAPES)(
-  "UP-1 $topology.mode: an upgrade from 20ce6cc, a downgrade and a finished upgrade keep every write and the backup",
+it.for(UPGRADES)(
+  "UP-1 $topology.mode: an upgrade from $release, a downgrade and a finished upgrade keep every write and the backup",
   { ...requires("history"), timeout: 900_000 },
-  async ({ topology, groups }) => {
-    const released = await buildReleased("20ce6cc");
+  async ({ topology, groups, release, level: releasedLevel }) => {
+    const released = await buildReleased(release);
     const directory = mkdtempSync(path.join(tmpdir(), "upgrade-"));
     const ids = groups.flat();
     const processes = topology.mode === "ha_standby" ? ["w", ...ids] : ids;
@@ -154,7 +162,7 @@ it.for(SHAPES)(
     };
 
     await Promise.all(processes.map((id) => cluster.launch(id, { program: released })));
-    await reachLevel(RELEASED_LEVEL);
+    await reachLevel(releasedLevel);
     await becomeHealthy();
     const writers = startWriters(cluster, ids);
     await writers.waitForEach();
@@ -169,7 +177,7 @@ it.for(SHAPES)(
         await becomeHealthy();
       }
       for (const group of groups) await archive(group);
-      await reachLevel(RELEASED_LEVEL);
+      await reachLevel(releasedLevel);
     };
     await rollTo(NORNICD);
     await rollTo(released);
@@ -181,12 +189,14 @@ it.for(SHAPES)(
     await reachLevel(LEVEL_NEWEST);
     await writers.waitForEach();
 
-    await cluster.kill("a", "SIGTERM");
-    await expect(cluster.launch("a", { program: released })).rejects.toThrow(
-      /format \d|newer version/,
-    );
-    await cluster.launch("a");
-    await writers.waitForEach();
+    if (releasedLevel < LEVEL_NEWEST) {
+      await cluster.kill("a", "SIGTERM");
+      await expect(cluster.launch("a", { program: released })).rejects.toThrow(
+        /format \d|newer version/,
+      );
+      await cluster.launch("a");
+      await writers.waitForEach();
+    }
     const keys = await writers.stop();
     for (const id of ids)
       await expect.poll(() => keysAt(cluster.node(id).url), PATIENT).toEqual(keys);
@@ -199,7 +209,7 @@ it.for(SHAPES)(
     for (const group of groups) await archive(group);
     await cluster.stopAll("SIGTERM");
 
-    // One history reaches from the entries of 20ce6cc to the last write.
+    // One history reaches from the entries of the release to the last write.
     await succeed(NORNICCTL, "backup", "verify", ...from);
     const restore = async (name: string, ...target: string[]): Promise<string[]> => {
       const dataDir = path.join(directory, name);

@@ -3,6 +3,7 @@ import path from "node:path";
 import { describe, expect, it } from "vitest";
 import { BACKUP_LIMITS } from "../../pkg/backup/limits.js";
 import { MODES } from "../../pkg/replication/replicator.js";
+import { ENTRY_LIMITS } from "../../pkg/sqlite/limits.js";
 import { MACHINE_LIMITS } from "../../pkg/state-machine/limits.js";
 import { REGION_LIMITS } from "../../pkg/storage/crdt/limits.js";
 import { STORAGE_LIMITS } from "../../pkg/storage/limits.js";
@@ -136,6 +137,7 @@ it.each([
   ["storage/crdt", REGION_LIMITS],
   ["storage/objects", OBJECT_LIMITS],
   ["state-machine", MACHINE_LIMITS],
+  ["sqlite", ENTRY_LIMITS],
   ["backup", BACKUP_LIMITS],
 ])("the limits of pkg/%s have the values that the format specifies", (folder, limits) => {
   const row = rows("docs/architecture/formats.md").find(

@@ -1,4 +1,5 @@
 import { expect, it } from "vitest";
+import { encodeOutcomes, withOutcomes } from "../../../pkg/backup/entry-codec.js";
 import { toLogIndex, toTerm } from "../../../pkg/base/index.js";
 import { refuseEarlierReleases, writeIdentity } from "../../../pkg/data-dir/identity.js";
 import { OutcomeLog } from "../../../pkg/replication/outcomes/outcome-log.js";
@@ -45,4 +46,35 @@ it("version entries, recorded outcomes and skips keep their bytes", async () => 
     level: 8,
     version: 2,
   });
+});
+
+it("the entries of level 9 keep their bytes", () => {
+  const rules = {
+    level: {},
+    commands: { commands: ["add", "set"] },
+    "any command": { commands: null },
+    version: { version: 2, checked: true },
+  };
+  const cases = Object.entries(rules);
+  expectFixture(
+    "level-9",
+    Object.fromEntries(cases.map(([name, one]) => [name, encodeLevel(9, undefined, one)])),
+  );
+  for (const [name, one] of cases)
+    expect(decodeLevel(readFixture("level-9").get(name) as Buffer)).toEqual({ level: 9, ...one });
+});
+
+it("the outcomes of a backup segment keep their bytes", () => {
+  expectFixture("backup-outcomes", { outcomes: encodeOutcomes([-3, undefined, 4]) as string });
+  const entry = {
+    index: toLogIndex(1),
+    term: toTerm(1),
+    kind: "noop",
+    payload: Buffer.alloc(0),
+  } as const;
+  const decoded = withOutcomes(
+    [entry, entry, entry],
+    String(readFixture("backup-outcomes").get("outcomes")),
+  );
+  expect(decoded.map(({ outcome }) => outcome)).toEqual([-3, 0, 4]);
 });

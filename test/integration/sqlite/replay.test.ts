@@ -197,3 +197,18 @@ describe.each(["raft", "ha_standby"] as const)("%s: a replica that has missed ca
     expect(lines.map(({ event }) => event)).toContain("storage_lost");
   });
 });
+
+it("every member serves the leader's outcome of a function that differs on each of them", async () => {
+  const environments = await clusterEnvironments("raft");
+  const nodes = await Promise.all(
+    environments.map((env, at) => open({ ...program(() => at), env })),
+  );
+  const leader = await until("a node leads", async () =>
+    nodes.find((db) => db.replicator.isLeader()),
+  );
+  await leader.transaction("add");
+  for (const db of nodes)
+    expect(await until("it serves a read", () => totals(db))).toEqual([
+      { rows: 1, total: nodes.indexOf(leader) },
+    ]);
+});
