@@ -204,7 +204,8 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       applied: () => this.#driver.applier.applied,
       catchUp: () => this.#driver.applier.catchUp(),
       requestPosition: ({ level, key }, settle) => mode.read(level, key, settle),
-      respond: (call, outcome) => deps.listener.onRead(call, outcome),
+      // A lost state skips entries, which must not release the reads that wait for them.
+      respond: (call, outcome) => deps.listener.onRead(call, this.#lostError() ?? outcome),
     });
     const listener = {
       onResults: (results: readonly TicketResult[]) => this.#onResults(results),
