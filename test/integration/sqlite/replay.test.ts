@@ -185,7 +185,8 @@ describe.each(["raft", "ha_standby"] as const)("%s: a replica that has missed ca
     expect(await totals(db)).toEqual(ACKNOWLEDGED);
     const admin = leader.replicator as RaftReplicator;
     await until("the leader changes", () => admin.transferLeadership(db.replicator.nodeId()));
-    await until("it leads", async () => db.replicator.isLeader());
+    // A new primary refuses writes until the old one responds as its standby.
+    await until("it leads", async () => db.replicator.isLeader() && db.execute("SELECT 1"));
     await expect(db.execute("INSERT INTO t (rowid) VALUES (1)")).rejects.toThrow("UNIQUE");
   });
 
