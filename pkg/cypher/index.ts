@@ -21,24 +21,16 @@ export type {
   Counters,
   CsvOptions,
   ProcedureField,
-  QueryClock,
   QueryContext,
 } from "./context.js";
 export { CsvReads } from "./csv-notices.js";
-export { CypherEngine, type EngineOptions, PreparedQuery } from "./engine.js";
-export {
-  CypherError,
-  type ErrorKind,
-  type ErrorPhase,
-  type SourcePosition,
-} from "./errors.js";
-export { Execution, type Progress } from "./execution.js";
+export { CypherEngine, PreparedQuery } from "./engine.js";
+export { CypherError, type ErrorKind } from "./errors.js";
+export { Execution } from "./execution.js";
 export type { CompiledPlan } from "./executor/compile-plan.js";
-export type { FunctionDefinition } from "./functions/definition.js";
-export type { EdgeChange, NetChanges, NodeChange } from "./graph/changes.js";
 export type { EdgeEntry, Entries, NodeEntry } from "./graph/entries.js";
 export type { SavedWriteSet } from "./graph/saved-write-set.js";
-export { type ReadSetEntry, WriteSet, type WriteSetOptions } from "./graph/write-set.js";
+export { WriteSet } from "./graph/write-set.js";
 export type { Notice } from "./notices.js";
 export { RULE_NAMES, type RuleName } from "./optimizer/optimize.js";
 export type { SchemaCommand, TypeName, UserArgument, UserCommand } from "./parser/ast.js";

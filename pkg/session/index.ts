@@ -32,11 +32,9 @@ export type { Batch, RowFormat, Summary } from "./cypher/protocol.js";
 export { Queries } from "./cypher/queries.js";
 export type {
   CommittedResult,
-  PlaceOptions,
   QueryResult,
   QueryTransaction,
   TransactionOptions,
 } from "./cypher/query-transaction.js";
 export type { QueriesParts } from "./cypher/transaction.js";
-export { QUERY_LIMITS } from "./limits.js";
 export { createQueryPool, type QueryPool } from "./query-pool.js";

@@ -4,6 +4,7 @@ import { corruptRows } from "../../test/support/sql/corrupt-rows.js";
 import { openSqlFixture, type SqlFixture } from "../../test/support/sql/sql-fixture.js";
 import { systemClock } from "../runtime/node/index.js";
 import type { Operation } from "../storage/index.js";
+import { SqlReader } from "../storage/index.js";
 
 const node = (id: string, labels: string[], properties: Record<string, unknown>) =>
   ({ op: "put_node", id, labels, properties }) as Operation;
@@ -193,7 +194,6 @@ describe("read-only access to the graph", () => {
   });
 
   it("SQ-5 SQLite itself refuses to write on the connection", async () => {
-    const { SqlReader } = await import("../storage/index.js");
     const none = { functions: [], aggregates: {}, tables: {}, watch: () => {} };
     const reader = new SqlReader(room.path, none);
     for (const text of ["DELETE FROM nodes", "CREATE TABLE x (y)", "DROP TABLE edges"])

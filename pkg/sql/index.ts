@@ -36,7 +36,6 @@ export { aggregateFunctions } from "./functions/aggregates.js";
 export type { ActivityRow, FunctionContext, SessionCall } from "./functions/function.js";
 export { functionLibrary } from "./functions/library.js";
 export { TABLE_FUNCTIONS } from "./functions/set-returning.js";
-export { FUNCTION_NAMES } from "./functions/signatures.js";
 export { LabelSchema } from "./graph/label-schema.js";
 export { propertyFunctions } from "./graph/property-functions.js";
 export { ColumnTooNarrow } from "./graph/property-types.js";
@@ -47,10 +46,9 @@ export type {
   CopyOptions,
   DdlCommand,
   LockTable,
-  TransactionModes,
   WriteCommand,
 } from "./parser/ast.js";
-export { parseStatements, type Statement } from "./parser/commands.js";
+export { parseStatements } from "./parser/commands.js";
 export {
   type PreparedDml,
   type PreparedQuery,

@@ -18,21 +18,13 @@
  * a claim, which the gate checks as it appends the entry.
  */
 
-export type {
-  ListedActivity,
-  Listing,
-  Protocol,
-  SessionClient,
-  SignalListener,
-  Viewer,
-} from "./activity.js";
+export type { ListedActivity, Listing, SessionClient, SignalListener, Viewer } from "./activity.js";
 export { STORAGE_COMMAND_RULES } from "./coordinator/command-rules.js";
-export { existenceKey, GRAPH_PREDICATES, graphFootprint } from "./coordinator/graph-footprint.js";
-export { LeaderGate } from "./coordinator/leader-gate.js";
-export { keyspaceKey, rowKey } from "./coordinator/row-footprint.js";
+export { graphFootprint } from "./coordinator/graph-footprint.js";
+export { keyspaceKey } from "./coordinator/row-footprint.js";
 export { CANCEL, type CancelReason, TransactionError } from "./errors.js";
 export { TXN_LIMITS } from "./limits.js";
-export { LOCK_MODES, type Lock, type LockMode, type LockSet } from "./locks/lock-modes.js";
+export type { Lock, LockMode, LockSet } from "./locks/lock-modes.js";
 export type { Propose } from "./locks/lock-service.js";
 export { TransactionManager } from "./manager.js";
 export { NO_SNAPSHOT } from "./protocol.js";

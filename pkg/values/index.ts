@@ -50,13 +50,11 @@ export {
   normalizeNumbers,
   parseStoredMap,
   plainName,
-  setOwn,
   storedName,
   storedText,
   toStored,
   toStoredMap,
 } from "./stored.js";
-export { withStoredNames } from "./stored-names.js";
 export { type BetweenUnit, durationBetween } from "./temporal/between.js";
 export {
   civilOf,
@@ -77,13 +75,11 @@ export { DurationValue } from "./temporal/duration.js";
 export {
   DateTimeValue,
   DateValue,
-  type Instant,
   LocalDateTimeValue,
   LocalTimeValue,
-  TimeValue,
 } from "./temporal/instants.js";
 export { truncateTemporal } from "./temporal/truncate.js";
-export { resolveLocal, zoneOffsetAt } from "./temporal/zone.js";
+export { zoneOffsetAt } from "./temporal/zone.js";
 export {
   EdgeValue,
   isHashedId,

@@ -5,6 +5,7 @@ import {
   type StateMachine,
   StateMachineError,
 } from "../../pkg/replication/ports/index.js";
+import { encodeOperations } from "../../pkg/storage/index.js";
 import { SimDisk, seededRandom, VirtualTime } from "../support/index.js";
 import { SimNode, type SimNodeOptions } from "./support/sim-node.js";
 
@@ -390,7 +391,6 @@ describe("client", () => {
 
   it("DR-4 the commands of a batch succeed or fail independently", async () => {
     const { time, node } = await open();
-    const { encodeOperations } = await import("../../pkg/storage/index.js");
     const commands = [put("a"), [{ op: "delete_node", id: "none" } as const], put("b")];
     const settled = await time.run(node.client.applyBatch(commands.map(encodeOperations)), LIMIT);
     expect(settled.map(({ status }) => status)).toEqual(["fulfilled", "rejected", "fulfilled"]);

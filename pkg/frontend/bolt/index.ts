@@ -12,11 +12,9 @@
  * - A commit with an unknown outcome is reported as retryable only if it has a request id.
  */
 
-export { BOLT_LIMITS, type BoltLimits } from "./limits.js";
-export { QuerySessions, type QuerySessionsDeps } from "./query-sessions.js";
+export { QuerySessions } from "./query-sessions.js";
 export { BoltServer, type BoltServerDeps } from "./server.js";
 export type {
-  PackedRows,
   QueryResult,
   QueryRunner,
   QuerySession,

@@ -14,5 +14,5 @@
  */
 
 export { PostgresConnection } from "./connection.js";
-export { POSTGRES_LIMITS, type PostgresLimits } from "./limits.js";
-export { PostgresServer, type PostgresServerDeps } from "./server.js";
+export { POSTGRES_LIMITS } from "./limits.js";
+export { PostgresServer } from "./server.js";
