@@ -1,7 +1,8 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
+import { renderPlan } from "../../test/support/cypher/plan-text.js";
 import { Session } from "../../test/support/cypher/session.js";
-import { CypherEngine, CypherError, renderPlan } from "./index.js";
+import { CypherEngine, CypherError } from "./index.js";
 
 const page = readFileSync("docs/reference/cypher.md", "utf8");
 

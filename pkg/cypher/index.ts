@@ -35,6 +35,5 @@ export type { Notice } from "./notices.js";
 export { RULE_NAMES, type RuleName } from "./optimizer/optimize.js";
 export type { SchemaCommand, TypeName, UserArgument, UserCommand } from "./parser/ast.js";
 export type { PlanStep } from "./planner/explain.js";
-export { renderPlan } from "./planner/plan-text.js";
 export type { Procedure } from "./procedure.js";
 export { runtimeLimitError } from "./runtime-limits.js";

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { constructPoint, isWithinBox, pointComponent, pointDistance, type Value } from "./index.js";
+import { constructPoint, isWithinBox, pointDistance, type Value } from "./index.js";
 
 const point = (fields: Readonly<Record<string, Value>>) =>
   constructPoint(new Map(Object.entries(fields)));
@@ -32,7 +32,6 @@ describe("points", () => {
     expect(Number(pointDistance(london, paris)) / 1000).toBeCloseTo(343.9, 0);
     expect(pointDistance(point({ x: 0, y: 0 }), point({ x: 3, y: 4 }))).toEqual({ value: 5 });
     expect(pointDistance(london, point({ x: 0, y: 0 }))).toBeNull();
-    expect(pointComponent(paris as never, "latitude")).toBe(48.8566);
   });
 
   it("a geographic box may cross longitude 180", () => {

@@ -55,19 +55,6 @@ function sridOf(fields: ValueMap, byDegrees: boolean, dimensions: 2 | 3): number
   throw new ValueError("ARGUMENT", `unknown reference system; use ${names.join(", ")}`);
 }
 
-/** Evaluates `point.name`. Returns undefined if the point has no such component. */
-export function pointComponent(point: PointValue, name: string): Value | undefined {
-  const { geographic, name: crs } = point.system;
-  const at = COORDINATES.findIndex(([plain, degrees]) => name === plain || name === degrees);
-  if (at !== -1) {
-    if (name === COORDINATES[at]?.[1] && !geographic) return undefined;
-    const value = [point.x, point.y, point.z][at];
-    return value === null || value === undefined ? undefined : float(value);
-  }
-  if (name === "crs") return crs;
-  return name === "srid" ? point.srid : undefined;
-}
-
 const EARTH_RADIUS_METRES = 6_378_140;
 const radians = (degrees: number) => (degrees * Math.PI) / 180;
 

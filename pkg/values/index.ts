@@ -22,7 +22,7 @@ export {
 } from "./arithmetic.js";
 export { compare, equals, order } from "./compare.js";
 export { ValueError, type ValueErrorCode } from "./error.js";
-export { constructPoint, isWithinBox, pointComponent, pointDistance } from "./geometry.js";
+export { constructPoint, isWithinBox, pointDistance } from "./geometry.js";
 export { groupingKey } from "./grouping.js";
 export { fromJson, type JsonFormat, toJson } from "./json.js";
 export {

@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { renderPlan } from "../../../../test/support/cypher/plan-text.js";
 import { Session } from "../../../../test/support/cypher/session.js";
 import {
   CACHES,
@@ -7,7 +8,7 @@ import {
 } from "../../../../test/support/cypher/test-graph.js";
 import { measure, sampleGraph, withoutRules } from "../../../../test/support/cypher/work.js";
 import { byteBudget } from "../../../base/index.js";
-import { CypherEngine, type RuleName, renderPlan, WriteSet } from "../../index.js";
+import { CypherEngine, type RuleName, WriteSet } from "../../index.js";
 import { contains } from "../../planner/traversal.js";
 
 /** Mixed types and labels, self-loops, parallel relationships, and a hub that needs several reads. */

@@ -1,4 +1,4 @@
-import type { PlanStep } from "./explain.js";
+import type { PlanStep } from "../../../pkg/cypher/index.js";
 
 const DETAILS_MAX = 100;
 
