@@ -1,4 +1,5 @@
 import { float, kindOf, type Value } from "../values/index.js";
+import { TEMPORAL_KINDS } from "../values/value.js";
 import type { ProcedureField } from "./context.js";
 import { runtimeError } from "./errors.js";
 import { canBe, type StaticType, typeOfValue } from "./types.js";
@@ -32,12 +33,7 @@ const EVERYTHING = [
   "node",
   "edge",
   "path",
-  "date",
-  "time",
-  "localtime",
-  "datetime",
-  "localdatetime",
-  "duration",
+  ...TEMPORAL_KINDS,
   "point",
 ] as const;
 

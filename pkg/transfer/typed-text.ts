@@ -8,18 +8,11 @@ import { PointValue } from "../values/point.js";
 import { fromStored, toStored } from "../values/stored.js";
 import { parseTemporal } from "../values/temporal/construct.js";
 import { withSeconds } from "../values/temporal/instants.js";
+import { TEMPORAL_KINDS } from "../values/value.js";
 import { type Decimal, NULL_MARKER, normalizeNumber, plainInteger } from "./csv/numbers.js";
 import { RecordError, shown } from "./errors.js";
 
-const TEMPORAL_TYPES = [
-  "date",
-  "time",
-  "localtime",
-  "datetime",
-  "localdatetime",
-  "duration",
-] as const;
-const TYPES = ["string", "long", "double", "boolean", "point", "json", ...TEMPORAL_TYPES] as const;
+const TYPES = ["string", "long", "double", "boolean", "point", "json", ...TEMPORAL_KINDS] as const;
 
 /** The types of `neo4j-admin`, and `json` for a value in the stored form. */
 export type TextType = (typeof TYPES)[number];
@@ -165,7 +158,7 @@ export function toText(value: JsonValue): readonly [type: TextType, text: string
     const { x, y, z, system } = point;
     return ["point", `{x:${x},y:${y},${z === null ? "" : `z:${z},`}crs:'${system.name}'}`];
   }
-  const temporal = TEMPORAL_TYPES.find((one) => tag === `$${one}`);
+  const temporal = TEMPORAL_KINDS.find((one) => tag === `$${one}`);
   return temporal === undefined ? asJson(value) : [temporal, withSeconds(String(content))];
 }
 

@@ -1,5 +1,14 @@
 import { ValueError } from "./error.js";
-import { Float, float, formatFloat, fraction, integer, isInteger, toNumber } from "./numbers.js";
+import {
+  type Float,
+  float,
+  formatFloat,
+  fraction,
+  integer,
+  isInteger,
+  isNumeric,
+  toNumber,
+} from "./numbers.js";
 import { addDurations, DurationValue, scaleDuration } from "./temporal/duration.js";
 import { withSeconds } from "./temporal/instants.js";
 import { shift } from "./temporal/shift.js";
@@ -10,11 +19,6 @@ import { isList, kindOf, typeName, type Value } from "./value.js";
  * fit in 64 bits. If either operand is a FLOAT, so is the result, which may be infinite or NaN.
  * @throws ValueError `ARITHMETIC` for an overflow or a division by zero, `TYPE` for other operands
  */
-
-type Numeric = number | bigint | Float;
-
-const isNumeric = (value: Value): value is Numeric =>
-  typeof value === "number" || typeof value === "bigint" || value instanceof Float;
 
 function undefinedOperation(sign: string, a: Value, b: Value): ValueError {
   return new ValueError("TYPE", `${typeName(a)} ${sign} ${typeName(b)} is not defined`);

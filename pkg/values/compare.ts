@@ -1,5 +1,5 @@
 import { compareUtf8 } from "../base/index.js";
-import { Float } from "./numbers.js";
+import { Float, isNumeric, type Numeric } from "./numbers.js";
 import type { PointValue } from "./point.js";
 import { NANOS_PER_DAY, NANOS_PER_SECOND, SECONDS_PER_DAY } from "./temporal/calendar.js";
 import { type DurationValue, SECONDS_PER_MONTH } from "./temporal/duration.js";
@@ -27,11 +27,6 @@ export const TYPE_RANKS: Readonly<Record<ValueKind, number>> = {
   float: 15,
   null: 16,
 };
-
-type Numeric = number | bigint | Float;
-
-const isNumeric = (value: Value): value is Numeric =>
-  typeof value === "number" || typeof value === "bigint" || value instanceof Float;
 
 /** Compares INTEGERs and FLOATs of any size exactly. Returns NaN if either is NaN. */
 function compareNumbers(a: Numeric, b: Numeric): number {

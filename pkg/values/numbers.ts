@@ -88,3 +88,8 @@ export function fraction(value: Integer | Float): {
     ? { numerator: numerator * 10n ** BigInt(power), denominator: 1n }
     : { numerator, denominator: 10n ** BigInt(-power) };
 }
+
+export type Numeric = Integer | Float;
+
+export const isNumeric = (value: unknown): value is Numeric =>
+  typeof value === "number" || typeof value === "bigint" || value instanceof Float;

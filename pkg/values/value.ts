@@ -185,3 +185,12 @@ export function numericId(id: string): number {
   low = Math.imul(low ^ (low >>> 16), 2246822507) ^ Math.imul(high ^ (high >>> 13), 3266489909);
   return OWN_IDS + (high & 0xfffff) * 2 ** 32 + (low >>> 0);
 }
+
+export const TEMPORAL_KINDS = [
+  "date",
+  "time",
+  "localtime",
+  "datetime",
+  "localdatetime",
+  "duration",
+] as const;

@@ -1,4 +1,5 @@
 import type { Value } from "../../values/index.js";
+import { TEMPORAL_KINDS } from "../../values/value.js";
 import { CypherError } from "../errors.js";
 import { expectAccess, expectKinds, typeMismatch } from "../failures.js";
 import type { Expression } from "../parser/ast.js";
@@ -93,18 +94,7 @@ export function literal(value: Value, at: number): Expr {
   return { kind: "literal", value, type: typeOfValue(value), at };
 }
 
-const KEYED: readonly StaticType["kind"][] = [
-  "map",
-  "node",
-  "edge",
-  "date",
-  "time",
-  "localtime",
-  "datetime",
-  "localdatetime",
-  "duration",
-  "point",
-];
+const KEYED: readonly StaticType["kind"][] = ["map", "node", "edge", ...TEMPORAL_KINDS, "point"];
 
 export function property(target: Expr, key: string, at: number): Expr {
   if (target.type.kind === "path") throw typeMismatch("Map, Node or Relationship", target.type, at);

@@ -1,4 +1,5 @@
 import { negate } from "../../values/index.js";
+import { TEMPORAL_KINDS } from "../../values/value.js";
 import { expectKinds, located, typeMismatch } from "../failures.js";
 import type { BinaryOperator, Expression } from "../parser/ast.js";
 import type { Expr } from "../planner/plan.js";
@@ -55,14 +56,7 @@ export function bindBinary(
   return { kind: "binary", operator, left, right, type, at };
 }
 
-const TIMES: readonly StaticType["kind"][] = [
-  "date",
-  "time",
-  "localtime",
-  "datetime",
-  "localdatetime",
-  "duration",
-];
+const TIMES: readonly StaticType["kind"][] = TEMPORAL_KINDS;
 
 function arithmeticType(
   operator: BinaryOperator,

@@ -7,16 +7,10 @@ import {
   temporalComponent,
   type Value,
 } from "../../values/index.js";
+import { TEMPORAL_KINDS } from "../../values/value.js";
 import { runtimeError } from "../errors.js";
 
-const TEMPORAL: ReadonlySet<string> = new Set([
-  "date",
-  "time",
-  "localtime",
-  "datetime",
-  "localdatetime",
-  "duration",
-]);
+const TEMPORAL: ReadonlySet<string> = new Set(TEMPORAL_KINDS);
 
 /**
  * Returns a component of a temporal value or point, such as `year`, or undefined for other types.

@@ -1,14 +1,13 @@
 import {
-  Float,
   integerIfWhole,
   isMap,
   isWithinBox,
   PointValue,
   pointDistance,
   toNumber,
-  type Value,
   type ValueMap,
 } from "../../values/index.js";
+import { isNumeric } from "../../values/numbers.js";
 import { runtimeError } from "../errors.js";
 import { BOOLEAN, FLOAT } from "../types.js";
 import type { FunctionDefinition } from "./definition.js";
@@ -20,9 +19,6 @@ const SYSTEMS: Readonly<Record<string, number>> = {
   "wgs-84-3d": 4979,
 };
 
-const isNumber = (value: Value | undefined): value is number | bigint | Float =>
-  typeof value === "number" || typeof value === "bigint" || value instanceof Float;
-
 function invalidArgument(message: string): Error {
   return runtimeError("ArgumentError", "InvalidArgumentValue", message);
 }
@@ -32,7 +28,7 @@ function pointOf(map: ValueMap): PointValue | null {
   const isGeographic = map.has("longitude") || map.has("latitude");
   const [x, y] = [map.get("x") ?? map.get("longitude"), map.get("y") ?? map.get("latitude")];
   const z = map.get("z") ?? map.get("height");
-  if (!isNumber(x) || !isNumber(y) || (z !== undefined && !isNumber(z))) {
+  if (!isNumeric(x) || !isNumeric(y) || (z !== undefined && !isNumeric(z))) {
     throw invalidArgument(
       "A point takes numbers for x and y, or longitude and latitude, and optionally z",
     );

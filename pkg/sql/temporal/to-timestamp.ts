@@ -1,4 +1,5 @@
-import { civilOf, dayOfWeek, daysInMonth, daysOf } from "../../values/index.js";
+import { civilOf, daysInMonth, daysOf } from "../../values/index.js";
+import { weekYearStart } from "../../values/temporal/calendar.js";
 import { SqlError } from "../errors.js";
 import {
   checkDate,
@@ -25,12 +26,6 @@ function yearOf({ year = 0, century = 0, isBc, yearDigits = 0 }: TemplateValues)
   return signed >= 0 ? (signed - 1) * 100 + ofCentury : (signed + 1) * 100 - ofCentury + 1;
 }
 
-/** The Monday of the week that contains January 4. */
-function isoYearStart(year: number): number {
-  const fourth = daysOf(year, 1, 4);
-  return fourth - dayOfWeek(fourth) + 1;
-}
-
 function dateOf(values: TemplateValues): bigint {
   const { julian, week, weekday, weekOfMonth, isIsoWeek } = values;
   let { year, month, day } = julian
@@ -38,7 +33,7 @@ function dateOf(values: TemplateValues): bigint {
     : { year: yearOf(values), month: 1, day: 1 };
   if (week && isIsoWeek) {
     const fromMonday = weekday ? (weekday + 5) % 7 : 0;
-    ({ year, month, day } = civilOf(isoYearStart(year) + (week - 1) * 7 + fromMonday));
+    ({ year, month, day } = civilOf(weekYearStart(year) + (week - 1) * 7 + fromMonday));
   }
   const dayOfYear = week && !isIsoWeek ? (week - 1) * 7 + 1 : values.dayOfYear;
   day = weekOfMonth ? (weekOfMonth - 1) * 7 + 1 : values.day || day;
@@ -46,7 +41,7 @@ function dateOf(values: TemplateValues): bigint {
   if (dayOfYear && (month <= 1 || day <= 1)) {
     if (year === 0 && !values.isBc)
       throw new SqlError("22007", "cannot calculate day of year without year information");
-    const found = civilOf((isIsoWeek ? isoYearStart(year) : daysOf(year, 1, 1)) + dayOfYear - 1);
+    const found = civilOf((isIsoWeek ? weekYearStart(year) : daysOf(year, 1, 1)) + dayOfYear - 1);
     if (isIsoWeek) ({ year, month, day } = found);
     else if (found.year !== year) throw new InputFault("field");
     else [month, day] = [month <= 1 ? found.month : month, day <= 1 ? found.day : day];

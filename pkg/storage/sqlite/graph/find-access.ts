@@ -1,11 +1,11 @@
 import {
   fromStored,
-  kindOf,
   parseTemporal,
   SORT_KEY_BYTES_KEPT,
   sortKey,
   type Value,
 } from "../../../values/index.js";
+import { isNumeric } from "../../../values/numbers.js";
 import { valueKey } from "../../canonical.js";
 import type { NodeQuery, PropertyRange } from "../../graph/graph.js";
 import { numberOf } from "../../graph/select-nodes.js";
@@ -66,11 +66,10 @@ export function chooseIndex(
   return undefined;
 }
 
-const isNumber = (value: Value): boolean => ["integer", "float"].includes(kindOf(value));
 const isString = (value: Value): boolean => typeof value === "string";
 
 function equalKeys(values: readonly Value[]): KeyRange[] {
-  return values.every((value) => isNumber(value) || isString(value))
+  return values.every((value) => isNumeric(value) || isString(value))
     ? values.map((value) => between(value, value, value))
     : [];
 }
@@ -82,16 +81,16 @@ function rangeKeys({ gt, gte, lt, lte, isUntyped }: PropertyRange): KeyRange[] {
   );
   const given = [low, high].filter((bound) => bound !== undefined);
   if (given.length === 0) return [];
-  if (given.every(isNumber)) return [between(0, low, high)];
+  if (given.every(isNumeric)) return [between(0, low, high)];
   if (!given.every(isString)) return [];
   const [from, to] = [low, high].map((bound) =>
     bound === undefined ? undefined : (numberOf(bound as string) ?? undefined),
   );
-  const isNumeric = isUntyped && given.every((bound) => numberOf(bound as string) !== null);
+  const areNumbers = isUntyped && given.every((bound) => numberOf(bound as string) !== null);
   return [
     between("", low, high),
     ...TEMPORAL_SAMPLES.map((sample) => between(sample)),
-    ...(isNumeric ? [between(0, from, to)] : []),
+    ...(areNumbers ? [between(0, from, to)] : []),
   ];
 }
 
