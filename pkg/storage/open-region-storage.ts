@@ -17,11 +17,11 @@ import {
   type EndedConflict,
   RegionFileReader,
 } from "./crdt/store/region-reader.js";
-import { STORAGE_LIMITS } from "./limits.js";
 import { openFile } from "./sqlite/open-file.js";
 import { latestRegionLog } from "./sqlite/region-log.js";
 import { SingleThreadStorage } from "./sqlite/single-storage.js";
 import type { SqliteStorage, SqliteStorageOptions } from "./sqlite/sqlite-storage.js";
+import { storeSettings } from "./sqlite/store-options.js";
 import { checkStorageThreads, WorkerStorage } from "./threads/worker-storage.js";
 
 /** Reads of cross-region write conflicts. They reflect all applied entries. */
@@ -90,33 +90,22 @@ export async function openRegionStorage(options: RegionStorageOptions): Promise<
   });
 }
 
-function settingsOf({
-  path,
-  clusterId,
-  sizeBytesMax,
-  rememberedRequestsMax,
-}: RegionStorageOptions) {
-  return {
-    path,
-    identity: {
-      model: "region",
-      clusterId,
-      rememberedRequestsMax: rememberedRequestsMax ?? STORAGE_LIMITS.rememberedRequestsMax,
-    },
-    sizeBytesMax,
-  };
-}
-
 function openThreads(options: RegionStorageOptions, lock: FileLock): Promise<WorkerRegion> {
   const { timers, onFailure } = options;
   const logger = toLogger(options.logger) ?? silentLogger;
-  return WorkerRegion.open({ settings: settingsOf(options), lock, logger, timers, onFailure });
+  return WorkerRegion.open({
+    settings: storeSettings("region", options),
+    lock,
+    logger,
+    timers,
+    onFailure,
+  });
 }
 
 function openSingleThread(options: RegionStorageOptions, lock: FileLock): SingleThreadRegion {
   const { timers, clock, resolver } = options;
   const regional: RegionalOptions = { rules: options.rules ?? REGION_RULES, resolver };
-  const settings = settingsOf(options);
+  const settings = storeSettings("region", options);
   const { rememberedRequestsMax } = settings.identity;
   return new SingleThreadRegion(
     {

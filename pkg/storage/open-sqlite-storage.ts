@@ -1,11 +1,11 @@
 import { type FileLock, silentLogger, toLogger } from "../runtime/index.js";
 import type { WriterPortSource } from "../state-machine/state-machine-port.js";
-import { STORAGE_LIMITS } from "./limits.js";
 import { graphModel } from "./sqlite/graph/graph-model.js";
 import { SqliteReader } from "./sqlite/graph/sqlite-reader.js";
 import { openFile } from "./sqlite/open-file.js";
 import { SingleThreadStorage } from "./sqlite/single-storage.js";
 import type { SqliteStorage, SqliteStorageOptions } from "./sqlite/sqlite-storage.js";
+import { storeSettings } from "./sqlite/store-options.js";
 import { checkStorageThreads, WorkerStorage } from "./threads/worker-storage.js";
 
 /**
@@ -23,15 +23,7 @@ export async function openSqliteStorage(options: SqliteStorageOptions): Promise<
 
 async function openLocked(options: SqliteStorageOptions, lock: FileLock): Promise<SqliteStorage> {
   const logger = toLogger(options.logger) ?? silentLogger;
-  const settings = {
-    path: options.path,
-    identity: {
-      model: graphModel.name,
-      clusterId: options.clusterId,
-      rememberedRequestsMax: options.rememberedRequestsMax ?? STORAGE_LIMITS.rememberedRequestsMax,
-    },
-    sizeBytesMax: options.sizeBytesMax,
-  };
+  const settings = storeSettings(graphModel.name, options);
   if (options.threads === "worker") {
     const { timers, onFailure, writerProgram } = options;
     return WorkerStorage.open({ settings, writerProgram, lock, logger, timers, onFailure });

@@ -1,32 +1,20 @@
 import type { LogIndex, Position } from "../../base/index.js";
 import type { Digest } from "../../replication/ports/index.js";
-import { type Logger, silentLogger, type Timers } from "../../runtime/index.js";
-import { STORAGE_LIMITS } from "../limits.js";
+import { silentLogger, type Timers } from "../../runtime/index.js";
 import { openFile } from "../sqlite/open-file.js";
 import { SqliteMachine } from "../sqlite/sqlite-machine.js";
+import { type StoreOptions, storeSettings } from "../sqlite/store-options.js";
 import type { ObjectCatalogue, ObjectEffect, PageQuery } from "./catalogue.js";
 import { CatalogueReader } from "./catalogue-reader.js";
 import type { CatalogueRules } from "./rules.js";
 import { catalogueModel } from "./sqlite-catalogue.js";
 
-export interface ObjectCatalogueOptions {
-  /** The database file. Its directory is created if missing. */
-  readonly path: string;
-  /** If set, a file that belongs to another cluster is refused. */
-  readonly clusterId?: string | undefined;
+export interface ObjectCatalogueOptions extends StoreOptions {
   /**
    * Enables group commit. Without timers, each applied batch of log entries is committed to SQLite
    * immediately.
    */
   readonly timers?: Timers | undefined;
-  readonly logger?: Logger | undefined;
-  /**
-   * The number of recent log entries whose request ids are retained to detect retries. Must be
-   * equal on all nodes; fixed when the file is created.
-   */
-  readonly rememberedRequestsMax?: number | undefined;
-  /** Maximum size of the database file. Writes beyond it fail with `STORAGE_FULL`. */
-  readonly sizeBytesMax?: number | undefined;
 }
 
 /** An object catalogue that is stored in one SQLite file and runs in the calling thread. */
@@ -42,19 +30,14 @@ export interface SqliteObjectCatalogue extends ObjectCatalogue {
 export function openObjectCatalogue(
   options: ObjectCatalogueOptions,
 ): Promise<SqliteObjectCatalogue> {
-  const { path, clusterId, timers, sizeBytesMax } = options;
-  const rememberedRequestsMax =
-    options.rememberedRequestsMax ?? STORAGE_LIMITS.rememberedRequestsMax;
   return openFile(
-    path,
+    options.path,
     (lock) =>
       new Catalogue({
         model: catalogueModel,
-        path,
-        identity: { model: catalogueModel.name, clusterId, rememberedRequestsMax },
-        timers,
+        ...storeSettings(catalogueModel.name, options),
+        timers: options.timers,
         logger: options.logger ?? silentLogger,
-        sizeBytesMax,
         requestCheckpoint: undefined,
         lock,
         newReader: (connection) => new CatalogueReader(connection),

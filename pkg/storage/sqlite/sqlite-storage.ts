@@ -1,9 +1,10 @@
 import type { Awaitable, Position } from "../../base/index.js";
 import type { User } from "../../base/user-roles.js";
 import type { Digest } from "../../replication/ports/index.js";
-import type { Clock, Logger, Timers } from "../../runtime/index.js";
+import type { Clock, Timers } from "../../runtime/index.js";
 import type { CachedRequest } from "../apply/state-engine.js";
 import type { Storage } from "../storage.js";
+import type { StoreOptions } from "./store-options.js";
 
 /** Graph storage in one SQLite file. */
 export interface SqliteStorage extends Storage {
@@ -29,9 +30,7 @@ export interface SqliteStorage extends Storage {
   recomputeDigest(read?: Int32Array): Awaitable<Digest>;
 }
 
-export interface SqliteStorageOptions {
-  /** The database file. Its directory is created if missing. */
-  readonly path: string;
+export interface SqliteStorageOptions extends StoreOptions {
   /** `worker` runs writes and long reads in worker threads; `single` uses the calling thread. */
   readonly threads: "worker" | "single";
   /**
@@ -39,8 +38,6 @@ export interface SqliteStorageOptions {
    * also run other work. The script serves the storage by calling `serveSharedWriter`.
    */
   readonly writerProgram?: URL | undefined;
-  /** If set, a file that belongs to another cluster is refused. */
-  readonly clusterId?: string | undefined;
   /**
    * In `single` thread mode, timers enable group commit; without them each batch is committed
    * immediately. In `worker` mode they are used only for the startup timeout, since the writer
@@ -51,12 +48,4 @@ export interface SqliteStorageOptions {
   readonly clock?: Clock | undefined;
   /** Called when a worker thread dies. All later calls to the storage fail. */
   readonly onFailure?: ((error: Error) => void) | undefined;
-  readonly logger?: Logger | undefined;
-  /**
-   * The number of recent log entries whose request ids are retained to detect retries. Must be
-   * equal on all nodes; fixed when the file is created.
-   */
-  readonly rememberedRequestsMax?: number | undefined;
-  /** Maximum size of the database file. Writes beyond it fail with `STORAGE_FULL`. */
-  readonly sizeBytesMax?: number | undefined;
 }

@@ -1,0 +1,24 @@
+import type { Logger } from "../../runtime/index.js";
+import { STORAGE_LIMITS } from "../limits.js";
+
+export interface StoreOptions {
+  /** The database file. Its directory is created if missing. */
+  readonly path: string;
+  /** If set, a file that belongs to another cluster is refused. */
+  readonly clusterId?: string | undefined;
+  readonly logger?: Logger | undefined;
+  /**
+   * The number of recent log entries whose request ids are retained to detect retries. Must be
+   * equal on all nodes; fixed when the file is created.
+   */
+  readonly rememberedRequestsMax?: number | undefined;
+  /** Maximum size of the database file. Writes beyond it fail with `STORAGE_FULL`. */
+  readonly sizeBytesMax?: number | undefined;
+}
+
+export function storeSettings(model: string, options: StoreOptions) {
+  const { path, clusterId, sizeBytesMax } = options;
+  const rememberedRequestsMax =
+    options.rememberedRequestsMax ?? STORAGE_LIMITS.rememberedRequestsMax;
+  return { path, identity: { model, clusterId, rememberedRequestsMax }, sizeBytesMax };
+}
