@@ -24,20 +24,26 @@ import { MessageMemory } from "./message-memory.js";
 import { errorResponse } from "./messages.js";
 import { runProtocol } from "./protocol.js";
 
-export interface ConnectionDeps {
+/** What all connections of a server share. */
+export interface SharedDeps {
   readonly sql: Sql;
   readonly authenticator: Authenticator;
   /** Resolves to true if another node is the leader, so that reads on this node may be stale. */
   readonly isReplica: () => Promise<boolean>;
   /** Whether this node currently believes it is the leader. */
   readonly isLeader: () => boolean;
+  /** The PostgreSQL version reported to clients. */
   readonly version: string;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
-  readonly limits: PostgresLimits;
+  /** Absent if the node has no memory budget. */
   readonly memory?: RequestMemory | undefined;
+}
+
+export interface ConnectionDeps extends SharedDeps {
+  readonly limits: PostgresLimits;
   readonly startedMs: number;
   readonly processId: number;
   readonly remote: string;

@@ -1,32 +1,17 @@
 import type { Socket } from "node:net";
-import type { Address, Cancel, Clock, Logger, Random, Timers } from "../../runtime/index.js";
-import type { Authenticator, RequestMemory } from "../../service/index.js";
-import type { Sql } from "../../session/sql/index.js";
+import type { Address, Cancel } from "../../runtime/index.js";
 import { type ServerTls, SocketServer } from "../socket/socket-server.js";
-import { PostgresConnection } from "./connection.js";
+import { PostgresConnection, type SharedDeps } from "./connection.js";
 import { type FirstPacket, readFirstPacket } from "./first-packet.js";
 import { POSTGRES_LIMITS, type PostgresLimits } from "./limits.js";
 import { errorResponse } from "./messages.js";
 
-export interface PostgresServerDeps {
-  readonly sql: Sql;
-  readonly authenticator: Authenticator;
-  /** Whether another node is the leader, so that reads here may be stale. */
-  readonly isReplica: () => Promise<boolean>;
-  readonly isLeader: () => boolean;
-  /** The PostgreSQL version reported to clients. */
-  readonly version: string;
+export interface PostgresServerDeps extends SharedDeps {
   /** Port 0 picks a free one. */
   readonly address: Address;
-  readonly clock: Clock;
-  readonly timers: Timers;
-  readonly random: Random;
-  readonly logger: Logger;
   /** Requires TLS: a plaintext client is refused before authentication. */
   readonly tls?: ServerTls | undefined;
   readonly limits?: Partial<PostgresLimits> | undefined;
-  /** Absent if the node has no memory budget. */
-  readonly memory?: RequestMemory | undefined;
 }
 
 /** Serves the PostgreSQL wire protocol on one port, with or without TLS. */
