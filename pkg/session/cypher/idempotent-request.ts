@@ -13,7 +13,7 @@ import {
   RELEASE_NOTE,
 } from "./cached-results.js";
 import type { RowFormat } from "./protocol.js";
-import { batchesUnfinished, resultNotCached, tookEffect } from "./refusals.js";
+import { alreadyCommitted, batchesUnfinished, resultNotCached } from "./refusals.js";
 
 /** Commits a `note` operation. @returns the result of the first command with this request id */
 export type WriteNote = (text: string, requestId: string) => Promise<JsonValue>;
@@ -157,6 +157,6 @@ export function reconcileDuplicate(
   if (endKeyOf(before) !== undefined) throw batchesUnfinished();
   if (own.statements.every(({ columns }) => columns.length === 0)) return undefined;
   if (!results) throw resultNotCached();
-  if (!isAutocommit) throw tookEffect();
+  if (!isAutocommit) throw alreadyCommitted();
   return results[0];
 }

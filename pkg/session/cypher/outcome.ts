@@ -1,7 +1,7 @@
 import { messageOf } from "../../base/message-of.js";
 import { type ErrorCode, ReplicationError } from "../../replication/index.js";
 import { QueryError } from "./error.js";
-import { PARTLY } from "./refusals.js";
+import { NOT_RETRYABLE } from "./refusals.js";
 
 /** Codes that no driver or proxy answers with a retry. */
 const FINAL_CODES: ReadonlySet<ErrorCode> = new Set([
@@ -26,7 +26,12 @@ export function afterCommit(
   if (isAfterCommit(error)) return error;
   const message = `${messageOf(error)}. ${committed} is committed`;
   if (error instanceof QueryError) {
-    return new QueryError(error.isTransient ? PARTLY : error.code, message, error.failure, outcome);
+    return new QueryError(
+      error.isTransient ? NOT_RETRYABLE : error.code,
+      message,
+      error.failure,
+      outcome,
+    );
   }
   const code = error instanceof ReplicationError ? error.code : undefined;
   const hint =

@@ -92,7 +92,7 @@ export class Queries {
   #admit(): void {
     const open = this.#open.size + this.#opening;
     if (open >= QUERY_LIMITS.transactionsMax) {
-      const message = `${open} transactions are open, which is the most`;
+      const message = `${open} transactions are open, which is the limit`;
       throw new ReplicationError("OVERLOADED", message, { retryAfterMs: 1_000 });
     }
     this.#opening += 1;

@@ -7,7 +7,7 @@ import type { SessionClient, Viewer } from "../../txn/index.js";
 import type { DatabaseName } from "./databases.js";
 import type { Batch, RowFormat, StatementType, Summary } from "./protocol.js";
 
-export interface PlaceOptions {
+export interface ConsistencyOptions {
   readonly level?: ReadLevel | undefined;
   readonly after?: Position | undefined;
   /** The timeout of each read barrier and of the commit, in milliseconds. */
@@ -21,7 +21,7 @@ export interface QueryClient extends SessionClient, Viewer {
   readonly principal?: Principal | undefined;
 }
 
-export interface TransactionOptions extends PlaceOptions {
+export interface TransactionOptions extends ConsistencyOptions {
   /** `role` if the user may not write in any access mode. */
   readonly readOnly?: boolean | "role" | undefined;
   /** The default is `neo4j`. */

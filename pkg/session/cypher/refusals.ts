@@ -4,8 +4,8 @@ import { QUERY_LIMITS } from "../limits.js";
 import { QueryError, transient } from "./error.js";
 
 export const TERMINATED = "Neo.ClientError.Transaction.TransactionTerminated";
-/** Running it again would do its first parts twice. */
-export const PARTLY = "Neo.ClientError.Transaction.TransactionMarkedAsFailed";
+/** Drivers do not retry this code. A retry would repeat the writes that were committed. */
+export const NOT_RETRYABLE = "Neo.ClientError.Transaction.TransactionMarkedAsFailed";
 
 export function outdated(refusal: Error | undefined): QueryError {
   const why = refusal === undefined ? "" : `: ${refusal.message}`;
@@ -38,7 +38,7 @@ export function notTerminated(reason: string): QueryError {
   return transient("Neo.TransientError.Transaction.Outdated", message);
 }
 
-export function tookTooLong(ms: number): QueryError {
+export function transactionTimedOut(ms: number): QueryError {
   const code = "Neo.ClientError.Transaction.TransactionTimedOutClientConfiguration";
   const message = `The transaction took longer than its limit of ${ms / 1_000} s and was rolled back`;
   return new QueryError(code, message);
@@ -50,7 +50,7 @@ export function statementTimedOut(): QueryError {
   return new QueryError("Neo.ClientError.Transaction.TransactionTimedOut", message);
 }
 
-export function wasIdle(ms: number, hasOpenResult: boolean): QueryError {
+export function idleTimedOut(ms: number, hasOpenResult: boolean): QueryError {
   const message = `The transaction was rolled back, since no request came for ${ms / 1_000} s`;
   const hint =
     ". A result was still open: lower the driver's fetchSize, so that it fetches more often";
@@ -69,21 +69,21 @@ function deadlock(): QueryError {
 }
 
 function lockTimeout(): QueryError {
-  const message = `Another transaction has held what this one writes for ${QUERY_LIMITS.lockWaitMs / 1_000} s; run it again`;
+  const message = `The transaction was rolled back after waiting ${QUERY_LIMITS.lockWaitMs / 1_000} s for a lock; run it again`;
   return transient("Neo.TransientError.Transaction.LockAcquisitionTimeout", message);
 }
 
-/** For a transaction that is asked for again, and took effect the first time. */
-export function tookEffect(): QueryError {
+/** For the retry of a transaction whose earlier attempt committed. */
+export function alreadyCommitted(): QueryError {
   const message =
-    "The transaction took effect before its answer was lost; run it again to hear what it found";
+    "An earlier attempt committed this transaction; retry with the same request id to get its result";
   return new QueryError("Neo.TransientError.Transaction.Outdated", message, undefined, "applied");
 }
 
 export function resultNotCached(): QueryError {
   const message =
-    "The transaction took effect before its answer was lost, and what it returned is not kept: read it";
-  return new QueryError(PARTLY, message, undefined, "applied");
+    "An earlier attempt committed this transaction, and its result is not kept: query the data that it wrote";
+  return new QueryError(NOT_RETRYABLE, message, undefined, "applied");
 }
 
 export function batchesWithRequestId(): QueryError {

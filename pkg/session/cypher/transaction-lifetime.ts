@@ -6,11 +6,11 @@ import { QUERY_LIMITS } from "../limits.js";
 import type { QueryError } from "./error.js";
 import type { QueryClient, TransactionOptions } from "./query-transaction.js";
 import {
+  idleTimedOut,
   statementTimedOut,
   terminated,
   terminatedByUser,
-  tookTooLong,
-  wasIdle,
+  transactionTimedOut,
 } from "./refusals.js";
 
 export interface LifetimeDeps {
@@ -106,7 +106,7 @@ export class TransactionLifetime {
 
   #deadlineError(): QueryError | undefined {
     const isDue = this.#remainingMs() <= TIMER_SLACK_MS;
-    return isDue ? tookTooLong(this.#options.openMsMax ?? 0) : undefined;
+    return isDue ? transactionTimedOut(this.#options.openMsMax ?? 0) : undefined;
   }
 
   #cancelError(reason: CancelReason): QueryError {
@@ -115,7 +115,7 @@ export class TransactionLifetime {
   }
 
   #idleError(): QueryError {
-    return this.#deadlineError() ?? wasIdle(this.#idleMs(), this.#hasOpenResult);
+    return this.#deadlineError() ?? idleTimedOut(this.#idleMs(), this.#hasOpenResult);
   }
 }
 

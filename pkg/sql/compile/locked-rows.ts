@@ -5,42 +5,44 @@ import { ROW_KEY, targetRelation } from "../tables/relation.js";
 import type { Relations } from "./relations.js";
 import { call, literal, outputName, type Sql } from "./tree.js";
 
-/** In front of a table's name: with the key of each row; and without those that others have locked. */
-const [KEYED, FREE] = ["\0keyed", "\0free"];
+/** A qualifier that adds the row key to a table's columns. */
+const KEYED = "\0keyed";
+/** Like `KEYED`, but omits the rows that other transactions have locked, for SKIP LOCKED. */
+const UNLOCKED = "\0free";
 
-/** Finds tables whose rows are to be locked, too. */
+/** Also resolves the table names that `lockedRows` has qualified. */
 export function withKeyed(relations: Relations): Relations {
   return {
     find: (path, position) => {
       const [{ text } = { text: "" }, ...rest] = path;
-      if (text !== KEYED && text !== FREE) return relations.find(path, position);
+      if (text !== KEYED && text !== UNLOCKED) return relations.find(path, position);
       const found = relations.find(rest, position);
       return found.table === undefined
         ? found
-        : targetRelation(found.table, found.isChanged ?? false, text === FREE);
+        : targetRelation(found.table, found.isChanged ?? false, text === UNLOCKED);
     },
   };
 }
 
 export interface LockedRows {
-  /** With the keys of rows behind its columns. */
+  /** The query, with the row keys appended to its select list. */
   readonly select: Select;
   /** The stored names of the tables whose rows are locked. */
   readonly tables: readonly string[];
-  /** For each key a condition that locks its row: `_lock('t1', c3, …)` */
+  /** One condition per key, which locks its row: `_lock('t1', c3, …)` */
   readonly locks: (columns: number) => readonly Sql[];
 }
 
-/** @param isNamed - by a WITH around it, which is no table */
+/** @param isNamed - whether a name refers to an enclosing WITH query rather than a table */
 export function lockedRows(
   select: Select & { readonly body: SelectCore },
   lock: Lock,
   { relations, isNamed }: { relations: Relations; isNamed: (name: string) => boolean },
 ): LockedRows {
   const { body } = select;
-  const spaces = new Map<string, string>();
+  const keyspaces = new Map<string, string>();
   const tables: string[] = [];
-  const isMeant = (name: string) =>
+  const isLocked = (name: string) =>
     lock.of.length === 0 || lock.of.some((one) => one.text === name);
   const keyed = (source: Source): Source => {
     if (source.kind === "join")
@@ -50,16 +52,16 @@ export function lockedRows(
     if (source.path.length === 1 && isNamed(first?.text ?? "")) return source;
     const known = relations.find(source.path, source.position);
     const name = source.alias?.name ?? unqualifiedName(known);
-    if (known.table === undefined || !isMeant(name)) return source;
-    spaces.set(name, known.table.keyspace);
+    if (known.table === undefined || !isLocked(name)) return source;
+    keyspaces.set(name, known.table.keyspace);
     tables.push(known.table.name);
-    const path = [{ text: lock.wait === "skip" ? FREE : KEYED }, ...source.path];
+    const path = [{ text: lock.wait === "skip" ? UNLOCKED : KEYED }, ...source.path];
     return { ...source, path, alias: source.alias ?? { name, columns: [] } };
   };
   const from = body.from.map(keyed);
   const { position } = lock;
-  if (spaces.size === 0) throw unsupported("FOR UPDATE without a table", position);
-  const keys = [...spaces.keys()].map((name): Target => {
+  if (keyspaces.size === 0) throw unsupported("FOR UPDATE without a table", position);
+  const keys = [...keyspaces.keys()].map((name): Target => {
     const path: readonly Name[] = [{ text: name }, { text: ROW_KEY }];
     return { value: { kind: "column", path, position }, alias: null };
   });
@@ -67,8 +69,8 @@ export function lockedRows(
     select: { ...select, body: { ...body, from, targets: [...body.targets, ...keys] } },
     tables,
     locks: (columns) =>
-      [...spaces.values()].map((space, at) => {
-        const key = outputName(columns - spaces.size + at);
+      [...keyspaces.values()].map((space, at) => {
+        const key = outputName(columns - keyspaces.size + at);
         return call("_lock", literal(space), key, Number(lock.isShared), literal(lock.wait));
       }),
   };
