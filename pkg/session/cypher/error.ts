@@ -8,8 +8,8 @@ export type TransientCode =
   | "Neo.TransientError.Transaction.LockAcquisitionTimeout";
 
 /**
- * A query was refused. Nothing of it has happened, unless `hasWritten`. `code` is Neo4j's status code. Refusals of the
- * log and of the cluster come as `ReplicationError`, as everywhere.
+ * A query failed. Nothing was written, unless `hasWritten`. `code` is Neo4j's status code. Failures
+ * of the log or the cluster are a `ReplicationError` instead.
  */
 export class QueryError extends Error {
   override readonly name = "QueryError";

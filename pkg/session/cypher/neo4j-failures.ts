@@ -60,9 +60,7 @@ export interface Failure {
   readonly message: string;
 }
 
-/**
- * Returns the Neo4j status code and message for an error, or undefined if the error is unexpected.
- */
+/** Returns undefined if the error is unexpected. */
 export function toFailure(error: unknown): Failure | undefined {
   if (!(error instanceof Error)) return undefined;
   if (error instanceof ReplicationError) {

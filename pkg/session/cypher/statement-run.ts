@@ -165,8 +165,7 @@ export class StatementRun {
   }
 
   /**
-   * Writes rows until there are enough for one message, or the end; looks one ahead, so that the last
-   * one is known.
+   * Encodes the rows of one message. Reads one row ahead, to recognize the last.
    * @param isBrief - for one slice at most
    */
   *#advance(isBrief = false): Steps<void> {

@@ -7,8 +7,8 @@ import { SQL_LIMITS } from "./limits.js";
 type GraphSamples = Pick<SqlReader, "source" | "sample">;
 
 /**
- * Which columns each label has. Properties need no definition, so some nodes of each label are looked at;
- * what they do not show is found when a statement names it or meets it.
+ * The columns of each label, inferred from a sample of its nodes. Other properties are added when a
+ * statement names or encounters them.
  */
 export class ColumnsOfGraph {
   readonly #clock: Clock;

@@ -37,10 +37,7 @@ const CATALOG_NAMES = new Map([...CATALOG_OIDS].map(([name, oid]) => [oid, name]
 const FIRST_USER_OID = 16_384;
 const OID_RANGE = 2 ** 31 - FIRST_USER_OID;
 
-/**
- * Returns an OID derived from the FNV-1a hash of the name, so that every node assigns the same one.
- * On a collision, returns the next free OID.
- */
+/** Hashes the name, so that all nodes assign the same OID. A collision takes the next one. */
 function oidOf(name: string, taken: ReadonlyMap<number, unknown>): number {
   let sum = 2_166_136_261;
   for (let at = 0; at < name.length; at += 1)
@@ -177,10 +174,7 @@ export class Catalog implements Relations, Naming {
     return this.#contents.views.find((view) => view.definition?.name === name);
   }
 
-  /**
-   * Finds a relation by name. An exact match in any of the schemas wins over a case-insensitive
-   * match.
-   */
+  /** An exact match in any of the schemas wins over a case-insensitive match. */
   #relation(name: Name, schemas: readonly string[]): Relation | undefined {
     const { views, byOid, oids, sequenceBy, counters } = this.#contents;
     for (const schema of schemas) {
@@ -415,10 +409,7 @@ export class Catalog implements Relations, Naming {
   }
 }
 
-/**
- * Splits a qualified name into its schema and its last part. The last part keeps its original
- * spelling, including quotes.
- */
+/** The last part keeps its original spelling, including quotes. */
 function splitName(text: string): { readonly last: string; readonly schema: string | undefined } {
   const objects = text.match(/"(?:[^"]|"")*"|[^.]+/g) ?? [];
   const schema = objects.at(-2);

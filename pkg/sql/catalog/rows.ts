@@ -95,10 +95,7 @@ export function* descriptions(source: Omit<CatalogSource, "database" | "user" | 
   yield* row("pg_namespace", PUBLIC_OID, PUBLIC_COMMENT);
 }
 
-/**
- * Whether a column was dropped. A dropped column keeps its position, under a name that starts with
- * NUL.
- */
+/** A dropped column keeps its position, under a name that starts with NUL. */
 const isDropped = ({ name }: Column) => name.startsWith("\0");
 
 function hasForeignKeys({ table }: Relation): boolean {
@@ -313,10 +310,7 @@ type Known = CatalogSource["views"][number];
 const isTable = ({ view: { table } }: Known) => table !== undefined;
 const isView = (one: Known) => !isTable(one);
 
-/**
- * Generates the rows of the statistics views. They list the tables, but no statistics are
- * collected.
- */
+/** The statistics views list the tables, but no statistics are collected. */
 const tableNames: Rows = ({ views }) =>
   views.filter(isTable).map(({ oid, view }) => ({
     relid: oid,
@@ -324,10 +318,7 @@ const tableNames: Rows = ({ views }) =>
     relname: unqualifiedName(view),
   }));
 
-/**
- * The functions that generate each system catalog's rows, by qualified catalog name. A catalog that
- * is not listed is empty.
- */
+/** By qualified name. A catalog that is not listed is empty. */
 export const CATALOG_ROWS: Readonly<Record<string, Rows>> = {
   "pg_catalog.pg_class": classes,
   "pg_catalog.pg_attribute": attributes,

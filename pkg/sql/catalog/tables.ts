@@ -33,10 +33,7 @@ export const COLUMNS_MAX = Math.max(...[...TABLES.values()].map(({ columns }) =>
 /** A catalog row by column name. `hidden` holds further cells, for the query of a catalog view. */
 export type Row = Readonly<Record<string, Cell | boolean | readonly string[]>>;
 
-/**
- * Converts a catalog row to SQLite values in column order. An omitted column defaults by type to
- * false, 0, an empty string or NULL.
- */
+/** An omitted column defaults by type to false, 0, an empty string or NULL. */
 export function toCells({ columns }: CatalogTable, row: Row): readonly Cell[] {
   const cells = columns.map(({ name, type }): Cell => {
     const value = row[name] as Cell | boolean | undefined;

@@ -1,9 +1,6 @@
 import { isInteger, isNumber, isOid, isText, type SqlType } from "../types/types.js";
 
-/**
- * How far a value is from what a function or operator takes; undefined: too far. What is undecided
- * is rather a text than anything else.
- */
+/** The cost of an implicit cast; undefined if there is none. Untyped values prefer text. */
 export function distance(from: SqlType, to: SqlType): number | undefined {
   if (from === to) return 0;
   if (from === "unknown" && to === "float8") return 0.19;

@@ -228,8 +228,8 @@ function systemFields({ oid, xmax, columns }: Relation, alias: string): readonly
 }
 
 /**
- * SQLite's subqueries in FROM cannot name the tables beside them, but arguments of its functions can: for each row of
- * those this one's rows are made as one list, which a function takes apart.
+ * In SQLite a subquery in FROM cannot refer to preceding tables, but a function's arguments can. So
+ * the subquery's rows are aggregated into a list, which a table function expands.
  */
 function compileLateral(
   { select, alias, position }: Extract<Source, { readonly kind: "select" }>,

@@ -18,10 +18,7 @@ import { checkNumericModifiers } from "../types/modifiers.js";
 import { elementOf, isText, type SqlType, typeInfo } from "../types/types.js";
 
 export interface ConstraintContext {
-  /**
-   * Generates a never-used name for a keyspace (a named key-value collection in the store). The
-   * kind is `t` for tables and sequences, and `u` for the entries of a unique index or foreign key.
-   */
+  /** A never-used name: `t` for tables and sequences, `u` for unique and foreign keys. */
   readonly newKeyspace: (kind: "t" | "u") => string;
   /**
    * Resolves a table name to its stored form: `schema.name`, or just `name` in `public`.
@@ -337,10 +334,7 @@ export function generatedName(
   }
 }
 
-/**
- * Generates the internal name of a new index: the table's keyspace name plus the lowest unused
- * number. The numbers of dropped indexes are reused.
- */
+/** The table's keyspace plus the lowest unused number, which may be a dropped index's. */
 export function newIndexStorageName(table: TableDefinition): string {
   const taken = new Set(indexesOf(table).map(({ storageName }) => storageName));
   let number = 1;

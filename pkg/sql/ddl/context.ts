@@ -26,10 +26,7 @@ export interface DdlContext extends Pick<ConstraintContext, "newKeyspace" | "req
   readonly changes: WriteSetBuilder;
 }
 
-/**
- * Creates the context for building constraints. Its table lookups include the changes that the
- * current statement has made so far.
- */
+/** Its table lookups include the changes that the current statement has made so far. */
 export function constraintContext(ddl: DdlContext): ConstraintContext {
   return {
     newKeyspace: ddl.newKeyspace,
@@ -73,8 +70,7 @@ export function resolveName(
 }
 
 /**
- * Returns a table's name in its stored form (`schema.name`, or `name` in `public`), matching
- * case-insensitively if there is no exact match.
+ * Returns a table's stored name, matching case-insensitively if there is no exact match.
  * @throws SqlError if the relation is unknown or not writable
  */
 const resolveOrThrow = (path: readonly Name[], { relations }: DdlContext): string =>
@@ -118,8 +114,7 @@ export function checkNameIsFree(name: string, position: number, ddl: DdlContext)
 }
 
 /**
- * Resolves the schema of a relation and the name under which it is stored: `schema.name`, or just
- * `name` in `public`.
+ * Resolves the schema and the stored name of a relation.
  * @throws SqlError `3F000` if the schema does not exist
  */
 export function resolveTarget(

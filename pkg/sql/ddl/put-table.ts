@@ -9,10 +9,7 @@ import {
 } from "../tables/definition.js";
 import { encodeDefinition } from "../tables/definition-codec.js";
 
-/**
- * Returns, by name, the entries that declare a table's keyspaces (the key-value collections that
- * hold its data) and secondary indexes to the storage layer.
- */
+/** The entries that declare a table's keyspaces and indexes to the storage layer, by name. */
 function storageDefinitions(table: TableDefinition): ReadonlyMap<string, string> {
   const itemOf = (ordinal: number): number | string =>
     isExactNumeric(table.columns[ordinal]) ? `${ordinal} rtrim` : ordinal;

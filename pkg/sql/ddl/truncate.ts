@@ -42,8 +42,7 @@ export function truncateTables(
 }
 
 /**
- * Returns the table's definition with new, empty keyspaces (the key-value collections that hold its
- * rows and index entries). The old ones are dropped.
+ * Returns the table's definition with new, empty keyspaces. The old ones are dropped.
  * @param keyspaces - receives the new name, by old name, of each row and unique index keyspace, so
  * that foreign keys that refer to them can be updated
  */

@@ -9,8 +9,7 @@ import type { DdlContext } from "./context.js";
 type Expressions = Pick<DdlContext, "context" | "relations">;
 
 /**
- * Compiles the column defaults and CHECK constraints, so that an invalid expression fails the DDL
- * and not the first INSERT.
+ * An invalid default or CHECK constraint must fail the DDL, and not the first INSERT.
  * @returns a query that evaluates all column defaults, and a query that finds, for each input row,
  * the first CHECK constraint that it violates
  */

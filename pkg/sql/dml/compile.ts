@@ -71,10 +71,7 @@ export interface PreparedWrite {
   readonly returning: Query | null;
 }
 
-/**
- * Names of internal relations. They contain a NUL character, so no user statement can refer to
- * them.
- */
+/** Internal relations. Their names contain NUL, so no user statement can refer to them. */
 const TARGET = "\0target";
 const GIVEN = "\0given";
 const OLD = "\0old";

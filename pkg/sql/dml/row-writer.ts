@@ -167,10 +167,7 @@ export class RowWriter {
     return new SqlError("23505", message, { detail, constraint: name, ...errorFieldsOf(table) });
   }
 
-  /**
-   * Runs referential actions and checks foreign keys. Call it after the statement's last row
-   * change.
-   */
+  /** Also runs referential actions. Call it after the statement's last row change. */
   enforceForeignKeys(): void {
     for (let step = 0; this.#removedKeys.length > 0; step += 1) {
       if (step > CASCADE_DEPTH_MAX)

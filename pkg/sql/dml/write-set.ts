@@ -222,10 +222,7 @@ export class WriteSetBuilder {
     this.#versionGuards.set(`${space}\0${key}`, { space, key, version });
   }
 
-  /**
-   * Returns whether the row exists. If it does, makes the commit fail should another transaction
-   * delete it.
-   */
+  /** If the row exists, makes the commit fail should another transaction delete it. */
   guardExistence(space: string, key: string): boolean {
     const data = this.get(space, key);
     const { version } = this.#currentRow(space, key);

@@ -2,10 +2,7 @@ import type { StatementMemory } from "../statement-memory.js";
 import type { Cell } from "../types/arrays.js";
 import type { TextContext } from "../types/text.js";
 
-/**
- * A strict scalar function: if any argument is NULL, the result is NULL and the function is not
- * called.
- */
+/** A strict scalar function: it is not called with a NULL argument, and the result is NULL. */
 export type SqlFunction = (...given: readonly never[]) => Cell | boolean | undefined;
 
 /** An aggregate function in the form that is registered with SQLite. */

@@ -43,10 +43,7 @@ function likePattern(pattern: string, escaping: string): Pattern {
   return parts;
 }
 
-/**
- * Whether the string matches a LIKE pattern. Backtracks only to the last `%`, so that no pattern
- * takes exponential time.
- */
+/** Backtracks only to the last `%`, so that no pattern takes exponential time. */
 function isLike(text: string, pattern: string, escaping: string, watch: () => void): boolean {
   const given = Array.from(text);
   const parts = likePattern(pattern, escaping);

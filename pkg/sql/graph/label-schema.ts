@@ -5,10 +5,7 @@ import { typeOfStored, widerType } from "./property-types.js";
 /** A view has at most 2,000 columns. The rest is kept for properties that statements name. */
 const SAMPLED_PROPERTIES_MAX = 1_600;
 
-/**
- * The schema inferred for a graph node label: the properties seen on a sample of the nodes with
- * that label, and their types.
- */
+/** The properties and types that a sample of a label's nodes has. */
 export class LabelSchema {
   /**
    * The id of the last sampled node, after which sampling resumes; empty to start at the first

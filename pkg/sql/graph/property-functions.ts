@@ -10,10 +10,7 @@ import {
   widerType,
 } from "./property-types.js";
 
-/**
- * SQLite functions that read graph properties. The last row's JSON is cached, so it is parsed once
- * for all columns.
- */
+/** The last row's JSON is cached, so it is parsed once for all columns. */
 export function propertyFunctions(): Readonly<Record<string, SqlFunction>> {
   let lastText = "";
   let last: JsonObject = {};

@@ -97,10 +97,7 @@ function cellOfNumber(stored: number, type: SqlType): Cell | undefined {
   return type === "int8" && Number.isSafeInteger(stored) ? BigInt(stored) : undefined;
 }
 
-/**
- * The largest supported distance from 1970, in days; later timestamps would overflow 64-bit
- * microseconds.
- */
+/** From 1970. Later timestamps would overflow 64-bit microseconds. */
 const DAYS_MAX = 100_000_000;
 const micros = (days: number, nanoOfDay: number) =>
   BigInt(days) * DAY_MICROS + BigInt(Math.floor(nanoOfDay / 1000));

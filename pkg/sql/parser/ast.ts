@@ -240,10 +240,7 @@ export type WriteCommand =
       readonly into: TargetTable;
       /** The target columns; null means all columns, in table order. */
       readonly columns: readonly Name[] | null;
-      /**
-       * True for `OVERRIDING SYSTEM VALUE`, which allows explicit values in `GENERATED ALWAYS`
-       * columns.
-       */
+      /** `OVERRIDING SYSTEM VALUE` */
       readonly isOverriding: boolean;
       /** The query or VALUES list that supplies the rows; null for `DEFAULT VALUES`. */
       readonly rows: Select | null;
@@ -603,9 +600,6 @@ export type Command =
       readonly select: Select;
       readonly isHeld: boolean;
     }
-  /**
-   * FETCH or MOVE on a cursor. `rows` is the row count, or null for ALL. MOVE advances the cursor
-   * without returning rows.
-   */
+  /** `rows` is null for ALL. */
   | { readonly kind: "fetch" | "move"; readonly name: string; readonly rows: number | null }
   | { readonly kind: "empty" };

@@ -212,10 +212,7 @@ class CommandParser extends DdlParser {
     return this.list(() => this.label().text).join(".") + this.#rest();
   }
 
-  /**
-   * Parses and returns the remaining `.part` segments of a custom setting's name, such as
-   * `app.user_id`; empty if there are none.
-   */
+  /** The remaining `.part` segments of a custom setting's name, such as `app.user_id`. */
   #rest(): string {
     return this.takeSymbol(".") ? `.${this.label().text}${this.#rest()}` : "";
   }

@@ -1,10 +1,7 @@
 import { invertNames, renameKeys } from "../../base/index.js";
 import type { ForeignKey, TableDefinition, VersionedTable } from "./definition.js";
 
-/**
- * Maps field names in the code to their names in a stored table definition, where the two differ.
- * Applies to nested objects too.
- */
+/** The stored names of fields, also of nested objects, where they differ from the code's. */
 const STORED_NAMES = {
   keyspace: "space",
   storageName: "lookUp",
@@ -38,10 +35,7 @@ const fromStored = ({ restricts = [], ...foreign }: StoredForeignKey): ForeignKe
 const withForeignKeys = (table: TableDefinition, map: (key: ForeignKey) => ForeignKey) =>
   table.foreign === undefined ? table : { ...table, foreign: table.foreign.map(map) };
 
-/**
- * Encodes a table definition as a stored row that holds one JSON string. The `version` field is
- * omitted, because decoding takes it from the version of the stored row.
- */
+/** Omits `version`, because decoding takes it from the stored row. */
 export function encodeDefinition(table: TableDefinition & { readonly version?: number }): string {
   const { version: _, ...definition } = table;
   const stored = renameKeys(withForeignKeys(definition, toStored), STORED_NAMES);

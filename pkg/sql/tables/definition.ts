@@ -60,10 +60,7 @@ export interface TableIndex {
 }
 
 export interface UniqueIndex extends TableIndex {
-  /**
-   * The name of the keyspace (a key-value collection in the store) that maps each distinct index
-   * key to the key under which its row is stored.
-   */
+  /** Maps each distinct index key to the key under which its row is stored. */
   readonly keyspace: string;
   readonly isConstraint: boolean;
   /**
@@ -149,10 +146,7 @@ export const errorFieldsOf = (named: RelationName) => ({
 export const storedName = (schema: string | undefined, name: string) =>
   schema === undefined || schema === "public" ? name : `${schema}.${name}`;
 
-/**
- * Returns the stored definition of a schema. A schema is stored as a table definition whose
- * unqualified name is empty.
- */
+/** A schema is stored as a table definition whose unqualified name is empty. */
 export const schemaDefinition = (schema: string): TableDefinition => ({
   name: storedName(schema, ""),
   schema,

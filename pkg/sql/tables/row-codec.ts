@@ -22,10 +22,7 @@ export const ENCODED_NULL: EncodedValue = "null";
 
 export const encodeRow = (row: readonly EncodedValue[]): string => `[${row.join(",")}]`;
 
-/**
- * Splits an encoded row into its encoded values. It avoids `JSON.parse`, which would round large
- * integers.
- */
+/** Avoids `JSON.parse`, which would round large integers. */
 export function splitRow(data: string): EncodedValue[] {
   return data.match(/"(?:[^"\\]|\\.)*"|[^,[\]]+/g) ?? [];
 }
@@ -130,9 +127,7 @@ function needsExactNumerics(what: string, { name }: TableColumn): SqlError {
   return new SqlError("0A000", message, { hint, column: name });
 }
 
-/**
- * Enforces a length limit. As in PostgreSQL, only excess trailing spaces are truncated silently.
- */
+/** As in PostgreSQL, only excess trailing spaces are truncated silently. */
 function limitLength(text: string, lengthMax: number | undefined, type: SqlType): string {
   if (lengthMax === undefined || text.length <= lengthMax) return text;
   const characters = [...text];

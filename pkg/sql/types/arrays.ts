@@ -13,10 +13,7 @@ export type Item = Cell | readonly Item[];
 
 export const isList = (item: Item | undefined): item is readonly Item[] => Array.isArray(item);
 
-/**
- * Encodes an array as JSON. Integers are written with all their digits, so that SQLite reads 64-bit
- * values without rounding.
- */
+/** As JSON. Integers keep all their digits, so that SQLite reads them without rounding. */
 export function packItems(items: readonly Item[]): string {
   return `[${items.map(packItem).join(",")}]`;
 }

@@ -1,10 +1,7 @@
 import { isUtf8 } from "node:buffer";
 import { SqlError } from "../errors.js";
 
-/**
- * A client encoding, which converts between bytes and strings. Invalid input is an error and is
- * never replaced silently.
- */
+/** A client encoding. Invalid input is an error and is never replaced silently. */
 export interface Encoding {
   /** PostgreSQL's name for the encoding. */
   readonly name: string;
@@ -99,10 +96,7 @@ const ENCODINGS: ReadonlyMap<string, Encoding> = new Map([
 
 export const ENCODINGS_HINT = "supported encodings: UTF8, LATIN1, WIN1252, SQL_ASCII";
 
-/**
- * Looks up an encoding by name, ignoring case and punctuation as PostgreSQL does. Returns undefined
- * if it is not supported.
- */
+/** Ignores case and punctuation, as PostgreSQL does. */
 export const encodingNamed = (name: string): Encoding | undefined =>
   ENCODINGS.get(name.toLowerCase().replace(/[^a-z0-9]/g, ""));
 

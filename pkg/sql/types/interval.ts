@@ -26,10 +26,7 @@ export function checkInterval(interval: Interval): Interval {
   throw outOfRange("interval");
 }
 
-/**
- * An interval's length in microseconds for comparisons, with 30 days per month and 24 hours per
- * day.
- */
+/** For comparisons, with 30 days per month and 24 hours per day. */
 export function intervalMicros({ months, days, micros }: Interval): bigint {
   return (BigInt(months) * 30n + BigInt(days)) * DAY_MICROS + micros;
 }

@@ -91,10 +91,7 @@ const OF_OID = new Map<number, SqlType>(
   ]),
 );
 
-/**
- * Returns the type with this OID, or undefined if it is not supported. OIDs 0 (unspecified) and 705
- * give `unknown`, which leaves the type to inference.
- */
+/** OIDs 0 (unspecified) and 705 give `unknown`, which leaves the type to inference. */
 export function typeOfOid(oid: number): SqlType | undefined {
   return oid === 0 || oid === 705 ? "unknown" : OF_OID.get(oid);
 }
