@@ -1,4 +1,5 @@
 import { type ErrorCode, ReplicationError } from "../../service/index.js";
+import { SqlError, type SqlErrorDetails } from "../../session/sql/index.js";
 
 /** Errors of classes 40, 53 and 57 are safe to retry. */
 const REPLICATION_ERROR_CODES: Readonly<Record<ErrorCode, string>> = {
@@ -26,32 +27,12 @@ const REPLICATION_ERROR_CODES: Readonly<Record<ErrorCode, string>> = {
   COMMIT_UNKNOWN: "08007",
 };
 
-export interface Failure {
+export interface Failure extends SqlErrorDetails {
   readonly code: string;
   readonly message: string;
-  readonly hint?: string | undefined;
-  readonly detail?: string | undefined;
-  readonly context?: string | undefined;
-  readonly position?: number | undefined;
-  readonly schema?: string | undefined;
-  readonly table?: string | undefined;
-  readonly column?: string | undefined;
-  readonly constraint?: string | undefined;
 }
 
-/** A protocol or statement error with a SQLSTATE. */
-export class PostgresError extends Error {
-  override readonly name = "PostgresError";
-  constructor(
-    readonly code: string,
-    message: string,
-    readonly details: Omit<Failure, "code" | "message"> = {},
-  ) {
-    super(message);
-  }
-}
-
-export const protocolViolation = (message: string) => new PostgresError("08P01", message);
+export const protocolViolation = (message: string) => new SqlError("08P01", message);
 
 const SQLSTATE = /^[0-9A-Z]{5}$/;
 

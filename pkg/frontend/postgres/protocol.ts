@@ -7,8 +7,9 @@ import type {
   SqlNotice,
   SqlStatement,
 } from "../../session/sql/index.js";
+import { SqlError } from "../../session/sql/index.js";
 import { type OpenResult, perform, type Routine, send } from "./effects.js";
-import { type Failure, PostgresError, protocolViolation, toFailure } from "./failures.js";
+import { type Failure, protocolViolation, toFailure } from "./failures.js";
 import type { Frame } from "./frames.js";
 import type { PostgresLimits } from "./limits.js";
 import {
@@ -90,15 +91,15 @@ const NEEDS_TRANSACTION: readonly SqlAction["kind"][] = [
  * Builds the error for a statement that committed but whose result could not be sent. The SQLSTATE
  * is always 08007, so that clients do not retry the statement.
  */
-function failedAfterCommit(tag: string, cause: Error): PostgresError {
+function failedAfterCommit(tag: string, cause: Error): SqlError {
   const message = `the statement was committed (${tag}), but its result could not be sent: ${cause.message}`;
-  return new PostgresError("08007", message, { hint: "do not run the statement again" });
+  return new SqlError("08007", message, { hint: "do not run the statement again" });
 }
 
 /** @param isRequested - true if the client itself requested a read-only transaction */
-function readOnly(isRequested: boolean): PostgresError {
-  if (isRequested) return new PostgresError("25006", "cannot write in a read-only transaction");
-  return new PostgresError("25006", "cannot write on a node that is not the leader", {
+function readOnly(isRequested: boolean): SqlError {
+  if (isRequested) return new SqlError("25006", "cannot write in a read-only transaction");
+  return new SqlError("25006", "cannot write on a node that is not the leader", {
     hint: "connect with target_session_attrs=read-write, or SET default_transaction_read_only = off to forward writes to the leader",
   });
 }
@@ -327,7 +328,7 @@ class PostgresProtocol {
         if (this.#isImplicitTransaction) yield* this.#endTransaction(true);
         return yield* this.#readyForQuery();
       case "function-call":
-        throw new PostgresError("0A000", "the FunctionCall message is not supported");
+        throw new SqlError("0A000", "the FunctionCall message is not supported");
       default:
         return;
     }
@@ -394,21 +395,18 @@ class PostgresProtocol {
     if (this.#state !== "E" || ALLOWED_WHEN_ABORTED.includes(action.kind)) return;
     const message =
       "current transaction is aborted, commands ignored until end of transaction block";
-    throw new PostgresError("25P02", message);
+    throw new SqlError("25P02", message);
   }
 
   *#parse({ name, text, types }: Extract<Request, { readonly kind: "parse" }>): Routine {
     if (name !== "" && this.#statements.has(name))
-      throw new PostgresError("42P05", `prepared statement "${name}" already exists`);
+      throw new SqlError("42P05", `prepared statement "${name}" already exists`);
     if (this.#statements.size >= this.#limits.statementsMax)
-      throw new PostgresError(
-        "53000",
-        `more than ${this.#limits.statementsMax} prepared statements`,
-      );
+      throw new SqlError("53000", `more than ${this.#limits.statementsMax} prepared statements`);
     const { statements, wasDescribed } = yield* perform({ kind: "parse", text });
     const [statement, ...others] = statements;
     if (others.length > 0)
-      throw new PostgresError("42601", "cannot insert multiple commands into a prepared statement");
+      throw new SqlError("42601", "cannot insert multiple commands into a prepared statement");
     if (statement === undefined) this.#statements.set(name, null);
     else {
       this.#checkState(statement);
@@ -458,13 +456,13 @@ class PostgresProtocol {
   #statementNamed(name: string): SqlStatement | null {
     const statement = this.#statements.get(name);
     if (statement !== undefined) return statement;
-    throw new PostgresError("26000", `prepared statement "${name}" does not exist`);
+    throw new SqlError("26000", `prepared statement "${name}" does not exist`);
   }
 
   #portalNamed(name: string): Portal {
     const portal = this.#portals.get(name);
     if (portal !== undefined) return portal;
-    throw new PostgresError("34000", `portal "${name}" does not exist`);
+    throw new SqlError("34000", `portal "${name}" does not exist`);
   }
 
   *#bind({
@@ -476,9 +474,9 @@ class PostgresProtocol {
     this.#isBindExpected = false;
     const statement = this.#statementNamed(of);
     if (name !== "" && this.#portals.has(name))
-      throw new PostgresError("42P03", `cursor "${name}" already exists`);
+      throw new SqlError("42P03", `cursor "${name}" already exists`);
     if (this.#portals.size >= this.#limits.statementsMax)
-      throw new PostgresError("53000", `more than ${this.#limits.statementsMax} portals`);
+      throw new SqlError("53000", `more than ${this.#limits.statementsMax} portals`);
     yield* this.#closePortal(name);
     if (statement !== null) this.#checkState(statement);
     if (statement !== null) yield* this.#activate(statement);
@@ -489,7 +487,7 @@ class PostgresProtocol {
   *#open(statement: SqlStatement | null, given: SqlArguments): Routine<Portal> {
     const kind = statement?.action.kind;
     if (kind === "fetch" && given.resultFormats.includes(1))
-      throw new PostgresError("0A000", "FETCH in the binary format: not supported");
+      throw new SqlError("0A000", "FETCH in the binary format: not supported");
     const hasRows = kind === "select" || kind === "copy" || kind === "show";
     if (statement !== null) yield* this.#startQuery(statement);
     const opened =
@@ -614,7 +612,7 @@ class PostgresProtocol {
 
   *#lockTables(statement: SqlStatement): Routine {
     if (this.#state === "I" && !this.#isInImplicitBlock)
-      throw new PostgresError("25P01", "LOCK TABLE can only be used in transaction blocks");
+      throw new SqlError("25P01", "LOCK TABLE can only be used in transaction blocks");
     yield* perform({ kind: "lock-tables", statement, settings: this.#settings.forStatement });
     yield* this.#sendWarnings();
     yield* send(commandComplete("LOCK TABLE"));
@@ -635,7 +633,7 @@ class PostgresProtocol {
       }
       if (type === "f") {
         const why = content.toString().replace(/\0.*$/s, "");
-        throw new PostgresError("57014", `COPY from stdin failed: ${why}`);
+        throw new SqlError("57014", `COPY from stdin failed: ${why}`);
       }
       if (type === "X") throw protocolViolation("the client terminated the connection during COPY");
       if (type === "S" || type === "H") continue;
@@ -645,7 +643,7 @@ class PostgresProtocol {
       size += content.length;
       yield* perform({ kind: "copy-progress", bytes: size });
       if (size > this.#limits.waitingBytesMax)
-        throw new PostgresError(
+        throw new SqlError(
           "54000",
           `COPY data exceeds the limit of ${this.#limits.waitingBytesMax} bytes`,
           {
@@ -762,7 +760,7 @@ class PostgresProtocol {
       case "discard":
         if (action.what !== "ALL") return yield* send(commandComplete(`DISCARD ${action.what}`));
         if (this.#state !== "I")
-          throw new PostgresError("25001", "DISCARD ALL cannot run inside a transaction block");
+          throw new SqlError("25001", "DISCARD ALL cannot run inside a transaction block");
         this.#settings.resetAll();
         this.#statements.clear();
         yield* this.#listen(new Set());
@@ -806,7 +804,7 @@ class PostgresProtocol {
     const tag = isCommit ? "COMMIT" : "ROLLBACK";
     const isBlock = this.#state !== "I";
     if (chain && !isBlock)
-      throw new PostgresError("25P01", `${tag} AND CHAIN can only be used in transaction blocks`);
+      throw new SqlError("25P01", `${tag} AND CHAIN can only be used in transaction blocks`);
     if (isBlock) yield* this.#closePortals();
     else yield* this.#warn({ code: "25P01", message: "there is no transaction in progress" });
     const inherited = chain ? this.#settings.characteristics : undefined;
@@ -827,10 +825,10 @@ class PostgresProtocol {
   }: Extract<SqlAction, { readonly kind: "savepoint" | "release" | "rollback-to" }>): Routine {
     const tag = { savepoint: "SAVEPOINT", release: "RELEASE", "rollback-to": "ROLLBACK" }[kind];
     if (this.#state === "I")
-      throw new PostgresError("25P01", `${tag} can only be used in transaction blocks`);
+      throw new SqlError("25P01", `${tag} can only be used in transaction blocks`);
     if (kind === "savepoint") {
       if (this.#savepoints.length >= this.#limits.statementsMax)
-        throw new PostgresError("53000", `more than ${this.#limits.statementsMax} savepoints`);
+        throw new SqlError("53000", `more than ${this.#limits.statementsMax} savepoints`);
       const number = yield* perform({ kind: "savepoint" });
       this.#savepoints.push({
         name,
@@ -843,7 +841,7 @@ class PostgresProtocol {
     }
     const at = this.#savepoints.findLastIndex((one) => one.name === name);
     const found = this.#savepoints[at];
-    if (found === undefined) throw new PostgresError("3B001", `savepoint "${name}" does not exist`);
+    if (found === undefined) throw new SqlError("3B001", `savepoint "${name}" does not exist`);
     const effect = kind === "release" ? "release" : "roll-back-to";
     yield* perform({ kind: effect, savepoint: found.number });
     if (kind === "rollback-to") {
@@ -862,11 +860,10 @@ class PostgresProtocol {
     { name, isHeld }: Extract<SqlAction, { readonly kind: "declare" }>,
     { statement, given }: Portal,
   ): Routine {
-    if (isHeld) throw new PostgresError("0A000", "DECLARE … WITH HOLD: not supported");
+    if (isHeld) throw new SqlError("0A000", "DECLARE … WITH HOLD: not supported");
     if (this.#state === "I")
-      throw new PostgresError("25P01", "DECLARE CURSOR can only be used in transaction blocks");
-    if (this.#portals.has(name))
-      throw new PostgresError("42P03", `cursor "${name}" already exists`);
+      throw new SqlError("25P01", "DECLARE CURSOR can only be used in transaction blocks");
+    if (this.#portals.has(name)) throw new SqlError("42P03", `cursor "${name}" already exists`);
     const rows = { ...(statement as SqlStatement), columns: null };
     const opened = yield* this.#openRows(rows, { ...given, resultFormats: [] });
     this.#portals.set(name, { statement, given, opened, isAtEnd: false });

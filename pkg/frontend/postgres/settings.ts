@@ -4,11 +4,11 @@ import {
   encodingNamed,
   PARAMETERS,
   parseQuantity,
+  SqlError,
   type StatementSettings,
   type TIMEOUTS,
   UTF8,
 } from "../../session/sql/index.js";
-import { PostgresError } from "./failures.js";
 
 const READ_ONLY_DEFAULT = "default_transaction_read_only";
 const READ_ONLY = "transaction_read_only";
@@ -251,7 +251,7 @@ export class Settings {
     const rule = this.#hasQueried
       ? "be called before any query"
       : "not be called in a subtransaction";
-    throw new PostgresError("25001", `${what} must ${rule}`);
+    throw new SqlError("25001", `${what} must ${rule}`);
   }
 
   resetAll(): void {

@@ -1,6 +1,7 @@
 import type { Principal, ScramChallenge } from "../../service/index.js";
+import { SqlError } from "../../session/sql/index.js";
 import { type AuthenticatedClient, perform, type Routine, send } from "./effects.js";
-import { PostgresError, protocolViolation } from "./failures.js";
+import { protocolViolation } from "./failures.js";
 import type { PostgresLimits } from "./limits.js";
 import {
   authenticationCleartextPassword,
@@ -27,7 +28,7 @@ export function* startup({ preAuthBytesMax }: PostgresLimits): Routine<Settings>
   const fields = new FieldReader(content);
   const version = fields.int32();
   if (version >>> 16 !== MAJOR)
-    throw new PostgresError(
+    throw new SqlError(
       "0A000",
       `unsupported frontend protocol ${version >>> 16}.${version & 0xffff}: server supports 3.0`,
     );
@@ -36,9 +37,9 @@ export function* startup({ preAuthBytesMax }: PostgresLimits): Routine<Settings>
   if ((version & 0xffff) > 0 || unknown.length > 0) yield* send(negotiateVersion(unknown));
   const user = options.get("user");
   if (user === undefined || user === "")
-    throw new PostgresError("28000", "no PostgreSQL user name specified in startup packet");
+    throw new SqlError("28000", "no PostgreSQL user name specified in startup packet");
   if (options.has("replication") && !/^(false|off|no|0)$/.test(options.get("replication") ?? ""))
-    throw new PostgresError("0A000", "Replication connections: not supported");
+    throw new SqlError("0A000", "Replication connections: not supported");
   const isAnonymous = commandLine(options.get("options") ?? "").some(
     ([name, value]) => name === "nornic.anonymous" && value === "on",
   );
@@ -142,7 +143,7 @@ function commandLine(text: string): readonly (readonly [string, string])[] {
     .map((word) => {
       const [, name, value] = /^(?:--|-c)([\w.-]+)=([\s\S]*)$/.exec(word) ?? [];
       if (name === undefined || value === undefined)
-        throw new PostgresError("22023", `invalid command-line argument: ${word}`);
+        throw new SqlError("22023", `invalid command-line argument: ${word}`);
       return [name.replaceAll("-", "_"), value] as const;
     });
 }

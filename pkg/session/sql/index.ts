@@ -1,5 +1,6 @@
 /** The SQL sessions of `pkg/session`. Importing a value from here loads the SQL engine. */
 
+export { SqlError, type SqlErrorDetails } from "../../sql/errors.js";
 export {
   canonicalSetting,
   type Encoding,
