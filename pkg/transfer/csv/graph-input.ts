@@ -38,7 +38,7 @@ export interface IdGroup extends NodeGroup {
   readonly hasIntegerIds: boolean;
   /** Whether its nodes hold the property as a string. */
   readonly hasStringIds: boolean;
-  /** A property that may be the key, although most element ids do not show its value. */
+  /** A property that may be the key, but the element ids leave that in doubt. */
   readonly possibleKey?: string | undefined;
 }
 

@@ -63,10 +63,10 @@ export class IdGroups {
     const key = declaredKeys(options).find((one) => one.label === label)?.properties;
     const declared = key?.length === 1 ? key[0] : undefined;
     const nodes = await this.sample(label);
-    const { property, possibleKey }: StoredKey =
+    const { property, ...evidence }: StoredKey =
       file || declared
         ? { property: (label && (file ? file.roles.id?.name : declared)) || undefined }
-        : storedKey(label, nodes);
+        : storedKey(label, nodes, options.idPrefix);
     const hasStringIds =
       file?.properties.some(({ name, type }) => name === property && type === "string") ||
       nodes.some(({ properties }) => typeof properties[property ?? ""] === "string");
@@ -76,7 +76,7 @@ export class IdGroups {
       property,
       isIdGroup: file !== undefined && file.idColumn?.label !== label,
       isDeclared: declared !== undefined && property === declared,
-      possibleKey,
+      ...evidence,
       hasIntegerIds,
       hasStringIds,
     };
@@ -188,11 +188,11 @@ export class IdGroups {
   }
 }
 
-type StoredKey = Pick<IdGroup, "property" | "possibleKey">;
+type StoredKey = Pick<IdGroup, "property" | "possibleKey" | "isAssumed">;
 
 /** The property that an earlier import has used for the element ids, or else one named like an id. */
-function storedKey(label: string, nodes: readonly SampledNode[]): StoredKey {
-  const prefix = prefixOf(label);
+function storedKey(label: string, nodes: readonly SampledNode[], idPrefix = ""): StoredKey {
+  const prefix = idPrefix + prefixOf(label);
   const imported = nodes.filter(({ id }) => id.startsWith(prefix));
   const names = [...new Set(nodes.flatMap(({ properties }) => Object.keys(properties)))];
   const agreeing = names.map(
@@ -202,9 +202,12 @@ function storedKey(label: string, nodes: readonly SampledNode[]): StoredKey {
       ).length,
   );
   const most = Math.max(0, ...agreeing);
-  const best = names.filter((_, at) => agreeing[at] === most).map(plainName);
-  const like = (usual: string) => best.find((name) => looseName(name) === looseName(usual));
-  const usual = like("id") ?? like(`${label}id`);
+  const agreeingIn = (count: number) =>
+    names.filter((_, at) => (agreeing[at] ?? 0) >= count).map(plainName);
+  const best = agreeingIn(most);
+  const usual = namedLikeId(label, best);
+  const rival = namedLikeId(label, agreeingIn(imported.length / 2));
+  if (usual === undefined && rival !== undefined) return { possibleKey: rival };
   const property = usual ?? (most > 0 && best.length === 1 ? best[0] : undefined);
   if (property === undefined) return {};
   // Keys can change after an import, and another property can equal a few ids by chance.
@@ -212,7 +215,12 @@ function storedKey(label: string, nodes: readonly SampledNode[]): StoredKey {
     isReadFrom(properties[storedName(property)] ?? null, originalId(id).slice(prefix.length)),
   );
   const isKey = usual ? 2 * length >= imported.length : 2 * length > imported.length;
-  return isKey ? { property } : { possibleKey: property };
+  return isKey ? { property, isAssumed: imported.length === 0 } : { possibleKey: property };
+}
+
+function namedLikeId(label: string, names: readonly string[]): string | undefined {
+  const like = (usual: string) => names.find((name) => looseName(name) === looseName(usual));
+  return like("id") ?? like(`${label}id`);
 }
 
 function firstValues(table: CsvTable, at: number): readonly string[] {

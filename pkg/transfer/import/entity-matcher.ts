@@ -169,9 +169,9 @@ export class EntityMatcher {
         );
   }
 
-  /** @returns for each endpoint that is stored, the ids of the nodes that it may refer to */
+  /** @returns for each endpoint that is stored, the ids of its nodes; none if that is in doubt */
   async findNodes(
-    { label, property, isDeclared = false, isIdGroup }: NodeGroup,
+    { label, property, isDeclared = false, isAssumed, isIdGroup }: NodeGroup,
     ids: readonly string[],
   ): Promise<ReadonlyMap<string, readonly string[]>> {
     const run = this.#run;
@@ -182,6 +182,7 @@ export class EntityMatcher {
       const hasKey = isReadFrom(value, this.#valueIn(id, label));
       if (isIdGroup ? hasKey || value === null : hasKey && labels.includes(label))
         found.set(id, [id]);
+      else if (isAssumed && labels.includes(label)) found.set(id, []);
     }
     const key = { label, properties: [property], isDeclared };
     const lookups = ids

@@ -257,8 +257,7 @@ export class GraphCheck {
           `the ${side === "from" ? "start" : "end"} node ${shown(id)} ${problem}`,
         );
       if (this.#keys.has(SPACES.rejectedNode, id)) fail("is a bad row");
-      else if (this.#keys.has(SPACES.ambiguousNode, id))
-        fail(`is ambiguous: several stored nodes have that ${group.property}`);
+      else if (this.#keys.has(SPACES.ambiguousNode, id)) fail(ambiguity(group));
       else if (unknown.has(id)) fail("is neither in the input nor in the store");
     }
   }
@@ -270,11 +269,11 @@ export class GraphCheck {
       ),
     );
     if (unknown.size === 0 || !this.#isStored.node) return unknown;
-    for (const [id, [stored = id, other]] of await this.#matcher.findNodes(group, [...unknown])) {
+    for (const [id, stored] of await this.#matcher.findNodes(group, [...unknown])) {
       unknown.delete(id);
       this.#keys.add(SPACES.storedNode, id);
-      this.#matcher.assignEndpoint(id, stored);
-      if (other !== undefined && this.#keys.add(SPACES.ambiguousNode, id))
+      this.#matcher.assignEndpoint(id, stored[0] ?? id);
+      if (stored.length !== 1 && this.#keys.add(SPACES.ambiguousNode, id))
         this.#hasRejectedNodes = true;
     }
     return unknown;
@@ -286,6 +285,12 @@ export class GraphCheck {
     if (ids.some((id) => this.#keys.has(SPACES.node, id))) return true;
     return this.#isStored.node && (await this.#matcher.findNodes(group, ids)).size > 0;
   }
+}
+
+function ambiguity({ label, property, isAssumed }: NodeGroup): string {
+  const problem = `is ambiguous: several stored nodes have that ${property}`;
+  if (!isAssumed) return problem;
+  return `${problem}, or the node with that element id has another; --key ${label}:PROPERTY names the key`;
 }
 
 /** Applies the node's own validation, so that it rejects nothing that has passed the check. */

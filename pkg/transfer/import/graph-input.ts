@@ -39,6 +39,8 @@ export interface NodeGroup {
   readonly property?: string | undefined;
   /** The property was named by `--key`, so the element ids of stored nodes are irrelevant. */
   readonly isDeclared?: boolean;
+  /** Only its name suggests that the property is the key, so it does not overrule an element id. */
+  readonly isAssumed?: boolean;
   /** As in `neo4j-admin`, its nodes need not have the label or the property. */
   readonly isIdGroup?: boolean;
 }

@@ -64,6 +64,12 @@ it.each<[string[], string, string]>([
     BY_BADGE,
   ],
   [[LOAD, REUSE], RELATE, LINK],
+  [
+    [`${LOAD} --id-prefix a`, REUSE, `${PAY} --id-prefix a`],
+    `${RELATE} --id-prefix a`,
+    "MATCH (a {pay: 500}), (b {id: 2}) CREATE (a)-[:R]->(b)",
+  ],
+  [[`${LOAD} --id badge --id-prefix a`], `${RELATE} --id-prefix a`, LINK.replaceAll("id", "badge")],
   [[LOAD, REUSE], `${RELATE} --from P:from --to P:to`, LINK],
   [[LOAD, REUSE], "--relationships R=ends.csv", LINK],
   [[LOAD, RENUMBER], `${RELATE} --create-endpoints P`, LINK],
@@ -81,6 +87,8 @@ it.each<[string[], string, string]>([
 });
 
 it.each<[string[], string, string]>([
+  [[LOAD, "MATCH (p) SET p.old = p.id", REUSE], RELATE, "--key P:id"],
+  [["UNWIND range(10, 69) AS id CREATE (:P {id: id})", `${LOAD} --id badge`], RELATE, "--key P:"],
   [[LOAD, RENUMBER], RELATE, "is neither in the input nor in the store"],
   [[LOAD, "MATCH (p) SET p.id = p.id + 1"], RELATE, "--key P:id"],
   [[LOAD], "--nodes P=pay.csv --id badge --properties pay --existing update", "--key"],
