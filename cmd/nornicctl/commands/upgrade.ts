@@ -32,6 +32,31 @@ function versionRows({ version, members }: Json): string[][] {
   return [["state machine version", `${version} (${supported.join(", ")})`]];
 }
 
+/** The next step of the rollout of an application's release; undefined if none is in progress. */
+function rolloutStep(result: Json): string | undefined {
+  if (typeof result.version !== "number") return undefined;
+  const members = list(result.members);
+  const namesOf = (matches: (member: Json) => boolean): string =>
+    members
+      .filter(matches)
+      .map(({ node }) => show(node))
+      .join(", ");
+  const silent = namesOf(({ state }) => state === "silent");
+  if (silent !== "")
+    return `next: start ${silent}; the version rises only when every member answers`;
+  const newest = Math.max(...members.map(({ newestVersion }) => Number(newestVersion ?? 0)));
+  const old = namesOf(({ newestVersion }) => newestVersion !== newest);
+  if (old !== "") return `next: deploy version ${newest} of the application on ${old}`;
+  if (result.version < newest) return `next: wait for the leader to raise the version to ${newest}`;
+  for (const op of members.flatMap(({ newestCommands }) => newestCommands ?? [])) {
+    const lacking = namesOf(
+      ({ newestCommands }) => Array.isArray(newestCommands) && !newestCommands.includes(op),
+    );
+    if (lacking !== "") return `next: deploy the command ${show(op)} on ${lacking}`;
+  }
+  return undefined;
+}
+
 function toResult(client: Client, result: Json): CommandResult {
   const { level, newest } = result;
   if (typeof level !== "number" || typeof newest !== "number") {
@@ -45,7 +70,7 @@ function toResult(client: Client, result: Json): CommandResult {
   const isReady = members.every(({ state }) => state === "ready");
   const next =
     level === newest
-      ? "finished: older versions are refused\n"
+      ? `${rolloutStep(result) ?? "finished: older versions are refused"}\n`
       : isReady
         ? "next: nornicctl upgrade finish; members cannot be downgraded afterwards\n"
         : "next: start the new version on every member; a downgrade is possible until the upgrade is finished\n";
