@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
+import { buffer } from "node:stream/consumers";
 import type { Position } from "../../pkg/base/index.js";
 import type { ApplyResult, Entry, StateMachine } from "../../pkg/replication/ports/index.js";
+import { decodeEntry } from "../../pkg/state-machine/decode-entry.js";
 import { Entries, type PlainCommand } from "./entries.js";
 
 /** A state machine under test, initially empty. */
@@ -46,8 +48,8 @@ export function stateMachineContract(
   return CASES.map(([title, body]) => ({
     title,
     run: async () => {
-      const opened = [await open()];
-      const [under] = opened as [MachineUnderTest];
+      const under = checkShape(await open());
+      const opened = [under];
       const another = async () => {
         const other = await open();
         opened.push(other);
@@ -60,6 +62,13 @@ export function stateMachineContract(
       }
     },
   }));
+}
+
+function checkShape(opened: MachineUnderTest): MachineUnderTest {
+  if (opened?.machine !== undefined && typeof opened.destroy === "function") return opened;
+  throw new TypeError(
+    "the first argument of stateMachineContract must return { machine, destroy }, and also reopen if the machine has a disk",
+  );
 }
 
 /** Entries for the first `count` effective commands, each with a request id. */
@@ -117,8 +126,7 @@ const CASES: readonly (readonly [string, Body])[] = [
     "ST-10 a malformed entry is refused and advances the position",
     async ({ machine, samples }, log) => {
       const before = await machine.digest();
-      const results = await apply(
-        machine,
+      const entries = [
         log.bytes(""),
         log.bytes("[]"),
         log.bytes('{"Type":7}'),
@@ -126,10 +134,20 @@ const CASES: readonly (readonly [string, Body])[] = [
         log.raw({ Type: 255, Data: "" }),
         log.raw({ Type: samples.effective(0).type, Data: "e30=", RequestID: 7 }),
         ...samples.senseless.map((command) => log.plain(command)),
+      ];
+      const results = await apply(machine, ...entries);
+      // The replicator supplies a missing result for an entry that cannot be decoded.
+      const answered = entries.filter(
+        (entry) =>
+          decodeEntry(entry) !== undefined || results.some(({ index }) => index === entry.index),
       );
-      assert.deepEqual(codes(results), Array(6 + samples.senseless.length).fill("INVALID"));
+      assert.deepEqual(
+        results.map(({ index }) => index),
+        answered.map(({ index }) => index),
+      );
+      assert.deepEqual(codes(results), Array(answered.length).fill("INVALID"));
       const after = await machine.digest();
-      assert.equal(after.position.index, results.length);
+      assert.equal(after.position.index, entries.length);
       assert.deepEqual(after.shards, before.shards);
     },
   ],
@@ -155,7 +173,7 @@ const CASES: readonly (readonly [string, Body])[] = [
       await apply(machine, ...series(samples, log, 200));
       const digest = await machine.digest();
       const snapshot = await machine.snapshot();
-      const bytes = Buffer.concat(await collect(snapshot.chunks()));
+      const bytes = await buffer(snapshot.chunks());
       await snapshot.close();
       for (const cut of [0, 10, bytes.length >> 1]) {
         await assert.rejects(machine.restore(oneChunk(bytes.subarray(0, cut))), {
@@ -207,7 +225,7 @@ const CASES: readonly (readonly [string, Body])[] = [
         ...series(samples, log, 8),
         log.other("noop"),
         log.plain(samples.effective(9), { RequestID: "r3" }),
-        log.plain(samples.senseless[0] as PlainCommand),
+        ...samples.senseless.map((command) => log.plain(command)),
         log.other("config"),
         log.other("marker"),
       ];
@@ -238,12 +256,6 @@ const CASES: readonly (readonly [string, Body])[] = [
     },
   ],
 ];
-
-async function collect(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array[]> {
-  const parts: Uint8Array[] = [];
-  for await (const chunk of chunks) parts.push(chunk);
-  return parts;
-}
 
 async function* oneChunk(bytes: Uint8Array): AsyncIterable<Uint8Array> {
   yield bytes;
