@@ -64,6 +64,22 @@ export async function total(config: e0.Config): Promise<number> {
   await e2.simulate({ machine, command: () => "1" });
   return (await (await e0.openStateMachine(machine, config)).apply(1)).result;
 }
+const queue = e0.defineStateMachine({
+  initial: () => ({ jobs: ["a"], owners: new Map<string, { name: string }>() }),
+  commands: { take: (state) => state.jobs.shift() },
+});
+export async function take(config: e0.Config): Promise<string | undefined> {
+  const plain = await e0.openStateMachine(queue, config);
+  (await plain.read((state): string[] => structuredClone(state.jobs))).sort();
+  const node = await e0.openStateMachine(e0.withChecks(queue), config);
+  // @ts-expect-error: the array is part of the state
+  (await node.read((state) => state.jobs)).sort();
+  // @ts-expect-error: so are the values of a Map
+  await node.read((state) => state.owners.forEach((owner) => (owner.name = "")));
+  (await node.read((state) => [...state.jobs])).sort();
+  await e2.simulate({ machine: e0.withChecks(machine), command: () => 1, invariant: (state) => state.total > 0 });
+  return (await node.apply({ op: "take" })).result;
+}
 `;
 const TYPESCRIPT = {
   "typed.mts": TYPED,

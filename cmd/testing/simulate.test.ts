@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, expect, it } from "vitest";
 import { keyValue } from "../../examples/key-value/key-value.js";
-import { defineStateMachine } from "../../pkg/state-machine/definition.js";
+import { defineStateMachine, reject } from "../../pkg/state-machine/definition.js";
 import { example, type State } from "../../test/support/key-value-workload.js";
 import { SimulationError, simulate } from "./index.js";
 
@@ -93,4 +93,25 @@ it("refuses invalid options, and restores the globals", async () => {
     "mode must",
   );
   await expect(simulate({ ...example, runs: 3 } as never)).rejects.toThrow("unknown option runs");
+});
+
+describe("SM-17 mistakes that leave all replicas equal", () => {
+  type Queue = { jobs: number[] };
+  const initial = (): Queue => ({ jobs: [3, 1, 2] });
+  const run = { mode: "standalone", seeds: 1, commands: 3, command: () => null } as const;
+
+  it.each<[string, (state: Queue) => unknown]>([
+    ["changed the state and then rejected", ({ jobs }) => jobs.pop() && reject("CONFLICT", "no")],
+    ['unknown code "SOLD_OUT"', () => reject("SOLD_OUT" as never, "no")],
+  ])("fails an apply: %s", async (message, apply) => {
+    const failure = await failureOf(simulate({ ...run, machine: { initial, apply } }));
+    expect(failure.message).toContain(message);
+  });
+
+  it("fails a query in the invariant that changes the state", async () => {
+    const machine = { initial, apply: () => {} };
+    const invariant = ({ jobs }: Queue) => jobs.sort();
+    const failure = await failureOf(simulate({ ...run, machine, invariant }));
+    expect(failure.message).toContain("the invariant changed the state");
+  });
 });

@@ -53,10 +53,10 @@ export interface SimulationReport {
 }
 
 /**
- * - `invariant`: the invariant failed.
+ * - `invariant`: the invariant failed, or changed the state.
  * - `nondeterminism`: the same commands gave different states or results.
  * - `snapshot`: a restored snapshot differs from the state, or behaves differently.
- * - `exception`: the state machine threw, or a command or result is not JSON.
+ * - `exception`: the state machine threw or misused `reject`, or a command or result is not JSON.
  * - `upgrade`: `machine` and `previous` differ at the same version, or a migration is missing.
  * - `replication`: a write was lost or applied twice, or the cluster did not recover.
  */

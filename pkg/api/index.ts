@@ -122,6 +122,7 @@ export {
   type CommandsNode,
   type CommandValidator,
   type DecodedEntry,
+  type DeepReadonly,
   decodeEntry,
   defineStateMachine,
   type LeaderContext,
@@ -133,6 +134,7 @@ export {
   type StateReadOptions,
   type WatchEvent,
   type WatchOptions,
+  withChecks,
 } from "../state-machine/index.js";
 export { TransferError } from "../transfer/errors.js";
 export type {

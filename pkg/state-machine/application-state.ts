@@ -6,6 +6,7 @@ import { inspect } from "./capture/inspect.js";
 import { copyAsDecoded, decodeState, encodeTable } from "./capture/state-codec.js";
 import type { Steps } from "./capture/steps.js";
 import {
+  CHECKS,
   type CommandContext,
   reject,
   rejectionOf,
@@ -14,12 +15,14 @@ import {
 import { findNonJson } from "./json-check.js";
 import { MACHINE_LIMITS } from "./limits.js";
 import { type Outcome, OutcomeKind } from "./request-cache.js";
+import { StateChecks } from "./state-checks.js";
 import { hashState, mix } from "./state-hash.js";
 import { contractError, userCodeError } from "./user-error.js";
 
 export interface AnyDefinition<State extends object>
   extends StateMachineDefinition<State, unknown, unknown> {
   readonly commands?: object | undefined;
+  readonly [CHECKS]?: boolean;
 }
 
 /**
@@ -29,6 +32,7 @@ export interface AnyDefinition<State extends object>
 export class ApplicationState<State extends object> {
   readonly value: State;
   readonly #definition: AnyDefinition<State>;
+  readonly #checks: StateChecks<State> | undefined;
   /** The hash of `value`; undefined after a command or a read. */
   #hash: number | undefined;
 
@@ -37,6 +41,10 @@ export class ApplicationState<State extends object> {
     this.value = call(method, create);
     if (typeof this.value !== "object" || this.value === null || isPromiseLike(this.value)) {
       throw contractError(`${method}() must return the state, an object that apply() can change`);
+    }
+    if (definition[CHECKS]) {
+      const hash = (state: State): number => hashApplication(definition, state, true);
+      this.#checks = new StateChecks(this.value, hash, definition.digest !== undefined);
     }
   }
 
@@ -62,6 +70,7 @@ export class ApplicationState<State extends object> {
 
   /** Returns the state of a later version. This instance must not be used afterwards. */
   migrated(definition: AnyDefinition<State>, step: Migration): ApplicationState<State> {
+    this.#checks?.checkUnchanged();
     const state = migrate(definition, this.value, step);
     return new ApplicationState(atVersion(definition, step.to), "migrate", () => state);
   }
@@ -74,14 +83,18 @@ export class ApplicationState<State extends object> {
   apply(command: unknown, info: Omit<CommandContext, "reject">): Outcome {
     const { index, term, timestampMs, requestId, version, reportProgress } = info;
     let result: unknown;
+    this.#checks?.checkUnchanged();
     this.#hash = undefined;
     try {
       const context = { index, term, timestampMs, requestId, version, reportProgress, reject };
       result = this.#definition.apply(this.value, command, context);
     } catch (error) {
-      if (rejectionOf(error)) return { kind: OutcomeKind.rejected, text: (error as Error).message };
-      throw userCodeError(`apply() threw at entry ${index}`, error, index);
+      const rejection = rejectionOf(error);
+      if (!rejection) throw userCodeError(`apply() threw at entry ${index}`, error, index);
+      this.#checks?.checkRejection(rejection, index);
+      return { kind: OutcomeKind.rejected, text: (error as Error).message };
     }
+    this.#checks?.onApplied();
     if (result === undefined) return { kind: OutcomeKind.applied, text: "" };
     if (isPromiseLike(result)) {
       throw contractError(
@@ -98,7 +111,7 @@ export class ApplicationState<State extends object> {
   /** Returns the state for a query, which may change it by mistake. */
   read(): State {
     this.#hash = undefined;
-    return this.value;
+    return this.#checks?.view() ?? this.value;
   }
 
   /** The application may have changed the state outside `apply`. */
@@ -119,6 +132,7 @@ export class ApplicationState<State extends object> {
    * @throws ReplicationError `STORAGE_FAILED` naming the field that differs after the restore
    */
   *serialize(allowsTable: boolean): Steps<Buffer> {
+    this.#checks?.checkUnchanged();
     const definition = this.#definition;
     const snapshot = snapshotOf(definition, this.value);
     const { depth, hasNullPrototype, isData } = yield* inspect(snapshot);
@@ -167,11 +181,12 @@ export class ApplicationState<State extends object> {
 export function hashApplication<State extends object>(
   definition: AnyDefinition<State>,
   state: State,
+  isOrdered = false,
 ): number {
-  const { hash, hasInstances } = hashState(comparedPart(definition, state));
+  const { hash, hasInstances } = hashState(comparedPart(definition, state), isOrdered);
   if (!hasInstances || definition.digest || !definition.snapshot) return hash;
   // The hash cannot see the private fields of class instances, so also hash the snapshot.
-  return mix(hash, hashState(snapshotOf(definition, state)).hash) >>> 0;
+  return mix(hash, hashState(snapshotOf(definition, state), isOrdered).hash) >>> 0;
 }
 
 function snapshotOf<State extends object>(definition: AnyDefinition<State>, state: State): unknown {

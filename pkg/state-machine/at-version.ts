@@ -1,5 +1,5 @@
 import { isPromiseLike } from "../base/index.js";
-import type { StateMachineDefinition } from "./definition.js";
+import { CHECKS, type StateMachineDefinition } from "./definition.js";
 import { guardMigration } from "./migration-guard.js";
 import { contractError, userCodeError } from "./user-error.js";
 
@@ -19,6 +19,7 @@ export function atVersion<State extends object>(
   return {
     initial: () => migrate(definition, definition.initial(), { from: FIRST_VERSION, to: version }),
     apply: definition.apply.bind(definition),
+    ...(CHECKS in definition && { [CHECKS]: definition[CHECKS] }),
     ...(snapshot && { snapshot: (state) => snapshot.call(definition, state, version) }),
     ...(restore && { restore: (value) => restore.call(definition, value, version) }),
     ...(digest && { digest: (state) => digest.call(definition, state, version) }),

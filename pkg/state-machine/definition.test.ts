@@ -1,6 +1,6 @@
 import { expect, expectTypeOf, it } from "vitest";
 import type { openStateMachine } from "../wiring/open-state-machine.js";
-import { type ApplyContext, defineStateMachine, reject } from "./definition.js";
+import { type ApplyContext, defineStateMachine, reject, withChecks } from "./definition.js";
 
 const context: ApplyContext = {
   index: 1,
@@ -61,4 +61,18 @@ it.each([
   [{ commands: { async set() {} } }, "commands.set must be synchronous"],
 ])("refuses an invalid definition: %#", (members, message) => {
   expect(() => defineStateMachine({ ...counters, ...members } as never)).toThrow(message);
+});
+
+it("withChecks keeps the methods of a definition that is a class instance", () => {
+  class Definition {
+    readonly #step = 2;
+    initial() {
+      return { count: 0 };
+    }
+    apply(state: { count: number }) {
+      return state.count + this.#step;
+    }
+  }
+  const checked = defineStateMachine(withChecks(new Definition()));
+  expect(checked.apply(checked.initial(), null, context)).toBe(2);
 });

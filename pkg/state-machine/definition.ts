@@ -16,7 +16,7 @@ export type RejectionCode = (typeof REJECTION_CODES)[number];
 /** A registered symbol, because the package's entry points may each have a copy of this file. */
 const REJECTION = Symbol.for("nornic-replication.rejection");
 
-interface Rejection {
+export interface Rejection {
   readonly code: RejectionCode;
   readonly message: string;
   readonly unknownCode?: string;
@@ -176,6 +176,8 @@ const MEMBERS = [...FUNCTIONS, "commands", "version", "validate"];
 const VERSION_MAX = 100_000;
 /** Marks an `apply` that was derived from `commands`. */
 const DISPATCHER = Symbol.for("nornic-replication.dispatcher");
+/** The member of a definition that is true in checking mode. */
+export const CHECKS: unique symbol = Symbol.for("nornic-replication.checks");
 
 /**
  * Like the form with `apply`, with one function for each value of the command's `op`. Each command
@@ -213,6 +215,54 @@ export function defineStateMachine(given: object): object {
   const problem = findProblem(definition) ?? findUpgradeProblem(definition);
   if (problem !== undefined) throw invalid(problem);
   return definition;
+}
+
+/** `T` without the assignments and the collection methods that would change it, at any depth. */
+export type DeepReadonly<T> = T extends
+  | string
+  | number
+  | bigint
+  | boolean
+  | Date
+  | RegExp
+  | ArrayBufferLike
+  | ArrayBufferView
+  | ((...args: never) => unknown)
+  ? T
+  : T extends ReadonlyMap<infer Key, infer Value>
+    ? ReadonlyMap<Key, DeepReadonly<Value>>
+    : T extends ReadonlySet<infer Member>
+      ? ReadonlySet<DeepReadonly<Member>>
+      : T extends object
+        ? { readonly [Key in keyof T]: DeepReadonly<T[Key]> }
+        : T;
+
+/** Like the form with `apply`, for a definition with `commands`. */
+export function withChecks<State extends object, Handlers, Snapshot>(
+  definition: CommandsDefinition<State, Handlers, Snapshot>,
+  enabled?: boolean,
+): CommandsDefinition<DeepReadonly<State>, Handlers, Snapshot>;
+/**
+ * Returns the definition in checking mode: a read cannot change the state, and a rejection after a
+ * change stops the node. Each command then takes time proportional to the state's size.
+ * @param enabled - false keeps only the read-only type of the state. Default: true.
+ * @example
+ * openStateMachine(withChecks(stock, process.env.NODE_ENV !== "production"), { env: process.env });
+ */
+export function withChecks<State extends object, Command, Result, Snapshot>(
+  definition: StateMachineDefinition<State, Command, Result, Snapshot, CommandContext>,
+  enabled?: boolean,
+): StateMachineDefinition<DeepReadonly<State>, Command, Result, Snapshot>;
+export function withChecks(definition: object, enabled: boolean = true): object {
+  if (typeof enabled !== "boolean")
+    throw new TypeError("the second argument of withChecks must be a boolean");
+  const copy: Record<PropertyKey, unknown> = { ...definition, [CHECKS]: enabled };
+  // A spread omits the methods of a class instance.
+  for (const name of MEMBERS.filter((one) => one in definition && !(one in copy))) {
+    const member = (definition as Members)[name];
+    copy[name] = typeof member === "function" ? member.bind(definition) : member;
+  }
+  return copy;
 }
 
 const invalid = (problem: string): TypeError =>

@@ -16,11 +16,13 @@ export {
   type CommandOf,
   type CommandsDefinition,
   type CommandValidator,
+  type DeepReadonly,
   defineStateMachine,
   type RejectionCode,
   type ResultOf,
   reject,
   type StateMachineDefinition,
+  withChecks,
 } from "./definition.js";
 export {
   type ApplicationNode,

@@ -44,8 +44,9 @@ export interface StateHash {
   readonly hasInstances: boolean;
 }
 
-export function hashState(value: unknown): StateHash {
-  const hasher = new Hasher();
+/** @param isOrdered - also hashes the order of Map entries and Set members, for local comparisons */
+export function hashState(value: unknown, isOrdered = false): StateHash {
+  const hasher = new Hasher(isOrdered ? mix : add);
   let hash: number;
   try {
     hash = hasher.tree(value);
@@ -89,6 +90,8 @@ function hashPrimitive(value: unknown): number {
   }
 }
 
+const add = (sum: number, word: number): number => (sum + word) | 0;
+
 class Hasher {
   hasInstances = false;
   readonly #subtrees = new Map<object, { readonly hash: number; readonly height: number }>();
@@ -96,6 +99,12 @@ class Hasher {
   /** The greatest depth reached below the object that is being hashed. */
   #deepest = 0;
   #work = 0;
+  /** Adds a member to the hash of a Map or Set. */
+  readonly #combine: typeof add;
+
+  constructor(combine: typeof add) {
+    this.#combine = combine;
+  }
 
   readonly tree = (value: unknown): number => {
     this.#work += typeof value === "string" ? 1 + (value.length >> 6) : 1;
@@ -150,11 +159,11 @@ class Hasher {
     if (isPlainObject(value)) return mix(TAG.object, sumOfProperties(value, hashOf));
     let sum = 0;
     if (types.isMap(value)) {
-      for (const [key, item] of value) sum = (sum + mix(hashOf(key), hashOf(item))) | 0;
+      for (const [key, item] of value) sum = this.#combine(sum, mix(hashOf(key), hashOf(item)));
       return mix(TAG.map, sum);
     }
     if (types.isSet(value)) {
-      for (const item of value) sum = (sum + hashOf(item)) | 0;
+      for (const item of value) sum = this.#combine(sum, hashOf(item));
       return mix(TAG.set, sum);
     }
     if (types.isDate(value)) return mix(TAG.date, hashPrimitive(value.getTime()));

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { defineStateMachine, reject } from "../../pkg/state-machine/definition.js";
+import { defineStateMachine, reject, withChecks } from "../../pkg/state-machine/definition.js";
 import {
   type Release,
   ReleaseCluster,
@@ -141,4 +141,58 @@ it("reject keeps an unknown code in the message", async () => {
     ...REJECTED,
     message: "SOLD_OUT: no seats",
   });
+});
+
+describe("SM-17 the checking mode", () => {
+  const start = (release: Release, enabled?: boolean) =>
+    ReleaseCluster.of("standalone", withChecks(release, enabled) as Release);
+  const late: Release = {
+    ...store,
+    version: 2,
+    apply: ({ values }, { key }) => values.set(key, "") && reject("CONFLICT", "too late"),
+  };
+
+  it("does not report a change as not applied, and never saves it", async () => {
+    const cluster = await start(late);
+    await expect(cluster.apply(set("k"))).rejects.toMatchObject({ outcome: "unknown" });
+    expect((await cluster.health("a")).reason).toContain("changed the state and then rejected");
+    await cluster.deploy(["a"], { ...late, apply: () => reject("CONFLICT", "in time") });
+    expect(await cluster.read(keys)).toEqual([[]]);
+  });
+
+  it("can be switched off", async () => {
+    await expect((await start(late, false)).apply(set("k"))).rejects.toThrow("too late");
+  });
+
+  it("gives reads a current state that can be copied but not changed", async () => {
+    const cluster = await start({
+      ...first,
+      initial: () => ({ ...store.initial(), migrations: [3, 1, 2] }),
+    });
+    const state = await cluster.run(cluster.node("a").read((whole) => whole));
+    expect(() => state.migrations?.sort()).toThrow(TypeError);
+    expect(() => state.values.set("l", "")).toThrow("a read cannot change the state");
+    structuredClone(state).values.set("l", "");
+    await cluster.apply(set("k"));
+    expect(await cluster.read(structuredClone)).toEqual([
+      { values: new Map([["k", "v"]]), migrations: [3, 1, 2] },
+    ]);
+  });
+
+  it.each(["a command", "a snapshot"])(
+    "finds a change to a state with caches before %s",
+    async (next) => {
+      const cluster = await start({ ...store, digest: ({ values }) => values });
+      await cluster.read((state) => Object.assign(state, { cache: 1 }));
+      for (const key of ["k", "l"]) await cluster.apply(set(key));
+      await cluster.read(({ values }) => values.delete("k") && values.set("k", "v"));
+      const node = cluster.node("a");
+      await cluster.run(
+        Promise.allSettled([next === "a command" ? node.apply(set("l")) : node.close()]),
+      );
+      expect(JSON.stringify(cluster.lines)).toContain("changed outside apply()");
+      await cluster.deploy(["a"], store);
+      expect(await cluster.read(keys)).toEqual([["k", "l"]]);
+    },
+  );
 });

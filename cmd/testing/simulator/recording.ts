@@ -1,3 +1,4 @@
+import { hashApplication } from "../../../pkg/state-machine/application-state.js";
 import { atVersion, FIRST_VERSION } from "../../../pkg/state-machine/at-version.js";
 import type {
   CommandContext,
@@ -43,13 +44,20 @@ export class Recording {
     machine: Definition,
     sandbox: Sandbox,
   ): StateMachineDefinition<object, unknown, unknown, RecordedSnapshot, CommandContext> {
+    const check = (state: object, version: number, after: string): void => {
+      if (this.#context.options.invariant === undefined) return;
+      const hash = (): number => hashApplication(atVersion(machine, version), state, true);
+      const before = hash();
+      this.#checkInvariant(node, state, version, after);
+      if (hash() === before) return;
+      const description = `the invariant changed the state after ${after}; a read must copy what it sorts or changes`;
+      this.#context.fail("invariant", description);
+    };
     const migrate = (before: object, version: number): unknown => {
       const returned = sandbox(() => machine.migrate?.(before, version));
       const state = typeof returned === "object" && returned !== null ? returned : before;
       this.#histories.set(state, this.historyOf(before));
-      sandbox(() =>
-        this.#checkInvariant(node, state, version, `the migration to version ${version}`),
-      );
+      sandbox(() => check(state, version, `the migration to version ${version}`));
       return returned;
     };
     return {
@@ -75,7 +83,7 @@ export class Recording {
         try {
           return sandbox(() => machine.apply(state, command, context));
         } finally {
-          sandbox(() => this.#checkInvariant(node, state, version, describeStep(step)));
+          sandbox(() => check(state, version, describeStep(step)));
         }
       },
       snapshot: (state, version) => ({

@@ -1,3 +1,4 @@
+import { withChecks } from "../../../pkg/state-machine/definition.js";
 import type { Outcome } from "../../../pkg/state-machine/request-cache.js";
 import { compareReleases } from "./compare-releases.js";
 import { compareOutcomes, Instance, versionOf } from "./instance.js";
@@ -28,9 +29,9 @@ export function replay(context: RunContext, history: readonly Step[]): Reference
 
 /**
  * Replays a command sequence without replication on three instances of the state machine. The first
- * is the reference. The second has another clock and other randomness, so a difference shows
- * nondeterminism. The third is restored from its snapshot after every command, so a difference
- * shows an incomplete snapshot.
+ * is the reference, in checking mode. The second has another clock and other randomness, so a
+ * difference shows nondeterminism. The third is restored from its snapshot after every command, so
+ * a difference shows an incomplete snapshot.
  * @returns the reference's results, or the first failure
  */
 function replayRelease(context: RunContext, history: readonly Step[]): Reference | Failure {
@@ -39,7 +40,7 @@ function replayRelease(context: RunContext, history: readonly Step[]): Reference
   let at = "initial()";
   let kind: Failure["kind"] = "exception";
   try {
-    const reference = Instance.initial(context, machine);
+    const reference = Instance.initial(context, withChecks(machine));
     const skewed = Instance.initial(context, machine, CLOCK_OFFSET_MS);
     let restored = Instance.initial(context, machine);
     for (const step of history) {

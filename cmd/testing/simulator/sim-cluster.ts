@@ -43,6 +43,19 @@ export class SimCluster {
     for (const host of this.hosts) host.start();
   }
 
+  /** Brings the new cluster to the newest format level, which an early fault could prevent. */
+  async finishUpgrade(timeoutMs: number): Promise<void> {
+    const context = this.#context;
+    const deadlineMs = context.time.monotonicMs() + timeoutMs;
+    while (context.time.monotonicMs() < deadlineMs) {
+      const replicator = this.hosts[0]?.process?.node?.replicator;
+      // It fails until a leader is elected and every member responds.
+      if (await replicator?.finishUpgrade().catch(() => undefined)) return;
+      await context.sleep(200);
+    }
+    context.fail("replication", "the new cluster did not reach the newest format level");
+  }
+
   /** Upgrades the hosts one by one. The first one is sometimes rolled back and upgraded again. */
   async rollOut(previous: Definition): Promise<void> {
     const context = this.#context;

@@ -135,7 +135,8 @@ export class OutcomeLog {
     const { index } = result;
     if (isAccepted(recorded) === isAccepted(outcome)) {
       const text = `The replay of entry ${index} gave another result than its first apply`;
-      const hint = "if apply() changes the state differently too, it needs a new version";
+      const hint =
+        "unless this release changes that result, the state may differ from what clients saw: look for a read that changes it, or an apply that is not deterministic";
       this.#logOnce("warn", "result_changed", text, { index, hint });
       return;
     }

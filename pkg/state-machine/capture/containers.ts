@@ -39,7 +39,7 @@ export function isGetter(value: object, key: PropertyKey): boolean {
 }
 
 /** The values that a container holds, in the order in which they are serialized. */
-export function childrenOf(value: object, kind: ObjectKind): readonly unknown[] {
+export function childrenOf(value: object, kind: ObjectKind = kindOf(value)): readonly unknown[] {
   if (kind === "array") return value as unknown[];
   if (kind === "record") return Object.values(value);
   if (kind === "set") return [...(value as Set<unknown>)];
@@ -47,6 +47,21 @@ export function childrenOf(value: object, kind: ObjectKind): readonly unknown[] 
   if (kind === "leaf") return children;
   (value as Map<unknown, unknown>).forEach((item, key) => void children.push(key, item));
   return children;
+}
+
+/** Bounds the memory of a search. It is breadth-first, so only the deepest objects are left out. */
+const SEARCHED_OBJECTS_MAX = 2 ** 22;
+
+/** `root` and the objects that it leads to without passing through `excluded`. */
+export function reachableFrom(root: object, excluded?: ReadonlySet<unknown>): ReadonlySet<object> {
+  const found = new Set([root]);
+  for (const value of found) {
+    for (const child of childrenOf(value)) {
+      if (found.size === SEARCHED_OBJECTS_MAX) return found;
+      if (isObject(child) && !excluded?.has(child)) found.add(child);
+    }
+  }
+  return found;
 }
 
 export function emptyContainer(kind: ObjectKind): object {

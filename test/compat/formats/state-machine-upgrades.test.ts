@@ -3,7 +3,11 @@ import { encodeOutcomes, withOutcomes } from "../../../pkg/backup/entry-codec.js
 import { toLogIndex, toTerm } from "../../../pkg/base/index.js";
 import { refuseEarlierReleases, writeIdentity } from "../../../pkg/data-dir/identity.js";
 import { OutcomeLog } from "../../../pkg/replication/outcomes/outcome-log.js";
-import { decodeLevel, encodeLevel } from "../../../pkg/replication/ports/format-level.js";
+import {
+  decodeLevel,
+  encodeLevel,
+  type RaisedLevel,
+} from "../../../pkg/replication/ports/format-level.js";
 import { filesUnder } from "../../../pkg/replication/set-aside/inventory.js";
 import { ProgressFile } from "../../../pkg/replication/skip/apply-progress.js";
 import { SkipList, skipOf } from "../../../pkg/replication/skip/skip-list.js";
@@ -49,16 +53,19 @@ it("version entries, recorded outcomes and skips keep their bytes", async () => 
 });
 
 it("the entries of level 9 keep their bytes", () => {
-  const rules = {
+  const rules: Record<string, Omit<RaisedLevel, "level">> = {
     level: {},
     commands: { commands: ["add", "set"] },
+    "first command": { commands: ["set"], command: new Uint8Array(Buffer.from('{"Type":128}')) },
     "any command": { commands: null },
     version: { version: 2, checked: true },
   };
   const cases = Object.entries(rules);
   expectFixture(
     "level-9",
-    Object.fromEntries(cases.map(([name, one]) => [name, encodeLevel(9, undefined, one)])),
+    Object.fromEntries(
+      cases.map(([name, { command, ...one }]) => [name, encodeLevel(9, command, one)]),
+    ),
   );
   for (const [name, one] of cases)
     expect(decodeLevel(readFixture("level-9").get(name) as Buffer)).toEqual({ level: 9, ...one });

@@ -18,6 +18,7 @@ import { ROOT } from "../../harness/nornicd.js";
 import { codeBlocks } from "../../harness/runbooks/markdown.js";
 import { writeKillAndCount } from "../../harness/workloads/key-value-run.js";
 import { CounterMachine } from "../../support/counter-machine.js";
+import { run } from "../../support/nornicctl.js";
 
 const WAIT = { timeout: 30_000, interval: 50 };
 const PUT = { op: "put", key: "a", value: "1" } as const;
@@ -127,7 +128,7 @@ it("examples/key-value serves HTTP, also after a restart", async () => {
   });
 });
 
-it.each(["state-machines.md", "state-machine-upgrades.md"])(
+it.each(["state-machines.md", "state-machine-upgrades.md", "state-machine-interface.md"])(
   "docs/guides/%s is one program, which prints what the page shows",
   async (page) => {
     const [env] = await clusterEnvironments("standalone");
@@ -142,3 +143,28 @@ it.each(["state-machines.md", "state-machine-upgrades.md"])(
     expect(output).toEqual({ stdout: texts("text").join(""), stderr: "" });
   },
 );
+
+it("SM-16 a migration is undone by restoring the state that was kept", async () => {
+  const [env = {}] = await clusterEnvironments("standalone", {
+    NORNICDB_CLUSTER_RAFT_SNAPSHOT_RETAIN: "1",
+  });
+  const keysAfter = async (key: string, members: Partial<typeof keyValue> = {}) => {
+    const node = await openStateMachine({ ...keyValue, ...members }, { env });
+    await node.apply({ ...PUT, key });
+    return node.read(({ items }) => [...items.keys()]).finally(() => node.close());
+  };
+  await keysAfter("a");
+  expect(await keysAfter("b", { version: 2, migrate: ({ items }) => items.clear() })).toEqual([
+    "b",
+  ]);
+  const kept = `${env.NORNICDB_DATA_DIR}/snapshots/before-version-2.snapshot`;
+  expect(await run(["snapshot", "restore", kept, "--force"], env)).toMatchObject({
+    exit: 0,
+    err: "",
+  });
+  expect(await keysAfter("c")).toEqual(["a", "c"]);
+  expect(await keysAfter("d", { version: 2, migrate: ({ items }) => items.delete("c") })).toEqual([
+    "a",
+    "d",
+  ]);
+});
