@@ -8,13 +8,13 @@ import { PROBLEMS } from "../../pkg/admin/http/problem.js";
 import { toCredentials } from "../../pkg/admin/http/route.js";
 import { authenticationOf } from "../../pkg/admin/listeners/authentication.js";
 import { bind } from "../../pkg/admin/listeners/bind.js";
-import { cannotListen } from "../../pkg/admin/listeners/cannot-listen.js";
 import { clientTlsOf } from "../../pkg/admin/listeners/client-tls.js";
 import { originPolicyOf } from "../../pkg/admin/listeners/origin-policy.js";
 import { ProcessGauges } from "../../pkg/admin/monitoring/process-gauges.js";
 import { closeAllInOrder, once } from "../../pkg/base/index.js";
 import { type Config, formatHostPort } from "../../pkg/config/index.js";
 import { ReplicationError } from "../../pkg/replication/errors.js";
+import { listenError } from "../../pkg/replication/listen-error.js";
 import type { Logger } from "../../pkg/runtime/index.js";
 import { prometheusMetrics, systemClock, systemTimers } from "../../pkg/runtime/node/index.js";
 import type { RunningServer } from "../../pkg/server/index.js";
@@ -134,7 +134,7 @@ async function listen(config: Config, { witness, metricsText, authenticator }: P
   server.headersTimeout = REQUEST_TIMEOUT_MS;
   server.maxConnections = CONNECTIONS_MAX;
   await bind(server, config.http.address).catch((cause: Error) => {
-    throw cannotListen("http", cause);
+    throw listenError("http", cause);
   });
   return server;
 }

@@ -10,8 +10,7 @@ export {
   type LoadedConfig,
   type LoadOptions,
 } from "../config/index.js";
-export type { ReplicatorNode } from "../database/wiring/prepare-node.js";
-export { Graph } from "../embedded/graph.js";
+export { Graph, type GraphWrites } from "../embedded/graph.js";
 export type {
   Condition,
   FindQuery,
@@ -94,7 +93,7 @@ export type {
 } from "../replication/ports/index.js";
 export { StateMachineError } from "../replication/ports/index.js";
 export type { OfflineState, StateKindDescriptor } from "../replication/ports/state-kind.js";
-export type { Divergence } from "../replication/replicator.js";
+export type { AnyBookmark, Divergence, StateReadOptions } from "../replication/replicator.js";
 export type { KeepReplicaResult } from "../replication/verification/report.js";
 export type {
   Address,
@@ -131,11 +130,11 @@ export {
   type ResultOf,
   reject,
   type StateMachineDefinition,
-  type StateReadOptions,
   type WatchEvent,
   type WatchOptions,
   withChecks,
 } from "../state-machine/index.js";
+export type { NodeHandle, ReadyOptions } from "../state-machine/node-handle.js";
 export { TransferError } from "../transfer/errors.js";
 export type {
   BadRow,
@@ -149,8 +148,12 @@ export type {
   Progress as TransferProgress,
 } from "../transfer/index.js";
 export type { CreateReplicatorOptions } from "../wiring/create-replicator.js";
-export { openReplicator } from "../wiring/open-replicator.js";
 export { openStateMachine } from "../wiring/open-state-machine.js";
-export type { ConfigSources } from "../wiring/settings/config-sources.js";
-export { loadSettings as loadConfig } from "../wiring/settings/load-settings.js";
+export {
+  type ConfigSources,
+  loadConfig,
+  type NodeSource,
+  type OpenOptions,
+} from "../wiring/settings/config-sources.js";
 export { createReplicator } from "./create-replicator.js";
+export { openReplicator, type ReplicatorNode, type StorageOptions } from "./open-replicator.js";

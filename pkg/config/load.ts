@@ -59,6 +59,20 @@ interface Sources {
   readonly warnings: Problem[];
 }
 
+const LOADED_FROM = new WeakMap<Config, LoadOptions>();
+
+/**
+ * Loads a configuration again from the same sources, with further overrides.
+ * @returns undefined unless `loadConfig` returned this very object
+ */
+export function reloadConfig(
+  config: Config,
+  overrides: LoadOptions["overrides"],
+): LoadedConfig | undefined {
+  const options = LOADED_FROM.get(config);
+  return options && loadConfig({ ...options, overrides: { ...options.overrides, ...overrides } });
+}
+
 /**
  * Merges all sources. Precedence, highest first: option, flag, environment, file, default.
  * @throws ConfigError listing every problem
@@ -107,6 +121,14 @@ export function loadConfig(options: LoadOptions = {}): LoadedConfig {
   const config = buildConfig(values, {
     advertise: advertise ?? values["cluster.bind_addr"],
     logDir,
+  });
+  // Copies, because an application may change its environment between two nodes.
+  const { env, flags, overrides } = options;
+  LOADED_FROM.set(config, {
+    ...options,
+    env: { ...env },
+    flags: { ...flags },
+    overrides: { ...overrides },
   });
   return { config, values, origins, warnings: sources.warnings };
 }

@@ -1,6 +1,5 @@
 /** Converts between the JavaScript values of `Graph` and the forms that the database uses. */
 
-import { parseBookmark } from "../replication/bookmark.js";
 import { ReplicationError } from "../replication/index.js";
 import { isReadOnlyRequest } from "../service/access-mode.js";
 import type { Queries, QueryTransaction, TransactionOptions } from "../session/index.js";
@@ -25,19 +24,19 @@ import type {
   QueryOptions,
   WithPlainProperties,
 } from "./graph-types.js";
+import type { Checked } from "./options.js";
 import { fieldsOf, type PlainRecord, toRecords } from "./plain-rows.js";
 
-export { parseBookmark, toRecords };
+export * from "./options.js";
+export { toRecords };
 
 export const EXACT = { kind: "json", jsonFormat: "exact" } as const;
 
-export function toTransactionOptions({ after, ...rest }: QueryOptions): TransactionOptions {
-  const position = after === undefined ? undefined : parseBookmark(after);
+export function toTransactionOptions(options: Checked<QueryOptions>): TransactionOptions {
   return {
-    ...rest,
-    after: position,
-    readOnly: isReadOnlyRequest(rest),
-    openMsMax: rest.timeoutMs || undefined,
+    ...options,
+    readOnly: isReadOnlyRequest(options),
+    openMsMax: options.timeoutMs || undefined,
   };
 }
 

@@ -1,4 +1,4 @@
-import type { ReadOptions } from "../service/index.js";
+import type { AnyBookmark, StateReadOptions, WriteOptions } from "../replication/replicator.js";
 import type { Summary } from "../session/index.js";
 import type { GraphEdge, GraphNode, Operation, Properties } from "../storage/index.js";
 import type { Plain } from "../values/index.js";
@@ -16,14 +16,25 @@ export interface QueryAnswer<R = PlainRecord> {
   readonly bookmark: string;
 }
 
-export interface QueryOptions extends Omit<ReadOptions, "maxLagEntries"> {
+export interface QueryOptions
+  extends StateReadOptions,
+    Pick<WriteOptions, "requestId" | "durability" | "term"> {
   readonly readOnly?: boolean | undefined;
-  /** Idempotency key: retries with the same id take effect only once. */
-  readonly requestId?: string | undefined;
   /** Runs under SERIALIZABLE instead of READ COMMITTED. */
   readonly serializable?: boolean | undefined;
   /** The statement or transaction is rolled back if it takes longer, in milliseconds. */
   readonly timeoutMs?: number | undefined;
+}
+
+export interface ChangesOptions {
+  /**
+   * Where to resume: the last change received, or the bookmark of a read. A plain log index is
+   * enough unless the graph has since been restored from a snapshot.
+   */
+  readonly after?: AnyBookmark | undefined;
+  /** Waits for new changes at the end of the log. */
+  readonly follow?: boolean | undefined;
+  readonly signal?: AbortSignal | undefined;
 }
 
 export type Parameters = { readonly [name: string]: unknown };

@@ -1,8 +1,11 @@
-import type { LogIndex, Position } from "../base/index.js";
-import type { Health, Replicator } from "../replication/index.js";
+import { type Awaitable, andThen } from "../base/index.js";
+import { toBookmark } from "../replication/bookmark.js";
+import { READ_OPTIONS } from "../replication/options/call-options.js";
+import type { Bookmark, StateReadOptions } from "../replication/replicator.js";
 import type { ReadOptions, Service, WriteOptions, WriteResult } from "../service/index.js";
 import { QueryError } from "../session/cypher/error.js";
-import type { Queries } from "../session/index.js";
+import type { Queries, TransactionOptions } from "../session/index.js";
+import { BaseNode, type Fence, type NodeHandleDeps } from "../state-machine/node-handle.js";
 import type {
   Change,
   EdgeQuery,
@@ -21,6 +24,7 @@ import type {
 } from "../transfer/index.js";
 import type { EmbeddedDeps } from "./embedded-database.js";
 import type {
+  ChangesOptions,
   FindQuery,
   Parameters,
   PlainEdge,
@@ -31,23 +35,26 @@ import type {
   QueryOptions,
   Transaction,
 } from "./graph-types.js";
+import type { Checked } from "./options.js";
 import type { PlainRecord } from "./plain-rows.js";
 
-export interface GraphDeps {
+export interface GraphDeps extends NodeHandleDeps {
   readonly service: Service;
   readonly queries: Queries;
-  readonly replicator: Replicator;
   readonly localSql?: EmbeddedDeps["localSql"];
   readonly boltUrl: string | null;
   readonly httpUrl?: string | null;
   readonly sqlUrl?: string | null;
-  readonly close: () => Promise<void>;
-  /** The result of `loadConversions`. Without it, each call awaits the module first. */
-  readonly conversions?: typeof import("./conversions.js");
+  /** The package's entry point exports `Graph`, so this file must not import the database. */
+  readonly conversions: typeof import("./conversions.js");
 }
 
-/** The package's entry point exports `Graph`, so this file must not import the database. */
-export const loadConversions = () => import("./conversions.js");
+/** The methods that a leader task receives; see `whileLeader`. */
+export interface GraphWrites
+  extends Pick<
+    Graph,
+    "put" | "putEdge" | "patch" | "delete" | "deleteEdge" | "write" | "query" | "transaction"
+  > {}
 
 /**
  * Maximum attempts of a transaction that fails with a transient error, such as a write conflict.
@@ -59,11 +66,7 @@ const TRANSACTION_ATTEMPTS_MAX = 10;
  * it is as durable as the replication mode requires. Methods throw `ReplicationError`; queries
  * throw `QueryError`.
  */
-export class Graph implements AsyncDisposable {
-  /**
-   * The replication layer's API, which reports this node's role, cluster events and log positions.
-   */
-  readonly replicator: Replicator;
+export class Graph extends BaseNode<GraphWrites> {
   /** The Bolt URL for Neo4j drivers; null unless Bolt is enabled. */
   readonly boltUrl: string | null;
   /** The HTTP URL; null unless a setting enables HTTP. */
@@ -71,11 +74,10 @@ export class Graph implements AsyncDisposable {
   /** The PostgreSQL URL; null unless `sql.enabled` is set. */
   readonly sqlUrl: string | null;
   readonly #deps: GraphDeps;
-  #closing: Promise<void> | undefined;
 
   constructor(deps: GraphDeps) {
+    super(deps);
     this.#deps = deps;
-    this.replicator = deps.replicator;
     this.boltUrl = deps.boltUrl;
     this.httpUrl = deps.httpUrl ?? null;
     this.sqlUrl = deps.sqlUrl ?? null;
@@ -136,35 +138,39 @@ export class Graph implements AsyncDisposable {
 
   /** Applies the operations atomically. */
   async write(operations: readonly PlainOperation[], options?: WriteOptions): Promise<WriteResult> {
-    const convert = this.#deps.conversions ?? (await loadConversions());
-    return this.#deps.service.write(operations.map(convert.toStoredOperation), options);
+    const convert = this.#deps.conversions;
+    const checked = convert.GRAPH_WRITE_OPTIONS.check(options, this.#deps.logger);
+    return this.#deps.service.write(operations.map(convert.toStoredOperation), checked);
   }
 
   async get<P = PlainNode["properties"]>(
     id: string,
-    options?: ReadOptions,
+    options?: StateReadOptions,
   ): Promise<PlainNode<P> | undefined> {
-    const convert = this.#deps.conversions ?? (await loadConversions());
-    const { value } = await this.#deps.service.getNode(id, options);
+    const convert = this.#deps.conversions;
+    const { value } = await this.#read(options, (read) => this.#deps.service.getNode(id, read));
     return value && convert.toPlainEntity<GraphNode, P>(value);
   }
 
   async getEdge<P = PlainEdge["properties"]>(
     id: string,
-    options?: ReadOptions,
+    options?: StateReadOptions,
   ): Promise<PlainEdge<P> | undefined> {
-    const convert = this.#deps.conversions ?? (await loadConversions());
-    const { value } = await this.#deps.service.getEdge(id, options);
+    const convert = this.#deps.conversions;
+    const { value } = await this.#read(options, (read) => this.#deps.service.getEdge(id, read));
     return value && convert.toPlainEntity<GraphEdge, P>(value);
   }
 
   /** Finds nodes by id, label and properties. Pass the returned `cursor` to get the next page. */
   async find<P = PlainNode["properties"]>(
     query: FindQuery,
-    options?: ReadOptions,
+    options?: StateReadOptions,
   ): Promise<Page<PlainNode<P>>> {
-    const convert = this.#deps.conversions ?? (await loadConversions());
-    const { value } = await this.#deps.service.findNodes(convert.toNodeQuery(query), options);
+    const convert = this.#deps.conversions;
+    const request = convert.toNodeQuery(convert.FIND_QUERY.check(query, this.#deps.logger));
+    const { value } = await this.#read(options, (read) =>
+      this.#deps.service.findNodes(request, read),
+    );
     return {
       ...value,
       items: value.items.map((node) => convert.toPlainEntity<GraphNode, P>(node)),
@@ -174,42 +180,41 @@ export class Graph implements AsyncDisposable {
   /** Counts the nodes that `find` would return across all pages. */
   async count(
     query: Pick<FindQuery, "ids" | "label" | "where"> = {},
-    options?: ReadOptions,
+    options?: StateReadOptions,
   ): Promise<number> {
-    const convert = this.#deps.conversions ?? (await loadConversions());
-    const request = convert.toNodeQuery({ ...query, count: true, limit: 1 });
-    return (await this.#deps.service.findNodes(request, options)).value.total ?? 0;
+    return (await this.find({ ...query, count: true, limit: 1 }, options)).total ?? 0;
   }
 
   async edges(
     nodeId: string,
     query: Partial<Omit<EdgeQuery, "nodeId">> = {},
-    options?: ReadOptions,
+    options?: StateReadOptions,
   ): Promise<Page<PlainEdge>> {
-    const convert = this.#deps.conversions ?? (await loadConversions());
-    const request = { direction: "both", limit: 100, ...query, nodeId } as const;
-    const { value } = await this.#deps.service.findEdges(request, options);
+    const convert = this.#deps.conversions;
+    const {
+      direction = "both",
+      limit = 100,
+      ...rest
+    } = convert.EDGE_QUERY.check(query, this.#deps.logger);
+    const request = { ...rest, direction, limit, nodeId };
+    const { value } = await this.#read(options, (read) =>
+      this.#deps.service.findEdges(request, read),
+    );
     return { ...value, items: value.items.map((edge) => convert.toPlainEntity(edge)) };
   }
 
   /**
    * Streams committed changes in order, each once. Without `follow` it stops at the current end of
    * the log.
-   * @param options.after - where to resume: the last change received, or the bookmark (position
-   * token) that a read returned. A plain log index is enough unless the graph has since been
-   * restored from a snapshot.
    */
-  async *changes(
-    options: {
-      readonly after?: Position | string | number;
-      readonly follow?: boolean;
-      readonly signal?: AbortSignal;
-    } = {},
-  ): AsyncGenerator<Change> {
-    const convert = this.#deps.conversions ?? (await loadConversions());
-    const { after = 0, follow = false, signal = new AbortController().signal } = options;
-    const position = typeof after === "string" ? convert.parseBookmark(after) : after;
-    const request = { after: position as LogIndex | Position, follow, signal };
+  async *changes(options?: ChangesOptions): AsyncGenerator<Change> {
+    const checked = this.#deps.conversions.CHANGES_OPTIONS.check(options, this.#deps.logger);
+    const { after, follow = false, signal = new AbortController().signal } = checked;
+    const request = {
+      after: after && isIndexOnly(after) ? after.index : (after ?? 0),
+      follow,
+      signal,
+    };
     for await (const batch of await this.#deps.service.changes(request)) yield* batch;
   }
 
@@ -223,14 +228,8 @@ export class Graph implements AsyncDisposable {
     parameters: Parameters = {},
     options: QueryOptions = {},
   ): Promise<QueryAnswer<R>> {
-    const convert = this.#deps.conversions ?? (await loadConversions());
-    const checked = convert.toTransactionOptions(options);
-    const result = await this.#deps.queries.run(
-      text,
-      convert.toStored(parameters),
-      convert.EXACT,
-      checked,
-    );
+    const convert = this.#deps.conversions;
+    const result = await this.#run(text, parameters, options);
     const { records, summary } = await convert.allRecords(result).catch((error: unknown) => {
       throw result.withOutcome(error);
     });
@@ -249,14 +248,8 @@ export class Graph implements AsyncDisposable {
     parameters: Parameters = {},
     options: QueryOptions = {},
   ): AsyncGenerator<R> {
-    const convert = this.#deps.conversions ?? (await loadConversions());
-    const checked = convert.toTransactionOptions(options);
-    const result = await this.#deps.queries.run(
-      text,
-      convert.toStored(parameters),
-      convert.EXACT,
-      checked,
-    );
+    const convert = this.#deps.conversions;
+    const result = await this.#run(text, parameters, options);
     let isDone = false;
     try {
       while (!isDone) {
@@ -280,8 +273,8 @@ export class Graph implements AsyncDisposable {
     work: (transaction: Transaction) => Promise<T>,
     options: QueryOptions = {},
   ): Promise<T> {
-    const convert = this.#deps.conversions ?? (await loadConversions());
-    const checked = convert.toTransactionOptions(options);
+    const convert = this.#deps.conversions;
+    const checked = await this.#transactionOptions(options);
     for (let attempts = 1; ; attempts += 1) {
       const open = await this.#deps.queries.begin(checked);
       try {
@@ -302,34 +295,83 @@ export class Graph implements AsyncDisposable {
    * @throws TransferError
    */
   async import(source: ImportSource, options?: ImportOptions): Promise<ImportResult> {
+    const checked = this.#deps.conversions.IMPORT_OPTIONS.check(options, this.#deps.logger);
     const { importData } = await import("../transfer/import/import-data.js");
     const { transferDeps } = await import("./embedded-database.js");
-    return importData(transferDeps(this.#deps), source, options);
+    return importData(transferDeps(this.#deps), source, checked);
   }
 
   /**
    * Exports everything, or the result of `options.query`, at one log position.
    * @throws TransferError
    */
-  async export(target: ExportTarget, options: ExportOptions = {}): Promise<ExportResult> {
-    const convert = this.#deps.conversions ?? (await loadConversions());
+  async export(target: ExportTarget, given?: ExportOptions): Promise<ExportResult> {
+    const convert = this.#deps.conversions;
+    const options = convert.EXPORT_OPTIONS.check(given, this.#deps.logger);
     const { exportData } = await import("../transfer/export/export-data.js");
     const { transferDeps } = await import("./embedded-database.js");
     const parameters = options.parameters && convert.toStored(options.parameters);
     return exportData(transferDeps(this.#deps), target, { ...options, parameters });
   }
 
-  health(): Promise<Health> {
-    return this.replicator.health();
+  protected leaderWrites(fence: Fence): GraphWrites {
+    const { GRAPH_WRITE_OPTIONS: WRITE, QUERY_OPTIONS: QUERY } = this.#deps.conversions;
+    return {
+      put: async (id, content, options) => this.put(id, content, fence(WRITE, options)),
+      putEdge: async (id, content, options) => this.putEdge(id, content, fence(WRITE, options)),
+      patch: async (id, content, options) => this.patch(id, content, fence(WRITE, options)),
+      delete: async (id, content, options) => this.delete(id, content, fence(WRITE, options)),
+      deleteEdge: async (id, options) => this.deleteEdge(id, fence(WRITE, options)),
+      write: async (operations, options) => this.write(operations, fence(WRITE, options)),
+      query: async (text, values, options) => this.query(text, values, fence(QUERY, options)),
+      transaction: async (work, options) => this.transaction(work, fence(QUERY, options)),
+    };
   }
 
-  /** Waits for in-flight requests, flushes, and closes the files. Idempotent. */
-  close(): Promise<void> {
-    this.#closing ??= this.#deps.close();
-    return this.#closing;
+  #read<T>(given: unknown, read: (options: ReadOptions) => Promise<T>): Awaitable<T> {
+    const options = READ_OPTIONS.check(given, this.#deps.logger);
+    return andThen(this.#awaitBarrier(options), ({ after, ...rest }) =>
+      read(after ? { ...rest, after: toBookmark(after, after.timeline) } : rest),
+    );
   }
 
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.close();
+  #run(
+    text: string,
+    parameters: Parameters,
+    given: QueryOptions,
+  ): Awaitable<Awaited<ReturnType<Queries["run"]>>> {
+    const { queries, conversions: convert } = this.#deps;
+    const stored = convert.toStored(parameters);
+    return andThen(this.#transactionOptions(given), (options) =>
+      queries.run(text, stored, convert.EXACT, options),
+    );
   }
+
+  #transactionOptions(given: QueryOptions): Awaitable<TransactionOptions> {
+    const { logger, conversions: convert } = this.#deps;
+    const options = convert.QUERY_OPTIONS.check(given, logger);
+    // The query engine has no lag limit per statement.
+    const limitsLag = options.maxLagEntries !== undefined;
+    return andThen(this.#awaitBarrier(options, limitsLag), convert.toTransactionOptions);
+  }
+
+  /**
+   * Waits for a bookmark that is only a log index, and removes it. The database would take its
+   * missing term for that of a history before a restore or failover.
+   */
+  #awaitBarrier<Options extends Checked<StateReadOptions>>(
+    options: Options,
+    isRequired = false,
+  ): Awaitable<Options> {
+    const after = options.after && isIndexOnly(options.after) ? options.after : undefined;
+    if (after === undefined && !isRequired) return options;
+    const { level, maxLagEntries, timeoutMs, signal } = options;
+    return this.replicator
+      .read({ level, after, maxLagEntries, timeoutMs, signal })
+      .then(() => (after ? { ...options, after: undefined } : options));
+  }
+}
+
+function isIndexOnly({ term, timeline }: Bookmark): boolean {
+  return term === 0 && timeline === undefined;
 }

@@ -2,26 +2,26 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { closeAllInOrder } from "../base/index.js";
-import type { Config, LoadedConfig } from "../config/index.js";
-import {
-  type Logger,
-  type Network,
-  silentLogger,
-  toLogger,
-  type WithAnyLogger,
-} from "../runtime/index.js";
+import { type Config, formatHostPort, loadConfig } from "../config/index.js";
+import { STRING, strict } from "../replication/options/rules.js";
+import type { WithAnyLogger } from "../runtime/index.js";
+import { systemTimers } from "../runtime/node/time.js";
+import type { CreateReplicatorOptions } from "../wiring/create-replicator.js";
 import {
   type ConfigSources,
   loadSources,
-  warn,
+  type NodeArguments,
+  type NodeConfig,
+  type NodeSource,
+  readArguments,
   warnOfUnused,
 } from "../wiring/settings/config-sources.js";
-import { Graph, loadConversions } from "./graph.js";
+import { Graph } from "./graph.js";
 
-export interface OpenGraphOptions extends ConfigSources {
+export interface OpenGraphOptions extends ConfigSources, CreateReplicatorOptions {
   /**
-   * The data directory; created if missing. With `env` it defaults to `NORNICDB_DATA_DIR`, then
-   * `./data`. Without either option the graph is temporary: `close` deletes it.
+   * The data directory; created if missing. If undefined, or with `env`, it defaults to
+   * `NORNICDB_DATA_DIR`, then `./data`. Without either key the graph is temporary: `close` deletes it.
    */
   readonly dataDir?: string | undefined;
   /**
@@ -29,26 +29,38 @@ export interface OpenGraphOptions extends ConfigSources {
    * free port; see `Graph.boltUrl`. The `auth` and `tls.*` settings apply.
    */
   readonly bolt?: string | undefined;
-  /**
-   * Without a logger, configuration warnings become process warnings and nothing else is logged.
-   */
-  readonly logger?: Logger | undefined;
-  /** A custom transport between the members of a cluster, used instead of TCP. */
-  readonly network?: Network | undefined;
 }
 
+type Options = WithAnyLogger<OpenGraphOptions>;
+type Arguments = NodeArguments & Pick<OpenGraphOptions, "bolt">;
+
 /**
- * Opens a graph in this process. It is ready when the promise resolves.
+ * Opens a graph in this process. A cluster may not have a leader yet when it resolves; see `ready`.
  * @throws ConfigError for invalid settings; ReplicationError or StateMachineError if the data
  * directory is in use or unreadable
  */
-export async function openGraph(
-  source: string | WithAnyLogger<OpenGraphOptions> = {},
-): Promise<Graph> {
-  const given = typeof source === "string" ? { dataDir: source } : source;
-  const named = Object.entries(given).find(([name]) => /^data_?dir$/i.test(name));
-  const options = { ...given, dataDir: named?.[1] as string, logger: toLogger(given.logger) };
-  if ((named ?? options.env ?? options.settings?.data_dir) !== undefined) return open(options, []);
+export function openGraph(source: NodeSource<Options>, options?: Options): Promise<Graph>;
+// A separate signature, so that a path which may be undefined does not compile.
+export function openGraph(options?: Options): Promise<Graph>;
+export async function openGraph(...given: unknown[]): Promise<Graph> {
+  const options = readArguments<Pick<OpenGraphOptions, "bolt">>(given[0], given[1], {
+    bolt: strict(STRING),
+  });
+  const { config, env, dataDir, settings = {}, logger } = options;
+  // A key without a value comes from an unset variable, and its graph is meant to be kept.
+  if (config || "env" in options || "dataDir" in options || "data_dir" in settings) {
+    if ((config ?? env ?? dataDir ?? settings.data_dir) === undefined) {
+      const text =
+        "dataDir is undefined, so the graph is kept in ./data; for a temporary graph, omit dataDir and env";
+      logger.log("warn", "configuration_doubtful", text);
+    }
+    return open(options, []);
+  }
+  const isUnset = given.length > 0 && !given[0];
+  if (isUnset || "cluster.data_dir" in settings) {
+    const text = "No dataDir is given, so the graph is temporary and close() deletes it";
+    logger.log("warn", "configuration_doubtful", text);
+  }
   const directory = mkdtempSync(join(tmpdir(), "nornic-"));
   const remove = () => rmSync(directory, { recursive: true, force: true });
   try {
@@ -59,43 +71,45 @@ export async function openGraph(
   }
 }
 
-async function open(
-  { bolt, logger, network, ...sources }: OpenGraphOptions,
-  afterClose: readonly (() => void)[],
-): Promise<Graph> {
+async function open(options: Arguments, afterClose: readonly (() => void)[]): Promise<Graph> {
+  const { bolt, logger, network, metrics, limits } = options;
   const served = bolt === undefined ? {} : { "bolt.enabled": true, "bolt.addr": bolt };
-  const loaded = loadSources({ ...sources, settings: { ...sources.settings, ...served } }, logger);
+  const loaded = loadSources({ ...options, settings: { ...options.settings, ...served } });
   if (loaded.config.witness) {
     const text = "witness: has no effect on openGraph; run a witness with nornicd --witness";
-    warn(logger, "configuration_doubtful", text);
+    logger.log("warn", "configuration_doubtful", text);
   }
   const config = withRequestedListeners(loaded);
   if (!config.http.enabled && config.admin === undefined) {
     const reason = "nothing serves HTTP; set NORNICDB_HTTP_ADDR or NORNICDB_ADMIN_ADDR";
-    warnOfUnused(loaded, /^http\.(console|advertise_addr|trusted_proxies)/, reason, logger);
+    warnOfUnused(loaded, /^http\.(console|advertise_addr|trusted_proxies)/, reason, options);
   }
   // Loaded on demand: an application with its own state machine does not need the database.
   const { startServer } = await import("../server/server.js");
-  const conversions = await loadConversions();
-  const server = await startServer(config, logger ?? silentLogger, {
+  const conversions = await import("./conversions.js");
+  const server = await startServer(config, logger, {
+    metrics,
+    limits,
     network,
     isEmbedded: true,
     routesDrivers: bolt === undefined,
   });
   const close = () => closeAllInOrder([() => server.close(), ...afterClose]);
-  return new Graph({ ...server, conversions, close });
+  return new Graph({ ...server, conversions, close, logger, timers: systemTimers });
 }
 
 /**
  * Returns the configuration with HTTP and Bolt disabled unless their `enabled` or `addr` setting
  * was given explicitly. The standalone server, nornicd, does not have this restriction.
  */
-function withRequestedListeners({ config, origins }: LoadedConfig): Config {
-  const isEnabled = (name: "http" | "bolt") =>
-    config[name].enabled &&
-    (["enabled", "addr"] as const).some(
-      (key) => origins.get(`${name}.${key}`)?.source !== "default",
-    );
+function withRequestedListeners({ config, origins }: NodeConfig): Config {
+  const isRequested = (name: "http" | "bolt"): boolean =>
+    origins
+      ? (["enabled", "addr"] as const).some(
+          (key) => origins.get(`${name}.${key}`)?.source !== "default",
+        )
+      : formatHostPort(config[name].address) !== formatHostPort(loadConfig().config[name].address);
+  const isEnabled = (name: "http" | "bolt"): boolean => config[name].enabled && isRequested(name);
   return {
     ...config,
     witness: false,

@@ -1,4 +1,11 @@
-import { beginsHistory, isSafeCount, type Position, toLogIndex, toTerm } from "../base/index.js";
+import {
+  beginsHistory,
+  isSafeCount,
+  NO_POSITION,
+  type Position,
+  toLogIndex,
+  toTerm,
+} from "../base/index.js";
 import { STABLE_SHAPE } from "../base/stable-shape.js";
 import { ReplicationError } from "./errors.js";
 import type { Bookmark } from "./replicator.js";
@@ -37,9 +44,33 @@ export function parseBookmark(text: string, field = "after"): Bookmark {
  * restoring a snapshot can lower the index.
  */
 export function latestBookmark(texts: readonly string[], field = "after"): Bookmark | undefined {
-  const others = texts
-    .map((text) => parseBookmark(text, field))
-    .sort((a, b) => a.term - b.term || a.index - b.index);
+  return latestOf(texts.map((text) => parseBookmark(text, field)));
+}
+
+/**
+ * Converts an `AnyBookmark`. A log index alone gets the term 0, which stands for an unknown term.
+ * @returns undefined if the value is no bookmark
+ */
+export function fromAnyBookmark(given: unknown): Bookmark | undefined {
+  if (typeof given === "string" && !/^\d+$/.test(given)) return parseBookmark(given);
+  if (typeof given !== "object") return fromAnyBookmark({ index: given });
+  if (Array.isArray(given)) {
+    const all = given.map(fromAnyBookmark);
+    return all.every((one) => one !== undefined) ? (latestOf(all) ?? NO_POSITION) : undefined;
+  }
+  const { bookmark, index, term, timeline } = Object(given);
+  if (isSafeCount(index) && isSafeCount(term)) return given as Bookmark;
+  if (typeof bookmark === "string") return parseBookmark(bookmark);
+  // A position that passed through a query string or a database has strings or bigints.
+  const position = { index: toCount(index), term: toCount(term ?? 0), timeline };
+  return isSafeCount(position.index) && isSafeCount(position.term) ? position : undefined;
+}
+
+const toCount = (value: unknown): number => (/^\d+$/.test(String(value)) ? Number(value) : -1);
+
+function latestOf(others: Bookmark[]): Bookmark | undefined {
+  const hasTerms = others.every(({ index, term }) => term > 0 || index === 0);
+  others.sort((a, b) => (hasTerms && a.term - b.term) || a.index - b.index);
   const latest = others.pop();
   if (latest === undefined || others.length === 0) return latest;
   // A restore supersedes the bookmarks from before it, which a driver may still hold.

@@ -77,6 +77,32 @@ export interface ReadOptions extends ApplyOptions {
   readonly seesOwnWrites?: boolean | undefined;
 }
 
+/**
+ * A bookmark in any form: a receipt, position or event; a log index; a bookmark string, or a result
+ * that has one; or a list of these, which stands for its latest.
+ */
+export type AnyBookmark =
+  | Bookmark
+  | number
+  | string
+  | { readonly bookmark: string }
+  | readonly AnyBookmark[];
+
+/** The options of a read, for every kind of state. */
+export interface StateReadOptions extends Pick<ReadOptions, "maxLagEntries" | "timeoutMs"> {
+  /**
+   * The read consistency level. Without it, `NORNICDB_CLUSTER_READ_CONSISTENCY` applies, and the
+   * read also sees every write that this node has acknowledged.
+   */
+  readonly level?: ReadLevel | undefined;
+  /** The read waits until this node has applied that position. */
+  readonly after?: AnyBookmark | undefined;
+  /** Aborts the wait. The call then rejects with `LAGGING`. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+export type BarrierOptions = StateReadOptions & Omit<ReadOptions, "after">;
+
 export interface PeerHealth {
   readonly id: string;
   readonly address: string;

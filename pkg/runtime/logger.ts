@@ -24,20 +24,27 @@ export type LevelLogger = Record<LogLevel, (fields: object, message: string) => 
   child(fields: LogFields): LevelLogger;
 };
 
-/** Options whose `logger` may be of either kind. */
+/** `console`, or a logger like it. Debug lines are dropped, because it has no level of its own. */
+type ConsoleLogger = Record<"info" | "warn" | "error", (message: string, fields: object) => void>;
+
+type AnyLogger = Logger | LevelLogger | ConsoleLogger;
+
+/** Options whose `logger` may be of any kind. */
 export type WithAnyLogger<Options> = Omit<Options, "logger"> & {
-  readonly logger?: Logger | LevelLogger | undefined;
+  readonly logger?: AnyLogger | undefined;
 };
 
 /** @throws TypeError if the value is no logger, which would otherwise fail in an event handler */
-export function toLogger(given: Logger | LevelLogger | undefined): Logger | undefined {
+export function toLogger(given: AnyLogger | undefined): Logger | undefined {
   if (given == null) return undefined;
-  if (typeof (given as Logger).log === "function") return given as Logger;
-  const methods = ["debug", "info", "warn", "error", "child"] as const;
-  if (methods.every((name) => typeof (given as LevelLogger)[name] === "function")) {
-    return fromLevelLogger(given as LevelLogger);
-  }
-  throw new TypeError("logger: pass a pino logger, or an object with log and child methods");
+  const has = (...names: string[]): boolean =>
+    names.every((name) => typeof Object(given)[name] === "function");
+  if (has("info", "warn", "error") && !has("child")) return fromConsole(given as ConsoleLogger, {});
+  if (has("log")) return given as Logger;
+  if (has("debug", "info", "warn", "error")) return fromLevelLogger(given as LevelLogger);
+  throw new TypeError(
+    "logger: pass a pino logger, console, or an object with log and child methods",
+  );
 }
 
 function fromLevelLogger(sink: LevelLogger): Logger {
@@ -45,5 +52,14 @@ function fromLevelLogger(sink: LevelLogger): Logger {
     log: (level, event, message, { level: formatLevel, ...fields } = {}) =>
       sink[level]({ ...fields, level_: formatLevel, event }, message),
     child: (fields) => fromLevelLogger(sink.child(fields)),
+  };
+}
+
+function fromConsole(sink: ConsoleLogger, inherited: LogFields): Logger {
+  return {
+    log: (level, event, message, fields) => {
+      if (level !== "debug") sink[level](message, { event, ...inherited, ...fields });
+    },
+    child: (fields) => fromConsole(sink, { ...inherited, ...fields }),
   };
 }

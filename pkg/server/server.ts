@@ -10,13 +10,14 @@ import { closeAllInOrder, type NodeId } from "../base/index.js";
 import { type Config, formatHostPort } from "../config/index.js";
 import { STORED_GRAPH } from "../data-dir/stored-kinds.js";
 import { type PreparedNode, prepareNode } from "../database/wiring/prepare-node.js";
-import { type Logger, type Network, noMetrics } from "../runtime/index.js";
+import { type Logger, noMetrics } from "../runtime/index.js";
 import { setProcessMemoryPlan } from "../runtime/node/process-memory.js";
 import { systemRandom } from "../runtime/node/random.js";
 import { systemClock, systemTimers } from "../runtime/node/time.js";
 import { createService, type Service } from "../service/index.js";
 import { createQueryPool, openQueries, type Queries, type QueryPool } from "../session/index.js";
 import { TransactionManager } from "../txn/index.js";
+import type { CreateReplicatorOptions } from "../wiring/create-replicator.js";
 import { toPeerCredentials } from "../wiring/modes/node-setup.js";
 import { nodeFilesOf } from "../wiring/restore/saved-snapshot.js";
 import { type BoltOptions, isBoltRequired, startBolt } from "./bolt.js";
@@ -45,9 +46,7 @@ export interface RunningServer {
   close(): Promise<void>;
 }
 
-export interface ServerOptions extends BoltOptions {
-  /** A custom transport to use instead of TCP between the members of a cluster. */
-  readonly network?: Network | undefined;
+export interface ServerOptions extends BoltOptions, Omit<CreateReplicatorOptions, "logger"> {
   /** The process runs only this node, whose memory budget then covers all of it. */
   readonly ownsProcess?: boolean | undefined;
 }
@@ -73,6 +72,8 @@ export async function startServer(
     labelsLog: !options.isEmbedded,
     server: { metrics: monitoring?.metrics, adminUrl: () => adminUrl },
     network: options.network,
+    metrics: options.metrics,
+    limits: options.limits,
     listeners: servesClients(loaded) ? requiredListeners(loaded, options) : undefined,
     checkCredentials: () => checkCredentials(loaded),
   });

@@ -149,6 +149,7 @@ class NodeService extends NodeAdminService implements Service {
         this.#apply([{ op: "note", text }, CLAIM_MARKER], {
           requestId,
           timeoutMs: options.timeoutMs,
+          term: options.term,
           isQuery: true,
         }),
       requireLevel: (signal) => this.#levels.require("users", "stored users", signal),
@@ -315,14 +316,20 @@ class NodeService extends NodeAdminService implements Service {
     options: WriteOptions,
     claim: JsonValue | undefined,
   ): Promise<Receipt> {
-    const { timeoutMs, durability, signal } = options;
+    const { timeoutMs, durability, signal, term } = options;
     this.#checkTimeout(timeoutMs);
     const bytes = command.listBytes ?? command.data.byteLength;
     this.admission.enter(bytes);
     let release = () => {};
     try {
       if (bytes >= this.limits.largeCommandBytes) release = await this.#admitLarge(bytes, options);
-      return await this.#deps.replicator.apply(command, { timeoutMs, durability, signal, claim });
+      return await this.#deps.replicator.apply(command, {
+        timeoutMs,
+        durability,
+        signal,
+        term,
+        claim,
+      });
     } finally {
       release();
       this.admission.leave(bytes);

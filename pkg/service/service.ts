@@ -30,6 +30,8 @@ export interface WriteOptions {
   readonly timeoutMs?: number | undefined;
   /** Minimum durability before acknowledgement. See the replicator's `WriteOptions`. */
   readonly durability?: Durability | undefined;
+  /** The write fails with `NOT_LEADER` unless this node is the leader of this term. */
+  readonly term?: number | undefined;
   /** Aborts the wait, but not the write. */
   readonly signal?: AbortSignal | undefined;
   /** The caller does not read the operations' results, so the list may be empty. */
@@ -40,7 +42,10 @@ export interface WriteOptions {
   readonly client?: SessionClient | undefined;
 }
 
-export type RowWriteOptions = Pick<WriteOptions, "timeoutMs" | "signal" | "claim">;
+export type RowWriteOptions = Pick<
+  WriteOptions,
+  "timeoutMs" | "signal" | "claim" | "durability" | "term"
+>;
 
 export interface WriteResult {
   /** One result per operation, in order. */

@@ -1,10 +1,13 @@
 import { type Deferred, deferred } from "../base/index.js";
 import type { AnyReplicator } from "../replication/client/index.js";
+import { lacksWrite } from "../replication/client/pending-writes.js";
 import { ReplicationError } from "../replication/errors.js";
+import { READ_RULES, WRITE_OPTIONS, WRITE_RULES } from "../replication/options/call-options.js";
+import { OptionChecker } from "../replication/options/checker.js";
+import { oneOf } from "../replication/options/rules.js";
 import type { ApplyOptions, Health, ReadLevel } from "../replication/replicator.js";
 import type { Clock, Logger, Random, Timers } from "../runtime/index.js";
-import { LeaderTasks } from "../state-machine/leader-tasks.js";
-import { OwnWrites } from "../state-machine/own-writes.js";
+import { BaseNode, type Fence, type ReadyOptions } from "../state-machine/node-handle.js";
 import type { CommandOptions } from "../state-machine/replicated-state-machine.js";
 import { Watchers } from "../state-machine/watchers.js";
 import { changeCodec } from "./changes.js";
@@ -28,6 +31,7 @@ import type {
   ExecuteResult,
   QueryOptions,
   SqliteDatabase,
+  SqliteWrites,
   SqlStatement,
   WriteReceipt,
 } from "./types.js";
@@ -46,18 +50,15 @@ export interface SqliteNodeDeps {
   readonly logger: Logger;
 }
 
-const CALL_OPTIONS = ["requestId", "timeoutMs", "signal", "durability", "term"];
-const WRITE_OPTIONS = [...CALL_OPTIONS, "rowMode"];
-const READ_OPTIONS = ["level", "after", "maxLagEntries", "timeoutMs", "rowMode"];
+const rowMode = oneOf(["object", "array"]);
+const EXECUTE_OPTIONS = new OptionChecker<ExecuteOptions>({ ...WRITE_RULES, rowMode });
+const QUERY_OPTIONS = new OptionChecker<QueryOptions>({ ...READ_RULES, rowMode });
 
-export class SqliteNode implements SqliteDatabase {
-  readonly replicator: AnyReplicator;
+export class SqliteNode extends BaseNode<SqliteWrites> implements SqliteDatabase {
   readonly path: string;
   readonly #deps: SqliteNodeDeps;
-  readonly #ownWrites: OwnWrites;
   readonly #sender: Sender;
   readonly #setup: Setup;
-  readonly #tasks: LeaderTasks;
   readonly #watchers: Watchers;
   readonly #ready = deferred();
   /** Calls that wait for the setup, in call order. Undefined once it has succeeded. */
@@ -68,16 +69,14 @@ export class SqliteNode implements SqliteDatabase {
   #starting: Promise<void> | undefined;
 
   constructor(deps: SqliteNodeDeps) {
+    super(deps);
     const { replicator, machine } = deps;
     const header = commandHeader(deps.random.bytes(SEED_BYTES), libraryVersion());
-    this.replicator = replicator;
     this.path = machine.file;
     this.#deps = deps;
-    this.#ownWrites = new OwnWrites(replicator, deps.readLevel, () => machine.getWALPosition());
-    this.#sender = new Sender(replicator, this.#ownWrites, header);
+    this.#sender = new Sender(replicator, header);
     this.#setup = new Setup({ ...deps, sender: this.#sender });
-    this.#tasks = new LeaderTasks(replicator, deps);
-    this.#watchers = new Watchers(replicator, machine.feed);
+    this.#watchers = new Watchers(replicator, machine.feed, deps.logger);
     replicator.onEvent((event) => {
       if (event.kind === "state") this.#isServing = event.state === "ready";
     });
@@ -126,16 +125,27 @@ export class SqliteNode implements SqliteDatabase {
     return this.#deps.machine.format().version;
   }
 
-  ready(): Promise<void> {
-    return this.#ready.promise;
+  override async ready(options?: ReadyOptions): Promise<void> {
+    if (options !== undefined) return super.ready(options);
+    // Programs written for 0.4.0 await this before they start the other nodes.
+    await this.#ready.promise;
+    await super.ready({ timeoutMs: SQLITE_LIMITS.openWaitMs }).catch((error: ReplicationError) => {
+      if (error.code !== "NO_LEADER") throw error;
+    });
   }
 
-  async query<R>(sql: string, params?: SqlParams, options: QueryOptions = {}): Promise<R[]> {
-    const { machine } = this.#deps;
-    const asArrays = checkOptions(options, READ_OPTIONS);
+  protected override pendingSetup(): string | undefined {
+    if (this.#setupError !== undefined) throw this.#setupError;
+    return this.#waiting && this.#notReady().message;
+  }
+
+  async query<R>(sql: string, params?: SqlParams, given?: QueryOptions): Promise<R[]> {
+    const { machine, logger } = this.#deps;
+    const { rowMode, ...options } = QUERY_OPTIONS.check(given, logger);
+    const asArrays = rowMode === "array";
     if (this.#waiting !== undefined || !this.#isLocal(options) || machine.replacing) {
       const copied = checkParams(params);
-      await this.#afterSetup(options, () => this.#ownWrites.barrier(options));
+      await this.#afterSetup(options, () => this.replicator.read(options));
       while (machine.replacing !== undefined) await machine.replacing;
       return machine.reader.query(sql, copied, asArrays) as R[];
     }
@@ -152,9 +162,10 @@ export class SqliteNode implements SqliteDatabase {
 
   async batch<R>(
     statements: readonly (SqlStatement | string)[],
-    options: ExecuteOptions = {},
+    given?: ExecuteOptions,
   ): Promise<ExecuteResult<R>[]> {
-    const asArrays = checkOptions(options, WRITE_OPTIONS);
+    const { rowMode, ...options } = EXECUTE_OPTIONS.check(given, this.#deps.logger);
+    const asArrays = rowMode === "array";
     if (!Array.isArray(statements)) throw invalid("batch() takes an array of { sql, params }");
     const receipt = await this.#write<PackedResult[]>(
       ["sql", statements.map(checkStatement)],
@@ -170,9 +181,9 @@ export class SqliteNode implements SqliteDatabase {
   async transaction<T>(
     name: string,
     args?: unknown,
-    options: CommandOptions = {},
+    given?: CommandOptions,
   ): Promise<WriteReceipt & { readonly result: T }> {
-    checkOptions(options, CALL_OPTIONS);
+    const options = WRITE_OPTIONS.check(given, this.#deps.logger);
     if (typeof name !== "string" || !Object.hasOwn(this.#deps.definition.transactions, name)) {
       const problem =
         typeof name === "string"
@@ -188,20 +199,17 @@ export class SqliteNode implements SqliteDatabase {
   readonly watch: SqliteDatabase["watch"] = (options = {}) =>
     this.#watchers.open(options, changeCodec(this.#deps.machine));
 
-  whileLeader(task: Parameters<SqliteDatabase["whileLeader"]>[0]): () => void {
-    if (typeof task !== "function") throw invalid("task must be a function");
-    return this.#tasks.add(({ term, signal }) =>
-      task({
-        term,
-        signal,
-        execute: (sql, params, options) => this.execute(sql, params, { ...options, term }),
-        batch: (statements, options) => this.batch(statements, { ...options, term }),
-        transaction: (name, args, options) => this.transaction(name, args, { ...options, term }),
-      }),
-    );
+  protected leaderWrites(fence: Fence): SqliteWrites {
+    return {
+      execute: async (sql, params, given) =>
+        this.execute(sql, params, fence(EXECUTE_OPTIONS, given)),
+      batch: async (statements, given) => this.batch(statements, fence(EXECUTE_OPTIONS, given)),
+      transaction: async (name, args, given) =>
+        this.transaction(name, args, fence(WRITE_OPTIONS, given)),
+    };
   }
 
-  async health(): Promise<Health> {
+  override async health(): Promise<Health> {
     await this.#starting;
     const health = await this.replicator.health();
     const pending = this.#waiting && (this.#setupError ?? this.#notReady()).message;
@@ -209,23 +217,20 @@ export class SqliteNode implements SqliteDatabase {
     return { ...health, healthy: health.healthy && pending === undefined, reason };
   }
 
-  close(): Promise<void> {
-    this.#tasks.close();
+  override close(): Promise<void> {
     // A replicator whose start has failed leaves the state machine open.
-    return this.replicator.shutdown().finally(() => this.#setupError && this.#deps.machine.close());
-  }
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.close();
+    return super.close().finally(() => this.#setupError && this.#deps.machine.close());
   }
 
   /** True if the read needs no round trip to the replication thread. */
   #isLocal({ level, after, maxLagEntries }: QueryOptions): boolean {
-    const { readLevel, hasLagLimit } = this.#deps;
+    const { readLevel, hasLagLimit, machine } = this.#deps;
     const effective = level ?? readLevel;
     if (effective !== "ONE" && effective !== "LOCAL_ONE") return false;
     if (after !== undefined || maxLagEntries !== undefined || hasLagLimit) return false;
-    return this.#isServing && this.#ownWrites.areApplied;
+    return (
+      this.#isServing && !lacksWrite(machine.getWALPosition(), this.replicator.lastAcknowledged)
+    );
   }
 
   #write<T>(
@@ -294,12 +299,4 @@ function checkKeys(object: object, keys: readonly string[]): void {
   for (const key in object) {
     if (!keys.includes(key)) throw invalid(`${key} is not one of ${keys.join(", ")}`);
   }
-}
-
-/** @returns true if rows are wanted as arrays */
-function checkOptions(options: QueryOptions | ExecuteOptions, keys: readonly string[]): boolean {
-  checkKeys(options, keys);
-  const { rowMode = "object" } = options;
-  if (rowMode !== "object" && rowMode !== "array") throw invalid("rowMode must be object or array");
-  return rowMode === "array";
 }

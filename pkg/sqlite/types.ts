@@ -1,10 +1,7 @@
-import type { AnyReplicator } from "../replication/client/index.js";
-import type { Health, Receipt } from "../replication/index.js";
-import type { Leadership } from "../state-machine/leader-tasks.js";
-import type {
-  CommandOptions,
-  StateReadOptions,
-} from "../state-machine/replicated-state-machine.js";
+import type { Receipt } from "../replication/index.js";
+import type { StateReadOptions } from "../replication/replicator.js";
+import type { NodeHandle, ReadyOptions } from "../state-machine/node-handle.js";
+import type { CommandOptions } from "../state-machine/replicated-state-machine.js";
 import type { WatchEvent, WatchOptions } from "../state-machine/watchers.js";
 import type { StatementResult } from "./command.js";
 import type { Transaction, TransactionFunctions } from "./transactions.js";
@@ -71,28 +68,20 @@ export type SqliteChange =
 /** One running node of a replicated SQLite database; see `openSqlite`. */
 export interface SqliteDatabase<Functions extends TransactionFunctions = TransactionFunctions>
   extends SqliteWrites<Functions>,
-    AsyncDisposable {
-  /** The underlying replicator, which exposes leadership, membership and events. */
-  readonly replicator: AnyReplicator;
+    NodeHandle<SqliteWrites<Functions>> {
   /** This node's SQLite file. Other programs may read it, and must not write it. */
   readonly path: string;
   /** The version of the transaction functions that is in force. */
   readonly version: number;
   /** Runs a read-only statement on this node's file, in the calling thread. */
   query<R = Row>(sql: string, params?: SqlParams, options?: QueryOptions): Promise<R[]>;
-  /** Resolves when `from` and `migrations` are applied on this node. Statements wait for it. */
-  ready(): Promise<void>;
+  /**
+   * As for every node; the setup is `from` and `migrations`, for which statements wait too. Without
+   * options, a node that is set up waits at most 3 s for a leader, because it can serve local reads.
+   */
+  ready(options?: ReadyOptions): Promise<void>;
   /** Streams the committed writes. Pass the last event as `after` to resume, on any node. */
   watch<View = undefined>(
     options?: WatchOptions<Pick<Transaction, "query">, View>,
   ): AsyncIterableIterator<WatchEvent<SqliteChange, unknown, View>>;
-  /**
-   * Starts `task` whenever this node becomes the leader. Its writes fail once that term has ended.
-   * @returns a function that aborts and removes the task
-   */
-  whileLeader(task: (leader: Leadership & SqliteWrites<Functions>) => unknown): () => void;
-  /** As `Replicator.health`; `reason` also reports a write by another program. */
-  health(): Promise<Health>;
-  /** Finishes the writes in flight and stops the node. Idempotent. */
-  close(): Promise<void>;
 }

@@ -32,7 +32,6 @@ export {
   type LeaderContext,
   type ReplicatedStateMachine,
   StateMachineNode,
-  type StateReadOptions,
 } from "./replicated-state-machine.js";
 export { SnapshotStore } from "./snapshot-store.js";
 export type { WatchEvent, WatchOptions } from "./watchers.js";

@@ -1,3 +1,4 @@
+import { deferred } from "../base/index.js";
 import { ReplicationError } from "../replication/errors.js";
 import type { Replicator, ReplicatorEvent } from "../replication/replicator.js";
 import { delay, type Logger, type Timers } from "../runtime/index.js";
@@ -21,12 +22,16 @@ interface Task {
 }
 
 const RESTART_DELAY_MS = 1_000;
+/** A task may ignore its signal, or may itself be waiting for `close`. */
+const CLOSE_WAIT_MS = 5_000;
 
 /** SM-21: runs an application's tasks while this node is the leader. */
 export class LeaderTasks {
   readonly #replicator: Replicator;
   readonly #deps: LeaderTasksDeps;
   readonly #tasks = new Set<Task>();
+  /** Includes the runs that were aborted and have not returned yet. */
+  readonly #runs = new Set<Promise<void>>();
   /** Counts events, so that a health report which one of them has outdated is ignored. */
   #events = 0;
   #isClosed = false;
@@ -49,7 +54,20 @@ export class LeaderTasks {
     };
   }
 
-  close(): void {
+  /** Aborts the tasks, and waits for them. Returns undefined if none is running. */
+  close(): Promise<void> | undefined {
+    this.#stop();
+    if (this.#runs.size === 0) return undefined;
+    const expired = deferred();
+    const cancel = this.#deps.timers.after(CLOSE_WAIT_MS, () => {
+      const text = `A leader task has not returned ${CLOSE_WAIT_MS / 1_000} s after its signal aborted; the node closes without it`;
+      this.#deps.logger.log("error", "leader_task_abandoned", text);
+      expired.resolve();
+    });
+    return Promise.race([Promise.all(this.#runs), expired.promise]).then(() => cancel());
+  }
+
+  #stop(): void {
     this.#isClosed = true;
     this.#tasks.forEach(abort);
     this.#tasks.clear();
@@ -57,7 +75,7 @@ export class LeaderTasks {
 
   #onEvent(event: ReplicatorEvent): void {
     this.#events += 1;
-    if (event.kind === "state" && ["stopping", "failed"].includes(event.state)) this.close();
+    if (event.kind === "state" && ["stopping", "failed"].includes(event.state)) this.#stop();
     if (!this.#replicator.isLeader()) this.#tasks.forEach(abort);
     void this.#refresh();
   }
@@ -76,7 +94,9 @@ export class LeaderTasks {
     for (const task of this.#tasks) {
       if (task.current?.term === term) continue;
       abort(task);
-      if (term !== undefined) void this.#run(task, term);
+      if (term === undefined) continue;
+      const run: Promise<void> = this.#run(task, term).finally(() => this.#runs.delete(run));
+      this.#runs.add(run);
     }
   }
 

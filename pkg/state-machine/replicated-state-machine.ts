@@ -1,33 +1,22 @@
-import { isPromiseLike } from "../base/index.js";
+import { andThen } from "../base/index.js";
 import type { AnyReplicator } from "../replication/client/index.js";
 import { ReplicationError } from "../replication/errors.js";
-import type {
-  Health,
-  ReadLevel,
-  ReadOptions,
-  Receipt,
-  WriteOptions,
-} from "../replication/index.js";
+import type { Health, Receipt, WriteOptions } from "../replication/index.js";
+import { READ_OPTIONS, WRITE_OPTIONS } from "../replication/options/call-options.js";
+import type { StateReadOptions } from "../replication/replicator.js";
+import type { Logger } from "../runtime/index.js";
 import type { DefinedStateMachine } from "./defined-state-machine.js";
 import type { CommandOf, ResultOf } from "./definition.js";
 import { findNonJson } from "./json-check.js";
-import { type Leadership, LeaderTasks, type LeaderTasksDeps } from "./leader-tasks.js";
+import type { Leadership } from "./leader-tasks.js";
 import { JSON_COMMAND } from "./machine-state.js";
-import { OwnWrites } from "./own-writes.js";
+import { BaseNode, type Fence, type NodeHandle, type NodeHandleDeps } from "./node-handle.js";
 import { validateCommand } from "./validate-command.js";
+import { ValidationQueue } from "./validation-queue.js";
 import type { FirstVersion } from "./versions.js";
 import { type WatchEvent, Watchers, type WatchOptions } from "./watchers.js";
 
 export type CommandOptions = WriteOptions;
-
-export interface StateReadOptions
-  extends Pick<ReadOptions, "after" | "maxLagEntries" | "timeoutMs"> {
-  /**
-   * The read consistency level. Without it, `NORNICDB_CLUSTER_READ_CONSISTENCY` applies, and the
-   * read also sees every write that this node has acknowledged.
-   */
-  readonly level?: ReadLevel | undefined;
-}
 
 /**
  * The result and log position of an applied command. Pass the receipt as `after` to read this write
@@ -43,6 +32,8 @@ export interface LeaderContext<Command, Result> extends Leadership {
   /** As the node's `apply`, but fails with `NOT_LEADER` unless this node still leads in `term`. */
   readonly apply: ReplicatedStateMachine<unknown, Command, Result>["apply"];
 }
+
+type Writes<Command, Result> = Pick<LeaderContext<Command, Result>, "apply">;
 
 /** The core of an `ApplicationNode`. Applications implement it in tests, so it gains no members. */
 export interface ReplicatedStateMachine<State, Command, Result> extends AsyncDisposable {
@@ -68,7 +59,8 @@ export interface ReplicatedStateMachine<State, Command, Result> extends AsyncDis
 
 /** One running node of a state machine; see `openStateMachine`. */
 export interface ApplicationNode<State, Command, Result>
-  extends ReplicatedStateMachine<State, Command, Result> {
+  extends ReplicatedStateMachine<State, Command, Result>,
+    NodeHandle<Writes<Command, Result>> {
   /** The version in force on this node. During a rollout it is below the definition's. */
   readonly version: number;
   /**
@@ -78,44 +70,40 @@ export interface ApplicationNode<State, Command, Result>
   watch<View = undefined>(
     options?: WatchOptions<Readonly<State>, View>,
   ): AsyncIterableIterator<WatchEvent<Command, Result, View>>;
-  /**
-   * Starts `task` each time this node becomes the leader, and aborts its signal when that ends. A
-   * task that throws is logged and started again after a second.
-   * @returns a function that aborts and removes the task
-   */
-  whileLeader(task: (leader: LeaderContext<Command, Result>) => unknown): () => void;
 }
 
-/** A node of a definition with `commands`: the command's `op` selects the type of the result. */
-export type CommandsNode<State, Handlers> = {
+interface TypedWrites<Handlers> {
   apply<Op extends keyof Handlers>(
     command: { readonly op: Op } & CommandOf<Handlers>,
     options?: CommandOptions,
   ): Promise<CommandReceipt<ResultOf<Handlers, Op>>>;
-} & ApplicationNode<State, CommandOf<Handlers>, ResultOf<Handlers>>;
+}
+
+/** A node of a definition with `commands`: the command's `op` selects the type of the result. */
+export type CommandsNode<State, Handlers> = TypedWrites<Handlers> &
+  NodeHandle<TypedWrites<Handlers> & Writes<CommandOf<Handlers>, ResultOf<Handlers>>> &
+  ApplicationNode<State, CommandOf<Handlers>, ResultOf<Handlers>>;
 
 export class StateMachineNode<State extends object, Command, Result>
+  extends BaseNode<Writes<Command, Result>>
   implements ApplicationNode<State, Command, Result>
 {
-  readonly replicator: AnyReplicator;
   readonly #machine: DefinedStateMachine<State>;
   readonly #firstVersion: FirstVersion;
-  readonly #ownWrites: OwnWrites;
-  readonly #tasks: LeaderTasks;
+  readonly #logger: Logger;
+  readonly #queue: ValidationQueue;
   readonly #watchers: Watchers;
 
   constructor(
-    replicator: AnyReplicator,
     machine: DefinedStateMachine<State>,
     firstVersion: FirstVersion,
-    readLevel: ReadLevel,
-    deps: LeaderTasksDeps,
+    deps: NodeHandleDeps,
   ) {
-    this.replicator = replicator;
+    super(deps);
     this.#machine = machine;
-    this.#ownWrites = new OwnWrites(replicator, readLevel, () => machine.getWALPosition());
-    this.#tasks = new LeaderTasks(replicator, deps);
-    this.#watchers = new Watchers(replicator, machine.feed);
+    this.#logger = deps.logger;
+    this.#queue = new ValidationQueue(deps.timers);
+    this.#watchers = new Watchers(deps.replicator, machine.feed, deps.logger);
     this.#firstVersion = firstVersion;
   }
 
@@ -123,7 +111,8 @@ export class StateMachineNode<State extends object, Command, Result>
     return this.#machine.format().version;
   }
 
-  async apply(input: Command, options: CommandOptions = {}): Promise<CommandReceipt<Result>> {
+  async apply(input: Command, given?: CommandOptions): Promise<CommandReceipt<Result>> {
+    const options = WRITE_OPTIONS.check(given, this.#logger);
     let command: unknown = input;
     if (this.#firstVersion.isPending) {
       // The caller may change the object once the call has returned.
@@ -132,29 +121,28 @@ export class StateMachineNode<State extends object, Command, Result>
       await this.#firstVersion.settle(options.timeoutMs);
     }
     const { validate } = this.#machine;
-    if (validate !== undefined) {
-      command = validateCommand(validate, command, this.version);
-      if (isPromiseLike(command)) command = await command;
-    }
-    const problem = findNonJson(command, "command", true);
-    if (problem !== undefined) throw invalid("command", `${problem}, and commands must be JSON`);
-    const data = Buffer.from(JSON.stringify(command));
-    let receipt: Receipt;
-    try {
-      receipt = await this.replicator.apply({ type: JSON_COMMAND, data }, options);
-    } catch (error) {
-      await this.#firstVersion.settleCommand(error, options.timeoutMs);
-      receipt = await this.replicator.apply({ type: JSON_COMMAND, data }, options);
-    }
-    this.#ownWrites.record(receipt);
+    const encoded = validate
+      ? andThen(validateCommand(validate, command, this.version), encode)
+      : encode(command);
+    const receipt = await this.#queue.send(encoded, options, (data) => this.#send(data, options));
     const { index, term, durability, replayed } = receipt;
     const result = receipt.result === "" ? undefined : JSON.parse(receipt.result as string);
     return { index, term, durability, replayed, result };
   }
 
-  async read<T>(query: (state: Readonly<State>) => T, options: StateReadOptions = {}): Promise<T> {
+  async #send(data: Buffer, options: CommandOptions): Promise<Receipt> {
+    try {
+      return await this.replicator.apply({ type: JSON_COMMAND, data }, options);
+    } catch (error) {
+      await this.#firstVersion.settleCommand(error, options.timeoutMs);
+      return this.replicator.apply({ type: JSON_COMMAND, data }, options);
+    }
+  }
+
+  async read<T>(query: (state: Readonly<State>) => T, given?: StateReadOptions): Promise<T> {
+    const options = READ_OPTIONS.check(given, this.#logger);
     if (this.#firstVersion.isPending) await this.#firstVersion.settle(options.timeoutMs);
-    await this.#ownWrites.barrier(options);
+    await this.replicator.read(options);
     return query(this.#machine.state);
   }
 
@@ -169,32 +157,22 @@ export class StateMachineNode<State extends object, Command, Result>
     });
   }
 
-  whileLeader(task: (leader: LeaderContext<Command, Result>) => unknown): () => void {
-    if (typeof task !== "function") throw invalid("task", "task must be a function");
-    return this.#tasks.add(({ term, signal }) =>
-      task({
-        term,
-        signal,
-        apply: (command, options) => this.apply(command, { ...options, term }),
-      }),
-    );
+  protected leaderWrites(fence: Fence): Writes<Command, Result> {
+    return {
+      apply: async (command, options) => this.apply(command, fence(WRITE_OPTIONS, options)),
+    };
   }
 
-  async health(): Promise<Health> {
+  override async health(): Promise<Health> {
     const health = await this.replicator.health();
     return { ...health, reason: health.reason ?? this.#machine.snapshotDefect ?? null };
   }
-
-  close(): Promise<void> {
-    this.#tasks.close();
-    return this.replicator.shutdown();
-  }
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.close();
-  }
 }
 
-function invalid(field: string, message: string): ReplicationError {
-  return new ReplicationError("INVALID", message, { field });
+function encode(command: unknown): Buffer {
+  const problem = findNonJson(command, "command", true);
+  if (problem === undefined) return Buffer.from(JSON.stringify(command));
+  throw new ReplicationError("INVALID", `${problem}, and commands must be JSON`, {
+    field: "command",
+  });
 }

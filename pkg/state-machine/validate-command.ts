@@ -3,6 +3,9 @@ import { ReplicationError } from "../replication/errors.js";
 import { type CommandValidator, rejectionOf, type SchemaResult } from "./definition.js";
 
 const ISSUES_SHOWN = 5;
+const FLAGS = ["success", "valid", "ok"];
+/** A command may have fields of these names too. */
+const REPORT_FIELDS = [...FLAGS, "data", "value", "output", "error", "errors", "message", "reason"];
 
 /**
  * SM-10: runs a definition's `validate`.
@@ -37,9 +40,30 @@ function outputOf({ value, issues }: SchemaResult): unknown {
 
 function accept(command: unknown, verdict: unknown): unknown {
   if (verdict === false) throw new Error("validate() returned false");
+  if (verdict === null && command !== null)
+    throw new Error("validate() returned null; to accept a command, return true or nothing");
   if (verdict instanceof Error) throw verdict;
   if (typeof verdict === "string" && verdict !== command) throw new Error(verdict);
+  if (typeof verdict === "object" && verdict !== null) checkReport(verdict, Object(command));
   return command;
+}
+
+/**
+ * Recognizes a failure in the result of a validation library. A validator may also return the
+ * command or a parsed copy of it, whose fields mean nothing here.
+ */
+function checkReport(report: object, command: object): void {
+  const { error, issues } = report as SchemaResult & { readonly error?: unknown };
+  if (error instanceof Error) throw error;
+  const shared = Object.keys(report).filter((key) => key in command);
+  const isCopy = shared.some((key) => !REPORT_FIELDS.includes(key));
+  if (isCopy) return;
+  if (Array.isArray(issues) && issues.length > 0) outputOf({ issues });
+  const flag = FLAGS.find(
+    (name) => Reflect.get(report, name) === false && Reflect.get(command, name) !== false,
+  );
+  if (flag === undefined) return;
+  throw new Error(typeof error === "string" ? error : `validate() returned { ${flag}: false }`);
 }
 
 function refuse(cause: unknown): never {

@@ -1,8 +1,12 @@
-import { isSafeCount, type JsonValue, type Position } from "../base/index.js";
+import type { JsonValue, Position } from "../base/index.js";
 import { ReplicationError } from "../replication/errors.js";
+import { READ_RULES } from "../replication/options/call-options.js";
+import { OptionChecker } from "../replication/options/checker.js";
+import { FUNCTION, strict } from "../replication/options/rules.js";
 import type { Entry } from "../replication/ports/entry.js";
 import { decodeLevel } from "../replication/ports/format-level.js";
-import type { Replicator } from "../replication/replicator.js";
+import type { AnyBookmark, Replicator } from "../replication/replicator.js";
+import type { Logger } from "../runtime/index.js";
 import type { CommandFeed } from "./command-feed.js";
 import { type DecodedEntry, decodeLoggedCommand } from "./decode-entry.js";
 
@@ -14,8 +18,8 @@ interface Cursor {
 }
 
 export interface WatchOptions<State, View> {
-  /** Resumes after this event or receipt. Default: the stream begins at the current state. */
-  readonly after?: Cursor | undefined;
+  /** Resumes after this event or bookmark. Default: the stream begins at the current state. */
+  readonly after?: AnyBookmark | undefined;
   /**
    * Computes the `state` of reset events, at exactly their position. With it, a stream without
    * `after` begins with a reset. It must be synchronous, and must copy what it returns.
@@ -55,13 +59,24 @@ export interface WatchCodec<State, Command, Result> {
   result(value: JsonValue, command: Command): Result;
 }
 
+type CheckedOptions<State, View> = WatchOptions<State, View> & { readonly after?: Cursor };
+
+const WATCH_OPTIONS = new OptionChecker<WatchOptions<never, unknown>>({
+  // A stream that ignored its start would skip commands.
+  after: { ...READ_RULES.after, resembles: /^(from|since|start|cursor|resume|index)/ },
+  read: strict(FUNCTION),
+  signal: READ_RULES.signal,
+});
+
 /** SM-22: the `watch` streams of one node. */
 export class Watchers {
   readonly replicator: Replicator;
   readonly feed: CommandFeed;
   failure: ReplicationError | undefined;
+  readonly #logger: Logger;
 
-  constructor(replicator: Replicator, feed: CommandFeed) {
+  constructor(replicator: Replicator, feed: CommandFeed, logger: Logger) {
+    this.#logger = logger;
     this.replicator = replicator;
     this.feed = feed;
     replicator.onEvent((event) => {
@@ -75,18 +90,8 @@ export class Watchers {
     options: WatchOptions<State, View>,
     codec: WatchCodec<State, Command, Result>,
   ): AsyncIterableIterator<WatchEvent<Command, Result, View>> {
-    const { after, read: _read, signal: _signal, ...others } = options;
-    const [field] = Object.keys(others);
-    if (field !== undefined) {
-      throw new ReplicationError("INVALID", `unknown option ${field}; use after, read, signal`, {
-        field,
-      });
-    }
-    if (after !== undefined && !(isSafeCount(after?.index) && isSafeCount(after.term))) {
-      const message = "after must be an event or a receipt, with an index and a term";
-      throw new ReplicationError("INVALID", message, { field: "after" });
-    }
-    return new Watcher(this, options, codec);
+    const checked = WATCH_OPTIONS.check(options, this.#logger) as CheckedOptions<State, View>;
+    return new Watcher(this, checked, codec);
   }
 }
 
@@ -94,7 +99,7 @@ class Watcher<State, Command, Result, View>
   implements AsyncIterableIterator<WatchEvent<Command, Result, View>>
 {
   readonly #node: Watchers;
-  readonly #options: WatchOptions<State, View>;
+  readonly #options: CheckedOptions<State, View>;
   readonly #codec: WatchCodec<State, Command, Result>;
   #cursor: Cursor;
   /** The feed's generation at the last event; undefined until the stream has found its start. */
@@ -103,7 +108,7 @@ class Watcher<State, Command, Result, View>
 
   constructor(
     node: Watchers,
-    options: WatchOptions<State, View>,
+    options: CheckedOptions<State, View>,
     codec: WatchCodec<State, Command, Result>,
   ) {
     this.#node = node;
@@ -154,10 +159,12 @@ class Watcher<State, Command, Result, View>
     const { index, term, timeline } = this.#cursor;
     if (index > feed.position.index) {
       // A follower may be lagging. A leader has every committed entry.
-      return term < feed.position.term || replicator.isLeader();
+      return (term > 0 && term < feed.position.term) || replicator.isLeader();
     }
     const own = replicator.timelineOf?.({ index, term: 0 } as Position);
     if (timeline !== undefined && own !== undefined) return own !== timeline;
+    // A log index alone cannot be checked.
+    if (term === 0) return false;
     if (index < feed.base.index) return term > feed.base.term;
     return term !== (index === feed.base.index ? feed.base : feed.at(index).entry).term;
   }

@@ -35,7 +35,7 @@ import type { NodeSystem } from "./node-system.js";
 import { openWorkerChannel } from "./worker-channel.js";
 
 export interface CreateReplicatorOptions {
-  /** Defaults to no logging. */
+  /** Without one, errors and warnings about options and settings become process warnings. */
   readonly logger?: Logger | undefined;
   /** Receives the metrics of replication. Updates from its thread arrive in batches. */
   readonly metrics?: Metrics | undefined;
@@ -116,6 +116,8 @@ export function createReplicatorOn(
       random,
     }),
     limits,
+    logger,
+    readLevel: config.cluster.readConsistency,
     maxLagEntries: config.cluster.maxLagEntries,
     writePolicy: toWritePolicy(config),
     abandonStateMachine: checked && ((idleMs) => checked.abandon(idleMs)),

@@ -1,9 +1,8 @@
 import type { Config } from "../config/index.js";
-import { openDirectories, snapshotDirectory } from "../data-dir/layout.js";
-import { rejoinIfPending } from "../data-dir/rejoin.js";
-import { ReplicationError } from "../replication/errors.js";
+import { snapshotDirectory } from "../data-dir/layout.js";
 import { OutcomeLog } from "../replication/outcomes/outcome-log.js";
-import { type Logger, toLogger, type WithAnyLogger } from "../runtime/index.js";
+import type { Replicator } from "../replication/replicator.js";
+import type { Logger } from "../runtime/index.js";
 import {
   type ApplicationNode,
   type CommandContext,
@@ -16,88 +15,46 @@ import {
   StateMachineNode,
 } from "../state-machine/index.js";
 import { FirstVersion, settleVersion } from "../state-machine/versions.js";
-import { type CreateReplicatorOptions, createReplicatorOn } from "./create-replicator.js";
-import { checkMode, checkStateKind } from "./kinds/check-kind.js";
+import type { CreateReplicatorOptions } from "./create-replicator.js";
+import { checkStateKind } from "./kinds/check-kind.js";
 import { DEFINED_KIND } from "./kinds/defined.js";
-import type { StateKind } from "./kinds/state-kind.js";
-import { type NodeSystem, nodeSystem } from "./node-system.js";
-import { type ConfigSources, toConfig } from "./settings/config-sources.js";
-
-/**
- * The default logger: emits errors as process warnings, so that an application without a logger
- * still learns that its replicas diverge.
- */
-const errorsAsWarnings: Logger = {
-  log: (level, event, message, fields = {}) => {
-    if (level !== "error" && event !== "clock_skew" && event !== "result_changed") return;
-    process.emitWarning(message, { code: event, detail: JSON.stringify(fields) });
-  },
-  child: () => errorsAsWarnings,
-};
+import type { NodeSystem } from "./node-system.js";
+import { openNode, withReplica } from "./open-node.js";
+import {
+  type NodeSource,
+  type OpenOptions,
+  readArguments,
+  toConfig,
+} from "./settings/config-sources.js";
 
 /** Starts a node of a definition with `commands`, whose results are typed per command. */
 export function openStateMachine<State extends object, Handlers, Snapshot>(
   definition: CommandsDefinition<State, Handlers, Snapshot>,
-  source: Config | ConfigSources,
-  given?: WithAnyLogger<CreateReplicatorOptions>,
+  source?: NodeSource,
+  more?: OpenOptions,
 ): Promise<CommandsNode<State, Handlers>>;
 /**
  * Starts a node of a state machine in the configured mode: loads its newest snapshot from
- * the data directory and replays the log. Without a logger, errors become process warnings.
- * @param source - where to read the settings, or a configuration from `loadConfig`
+ * the data directory and replays the log.
  * @throws ReplicationError `INVALID` for `multi_region`; `STORAGE_FAILED` if the state cannot be
  * recovered
  */
 export function openStateMachine<State extends object, Command, Result, Snapshot>(
   definition: StateMachineDefinition<State, Command, Result, Snapshot, CommandContext>,
-  source: Config | ConfigSources,
-  given?: WithAnyLogger<CreateReplicatorOptions>,
+  source?: NodeSource,
+  more?: OpenOptions,
 ): Promise<ApplicationNode<State, Command, Result>>;
 export async function openStateMachine<State extends object, Command, Result, Snapshot>(
   members: StateMachineDefinition<State, Command, Result, Snapshot>,
-  source: Config | ConfigSources,
-  given: WithAnyLogger<CreateReplicatorOptions> = {},
+  source?: NodeSource,
+  more?: OpenOptions,
 ): Promise<ApplicationNode<State, Command, Result>> {
   const definition = defineStateMachine(members);
-  return openApplicationNode(DEFINED_KIND, source, given, (system, config, options) =>
-    openStateMachineOn(system, definition, config, options),
+  const options = readArguments(source, more, {});
+  const config = toConfig(options, DEFINED_KIND);
+  return openNode(config, options, (system, onClosed) =>
+    openStateMachineOn(system, definition, config, { ...options, onClosed }),
   );
-}
-
-/**
- * Loads the settings and locks the data directory for `open`. Its state machine calls `onClosed`,
- * which releases the lock.
- */
-export async function openApplicationNode<Node>(
-  kind: StateKind,
-  source: Config | ConfigSources,
-  given: WithAnyLogger<CreateReplicatorOptions>,
-  open: (
-    system: NodeSystem,
-    config: Config,
-    options: Parameters<typeof openStateMachineOn>[3],
-  ) => Promise<Node>,
-): Promise<Node> {
-  const options = { ...given, logger: toLogger(given.logger) };
-  const config = toConfig(source, options.logger);
-  const system = nodeSystem();
-  const { logger = errorsAsWarnings, network = system.network } = options;
-  checkConfig(kind, config);
-  const directories = { dataDir: config.dataDir, replicationDir: config.cluster.dataDir };
-  const lock = await openDirectories(directories, system.fileSystem, logger);
-  let isLocked = true;
-  const onClosed = () => {
-    if (isLocked) lock.release();
-    isLocked = false;
-  };
-  try {
-    await rejoinIfPending(directories, system, logger);
-    const all = { ...options, logger, onClosed };
-    return await open({ ...system, network }, config, all);
-  } catch (error) {
-    onClosed();
-    throw error;
-  }
 }
 
 /**
@@ -119,7 +76,7 @@ export async function openStateMachineOn<State extends object, Command, Result, 
     // lets a node that is low on space compact its log.
     reserveBytes: config.diskReserveBytes / 2,
   });
-  let replicator: ReturnType<typeof createReplicatorOn> | undefined;
+  let member: Replicator | undefined;
   const outcomes = await OutcomeLog.open({
     fileSystem: system.fileSystem,
     replicationDir: config.cluster.dataDir,
@@ -135,7 +92,7 @@ export async function openStateMachineOn<State extends object, Command, Result, 
     nodeId: config.nodeId ?? "",
     logger,
     memberRank: async () => {
-      const { nodeId = "", peers = [] } = (await replicator?.health()) ?? {};
+      const { nodeId = "", peers = [] } = (await member?.health()) ?? {};
       return { rank: peers.filter(({ id }) => id < nodeId).length, count: peers.length + 1 };
     },
     onClosed,
@@ -146,38 +103,17 @@ export async function openStateMachineOn<State extends object, Command, Result, 
     segmentEntries: config.logKeeping.snapshotThresholdEntries,
     ...options.limits,
   };
-  try {
-    replicator = createReplicatorOn(system, config, machine, {
-      ...options,
-      limits,
-      kind: DEFINED_KIND,
-    });
-    await replicator.start();
-    const started = replicator;
+  const all = { ...options, limits, kind: DEFINED_KIND };
+  return withReplica(system, config, machine, all, async ({ replicator, start }) => {
+    member = replicator;
+    await start();
     const firstVersion = new FirstVersion(
       () => machine.format(),
       (timeoutMs) =>
-        settleVersion(started, system, {
+        settleVersion(replicator, system, {
           timeoutMs: timeoutMs || config.logKeeping.commitTimeoutMs,
         }),
     );
-    return new StateMachineNode(replicator, machine, firstVersion, config.cluster.readConsistency, {
-      timers: system.timers,
-      logger,
-    });
-  } catch (error) {
-    await replicator?.shutdown().catch(() => {});
-    await machine.close();
-    throw error;
-  }
-}
-
-function checkConfig(kind: StateKind, config: Config): void {
-  if (config.witness) {
-    throw new ReplicationError("INVALID", "a witness stores no data and has no state machine", {
-      field: "NORNICDB_WITNESS",
-      hint: "run it with nornicd --witness",
-    });
-  }
-  checkMode(kind, config.mode);
+    return new StateMachineNode(machine, firstVersion, { ...system, replicator, logger });
+  });
 }

@@ -2,7 +2,7 @@ import { closeAllInOrder, type NodeId, parseNodeId } from "../base/index.js";
 import type { Config } from "../config/index.js";
 import { openDirectories } from "../data-dir/layout.js";
 import { ARBITER_LIMITS, LeaseRegister, witnessHandler } from "../replication/arbiter/index.js";
-import { ReplicationError } from "../replication/errors.js";
+import { explainAddressError } from "../replication/listen-error.js";
 import type { Address, Logger, Metrics } from "../runtime/index.js";
 import {
   nodeFileSystem,
@@ -70,7 +70,9 @@ export async function openWitness(
       ...ports,
     });
     opened.push(() => transport.close());
-    const address = await transport.listen(witnessHandler(register)).catch(explainListening);
+    const address = await transport
+      .listen(witnessHandler(register))
+      .catch(explainAddressError("witness"));
     const close = onceOnly(() => closeAllInOrder([...opened].reverse()));
     const renew = (next: Config) => transport.updateCredentials(toPeerCredentials(next));
     return { nodeId, address, clusters: () => register.clusters, renew, failed, close };
@@ -85,15 +87,6 @@ export async function openWitness(
  * some headroom.
  */
 const CONNECTIONS_MAX = 8 * ARBITER_LIMITS.clustersMax;
-
-function explainListening(cause: NodeJS.ErrnoException): never {
-  if (cause.code !== "EADDRINUSE" && cause.code !== "EACCES" && cause.code !== "EADDRNOTAVAIL")
-    throw cause;
-  throw new ReplicationError("INVALID", `the witness cannot listen: ${cause.message}`, {
-    field: "NORNICDB_CLUSTER_BIND_ADDR",
-    hint: "choose another address, or port 0 for a free one",
-  });
-}
 
 function onceOnly(run: () => Promise<void>): () => Promise<void> {
   let running: Promise<void> | undefined;

@@ -234,8 +234,8 @@ describe("watch", () => {
     await cluster.time.advance(1);
     expect((await slow.next()).value).toMatchObject({ reason: "behind", state: 11_000 });
     expect(seen).toHaveLength(11_000);
-    expect(() => node.watch({ after: 5 as never })).toThrow("after must be an event");
-    expect(() => node.watch({ from: 5 } as never)).toThrow("unknown option from");
+    expect(() => node.watch({ after: -5 })).toThrow("after must be an event");
+    expect(() => node.watch({ from: 5 } as never)).toThrow("did you mean after");
   });
 
   it("SM-20 SM-22 after a failover that loses a write, watchers are reset and reads go on", async () => {

@@ -1,12 +1,12 @@
 import { formatHostPort, isLoopback } from "../../config/address.js";
 import type { Config } from "../../config/index.js";
 import { ReplicationError } from "../../replication/errors.js";
+import { explainAddressError } from "../../replication/listen-error.js";
 import { systemRandom } from "../../runtime/node/random.js";
 import { systemTimers } from "../../runtime/node/time.js";
 import type { FrontEndAddresses } from "../front-end-addresses.js";
 import type { HttpServer, ListenerDeps } from "../http/listener.js";
 import { advertised } from "./advertised.js";
-import { explainAddressError } from "./cannot-listen.js";
 import { originPolicyOf } from "./origin-policy.js";
 
 export interface HttpListener extends Pick<HttpServer, "reloadTls" | "close"> {

@@ -1,7 +1,8 @@
 import { closeAllInOrder, type NodeId } from "../../base/index.js";
 import type { Config, HostPort } from "../../config/index.js";
 import { resolveIdentity } from "../../data-dir/identity.js";
-import { describeFailure, fromErrorData, ReplicationError } from "../../replication/index.js";
+import { describeFailure, fromErrorData } from "../../replication/index.js";
+import { listenError } from "../../replication/listen-error.js";
 import { StateMachineError } from "../../replication/ports/index.js";
 import type { Listener, TlsOptions } from "../../runtime/index.js";
 import { threadProgram } from "../../runtime/node/threads.js";
@@ -14,12 +15,9 @@ import { nodeSystem } from "../../wiring/node-system.js";
 import { GRAPH_KIND } from "../graph-kind.js";
 import { checkStoreMode } from "./check-store-mode.js";
 
-const PROTOCOLS = { bolt: "Bolt", sql: "SQL", http: "HTTP", admin: "The admin listener" } as const;
-const ADDRESS_ERRORS: readonly unknown[] = ["EADDRINUSE", "EACCES", "EADDRNOTAVAIL"];
-
 export interface PreflightOptions {
   /** The client listeners that startup requires; undefined if no clients are served. */
-  readonly listeners: readonly (keyof typeof PROTOCOLS)[] | undefined;
+  readonly listeners: readonly ("bolt" | "sql" | "http" | "admin")[] | undefined;
   /** Throws if the tokens or certificates of the client listeners are unusable. */
   readonly checkCredentials?: (() => void) | undefined;
   /**
@@ -85,7 +83,7 @@ async function checkPorts(
   try {
     for (const name of options.listeners ?? []) {
       await bind(config[name]!.address).catch((error: Error) => {
-        throw cannotListen(name, error);
+        throw listenError(name, error);
       });
     }
     const port = (setup.raft ?? setup.ha)?.port;
@@ -96,17 +94,6 @@ async function checkPorts(
   } finally {
     await closeAllInOrder(held.map((listener) => () => listener.close()));
   }
-}
-
-function cannotListen(name: keyof typeof PROTOCOLS, error: Error): Error {
-  const cause = (error.cause ?? error) as NodeJS.ErrnoException;
-  if (!ADDRESS_ERRORS.includes(cause.code)) return cause;
-  const details = {
-    field: `NORNICDB_${name.toUpperCase()}_ADDR`,
-    hint: "choose another address, or port 0 for a free one",
-  };
-  const message = `${PROTOCOLS[name]} cannot listen: ${cause.message}`;
-  return new ReplicationError("INVALID", message, details, { cause });
 }
 
 /** Converts an error to the form in which `Replicator.start` would report it. */

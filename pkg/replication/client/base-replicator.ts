@@ -2,6 +2,7 @@ import type { Position } from "../../base/index.js";
 import { invariant } from "../../base/index.js";
 import type { AdminAction, AdminArgs } from "../admin/commands.js";
 import { sendAdminCommand } from "../admin/send.js";
+import { operationOptions, READ_RULES, TIMEOUT_OPTIONS } from "../options/call-options.js";
 import type { SnapshotReader, StateMachine } from "../ports/index.js";
 import type { Mode, ReadLevel } from "../replicator.js";
 import { type ClientDeps, ReplicatorClient } from "./replicator-client.js";
@@ -54,6 +55,8 @@ export interface UpgradeStatus {
   }[];
 }
 
+const SNAPSHOT_OPTIONS = operationOptions<SnapshotOptions>({ level: READ_RULES.level });
+
 /** Base class with the admin operations that every replication mode supports. */
 export abstract class BaseReplicator<M extends Mode> extends ReplicatorClient {
   /**
@@ -72,7 +75,8 @@ export abstract class BaseReplicator<M extends Mode> extends ReplicatorClient {
    * Opens a consistent snapshot of this node's state, in the format that `StateMachine.restore`
    * reads. Writes continue meanwhile. The caller closes it.
    */
-  async snapshot({ level = "LEADER", timeoutMs }: SnapshotOptions = {}): Promise<SnapshotReader> {
+  async snapshot(options?: SnapshotOptions): Promise<SnapshotReader> {
+    const { level = "LEADER", timeoutMs } = SNAPSHOT_OPTIONS.check(options, this.logger);
     await this.read(level, { timeoutMs });
     return this.#deps.stateMachine.snapshot();
   }
@@ -92,9 +96,9 @@ export abstract class BaseReplicator<M extends Mode> extends ReplicatorClient {
   }
 
   /** Makes this node's state durable and drops the log segments that are no longer needed. */
-  async compact({ timeoutMs }: OperationOptions = {}): Promise<CompactionResult> {
+  async compact(options?: OperationOptions): Promise<CompactionResult> {
     type Response = Position & { first_index: number };
-    const { index, term, first_index }: Response = await this.admin("compact", {}, { timeoutMs });
+    const { index, term, first_index }: Response = await this.admin("compact", {}, options);
     return { index, term, firstIndex: first_index };
   }
 
@@ -115,8 +119,9 @@ export abstract class BaseReplicator<M extends Mode> extends ReplicatorClient {
   protected admin<Response, Action extends AdminAction>(
     action: Action,
     args: AdminArgs<Action>,
-    { timeoutMs }: OperationOptions = {},
+    options?: OperationOptions,
   ): Promise<Response> {
+    const { timeoutMs } = TIMEOUT_OPTIONS.check(options, this.logger);
     return sendAdminCommand(this, action, args, timeoutMs) as Promise<Response>;
   }
 }

@@ -1,5 +1,7 @@
 import type { Position } from "../../base/index.js";
 import type { FailoverEvent } from "../failover-log.js";
+import { operationOptions } from "../options/call-options.js";
+import { ANY } from "../options/rules.js";
 import type { Mode } from "../replicator.js";
 import type { KeepReplicaResult, RoundReport } from "../verification/report.js";
 import { BaseReplicator, type OperationOptions } from "./base-replicator.js";
@@ -8,6 +10,10 @@ export interface TransferOptions extends OperationOptions {
   /** The id of the next leader. Default: the most up-to-date node. */
   readonly target?: string | undefined;
 }
+
+export const TRANSFER_OPTIONS = operationOptions<TransferOptions>({
+  target: { ...ANY, aliases: ["to", "nodeId"] },
+});
 
 export interface TransferResult extends Position {
   /** The node that was asked to take over. */
@@ -41,8 +47,8 @@ export abstract class ClusterReplicator<M extends Mode> extends BaseReplicator<M
   abstract transferLeadership(options?: TransferOptions): Promise<TransferResult>;
 
   /** Compares the full content of all replicas, and repairs those that differ from the majority. */
-  async verify({ timeoutMs }: OperationOptions = {}): Promise<VerificationResult> {
-    let response: VerifyResponse = await this.admin("verify", {}, { timeoutMs });
+  async verify(options?: OperationOptions): Promise<VerificationResult> {
+    let response: VerifyResponse = await this.admin("verify", {}, options);
     const rounds = [...response.rounds];
     while (response.then) {
       response = response.then;
@@ -55,11 +61,8 @@ export abstract class ClusterReplicator<M extends Mode> extends BaseReplicator<M
    * Replaces the state of a follower or standby with a snapshot of a verified replica.
    * @returns the log index of the snapshot
    */
-  reseed(
-    nodeId: string,
-    { timeoutMs }: OperationOptions = {},
-  ): Promise<{ readonly index: number }> {
-    return this.admin("reseed", { node_id: nodeId }, { timeoutMs });
+  reseed(nodeId: string, options?: OperationOptions): Promise<{ readonly index: number }> {
+    return this.admin("reseed", { node_id: nodeId }, options);
   }
 
   /**

@@ -1,7 +1,10 @@
 import type { JsonValue, Position } from "../../base/index.js";
+import { operationOptions } from "../options/call-options.js";
+import { ANY } from "../options/rules.js";
 import type { OperationOptions, ReplicatorDeps } from "./base-replicator.js";
 import {
   ClusterReplicator,
+  TRANSFER_OPTIONS,
   type TransferOptions,
   type TransferResult,
 } from "./cluster-replicator.js";
@@ -99,6 +102,9 @@ interface ReplayResponse extends Pick<SalvageReplayResult, "applied" | "refused"
   readonly refused_count: number;
 }
 
+const PROMOTE_OPTIONS = operationOptions<PromoteOptions>({ force: ANY, othersStopped: ANY });
+const PAGE_OPTIONS = operationOptions<SalvagePageOptions>({ after: ANY, limit: ANY });
+
 /**
  * Mode `ha_standby`: a primary streams its WAL to standbys, and acknowledges a write as its sync
  * mode requires. Promotion and the operations on salvage files (unreplicated writes of a former
@@ -111,16 +117,18 @@ export class HaStandbyReplicator extends ClusterReplicator<"ha_standby"> {
   }
 
   /** Makes this standby the primary after the primary has failed. */
-  async promote(options: PromoteOptions = {}): Promise<PromotionResult> {
-    const args = { force: options.force, others_stopped: options.othersStopped };
+  async promote(given?: PromoteOptions): Promise<PromotionResult> {
+    const { force, othersStopped, ...options } = PROMOTE_OPTIONS.check(given, this.logger);
+    const args = { force, others_stopped: othersStopped };
     type Response = Position & { already?: boolean };
     const { index, term, already = false }: Response = await this.admin("promote", args, options);
     return { index, term, already };
   }
 
   /** A planned switchover: the primary waits for a standby to catch up, then they swap roles. */
-  transferLeadership(options: TransferOptions = {}): Promise<TransferResult> {
-    return this.admin("switch over", { target: options.target }, options);
+  transferLeadership(given?: TransferOptions): Promise<TransferResult> {
+    const { target, ...options } = TRANSFER_OPTIONS.check(given, this.logger);
+    return this.admin("switch over", { target }, options);
   }
 
   /** Suspends automatic failover for up to 7 days. The pause survives restarts. */
@@ -145,9 +153,10 @@ export class HaStandbyReplicator extends ClusterReplicator<"ha_standby"> {
     }));
   }
 
-  async readSalvage(id: string, options: SalvagePageOptions = {}): Promise<SalvagePage> {
+  async readSalvage(id: string, given?: SalvagePageOptions): Promise<SalvagePage> {
     type Response = { entries: WriteResponse[]; after: number | null };
-    const args = { id, after: options.after, limit: options.limit };
+    const { after: cursor, limit, ...options } = PAGE_OPTIONS.check(given, this.logger);
+    const args = { id, after: cursor, limit };
     const { entries, after }: Response = await this.admin("show salvage", args, options);
     const writes = entries.map(({ index, term, type, request_id, operations, data }) => {
       return { index, term, type, requestId: request_id, json: operations, base64: data };
@@ -158,11 +167,8 @@ export class HaStandbyReplicator extends ClusterReplicator<"ha_standby"> {
   /**
    * Sends the writes of a salvage file to the primary under their original request ids. Idempotent.
    */
-  async replaySalvage(
-    id: string,
-    { timeoutMs }: OperationOptions = {},
-  ): Promise<SalvageReplayResult> {
-    const report: ReplayResponse = await this.admin("replay salvage", { id }, { timeoutMs });
+  async replaySalvage(id: string, options?: OperationOptions): Promise<SalvageReplayResult> {
+    const report: ReplayResponse = await this.admin("replay salvage", { id }, options);
     const { applied, known, refused_count, refused } = report;
     return { applied, duplicates: known, refusedCount: refused_count, refused };
   }

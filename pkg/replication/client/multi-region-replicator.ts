@@ -1,6 +1,9 @@
-import { type Awaitable, type JsonValue, parseRequestId } from "../../base/index.js";
+import type { Awaitable, JsonValue } from "../../base/index.js";
 import type { Command } from "../command.js";
 import { ReplicationError } from "../errors.js";
+import { operationOptions } from "../options/call-options.js";
+import { OptionChecker } from "../options/checker.js";
+import { ANY, oneOf, STRING, strict } from "../options/rules.js";
 import type {
   RegionRejoinResult,
   RegionRepairResult,
@@ -60,10 +63,7 @@ export interface RegionConflictPage {
   readonly next: string | null;
 }
 
-export interface ResolveConflictOptions extends WriteOptions {
-  /** Makes a retry idempotent. Generated if missing. */
-  readonly requestId?: string | undefined;
-}
+export type ResolveConflictOptions = WriteOptions;
 
 export interface RegionPromotionResult {
   readonly promoted: string;
@@ -89,6 +89,14 @@ export interface MultiRegionDeps extends ReplicatorDeps {
   readonly encodeResolution: (id: string, choice: ConflictChoice) => Command | Promise<Command>;
 }
 
+type ConfirmOptions = OperationOptions & { readonly confirm?: boolean };
+
+const CONFIRM_OPTIONS = operationOptions<ConfirmOptions>({ confirm: ANY });
+const PAGE_OPTIONS = new OptionChecker<ConflictPageOptions>({
+  state: oneOf(["open", "ended"]),
+  after: strict(STRING),
+  limit: ANY,
+});
 const PAGE_DEFAULT = 100;
 const PAGE_MAX = 1_000;
 
@@ -143,24 +151,20 @@ export class MultiRegionReplicator extends RaftGroupReplicator<"multi_region"> {
    * Reports what each side of a fork would lose. With `confirm`, begins to replace this region's data
    * with that of the region `from`.
    */
-  rejoinRegion(
-    from: string,
-    { confirm = false, timeoutMs }: OperationOptions & { readonly confirm?: boolean } = {},
-  ): Promise<RegionRejoinResult> {
-    return this.admin("rejoin region", { from, confirm }, { timeoutMs });
+  rejoinRegion(from: string, given?: ConfirmOptions): Promise<RegionRejoinResult> {
+    const { confirm = false, ...options } = CONFIRM_OPTIONS.check(given, this.logger);
+    return this.admin("rejoin region", { from, confirm }, options);
   }
 
   /** Compares the content with that of every other region, and repairs missing and corrupt copies. */
-  verifyRegions({ timeoutMs }: OperationOptions = {}): Promise<RegionsVerification> {
-    return this.admin("verify regions", {}, { timeoutMs });
+  verifyRegions(options?: OperationOptions): Promise<RegionsVerification> {
+    return this.admin("verify regions", {}, options);
   }
 
   /** Lists the entities that differ from those of `from`. With `confirm`, takes that region's copies. */
-  repairRegion(
-    from: string,
-    { confirm = false, timeoutMs }: OperationOptions & { readonly confirm?: boolean } = {},
-  ): Promise<RegionRepairResult> {
-    return this.admin("repair region", { from, confirm }, { timeoutMs });
+  repairRegion(from: string, given?: ConfirmOptions): Promise<RegionRepairResult> {
+    const { confirm = false, ...options } = CONFIRM_OPTIONS.check(given, this.logger);
+    return this.admin("repair region", { from, confirm }, options);
   }
 
   /**
@@ -168,9 +172,11 @@ export class MultiRegionReplicator extends RaftGroupReplicator<"multi_region"> {
    * conflicts newest first.
    */
   async listConflicts(options: ConflictPageOptions = {}): Promise<RegionConflictPage> {
-    const { state = "open", after = "", limit = PAGE_DEFAULT } = options;
-    if (state !== "open" && state !== "ended") throw invalid("state", "must be open or ended");
-    if (typeof after !== "string") throw invalid("after", "must be next of the previous page");
+    const {
+      state = "open",
+      after = "",
+      limit = PAGE_DEFAULT,
+    } = PAGE_OPTIONS.check(options, this.logger);
     if (!Number.isInteger(limit) || limit < 1 || limit > PAGE_MAX) {
       throw invalid("limit", `must be an integer from 1 to ${PAGE_MAX}`);
     }
@@ -190,13 +196,8 @@ export class MultiRegionReplicator extends RaftGroupReplicator<"multi_region"> {
     options: ResolveConflictOptions = {},
   ): Promise<Receipt> {
     if (typeof id !== "string" || id === "") throw invalid("id", "must be the id of a conflict");
-    const given = options.requestId;
-    const requestId = typeof given === "string" ? parseRequestId(given) : undefined;
-    if (given !== undefined && requestId === undefined) {
-      throw invalid("requestId", "must be 1 to 128 printable ASCII characters");
-    }
     const command = await this.#deps.encodeResolution(id, checkChoice(choice));
-    return this.apply({ ...command, requestId }, options);
+    return this.apply(command, options);
   }
 }
 

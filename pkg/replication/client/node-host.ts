@@ -9,6 +9,7 @@ import {
 } from "../driver/node.js";
 import type { WaitingCalls } from "../driver/tickets.js";
 import { type ErrorData, fromErrorData, ReplicationError, toErrorData } from "../errors.js";
+import { listenError } from "../listen-error.js";
 import { unpackPayloads } from "../payload.js";
 import type { PeerCredentials } from "../peer-credentials.js";
 import { type Entry, LogError, StateMachineError } from "../ports/index.js";
@@ -192,7 +193,11 @@ export function toWriteResultData({ call, result: outcome }: ClientResult): Writ
 }
 
 /** Converts any error to `ErrorData`. The hint is kept, but not the stack trace. */
-export function describeFailure(error: unknown): ErrorData {
+export function describeFailure(thrown: unknown): ErrorData {
+  // Other listeners report their own errors, so one that arrives here is the cluster port's.
+  const isListening =
+    Object(thrown).code === "EADDRINUSE" || messageOf(thrown).startsWith("cannot listen");
+  const error = isListening ? listenError("cluster", thrown) : thrown;
   if (error instanceof ReplicationError) return toErrorData(error);
   const message = messageOf(error);
   const isDamage = error instanceof StateMachineError && error.code === "STORAGE_DAMAGED";

@@ -1,4 +1,5 @@
 import { InFlightMap, NO_POSITION, type Position } from "../../base/index.js";
+import { onAbort } from "../../base/on-abort.js";
 import type { Cancel, Clock, Timers } from "../../runtime/index.js";
 import { GRACE_MS_MAX } from "../driver/large-entries.js";
 import { ReplicationError } from "../errors.js";
@@ -12,11 +13,8 @@ interface Waiter {
   readonly timeoutMs: number;
   /** Whether the timeout is the default one, which the grace period extends. */
   readonly isDefault: boolean;
-  /**
-   * The ids of all pending writes that share this write's abort signal, including its own id.
-   * Undefined if the write has no abort signal.
-   */
-  readonly watched: Set<number> | undefined;
+  /** Stops listening to the abort signal, if the write has one. */
+  unsubscribe: Cancel | undefined;
 }
 
 /** Interval of the deadline check, and thus the maximum delay of a timeout. */
@@ -32,11 +30,6 @@ export class PendingWrites {
   readonly #clock: Clock;
   readonly #timers: Timers;
   readonly #waiters = new InFlightMap<number, Waiter>();
-  /**
-   * The pending writes of each abort signal. A signal gets a single listener, because a connection
-   * uses one signal for all its writes.
-   */
-  readonly #signals = new WeakMap<AbortSignal, Set<number>>();
   #graceUntilMs = 0;
   #sweep: Cancel | undefined;
   /** The highest log position of an acknowledged write. */
@@ -58,10 +51,19 @@ export class PendingWrites {
 
   wait(call: number, timeoutMs: number, signal?: AbortSignal, isDefault = false): Promise<Receipt> {
     return new Promise((resolve, reject) => {
-      const watched = signal === undefined ? undefined : this.#watch(signal);
-      watched?.add(call);
       const deadlineMs = this.#clock.monotonicMs() + timeoutMs;
-      this.#waiters.set(call, { call, resolve, reject, timeoutMs, isDefault, deadlineMs, watched });
+      const waiter: Waiter = {
+        call,
+        resolve,
+        reject,
+        timeoutMs,
+        isDefault,
+        deadlineMs,
+        unsubscribe: undefined,
+      };
+      this.#waiters.set(call, waiter);
+      waiter.unsubscribe =
+        signal && onAbort(signal, () => this.reject(call, unknown("the caller stopped waiting")));
       this.#sweepSoon();
     });
   }
@@ -87,23 +89,9 @@ export class PendingWrites {
     this.#sweep = undefined;
   }
 
-  #watch(signal: AbortSignal): Set<number> {
-    const known = this.#signals.get(signal);
-    if (known !== undefined) return known;
-    const watched = new Set<number>();
-    this.#signals.set(signal, watched);
-    const onAbort = () => {
-      for (const call of [...watched]) {
-        this.reject(call, unknown("the caller stopped waiting"));
-      }
-    };
-    signal.addEventListener("abort", onAbort, { once: true });
-    return watched;
-  }
-
   #take(call: number): Waiter | undefined {
     const waiter = this.#waiters.take(call);
-    waiter?.watched?.delete(call);
+    waiter?.unsubscribe?.();
     return waiter;
   }
 
@@ -133,4 +121,12 @@ function unknown(reason: string, cause?: Error): ReplicationError {
     { hint: "retry with the same request id: it is applied once" },
     cause && { cause },
   );
+}
+
+/**
+ * Whether a node at `applied` has yet to apply an acknowledged write. A write that is still missing
+ * in a later term was lost in a failover, and never arrives.
+ */
+export function lacksWrite(applied: Position, write: Position): boolean {
+  return applied.index < write.index && applied.term <= write.term;
 }

@@ -4,6 +4,7 @@ import type { Health } from "../replicator.js";
 import type { OperationOptions, ReplicatorDeps } from "./base-replicator.js";
 import {
   ClusterReplicator,
+  TRANSFER_OPTIONS,
   type TransferOptions,
   type TransferResult,
 } from "./cluster-replicator.js";
@@ -79,8 +80,9 @@ export abstract class RaftGroupReplicator<
     return this.admin("remove member", { node_id: nodeId }, options);
   }
 
-  transferLeadership(options: TransferOptions = {}): Promise<TransferResult> {
-    return this.admin("transfer leadership", { target: options.target }, options);
+  transferLeadership(given?: TransferOptions): Promise<TransferResult> {
+    const { target, ...options } = TRANSFER_OPTIONS.check(given, this.logger);
+    return this.admin("transfer leadership", { target }, options);
   }
 
   /**

@@ -10,6 +10,8 @@ import {
   type Term,
   unreachable,
 } from "../../base/index.js";
+import { onAbort } from "../../base/on-abort.js";
+import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import {
   type Cancel,
   type Clock,
@@ -26,12 +28,18 @@ import { withTerm } from "../driver/term-fence.js";
 import { type ErrorData, fromErrorData, ReplicationError } from "../errors.js";
 import { checkTimeline, NO_TIMELINES, timelineOf } from "../history/index.js";
 import type { ReplicationLimits } from "../limits.js";
-import { WRITE_OPTIONS } from "../options/call-options.js";
+import {
+  READ_OPTIONS,
+  TIMEOUT_OPTIONS,
+  WAIT_OPTIONS,
+  WRITE_OPTIONS,
+} from "../options/call-options.js";
 import { withRequestId } from "../options/request-id.js";
 import { toTimestamp } from "../payload.js";
 import type { PeerCredentials } from "../peer-credentials.js";
 import type {
   ApplyOptions,
+  BarrierOptions,
   Health,
   Mode,
   ReadLevel,
@@ -52,7 +60,7 @@ import type {
 import { durabilityRefusal } from "./durability.js";
 import { applyHealthEvent } from "./health-events.js";
 import { MemberCalls } from "./member-calls.js";
-import { PendingWrites } from "./pending-writes.js";
+import { lacksWrite, PendingWrites } from "./pending-writes.js";
 import { WriteBatcher } from "./write-batcher.js";
 import { WriteConsistency, type WritePolicy } from "./write-consistency.js";
 
@@ -65,6 +73,8 @@ export interface ClientDeps {
   readonly timers: Timers;
   readonly createRequestId: () => RequestId;
   readonly limits: ReplicationLimits;
+  /** The level of a read that names none. Default: `ONE`. */
+  readonly readLevel?: ReadLevel | undefined;
   /** Receives the warnings about options. */
   readonly logger?: Logger | undefined;
   /** Records the metrics of a write, and returns its outcome. */
@@ -342,8 +352,27 @@ export class ReplicatorClient implements Replicator {
     return this.#cachedTimestamp.text;
   }
 
-  async read(level: ReadLevel, options: ReadOptions = {}): Promise<Position> {
-    if (this.#phase === "starting") return this.#onceStarted(options, (o) => this.read(level, o));
+  /** Internal: the last write that was acknowledged through this node. */
+  get lastAcknowledged(): Position {
+    return this.#pending.lastAcknowledged;
+  }
+
+  /** SM-20: without a level, the configured one applies and the read sees this node's own writes. */
+  read(level?: ReadLevel | BarrierOptions, given?: BarrierOptions): Promise<Position> {
+    try {
+      const first = READ_OPTIONS.check(typeof level === "string" ? { level } : level, this.logger);
+      const options = given === undefined ? first : READ_OPTIONS.check(given, this.logger);
+      const named = first.level ?? options.level;
+      if (named !== undefined) return this.#read(named, options);
+      const { readLevel = "ONE" } = this.#deps;
+      return this.#read(readLevel, { ...STABLE_SHAPE, ...options, seesOwnWrites: true });
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  async #read(level: ReadLevel, options: ReadOptions): Promise<Position> {
+    if (this.#phase === "starting") return this.#onceStarted(options, (o) => this.#read(level, o));
     if (this.#failure !== undefined) throw this.#failure;
     if (this.#phase !== "open" && this.#phase !== "closing") throw this.#refusal();
     const after = options.after?.index ?? 0;
@@ -368,11 +397,10 @@ export class ReplicatorClient implements Replicator {
     const { position: reached, grant } = (await this.#request(read, options)) as PositionResponse;
     if (grant !== undefined && level === "LEADER") this.#lease?.accept(reached, grant, nowMs);
     if (options.after !== undefined) checkTimeline(this.#timelines, options.after, reached.index);
-    // The leader acknowledges a forwarded write before this node has applied it. A write that is
-    // still missing in a later term was lost in a failover, and never arrives.
-    if (options.seesOwnWrites && reached.index < seen.index && reached.term <= seen.term) {
+    // The leader acknowledges a forwarded write before this node has applied it.
+    if (options.seesOwnWrites && lacksWrite(reached, seen)) {
       const leftMs = Math.max(1, Math.ceil(nowMs + timeoutMs - this.#deps.clock.monotonicMs()));
-      return this.read("ONE", { ...options, after: seen, timeoutMs: leftMs, seesOwnWrites: false });
+      return this.#awaitOwnWrite(seen, { ...options, timeoutMs: leftMs, seesOwnWrites: false });
     }
     if (after <= reached.index) return reached;
     throw new ReplicationError(
@@ -383,6 +411,18 @@ export class ReplicatorClient implements Replicator {
         hint: "the bookmark may be from another cluster or from before a restore",
       },
     );
+  }
+
+  async #awaitOwnWrite(write: Position, options: ReadOptions): Promise<Position> {
+    try {
+      return await this.#read("ONE", { ...options, after: write });
+    } catch (error) {
+      // A failover during the wait may have lost the write.
+      if ((this.#health?.term ?? 0) <= write.term) throw error;
+      const reached = await this.#read("ONE", options);
+      if (lacksWrite(reached, write)) throw error;
+      return reached;
+    }
   }
 
   /** A point read must not overtake this client's writes that the node has not received yet (RB-6). */
@@ -402,8 +442,9 @@ export class ReplicatorClient implements Replicator {
   async order(
     action: string,
     args: AdminCommand["args"],
-    options: ApplyOptions = {},
+    given?: ApplyOptions,
   ): Promise<JsonValue> {
+    const options = WAIT_OPTIONS.check(given, this.logger);
     if (this.#failure !== undefined) throw this.#failure;
     if (this.#phase !== "open" && this.#phase !== "closing") throw this.#refusal();
     const order = (call: number): ToNode => ({ kind: "order", call, order: { action, args } });
@@ -441,7 +482,8 @@ export class ReplicatorClient implements Replicator {
    * Returns the replication node's metrics as plain data. The node may run in another thread, so
    * the caller merges them with the metrics of its own thread.
    */
-  async metrics(options: Pick<ApplyOptions, "timeoutMs"> = {}): Promise<object | undefined> {
+  async metrics(given?: ApplyOptions): Promise<object | undefined> {
+    const options = WAIT_OPTIONS.check(given, this.logger);
     if (this.#phase !== "open" || this.#failure !== undefined) return undefined;
     return (await this.#request((call) => ({ kind: "metrics", call }), options)) as object;
   }
@@ -468,15 +510,26 @@ export class ReplicatorClient implements Replicator {
           : new ReplicationError(timeout, `the node did not answer ${within}`),
       );
     });
+    const unsubscribe =
+      options.signal &&
+      onAbort(options.signal, () =>
+        response.reject(new ReplicationError(timeout, "the caller stopped waiting")),
+      );
     this.#batcher.flush();
     this.#channel?.send(message);
     return response.promise.finally(() => {
+      unsubscribe?.();
       cancel();
       this.#requests.take(call);
     });
   }
 
-  async waitForLeader(timeoutMs: number): Promise<NodeId> {
+  async waitForLeader(timeout?: number | Pick<ApplyOptions, "timeoutMs">): Promise<NodeId> {
+    const given = typeof timeout === "object" ? timeout : { timeoutMs: timeout };
+    const { timeoutMs = this.#deps.limits.commitTimeoutMs } = TIMEOUT_OPTIONS.check(
+      given,
+      this.logger,
+    );
     const cancelled = deferred<NodeId>();
     const cancel = this.#deps.timers.after(timeoutMs, () =>
       cancelled.reject(

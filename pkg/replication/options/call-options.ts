@@ -1,11 +1,19 @@
 /** The options that reads and writes take for every kind of state. */
 
 import { parseRequestId } from "../../base/index.js";
-import { type ApplyOptions, DURABILITIES, type WriteOptions } from "../replicator.js";
+import { fromAnyBookmark } from "../bookmark.js";
+import {
+  type ApplyOptions,
+  DURABILITIES,
+  READ_LEVELS,
+  type ReadOptions,
+  type StateReadOptions,
+  type WriteOptions,
+} from "../replicator.js";
 import { OptionChecker, type OptionRules } from "./checker.js";
 import { COUNT, INTERNAL, MILLISECONDS, oneOf, strict, withMethods } from "./rules.js";
 
-export const WAIT_RULES: OptionRules<ApplyOptions> = {
+const WAIT_RULES: OptionRules<ApplyOptions> = {
   timeoutMs: MILLISECONDS,
   signal: { ...withMethods("an AbortSignal", "addEventListener"), aliases: ["abortSignal"] },
 };
@@ -29,4 +37,33 @@ export const WRITE_RULES: OptionRules<WriteOptions> = {
   claim: INTERNAL,
 };
 
+export const READ_RULES: OptionRules<StateReadOptions> = {
+  level: {
+    ...oneOf(READ_LEVELS),
+    aliases: ["consistency", "consistencyLevel", "readConsistency", "readLevel"],
+  },
+  after: strict({
+    expected: "a receipt, an event, a bookmark or a log index",
+    parse: fromAnyBookmark,
+    aliases: ["bookmark", "bookmarks"],
+  }),
+  maxLagEntries: COUNT,
+  ...WAIT_RULES,
+};
+
+/** The checker of an admin operation, which takes `timeoutMs` and these options. */
+export function operationOptions<Options extends Pick<ApplyOptions, "timeoutMs">>(
+  rules: OptionRules<Omit<Options, "timeoutMs">>,
+): OptionChecker<Options> {
+  return new OptionChecker({ ...rules, timeoutMs: MILLISECONDS } as OptionRules<Options>);
+}
+
+export const TIMEOUT_OPTIONS = operationOptions({});
+export const WAIT_OPTIONS = new OptionChecker<ApplyOptions>(WAIT_RULES);
+export const READ_OPTIONS = new OptionChecker<ReadOptions & Pick<StateReadOptions, "level">>({
+  ...READ_RULES,
+  key: INTERNAL,
+  ignoresUncommitted: INTERNAL,
+  seesOwnWrites: INTERNAL,
+});
 export const WRITE_OPTIONS = new OptionChecker<WriteOptions>(WRITE_RULES);

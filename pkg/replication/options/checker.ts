@@ -72,6 +72,8 @@ export class OptionChecker<Options extends object> {
   }
 
   #withoutOptions(given: unknown, logger: Logger): Options {
+    const level = this.#rules.get("level")?.parse(given);
+    if (level !== undefined) return { level } as Options;
     const problem = `must be an object with some of ${this.#publicNames.join(", ")}`;
     const mayBeRequestId = typeof given === "string" && this.#rules.has("requestId");
     if (mayBeRequestId) throw this.#toError("options", problem);

@@ -1,8 +1,8 @@
-import { explainAddressError } from "../../admin/listeners/cannot-listen.js";
 import { originPolicyOf } from "../../admin/listeners/origin-policy.js";
 import { type Config, formatHostPort } from "../../config/index.js";
 import type { BoltServer, RoutingTable } from "../../frontend/bolt/index.js";
 import type { ServerTls } from "../../frontend/socket/socket-server.js";
+import { explainAddressError } from "../../replication/listen-error.js";
 import type { Logger } from "../../runtime/index.js";
 import { systemClock, systemTimers } from "../../runtime/node/time.js";
 import type { Service } from "../../service/index.js";

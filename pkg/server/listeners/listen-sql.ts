@@ -1,7 +1,7 @@
-import { explainAddressError } from "../../admin/listeners/cannot-listen.js";
 import { type Config, formatHostPort } from "../../config/index.js";
 import type { PostgresServer } from "../../frontend/postgres/index.js";
 import type { ServerTls } from "../../frontend/socket/socket-server.js";
+import { explainAddressError } from "../../replication/listen-error.js";
 import { systemRandom } from "../../runtime/node/random.js";
 import type { Service } from "../../service/index.js";
 import type { OpenSqlParts, Sql } from "../../session/sql/index.js";

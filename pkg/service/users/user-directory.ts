@@ -63,8 +63,11 @@ export class UserDirectory implements UserSource {
   }
 
   /** The users as of the leader's state. @throws the errors of `Replicator.read` */
-  async read(options: Parameters<Replicator["read"]>[1]): Promise<readonly User[]> {
-    await this.#load(await this.#deps.replicator.read("LEADER", options));
+  async read({
+    timeoutMs,
+    signal,
+  }: Parameters<Replicator["read"]>[1] = {}): Promise<readonly User[]> {
+    await this.#load(await this.#deps.replicator.read("LEADER", { timeoutMs, signal }));
     return [...this.#byName.values()];
   }
 

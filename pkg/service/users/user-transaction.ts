@@ -3,6 +3,7 @@ import type { Authenticator } from "../../admin/auth/authentication.js";
 import { accessError, type Principal, type Role, USER_LIMITS } from "../../admin/auth/principal.js";
 import { createVerifier } from "../../admin/auth/scram.js";
 import { type Command, type Receipt, ReplicationError } from "../../replication/index.js";
+import type { WriteOptions } from "../../replication/replicator.js";
 import type { User } from "../../storage/index.js";
 import {
   encodeUserCommand,
@@ -23,7 +24,7 @@ export interface UserInfo {
   readonly suspended: boolean;
 }
 
-export interface UserTransactionOptions {
+export interface UserTransactionOptions extends Pick<WriteOptions, "durability" | "term"> {
   /** Idempotency key: the changes take effect once, however often they are requested. */
   readonly requestId?: string | undefined;
   readonly timeoutMs?: number | undefined;
@@ -140,7 +141,7 @@ export class UserTransaction {
     const command = { ...encodeUserCommand(this.#operations), requestId };
     // The change may revoke the actor's own access. That must not abort the wait for its outcome.
     const receipt = await this.#deps
-      .replicate(command, { timeoutMs: this.#options.timeoutMs })
+      .replicate(command, { ...this.#options, signal: undefined })
       .catch((error: unknown) => Promise.reject(aboutUser(error)));
     await this.#deps.directory.catchUp();
     return receipt;

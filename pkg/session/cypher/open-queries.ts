@@ -74,9 +74,9 @@ export async function openQueries(parts: OpenQueriesParts): Promise<Queries> {
       return readAtBookmark(replicator, storage, level, options);
     },
     committed: (at) => storage.committed(at),
-    write: async (operations, { requestId, timeoutMs, signal, claim }) => {
+    write: async (operations, { requestId, timeoutMs, signal, claim, durability, term }) => {
       if (repair !== undefined) await Promise.race([repair, delay(timers, REPAIR_WAIT_MS)]);
-      const options = { requestId, timeoutMs, signal, claim, isQuery: true };
+      const options = { requestId, timeoutMs, signal, claim, durability, term, isQuery: true };
       if ("data" in operations) return service.writeCreations(operations, options);
       const { receipt } = await service.write(operations, options);
       // Between regions, a write can resolve conflicts that its footprint does not describe.

@@ -2,6 +2,7 @@
 
 import type { JsonObject, Position } from "../../base/index.js";
 import type { ReadLevel } from "../../replication/index.js";
+import type { WriteOptions } from "../../replication/replicator.js";
 import type { Principal } from "../../service/index.js";
 import type { SessionClient, Viewer } from "../../txn/index.js";
 import type { DatabaseName } from "./databases.js";
@@ -21,7 +22,9 @@ export interface QueryClient extends SessionClient, Viewer {
   readonly principal?: Principal | undefined;
 }
 
-export interface TransactionOptions extends ConsistencyOptions {
+export interface TransactionOptions
+  extends ConsistencyOptions,
+    Pick<WriteOptions, "durability" | "term"> {
   /** `role` if the user may not write in any access mode. */
   readonly readOnly?: boolean | "role" | undefined;
   /** The default is `neo4j`. */

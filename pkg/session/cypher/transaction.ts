@@ -106,7 +106,8 @@ export interface QueriesParts extends LifetimeDeps {
 
 type Writes = readonly Operation[] | CreationBatch;
 
-interface CommitOptions extends Pick<ReadOptions, "timeoutMs" | "signal"> {
+interface CommitOptions
+  extends Pick<TransactionOptions, "timeoutMs" | "signal" | "durability" | "term"> {
   readonly requestId?: string | undefined;
   readonly claim?: JsonValue | undefined;
 }
@@ -551,9 +552,9 @@ export class OpenTransaction implements QueryTransaction {
     if (request === undefined) return run();
     const { allowsNewer, random, write } = this.#deps;
     if (!(await allowsNewer())) throw batchesWithRequestId();
-    const { timeoutMs } = this.#own.options;
+    const { timeoutMs, term } = this.#own.options;
     const writeNote: WriteNote = async (text, requestId) =>
-      (await write([{ op: "note", text }, CLAIM_MARKER], { requestId, timeoutMs })).result;
+      (await write([{ op: "note", text }, CLAIM_MARKER], { requestId, timeoutMs, term })).result;
     const endKey = `end-${Buffer.from(random.bytes(16)).toString("base64url")}`;
     try {
       await request.claim(this.#statements[0]?.fingerprint ?? 0, endKey, writeNote);
@@ -651,7 +652,8 @@ export class OpenTransaction implements QueryTransaction {
     const propose = async (claim: JsonValue | undefined): Promise<Receipt> => {
       this.#checkOpen();
       this.#isProposing = true;
-      const options = { requestId, timeoutMs, signal, claim };
+      const { durability, term } = this.#own.options;
+      const options = { requestId, timeoutMs, signal, claim, durability, term };
       const receipt = await this.#deps.write(writes, options).catch((error: unknown) => {
         this.#isProposing = false;
         this.#mayHaveCommitted ||= Object(error).outcome !== "not_applied";
@@ -674,7 +676,7 @@ export class OpenTransaction implements QueryTransaction {
 
   #constraintBuilds(): ConstraintBuilds {
     const { host, write, timers } = this.#deps;
-    const { options } = this.#own;
+    const { timeoutMs, durability, term } = this.#own.options;
     return new ConstraintBuilds({
       host: {
         survey: (constraint) => {
@@ -683,7 +685,7 @@ export class OpenTransaction implements QueryTransaction {
         },
       },
       write: (operations) =>
-        write(operations, { timeoutMs: options.timeoutMs }).catch((error: unknown) => {
+        write(operations, { timeoutMs, durability, term }).catch((error: unknown) => {
           throw explainRefusal(error, operations);
         }),
       committed: (at) => this.#lifetime.session.catchUp(at),

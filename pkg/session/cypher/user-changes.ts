@@ -12,9 +12,16 @@ export class UserChanges {
   readonly #options: TransactionOptions;
 
   constructor(begin: Service["beginUsers"], options: TransactionOptions) {
-    const { client, requestId, timeoutMs, signal } = options;
+    const { client, requestId, timeoutMs, signal, durability, term } = options;
     const origin = client?.origin;
-    this.#transaction = begin(client?.principal, { requestId, timeoutMs, signal, origin });
+    this.#transaction = begin(client?.principal, {
+      requestId,
+      timeoutMs,
+      signal,
+      durability,
+      term,
+      origin,
+    });
     this.#options = options;
   }
 

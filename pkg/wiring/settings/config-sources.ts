@@ -1,15 +1,33 @@
+/** Reads the arguments that every entry point takes: where the settings come from, and options. */
+
+import { fileURLToPath } from "node:url";
 import {
   type Config,
   ConfigError,
   type Environment,
   type LoadedConfig,
   type LoadOptions,
-  loadConfig,
   nodeVariables,
   renderProblems,
 } from "../../config/index.js";
-import type { Logger } from "../../runtime/index.js";
-import { loadSettings } from "./load-settings.js";
+import { reloadConfig } from "../../config/load.js";
+import { DEFAULT_LIMITS, type ReplicationLimits } from "../../replication/limits.js";
+import { OptionChecker, type OptionRules } from "../../replication/options/checker.js";
+import {
+  ANY,
+  COUNT,
+  INTERNAL,
+  matching,
+  OBJECT,
+  strict,
+  withMethods,
+} from "../../replication/options/rules.js";
+import { type Logger, toLogger, type WithAnyLogger } from "../../runtime/index.js";
+import type { CreateReplicatorOptions } from "../create-replicator.js";
+import { checkMode } from "../kinds/check-kind.js";
+import type { StateKind } from "../kinds/state-kind.js";
+import { warningLogger } from "../warning-logger.js";
+import { loadSettings, type SettingsSources } from "./load-settings.js";
 
 /** Where an embedded node takes its settings from. `dataDir` and `settings` override `env`. */
 export interface ConfigSources {
@@ -19,90 +37,200 @@ export interface ConfigSources {
    * `NORNICDB_` variables that are set.
    */
   readonly env?: Environment | undefined;
-  /** The data directory; created if missing. */
+  /** The data directory; created if missing. Default: `NORNICDB_DATA_DIR`, then `./data`. */
   readonly dataDir?: string | undefined;
   /** Any setting by its name, such as `{ "cluster.mode": "raft" }`. */
   readonly settings?: LoadOptions["overrides"];
 }
 
-const SOURCES = ["env", "dataDir", "settings"];
+/** The options of every entry point. They may be passed in the source or after it. */
+export type OpenOptions = ConfigSources & WithAnyLogger<CreateReplicatorOptions>;
+
+/** The data directory, options, or the result of `loadConfig` or its `config`. */
+export type NodeSource<Options = OpenOptions> = string | URL | Options | Config | LoadedConfig;
+
+/** Both arguments of an entry point, merged and checked. */
+export interface NodeArguments
+  extends ConfigSources,
+    CreateReplicatorOptions,
+    Partial<LoadedConfig> {
+  readonly logger: Logger;
+}
+
+const isConfig = (value: unknown): value is Config => "logKeeping" in Object(value);
+
+const SOURCE_RULES: OptionRules<ConfigSources> = {
+  env: { ...strict(OBJECT), aliases: ["environment"], resembles: /^nornicdb/ },
+  dataDir: strict({
+    expected: "the path of a directory",
+    parse: (value) => {
+      if (typeof value === "string") return value;
+      return Object(value).protocol === "file:" ? fileURLToPath(value as URL) : undefined;
+    },
+    aliases: ["dataDirectory"],
+    resembles:
+      /^(data|database|db|storage|store)$|^(data|db)?file(name)?$|(dir|directory|folder|location|path)$/,
+  }),
+  settings: { ...strict(OBJECT), aliases: ["overrides"], resembles: /^mode$|^cluster/ },
+};
+
+const NODE_RULES: OptionRules<NodeArguments> = {
+  ...SOURCE_RULES,
+  logger: ANY,
+  metrics: withMethods("an object with counter, gauge and histogram methods", "counter"),
+  limits: OBJECT,
+  network: strict(withMethods("an object with connect and listen methods", "connect", "listen")),
+  config: { ...INTERNAL, ...strict(matching("a configuration from loadConfig", isConfig)) },
+  values: INTERNAL,
+  origins: INTERNAL,
+  warnings: INTERNAL,
+};
+
+const LIMITS = new OptionChecker<Partial<ReplicationLimits>>(
+  Object.fromEntries(
+    Object.keys(DEFAULT_LIMITS).map((name) => [name, strict(COUNT)]),
+  ) as OptionRules<ReplicationLimits>,
+  optionError,
+);
+
+/**
+ * @param own - the rules of the options that only this entry point has
+ * @throws ConfigError for an option that cannot be ignored safely
+ */
+export function readArguments<Own extends object>(
+  source: unknown,
+  more: unknown,
+  own: OptionRules<Own>,
+): NodeArguments & Own {
+  const rules = { ...NODE_RULES, ...own } as OptionRules<NodeArguments & Own>;
+  const first = toOptions(source, rules);
+  const second = toOptions(more, rules);
+  const given = { ...second, ...first, ...withoutUndefined(second) };
+  if (first.settings && second.settings) given.settings = { ...first.settings, ...second.settings };
+  const fallback = toLogger(given.logger) ?? warningLogger();
+  const options = new OptionChecker<NodeArguments & Own>(rules, optionError).check(given, fallback);
+  const logger = toLogger(options.logger) ?? fallback;
+  return { ...options, logger, limits: withoutUndefined(LIMITS.check(options.limits, logger)) };
+}
+
+function toOptions(source: unknown, rules: object): Partial<NodeArguments> {
+  if (source === undefined || source === null) return {};
+  if (typeof source !== "object" || "href" in source || Symbol.iterator in source)
+    return { dataDir: source as string };
+  if ("then" in source) throw optionError("source", "is a promise; await it first");
+  if (!isConfig(source)) return source;
+  // A configuration that was spread beside options. It has a `dataDir` and a `bolt` of its own.
+  const { dataDir: _dataDir, bolt: _bolt, ...fields } = source;
+  const options = Object.entries(fields).filter(([name]) => name in rules);
+  return { ...Object.fromEntries(options), config: source };
+}
+
+function withoutUndefined<T extends object>(object: T): T {
+  return Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined)) as T;
+}
+
+function optionError(setting: string, sentence: string): ConfigError {
+  return new ConfigError([{ setting, given: null, allowed: null, nearest: null, sentence }]);
+}
+
+function overridesOf({ dataDir, settings }: ConfigSources): NonNullable<LoadOptions["overrides"]> {
+  return {
+    ...(dataDir !== undefined && { data_dir: dataDir }),
+    ...withoutUndefined(settings ?? {}),
+  };
+}
+
+const LOAD_OPTIONS = new OptionChecker<SettingsSources & ConfigSources>(
+  { ...SOURCE_RULES, overrides: strict(OBJECT), flags: OBJECT, file: ANY, interfaces: OBJECT },
+  optionError,
+);
+
+/**
+ * Loads the settings without opening a node. Precedence, highest first: `overrides` (or `settings`
+ * and `dataDir`), `flags`, `env`, `file` (by default that of `NORNICDB_CONFIG`), the defaults.
+ * @throws ConfigError listing every problem, including an unreadable file
+ */
+export function loadConfig(given: SettingsSources & Omit<ConfigSources, "env"> = {}): LoadedConfig {
+  const options = LOAD_OPTIONS.check(given, warningLogger());
+  return loadSettings({ ...options, overrides: { ...overridesOf(options), ...options.overrides } });
+}
+
+/** The origins of the settings are unknown for a configuration that the application has built. */
+export type NodeConfig = Pick<LoadedConfig, "config"> & Partial<LoadedConfig>;
 
 /**
  * Loads the configuration and reports its warnings.
  * @throws ConfigError with every invalid setting
  */
-export function loadSources(sources: ConfigSources, logger: Logger | undefined): LoadedConfig {
-  const { env, dataDir, settings } = sources;
-  const dataDirSetting = settings?.data_dir ?? dataDir;
-  const overrides = {
-    ...settings,
-    ...(dataDirSetting === undefined ? {} : { data_dir: dataDirSetting }),
-  };
-  const unread = env === undefined ? nodeVariables(process.env) : [];
-  if (unread.length > 0) {
-    const text = `${unread.join(", ")}: set but not read. Pass \`env: process.env\` to read the environment, or \`env: {}\` to ignore it`;
-    warn(logger, "environment_not_read", text);
-  }
-  const loaded = env === undefined ? loadConfig({ overrides }) : loadSettings({ env, overrides });
-  for (const problem of loaded.warnings) {
-    warn(logger, "configuration_doubtful", renderProblems([problem]));
-  }
-  warnOfUnused(loaded, /^log\./, "the library logs to its option `logger`", logger);
+export function loadSources(given: NodeArguments): NodeConfig {
+  const loaded = given.config ? override(given.config, given) : load(given);
+  if (!reportsWarnings(given)) return loaded;
+  for (const problem of loaded.warnings ?? [])
+    given.logger.log("warn", "configuration_doubtful", renderProblems([problem]));
+  warnOfUnused(loaded, /^log\./, "the library logs to its option `logger`", given);
   return loaded;
 }
 
+/** An application that passes only the `config` of `loadConfig` has received the warnings. */
+function reportsWarnings({ config, warnings }: NodeArguments): boolean {
+  return config === undefined || warnings !== undefined;
+}
+
+function load(given: NodeArguments): LoadedConfig {
+  const unread = given.env === undefined ? nodeVariables(process.env) : [];
+  if (unread.length > 0) {
+    const text = `${unread.join(", ")}: set but not read. Pass \`env: process.env\` to read the environment, or \`env: {}\` to ignore it`;
+    given.logger.log("warn", "environment_not_read", text);
+  }
+  return loadSettings({ env: given.env ?? {}, overrides: overridesOf(given) });
+}
+
+function override(config: Config, given: NodeArguments): NodeConfig {
+  const overrides = overridesOf(given);
+  const loaded = reloadConfig(config, overrides);
+  const ignored = [...(given.env ? ["env"] : []), ...(loaded ? [] : Object.keys(overrides))];
+  if (ignored.length > 0) {
+    const text = `${ignored.join(", ")}: ignored beside this configuration; pass it to loadConfig`;
+    given.logger.log("warn", "option_ignored", text);
+  }
+  return loaded ?? { config };
+}
+
 export function warnOfUnused(
-  { origins, values }: LoadedConfig,
+  { origins, values }: NodeConfig,
   settings: RegExp,
   reason: string,
-  logger: Logger | undefined,
+  given: NodeArguments,
 ): void {
-  const given = [...origins]
+  const names = [...(origins ?? [])]
     .filter(([name, { source }]) => settings.test(name) && source !== "default")
-    .filter(([name]) => values[name] !== false)
+    .filter(([name]) => values?.[name] !== false)
     .map(([, { detail }]) => detail);
-  if (given.length === 0) return;
-  warn(logger, "configuration_doubtful", `${given.join(", ")}: has no effect: ${reason}`);
+  if (names.length === 0 || !reportsWarnings(given)) return;
+  given.logger.log(
+    "warn",
+    "configuration_doubtful",
+    `${names.join(", ")}: has no effect: ${reason}`,
+  );
 }
 
 /**
  * Loads the configuration of a node without client listeners.
- * @throws ConfigError for invalid settings, or if `source` has a key that `ConfigSources` does not
- * define
+ * @throws ConfigError with every invalid setting
+ * @throws ReplicationError `INVALID` if `kind` does not support the mode
  */
-export function toConfig(source: Config | ConfigSources, logger: Logger | undefined): Config {
-  if ("logKeeping" in source) return source;
-  const sentence = `is not one of ${SOURCES.join(", ")}. Settings belong in \`settings\`, other options in the last argument; of loadConfig's result, pass \`config\``;
-  const problems = Object.keys(source)
-    .filter((key) => !SOURCES.includes(key))
-    .map((setting) => ({ setting, given: null, allowed: null, nearest: null, sentence }));
-  if (problems.length > 0) throw new ConfigError(problems.slice(0, 1));
-  const loaded = loadSources(source, logger);
+export function toConfig(given: NodeArguments, kind?: StateKind): Config {
+  // Before the settings are loaded, which would ask for the mode's other settings first.
+  if (kind) checkMode(kind, given.settings?.["cluster.mode"] ?? given.env?.NORNICDB_CLUSTER_MODE);
+  const loaded = loadSources(given);
+  if (kind) checkMode(kind, loaded.config.mode);
   const reason = "only openGraph and nornicd serve and authenticate clients";
   if (loaded.config.admin === undefined) {
     const remedy = "for health routes, metrics and nornicctl, set NORNICDB_ADMIN_ADDR";
-    warnOfUnused(
-      loaded,
-      /^(auth|import_dir|(http|bolt|sql|tls)\.)/,
-      `${reason}; ${remedy}`,
-      logger,
-    );
+    warnOfUnused(loaded, /^(auth|import_dir|(http|bolt|sql|tls)\.)/, `${reason}; ${remedy}`, given);
   } else {
-    warnOfUnused(
-      loaded,
-      /^(import_dir|http\.(enabled|(advertise_)?addr)|(bolt|sql)\.)/,
-      reason,
-      logger,
-    );
+    const unused = /^(import_dir|http\.(enabled|(advertise_)?addr)|(bolt|sql)\.)/;
+    warnOfUnused(loaded, unused, reason, given);
   }
   return loaded.config;
-}
-
-/**
- * Logs a warning. Without a logger, emits a process warning, which Node.js prints to standard
- * error.
- */
-export function warn(logger: Logger | undefined, event: string, message: string): void {
-  if (logger === undefined) process.emitWarning(message, { type: "NornicWarning", code: event });
-  else logger.log("warn", event, message);
 }

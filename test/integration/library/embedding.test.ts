@@ -78,9 +78,7 @@ describe("openReplicator", () => {
     ]);
   });
 
-  it("rejects a misplaced option and a witness by name", async () => {
-    const misplaced = { dataDir: folder, logger: recorder().logger };
-    await expect(openReplicator(misplaced)).rejects.toThrow(/logger: is not one of env/);
+  it("rejects a witness by name", async () => {
     const settings = { witness: true, "cluster.bind_addr": "127.0.0.1:0" };
     await expect(openReplicator({ dataDir: folder, settings })).rejects.toThrow(/witness/);
   });

@@ -114,7 +114,7 @@ describe("one database", () => {
     for (const v of [true, new Date(), [1], 2n ** 63n]) {
       await expect(db.execute("SELECT ?", [v as never])).rejects.toThrow("params[0]");
     }
-    await expect(db.query("SELECT 1", [], { levle: "ONE" } as never)).rejects.toThrow("levle");
+    await expect(db.query("SELECT 1", [], { level: "TWO" } as never)).rejects.toThrow("level must");
     await expect(db.batch([{ sql: "SELECT 1", args: [] } as never])).rejects.toThrow("args");
   });
 
@@ -282,7 +282,7 @@ it("refuses to open what does not fit, and stays usable", async () => {
   const from = path.join(scratchDirectory(), "app.db");
   const fails = (options: object, message: string) =>
     expect(open({ dataDir, ...options })).rejects.toThrow(message);
-  await fails({ migration: [] }, "option migration");
+  await fails({ migration: [] }, "did you mean migrations");
   await fails({ migrations: [TABLE, "VACUUM"] }, "migration 2 was not applied: VACUUM");
   await fails({ transactions: { f: async () => {} } }, "synchronous");
   await fails({ settings: { "cluster.mode": "multi_region" } }, "conflict resolution");

@@ -1,0 +1,132 @@
+import type { Awaitable } from "../base/index.js";
+import type { Config } from "../config/index.js";
+import { pendingRejoin } from "../data-dir/rejoin.js";
+import { ReplicationError } from "../replication/errors.js";
+import { WRITE_OPTIONS } from "../replication/options/call-options.js";
+import { matching, strict } from "../replication/options/rules.js";
+import type { StateMachine } from "../replication/ports/index.js";
+import type { Replicator } from "../replication/replicator.js";
+import { BaseNode, type Fence, type NodeHandle } from "../state-machine/node-handle.js";
+import type { SqliteStorage } from "../storage/index.js";
+import { nodeSystem } from "../wiring/node-system.js";
+import { openNode, type Replica, withReplica } from "../wiring/open-node.js";
+import {
+  type NodeArguments,
+  type NodeSource,
+  type OpenOptions,
+  readArguments,
+  toConfig,
+} from "../wiring/settings/config-sources.js";
+import { kindOf } from "./kind-of.js";
+
+type Writes = Pick<Replicator, "apply" | "applyBatch">;
+
+/** One node of a replicated storage, without front ends. */
+export interface ReplicatorNode<Storage = SqliteStorage> extends NodeHandle<Writes> {
+  /** This node's replica. Read it at the position that `replicator.read` returns. */
+  readonly storage: Storage;
+  /** The effective configuration, including the node id. */
+  readonly config: Config;
+}
+
+export interface StorageOptions<Storage extends StateMachine> extends OpenOptions {
+  /**
+   * The state machine to replicate instead of the graph; the node closes it. Prefer a function,
+   * which is called once the data directory is locked and a pending rejoin is done.
+   */
+  readonly storage: Storage | ((config: Config) => Awaitable<Storage>);
+}
+
+type StorageOption = StorageOptions<StateMachine>["storage"];
+type Prepared = Replica & { readonly storage: StateMachine };
+
+const isStateMachine = (value: unknown): boolean => typeof Object(value).applyBatch === "function";
+
+const RULES = {
+  storage: strict({
+    ...matching(
+      "an open StateMachine, or a function that opens one",
+      (value) => typeof value === "function" || isStateMachine(value),
+    ),
+    aliases: ["stateMachine"],
+    resembles: /machine/,
+  }),
+};
+
+/** Starts a node of your own state machine in the configured mode. */
+export function openReplicator<Storage extends StateMachine>(
+  source: NodeSource | undefined,
+  options: StorageOptions<Storage>,
+): Promise<ReplicatorNode<Storage>>;
+export function openReplicator<Storage extends StateMachine>(
+  source: StorageOptions<Storage>,
+  options?: OpenOptions,
+): Promise<ReplicatorNode<Storage>>;
+/**
+ * Opens the graph storage and the replicator of the configured mode, and starts them. It resolves
+ * when the log is recovered; a cluster may not have a leader yet, see `ready`.
+ * @throws ConfigError for invalid settings; Error `ELOCKED` if the data directory is in use;
+ * ReplicationError or StateMachineError if its data does not fit the settings or cannot be read
+ */
+export function openReplicator(source?: NodeSource, options?: OpenOptions): Promise<ReplicatorNode>;
+export async function openReplicator(
+  source?: unknown,
+  more?: unknown,
+): Promise<ReplicatorNode<StateMachine>> {
+  const options = readArguments<{ readonly storage?: StorageOption }>(source, more, RULES);
+  const config = toConfig(options);
+  // Loaded on demand: an application with its own state machine does not need the graph.
+  const { replicator, storage, start, close }: Prepared = await (options.storage
+    ? prepareOwn(config, options.storage, options)
+    : (await import("../database/wiring/prepare-node.js")).prepareNode(config, options));
+  try {
+    await start();
+  } catch (error) {
+    await close().catch(() => {});
+    throw error;
+  }
+  const node = new CommandNode({ ...nodeSystem(), logger: options.logger, replicator, close });
+  // A plain object, because applications destructure it.
+  return {
+    replicator,
+    storage,
+    config: { ...config, nodeId: replicator.nodeId() },
+    ready: (given) => node.ready(given),
+    health: () => node.health(),
+    whileLeader: (task) => node.whileLeader(task),
+    close: () => node.close(),
+    [Symbol.asyncDispose]: () => node.close(),
+  };
+}
+
+function prepareOwn(
+  config: Config,
+  given: StorageOption,
+  options: NodeArguments,
+): Promise<Prepared> {
+  const directories = { replicationDir: config.cluster.dataDir };
+  if (typeof given !== "function" && pendingRejoin(directories, nodeSystem().fileSystem)) {
+    const message = "a rejoin is pending, but the files of an open storage cannot be set aside";
+    const hint = "pass a function that opens it, or run nornicctl rejoin --yes while it is stopped";
+    throw new ReplicationError("INVALID", message, { field: "storage", hint });
+  }
+  return openNode(config, options, async (system, onClosed) => {
+    const storage = typeof given === "function" ? await given(config) : given;
+    if (!isStateMachine(storage)) {
+      const message = "storage must return an open StateMachine";
+      throw new ReplicationError("INVALID", message, { field: "storage" });
+    }
+    const all = { ...options, onClosed, kind: kindOf(storage) };
+    return withReplica(system, config, storage, all, async (replica) => ({ ...replica, storage }));
+  });
+}
+
+class CommandNode extends BaseNode<Writes> {
+  protected leaderWrites(fence: Fence): Writes {
+    const { replicator } = this;
+    return {
+      apply: async (command, options) => replicator.apply(command, fence(WRITE_OPTIONS, options)),
+      applyBatch: async (all, options) => replicator.applyBatch(all, fence(WRITE_OPTIONS, options)),
+    };
+  }
+}

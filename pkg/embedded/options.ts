@@ -1,0 +1,132 @@
+/** The options of the methods of `Graph`. */
+
+import { READ_RULES, WRITE_RULES } from "../replication/options/call-options.js";
+import { OptionChecker, type OptionRule } from "../replication/options/checker.js";
+import {
+  ANY,
+  BOOLEAN,
+  COUNT,
+  FUNCTION,
+  INTERNAL,
+  matching,
+  OBJECT,
+  oneOf,
+  STRING,
+  strict,
+} from "../replication/options/rules.js";
+import type { Bookmark } from "../replication/replicator.js";
+import type { WriteOptions } from "../service/index.js";
+import type { EdgeQuery } from "../storage/index.js";
+import type { ExportOptions, ImportOptions } from "../transfer/index.js";
+import type { ChangesOptions, FindQuery, QueryOptions } from "./graph-types.js";
+
+/** Options whose bookmark is parsed. */
+export type Checked<Options> = Omit<Options, "after"> & { readonly after?: Bookmark | undefined };
+
+const { after, level, signal } = READ_RULES;
+const { claim: _claim, ...COMMIT_RULES } = WRITE_RULES;
+
+/** A flag whose absence permits writes that the caller meant to prevent. */
+const safeguard = (resembles: RegExp): OptionRule => ({ ...strict(BOOLEAN), resembles });
+
+export const GRAPH_WRITE_OPTIONS = new OptionChecker<WriteOptions & { readonly if?: never }>({
+  ...WRITE_RULES,
+  isQuery: INTERNAL,
+  omitsResults: INTERNAL,
+  client: INTERNAL,
+  if: { ...INTERNAL, ...strict(matching("in the operation, not in the options", () => false)) },
+});
+
+/** The names that Neo4j's drivers use, and those of the session layer. */
+const SESSION_RULES = Object.fromEntries(
+  "mode accessMode defaultAccessMode impersonatedUser impUser database metadata client onEnd"
+    .split(" ")
+    .map((name) => [name, INTERNAL]),
+);
+
+export const QUERY_OPTIONS = new OptionChecker<Checked<QueryOptions>>({
+  ...SESSION_RULES,
+  ...READ_RULES,
+  ...COMMIT_RULES,
+  readOnly: safeguard(/readonly/),
+  serializable: { ...safeguard(/^isolation/), aliases: ["serialisable"] },
+});
+
+export const CHANGES_OPTIONS = new OptionChecker<Checked<ChangesOptions>>({
+  after,
+  follow: BOOLEAN,
+  signal,
+});
+
+export const FIND_QUERY = new OptionChecker<FindQuery>({
+  ids: ANY,
+  label: ANY,
+  where: ANY,
+  orderBy: ANY,
+  count: BOOLEAN,
+  limit: ANY,
+  cursor: ANY,
+});
+
+export const EDGE_QUERY = new OptionChecker<Partial<Omit<EdgeQuery, "nodeId">>>({
+  direction: oneOf(["out", "in", "both"]),
+  type: ANY,
+  limit: ANY,
+  cursor: ANY,
+});
+
+const TEXT = strict(STRING);
+const TEXTS = strict({
+  expected: "an array of strings",
+  parse: (value) => {
+    const list = typeof value === "string" ? [value] : value;
+    return Array.isArray(list) ? list : undefined;
+  },
+});
+const KEEP_OR_SKIP = oneOf(["keep", "skip"]);
+
+const TRANSFER_RULES = {
+  format: TEXT,
+  only: oneOf(["graph", "tables"]),
+  delimiter: TEXT,
+  spreadsheet: BOOLEAN,
+  onProgress: FUNCTION,
+  signal,
+};
+
+export const IMPORT_OPTIONS = new OptionChecker<ImportOptions>({
+  ...TRANSFER_RULES,
+  dryRun: safeguard(/^dry/),
+  existing: { ...TEXT, resembles: /exist/ },
+  key: { ...TEXTS, aliases: ["keys"] },
+  column: { ...TEXTS, aliases: ["columns"] },
+  encoding: TEXT,
+  quote: TEXT,
+  arrayDelimiter: TEXT,
+  null: TEXT,
+  idPrefix: TEXT,
+  idType: oneOf(["string", "integer"]),
+  decimal: oneOf([".", ","]),
+  dateOrder: oneOf(["dmy", "mdy"]),
+  emptyRows: KEEP_OR_SKIP,
+  repeatedHeaders: KEEP_OR_SKIP,
+  skipLines: strict(COUNT),
+  skipBadRows: BOOLEAN,
+  padShortRows: BOOLEAN,
+  ignoreExtraColumns: BOOLEAN,
+  append: BOOLEAN,
+  restart: BOOLEAN,
+  resume: BOOLEAN,
+  allowIncomplete: BOOLEAN,
+  onBadRow: FUNCTION,
+  onPlan: FUNCTION,
+});
+
+export const EXPORT_OPTIONS = new OptionChecker<ExportOptions>({
+  ...TRANSFER_RULES,
+  query: TEXT,
+  parameters: { ...strict(OBJECT), aliases: ["params"] },
+  sql: TEXT,
+  table: TEXT,
+  level,
+});

@@ -1,0 +1,87 @@
+/** The steps by which every entry point, and `nornicd`, opens a node. */
+
+import { closeAllInOrder } from "../base/index.js";
+import type { Config } from "../config/index.js";
+import { openDirectories } from "../data-dir/layout.js";
+import { rejoinIfPending } from "../data-dir/rejoin.js";
+import type { AnyReplicator } from "../replication/client/index.js";
+import { ReplicationError } from "../replication/errors.js";
+import type { StateMachine } from "../replication/ports/index.js";
+import type { Logger, Network } from "../runtime/index.js";
+import { createReplicatorOn, type NodeOptions } from "./create-replicator.js";
+import type { StateKind } from "./kinds/state-kind.js";
+import { type NodeSystem, nodeSystem } from "./node-system.js";
+
+/**
+ * Locks the data directory and completes a pending rejoin; `open` may then open the state. The lock
+ * is released if `open` fails, and otherwise by `unlock`, which is idempotent.
+ */
+export async function openNode<Node>(
+  config: Config,
+  { logger, network }: { readonly logger: Logger; readonly network?: Network | undefined },
+  open: (system: NodeSystem, unlock: () => void) => Promise<Node>,
+): Promise<Node> {
+  if (config.witness) {
+    throw new ReplicationError("INVALID", "a witness stores no data and has no state machine", {
+      field: "NORNICDB_WITNESS",
+      hint: "run it with nornicd --witness",
+    });
+  }
+  const system = { ...nodeSystem(), ...(network && { network }) };
+  const directories = { dataDir: config.dataDir, replicationDir: config.cluster.dataDir };
+  const lock = await openDirectories(directories, system.fileSystem, logger);
+  let isLocked = true;
+  const unlock = (): void => {
+    if (isLocked) lock.release();
+    isLocked = false;
+  };
+  try {
+    await rejoinIfPending(directories, system, logger);
+    return await open(system, unlock);
+  } catch (error) {
+    unlock();
+    throw error;
+  }
+}
+
+/** A replicator around an open state machine. */
+export interface Replica {
+  readonly replicator: AnyReplicator;
+  start(): Promise<void>;
+  /** Closes both, whether or not the replicator has started, and calls `onClosed`. Idempotent. */
+  close(): Promise<void>;
+}
+
+/** Builds the replicator of an open state machine for `use`, and closes both if that fails. */
+export async function withReplica<Node>(
+  system: NodeSystem,
+  config: Config,
+  machine: StateMachine,
+  options: NodeOptions & { readonly kind: StateKind; readonly onClosed?: () => void },
+  use: (replica: Replica) => Promise<Node>,
+): Promise<Node> {
+  let built: AnyReplicator | undefined;
+  let isHandedOver = false;
+  let closing: Promise<void> | undefined;
+  const close = (): Promise<void> => {
+    // Once started, the replicator owns the state machine and closes it on shutdown.
+    closing ??= closeAllInOrder([
+      () => built?.shutdown(),
+      () => (isHandedOver ? undefined : machine.close()),
+      () => options.onClosed?.(),
+    ]);
+    return closing;
+  };
+  try {
+    const replicator = createReplicatorOn(system, config, machine, options);
+    built = replicator;
+    const start = (): Promise<void> => {
+      isHandedOver = true;
+      return replicator.start();
+    };
+    return await use({ replicator, start, close });
+  } catch (error) {
+    await close().catch(() => {});
+    throw error;
+  }
+}

@@ -1,0 +1,53 @@
+/** The manual's calls, which must compile in strict TypeScript. `tsc` checks this file; it never runs. */
+
+import {
+  type Command,
+  createReplicator,
+  defineStateMachine,
+  loadConfig,
+  openGraph,
+  openReplicator,
+  openStateMachine,
+  type Position,
+} from "../../pkg/api/index.js";
+import { openSqlite } from "../../pkg/api/sqlite.js";
+import { openObjectCatalogue } from "../../pkg/api/storage.js";
+
+declare const command: Command;
+declare const requestId: string;
+
+const { replicator, storage } = await openReplicator({ env: process.env }, { logger: console });
+const position: Position = { index: 1, term: 1 };
+const receipt = await replicator.apply({ ...command, requestId });
+await storage.getNode("a", await replicator.read({ after: position }));
+
+const graph = await openGraph("./data", { logger: console });
+await graph.get("a", { after: receipt });
+await replicator.read("ONE", { after: (await graph.put("a")).bookmark });
+if (graph.replicator.kind === "raft") await graph.replicator.members();
+graph.whileLeader(({ put }) => put("a"));
+// @ts-expect-error An unset variable would open a temporary graph.
+await openGraph(process.env.DIRECTORY);
+
+const own = await openReplicator("./data", {
+  storage: ({ dataDir }) => openObjectCatalogue({ path: dataDir }),
+});
+await own.storage.getObject("a", position);
+await (await openReplicator({ storage: own.storage })).storage.getObject("a", position);
+createReplicator(loadConfig(), own.storage);
+
+const counter = defineStateMachine({
+  initial: () => ({ sum: 0 }),
+  commands: {
+    add: (state, { amount }: { amount: number }) => (state.sum += amount),
+    show: (state) => `${state.sum}`,
+  },
+});
+const node = await openStateMachine(counter, { dataDir: "./data", logger: console });
+await node.read(({ sum }) => sum, { after: receipt.index });
+node.whileLeader(async ({ apply }) => (await apply({ op: "add", amount: 1 })).result.toFixed());
+
+const first = await openSqlite({ transactions: { one: (_transaction) => 1 } }, { logger: console });
+const second = await openSqlite("./data", { transactions: { one: (_transaction) => 1 } });
+for (const database of [first, second]) (await database.transaction("one")).result.toFixed();
+for (const handle of [graph, own, node, first]) await handle.ready({ timeoutMs: 1 });
