@@ -46,7 +46,6 @@ export interface DefinedStateMachineDeps {
  * persists it in snapshots.
  */
 export class DefinedStateMachine<State extends object> implements StateMachine {
-  readonly commandRules = "none";
   /**
    * Maximum number of batches in flight to this state machine. It applies them synchronously, so
    * queueing several hides the message latency between the replication thread and the application's
@@ -105,9 +104,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     this.#deps = deps;
     const { validate } = definition;
     this.validate = validate && ("~standard" in validate ? validate : validate.bind(definition));
-    this.#state = image
-      ? MachineState.fromImage(definition, image)
-      : MachineState.initial(definition);
+    this.#state = new MachineState(definition, image);
     this.#saved = this.#state.position;
     this.#durable = this.#saved;
     this.feed = new CommandFeed(this.#saved, this.#state.lastCommand.index);
@@ -228,7 +225,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     const image = await decodeImage(chunks);
     return this.#enqueue(async () => {
       this.#validState();
-      const state = MachineState.fromImage(this.#definition, image);
+      const state = new MachineState(this.#definition, image);
       // Retain only the snapshot being restored: older ones may hold a diverged state or the
       // effects of discarded log entries.
       await this.#deps.store.save(image.position.index, await this.#encode(image), 1);

@@ -88,7 +88,11 @@ export class MachineState<State extends object> {
   /** The value of the running hash when it last restarted. */
   #markedHash: number;
 
-  private constructor(definition: AnyDefinition<State>, image: MachineImage | undefined) {
+  /**
+   * @param image - undefined for the initial state
+   * @throws ReplicationError `STORAGE_FAILED` if the definition is too old for the snapshot
+   */
+  constructor(definition: AnyDefinition<State>, image: MachineImage | undefined) {
     const [, headerBytes, state] = image?.body ?? [];
     const header: Partial<Header> = headerBytes ? deserialize(headerBytes) : { isEmpty: true };
     const { level = FIRST_FORMAT.level, version = FIRST_VERSION, isEmpty = false } = header;
@@ -113,18 +117,6 @@ export class MachineState<State extends object> {
       : new RequestCache();
     this.#outcomesHash = header.outcomesHash ?? 0;
     this.#markedHash = header.markedHash ?? 0;
-  }
-
-  static initial<State extends object>(definition: AnyDefinition<State>): MachineState<State> {
-    return new MachineState(definition, undefined);
-  }
-
-  /** @throws ReplicationError `STORAGE_FAILED` if the definition is too old for the snapshot */
-  static fromImage<State extends object>(
-    definition: AnyDefinition<State>,
-    image: MachineImage,
-  ): MachineState<State> {
-    return new MachineState(definition, image);
   }
 
   get application(): ApplicationState<State> {

@@ -1,8 +1,9 @@
 import { isNoSpace } from "../base/index.js";
 import { StateMachineError } from "../replication/ports/index.js";
+import { readChunks } from "../runtime/files.js";
 import type { File, FileSystem, Logger } from "../runtime/index.js";
 import type { MachineImage } from "./machine-state.js";
-import { decodeImage, totalBytes } from "./snapshot-codec.js";
+import { decodeImage, toStream, totalBytes } from "./snapshot-codec.js";
 
 /**
  * A snapshot's file name: a sequence number, then the log index. The index alone does not order the
@@ -10,7 +11,6 @@ import { decodeImage, totalBytes } from "./snapshot-codec.js";
  */
 export const SNAPSHOT_NAME = /^(\d{12})-\d+\.snapshot$/;
 const TEMPORARY_NAME = "snapshot.tmp";
-const READ_BYTES = 1024 * 1024;
 
 export interface SnapshotStoreDeps {
   readonly fileSystem: FileSystem;
@@ -52,9 +52,10 @@ export class SnapshotStore {
   async load(): Promise<MachineImage | undefined> {
     const { fileSystem, logger } = this.#deps;
     for (const name of this.#names().reverse()) {
-      const file = fileSystem.open(this.#path(name), "read");
+      const chunks = readChunks(fileSystem, this.#path(name));
       try {
-        return await decodeImage(readFile(file)).finally(() => file.close());
+        // The decoder may stop early, which would leave the file open.
+        return await decodeImage(toStream(chunks)).finally(() => chunks.return(undefined));
       } catch (error) {
         if (!(error instanceof StateMachineError)) throw error;
         fileSystem.rename(this.#path(name), corruptPath(fileSystem, this.#path(name)));
@@ -133,13 +134,5 @@ export class SnapshotStore {
 
   #path(name: string): string {
     return `${this.#deps.directory}/${name}`;
-  }
-}
-
-async function* readFile(file: File): AsyncIterable<Uint8Array> {
-  const sizeBytes = file.sizeBytes();
-  for (let offset = 0; offset < sizeBytes; offset += READ_BYTES) {
-    const chunk = new Uint8Array(Math.min(READ_BYTES, sizeBytes - offset));
-    yield chunk.subarray(0, file.read(chunk, offset));
   }
 }

@@ -67,15 +67,8 @@ export class Recording {
       ...(machine.validate && { validate: machine.validate }),
       initial: () => sandbox(() => machine.initial()),
       apply: (state, command, context) => {
-        const { index, term, timestampMs, requestId, version } = context;
-        const step = {
-          index,
-          term,
-          timestampMs,
-          requestId,
-          version,
-          command: JSON.stringify(command),
-        };
+        const { reject: _reject, reportProgress: _reportProgress, ...info } = context;
+        const step = { ...info, command: JSON.stringify(command) };
         const history = this.historyOf(state);
         history.push(step);
         this.#histories.set(state, history);
@@ -83,7 +76,7 @@ export class Recording {
         try {
           return sandbox(() => machine.apply(state, command, context));
         } finally {
-          sandbox(() => check(state, version, describeStep(step)));
+          sandbox(() => check(state, step.version, describeStep(step)));
         }
       },
       snapshot: (state, version) => ({

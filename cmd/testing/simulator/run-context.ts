@@ -1,6 +1,8 @@
 import { type SeededRandom, seededRandom, VirtualTime } from "../../../pkg/simulation/index.js";
 import type { SimulationFailureKind, SimulationOptions, SimulationReport } from "../simulation.js";
 
+const WAIT_TIMEOUT_MS = 120_000;
+
 export interface RunOptions extends SimulationOptions<object, unknown, unknown> {
   readonly previous?: RunOptions["machine"] | undefined;
   readonly seed: number;
@@ -37,6 +39,17 @@ export class RunContext {
 
   log(line: string): void {
     this.options.log?.(`${(this.time.monotonicMs() / 1_000).toFixed(3).padStart(8)} s  ${line}`);
+  }
+
+  /** @returns the first truthy result of `attempt`; undefined if there is none in time */
+  async waitFor<T>(intervalMs: number, attempt: () => T | Promise<T>): Promise<T | undefined> {
+    const deadlineMs = this.time.monotonicMs() + WAIT_TIMEOUT_MS;
+    while (this.time.monotonicMs() < deadlineMs) {
+      const result = await attempt();
+      if (result) return result;
+      await this.sleep(intervalMs);
+    }
+    return undefined;
   }
 
   sleep(lowMs: number, highMs = lowMs): Promise<void> {

@@ -11,7 +11,6 @@ import { SimCluster } from "./sim-cluster.js";
 import type { Step } from "./step.js";
 import { Workload } from "./workload.js";
 
-const CONVERGENCE_TIMEOUT_MS = 120_000;
 /** The longest pause of a client during a rollout, which spreads the commands over it. */
 const ROLLOUT_PAUSE_MS = 1_000;
 
@@ -108,17 +107,14 @@ async function runWorkload(
 ): Promise<void> {
   const { previous, machine, commands } = context.options;
   if (previous !== undefined) {
-    if ("commands" in previous) await cluster.finishUpgrade(CONVERGENCE_TIMEOUT_MS);
+    if ("commands" in previous) await cluster.finishUpgrade();
     const third = Math.ceil(commands / 3);
     await workload.run(third);
     await Promise.all([
       cluster.rollOut(previous),
       workload.run(commands - third, ROLLOUT_PAUSE_MS),
     ]);
-    const deadlineMs = context.time.monotonicMs() + CONVERGENCE_TIMEOUT_MS;
-    while (workload.version < versionOf(machine) && context.time.monotonicMs() < deadlineMs) {
-      await context.sleep(100);
-    }
+    await context.waitFor(100, () => workload.version >= versionOf(machine));
   }
   await workload.run(commands);
 }
@@ -130,8 +126,7 @@ async function converge(
   recording: Recording,
 ): Promise<readonly Replica[] | undefined> {
   const { machine } = context.options;
-  const deadlineMs = context.time.monotonicMs() + CONVERGENCE_TIMEOUT_MS;
-  while (context.time.monotonicMs() < deadlineMs) {
+  const converged = await context.waitFor(200, async () => {
     const reads = hosts.map(({ name, process }) => {
       if (process?.node?.version !== versionOf(machine)) return undefined;
       const describe = (state: object): Replica => ({
@@ -143,11 +138,10 @@ async function converge(
     });
     const replicas = (await Promise.all(reads)).filter((replica) => replica !== undefined);
     const histories = new Set(replicas.map(({ history }) => JSON.stringify(history)));
-    if (replicas.length === hosts.length && histories.size === 1) return replicas;
-    await context.sleep(200);
-  }
-  context.fail("replication", "the replicas did not converge after the last fault");
-  return undefined;
+    return replicas.length === hosts.length && histories.size === 1 ? replicas : undefined;
+  });
+  if (!converged) context.fail("replication", "the replicas did not converge after the last fault");
+  return converged;
 }
 
 function checkAcknowledgements(

@@ -44,15 +44,11 @@ export class SimCluster {
   }
 
   /** Brings the new cluster to the newest format level, which an early fault could prevent. */
-  async finishUpgrade(timeoutMs: number): Promise<void> {
+  async finishUpgrade(): Promise<void> {
     const context = this.#context;
-    const deadlineMs = context.time.monotonicMs() + timeoutMs;
-    while (context.time.monotonicMs() < deadlineMs) {
-      const replicator = this.hosts[0]?.process?.node?.replicator;
-      // It fails until a leader is elected and every member responds.
-      if (await replicator?.finishUpgrade().catch(() => undefined)) return;
-      await context.sleep(200);
-    }
+    // It fails until a leader is elected and every member responds.
+    const finish = () => this.hosts[0]?.process?.node?.replicator.finishUpgrade().catch(() => {});
+    if (await context.waitFor(200, finish)) return;
     context.fail("replication", "the new cluster did not reach the newest format level");
   }
 
