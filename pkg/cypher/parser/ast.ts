@@ -189,8 +189,6 @@ export interface NodePattern extends Located {
 export interface LengthRange {
   readonly min: number;
   readonly max: number;
-  /** True if written as a quantifier after the arrow: `-[:R]->{1,3}` or `-->+`. */
-  readonly quantified?: boolean;
 }
 
 export interface EdgePattern extends Located {

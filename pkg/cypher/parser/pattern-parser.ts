@@ -252,14 +252,14 @@ export abstract class PatternParser extends Cursor {
 
   /** Parses `{1,3}`, `{2}`, `{,3}`, `+` or `*` after an arrow or a group. */
   private quantifier(): LengthRange | undefined {
-    if (this.acceptSymbol("+")) return { min: 1, max: Infinity, quantified: true };
-    if (this.acceptSymbol("*")) return { min: 0, max: Infinity, quantified: true };
+    if (this.acceptSymbol("+")) return { min: 1, max: Infinity };
+    if (this.acceptSymbol("*")) return { min: 0, max: Infinity };
     if (!this.acceptSymbol("{")) return undefined;
     const min = this.bound();
     const max = this.acceptSymbol(",") ? (this.bound() ?? Infinity) : min;
     if (max === undefined) throw this.unexpected("a number of repetitions");
     this.expectSymbol("}");
-    return { min: min ?? 0, max, quantified: true };
+    return { min: min ?? 0, max };
   }
 
   /** Parses a label expression (`:A`, `:A:B`, `:A|B&!C`, `IS A`), if one follows. */

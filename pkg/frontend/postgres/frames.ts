@@ -28,7 +28,7 @@ export class FrameDecoder {
 
   /**
    * Removes and returns the next message, or undefined if that message is incomplete.
-   * @throws PostgresError `08P01` for a length that is too large or less than 4
+   * @throws SqlError `08P01` for a length that is too large or less than 4
    */
   take(isFirst: boolean, bytesMax: number): Frame | undefined {
     const head = isFirst ? 4 : 5;

@@ -39,7 +39,7 @@ export class FieldReader {
 
   /**
    * Reads a null-terminated string.
-   * @throws PostgresError `08P01` for a malformed message, as do all methods of this class;
+   * @throws SqlError `08P01` for a malformed message, as do all methods of this class;
    * SqlError for bytes that are invalid in the client's encoding
    */
   text(): string {
@@ -98,7 +98,7 @@ const EMPTY: Readonly<Record<string, Request["kind"]>> = {
   f: "ignored",
 };
 
-/** @throws PostgresError `08P01` for an unknown or malformed message */
+/** @throws SqlError `08P01` for an unknown or malformed message */
 export function readRequest(type: string, content: Buffer, encoding: Encoding): Request {
   const known = EMPTY[type];
   if (known !== undefined) return { kind: known } as Request;

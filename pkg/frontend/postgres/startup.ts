@@ -21,7 +21,7 @@ const MECHANISM = "SCRAM-SHA-256";
 
 /**
  * Handles the startup message and authentication.
- * @throws PostgresError, which is fatal to the connection
+ * @throws SqlError, which is fatal to the connection
  */
 export function* startup({ preAuthBytesMax }: PostgresLimits): Routine<Settings> {
   const { content } = yield* perform({ kind: "read", isFirst: true, bytesMax: preAuthBytesMax });
