@@ -62,14 +62,9 @@ export interface EngineState {
    * `applied` table are still retained.
    */
   readonly changesFrom: number;
-  /**
-   * The format level: the cluster-wide version of the command semantics. Default: `LEVEL_FIRST`.
-   */
+  /** The format level. Default: `LEVEL_FIRST`. */
   readonly level?: number | undefined;
-  /**
-   * The log position at which each timeline began, oldest first. As in PostgreSQL, restoring a
-   * snapshot starts a new timeline, which reuses log indexes. Omitted if empty.
-   */
+  /** The log position at which each timeline began, oldest first. Omitted if empty. */
   readonly histories?: readonly NewHistory[] | undefined;
   /**
    * The first log index of each leader term, oldest first. Recording starts at the first failover
@@ -113,10 +108,7 @@ export interface PreparedSlices extends Omit<Prepared, "commit"> {
   commit(digest: DigestSums): Slices;
 }
 
-/**
- * A long-running command that is evaluated and written in short steps, between which the thread can
- * do other work.
- */
+/** A long-running command that is evaluated and written in slices. */
 interface SlicedCommand {
   readonly cost: number;
   prepare(index: number): Slices<PreparedSlices>;
@@ -124,20 +116,14 @@ interface SlicedCommand {
 
 /** A decoded command that has not been evaluated yet. */
 export interface ParsedCommand {
-  /**
-   * Estimates the number of records that the command touches, to decide whether it can be applied
-   * without yielding the thread.
-   */
+  /** Estimates the number of records that the command touches. */
   cost(): number;
   /**
    * Evaluates the command without modifying the store.
    * @param index - the command's log index, used as the version of the records it writes
    */
   prepare(index: number): Prepared;
-  /**
-   * Returns a variant of the command that yields the thread periodically; undefined if the command
-   * must run uninterrupted.
-   */
+  /** Undefined if the command must run uninterrupted. */
   sliced?(): SlicedCommand | undefined;
 }
 
@@ -147,10 +133,7 @@ export interface ParsedCommand {
  */
 export interface StateRules {
   counts: Counts;
-  /**
-   * The current format level (version of the command semantics), set by the engine. Omitted if the
-   * state machine's semantics are not versioned.
-   */
+  /** The current format level, set by the engine. Omitted if the rules are not versioned. */
   level?: number;
   /**
    * Decodes and evaluates a command without modifying the store.
@@ -533,10 +516,7 @@ function storedOutcomeJson({ outcome, valueText }: Prepared, request: number | u
   return `${JSON.stringify(outcome).slice(0, -1)}${end}`;
 }
 
-/**
- * Accumulates the applied commands of a batch as JSON, so that one insert into the `applied` table
- * stores them all.
- */
+/** Accumulates a batch's commands as JSON, so that one insert stores them all. */
 class RowBuilder {
   #requests = "";
   #results = "";
