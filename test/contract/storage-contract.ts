@@ -219,13 +219,17 @@ const CASES: readonly StorageCase[] = [
       const deep = `${"[".repeat(50_000)}${"]".repeat(50_000)}`;
       const results = await apply(
         storage,
+        log.bytes(""),
+        log.bytes("[]"),
+        log.raw({ Type: 7, Data: "not base64!" }),
+        log.raw({ Type: 7, Data: "e30=", RequestID: 7 }),
         ops("[null]"),
         ops('[{"op":"put_node","id":"a","properties":{"__proto__":{"x":1}}}]'),
         ops(`[{"op":"put_node","id":"a","properties":{"x":${deep}}}]`),
         ops('[{"op":"put_node","id":"\\u0000"}]'),
       );
-      assert.deepEqual(codes(results), Array(4).fill("INVALID"));
-      assert.equal((await at(storage)).index, 4);
+      assert.deepEqual(codes(results), Array(8).fill("INVALID"));
+      assert.equal((await at(storage)).index, 8);
       assert.deepEqual(await idsOf(storage, {}), []);
       assert.equal(({} as { x?: number }).x, undefined);
     },
