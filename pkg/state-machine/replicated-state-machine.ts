@@ -13,7 +13,7 @@ import { JSON_COMMAND } from "./machine-state.js";
 import { BaseNode, type Fence, type NodeHandle, type NodeHandleDeps } from "./node-handle.js";
 import { validateCommand } from "./validate-command.js";
 import { ValidationQueue } from "./validation-queue.js";
-import type { FirstVersion } from "./versions.js";
+import { checkKnownOp, type FirstVersion } from "./versions.js";
 import { type WatchEvent, Watchers, type WatchOptions } from "./watchers.js";
 
 export type CommandOptions = WriteOptions;
@@ -122,12 +122,22 @@ export class StateMachineNode<State extends object, Command, Result>
     }
     const { validate } = this.#machine;
     const encoded = validate
-      ? andThen(validateCommand(validate, command, this.version), encode)
-      : encode(command);
+      ? andThen(validateCommand(validate, command, this.version), (valid) => this.#encode(valid))
+      : this.#encode(command);
     const receipt = await this.#queue.send(encoded, options, (data) => this.#send(data, options));
     const { index, term, durability, replayed } = receipt;
     const result = receipt.result === "" ? undefined : JSON.parse(receipt.result as string);
     return { index, term, durability, replayed, result };
+  }
+
+  #encode(command: unknown): Buffer {
+    const problem = findNonJson(command, "command", true);
+    if (problem !== undefined) {
+      const message = `${problem}, and commands must be JSON`;
+      throw new ReplicationError("INVALID", message, { field: "command" });
+    }
+    checkKnownOp(command, this.#machine.format());
+    return Buffer.from(JSON.stringify(command));
   }
 
   async #send(data: Buffer, options: CommandOptions): Promise<Receipt> {
@@ -167,12 +177,4 @@ export class StateMachineNode<State extends object, Command, Result>
     const health = await this.replicator.health();
     return { ...health, reason: health.reason ?? this.#machine.snapshotDefect ?? null };
   }
-}
-
-function encode(command: unknown): Buffer {
-  const problem = findNonJson(command, "command", true);
-  if (problem === undefined) return Buffer.from(JSON.stringify(command));
-  throw new ReplicationError("INVALID", `${problem}, and commands must be JSON`, {
-    field: "command",
-  });
 }

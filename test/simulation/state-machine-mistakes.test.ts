@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { defineStateMachine, reject, withChecks } from "../../pkg/state-machine/definition.js";
+import { preloadModes } from "../../pkg/wiring/create-replicator.js";
 import {
   type Release,
   ReleaseCluster,
@@ -71,11 +72,22 @@ it.each([
   ["apply in place of commands", { initial: store.initial, apply: unversioned.apply }],
 ])("SM-14 a replay still rejects a command that a release with %s adds", async (_, release) => {
   const cluster = await ReleaseCluster.of("standalone", first);
+  expect(await cluster.apply(set("k"))).toMatchObject({ index: 1 });
   await expect(cluster.apply(TAG)).rejects.toMatchObject(REJECTED);
-  expect(await cluster.apply(set("k"))).toMatchObject({ index: 2 });
   await cluster.deploy(["a"], release);
   expect(await cluster.read(keys)).toEqual([["k"]]);
   await cluster.apply(TAG);
+});
+
+it("SM-14 an unknown command is not logged before the cluster has a list", async () => {
+  await preloadModes();
+  const cluster = new ReleaseCluster("raft");
+  for (const name of ["a", "b"]) await cluster.start(name, first);
+  await cluster.settle();
+  await expect(cluster.apply(TAG)).rejects.toMatchObject(REJECTED);
+  await cluster.start("c", second);
+  await cluster.settle();
+  expect(await cluster.health("c")).toMatchObject({ state: "ready" });
 });
 
 describe("a migration", () => {
