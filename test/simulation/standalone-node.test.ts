@@ -223,6 +223,24 @@ describe("driver and node", () => {
     expect(await outcomeOf(time.run(node.write([last]), LIMIT))).toBe("ok");
   });
 
+  it.each([
+    { lacksDeletes: false, freeBytes: 1_500_000, outcome: "ok" },
+    { lacksDeletes: false, freeBytes: 500_000, outcome: "OVERLOADED" },
+    { lacksDeletes: true, freeBytes: 1_500_000, outcome: "OVERLOADED" },
+  ])("DR-12 a low disk promises deletes only if they work: %o", async (given) => {
+    const { time, disk, node } = await open({ ...given, limits: { freeBytesMin: 4_000_000 } });
+    await time.run(node.write(put("before")), LIMIT);
+    disk.capacityBytes = 7_000_000;
+    disk.capacityBytes -= disk.freeBytes() - given.freeBytes;
+    await time.advance(1_100);
+    const refusal = await time.run(node.write(put("small")), LIMIT).catch(String);
+    const { reason } = await time.run(node.client.health(), LIMIT);
+    const deleted = node.write([{ op: "delete_node", id: "before" }]);
+    expect(await outcomeOf(time.run(deleted, LIMIT))).toBe(given.outcome);
+    for (const text of [refusal, reason])
+      expect(text).toMatch(given.outcome === "ok" ? /; reads and deletes work/ : /; reads work/);
+  });
+
   it("a full disk refuses writes cleanly, serves reads, and recovers (FC-036)", async () => {
     const { time, disk, node } = await open();
     await time.run(node.write(put("before")), LIMIT);

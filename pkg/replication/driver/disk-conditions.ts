@@ -1,7 +1,7 @@
 /** The disk conditions that currently restrict writes. Several may hold at once. */
 export interface DiskConditions {
-  /** Free disk space is below the configured minimum, so the only writes accepted are deletes. */
-  readonly diskLow: boolean;
+  /** Why writes are refused while free space is below the configured minimum; otherwise null. */
+  readonly diskLow: string | null;
   /**
    * The log had no disk space for the last batch of entries. The next free space check clears this
    * flag.
@@ -11,10 +11,19 @@ export interface DiskConditions {
   readonly storageFull: boolean;
 }
 
-export const DISK_OK: DiskConditions = { diskLow: false, logFull: false, storageFull: false };
+/** The result of a free space check. */
+export interface DiskCheck {
+  readonly low: boolean;
+  /** The state has no commands that only delete, or there is no space even for those. */
+  readonly refusesDeletes?: boolean;
+}
+
+export const DISK_OK: DiskConditions = { diskLow: null, logFull: false, storageFull: false };
 
 export const NEARLY_FULL =
   "the disk is nearly full: writes are refused until space is freed; reads and deletes work";
+const NEARLY_FULL_WITHOUT_DELETES =
+  "the disk is nearly full: writes are refused until space is freed; reads work";
 export const FULL =
   "the disk is full: writes and deletes are refused until space is freed; reads work";
 export const SPACE_AVAILABLE = "disk space is available again";
@@ -26,10 +35,15 @@ export function diskFullReason({ logFull, storageFull }: DiskConditions): string
   return logFull || storageFull ? FULL : null;
 }
 
-export function diskPressureReason(obstacles: DiskConditions): string | null {
-  return diskFullReason(obstacles) ?? (obstacles.diskLow ? NEARLY_FULL : null);
+export function diskPressureReason(conditions: DiskConditions): string | null {
+  return diskFullReason(conditions) ?? conditions.diskLow;
 }
 
-export function afterDiskCheck(obstacles: DiskConditions, low: boolean): DiskConditions {
-  return { ...obstacles, diskLow: low, logFull: false };
+export function lowDiskReason(refusesDeletes: boolean): string {
+  return refusesDeletes ? NEARLY_FULL_WITHOUT_DELETES : NEARLY_FULL;
+}
+
+export function afterDiskCheck(conditions: DiskConditions, check: DiskCheck): DiskConditions {
+  const diskLow = check.low ? lowDiskReason(check.refusesDeletes === true) : null;
+  return { ...conditions, diskLow, logFull: false };
 }

@@ -2,6 +2,7 @@ import type { LogIndex, NodeId, Position, Term } from "../../base/index.js";
 import type { ErrorCode } from "../errors.js";
 import type { Entry, HardState } from "../ports/index.js";
 import type { Durability, Health } from "../replicator.js";
+import type { DiskCheck } from "./disk-conditions.js";
 
 /**
  * A write as submitted to the core (the replication protocol's logic, without I/O). It consists of
@@ -45,7 +46,7 @@ export type Input =
   /** Retry the apply that ran out of space. */
   | { readonly kind: "apply_retry" }
   /** Free disk space fell below the configured minimum, or rose above it again. */
-  | { readonly kind: "disk"; readonly low: boolean }
+  | ({ readonly kind: "disk" } & DiskCheck)
   | { readonly kind: "stop" };
 
 /**

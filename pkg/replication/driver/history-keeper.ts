@@ -72,22 +72,25 @@ export class HistoryKeeper {
     return historyGate?.isIsolated ? conflictReason(historyGate.conflicts, true) : undefined;
   }
 
+  /** Describes a conflict of histories in which a peer is the one to rejoin. */
+  conflict(): string | undefined {
+    const conflicts = this.#deps.historyGate?.conflicts ?? [];
+    return conflicts.length > 0 ? conflictReason(conflicts, false) : undefined;
+  }
+
   isolationError(): ReplicationError | undefined {
     const reason = this.isolation();
     if (reason === undefined) return undefined;
     return new ReplicationError("NO_LEADER", reason, { hint: "nornicctl rejoin" });
   }
 
-  health(peers: Health["peers"]): Partial<Health> {
+  health(peers: Health["peers"]): Pick<Partial<Health>, "history" | "peers"> {
     const { mode, history, historyGate, level, view } = this.#deps;
     const committed = historyUpTo(history.current(), view().commitIndex);
     const conflicts = historyGate?.conflicts ?? [];
     return {
       history: historyHealth({ mode, committed, conflicts, format: level?.current }),
-      ...(conflicts.length > 0 && {
-        reason: conflictReason(conflicts, false),
-        peers: withConflicts(peers, conflicts, mode),
-      }),
+      ...(conflicts.length > 0 && { peers: withConflicts(peers, conflicts, mode) }),
     };
   }
 }

@@ -7,6 +7,7 @@ import type { Divergence, Health, ReadLevel, ReplicatorEvent } from "../replicat
 import type { Core, CoreView, Input } from "./effects.js";
 import type { EventTexts } from "./events.js";
 import type { LatencyMinute } from "./latency-history.js";
+import type { Condition } from "./status.js";
 import type { TicketBook, Write } from "./tickets.js";
 
 /**
@@ -54,7 +55,7 @@ export interface ModeHost<State, I> {
 
 /** The mode-specific part of the health report. */
 export type ModeHealth = Pick<Health, "address" | "leaderAddr" | "peers" | "lagMs"> &
-  Partial<Pick<Health, "region" | "regions" | "state" | "reason" | "healthy" | "catchingUp">>;
+  Partial<Pick<Health, "region" | "regions" | "catchingUp">> & { readonly condition?: Condition };
 
 /** A request about state that is not replicated, from another member. */
 export type MemberRequest = { readonly topic: string; readonly body: string };

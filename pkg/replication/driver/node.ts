@@ -7,7 +7,7 @@ import {
   type Position,
 } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
-import type { Cancel, Clock, FileSystem, Logger, Metrics, Timers } from "../../runtime/index.js";
+import type { Cancel, Clock, Metrics, Timers } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
 import {
   type BookmarkTimelines,
@@ -15,15 +15,14 @@ import {
   type HistoryGate,
   type NodeHistory,
 } from "../history/index.js";
-import type { ReplicationLimits } from "../limits.js";
-import { type Entry, type LogStore, type StateMachine, StateMachineError } from "../ports/index.js";
+import { type Entry, type LogStore, StateMachineError } from "../ports/index.js";
 import type { Health, Mode as ModeName, ReplicatorEvent } from "../replicator.js";
 import type { SetAside } from "../set-aside/index.js";
 import type { FailedRange } from "../skip/apply-progress.js";
 import type { FormatLevelCache } from "../upgrade/format-level-cache.js";
 import type { ApplyWatchdog } from "./apply-watchdog.js";
 import { Compactor } from "./compactor.js";
-import { FULL, NEARLY_FULL } from "./disk-conditions.js";
+import { DiskMonitor, type DiskMonitorDeps } from "./disk-monitor.js";
 import { Driver, type TicketResult } from "./driver.js";
 import { type CoreView, lagOf } from "./effects.js";
 import { info } from "./events.js";
@@ -37,6 +36,7 @@ import { toReplicationError } from "./peers/admin-rpc.js";
 import { ReadLeaseGrantor } from "./read-lease.js";
 import { checkLogMatchesState } from "./recovery-check.js";
 import { Scrubber } from "./scrubber.js";
+import { statusOf } from "./status.js";
 import { admitByTerm, isFenced } from "./term-fence.js";
 import { TicketBook, type WaitingCalls, type Write, type WriteResult } from "./tickets.js";
 import type { ReadRequest } from "./waiting-reads.js";
@@ -50,11 +50,10 @@ export interface NodeIdentity {
 
 type Kind = { readonly kind: string };
 
-export interface NodeDeps<State, I extends Kind, E extends Kind> {
+export interface NodeDeps<State, I extends Kind, E extends Kind> extends DiskMonitorDeps {
   readonly identity: NodeIdentity;
   readonly mode: Mode<State, I, E>;
   readonly log: LogStore;
-  readonly stateMachine: StateMachine;
   /**
    * Caches the state machine's format level (the version of its apply behavior). Undefined if the
    * state machine has no format levels.
@@ -68,22 +67,13 @@ export interface NodeDeps<State, I extends Kind, E extends Kind> {
   readonly watchdog?: Pick<ApplyWatchdog, "stall"> | undefined;
   readonly suspects?: FailedRange | undefined;
   readonly setAside?: Pick<SetAside, "health"> | undefined;
-  readonly fileSystem: FileSystem;
-  /** The WAL directory. The node monitors the free space of the volume that holds it. */
-  readonly logDirectory: string;
-  /** The state machine's directory. If given, its volume is monitored too. */
-  readonly dataDirectory?: string | undefined;
-  /** Identifies commands that only delete, which are accepted on a nearly full disk. */
-  readonly onlyDeletes?: ((payload: Uint8Array) => boolean) | undefined;
   /** Creates the write gate. Without one, no locks exist and every write is admitted. */
   readonly openGate?: ((host: GateHost) => WriteGate) | undefined;
   /** Creates the continuous backup, if one is configured. */
   readonly openArchive?: ((host: ArchiveHost) => LogArchive) | undefined;
   readonly clock: Clock;
   readonly timers: Timers;
-  readonly logger: Logger;
   readonly metrics: Metrics;
-  readonly limits: ReplicationLimits;
   readonly listener: NodeListener;
 }
 
@@ -112,20 +102,6 @@ export interface NodeListener {
 }
 
 /**
- * Assumed bytes of disk space per payload byte: a write goes to the WAL, the state machine's
- * journal and its data file.
- */
-const DISK_BYTES_PER_BYTE = 3;
-/**
- * Minimum free disk space for accepting a delete. With less, the delete could be logged and then
- * fail to apply.
- */
-const DELETE_BYTES_MIN = 1024 * 1024;
-/**
- * Free space is rechecked after this many written bytes, since other processes use the disk too.
- */
-const DISK_CHECK_BYTES = 1024 * 1024;
-/**
  * Minimum interval between leadership transfers caused by a stalled state machine. Without it, an
  * entry that stalls every replica would cause an election each second.
  */
@@ -134,9 +110,8 @@ const STEP_DOWN_INTERVAL_MS = 5_000;
 const ARCHIVE_EXTRA_MS = 1_000;
 
 /**
- * One replication node on one thread. It runs recovery, the replication protocol (the core) and its
- * I/O (the driver), admission control, log compaction and disk monitoring. It owns the log and the
- * state machine it is given.
+ * One replication node on one thread. It runs recovery, the core and its driver, admission control
+ * and housekeeping. It owns the log and the state machine that it is given.
  */
 export class ReplicationNode<State, I extends Kind, E extends Kind> {
   readonly readLease: ReadLeaseGrantor = new ReadLeaseGrantor({
@@ -149,6 +124,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   readonly #ready: Deferred = deferred();
   readonly #reads: NodeReads;
   readonly #compactor: Compactor;
+  readonly #disk: DiskMonitor;
   readonly #scrubber: Scrubber;
   readonly #gate: WriteGate | undefined;
   readonly #archive: LogArchive | undefined;
@@ -169,20 +145,6 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   #lastView: CoreView;
   #housekeeping: Cancel | undefined;
   #retry: Cancel | undefined;
-  /** Free space at the last check. Starts at 0, so that the first write triggers a check. */
-  #freeBytes = 0;
-  /**
-   * Free bytes inside the state machine's files that new writes can reuse. Refreshed only while
-   * disk space is low.
-   */
-  #reusableBytes = 0;
-  /** Payload bytes written since the last free space check. */
-  #bytesSinceCheck = 0;
-  /**
-   * Disk space, in bytes, that the largest refused write would have needed in addition to the
-   * configured minimum of free space. The disk counts as nearly full until that much is available.
-   */
-  #bytesNeeded = 0;
   /** The last reason why the state machine could not serve, as reported to event listeners. */
   #lastOutage: string | undefined;
   #nextStepDownMs = Number.NEGATIVE_INFINITY;
@@ -230,16 +192,17 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       cut: (base) => mode.compacted(base),
       detectRollback: () => this.#driver.applier.detectRollback(),
     });
+    this.#disk = new DiskMonitor(deps, (check) => this.#driver.input({ kind: "disk", ...check }));
     this.#scrubber = new Scrubber({
       ...deps,
       intervalMs: deps.limits.scrubIntervalMs,
-      onDamage: (found) => mode.setCorruption(found),
+      onCorruption: (found) => mode.setCorruption(found),
     });
     this.#gate = deps.openGate?.(this.#gateHost());
     this.#archive = deps.openArchive?.({
       view: () => this.#driver.view(),
       applied: () => this.#driver.applier.applied,
-      spareBytes: () => this.#spareBytes(),
+      spareBytes: () => this.#disk.spareBytes(),
     });
     this.#history = deps.history && this.#openHistory(deps.history);
     mode.bind(this.#modeHost());
@@ -485,11 +448,10 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   }
 
   #appendAdmitted(writes: readonly Write[]): void {
-    const proposals = this.#admitByFreeSpace(writes).map(
-      ({ call, kind, payload, durability, onResult }) => {
-        return { ticket: this.#tickets.issue(onResult, call), kind, payload, durability };
-      },
-    );
+    const admitted = this.#disk.admit(writes, this.#pendingBytes);
+    const proposals = admitted.map(({ call, kind, payload, durability, onResult }) => {
+      return { ticket: this.#tickets.issue(onResult, call), kind, payload, durability };
+    });
     if (proposals.length > 0) this.#driver.input({ kind: "propose", proposals });
   }
 
@@ -499,8 +461,8 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   }
 
   #explained(result: TicketResult): TicketResult {
-    const refused = "refused" in result ? this.#deps.mode.explain(result.refused) : undefined;
-    return refused === undefined ? result : { ticket: result.ticket, refused };
+    if (!("refused" in result)) return result;
+    return { ticket: result.ticket, refused: this.#deps.mode.explain(result.refused) };
   }
 
   /**
@@ -611,7 +573,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   #scheduleHousekeeping(): void {
     const { timers, limits } = this.#deps;
     this.#housekeeping = timers.after(limits.housekeepingIntervalMs, () => {
-      this.#watchDisk();
+      this.#disk.check();
       this.#reads.expire();
       this.#gate?.tick();
       this.#deps.historyGate?.tick();
@@ -656,7 +618,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
    * may lack the space to create a snapshot for a peer.
    */
   async #reclaimSpace(): Promise<void> {
-    const { log, mode, stateMachine } = this.#deps;
+    const { log, mode } = this.#deps;
     if (this.#lastView.state !== "read_only") {
       await this.#compactor.compactIfDue();
       return;
@@ -664,106 +626,35 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     if (!this.#lastView.isLeader || mode.health().peers.every(({ lag }) => lag === 0)) {
       await this.#compactor.freeDiskSpace(log.last.index);
     }
-    try {
-      this.#reusableBytes = (await stateMachine.reusableBytes?.()) ?? 0;
-    } catch {
-      // This error can be ignored: the next apply hits the same state machine failure and stops the
-      // node.
-    }
-  }
-
-  /**
-   * DR-12: refuses writes that would use the disk reserve, the free space that is kept for
-   * shutdown, startup and deletes.
-   */
-  #admitByFreeSpace(writes: readonly Write[]): readonly Write[] {
-    const { limits, onlyDeletes } = this.#deps;
-    const bytes = writes.reduce((sum, { payload }) => sum + payload.byteLength, 0);
-    this.#bytesSinceCheck += bytes;
-    if (limits.freeBytesMin === 0) return writes;
-    const taken = Math.max(this.#bytesSinceCheck, this.#pendingBytes);
-    const isFresh = this.#bytesSinceCheck < DISK_CHECK_BYTES;
-    if (isFresh && DISK_BYTES_PER_BYTE * taken <= this.#spareBytes()) return writes;
-    this.#watchDisk();
-    const before = DISK_BYTES_PER_BYTE * Math.max(0, this.#pendingBytes - bytes);
-    let spare = this.#spareBytes() - before;
-    const hasSpaceToDelete = this.#freeBytes >= DELETE_BYTES_MIN;
-    const reason = hasSpaceToDelete ? NEARLY_FULL : FULL;
-    const refused: Write[] = [];
-    const fitting = writes.filter((write) => {
-      const { payload } = write;
-      const needed = DISK_BYTES_PER_BYTE * payload.byteLength;
-      if (needed <= spare || (hasSpaceToDelete && onlyDeletes?.(payload) === true)) {
-        spare -= needed;
-        this.#bytesSinceCheck += payload.byteLength;
-        return true;
-      }
-      this.#bytesNeeded = Math.max(this.#bytesNeeded, needed);
-      refused.push(write);
-      return false;
-    });
-    if (refused.length > 0) {
-      this.#driver.input({ kind: "disk", low: true });
-      const error = new ReplicationError("OVERLOADED", reason, {
-        retryAfterMs: limits.applyRetryMs,
-      });
-      for (const { onResult } of refused) onResult({ refused: error });
-    }
-    return fitting;
-  }
-
-  /**
-   * Returns the bytes available to writes above the disk reserve (`freeBytesMin`). Reusable space
-   * inside the state machine's files counts as free, but at least half of the reserve must be free
-   * on the volume itself.
-   */
-  #spareBytes(): number {
-    const { freeBytesMin } = this.#deps.limits;
-    const withReuse = this.#freeBytes + this.#reusableBytes - freeBytesMin;
-    return Math.min(withReuse, this.#freeBytes - freeBytesMin / 2);
-  }
-
-  #watchDisk(): void {
-    const { fileSystem, logDirectory, dataDirectory } = this.#deps;
-    try {
-      const folders = dataDirectory === undefined ? [logDirectory] : [logDirectory, dataDirectory];
-      this.#freeBytes = Math.min(...folders.map((folder) => fileSystem.freeBytes(folder)));
-    } catch (error) {
-      this.#freeBytes = Number.POSITIVE_INFINITY;
-      this.#deps.logger.log(
-        "warn",
-        "free_space_unknown",
-        `Free space cannot be read: ${String(error)}`,
-      );
-    }
-    this.#bytesSinceCheck = 0;
-    const low = this.#spareBytes() < this.#bytesNeeded;
-    if (!low) this.#bytesNeeded = 0;
-    this.#driver.input({ kind: "disk", low });
+    await this.#disk.refreshReusable();
   }
 
   health(): Health {
     const { identity, log, mode } = this.#deps;
     const view = this.#driver.view();
-    const failed = this.#driver.failure;
-    const lag = lagOf(view);
+    const { failure } = this.#driver;
     const leaderId = this.#leaderOf(view);
-    const { damage } = this.#scrubber;
-    const outage = this.#outage();
-    const obstacle = failed?.message ?? view.reason;
-    const ofMode = mode.health();
-    const catchingUp = ofMode.catchingUp ?? null;
-    const reason = obstacle ?? (leaderId === null ? "no leader is known" : catchingUp);
+    const { condition, ...ofMode } = mode.health();
+    const divergence = failure ? undefined : mode.divergence();
+    const status = statusOf({
+      view,
+      failure,
+      divergence,
+      hasLeader: leaderId !== null,
+      catchingUp: ofMode.catchingUp ?? null,
+      ofMode: condition,
+      outage: this.#outage(),
+      corruption: this.#scrubber.corruption,
+      historyConflict: this.#history?.conflict(),
+    });
     return {
       mode: identity.mode,
       nodeId: identity.nodeId,
       clusterId: identity.clusterId,
       role: view.role,
-      isLeader: view.isLeader && failed === undefined,
+      isLeader: view.isLeader && failure === undefined,
       leaderId,
-      state: failed === undefined ? view.state : "failed",
-      reason,
-      healthy: failed === undefined && view.state === "ready" && leaderId !== null && !catchingUp,
+      ...status,
       term: view.term,
       lastIndex: log.last.index,
       durableIndex: log.durableIndex,
@@ -772,17 +663,14 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       firstIndex: log.firstIndex,
       logBytes: log.sizeBytes,
       pendingProposals: this.#pendingCount,
-      lagEntries: lag,
+      lagEntries: lagOf(view),
       region: null,
       ...ofMode,
-      ...(failed !== undefined && { reason: failed.message }),
       setAside: this.#deps.setAside?.health(),
-      ...(failed === undefined && this.#history?.health(ofMode.peers)),
+      ...(failure === undefined && this.#history?.health(ofMode.peers)),
       ...this.#gate?.health?.(),
       ...(this.#archive && { backup: this.#archive.health() }),
-      ...(failed === undefined && divergenceHealth(mode.divergence(), reason)),
-      ...(damage === undefined || failed !== undefined ? {} : { healthy: false, reason: damage }),
-      ...(outage === undefined ? {} : { state: "unavailable", healthy: false, reason: outage }),
+      ...(divergence && { divergence }),
     };
   }
 
@@ -842,11 +730,4 @@ function nextStep(error: Error): string {
   if (error instanceof ReplicationError && error.details.hint) return error.details.hint;
   const isDamage = error instanceof StateMachineError && error.code === "STORAGE_DAMAGED";
   return isDamage ? "next: nornicctl damage repair" : "restart it to recover from the log";
-}
-
-/** VF-21: a node of a diverged cluster stays ready, because no other node is known to be better. */
-function divergenceHealth(divergence: Health["divergence"], reason: string | null) {
-  if (divergence === undefined) return undefined;
-  const text = `the replicas have diverged (${divergence.nodes.join(", ")}); name the one to keep: nornicctl verify --keep ID`;
-  return { divergence, healthy: false, reason: reason ?? text };
 }

@@ -26,7 +26,7 @@ export interface ScrubberDeps {
   /** Pause between scrubs, in milliseconds. */
   readonly intervalMs: number;
   /** Reports corruption that could not be repaired, or undefined once it is gone. */
-  onDamage(found: ContentCheck | undefined): void;
+  onCorruption(found: ContentCheck | undefined): void;
 }
 
 /** Delay before the first scrub, and between scrubs while corruption is known, in milliseconds. */
@@ -67,7 +67,7 @@ export class Scrubber {
   }
 
   /** Describes the known corruption on this node, if any. */
-  get damage(): string | undefined {
+  get corruption(): string | undefined {
     return this.#deps.stateMachine.lost ?? this.#known;
   }
 
@@ -98,7 +98,7 @@ export class Scrubber {
     }
     const tookMs = clock.monotonicMs() - startMs;
     const shortIntervalMs = Math.min(intervalMs, SHORT_INTERVAL_MS + PAUSE_FACTOR * tookMs);
-    this.#schedule(this.damage === undefined ? intervalMs : shortIntervalMs);
+    this.#schedule(this.corruption === undefined ? intervalMs : shortIntervalMs);
   }
 
   #logInterruption(error: unknown): void {
@@ -133,11 +133,11 @@ export class Scrubber {
   }
 
   #report(found: ContentCheck): void {
-    const { logger, onDamage } = this.#deps;
+    const { logger, onCorruption } = this.#deps;
     const before = this.#known;
     this.#known = isValidContent(found) ? undefined : damageText(found);
-    if (this.#known !== undefined) onDamage(found);
-    else if (before !== undefined) onDamage(undefined);
+    if (this.#known !== undefined) onCorruption(found);
+    else if (before !== undefined) onCorruption(undefined);
     if (this.#known === before) return;
     if (this.#known === undefined) {
       logger.log("info", "storage_sound", "[storage] The data on this disk is valid again");

@@ -284,8 +284,9 @@ export class MultiRegionMode extends RaftMode {
       ...health,
       region: this.#deps.settings.self,
       regions: this.#regions(),
-      ...(obstacle === undefined ? {} : { reason: obstacle.message, healthy: false }),
-      ...(ofHistory === undefined ? {} : { state: "unavailable" }),
+      ...(obstacle && {
+        condition: { reason: obstacle.message, state: ofHistory && "unavailable" },
+      }),
     };
   }
 

@@ -35,7 +35,7 @@ export function modeHealth(deps: ModeHealthDeps): ModeHealth {
   const leaderAddr = leader === own.id ? own.address : leader && deps.addressOf(leader);
   const reason = view.reason === null ? (deps.waitingFor ?? quorumReason(view)) : undefined;
   return {
-    ...(reason !== undefined && { reason }),
+    ...(reason !== undefined && { condition: { reason } }),
     address: own.address,
     leaderAddr: leaderAddr ?? null,
     peers: peerHealth(deps),

@@ -22,6 +22,7 @@ export interface SimNodeOptions {
   readonly time: VirtualTime;
   readonly disk: SimDisk;
   readonly limits?: Partial<ReplicationLimits>;
+  readonly lacksDeletes?: boolean;
   readonly segmentBytesMax?: number;
   /** Wraps the memory storage, to inject faults. */
   readonly wrapStorage?: (storage: StateMachine) => StateMachine;
@@ -66,7 +67,7 @@ export class SimNode {
               stateMachine: this.#options.wrapStorage?.(this.storage) ?? this.storage,
               fileSystem: disk,
               logDirectory: "/wal",
-              onlyDeletes: deleteRuleOf({ onlyDeletes }),
+              onlyDeletes: this.#options.lacksDeletes ? undefined : deleteRuleOf({ onlyDeletes }),
               clock: timers,
               timers,
               logger: silentLogger,

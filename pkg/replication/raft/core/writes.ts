@@ -56,5 +56,5 @@ export function onStop(turn: Turn): void {
 }
 
 export function onDisk(turn: Turn, input: Of<"disk">): void {
-  setDiskConditions(turn, afterDiskCheck(turn.s.obstacles, input.low));
+  setDiskConditions(turn, afterDiskCheck(turn.s.obstacles, input));
 }

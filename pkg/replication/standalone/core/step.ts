@@ -194,7 +194,7 @@ function onApplyRetry(state: StandaloneState): StandaloneStep {
 }
 
 function onDisk(state: StandaloneState, input: Of<"disk">): StandaloneStep {
-  return withDiskConditions(state, afterDiskCheck(state.obstacles, input.low));
+  return withDiskConditions(state, afterDiskCheck(state.obstacles, input));
 }
 
 function withDiskConditions(state: StandaloneState, obstacles: DiskConditions): StandaloneStep {

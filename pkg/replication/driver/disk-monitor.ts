@@ -1,0 +1,142 @@
+import type { FileSystem, Logger } from "../../runtime/index.js";
+import { ReplicationError } from "../errors.js";
+import type { ReplicationLimits } from "../limits.js";
+import type { StateMachine } from "../ports/index.js";
+import { type DiskCheck, FULL, lowDiskReason } from "./disk-conditions.js";
+import type { Write } from "./tickets.js";
+
+/**
+ * Assumed bytes of disk space per payload byte: a write goes to the WAL, the state machine's
+ * journal and its data file.
+ */
+const DISK_BYTES_PER_BYTE = 3;
+/**
+ * Minimum free disk space for accepting a delete. With less, the delete could be logged and then
+ * fail to apply.
+ */
+const DELETE_BYTES_MIN = 1024 * 1024;
+/**
+ * Free space is rechecked after this many written bytes, since other processes use the disk too.
+ */
+const DISK_CHECK_BYTES = 1024 * 1024;
+
+export interface DiskMonitorDeps {
+  readonly fileSystem: FileSystem;
+  /** The WAL directory. */
+  readonly logDirectory: string;
+  /** The state machine's directory. If given, its volume is monitored too. */
+  readonly dataDirectory?: string | undefined;
+  /** Identifies commands that only delete, which are accepted on a nearly full disk. */
+  readonly onlyDeletes?: ((payload: Uint8Array) => boolean) | undefined;
+  readonly stateMachine: StateMachine;
+  readonly limits: ReplicationLimits;
+  readonly logger: Logger;
+}
+
+/** Tracks the free space of a node's volumes, and admits the writes that fit. */
+export class DiskMonitor {
+  readonly #deps: DiskMonitorDeps;
+  readonly #report: (check: DiskCheck) => void;
+  /** Free space at the last check. Starts at 0, so that the first write triggers a check. */
+  #freeBytes = 0;
+  /**
+   * Free bytes inside the state machine's files that new writes can reuse. Refreshed only while
+   * disk space is low.
+   */
+  #reusableBytes = 0;
+  /** Payload bytes written since the last free space check. */
+  #bytesSinceCheck = 0;
+  /**
+   * Disk space, in bytes, that the largest refused write would have needed in addition to the
+   * configured minimum of free space. The disk counts as nearly full until that much is available.
+   */
+  #bytesNeeded = 0;
+
+  constructor(deps: DiskMonitorDeps, report: (check: DiskCheck) => void) {
+    this.#deps = deps;
+    this.#report = report;
+  }
+
+  /**
+   * DR-12: refuses writes that would use the disk reserve, the free space that is kept for
+   * shutdown, startup and deletes.
+   * @param pendingBytes - the payload of all unacknowledged writes of this node's client
+   */
+  admit(writes: readonly Write[], pendingBytes: number): readonly Write[] {
+    const { limits, onlyDeletes } = this.#deps;
+    const bytes = writes.reduce((sum, { payload }) => sum + payload.byteLength, 0);
+    this.#bytesSinceCheck += bytes;
+    if (limits.freeBytesMin === 0) return writes;
+    const taken = Math.max(this.#bytesSinceCheck, pendingBytes);
+    const isFresh = this.#bytesSinceCheck < DISK_CHECK_BYTES;
+    if (isFresh && DISK_BYTES_PER_BYTE * taken <= this.spareBytes()) return writes;
+    this.check();
+    const before = DISK_BYTES_PER_BYTE * Math.max(0, pendingBytes - bytes);
+    let spare = this.spareBytes() - before;
+    const hasSpaceToDelete = this.#freeBytes >= DELETE_BYTES_MIN;
+    const reason = hasSpaceToDelete ? lowDiskReason(this.#refusesDeletes()) : FULL;
+    const refused: Write[] = [];
+    const fitting = writes.filter((write) => {
+      const { payload } = write;
+      const needed = DISK_BYTES_PER_BYTE * payload.byteLength;
+      if (needed <= spare || (hasSpaceToDelete && onlyDeletes?.(payload) === true)) {
+        spare -= needed;
+        this.#bytesSinceCheck += payload.byteLength;
+        return true;
+      }
+      this.#bytesNeeded = Math.max(this.#bytesNeeded, needed);
+      refused.push(write);
+      return false;
+    });
+    if (refused.length > 0) {
+      this.#report({ low: true, refusesDeletes: this.#refusesDeletes() });
+      const error = new ReplicationError("OVERLOADED", reason, {
+        retryAfterMs: limits.applyRetryMs,
+      });
+      for (const { onResult } of refused) onResult({ refused: error });
+    }
+    return fitting;
+  }
+
+  /**
+   * Returns the bytes available to writes above the disk reserve (`freeBytesMin`). Reusable space
+   * inside the state machine's files counts as free, but at least half of the reserve must be free
+   * on the volume itself.
+   */
+  spareBytes(): number {
+    const { freeBytesMin } = this.#deps.limits;
+    const withReuse = this.#freeBytes + this.#reusableBytes - freeBytesMin;
+    return Math.min(withReuse, this.#freeBytes - freeBytesMin / 2);
+  }
+
+  check(): void {
+    const { fileSystem, logDirectory, dataDirectory } = this.#deps;
+    try {
+      const folders = dataDirectory === undefined ? [logDirectory] : [logDirectory, dataDirectory];
+      this.#freeBytes = Math.min(...folders.map((folder) => fileSystem.freeBytes(folder)));
+    } catch (error) {
+      this.#freeBytes = Number.POSITIVE_INFINITY;
+      this.#deps.logger.log(
+        "warn",
+        "free_space_unknown",
+        `Free space cannot be read: ${String(error)}`,
+      );
+    }
+    this.#bytesSinceCheck = 0;
+    const low = this.spareBytes() < this.#bytesNeeded;
+    if (!low) this.#bytesNeeded = 0;
+    this.#report({ low, refusesDeletes: this.#refusesDeletes() });
+  }
+
+  async refreshReusable(): Promise<void> {
+    try {
+      this.#reusableBytes = (await this.#deps.stateMachine.reusableBytes?.()) ?? 0;
+    } catch {
+      // The next apply hits the same state machine failure and stops the node.
+    }
+  }
+
+  #refusesDeletes(): boolean {
+    return this.#deps.onlyDeletes === undefined || this.#freeBytes < DELETE_BYTES_MIN;
+  }
+}
