@@ -29,7 +29,10 @@ export function kindOf(machine: StateMachine): StateKind {
   const runsUserCode = !has(machine, "writerPort") && !(isGraph && has(machine, "writeOffline"));
   const skipEntry = runsUserCode ? undefined : GRAPH_KIND.unsupported.skipEntry;
   const commandRules = machine.commandRules === "none" ? undefined : GRAPH_KIND.commandRules;
-  return { ...kind, runsUserCode, commandRules, unsupported: { ...kind.unsupported, skipEntry } };
+  const unsupported = { ...kind.unsupported, skipEntry };
+  // A wrapper around the graph may add versions.
+  const isVersioned = runsUserCode ? undefined : kind.isVersioned;
+  return { ...kind, runsUserCode, commandRules, unsupported, isVersioned };
 }
 
 function undeclaredKind({ regions, commandRules }: StateMachine): StateKind {

@@ -18,6 +18,7 @@ export const GRAPH_KIND = {
   runsUserCode: false,
   canBePreloaded: true,
   hasIncrementalDigest: true,
+  isVersioned: false,
   commandRules: {
     url: () => threadProgram("graph-command-rules", import.meta.url),
     load: once(() => import("./wiring/graph-command-rules.js")),

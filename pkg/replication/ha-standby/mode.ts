@@ -253,8 +253,8 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
     this.#reads.release();
   }
 
-  override health(): ModeHealth {
-    const health = haHealth({
+  protected override protocolHealth(): ModeHealth {
+    return haHealth({
       ...this.#deps,
       state: this.host.state(),
       lagMs: this.#metrics.lagMs(),
@@ -262,7 +262,6 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
       isConnected: (id) => this.#peers.isConnected(id),
       nameOf: (id) => this.#peers.nameOf(id),
     });
-    return { ...health, catchingUp: this.catchingUp() };
   }
 
   protected override position() {

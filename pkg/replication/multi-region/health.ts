@@ -20,7 +20,7 @@ export interface RegionHealthInput {
    * The connections to other regions. On an idle stream, only the connection state shows that a
    * region is down.
    */
-  readonly links: Pick<RegionLinks, "isConnected" | "addressOf">;
+  readonly links: Pick<RegionLinks, "isConnected" | "addressOf" | "kindConflict">;
   clockAheadMs(region: RegionId): number;
   problemWith(region: RegionId): HistoryProblem | undefined;
   /** The number of entities that are known to differ from the region's. */
@@ -48,6 +48,7 @@ export function regionsHealth(deps: RegionHealthInput): readonly RegionHealth[] 
       reason:
         problem?.reason ??
         objection(region) ??
+        (state === "asking" ? links.kindConflict(region) : undefined) ??
         REASONS[reason ?? state] ??
         differenceText(differences),
       address: isLeading ? links.addressOf(region) : null,

@@ -1,7 +1,12 @@
 import type { RegionId } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
 import type { Clock, Timers } from "../../runtime/index.js";
-import type { FormatInfo, PeerConnection, Transport } from "../ports/index.js";
+import {
+  type FormatInfo,
+  kindConflictOf,
+  type PeerConnection,
+  type Transport,
+} from "../ports/index.js";
 import type { ChangesMessage, ChangesResponse, Vector } from "./core/index.js";
 import type { RegionFormats } from "./region-formats.js";
 import {
@@ -48,6 +53,8 @@ interface Link {
    */
   isTried: boolean;
   connection: PeerConnection | undefined;
+  /** Set if the last call reached a node with another kind of state. */
+  kindConflict?: string | undefined;
 }
 
 /**
@@ -82,9 +89,15 @@ export class RegionLinks {
     link.connection ??= transport.connect({ address: link.address });
     const frame = toChangesFrame(message, { ...metadata(region), query });
     const options = { timeoutMs: callTimeoutMs, priority: "normal" } as const;
-    const { payload } = await link.connection.call(frame, options);
-    formats.heard(region, readResponseFormat(payload));
-    return { answer: readResponseFrame(payload), ...readResponseExtras(payload) };
+    try {
+      const { payload } = await link.connection.call(frame, options);
+      link.kindConflict = undefined;
+      formats.heard(region, readResponseFormat(payload));
+      return { answer: readResponseFrame(payload), ...readResponseExtras(payload) };
+    } catch (error) {
+      link.kindConflict = kindConflictOf(error);
+      throw error;
+    }
   }
 
   /**
@@ -180,6 +193,10 @@ export class RegionLinks {
 
   addressOf(region: RegionId): string | null {
     return this.#links.get(region)?.address ?? null;
+  }
+
+  kindConflict(region: RegionId): string | undefined {
+    return this.#links.get(region)?.kindConflict;
   }
 
   isConnected(region: RegionId): boolean {

@@ -88,6 +88,7 @@ export {
 } from "./state-machine.js";
 export type {
   CallOptions,
+  KindConflict,
   PeerAddress,
   PeerConnection,
   PeerGate,
@@ -97,9 +98,11 @@ export type {
   Transport,
 } from "./transport.js";
 export {
+  kindConflictOf,
   TRANSPORT_ERROR_CODES,
   TransportError,
   type TransportErrorCode,
   type TransportErrorDetails,
+  WRONG_KIND_HINT,
 } from "./transport-error.js";
 export type { VersionGuard, VersionGuards } from "./version-guards.js";

@@ -23,6 +23,9 @@ export interface TransportErrorDetails {
   readonly dialFailedMs?: number;
 }
 
+export const WRONG_KIND_HINT =
+  "correct the peer addresses, or run the same application on every node of the cluster";
+
 const NEVER_SENT: ReadonlySet<TransportErrorCode> = new Set(["BACKPRESSURE", "REFUSED", "INVALID"]);
 
 /**
@@ -45,4 +48,10 @@ export class TransportError extends Error {
   get isUnsent(): boolean {
     return this.details.isUnsent === true || NEVER_SENT.has(this.code);
   }
+}
+
+/** Returns the message of an error that refuses a peer for its kind of state. */
+export function kindConflictOf(error: unknown): string | undefined {
+  const isRefusal = error instanceof TransportError && error.details.reason === "wrong_kind";
+  return isRefusal ? error.message : undefined;
 }

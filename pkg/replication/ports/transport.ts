@@ -57,6 +57,13 @@ export interface PeerGate {
   examine(peer: NodeId, report: PeerPayload): () => string | undefined;
 }
 
+/** A peer that was refused because it holds another kind of state. */
+export interface KindConflict {
+  /** The address that this node dials; null if the peer dialled this node. */
+  readonly address: string | null;
+  readonly reason: string;
+}
+
 /** The peer-to-peer RPC layer. Each node has one instance. */
 export interface Transport {
   listen(handler: RequestHandler): Promise<{ readonly host: string; readonly port: number }>;
@@ -64,6 +71,8 @@ export interface Transport {
    * Returns the managed connection to a peer, which dials, authenticates and redials. Idempotent.
    */
   connect(peer: PeerAddress): PeerConnection;
+  /** The current conflicts of the connections, then the last recent one of an inbound peer. */
+  kindConflicts?(): readonly KindConflict[];
   /** Closes the connections, then the listener. Pending calls fail. Idempotent. */
   close(): Promise<void>;
 }
@@ -80,6 +89,8 @@ export interface PeerAddress {
 
 export interface PeerConnection {
   readonly address: string;
+  /** The kind of state that the peer last announced. Witnesses and releases to 0.4.0 have none. */
+  readonly peerKind?: string | undefined;
   isConnected(): boolean;
   /**
    * Sends a request to the peer and resolves with the response.

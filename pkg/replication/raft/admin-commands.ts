@@ -10,6 +10,11 @@ export interface RaftAdminCommandsDeps {
   submit(request: CoreRequest<RaftInput>, callback: (response: Done | Refusal) => void): void;
   /** True while a membership change is in progress. */
   isChanging(): boolean;
+  /**
+   * Resolves with the reason to refuse a new member, if there is one.
+   * @returns undefined if there is nothing to check
+   */
+  probe(id: NodeId, address: string): Promise<string | undefined> | undefined;
   readonly clock: Clock;
   /** How long a membership change waits for the previous one to finish, in milliseconds. */
   readonly waitMs: number;
@@ -90,8 +95,16 @@ export class RaftAdminCommands {
     const request = Object.hasOwn(ACTIONS, action) ? ACTIONS[action]?.(args) : undefined;
     if (request === undefined)
       throw new ReplicationError("CONFLICT", `mode raft has no "${action}"`);
-    const { clock, waitMs } = this.#deps;
-    this.#submit({ request, settle, untilMs: clock.monotonicMs() + waitMs });
+    const { clock, waitMs, probe } = this.#deps;
+    const submit = (): void =>
+      this.#submit({ request, settle, untilMs: clock.monotonicMs() + waitMs });
+    const change = request.kind === "change_members" ? request.change : undefined;
+    const probing = change?.kind === "add" ? probe(change.id, change.address) : undefined;
+    if (probing === undefined) submit();
+    void probing?.then((reason) => {
+      if (reason === undefined) submit();
+      else settle(new ReplicationError("CONFLICT", `${args.node_id} was not added: ${reason}`));
+    });
   }
 
   #submit(command: PendingCommand): void {
@@ -113,7 +126,7 @@ export function toId(value: JsonValue | undefined, field: string): NodeId {
 }
 
 function toAddress(value: JsonValue | undefined): string {
-  if (typeof value === "string" && /^(\[[0-9a-fA-F:]+\]|[^:\s]+):[0-9]{1,5}$/.test(value))
-    return value;
+  const port = /^(?:\[[0-9a-fA-F:]+\]|[^:[\]\s]+):([0-9]{1,5})$/.exec(String(value))?.[1];
+  if (typeof value === "string" && Number(port) <= 65_535) return value;
   throw new ReplicationError("INVALID", "address must be host:port", { field: "address" });
 }

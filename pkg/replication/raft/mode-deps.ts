@@ -4,6 +4,7 @@ import type { ConfigEntry } from "./core/membership.js";
 import type { RaftCore } from "./core/step.js";
 import type { DiscoverySettings } from "./membership/discovery.js";
 import type { MembersFile } from "./membership/members-file.js";
+import type { OwnKind } from "./membership/probe-kind.js";
 import type { KeysOf } from "./requests/blocked-keys.js";
 import type { WireSender } from "./wire/index.js";
 
@@ -34,6 +35,8 @@ export interface RaftSettings extends PeerSettings {
 }
 
 export interface OpenRaftDeps extends PeerDeps<RaftSettings> {
+  /** Without it, a new member is not probed. */
+  readonly kind?: OwnKind | undefined;
   /**
    * Durably replaces the disk id and returns the new one. Without it, a node that lost acknowledged
    * entries stays excluded.

@@ -29,6 +29,7 @@ import { MembershipCheckpoint } from "./membership/checkpoint.js";
 import { Discovery } from "./membership/discovery.js";
 import { DiskRenewal } from "./membership/disk-renewal.js";
 import { LearnerSetting } from "./membership/learner-setting.js";
+import { probeKind } from "./membership/probe-kind.js";
 import { type RaftMessage, toAppend } from "./messages.js";
 import type { RaftModeDeps } from "./mode-deps.js";
 import { membersEvent, modeHealth, replicaPosition, silentMs } from "./mode-health.js";
@@ -116,6 +117,7 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
     this.#commands = new RaftAdminCommands({
       submit: (request, callback) => this.submitRequest(request, callback),
       isChanging: () => isChanging(this.host.state()),
+      probe: (id, address) => this.#probe(id, address),
       clock: deps.clock,
       waitMs: timing.handOverMs,
     });
@@ -256,6 +258,14 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
     return action === READ_HERE ? this.#deps.timing.callTimeoutMs : super.commandTimeoutMs(action);
   }
 
+  #probe(id: NodeId, address: string): Promise<string | undefined> | undefined {
+    const { kind, own, timing } = this.#deps;
+    const isNew = this.#leader === own.id && !memberIds(this.#membership()).includes(id);
+    if (kind === undefined || !isNew) return undefined;
+    // A joining node waits one call timeout for the whole command.
+    return probeKind(this.#peers.prospect(id, address), kind, timing.callTimeoutMs / 2);
+  }
+
   #noLeader(): ReplicationError {
     return noLeader({
       membership: this.#membership(),
@@ -270,11 +280,11 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
     return this.core.view(this.host.state()).membership;
   }
 
-  override health(): ModeHealth {
+  protected override protocolHealth(): ModeHealth {
     const state = this.host.state();
     const { own, timing, clock, log } = this.#deps;
     const nowMs = clock.monotonicMs();
-    const health = modeHealth({
+    return modeHealth({
       view: this.core.view(state),
       own,
       tickMs: timing.tickMs,
@@ -285,7 +295,6 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
       waitingFor: this.#discovery.reason,
       leaderSilentMs: silentMs(state, timing),
     });
-    return { ...health, catchingUp: this.catchingUp() };
   }
 
   protected override position() {

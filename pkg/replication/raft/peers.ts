@@ -53,7 +53,7 @@ export class RaftPeers {
   readonly #addresses = new Map<NodeId, string>();
   readonly #pendingRequests: PendingPeerRequests;
   readonly #inFlightBytes = new InFlightBytes();
-  /** Connections to removed members, closed after a grace period. */
+  /** Connections to removed and prospective members, closed after a grace period. */
   #draining: DrainingConnection[] = [];
   #nextAlternateMs: number;
   #closed = false;
@@ -116,6 +116,15 @@ export class RaftPeers {
     const back = this.#draining.find(isBack);
     this.#draining = this.#draining.filter((draining) => draining !== back);
     return back?.connection;
+  }
+
+  /** Connects to a node that may become a member. If it does not, the connection expires. */
+  prospect(id: NodeId, address: string): PeerConnection {
+    const connection =
+      this.#reuseConnection(id, address) ?? this.#deps.transport.connect({ id, address });
+    if (connection !== this.#connections.get(id))
+      this.#draining.push({ id, connection, untilMs: this.#untilMs() });
+    return connection;
   }
 
   #untilMs(): number {

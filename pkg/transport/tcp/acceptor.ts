@@ -8,6 +8,9 @@ import { acceptHandshake } from "./handshake.js";
 import { Inbound } from "./inbound.js";
 import { Link } from "./link.js";
 
+/** How long the refusal of an inbound peer of another kind is reported. */
+const KIND_CONFLICT_MS = 30_000;
+
 /**
  * Accepts and authenticates inbound connections, and keeps the newest one per peer and lane
  * (message priority).
@@ -22,6 +25,7 @@ export class Acceptor {
   readonly #slots = new ConnectionSlots();
   readonly #failures = new Map<string, number>();
   #cancelFailureReset: Cancel | undefined;
+  #wrongKind: { readonly reason: string; readonly untilMs: number } | undefined;
   #closed = false;
 
   /** @param onPeer - called for each completed handshake */
@@ -100,8 +104,12 @@ export class Acceptor {
         this.#onPeer(session.peer);
       }
     } catch (error) {
-      const { details } = error as TransportError;
+      const { details, message } = error as TransportError;
       if (details?.reason === "wrong_secret") this.#failed(host);
+      if (details?.reason === "wrong_kind") {
+        const untilMs = this.#context.options.clock.monotonicMs() + KIND_CONFLICT_MS;
+        this.#wrongKind = { reason: message, untilMs };
+      }
     } finally {
       cancel();
     }
@@ -121,6 +129,13 @@ export class Acceptor {
     const left = (this.#linksOf.get(host) ?? 1) - 1;
     if (left > 0) this.#linksOf.set(host, left);
     else this.#linksOf.delete(host);
+  }
+
+  get kindConflict(): string | undefined {
+    const last = this.#wrongKind;
+    return last && this.#context.options.clock.monotonicMs() < last.untilMs
+      ? last.reason
+      : undefined;
   }
 
   get connections(): number {

@@ -8,6 +8,7 @@ const INSTANCE_BYTES = 8;
 const REJECT_REASONS = [
   "wrong_version",
   "wrong_cluster",
+  "wrong_kind",
   "wrong_node",
   "wrong_secret",
   "wrong_certificate",

@@ -1,5 +1,5 @@
 import { type NodeId, parseNodeId } from "../../base/index.js";
-import { type PeerGate, TransportError } from "../../replication/ports/index.js";
+import { type PeerGate, TransportError, WRONG_KIND_HINT } from "../../replication/ports/index.js";
 import { MessageType, NORNICDB_TYPE_MAX } from "../codec/codes.js";
 import { decodeEnvelope, type Envelope } from "../codec/envelope.js";
 import { type RejectReason, type TransportContext, toRejectReason } from "./context.js";
@@ -33,6 +33,8 @@ export interface Session {
    */
   readonly instance: string;
   readonly macs: RecordMacs | undefined;
+  /** The kind of state that the accepting side announced. */
+  readonly peerKind?: string | undefined;
   /** Set if both sides report their histories. */
   readonly gate?: PeerGate | undefined;
 }
@@ -181,10 +183,32 @@ function checkSecretUse(context: TransportContext, fields: Fields): void {
   throw new Refusal("not_authenticated", text);
 }
 
-/** Omits the application's `version`: in a handshake, that field is the protocol's. */
-function levelsOf({ options }: TransportContext): Record<string, number> {
+/**
+ * The fields that both sides announce. The application's `version` is omitted: in a handshake, that
+ * field is the protocol's.
+ */
+function traitsOf({ options }: TransportContext): Record<string, string | number | boolean> {
   const format = options.format?.current;
-  return format === undefined ? {} : { level: format.level, newest: format.newest };
+  return {
+    ...(format && { level: format.level, newest: format.newest }),
+    ...(options.gate && { history: true }),
+    ...(options.kind && { kind: options.kind.name }),
+  };
+}
+
+/**
+ * TR-55: returns the refusal of a peer that announces another kind of state. It is thrown only
+ * after authentication, because it appears in the node's status.
+ */
+function kindRefusal(
+  { options }: TransportContext,
+  fields: Fields,
+  peer: NodeId,
+): Refusal | undefined {
+  const { kind, nodeId } = options;
+  if (kind === undefined || (fields.kind ?? kind.name) === kind.name) return undefined;
+  const text = `node "${peer}" holds ${kind.describe(excerpt(fields.kind))}, but node "${nodeId}" holds ${kind.describe(kind.name)}; ${WRONG_KIND_HINT}`;
+  return new Refusal("wrong_kind", text);
 }
 
 /** Rejects the peer unless each side supports the other's data format version (TR-48). */
@@ -292,8 +316,7 @@ export function dialHandshake(
       nonce: nonce(context),
       secret: context.secrets.length > 0,
       instance: wanted.instance,
-      ...levelsOf(context),
-      ...(options.gate && { history: true }),
+      ...traitsOf(context),
     });
     const reply = await expectFrame(link, MessageType.helloReply, context.tls && CERTIFICATE_HINT);
     const { peer, cluster } = checkIdentity(context, link, reply.fields);
@@ -304,19 +327,23 @@ export function dialHandshake(
     if (version !== PROTOCOL_VERSION_MAX) {
       throw new Refusal("wrong_version", `the peer chose protocol version ${excerpt(version)}`);
     }
-    if (wanted.appliesNothing !== true) checkLevel(context, reply.fields, peer);
+    const wrongKind = kindRefusal(context, reply.fields, peer);
+    // The format levels of different kinds are not comparable.
+    if (wanted.appliesNothing !== true && !wrongKind) checkLevel(context, reply.fields, peer);
     checkSecretUse(context, reply.fields);
     const ours = keysOf(context, transcriptOf(hello, reply.body));
     send(link, MessageType.auth, proofsToDial(ours));
     const { fields } = await expectFrame(link, MessageType.authReply);
     const keys = agreed(ours, "acceptProof", fields);
+    if (wrongKind) throw wrongKind;
     const macs = keys && {
       secret: keys.secret,
       outbound: new RecordMac(keys.dialKey),
       inbound: new RecordMac(keys.acceptKey),
     };
     const gate = gateWith(context, reply.fields);
-    return { peer, cluster, lane: wanted.lane, instance: wanted.instance, macs, gate };
+    const peerKind = typeof reply.fields.kind === "string" ? reply.fields.kind : undefined;
+    return { peer, cluster, lane: wanted.lane, instance: wanted.instance, macs, gate, peerKind };
   });
 }
 
@@ -352,7 +379,8 @@ export function acceptHandshake(
     }
     const lane = LANES.find((name) => name === fields.lane);
     if (lane === undefined) throw new Refusal("protocol", "handshake: an unknown lane");
-    checkLevel(context, fields, peer);
+    const wrongKind = kindRefusal(context, fields, peer);
+    if (!wrongKind) checkLevel(context, fields, peer);
     checkSecretUse(context, fields);
     const reply = send(link, MessageType.helloReply, {
       version: PROTOCOL_VERSION_MAX,
@@ -360,17 +388,18 @@ export function acceptHandshake(
       node: options.nodeId,
       nonce: nonce(context),
       secret: context.secrets.length > 0,
-      ...levelsOf(context),
-      ...(options.gate && { history: true }),
+      ...traitsOf(context),
     });
     const ours = keysOf(context, transcriptOf(body, Uint8Array.from(reply)));
     const auth = await expectFrame(link, MessageType.auth);
     const keys = agreed(ours, "dialProof", auth.fields);
     const instance = String(fields.instance ?? "").slice(0, INSTANCE_LENGTH_MAX);
-    if (!claim({ peer, cluster, lane, instance })) {
+    // A claim would displace the connections of a member with the same id.
+    if (!wrongKind && !claim({ peer, cluster, lane, instance })) {
       throw new Refusal("duplicate_node", `another process runs as node "${peer}"`);
     }
     send(link, MessageType.authReply, { proof: hex(keys?.acceptProof) });
+    if (wrongKind) throw wrongKind;
     const macs = keys && {
       secret: keys.secret,
       outbound: new RecordMac(keys.acceptKey),

@@ -1,6 +1,7 @@
 import { InFlightMap, type NodeId } from "../../base/index.js";
 import {
   type CallOptions,
+  kindConflictOf,
   type PeerMessage,
   TransportError,
 } from "../../replication/ports/index.js";
@@ -45,6 +46,7 @@ type State = "idle" | "dialing" | "ready" | "waiting" | "closed";
 
 /** The outbound connection to one peer for one priority, with automatic reconnection. */
 export class Lane {
+  peerKind: string | undefined;
   readonly #context: TransportContext;
   readonly #target: LaneTarget;
   #state: State = "idle";
@@ -74,6 +76,10 @@ export class Lane {
 
   get ready(): boolean {
     return this.#state === "ready";
+  }
+
+  get kindConflict(): string | undefined {
+    return this.ready ? undefined : kindConflictOf(this.#lastError);
   }
 
   get pendingCalls(): number {
@@ -140,6 +146,7 @@ export class Lane {
     try {
       const session = await dialHandshake(this.#context, link, this.#target);
       this.#hasHandshaken = true;
+      this.peerKind = session.peerKind;
       return session;
     } catch (error) {
       if (silent && mayBeLegacy) return undefined;

@@ -96,6 +96,8 @@ export interface TransportOptions {
    * incompatible peers are rejected. Omitted if the node applies no log entries.
    */
   readonly format?: { readonly current: FormatInfo | undefined } | undefined;
+  /** This node's kind of state. A peer that announces another is rejected. */
+  readonly kind?: { readonly name: string; describe(name: string): string } | undefined;
   /** Used with every peer that has a gate too. */
   readonly gate?: PeerGate | undefined;
   readonly limits?: Partial<TransportLimits> | undefined;

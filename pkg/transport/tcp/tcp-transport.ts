@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { closeAllInOrder, type NodeId } from "../../base/index.js";
 import {
   type CallOptions,
+  type KindConflict,
   type PeerAddress,
   type PeerConnection,
   type PeerMessage,
@@ -144,6 +145,13 @@ class TcpTransport implements ClusterTransport {
     return [...this.#peers.values()].reduce((sum, peer) => sum + peer.pendingCalls(), 0);
   }
 
+  kindConflicts(): readonly KindConflict[] {
+    const inbound = { address: null, kindConflict: this.#acceptor?.kindConflict };
+    return [...this.#peers.values(), inbound].flatMap(({ address, kindConflict: reason }) =>
+      reason === undefined ? [] : [{ address, reason }],
+    );
+  }
+
   inboundConnections(): number {
     return this.#acceptor?.connections ?? 0;
   }
@@ -190,6 +198,14 @@ class Peer implements PeerConnection {
 
   onInbound(from: NodeId): void {
     for (const lane of LANES) this.#lanes[lane].onInbound(from);
+  }
+
+  get peerKind(): string | undefined {
+    return this.#lanes.normal.peerKind;
+  }
+
+  get kindConflict(): string | undefined {
+    return this.#lanes.normal.kindConflict;
   }
 
   isConnected(): boolean {

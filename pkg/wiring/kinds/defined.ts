@@ -11,5 +11,6 @@ export const DEFINED_KIND: StateKind = {
   runsUserCode: true,
   canBePreloaded: false,
   hasIncrementalDigest: false,
+  isVersioned: true,
   offline: () => import("./defined-offline.js"),
 };

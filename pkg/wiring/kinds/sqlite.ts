@@ -10,6 +10,7 @@ export const SQLITE_KIND: StateKind = {
   runsUserCode: true,
   canBePreloaded: false,
   hasIncrementalDigest: false,
+  isVersioned: true,
   commandRules: {
     url: () => threadProgram("sqlite-command-rules", import.meta.url),
     load: () => import("../../sqlite/sqlite-command-rules.js"),

@@ -25,6 +25,8 @@ export interface KindTraits extends StoredKind {
   readonly canBePreloaded: boolean;
   /** True if `digest` reads no data, so that the backup can record it with every segment. */
   readonly hasIncrementalDigest: boolean;
+  /** Whether the format has an application's version. Undefined if the application decides. */
+  readonly isVersioned?: boolean | undefined;
 }
 
 /** WI-22: everything in which kinds of state differ. Other code never tests for a kind. */

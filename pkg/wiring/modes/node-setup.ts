@@ -40,6 +40,8 @@ export interface RaftSetup {
 /** Everything needed to build a node, as plain data that can be sent to a worker thread. */
 export interface NodeSetup {
   readonly identity: StoredIdentity;
+  /** The kind of state that this node announces to its peers. Defaults to `identity.state`. */
+  readonly stateName?: string | undefined;
   /**
    * The replication directory, which holds the WAL directory and the replication metadata files.
    */

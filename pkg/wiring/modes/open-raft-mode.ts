@@ -1,33 +1,13 @@
 import { invariant } from "../../base/index.js";
 import { renewDiskId } from "../../data-dir/identity.js";
 import { type MultiRegionSettings, openMultiRegion } from "../../replication/multi-region/index.js";
-import type { LogStore, PeerGate, StateMachine } from "../../replication/ports/index.js";
+import type { LogStore } from "../../replication/ports/index.js";
 import { openRaft } from "../../replication/raft/index.js";
-import type { SetAside } from "../../replication/set-aside/index.js";
-import type { FormatLevelCache } from "../../replication/upgrade/index.js";
-import type { EvidenceDeps } from "../../replication/verification/evidence.js";
-import type { Logger, Metrics } from "../../runtime/index.js";
-import type { CommandRules } from "../kinds/command-rules.js";
-import type { NodeSystem } from "../node-system.js";
-import type { ClusterTransports } from "./cluster-transports.js";
-import { crossRegionNodeId, type NodeSetup, type RaftSetup } from "./node-setup.js";
-
-export interface OpenRaftModeDeps {
-  readonly setup: NodeSetup;
-  readonly stateMachine: StateMachine;
-  readonly setAside: SetAside;
-  readonly evidence?: EvidenceDeps | undefined;
-  readonly level: FormatLevelCache;
-  readonly historyGate: PeerGate;
-  readonly rules: CommandRules | undefined;
-  readonly links: ClusterTransports;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
-  readonly system: NodeSystem;
-}
+import { crossRegionNodeId, type RaftSetup } from "./node-setup.js";
+import { type OpenModeDeps, openTransport, peerDepsOf } from "./peer-mode-deps.js";
 
 /** Opens replication for a Raft member. The result takes ownership of the transport. */
-export function openRaftMode(deps: OpenRaftModeDeps, setup: RaftSetup, log: LogStore) {
+export function openRaftMode(deps: OpenModeDeps, setup: RaftSetup, log: LogStore) {
   return openRaft(memberDeps(deps, setup, log, {}));
 }
 
@@ -36,7 +16,7 @@ export function openRaftMode(deps: OpenRaftModeDeps, setup: RaftSetup, log: LogS
  * takes ownership of two transports: one within the region and one between regions.
  */
 export function openRegionMode(
-  deps: OpenRaftModeDeps,
+  deps: OpenModeDeps,
   setup: RaftSetup,
   region: MultiRegionSettings,
   log: LogStore,
@@ -45,13 +25,9 @@ export function openRegionMode(
     deps.rules?.encodeRegionOperation !== undefined,
     "only the built-in store runs in a region",
   );
-  const { nodeId, clusterId } = deps.setup.identity;
-  const links = deps.links.open({
-    ...portsOf(deps),
-    nodeId: crossRegionNodeId(region, nodeId),
-    clusterId,
+  const links = openTransport(deps, {
     ...setup.port,
-    format: deps.level,
+    nodeId: crossRegionNodeId(region, deps.setup.identity.nodeId),
     limits: REGION_DIAL_LIMITS,
   });
   return openMultiRegion({
@@ -62,39 +38,22 @@ export function openRegionMode(
   });
 }
 
-function portsOf({ logger, metrics, system }: OpenRaftModeDeps) {
-  return { ...system, logger, metrics };
-}
-
 function memberDeps(
-  deps: OpenRaftModeDeps,
+  deps: OpenModeDeps,
   { settings, port }: RaftSetup,
   log: LogStore,
   accept: Partial<typeof REGION_ACCEPT_LIMITS>,
 ) {
-  const { nodeId, clusterId, diskId } = deps.setup.identity;
-  const ports = portsOf(deps);
-  const transport = deps.links.open({
-    ...ports,
-    nodeId,
-    clusterId,
+  const transport = openTransport(deps, {
     ...port,
-    format: deps.level,
     gate: deps.historyGate,
     limits: { ...dialLimits(settings.electionTimeoutMs), ...accept },
   });
   return {
-    ...ports,
-    nodeId,
-    diskId,
+    ...peerDepsOf(deps, log),
+    kind: deps.kind,
     renewDiskId: () => renewDiskId(deps.setup.identity, deps.setup.directory, deps.system),
     settings,
-    directory: deps.setup.directory,
-    setAside: deps.setAside,
-    evidence: deps.evidence,
-    log,
-    stateMachine: deps.stateMachine,
-    level: deps.level,
     transport,
     keysOf: deps.rules?.keysOf,
   };

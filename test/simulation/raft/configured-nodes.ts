@@ -13,6 +13,7 @@ import {
 } from "../../../pkg/storage/index.js";
 import { openSegmentedLog } from "../../../pkg/wal/index.js";
 import { createReplicatorOn, preloadModes } from "../../../pkg/wiring/create-replicator.js";
+import type { StateKind } from "../../../pkg/wiring/kinds/state-kind.js";
 import {
   ProcessNetwork,
   type SeededRandom,
@@ -27,6 +28,12 @@ export type Settings = Readonly<Record<string, string>>;
 
 const DIRECTORY = "/replication";
 const LIMIT = { ticksMax: 500_000 };
+
+/** What a node runs. By default it is the graph. */
+export interface Program {
+  readonly kind?: StateKind;
+  readonly storage?: MemoryStorage;
+}
 
 interface Process {
   readonly replicator: ReplicatorClient;
@@ -55,13 +62,13 @@ export class ConfiguredNodes {
     });
   }
 
-  async start(hosts: readonly string[], settings: Settings): Promise<void> {
+  async start(hosts: readonly string[], settings: Settings, program: Program = {}): Promise<void> {
     // Virtual time does not wait for an import.
     await preloadModes(GRAPH_KIND);
-    for (const host of hosts) await this.run(this.#open(host, settings).start());
+    for (const host of hosts) await this.run(this.#open(host, settings, program).start());
   }
 
-  #open(host: string, settings: Settings): ReplicatorClient {
+  #open(host: string, settings: Settings, program: Program): ReplicatorClient {
     const all = {
       MODE: "raft",
       NODE_ID: host,
@@ -82,10 +89,10 @@ export class ConfiguredNodes {
       log: (_level, event) => void this.events.push(`${host} ${event}`),
       child: () => logger,
     };
-    const storage = createMemoryStorage();
+    const storage = program.storage ?? createMemoryStorage();
     const replicator = createReplicatorOn(system, loadConfig({ env }).config, storage, {
       logger,
-      kind: GRAPH_KIND,
+      kind: program.kind ?? GRAPH_KIND,
     });
     const halt = (): void => {
       clock.halt();

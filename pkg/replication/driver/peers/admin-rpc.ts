@@ -40,7 +40,11 @@ export async function callLeaderCommand(
   }
 }
 
-async function sendCommand({ action, args }: AdminCommand, call: Call): Promise<AdminResult> {
+/** Rejects if the call fails. The error of the command itself is a result. */
+export async function sendCommand(
+  { action, args }: AdminCommand,
+  call: Call,
+): Promise<AdminResult> {
   const payload = { action, args } as PeerPayload;
   const response = await call({ type: MessageType.order, payload });
   const fields = new PayloadFields(response.payload, "orderResponse");

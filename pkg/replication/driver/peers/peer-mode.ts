@@ -28,6 +28,7 @@ import {
   type AdminResult,
   type AdminTask,
   Mode,
+  type ModeHealth,
   type ModeHost,
   type SettleAdminCommand,
 } from "../mode.js";
@@ -136,6 +137,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
    * majority.
    */
   protected abstract verifiedMembers(): ReturnType<VerificationHost["members"]>;
+  protected abstract protocolHealth(): ModeHealth;
   protected abstract position(): ReplicaPosition;
   /** Propagates the core's new state to the mode's other components after a step. */
   protected abstract onStateChange(): void;
@@ -156,8 +158,25 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
     this.#catchUp.observe(this.position(), this.#deps.clock.monotonicMs());
   }
 
+  override health(): ModeHealth {
+    const { transport, log } = this.#deps;
+    const health = { ...this.protocolHealth(), catchingUp: this.#catchingUp() };
+    // TR-55: a stranger that dials a member with data says nothing about that member's health.
+    const conflicts = (transport.kindConflicts?.() ?? []).filter(
+      ({ address }) => address !== null || log.last.index === 0,
+    );
+    const [first] = conflicts;
+    if (first === undefined) return health;
+    const peers = health.peers.map((peer) =>
+      conflicts.some(({ address }) => address === peer.address)
+        ? { ...peer, healthy: false, state: "wrong_kind" }
+        : peer,
+    );
+    return { ...health, peers, ...(this.leader() === null && { condition: first }) };
+  }
+
   /** RB-15: why this node's state is not recent enough to serve clients; null when it is. */
-  protected catchingUp(): string | null {
+  #catchingUp(): string | null {
     this.#observe();
     const reason = this.#catchUp.reason(this.#deps.clock.monotonicMs());
     return reason ?? this.verification.quarantine()?.message ?? null;

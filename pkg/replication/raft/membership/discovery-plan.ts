@@ -19,6 +19,7 @@ export interface SeedResponse {
 export interface SeedFailure {
   readonly seed: Seed;
   readonly error: string;
+  readonly isWrongKind?: true;
 }
 
 /** What one round of requests to the seeds has found. */
@@ -53,6 +54,8 @@ export function planDiscovery(survey: Survey): DiscoveryPlan {
   }
   const existing = planJoin(survey) ?? planAdoption(survey) ?? waitForData(survey);
   if (existing !== undefined) return existing;
+  const stranger = failures.find(({ isWrongKind }) => isWrongKind);
+  if (stranger !== undefined) return wait(stranger.error);
   const errors = failures.map(({ error }) => error).join("; ");
   if (report.initialVoters === null) {
     return responses.length === 0

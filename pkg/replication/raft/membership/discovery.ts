@@ -23,6 +23,7 @@ import {
   type SeedFailure,
   type SeedResponse,
 } from "./discovery-plan.js";
+import { type OwnKind, probeKind } from "./probe-kind.js";
 
 export interface DiscoverySettings {
   /** The other nodes to ask. Without any, this node only responds. */
@@ -38,6 +39,7 @@ export interface DiscoveryDeps {
   readonly discovery: DiscoverySettings;
   readonly own: { readonly id: NodeId; readonly address: string };
   readonly settings: { readonly learner?: boolean | undefined };
+  readonly kind?: OwnKind | undefined;
   readonly transport: Transport;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -165,6 +167,12 @@ export class Discovery {
     if (described instanceof ReplicationError) return { seed, error: described.message };
     const health = described as unknown as Health | null;
     if (!Array.isArray(health?.peers)) return { seed, error: `${seed.address} is not a member` };
+    const { kind, timing } = this.#deps;
+    const connection = this.#connections.get(seed.address);
+    if (kind !== undefined && connection !== undefined && connection.peerKind === undefined) {
+      const error = await probeKind(connection, kind, timing.callTimeoutMs);
+      if (error !== undefined) return { seed, error, isWrongKind: true };
+    }
     if (health.leaderId !== null) return { seed, health };
     const report = await this.#call(seed.address, { action: BOOTSTRAP_REPORT_ACTION, args: {} });
     if (!(report instanceof ReplicationError))
