@@ -1,12 +1,12 @@
 import { createSecureContext } from "node:tls";
 import { FrontEndAddresses } from "../admin/front-end-addresses.js";
-import type { HttpTls, ListenerDeps } from "../admin/http/listener.js";
+import type { ListenerDeps } from "../admin/http/listener.js";
 import { advertised, publicUrl } from "../admin/listeners/advertised.js";
 import { authenticationOf } from "../admin/listeners/authentication.js";
-import { clientTlsOf } from "../admin/listeners/client-tls.js";
+import { type ClientTls, clientTlsOf } from "../admin/listeners/client-tls.js";
 import { type HttpListener, listenAdmin, listenHttp } from "../admin/listeners/listen-http.js";
 import type { Monitoring } from "../admin/monitoring/monitoring.js";
-import { closeAllInOrder, type NodeId } from "../base/index.js";
+import { closeAllInOrder, type NodeId, once } from "../base/index.js";
 import { type Config, formatHostPort } from "../config/index.js";
 import { STORED_GRAPH } from "../data-dir/stored-kinds.js";
 import { type PreparedNode, prepareNode } from "../database/wiring/prepare-node.js";
@@ -58,9 +58,7 @@ export async function startServer(
   options: ServerOptions = {},
 ): Promise<RunningServer & Pick<Components, "replicator" | "service" | "queries" | "localSql">> {
   const monitoring =
-    loaded.http.enabled || loaded.admin
-      ? new (await import("../admin/monitoring/monitoring.js")).Monitoring()
-      : null;
+    loaded.http.enabled || loaded.admin ? new (await loadMonitoring()).Monitoring() : null;
   // Import the HTTP server while the storage threads start; both take about as long.
   if (loaded.http.enabled) loadHttp().catch(() => {});
   let adminUrl: string | null = null;
@@ -79,11 +77,7 @@ export async function startServer(
   });
   const { config, logger, replicator } = node;
   const opened: Closer[] = [() => node.close()];
-  let closing: Promise<void> | undefined;
-  const close = () => {
-    closing ??= closeAllInOrder([...opened].reverse());
-    return closing;
-  };
+  const close = once(() => closeAllInOrder([...opened].reverse()));
   try {
     const components = await openComponents(node, monitoring, { plan, ownsProcess }, opened);
     if (servesClients(config)) components.service.watchUsers();
@@ -166,6 +160,7 @@ interface Components extends Pick<PreparedNode, "replicator" | "storage"> {
   readonly failed: Promise<string>;
 }
 
+const loadMonitoring = () => import("../admin/monitoring/monitoring.js");
 const loadHttp = () => import("../frontend/http/index.js");
 
 /** @param opened - receives a closer for each component; they run in reverse order */
@@ -258,7 +253,7 @@ async function startSql(
   config: Config,
   components: Components,
   logger: Logger,
-  tls: HttpTls | undefined,
+  tls: ClientTls | undefined,
 ) {
   if (!config.sql.enabled) return null;
   const { replicator, service, localSql } = components;
@@ -271,7 +266,7 @@ async function startSql(
 async function startHttp(
   config: Config,
   components: Components & Pick<RunningServer, "boltUrl" | "sqlUrl">,
-  { logger, tls }: { readonly logger: Logger; readonly tls: HttpTls | undefined },
+  { logger, tls }: { readonly logger: Logger; readonly tls: ClientTls | undefined },
   opened: Closer[],
 ): Promise<{ readonly http: HttpListener | null; readonly admin: HttpListener | null }> {
   const { monitor, service, addresses } = components;

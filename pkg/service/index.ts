@@ -1,7 +1,6 @@
 /**
  * The service layer: the protocol-independent API of one node, shared by HTTP, Bolt and SQL. It
- * provides authentication, admission control, bookmarks (tokens for log positions), change streams,
- * health checks and admin commands.
+ * adds the graph's reads, writes, users and change streams to the service of `pkg/admin`.
  *
  * A write is validated, checked against the format version that the cluster has enabled, encoded,
  * admitted and passed to the replicator. A read asks the replicator for a position that satisfies

@@ -7,6 +7,7 @@ import { ReplicationError } from "../../replication/errors.js";
 import type { Address, Timers } from "../../runtime/index.js";
 import { invalid } from "../invalid-field.js";
 import { bind } from "../listeners/bind.js";
+import { type ClientTls, tlsOptions } from "../listeners/client-tls.js";
 import { admitExecution } from "./body-memory.js";
 import { clientAddresses } from "./client-address.js";
 import { ConnectionSignals } from "./connection-signals.js";
@@ -25,21 +26,13 @@ import { endWithProblem, sendJson, sendProblem } from "./response.js";
 import { type HttpApi, NO_SCHEMAS } from "./route.js";
 import { EventSockets } from "./routes/events.js";
 
-/** PEM-encoded TLS material. With `ca`, clients must present a certificate signed by it. */
-export interface HttpTls {
-  readonly cert: string;
-  readonly key: string;
-  readonly ca?: string | undefined;
-  readonly minVersion?: "TLSv1.2" | "TLSv1.3" | undefined;
-}
-
 export interface ListenerDeps
   extends OriginPolicy,
     Pick<AdminContext, "service" | "timers" | "random" | "logger" | "metricsText">,
     Partial<Pick<AdminContext, "httpOf" | "findHttp">> {
   /** The listen address. Port 0 selects a free port. */
   readonly address: Address;
-  readonly tls?: HttpTls | undefined;
+  readonly tls?: ClientTls | undefined;
   readonly limits?: Partial<HttpLimits> | undefined;
   /** Addresses or CIDR ranges of proxies whose `X-Forwarded-For` is trusted. */
   readonly trustedProxies?: readonly string[] | undefined;
@@ -53,7 +46,7 @@ export interface HttpServer {
   /**
    * Replaces the TLS certificate and key for new connections. Open connections are not affected.
    */
-  reloadTls(tls: HttpTls): void;
+  reloadTls(tls: ClientTls): void;
   /**
    * Shuts down gracefully: stops accepting connections, refuses new requests with `SHUTTING_DOWN`,
    * ends streams, and lets requests in flight finish. After `drainMs`, pending writes fail with
@@ -215,7 +208,7 @@ class FastifyHttpServer implements HttpServer {
     return bound;
   }
 
-  reloadTls(tls: HttpTls): void {
+  reloadTls(tls: ClientTls): void {
     if ("setSecureContext" in this.#server) this.#server.setSecureContext(tlsOptions(tls));
   }
 
@@ -261,7 +254,7 @@ class FastifyHttpServer implements HttpServer {
   }
 }
 
-function makeServer(listener: RequestListener, limits: HttpLimits, tls?: HttpTls) {
+function makeServer(listener: RequestListener, limits: HttpLimits, tls?: ClientTls) {
   const options: ServerOptions = {
     headersTimeout: limits.headersTimeoutMs,
     requestTimeout: limits.requestTimeoutMs,
@@ -276,15 +269,6 @@ function makeServer(listener: RequestListener, limits: HttpLimits, tls?: HttpTls
   server.maxConnections = limits.connectionsMax;
   server.timeout = limits.connectionTimeoutMs;
   return server;
-}
-
-function tlsOptions({ cert, key, ca, minVersion }: HttpTls) {
-  return {
-    cert,
-    key,
-    minVersion: minVersion ?? "TLSv1.2",
-    ...(ca === undefined ? {} : { ca, requestCert: true, rejectUnauthorized: true }),
-  };
 }
 
 /**

@@ -1,11 +1,12 @@
 import { readFileSync } from "node:fs";
 import type { Config } from "../../config/index.js";
 
-/** Certificate and key in PEM format. */
+/** PEM-encoded TLS material. With `ca`, clients must present a certificate signed by it. */
 export interface ClientTls {
   readonly cert: string;
   readonly key: string;
-  readonly minVersion: "TLSv1.2" | "TLSv1.3";
+  readonly ca?: string | undefined;
+  readonly minVersion?: "TLSv1.2" | "TLSv1.3" | undefined;
 }
 
 /** Reads the current TLS files for HTTP, Bolt and SQL; undefined if TLS is disabled. */
@@ -16,5 +17,14 @@ export function clientTlsOf({ clientTls }: Config): ClientTls | undefined {
     cert: readFileSync(certFile, "utf8"),
     key: readFileSync(keyFile, "utf8"),
     minVersion: `TLSv${minVersion}`,
+  };
+}
+
+export function tlsOptions({ cert, key, ca, minVersion }: ClientTls) {
+  return {
+    cert,
+    key,
+    minVersion: minVersion ?? "TLSv1.2",
+    ...(ca === undefined ? {} : { ca, requestCert: true, rejectUnauthorized: true }),
   };
 }

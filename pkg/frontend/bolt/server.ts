@@ -3,9 +3,10 @@ import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { createWebSocketStream, WebSocketServer } from "ws";
 import { OriginGuard, type OriginPolicy } from "../../admin/http/origin-guard.js";
+import type { ClientTls } from "../../admin/listeners/client-tls.js";
 import type { Address, Cancel, Clock, Logger, Timers } from "../../runtime/index.js";
 import type { Authenticator, ReplicationError, RequestMemory } from "../../service/index.js";
-import { type ServerTls, SocketServer } from "../socket/socket-server.js";
+import { SocketServer } from "../socket/socket-server.js";
 import { BoltConnection } from "./connection.js";
 import { BOLT_LIMITS, type BoltLimits } from "./limits.js";
 import type { QueryRunner } from "./session.js";
@@ -20,7 +21,7 @@ export interface BoltServerDeps extends OriginPolicy {
   readonly timers: Timers;
   readonly logger: Logger;
   /** Enables TLS on the same port. The first byte shows whether a client uses it. */
-  readonly tls?: ServerTls | undefined;
+  readonly tls?: ClientTls | undefined;
   /**
    * With TLS enabled, plaintext clients are disconnected before they authenticate, unless this is
    * `optional`.
@@ -91,7 +92,7 @@ export class BoltServer {
     return this.#server.listen();
   }
 
-  reloadTls(tls: ServerTls): void {
+  reloadTls(tls: ClientTls): void {
     this.#server.reloadTls(tls);
   }
 

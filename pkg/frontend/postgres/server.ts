@@ -1,6 +1,7 @@
 import type { Socket } from "node:net";
+import type { ClientTls } from "../../admin/listeners/client-tls.js";
 import type { Address, Cancel } from "../../runtime/index.js";
-import { type ServerTls, SocketServer } from "../socket/socket-server.js";
+import { SocketServer } from "../socket/socket-server.js";
 import { PostgresConnection, type SharedDeps } from "./connection.js";
 import { type FirstPacket, readFirstPacket } from "./first-packet.js";
 import { POSTGRES_LIMITS, type PostgresLimits } from "./limits.js";
@@ -10,7 +11,7 @@ export interface PostgresServerDeps extends SharedDeps {
   /** Port 0 picks a free one. */
   readonly address: Address;
   /** Requires TLS: a plaintext client is refused before authentication. */
-  readonly tls?: ServerTls | undefined;
+  readonly tls?: ClientTls | undefined;
   readonly limits?: Partial<PostgresLimits> | undefined;
 }
 
@@ -44,7 +45,7 @@ export class PostgresServer {
     return this.#server.listen();
   }
 
-  reloadTls(tls: ServerTls): void {
+  reloadTls(tls: ClientTls): void {
     this.#server.reloadTls(tls);
   }
 

@@ -1,6 +1,7 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer, type Server as TlsServer } from "node:tls";
 import { bind } from "../../admin/listeners/bind.js";
+import { type ClientTls, tlsOptions } from "../../admin/listeners/client-tls.js";
 import { deferred } from "../../base/index.js";
 import {
   type Address,
@@ -10,13 +11,6 @@ import {
   type Logger,
   type Timers,
 } from "../../runtime/index.js";
-
-/** The PEM-encoded certificate and key, and the minimum TLS version. */
-export interface ServerTls {
-  readonly cert: string;
-  readonly key: string;
-  readonly minVersion?: "TLSv1.2" | "TLSv1.3" | undefined;
-}
 
 /** A protocol connection, as the socket server manages it. */
 export interface ClientConnection {
@@ -36,7 +30,7 @@ export interface SocketServerDeps {
   readonly logger: Logger;
   /** The event name and message that are logged when the listening socket reports an error. */
   readonly failure: { readonly event: string; readonly text: string };
-  readonly tls: ServerTls | undefined;
+  readonly tls: ClientTls | undefined;
   /** ALPN protocol names. */
   readonly protocols?: string[];
   readonly connectionsMax: number;
@@ -96,7 +90,7 @@ export class SocketServer {
   /**
    * Replaces the TLS certificate and key for new connections. Open connections are not affected.
    */
-  reloadTls(tls: ServerTls): void {
+  reloadTls(tls: ClientTls): void {
     this.#tls?.setSecureContext(tlsOptions(tls));
   }
 
@@ -144,9 +138,3 @@ export class SocketServer {
     this.#deps.accept(socket, false);
   }
 }
-
-const tlsOptions = ({ cert, key, minVersion = "TLSv1.2" }: ServerTls) => ({
-  cert,
-  key,
-  minVersion,
-});

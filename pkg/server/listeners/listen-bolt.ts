@@ -1,7 +1,7 @@
+import type { ClientTls } from "../../admin/listeners/client-tls.js";
 import { originPolicyOf } from "../../admin/listeners/origin-policy.js";
 import { type Config, formatHostPort } from "../../config/index.js";
 import type { BoltServer, RoutingTable } from "../../frontend/bolt/index.js";
-import type { ServerTls } from "../../frontend/socket/socket-server.js";
 import { explainAddressError } from "../../replication/listen-error.js";
 import type { Logger } from "../../runtime/index.js";
 import { systemClock, systemTimers } from "../../runtime/node/time.js";
@@ -19,7 +19,7 @@ export interface BoltDeps {
    * writes to the leader.
    */
   readonly routes?: (() => Promise<Omit<RoutingTable, "ttlSeconds">>) | undefined;
-  readonly tls: ServerTls | undefined;
+  readonly tls: ClientTls | undefined;
 }
 
 export interface ListeningBolt extends Pick<BoltServer, "reloadTls" | "close"> {

@@ -1,6 +1,6 @@
+import type { ClientTls } from "../../admin/listeners/client-tls.js";
 import { type Config, formatHostPort } from "../../config/index.js";
 import type { PostgresServer } from "../../frontend/postgres/index.js";
-import type { ServerTls } from "../../frontend/socket/socket-server.js";
 import { explainAddressError } from "../../replication/listen-error.js";
 import { systemRandom } from "../../runtime/node/random.js";
 import type { Service } from "../../service/index.js";
@@ -10,7 +10,7 @@ export interface SqlListenerDeps
   extends Pick<OpenSqlParts, "replicator" | "clock" | "timers" | "logger"> {
   readonly sql: Sql;
   readonly service: Service;
-  readonly tls: ServerTls | undefined;
+  readonly tls: ClientTls | undefined;
 }
 
 export interface ListeningSql extends Pick<PostgresServer, "reloadTls" | "close"> {
