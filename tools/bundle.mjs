@@ -171,7 +171,7 @@ function buildConsole(dist, root) {
 }
 
 /** Loaded on demand for settings that a simulated node never has. */
-const NOT_SIMULATED = ["../server/admin-listener.js", "./restore/restore-if-empty.js"];
+const NOT_SIMULATED = ["../admin/admin-listener.js", "./restore/restore-if-empty.js"];
 
 /**
  * On most versions of Node, Jest loads only CommonJS. The server stays an ES module: this bundle

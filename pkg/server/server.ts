@@ -1,4 +1,5 @@
 import { createSecureContext } from "node:tls";
+import { clusterDeps } from "../admin/cluster-deps.js";
 import { FrontEndAddresses } from "../admin/front-end-addresses.js";
 import type { ListenerDeps } from "../admin/http/listener.js";
 import { advertised, publicUrl } from "../admin/listeners/advertised.js";
@@ -24,7 +25,6 @@ import { type BoltOptions, isBoltRequired, startBolt } from "./bolt.js";
 import { listenSql } from "./listeners/listen-sql.js";
 import { LocalSql } from "./local-sql.js";
 import { memoryPlanOf, NodeMemory, type NodeMemoryDeps } from "./node-memory.js";
-import { clusterDeps } from "./service-deps.js";
 
 /** A handle on a running database node or witness (a failover arbiter that stores no data). */
 export interface RunningServer {

@@ -12,7 +12,6 @@
  * - Secrets are retained only as hashes and SCRAM verifiers.
  */
 
-export type { ReplicasReport } from "../admin/admin-api.js";
 export {
   type AuthenticationPolicy,
   Authenticator,

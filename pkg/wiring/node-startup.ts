@@ -1,3 +1,4 @@
+import type { AdminListener } from "../admin/admin-listener.js";
 import { closeAllInOrder } from "../base/index.js";
 import type { Config } from "../config/index.js";
 import { loadOrCreateIdentity, type StoredIdentity } from "../data-dir/identity.js";
@@ -6,7 +7,6 @@ import { describeFailure } from "../replication/client/node-host.js";
 import type { FromNode, NodeChannel, OpenChannel, ReplicatorClient } from "../replication/index.js";
 import type { StateMachine } from "../replication/ports/index.js";
 import type { Logger } from "../runtime/index.js";
-import type { AdminListener } from "../server/admin-listener.js";
 import { checkStateKind } from "./kinds/check-kind.js";
 import type { StateKind } from "./kinds/state-kind.js";
 import type { NodeSystem } from "./node-system.js";
@@ -89,7 +89,7 @@ export class NodeStartup {
       state: kind.name,
     };
     if (servesAdmin) {
-      const { openAdminListener } = await import("../server/admin-listener.js");
+      const { openAdminListener } = await import("../admin/admin-listener.js");
       const { nodeFilesOf } = await import("./restore/saved-snapshot.js");
       this.#admin = await openAdminListener({
         config,

@@ -1,6 +1,6 @@
+import type { OpenAdminService } from "../../admin/admin-listener.js";
 import type { StateMachine } from "../../replication/ports/index.js";
 import { systemRandom } from "../../runtime/node/random.js";
-import type { OpenAdminService } from "../../server/admin-listener.js";
 import { createService } from "../../service/create-service.js";
 import type { ServiceStorage } from "../../service/service-storage.js";
 

@@ -1,10 +1,10 @@
+import type { OpenAdminService } from "../../admin/admin-listener.js";
 import type { Config } from "../../config/index.js";
 import type { DataDirectories } from "../../data-dir/layout.js";
 import type { StoredKind } from "../../data-dir/stored-kinds.js";
 import type { MultiRegionDeps } from "../../replication/client/multi-region-replicator.js";
 import type { ContentCheck, StateMachine } from "../../replication/ports/index.js";
 import type { OfflineState } from "../../replication/ports/state-kind.js";
-import type { OpenAdminService } from "../../server/admin-listener.js";
 import type { RulesModule } from "./command-rules.js";
 
 /** The features that a kind of state may lack. */

@@ -1,7 +1,7 @@
-import type { ReplicasReport } from "../admin/admin-api.js";
 import type { Config } from "../config/index.js";
 import { sendAdminCommand } from "../replication/admin/send.js";
 import type { Health, ReplicatorClient } from "../replication/index.js";
+import type { ReplicasReport } from "./admin-api.js";
 
 /**
  * Timeout for fetching the leader's health report. Short, so that a failing leader does not delay

@@ -1,17 +1,17 @@
-import type { AdminService } from "../admin/admin-api.js";
-import { type AdminServiceDeps, NodeAdminService } from "../admin/admin-service.js";
-import { FrontEndAddresses } from "../admin/front-end-addresses.js";
-import { authenticationOf } from "../admin/listeners/authentication.js";
-import { clientTlsOf } from "../admin/listeners/client-tls.js";
-import { listenAdmin } from "../admin/listeners/listen-http.js";
-import { Monitoring } from "../admin/monitoring/monitoring.js";
 import { once } from "../base/index.js";
 import type { Config } from "../config/index.js";
 import type { Receipt, ReplicatorClient } from "../replication/index.js";
 import type { StateMachine } from "../replication/ports/index.js";
 import type { Logger, Metrics } from "../runtime/index.js";
 import { systemClock, systemTimers } from "../runtime/node/time.js";
-import { clusterDeps } from "./service-deps.js";
+import type { AdminService } from "./admin-api.js";
+import { type AdminServiceDeps, NodeAdminService } from "./admin-service.js";
+import { clusterDeps } from "./cluster-deps.js";
+import { FrontEndAddresses } from "./front-end-addresses.js";
+import { authenticationOf } from "./listeners/authentication.js";
+import { clientTlsOf } from "./listeners/client-tls.js";
+import { listenAdmin } from "./listeners/listen-http.js";
+import { Monitoring } from "./monitoring/monitoring.js";
 
 export type OpenAdminService = (
   deps: AdminServiceDeps & {
