@@ -1,24 +1,32 @@
-/** The packages of docs/architecture/overview.md and the imports allowed between them. */
-const tests = "(\\.test\\.ts$|^test/)";
-const layer = (name, from, allowed, more = {}) => ({
-  name,
-  severity: "error",
-  comment: `${from} may import only: itself, ${allowed.join(", ")}`,
-  from: { path: from, pathNot: [tests, ...(more.except ?? [])] },
-  to: { path: "^(pkg|cmd|test|tools|examples)/", pathNot: [from, ...allowed] },
-});
-const base = "^pkg/base/";
-const runtime = "^pkg/runtime/(?!node/)";
-const ports = "^pkg/replication/(ports|errors|command)";
-const replication = "^pkg/replication/";
-const storage = "^pkg/storage/";
-const service = "^pkg/(service|admin)/";
-const txn = "^pkg/txn/";
-const values = "^pkg/values/";
-const fulltext = "^pkg/fulltext/";
-const sql = "^pkg/sql/";
-const library = ["^pkg/threads/", "^pkg/state-machine/"];
-const graphSource = "^pkg/storage/(graph-source|keyed-graph)";
+/** Enforces the table in tools/allowed-imports.cjs, and the rules within folders. */
+const ALLOWED = require("./tools/allowed-imports.cjs");
+
+const tests = "\\.test\\.ts$";
+
+/** Matches a folder or a module, with alternatives in braces. */
+const patternOf = (name) =>
+  `^${name.replace(/\{(.*)\}/, (_, list) => `(${list.replaceAll(",", "|")})`)}[/.]`;
+
+function targetOf(name) {
+  return patternOf(name) + (name === "pkg/runtime" ? "(?!node/)" : "");
+}
+
+function folderRule([folder, row]) {
+  const names = ["base", ...(row.match(/\S+/g) ?? [])];
+  const targets = names.map((name) => (name.startsWith("cmd/") ? name : `pkg/${name}`));
+  const subfolders = Object.keys(ALLOWED).filter((other) => other.startsWith(`${folder}/`));
+  return {
+    name: folder,
+    severity: "error",
+    comment: `${folder} may import only ${names.join(", ")}: see tools/allowed-imports.cjs`,
+    from: { path: patternOf(folder), pathNot: [tests, ...subfolders.map(patternOf)] },
+    to: {
+      path: "^(pkg|cmd|console|test|tools|examples)/",
+      pathNot: [folder, ...targets].map(targetOf),
+    },
+  };
+}
+
 const sharedWithConsole = [
   "^pkg/base/redact-passwords\\.ts$",
   "^pkg/transfer/(quoting|csv/spreadsheet|script/(cypher-splitter|shell-commands))\\.ts$",
@@ -26,24 +34,13 @@ const sharedWithConsole = [
 
 module.exports = {
   forbidden: [
+    ...Object.entries(ALLOWED).map(folderRule),
     { name: "no-cycle", severity: "error", from: {}, to: { circular: true } },
     {
       name: "nothing-imports-cmd",
       severity: "error",
       from: { pathNot: "^(cmd|test)/" },
       to: { path: "^cmd/" },
-    },
-    {
-      name: "only-tests-import-test",
-      severity: "error",
-      from: { path: "^(pkg|cmd)/", pathNot: "\\.test\\.ts$" },
-      to: { path: "^test/" },
-    },
-    {
-      name: "nothing-imports-the-entry-points",
-      severity: "error",
-      from: { path: "^pkg/", pathNot: ["^pkg/api/", tests] },
-      to: { path: "^pkg/api/" },
     },
     {
       name: "console-uses-only-the-http-api",
@@ -58,46 +55,6 @@ module.exports = {
       from: { path: sharedWithConsole },
       to: { pathNot: "node_modules/fastest-levenshtein/" },
     },
-    layer("base", "^pkg/base/", []),
-    layer("runtime", "^pkg/runtime/(?!node/)", [base]),
-    layer("runtime-node", "^pkg/runtime/node/", [base, runtime]),
-    layer("replication", "^pkg/replication/", [base, runtime]),
-    layer("ports", "^pkg/replication/ports/", [base, "^pkg/replication/errors"]),
-    layer("values", "^pkg/values/", [base]),
-    layer("fulltext", fulltext, [base]),
-    layer("cypher", "^pkg/cypher/", [base, values, fulltext, graphSource]),
-    layer("sql", "^pkg/sql/", [base, values, "^pkg/csv/"]),
-    layer("wal", "^pkg/wal/", [base, runtime, ports]),
-    layer("backup", "^pkg/backup/", [base, runtime, replication, storage]),
-    layer("csv", "^pkg/csv/", [base, values]),
-    layer("session", "^pkg/session/", [
-      base,
-      "^pkg/csv/",
-      "^pkg/runtime/",
-      values,
-      "^pkg/cypher/",
-      sql,
-      replication,
-      storage,
-      service,
-      txn,
-      "^pkg/threads/",
-    ]),
-    layer("transfer", "^pkg/transfer/", [base, runtime, values, "^pkg/csv/", ports, storage]),
-    layer("threads", "^pkg/threads/", [base, "^pkg/runtime/", replication]),
-    layer("txn", txn, [base, runtime, replication, storage]),
-    layer("storage", "^pkg/storage/", [base, runtime, ports, values, fulltext, ...library], {
-      except: ["^pkg/storage/(sqlite|threads)/"],
-    }),
-    layer("storage-threads", "^pkg/storage/(sqlite|threads)/", [
-      base,
-      "^pkg/runtime/",
-      ports,
-      values,
-      fulltext,
-      storage,
-      ...library,
-    ]),
     {
       name: "sqlite-does-not-import-crdt",
       severity: "error",
@@ -106,46 +63,25 @@ module.exports = {
       from: { path: "^pkg/storage/sqlite/", pathNot: tests },
       to: { path: "^pkg/storage/(crdt|threads)/" },
     },
-    layer("state-machine", "^pkg/state-machine/", [
-      base,
-      "^pkg/runtime/",
-      replication,
-
-      "^pkg/threads/",
-    ]),
-    layer("sqlite", "^pkg/sqlite/", [
-      base,
-      "^pkg/runtime/",
-      replication,
-      "^pkg/(state-machine|threads)/",
-    ]),
-    layer("simulation", "^pkg/simulation/", [base, runtime, replication, "^pkg/transport/"]),
-    layer("transport", "^pkg/transport/", [base, runtime, ports]),
-    layer("service", "^pkg/service/", [
-      base,
-      runtime,
-      replication,
-      storage,
-      txn,
-      "^pkg/admin/",
-      "^pkg/state-machine/idempotency-cache",
-    ]),
-    layer("config", "^pkg/config/", [base, "^pkg/replication/replicator"]),
-    layer("frontend", "^pkg/frontend/", [
-      base,
-      runtime,
-      service,
-      values,
-      "^pkg/(session|session/sql|txn)/index",
-      "^pkg/transfer/database",
-      "^pkg/replication/(admin/commands|errors|replicator)",
-    ]),
     {
       name: "frontends-are-independent",
       severity: "error",
       comment: "Code shared by connection-oriented protocols belongs in socket/.",
       from: { path: "^pkg/frontend/([^/]+)/" },
       to: { path: "^pkg/frontend/", pathNot: "^pkg/frontend/($1|socket)/" },
+    },
+    {
+      name: "admin-service-runs-in-simulations",
+      severity: "error",
+      comment: "Only the code that opens listeners and measures the process uses the real machine.",
+      from: {
+        path: "^pkg/admin/",
+        pathNot: [
+          tests,
+          "^pkg/admin/(admin-listener|listeners/|monitoring/(monitoring|process-gauges))",
+        ],
+      },
+      to: { path: "^pkg/runtime/node/" },
     },
     {
       name: "cores-are-pure",
@@ -177,14 +113,18 @@ module.exports = {
       name: "sockets-live-in-runtime-node",
       severity: "error",
       from: {
-        path: "^pkg/(base|replication|storage|transport|service)/",
+        path: [
+          "^pkg/(base|replication|storage|transport)/",
+          "^pkg/service/",
+          "^pkg/admin/(?!http/|listeners/)",
+        ],
         pathNot: "\\.test\\.ts$",
       },
       to: { path: "^(net|tls|http|dgram)$" },
     },
   ],
   options: {
-    doNotFollow: { path: "node_modules" },
+    doNotFollow: { path: "node_modules|^dist/" },
     tsPreCompilationDeps: true,
     tsConfig: { fileName: "tsconfig.json" },
     enhancedResolveOptions: { conditionNames: ["import", "require", "node", "default"] },

@@ -157,7 +157,7 @@ const COMMANDS = {
     runTool("biome", ["ci", "."]);
     runTool("tsc", []);
     runTool("tsc", ["-p", "console"]);
-    runTool("depcruise", ["pkg", "cmd", "console", "examples"]);
+    runTool("depcruise", ["pkg", "cmd", "console", "examples", "tools", "test/contract"]);
     runTool("knip", []);
   },
   package: async (args) => {

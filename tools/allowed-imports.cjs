@@ -1,0 +1,74 @@
+/** The interfaces that logs, transports and state machines implement. */
+const PORTS = "replication/{ports,errors,command,command-envelope}";
+
+/**
+ * What each folder may import, besides its own files and `pkg/base`. Type-only imports, lazy imports
+ * and the programs of worker threads all count; tests are exempt.
+ *
+ * A name is a folder or a module, relative to `pkg` unless it begins with `cmd/`. `runtime` does not
+ * include `runtime/node`. The row of a subfolder replaces that of its parent. A row names only
+ * folders above it, so there is no cycle between packages.
+ */
+module.exports = {
+  // The library
+  "pkg/base": "",
+  "pkg/runtime": "",
+  "pkg/runtime/node": "runtime",
+  "pkg/replication": "runtime",
+  "pkg/replication/ports": "replication/errors",
+  "pkg/wal": `runtime ${PORTS}`,
+  "pkg/transport": `runtime ${PORTS}`,
+  "pkg/simulation": "runtime replication transport",
+  "pkg/config": "replication/replicator",
+  "pkg/backup": "runtime replication",
+  "pkg/data-dir": "runtime runtime/node replication",
+  "pkg/threads": "runtime runtime/node replication",
+  "pkg/state-machine": "runtime runtime/node replication threads",
+  "pkg/sqlite": "runtime runtime/node replication threads state-machine",
+  "pkg/admin": "runtime runtime/node replication config",
+  "pkg/wiring": `runtime runtime/node replication wal transport config backup data-dir threads
+    state-machine sqlite admin`,
+
+  // The built-in state machines
+  "pkg/values": "",
+  "pkg/fulltext": "",
+  "pkg/storage": `runtime ${PORTS} threads state-machine values fulltext`,
+  "pkg/storage/sqlite": `runtime runtime/node ${PORTS} threads state-machine values fulltext storage`,
+  "pkg/storage/threads": `runtime runtime/node ${PORTS} threads state-machine values fulltext storage`,
+
+  // The database
+  "pkg/csv": "values",
+  "pkg/cypher": "values fulltext storage/{graph-source,keyed-graph}",
+  "pkg/sql": "values csv",
+  "pkg/transfer": `runtime ${PORTS} values storage csv`,
+  "pkg/txn": "runtime replication storage",
+  "pkg/service": `runtime replication state-machine/idempotency-cache admin storage
+    txn`,
+  "pkg/session": `runtime runtime/node replication threads admin values storage
+    {csv,cypher,sql,txn,service}`,
+  "pkg/frontend": `runtime replication/{errors,replicator} admin values
+    {transfer/database,txn/index,service,session/index,session/sql/index}`,
+  "pkg/database": `runtime runtime/node replication wal config backup data-dir admin wiring
+    storage {txn,service}`,
+  "pkg/server": `runtime runtime/node replication config data-dir admin wiring storage
+    {sql,transfer,txn,service,session,frontend} database`,
+  "pkg/embedded": `runtime runtime/node replication config state-machine wiring values storage
+    {transfer,service,session,server}`,
+
+  // Entry points and programs
+  "pkg/api": `runtime runtime/node replication config data-dir threads state-machine sqlite wiring
+    storage {transfer,session,embedded} database`,
+  "cmd/exit-codes": "",
+  "cmd/check-files": "runtime/node config admin",
+  "cmd/nornicd": `runtime runtime/node replication config admin wiring server
+    cmd/{exit-codes,check-files}`,
+  "cmd/nornicctl": `runtime runtime/node replication wal config backup data-dir state-machine wiring
+    values storage {transfer,frontend} database cmd/{exit-codes,check-files}`,
+  "cmd/testing": `runtime runtime/node replication simulation config state-machine wiring
+    server cmd/{exit-codes,nornicctl}`,
+  "test/contract": "runtime runtime/node replication state-machine storage",
+  examples: "storage/index api",
+  // `.dependency-cruiser.cjs` narrows this to the files that work in a browser.
+  console: "transfer",
+  tools: "",
+};
