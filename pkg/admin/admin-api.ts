@@ -113,8 +113,8 @@ export interface AdminService {
   /**
    * Verifies the data. Concurrent callers share one run. Replicas that cannot be compared count as
    * not equal, and the report gives the reason.
-   * @throws ReplicationError `CONFLICT` if the storage cannot recompute its digest, or if writes
-   * interrupted every attempt
+   * @throws ReplicationError `CONFLICT` if the storage cannot recompute its digest, or if a write
+   * interrupted that
    */
   verify(): Promise<VerifyReport>;
   /** The progress of the running verification, or the result of the last one. */

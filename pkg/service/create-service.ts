@@ -18,7 +18,6 @@ import type { Random } from "../runtime/index.js";
 import { KEY_REUSED } from "../state-machine/idempotency-cache.js";
 import { CLAIM_MARKER } from "../storage/apply/claim-marker.js";
 import { LEVEL_FIRST } from "../storage/apply/format-level.js";
-import { shardOf } from "../storage/canonical.js";
 import { edgeKey, nodeKey } from "../storage/graph/command-keys.js";
 import {
   encodeCanonicalOperations,
@@ -82,8 +81,6 @@ export interface ServiceDeps extends AdminServiceDeps {
   /** The default read consistency level. */
   readonly readLevel?: ReadLevel | undefined;
 }
-
-const VERIFY_ATTEMPTS_MAX = 5;
 
 /** Creates the service of one node. It does not take ownership of its dependencies. */
 export function createService(deps: ServiceDeps): Service & Pick<NodeAdminService, "observeWrite"> {
@@ -230,43 +227,20 @@ class NodeService extends NodeAdminService implements Service {
     if (!storage.recomputeDigest) {
       throw new ReplicationError("CONFLICT", "this storage cannot recompute its digest");
     }
-    for (let attempts = 0; attempts < VERIFY_ATTEMPTS_MAX; attempts += 1) {
-      read[0] = 0;
-      const recomputed = await storage.recomputeDigest(read);
-      const incremental = await storage.digest();
-      if (recomputed.position.index !== incremental.position.index) continue;
-      const differing = incremental.shards.flatMap((sum, at) =>
-        sum === recomputed.shards[at] ? [] : [at],
-      );
-      if (differing.length > 0) {
-        logger.log("error", "verify_mismatch", "Stored data does not match its digest", {
-          index: incremental.position.index,
-          shards: differing.length,
-        });
-      }
-      const { position } = incremental;
-      return {
-        equal: differing.length === 0,
-        position,
-        shards: incremental.shards.length,
-        differing,
-      };
+    const [recomputed, { position, shards }] = await (storage.digestsOfSnapshot?.(read) ??
+      Promise.all([storage.recomputeDigest(read), storage.digest()]));
+    if (recomputed.position.index !== position.index) {
+      // An application's asynchronous wrapper can let a write in between the two calls.
+      if (storage.content?.check !== undefined) return super.verifyStorage(read);
+      const details = { retryAfterMs: 1000, hint: "retry when there are fewer writes" };
+      throw new ReplicationError("CONFLICT", "a write interrupted the verification", details);
     }
-    // A scrub is slower, but reads the rows and the digest from one snapshot.
-    const found = await storage.content?.check?.();
-    if (found !== undefined) {
-      const differing = [...new Set([...found.shards, ...found.damaged.map(shardOf)])];
-      const shards = (await storage.digest()).shards.length;
-      return { equal: differing.length === 0, position: found.position, shards, differing };
+    const differing = shards.flatMap((sum, at) => (sum === recomputed.shards[at] ? [] : [at]));
+    if (differing.length > 0) {
+      const fields = { index: position.index, shards: differing.length };
+      logger.log("error", "verify_mismatch", "Stored data does not match its digest", fields);
     }
-    throw new ReplicationError(
-      "CONFLICT",
-      "concurrent writes interrupted every verification attempt",
-      {
-        retryAfterMs: 1000,
-        hint: "retry when there are fewer writes",
-      },
-    );
+    return { equal: differing.length === 0, position, shards: shards.length, differing };
   }
 
   override async administer(

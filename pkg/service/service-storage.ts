@@ -17,6 +17,8 @@ export type ServiceStorage = GraphReader &
      * @param read - a shared progress counter; element 0 counts the rows read
      */
     recomputeDigest?(read?: Int32Array): Awaitable<Digest>;
+    /** Both digests at one position, from a store that is written while it recomputes. */
+    digestsOfSnapshot?(read: Int32Array): Promise<readonly [recomputed: Digest, stored: Digest]>;
     /**
      * Total size in bytes of the properties of these graph nodes and edges. A key is `n:` for a
      * node or `e:` for an edge, followed by the id.

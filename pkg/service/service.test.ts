@@ -300,23 +300,19 @@ describe("operators", () => {
     expect(await service.verification()).toEqual({ running: false, report });
   });
 
-  it("verify gives no verdict if writes interrupt every attempt (FC-123, FC-124)", async () => {
+  it("verify gives no verdict on digests of different positions (FC-123, FC-124)", async () => {
     const { service, replicator } = setUp();
     await service.write(put("a"));
     const { storage } = replicator;
-    let writes = 0;
     const busy = setUp({
       storage: Object.assign(storage, {
         recomputeDigest: async () => {
-          const digest = storage.digest();
-          writes += 1;
-          await service.write(put(`b${writes}`));
-          return digest;
+          await service.write(put("b"));
+          return storage.digest();
         },
       }),
     });
     await expect(busy.service.verify()).rejects.toMatchObject({ code: "CONFLICT" });
-    expect(writes).toBe(5);
   });
 
   it("counts writes by outcome, and records the latency of acknowledged ones", async () => {

@@ -1,12 +1,14 @@
 import { workerData } from "node:worker_threads";
 import type { LogIndex, Position } from "../../base/index.js";
-import type { ContentQuery } from "../../replication/ports/index.js";
+import type { ContentQuery, Digest } from "../../replication/ports/index.js";
 import { collectOnRequest } from "../../runtime/node/garbage-collection.js";
 import { systemClock, systemTimers } from "../../runtime/node/time.js";
 import { serveCalls } from "../../threads/thread-calls.js";
+import type { EngineState } from "../apply/state-engine.js";
 import type { EdgeQuery, NodeQuery } from "../graph/graph.js";
 import { type Connection, openConnection } from "../sqlite/connection.js";
 import type { SqliteReader } from "../sqlite/graph/sqlite-reader.js";
+import { shardsOf } from "../sqlite/integrity/check-store.js";
 import { ContentView } from "../sqlite/integrity/content-view.js";
 import { isWalNearLimit, scrubPace } from "../sqlite/integrity/scrub-pace.js";
 import { readState } from "../sqlite/schema.js";
@@ -57,10 +59,14 @@ const handlers = {
   conflict: (id: string) => regionReader().conflict(id),
   endedConflicts: (after: string, limit: number) => regionReader().endedConflicts(after, limit),
   recompute: (read?: Int32Array) =>
-    opened().transaction(() => ({
-      position: readState(opened())?.position as Position,
-      shards: reader().recomputeShards(read),
-    }))(),
+    opened().transaction((): readonly [Digest, Digest] => {
+      const state = readState(opened()) as EngineState;
+      const { position } = state;
+      return [
+        { position, shards: reader().recomputeShards(read) },
+        { position, shards: shardsOf(state) },
+      ];
+    })(),
   copy: async (target: string): Promise<Position> => {
     try {
       const pause = () => new Promise<void>((resolve) => void systemTimers.soon(resolve));

@@ -213,7 +213,11 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
     this.#dirty = true;
   }
 
-  recomputeDigest(read?: Int32Array): Promise<Digest> {
+  async recomputeDigest(read?: Int32Array): Promise<Digest> {
+    return (await this.digestsOfSnapshot(read))[0];
+  }
+
+  digestsOfSnapshot(read?: Int32Array): Promise<readonly [recomputed: Digest, stored: Digest]> {
     return this.scan("recompute", read);
   }
 

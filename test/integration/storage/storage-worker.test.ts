@@ -8,6 +8,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Storage } from "../../../pkg/api/storage.js";
 import { deferred, parseRegionId, type RegionId, toLogIndex } from "../../../pkg/base/index.js";
 import { systemTimers } from "../../../pkg/runtime/node/index.js";
+import type { WorkerStorage } from "../../../pkg/storage/threads/worker-storage.js";
 import { Entries } from "../../contract/entries.js";
 import { stateMachineContract } from "../../contract/state-machine-contract.js";
 import { GRAPH_SAMPLES, storageContract } from "../../contract/storage-contract.js";
@@ -273,4 +274,22 @@ describe("ST-34 the file lock is exclusive across processes", () => {
     await expect(openFor("one")).rejects.toThrow(`pid ${process.pid}`);
     await storage.close();
   });
+});
+
+test("ST-22 both digests of a verification have one position, whatever is written meanwhile", async () => {
+  const { machine } = await open();
+  const log = new Entries();
+  const expected = new Map<number, unknown>([[0, await machine.digest()]]);
+  const scan = () => (machine as unknown as WorkerStorage).digestsOfSnapshot();
+  const scans = [Promise.resolve(await scan())];
+  for (let index = 1; index <= 20; index += 1) {
+    scans.push(scan());
+    await machine.applyBatch([log.command([{ op: "put_node", id: `n${index}` }])]);
+    expected.set(index, await machine.digest());
+  }
+  for (const digests of await Promise.all(scans)) {
+    const digest = expected.get(digests[0].position.index);
+    expect(digests).toEqual([digest, digest]);
+  }
+  await machine.close();
 });
