@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { loadOrCreateIdentity, readIdentity } from "../../pkg/data-dir/identity.js";
 import { pendingRejoin, rejoinIfPending, requestRejoin } from "../../pkg/data-dir/rejoin.js";
 import { listSetAside } from "../../pkg/replication/set-aside/index.js";
-import { writeChunks } from "../../pkg/replication/snapshot/index.js";
+import { replaceFile } from "../../pkg/runtime/files.js";
 import { type FileSystem, silentLogger } from "../../pkg/runtime/index.js";
 import { SimDisk, seededRandom, VirtualTime } from "../support/index.js";
 import { crashingFileSystem } from "./log-fixture.js";
@@ -36,7 +36,7 @@ async function rejoinWithCrash(seed: number, crashAt: number, volumes: number): 
   const before = await loadOrCreateIdentity(wanted, "/log", { fileSystem: disk, random });
   for (const path of [...MOVED, "/data/nornicd.yaml"]) {
     await disk.makeDirectory(dirname(path));
-    await writeChunks(disk, path, [Buffer.from(path)]);
+    await replaceFile(disk, path, [Buffer.from(path)]);
   }
   await requestRejoin(DIRECTORIES, disk);
   const start = async (failAt: number): Promise<boolean> => {

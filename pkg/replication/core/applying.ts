@@ -12,7 +12,7 @@ import { type LogTurn, note } from "./turn.js";
  * durable. Does nothing while an earlier apply is in flight.
  */
 export function applyUpTo({ s, effects }: LogTurn, upTo: LogIndex): void {
-  if (s.applying !== s.applied || s.obstacles.storageFull || upTo <= s.applied) return;
+  if (s.applying !== s.applied || s.space.storageFull || upTo <= s.applied) return;
   s.applying = upTo;
   effects.push({ kind: "apply", upTo });
 }
@@ -29,7 +29,7 @@ export function markApplied(
   const { s } = turn;
   s.applied = applied;
   s.answered = Math.max(s.answered, applied) as LogIndex;
-  if (s.obstacles.storageFull) setDiskConditions(turn, { ...s.obstacles, storageFull: false });
+  if (s.space.storageFull) setDiskConditions(turn, { ...s.space, storageFull: false });
   if (s.waiting.length === 0) return;
   const waiting: PendingBatch[] = [];
   for (const batch of s.waiting) {
@@ -74,20 +74,20 @@ export function onApplyRefused(turn: LogTurn, { position }: { readonly position:
   const { s } = turn;
   s.applied = position.index;
   s.applying = position.index;
-  setDiskConditions(turn, { ...s.obstacles, storageFull: true });
+  setDiskConditions(turn, { ...s.space, storageFull: true });
 }
 
 /** Retries an apply that failed for lack of disk space. */
 export function retryApply({ s, effects }: LogTurn, upTo: LogIndex): void {
-  if (!s.obstacles.storageFull || s.applying !== s.applied) return;
+  if (!s.space.storageFull || s.applying !== s.applied) return;
   s.applying = upTo;
   effects.push({ kind: "apply", upTo });
 }
 
-export function setDiskConditions(turn: LogTurn, obstacles: DiskConditions): void {
-  const before = diskPressureReason(turn.s.obstacles);
-  const after = diskPressureReason(obstacles);
-  turn.s.obstacles = obstacles;
+export function setDiskConditions(turn: LogTurn, space: DiskConditions): void {
+  const before = diskPressureReason(turn.s.space);
+  const after = diskPressureReason(space);
+  turn.s.space = space;
   if (before === null && after !== null) note(turn, "writes_refused", after);
   if (before !== null && after === null) note(turn, "writes_resumed", SPACE_AVAILABLE);
 }

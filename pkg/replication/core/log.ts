@@ -118,7 +118,7 @@ export function refuseTail(turn: LogTurn, from: LogIndex): void {
     if (first >= from) refuse(turn, tickets, "OVERLOADED", FULL);
   }
   s.waiting = s.waiting.filter(({ first }) => first < from);
-  setDiskConditions(turn, { ...s.obstacles, logFull: true });
+  setDiskConditions(turn, { ...s.space, logFull: true });
 }
 
 /** Appends writes to the log and registers them as pending. */

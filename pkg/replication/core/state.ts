@@ -75,7 +75,7 @@ export interface LogState<Message = unknown> {
   readonly answered: LogIndex;
   readonly waiting: readonly PendingBatch[];
   readonly readyReads: readonly ReadyRead[];
-  readonly obstacles: DiskConditions;
+  readonly space: DiskConditions;
   /** True if this node's log is missing entries that the node had acknowledged or committed. */
   readonly lost: boolean;
 }
@@ -98,7 +98,7 @@ export const EMPTY_LOG_STATE: LogState<never> = {
   answered: ZERO,
   waiting: [],
   readyReads: [],
-  obstacles: DISK_OK,
+  space: DISK_OK,
   lost: false,
 };
 

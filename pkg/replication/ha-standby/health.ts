@@ -45,22 +45,18 @@ export function haHealth(deps: HealthDeps): HaHealth {
   };
 }
 
-/**
- * Returns this node's replication progress. The result's `obstacle` field says why a standby should
- * not serve clients, if there is a reason: it is installing a snapshot, or it has not yet compared
- * its log with the primary's and may hold writes that a failover discarded.
- */
 export function replicaPosition(state: HaState, view: HaView): ReplicaPosition {
   return {
     term: view.term,
     leads: state.lead !== null,
     applied: view.appliedIndex,
     leaderCommit: view.leaderCommit,
-    obstacle: rejoinObstacle(state, view),
+    notReadyReason: notReadyReason(state, view),
   };
 }
 
-function rejoinObstacle({ lead, aligned }: HaState, { stage, leaderId }: HaView): string | null {
+/** A log that is not yet compared with the primary's may hold writes that a failover discarded. */
+function notReadyReason({ lead, aligned }: HaState, { stage, leaderId }: HaView): string | null {
   if (stage === "full_sync") return "installing a snapshot from the primary";
   const isUnaligned = lead === null && leaderId !== null && !aligned;
   return isUnaligned ? "comparing its log with the primary's" : null;

@@ -13,7 +13,7 @@ export interface RegionAdminDeps {
   leads(): boolean;
   leadership(): Leadership | undefined;
   propose(operation: RegionOperation, done: (outcome: OperationOutcome) => void): void;
-  facts(): RegionInfo | undefined;
+  info(): RegionInfo | undefined;
   regions(): readonly RegionHealth[];
   /**
    * The sequence number of the latest change made in another region, as last reported by that
@@ -21,10 +21,10 @@ export interface RegionAdminDeps {
    */
   reportedSeq(region: RegionId): number | undefined;
   /** The error that explains why this region does not accept writes yet, if known. */
-  obstacle(): ReplicationError | undefined;
+  refusal(): ReplicationError | undefined;
   /** Fetches another region's version vector. */
   probe(region: RegionId): Promise<Vector>;
-  lookAgain(): void;
+  invalidate(): void;
 }
 
 type Work = (args: AdminCommand["args"]) => Promise<JsonValue>;
@@ -69,7 +69,7 @@ export class RegionAdminCommands {
     const leadership = this.#deps.leadership();
     if (leadership !== undefined) return leadership;
     throw (
-      this.#deps.obstacle() ??
+      this.#deps.refusal() ??
       new ReplicationError("NO_LEADER", "the region's leader is not ready yet", {
         retryAfterMs: 1_000,
       })
@@ -88,8 +88,8 @@ export class RegionAdminCommands {
   }
 
   #status(): JsonValue {
-    const { settings, regions, reportedSeq: heard, obstacle } = this.#deps;
-    const info = this.#deps.facts();
+    const { settings, regions, reportedSeq: heard, refusal } = this.#deps;
+    const info = this.#deps.info();
     const have: Vector = info?.have ?? new Map();
     return {
       region: settings.self,
@@ -98,7 +98,7 @@ export class RegionAdminCommands {
       promoted: info?.promotion?.region ?? null,
       promotion: info?.promotion?.epoch ?? 0,
       clock_ms: info?.clockMs ?? null,
-      obstacle: obstacle()?.message ?? null,
+      obstacle: refusal()?.message ?? null,
       contains: Object.fromEntries(have),
       regions: regions().map((region): JsonValue => {
         const id = region.region as RegionId;
@@ -127,10 +127,10 @@ export class RegionAdminCommands {
    * since they may never arrive.
    */
   async #promote(args: AdminCommand["args"]): Promise<JsonValue> {
-    const { settings, reportedSeq: heard, obstacle } = this.#deps;
+    const { settings, reportedSeq: heard, refusal } = this.#deps;
     const { self } = settings;
-    const info = this.#deps.facts();
-    const stopped = obstacle();
+    const info = this.#deps.info();
+    const stopped = refusal();
     if (stopped !== undefined) throw stopped;
     if (info === undefined)
       throw new ReplicationError(
@@ -168,7 +168,7 @@ export class RegionAdminCommands {
    */
   async #readmit(args: AdminCommand["args"]): Promise<JsonValue> {
     const region = toRegion(args.region);
-    const { facts: info, probe: ask } = this.#deps;
+    const { info, probe: ask } = this.#deps;
     if (info()?.lost.has(region) !== true) {
       throw new ReplicationError("CONFLICT", `region "${region}" was not given up`, {
         hint: "nothing needs to be done; nornicctl region status shows its state",
@@ -189,7 +189,7 @@ export class RegionAdminCommands {
   }
 
   async #adopt(): Promise<JsonValue> {
-    const { settings, facts: info } = this.#deps;
+    const { settings, info } = this.#deps;
     const before = info()?.self;
     if (before === undefined || before === settings.self) {
       const what = before === undefined ? "of no region" : `of region "${before}" already`;
@@ -205,7 +205,7 @@ export class RegionAdminCommands {
     const outcome = await new Promise<OperationOutcome>((done) => {
       this.#deps.propose(operation, done);
     });
-    this.#deps.lookAgain();
+    this.#deps.invalidate();
     if (!outcome.ok) throw outcome.error;
   }
 }

@@ -16,7 +16,7 @@ test("MR-43 a settings proposal refused synchronously is retried at the next pol
       done({ ok: false, error: new ReplicationError("NO_LEADER", "somebody else leads") });
     },
     applied: (): LogIndex => toLogIndex(1),
-    lookAgain: () => {
+    invalidate: () => {
       looks += 1;
     },
     note: () => {},

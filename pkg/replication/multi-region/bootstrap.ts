@@ -17,7 +17,7 @@ export interface RegionBootstrapDeps {
   propose(operation: RegionOperation, done: (outcome: OperationOutcome) => void): void;
   applied(): LogIndex;
   /** Requests that the region's stored settings be read again from the state machine. */
-  lookAgain(): void;
+  invalidate(): void;
   note(
     event: "region_settled" | "region_foreign" | "region_unsettled" | "region_waits",
     reason: string,
@@ -46,7 +46,7 @@ export class RegionBootstrap {
   #phase: Phase = "following";
   #since: LogIndex = 0 as LogIndex;
   #early: Write[] = [];
-  #obstacle: ReplicationError | undefined;
+  #refusal: ReplicationError | undefined;
   #waitsFor: string | undefined;
 
   constructor(deps: RegionBootstrapDeps) {
@@ -62,8 +62,8 @@ export class RegionBootstrap {
   }
 
   /** The error that explains why the region does not accept writes yet, if known. */
-  get obstacle(): ReplicationError | undefined {
-    if (this.#phase === "closed") return this.#obstacle;
+  get refusal(): ReplicationError | undefined {
+    if (this.#phase === "closed") return this.#refusal;
     if (this.#phase === "following" || this.#waitsFor === undefined) return undefined;
     return new ReplicationError("NO_LEADER", this.#waitsFor, { retryAfterMs: 1_000 });
   }
@@ -95,7 +95,7 @@ export class RegionBootstrap {
     } else if (serves && this.#phase === "following") {
       this.#phase = "looking";
       this.#since = this.#deps.applied();
-      this.#deps.lookAgain();
+      this.#deps.invalidate();
     }
   }
 
@@ -146,7 +146,7 @@ export class RegionBootstrap {
           `${strategy}; other regions: ${others.join(", ") || "none"}`,
         );
         this.#phase = "looking";
-        this.#deps.lookAgain();
+        this.#deps.invalidate();
       } else if (isFinal(outcome.error)) this.#close(outcome.error);
       // The settings were not committed. An immediate retry would fail too, so wait for the next
       // poll.
@@ -160,12 +160,12 @@ export class RegionBootstrap {
       this.#deps.note(event, error.message);
     }
     this.#phase = "closed";
-    this.#obstacle = error;
+    this.#refusal = error;
     this.#refuse(this.#early.splice(0));
   }
 
   #refuse(writes: readonly Write[]): void {
-    const refused = this.#obstacle;
+    const refused = this.#refusal;
     if (refused !== undefined) for (const { onResult } of writes) onResult({ refused });
   }
 

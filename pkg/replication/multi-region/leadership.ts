@@ -6,8 +6,8 @@ import type { RegionInfo } from "../ports/index.js";
 import type { RegionRejoinResult } from "../region-results.js";
 import type { SetAside } from "../set-aside/index.js";
 import { WriteAdmission } from "./history/admission.js";
-import { type HistoryProblem, historyObstacle, problemWith } from "./history/describe.js";
-import { type Contact, HistoryGate } from "./history/gate.js";
+import { type HistoryProblem, historyRefusal, problemWith } from "./history/describe.js";
+import { type Contact, RegionGate } from "./history/gate.js";
 import { Recovery } from "./history/recovery.js";
 import { rejoin } from "./history/rejoin.js";
 import { conditionOf, peersOf } from "./history/report.js";
@@ -36,7 +36,7 @@ export interface LeadershipDeps extends RegionAccessDeps {
 
 /** The components that exist while this node leads a bootstrapped region. */
 export class Leadership {
-  readonly gate: HistoryGate;
+  readonly gate: RegionGate;
   readonly admission: WriteAdmission;
   readonly verifier: RegionVerifier;
   readonly #deps: LeadershipDeps;
@@ -50,7 +50,7 @@ export class Leadership {
     this.#deps = deps;
     this.#access = access;
     this.#secondLeaders = new SecondLeaders(deps.clock);
-    this.gate = new HistoryGate({
+    this.gate = new RegionGate({
       session: access.nonce(),
       info,
       call: (region, message) => links.call(region, message),
@@ -63,7 +63,7 @@ export class Leadership {
       ...deps,
       hasTimelines: () => info().history !== undefined,
       hasHeardAll: () => this.gate.contacts.length === peersOf(info()).length,
-      obstacle: () => this.obstacle,
+      refusal: () => this.refusal,
       begin: (failed) =>
         deps.propose({ op: "begin", nonce: access.nonce() }, ({ ok }) => ok || failed()),
     });
@@ -77,8 +77,8 @@ export class Leadership {
     });
   }
 
-  get obstacle(): ReplicationError | undefined {
-    return historyObstacle(this.#deps.info(), this.gate.isSuspect, this.#recovery.delay);
+  get refusal(): ReplicationError | undefined {
+    return historyRefusal(this.#deps.info(), this.gate.isSuspect, this.#recovery.delay);
   }
 
   problemWith(region: RegionId): HistoryProblem | undefined {
@@ -115,7 +115,7 @@ export class Leadership {
   async #assertCompatible(region: RegionId): Promise<void> {
     const { report } = await this.#access.request(region, { kind: "report" });
     await this.gate.check({ region, report });
-    const reason = this.problemWith(region)?.reason ?? this.obstacle?.message;
+    const reason = this.problemWith(region)?.reason ?? this.refusal?.message;
     if (reason !== undefined) throw new ReplicationError("CONFLICT", reason);
   }
 

@@ -18,7 +18,7 @@ import { RegionBootstrap } from "./bootstrap.js";
 import { ClockAlarms } from "./clock-alarms.js";
 import { includes, type Proposed, type RegionProposal, type Vector } from "./core/index.js";
 import { regionsHealth } from "./health.js";
-import { historyObstacle, problemWith } from "./history/describe.js";
+import { historyRefusal, problemWith } from "./history/describe.js";
 import { conditionOf } from "./history/report.js";
 import { RegionInfoPoller } from "./info-poller.js";
 import { Leadership } from "./leadership.js";
@@ -96,14 +96,14 @@ export class MultiRegionMode extends RaftMode {
       propose,
       append: (writes) => this.#admitByHistory(writes),
       applied: () => this.host.applied().index,
-      lookAgain: () => this.#poller.invalidate(),
+      invalidate: () => this.#poller.invalidate(),
       note: (event, reason) => this.#note(event, settings.self, reason),
     });
     this.#tombstoneGc = new TombstoneGc({ clock, propose, retentionMs: deps.tombstoneMs });
     this.#promotions = new Promotions({
       propose,
-      facts: () => this.#info,
-      tell: async (region) => void (await this.#probe(region)),
+      info: () => this.#info,
+      notify: async (region) => void (await this.#probe(region)),
       changed: ({ region }) => this.#note("region_promoted", region, "by an operator"),
     });
     this.#requestHandler = this.#openRequestHandler();
@@ -130,7 +130,7 @@ export class MultiRegionMode extends RaftMode {
   #openRequestHandler(): RequestHandler {
     return new RequestHandler({
       promoted: (promotion) => this.#promotions.observe(promotion),
-      facts: () => this.#info,
+      info: () => this.#info,
       leadership: () => this.#leadership,
       take: (message) => this.#streamer.request(message),
       format: () => this.#deps.level?.current,
@@ -145,13 +145,13 @@ export class MultiRegionMode extends RaftMode {
       settings: this.#deps.settings,
       propose: this.#propose.bind(this),
       leads: () => this.#leads(),
-      facts: () => this.#info,
+      info: () => this.#info,
       regions: () => this.#regions(),
       reportedSeq: (region) => this.#requestHandler.reportedSeq(region),
       leadership: () => this.#leadership,
-      obstacle: () => this.#bootstrap.obstacle ?? this.#historyObstacle(),
+      refusal: () => this.#bootstrap.refusal ?? this.#historyRefusal(),
       probe: (region) => this.#probe(region),
-      lookAgain: () => {
+      invalidate: () => {
         this.#poller.invalidate();
         this.#follow();
       },
@@ -216,9 +216,9 @@ export class MultiRegionMode extends RaftMode {
     this.host.append(writes.map((write) => this.#waits.hold(write)));
   }
 
-  #historyObstacle(): ReplicationError | undefined {
-    if (this.#leadership !== undefined) return this.#leadership.obstacle;
-    return this.#info && historyObstacle(this.#info, false, undefined);
+  #historyRefusal(): ReplicationError | undefined {
+    if (this.#leadership !== undefined) return this.#leadership.refusal;
+    return this.#info && historyRefusal(this.#info, false, undefined);
   }
 
   #isCopying(): boolean {
@@ -256,19 +256,19 @@ export class MultiRegionMode extends RaftMode {
 
   override setCorruption(found: ContentCheck | undefined): void {
     super.setCorruption(found);
-    if (found !== undefined && !this.#isCorrupt) this.#leadership?.verifier.hurry();
+    if (found !== undefined && !this.#isCorrupt) this.#leadership?.verifier.runNow();
     this.#isCorrupt = found !== undefined;
   }
 
   override read(level: ReadLevel, key: string | undefined, settle: SettleRead): void {
     const isLocal = level === "ONE" || level === "LOCAL_ONE";
-    const obstacle = isLocal && !this.#isCopying() ? undefined : this.#historyObstacle();
-    if (obstacle === undefined) super.read(level, key, settle);
-    else settle(obstacle);
+    const refusal = isLocal && !this.#isCopying() ? undefined : this.#historyRefusal();
+    if (refusal === undefined) super.read(level, key, settle);
+    else settle(refusal);
   }
 
   override isReadable(durationMs: number): boolean {
-    return super.isReadable(durationMs) && this.#historyObstacle() === undefined;
+    return super.isReadable(durationMs) && this.#historyRefusal() === undefined;
   }
 
   override stepped(): void {
@@ -278,14 +278,14 @@ export class MultiRegionMode extends RaftMode {
 
   override health(): ModeHealth {
     const health = super.health();
-    const ofHistory = this.#historyObstacle();
-    const obstacle = this.#bootstrap.obstacle ?? ofHistory;
+    const ofHistory = this.#historyRefusal();
+    const refusal = this.#bootstrap.refusal ?? ofHistory;
     return {
       ...health,
       region: this.#deps.settings.self,
       regions: this.#regions(),
-      ...(obstacle && {
-        condition: { reason: obstacle.message, state: ofHistory && "unavailable" },
+      ...(refusal && {
+        condition: { reason: refusal.message, state: ofHistory && "unavailable" },
       }),
     };
   }
@@ -408,8 +408,8 @@ export class MultiRegionMode extends RaftMode {
     }
     this.#metrics.measure(this.#regions());
     this.#promotions.tick();
-    const { admission, obstacle, verifier } = this.#lead();
-    if (admission.isHolding || obstacle !== undefined) return;
+    const { admission, refusal, verifier } = this.#lead();
+    if (admission.isHolding || refusal !== undefined) return;
     verifier.tick();
     this.#tombstoneGc.tick();
     // Replicate indexes and constraints that other regions have not been sent yet. The operation is

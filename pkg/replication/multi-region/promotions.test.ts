@@ -11,7 +11,7 @@ it("MR-50 a new promotion is reported once, and one from before startup is not",
     info = { ...info, promotion };
     promotions.tick();
   };
-  const deps = { propose: () => {}, tell: async () => {}, facts: () => info };
+  const deps = { propose: () => {}, notify: async () => {}, info: () => info };
   const make = () =>
     new Promotions({ ...deps, changed: ({ region }) => void changed.push(region) });
   let promotions = make();

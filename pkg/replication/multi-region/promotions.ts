@@ -4,13 +4,13 @@ import type { RegionOperation } from "./operations.js";
 import type { OperationOutcome } from "./region-proposals.js";
 
 export interface PromotionsDeps {
-  facts(): RegionInfo | undefined;
+  info(): RegionInfo | undefined;
   propose(operation: RegionOperation, done: (outcome: OperationOutcome) => void): void;
   /**
    * Notifies the region of the latest promotion, the operator's choice of the region that clients
    * should use. Rejects if there is no response.
    */
-  tell(region: RegionId): Promise<void>;
+  notify(region: RegionId): Promise<void>;
   /** Called when the periodic check finds that the latest promotion has changed. */
   changed(promotion: Promotion): void;
 }
@@ -36,7 +36,7 @@ export class Promotions {
 
   /** Proposes a promotion reported by another region, if it is newer. */
   observe(promotion: Promotion | undefined): void {
-    const { facts: info, propose } = this.#deps;
+    const { info, propose } = this.#deps;
     const name = nameOf(promotion);
     if (promotion === undefined || this.#written === name) return;
     if (!isNewer(promotion, info()?.promotion)) return;
@@ -59,7 +59,7 @@ export class Promotions {
    * leader.
    */
   tick(): void {
-    const info = this.#deps.facts();
+    const info = this.#deps.info();
     if (info === undefined) return;
     const name = nameOf(info.promotion);
     const isNew = this.#seen !== undefined && this.#seen !== name;
@@ -75,7 +75,7 @@ export class Promotions {
   async #notify(region: RegionId, name: string): Promise<void> {
     this.#notifying.add(region);
     try {
-      await this.#deps.tell(region);
+      await this.#deps.notify(region);
       this.#notified.set(region, name);
     } catch {
       // The region is not marked as notified, so the next periodic check retries.

@@ -19,7 +19,7 @@ import {
 } from "./wire/index.js";
 
 export interface RequestHandlerDeps {
-  facts(): RegionInfo | undefined;
+  info(): RegionInfo | undefined;
   leadership(): Leadership | undefined;
   /** Passes another region's changes to the streaming protocol and returns its response. */
   take(message: ChangesMessage): Promise<ChangesResponse>;
@@ -86,7 +86,7 @@ export class RequestHandler {
     { agreement, promotion, format, survey, history, query }: MessageMetadata,
   ): Promise<RegionReply> {
     const { from, contains } = message;
-    const info = this.#deps.facts();
+    const info = this.#deps.info();
     const leadership = this.#deps.leadership();
     if (info === undefined || leadership === undefined || !info.known.has(from))
       return { answer: await this.#deps.take(message) };

@@ -1,8 +1,8 @@
 /** A few numbers that are overwritten in place without a sync: a CRC32, then little-endian doubles. */
 
 import { crc32 } from "node:zlib";
+import { readFile } from "../../runtime/files.js";
 import type { File, FileSystem } from "../../runtime/index.js";
-import { readChunks } from "../snapshot/snapshot-file.js";
 
 export function openOrCreate(fileSystem: FileSystem, path: string): File {
   return fileSystem.open(path, fileSystem.exists(path) ? "write" : "create");
@@ -18,7 +18,7 @@ export function writeMark(file: File, values: readonly number[]): void {
 /** @returns undefined if the file is missing or torn */
 export function readMark(fileSystem: FileSystem, path: string): readonly number[] | undefined {
   if (!fileSystem.exists(path)) return undefined;
-  const bytes = Buffer.concat([...readChunks(fileSystem, path)]);
+  const bytes = readFile(fileSystem, path);
   if (bytes.length < 12 || bytes.readUInt32LE() !== crc32(bytes.subarray(4))) return undefined;
   return Array.from({ length: bytes.length >> 3 }, (_, at) => bytes.readDoubleLE(4 + 8 * at));
 }

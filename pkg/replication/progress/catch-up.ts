@@ -14,7 +14,7 @@ export interface ReplicaPosition {
    * A condition that keeps the node from being ready whatever its applied index, such as a snapshot
    * install; null if there is none.
    */
-  readonly obstacle: string | null;
+  readonly notReadyReason: string | null;
 }
 
 /**
@@ -51,8 +51,8 @@ export class CatchUp {
   /** @returns why this node is not ready; null when it is */
   reason(nowMs: number): string | null {
     if (this.#position === undefined) return null;
-    const { leads, applied, leaderCommit, obstacle } = this.#position;
-    if (obstacle !== null) return obstacle;
+    const { leads, applied, leaderCommit, notReadyReason } = this.#position;
+    if (notReadyReason !== null) return notReadyReason;
     if (this.#target === null) return applied === 0 ? "empty: waiting for a leader" : null;
     const idleMs = nowMs - this.#progressMs;
     if (!leads && applied < (leaderCommit ?? 0) && idleMs >= STALL_MS) {

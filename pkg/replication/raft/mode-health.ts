@@ -102,7 +102,7 @@ export function replicaPosition(state: RaftState, view: RaftView): ReplicaPositi
     leads: state.lead !== null,
     applied: view.appliedIndex,
     leaderCommit: view.leaderCommit,
-    obstacle: notReadyReason(state),
+    notReadyReason: notReadyReason(state),
   };
 }
 

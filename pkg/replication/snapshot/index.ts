@@ -26,7 +26,7 @@ export {
 export { SNAPSHOT_LIMITS, type SnapshotLimits } from "./core/limits.js";
 export type { SnapshotOffer } from "./core/messages.js";
 export { removeIncrementally } from "./remove-incrementally.js";
-export { type Chunks, readChunks, toSnapshotFile, writeChunks } from "./snapshot-file.js";
+export { toSnapshotFile } from "./snapshot-file.js";
 export {
   type ReceivedSnapshot,
   type ReceiverProgress,

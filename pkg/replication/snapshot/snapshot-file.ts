@@ -25,5 +25,3 @@ export async function* toSnapshotFile(
     await rest.return?.();
   }
 }
-
-export { type Chunks, readChunks, replaceFile as writeChunks } from "../../runtime/files.js";

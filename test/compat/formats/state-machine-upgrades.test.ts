@@ -11,7 +11,7 @@ import {
 import { filesUnder } from "../../../pkg/replication/set-aside/inventory.js";
 import { ProgressFile } from "../../../pkg/replication/skip/apply-progress.js";
 import { SkipList, skipOf } from "../../../pkg/replication/skip/skip-list.js";
-import { readChunks } from "../../../pkg/replication/snapshot/snapshot-file.js";
+import { readChunks } from "../../../pkg/runtime/files.js";
 import { silentLogger } from "../../../pkg/runtime/index.js";
 import { SimDisk, seededRandom, VirtualTime } from "../../support/index.js";
 import { expectFixture, readFixture } from "./fixture.js";

@@ -9,10 +9,10 @@ import {
 import type { HaHeartbeatResponse, WalAck } from "../messages.js";
 import { epochTableOf } from "./epoch-table.js";
 import { definitelyInSync, hasAuthority } from "./failover/authority.js";
+import { replicateTo } from "./replication.js";
 import { newStandbyProgress } from "./standby-progress.js";
 import type { StandbyProgress } from "./state.js";
 import type { Turn } from "./turn.js";
-import { replicateTo } from "./wal-streamer.js";
 
 type ReportedPositions = Pick<WalAck, "aligned" | "received" | "durable">;
 

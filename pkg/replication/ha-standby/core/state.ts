@@ -271,7 +271,7 @@ export function copyState(s: HaState): HaState {
     answered: s.answered,
     waiting: s.waiting,
     readyReads: s.readyReads,
-    obstacles: s.obstacles,
+    space: s.space,
     lost: s.lost,
     logged: s.logged,
     owed: s.owed,

@@ -33,6 +33,7 @@ import { onSuperseded, stepDown, stepDownToReclaim } from "./failover/roles.js";
 import { onHeartbeatResponse, onWalAck } from "./heartbeats.js";
 import { assertHaInvariants } from "./invariants.js";
 import { checkHaOptions, type HaOptions } from "./options.js";
+import { onEntriesSent, onUnreachable } from "./replication.js";
 import { RULES, type Rules } from "./rules.js";
 import {
   onCompacted,
@@ -48,7 +49,6 @@ import { copyState, type HaState, INITIAL_HA_STATE } from "./state.js";
 import { onStalled, onTick } from "./tick.js";
 import { type HaCoreTypes, setEpoch, type Turn } from "./turn.js";
 import { type HaView, viewOf } from "./view.js";
-import { onEntriesSent, onUnreachable } from "./wal-streamer.js";
 import { onDisk, onPropose, onRead, onStop } from "./writes.js";
 
 /**

@@ -65,15 +65,15 @@ export function viewOf(deps: CoreDeps, s: HaState): HaView {
   const serves = s.lead !== null && s.phase === "ready" && s.applied >= s.lead.readyIndex;
   const refusal = refusalOf(turn) ?? null;
   // `refusal` does not cover a nearly full disk, because deletes are still accepted (DR-12).
-  const obstacle = (s.lead !== null ? refusal?.reason : null) ?? diskPressureReason(s.obstacles);
+  const readOnlyReason = (s.lead !== null ? refusal?.reason : null) ?? diskPressureReason(s.space);
   const failed = s.lost && s.rejoin === null;
   return {
     role: s.lead !== null ? "primary" : s.fenced ? "fenced" : "standby",
     stage: stageOf(deps, s),
-    state: stateOf(s, obstacle, failed),
+    state: stateOf(s, readOnlyReason, failed),
     reason: failed
       ? "committed entries are missing: a snapshot from a primary is needed"
-      : (obstacle ?? s.blocked),
+      : (readOnlyReason ?? s.blocked),
     isLeader: serves && authority,
     term: s.hard.term,
     epoch: s.hard.term,
@@ -96,9 +96,9 @@ export function viewOf(deps: CoreDeps, s: HaState): HaView {
   };
 }
 
-function stateOf(s: HaState, obstacle: string | null, failed: boolean): CoreView["state"] {
+function stateOf(s: HaState, readOnlyReason: string | null, failed: boolean): CoreView["state"] {
   if (s.phase !== "ready") return s.phase;
-  return obstacle !== null || failed ? "read_only" : "ready";
+  return readOnlyReason !== null || failed ? "read_only" : "ready";
 }
 
 function followed({ options }: CoreDeps, s: HaState): NodeId | null {

@@ -9,9 +9,9 @@ import { startAutomaticSwitchover } from "./failover/admin-commands.js";
 import { hasAuthority } from "./failover/authority.js";
 import { abortPromotion } from "./failover/roles.js";
 import { noStandbyRefusal } from "./no-standby.js";
+import { replicateAll } from "./replication.js";
 import type { StandbyProgress } from "./state.js";
 import type { Turn } from "./turn.js";
-import { replicateAll } from "./wal-streamer.js";
 
 type Of<Kind extends HaInput["kind"]> = Extract<HaInput, { kind: Kind }>;
 export type Refusal = Pick<Extract<HaEffect, { kind: "refuse" }>, "code" | "reason">;
@@ -85,7 +85,7 @@ function notPrimaryRefusal(turn: Turn): Refusal {
 }
 
 function diskFullRefusal(turn: Turn): Refusal | undefined {
-  const reason = diskFullReason(turn.s.obstacles);
+  const reason = diskFullReason(turn.s.space);
   return reason === null ? undefined : { code: "OVERLOADED", reason };
 }
 
@@ -123,5 +123,5 @@ export function onStop(turn: Turn): void {
 }
 
 export function onDisk(turn: Turn, input: Of<"disk">): void {
-  setDiskConditions(turn, afterDiskCheck(turn.s.obstacles, input));
+  setDiskConditions(turn, afterDiskCheck(turn.s.space, input));
 }

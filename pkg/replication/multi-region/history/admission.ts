@@ -10,7 +10,7 @@ export interface WriteAdmissionDeps {
   readonly isFirstLeader: boolean;
   hasTimelines(): boolean;
   hasHeardAll(): boolean;
-  obstacle(): ReplicationError | undefined;
+  refusal(): ReplicationError | undefined;
   /** Appends the entry that begins a timeline. */
   begin(failed: () => void): void;
   append(writes: readonly Write[]): void;
@@ -37,9 +37,9 @@ export class WriteAdmission {
   }
 
   pass(writes: readonly Write[]): void {
-    const { obstacle, append } = this.#deps;
+    const { refusal, append } = this.#deps;
     this.beginTimeline();
-    const refused = obstacle();
+    const refused = refusal();
     if (refused === undefined && !this.isHolding) {
       append(writes);
       return;

@@ -37,7 +37,7 @@ export function problemWith(
  * @param isSuspect - whether the leader has a verdict that is not committed yet
  * @param delay - why the recovery makes no progress, if known
  */
-export function historyObstacle(
+export function historyRefusal(
   info: RegionInfo,
   isSuspect: boolean,
   delay: string | undefined,

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { EU, runOf, US, vector } from "../../../../test/support/cores/multi-region.js";
 import type { RegionInfo } from "../../ports/index.js";
 import type { ChangesMessage, ChangesResponse } from "../core/index.js";
-import { HistoryGate } from "./gate.js";
+import { RegionGate } from "./gate.js";
 import { reportOf } from "./report.js";
 
 /** A region that has `last` changes of us, those from 3 on written under `nonce`. */
@@ -31,7 +31,7 @@ function infoOf(last: number, nonce: string): RegionInfo {
 test("MR-61 of two clones that send at once, only one reaches the core", async () => {
   let info = infoOf(2, "");
   const taken: ChangesMessage[] = [];
-  const gate = new HistoryGate({
+  const gate = new RegionGate({
     session: "e",
     info: () => info,
     call: () => Promise.reject(new Error("the link is cut")),

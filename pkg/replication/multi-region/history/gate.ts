@@ -13,7 +13,7 @@ import {
 } from "./report.js";
 import { REGION_HISTORY_RULES as RULES } from "./rules.js";
 
-export interface HistoryGateDeps {
+export interface RegionGateDeps {
   readonly session: string;
   info(): RegionInfo;
   call(region: RegionId, message: ChangesMessage): Promise<RegionReply>;
@@ -42,15 +42,15 @@ const FAILED: ChangesResponse = { kind: "failed" };
  * MR-61: stands between the links and the streaming core for one leadership. The core compares
  * bare sequence numbers, so it sees only messages from regions in which they mean the same changes.
  */
-export class HistoryGate {
-  readonly #deps: HistoryGateDeps;
+export class RegionGate {
+  readonly #deps: RegionGateDeps;
   readonly #contacts = new Map<RegionId, Contact>();
   /** The regions that have been found compatible during this leadership. */
   readonly #confirmed = new Set<RegionId>();
   readonly #admitted = new Set<Admitted>();
   #serial = 0;
 
-  constructor(deps: HistoryGateDeps) {
+  constructor(deps: RegionGateDeps) {
     this.#deps = deps;
   }
 

@@ -11,14 +11,14 @@ import { REGION_STREAM_LIMITS } from "../limits.js";
 import type { RegionEvent } from "../notes.js";
 import type { RegionAccess } from "../region-access.js";
 import { copyContent } from "./copy.js";
-import type { Contact, HistoryGate } from "./gate.js";
+import type { Contact, RegionGate } from "./gate.js";
 import { conflictOf } from "./judge.js";
 import { conditionOf, forkedFrom, peersOf } from "./report.js";
 import { REGION_HISTORY_RULES as RULES } from "./rules.js";
 
 export interface RecoveryDeps {
   readonly access: RegionAccess;
-  readonly gate: HistoryGate;
+  readonly gate: RegionGate;
   /** The region's metadata at the last poll, on which the gate's verdicts rest. */
   info(): RegionInfo;
   note(event: RegionEvent, region: RegionId, reason: string): void;

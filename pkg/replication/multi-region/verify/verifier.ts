@@ -59,7 +59,7 @@ export class RegionVerifier {
   }
 
   /** Makes the next round immediate and complete, because local data is known to be corrupt. */
-  hurry(): void {
+  runNow(): void {
     this.#isUrgent = true;
   }
 
@@ -141,7 +141,7 @@ export class RegionVerifier {
     }
     const differences = this.differencesWith(region);
     const isCutShort = rest.length > 0 && suspects.length >= differencesMax;
-    if (isCutShort && repaired.length > 0) this.hurry();
+    if (isCutShort && repaired.length > 0) this.runNow();
     const reason = isCutShort
       ? `the comparison stopped after ${suspects.length} differences`
       : null;

@@ -169,7 +169,7 @@ export function onHeartbeat(turn: Turn, from: NodeId, message: Heartbeat): void 
     verified: s.verified,
     intact: !s.lost,
     disk: s.disk,
-    ...(diskPressureReason(s.obstacles) === null ? {} : { diskFull: true as const }),
+    ...(diskPressureReason(s.space) === null ? {} : { diskFull: true as const }),
   });
 }
 

@@ -217,7 +217,7 @@ export function copyState(s: RaftState): RaftState {
     answered: s.answered,
     waiting: s.waiting,
     readyReads: s.readyReads,
-    obstacles: s.obstacles,
+    space: s.space,
     lost: s.lost,
     role: s.role,
     disk: s.disk,

@@ -89,8 +89,7 @@ function isBetter(candidate: Peer, other: Peer): boolean {
 export function transferIfDiskFull(turn: Turn): void {
   const { s, options } = turn;
   const lead = leadershipOf(turn);
-  if (s.phase !== "ready" || lead.transfer !== null || diskPressureReason(s.obstacles) === null)
-    return;
+  if (s.phase !== "ready" || lead.transfer !== null || diskPressureReason(s.space) === null) return;
   if (s.now - lead.since < options.ticks.electionTicks) return;
   const target = bestSuccessor(turn);
   if (target === undefined || lead.peers.get(target)?.full !== false) return;

@@ -84,10 +84,10 @@ class StateView implements RaftView {
   readonly #s: RaftState;
 
   constructor(deps: CoreDeps, s: RaftState) {
-    const obstacle = diskPressureReason(s.obstacles);
+    const readOnlyReason = diskPressureReason(s.space);
     this.role = roleOf(deps, s);
-    this.state = s.phase === "ready" && obstacle !== null ? "read_only" : s.phase;
-    this.reason = obstacle ?? (s.quiet ? (isBootstrapLog(s) ? NOT_ADDED : REMOVED) : null);
+    this.state = s.phase === "ready" && readOnlyReason !== null ? "read_only" : s.phase;
+    this.reason = readOnlyReason ?? (s.quiet ? (isBootstrapLog(s) ? NOT_ADDED : REMOVED) : null);
     this.isLeader = s.lead !== null && s.phase === "ready" && s.applied >= s.lead.readyIndex;
     this.term = s.hard.term;
     this.commitIndex = s.hard.commit;

@@ -43,7 +43,7 @@ function refusalOf(turn: Turn): Refusal | undefined {
       reason: `leadership is being transferred to ${s.lead.transfer.target}`,
     };
   }
-  const reason = diskFullReason(s.obstacles);
+  const reason = diskFullReason(s.space);
   return reason === null ? undefined : { code: "OVERLOADED", reason };
 }
 
@@ -56,5 +56,5 @@ export function onStop(turn: Turn): void {
 }
 
 export function onDisk(turn: Turn, input: Of<"disk">): void {
-  setDiskConditions(turn, afterDiskCheck(turn.s.obstacles, input));
+  setDiskConditions(turn, afterDiskCheck(turn.s.space, input));
 }

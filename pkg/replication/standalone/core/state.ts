@@ -31,7 +31,7 @@ export interface StandaloneState {
    */
   readonly answered: LogIndex;
   readonly waiting: readonly PendingBatch[];
-  readonly obstacles: DiskConditions;
+  readonly space: DiskConditions;
   /**
    * The format level that a newly created log starts with. Undefined if the state machine does not
    * version those rules.
@@ -52,7 +52,7 @@ export const INITIAL_STATE: StandaloneState = {
   applied: ZERO,
   answered: ZERO,
   waiting: [],
-  obstacles: DISK_OK,
+  space: DISK_OK,
 };
 
 export function assertStandaloneInvariants(state: StandaloneState): void {

@@ -71,7 +71,7 @@ function refusalOf(
 ): Pick<Extract<Effect, { kind: "refuse" }>, "code" | "reason"> | undefined {
   if (state.phase === "starting") return { code: "NO_LEADER", reason: "the node is starting" };
   if (state.phase === "stopping") return { code: "SHUTTING_DOWN", reason: "the node is stopping" };
-  const reason = diskFullReason(state.obstacles);
+  const reason = diskFullReason(state.space);
   return reason === null ? undefined : { code: "OVERLOADED", reason };
 }
 
@@ -101,7 +101,7 @@ function onPersisted(state: StandaloneState, input: Of<"persisted">): Standalone
 }
 
 function applyDurable(state: StandaloneState): StandaloneStep {
-  if (state.obstacles.storageFull) return { state, effects: [] };
+  if (state.space.storageFull) return { state, effects: [] };
   if (state.durable > state.applying) {
     return {
       state: { ...state, applying: state.durable },
@@ -123,7 +123,7 @@ function onPersistRefused(state: StandaloneState, input: Of<"persist_refused">):
   invariant(input.from > state.durable, "durable entries are never refused");
   const kept = state.waiting.filter((batch) => batch.first < input.from);
   const lost = state.waiting.filter((batch) => batch.first >= input.from);
-  const obstacles = { ...state.obstacles, logFull: true };
+  const space = { ...state.space, logFull: true };
   const refusal: Effect = {
     kind: "refuse",
     tickets: lost.flatMap((batch) => batch.tickets),
@@ -131,7 +131,7 @@ function onPersistRefused(state: StandaloneState, input: Of<"persist_refused">):
     reason: FULL,
   };
   const last = (input.from - 1) as LogIndex;
-  const next = withDiskConditions({ ...state, last, waiting: kept }, obstacles);
+  const next = withDiskConditions({ ...state, last, waiting: kept }, space);
   return { state: next.state, effects: [refusal, ...next.effects] };
 }
 
@@ -165,7 +165,7 @@ function onApplied(state: StandaloneState, input: Of<"applied">): StandaloneStep
   }
   const caughtUp = withDiskConditions(
     { ...state, applied, answered, waiting },
-    { ...state.obstacles, storageFull: false },
+    { ...state.space, storageFull: false },
   );
   const more = applyDurable(caughtUp.state);
   return { state: more.state, effects: [...effects, ...caughtUp.effects, ...more.effects] };
@@ -179,12 +179,12 @@ function onApplyRefused(state: StandaloneState, input: Of<"apply_refused">): Sta
   const applied = input.position.index;
   return withDiskConditions(
     { ...state, applied, applying: applied },
-    { ...state.obstacles, storageFull: true },
+    { ...state.space, storageFull: true },
   );
 }
 
 function onApplyRetry(state: StandaloneState): StandaloneStep {
-  if (!state.obstacles.storageFull || state.applying !== state.applied) {
+  if (!state.space.storageFull || state.applying !== state.applied) {
     return { state, effects: [] };
   }
   return {
@@ -194,12 +194,12 @@ function onApplyRetry(state: StandaloneState): StandaloneStep {
 }
 
 function onDisk(state: StandaloneState, input: Of<"disk">): StandaloneStep {
-  return withDiskConditions(state, afterDiskCheck(state.obstacles, input));
+  return withDiskConditions(state, afterDiskCheck(state.space, input));
 }
 
-function withDiskConditions(state: StandaloneState, obstacles: DiskConditions): StandaloneStep {
-  const before = diskPressureReason(state.obstacles);
-  const after = diskPressureReason(obstacles);
+function withDiskConditions(state: StandaloneState, space: DiskConditions): StandaloneStep {
+  const before = diskPressureReason(state.space);
+  const after = diskPressureReason(space);
   const effects: Effect[] = [];
   if (before === null && after !== null) {
     effects.push({ kind: "note", event: "writes_refused", reason: after });
@@ -207,7 +207,7 @@ function withDiskConditions(state: StandaloneState, obstacles: DiskConditions): 
   if (before !== null && after === null) {
     effects.push({ kind: "note", event: "writes_resumed", reason: SPACE_AVAILABLE });
   }
-  return { state: { ...state, obstacles }, effects };
+  return { state: { ...state, space }, effects };
 }
 
 function onStop(state: StandaloneState): StandaloneStep {
@@ -244,11 +244,11 @@ function step(state: StandaloneState, input: Input | StandaloneInput): Standalon
 }
 
 function view(state: StandaloneState): CoreView {
-  const obstacle = diskPressureReason(state.obstacles);
+  const readOnlyReason = diskPressureReason(state.space);
   return {
     role: "standalone",
-    state: state.phase === "ready" && obstacle !== null ? "read_only" : state.phase,
-    reason: obstacle,
+    state: state.phase === "ready" && readOnlyReason !== null ? "read_only" : state.phase,
+    reason: readOnlyReason,
     isLeader: state.phase === "ready",
     term: state.term,
     commitIndex: state.durable,

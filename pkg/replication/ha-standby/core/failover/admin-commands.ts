@@ -184,7 +184,7 @@ export function startAutomaticSwitchover(turn: Turn): void {
  */
 export function switchOverIfDiskFull(turn: Turn): void {
   const { s, options } = turn;
-  if (s.lead === null || s.phase !== "ready" || diskPressureReason(s.obstacles) === null) return;
+  if (s.lead === null || s.phase !== "ready" || diskPressureReason(s.space) === null) return;
   if (s.lead.switchover !== null || s.now - s.lead.since < options.ticks.failoverTicks) return;
   const target = bestStandby(turn);
   if (target === null || s.lead.peers.get(target)?.full !== false || isArbiterUnreachable(turn))

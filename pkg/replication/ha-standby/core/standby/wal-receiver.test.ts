@@ -184,7 +184,7 @@ describe("a full log", () => {
     cluster.node("a").isFull = true;
     cluster.propose("a", 3);
     expect(cluster.responses("a")).toEqual(["refuse 3 OVERLOADED"]);
-    expect(cluster.state("a")).toMatchObject({ log: { last }, obstacles: { logFull: true } });
+    expect(cluster.state("a")).toMatchObject({ log: { last }, space: { logFull: true } });
     cluster.node("a").isFull = false;
     cluster.input("a", { kind: "disk", low: false });
     cluster.propose("a", 4);

@@ -82,7 +82,7 @@ export function onHeartbeat(turn: Turn, from: NodeId, message: HaHeartbeat): voi
     ...reportedPositions(turn, from),
     applied: s.applied,
     leasePromise: promise,
-    ...(diskPressureReason(s.obstacles) === null ? {} : { diskFull: true as const }),
+    ...(diskPressureReason(s.space) === null ? {} : { diskFull: true as const }),
   });
 }
 
