@@ -25,6 +25,7 @@ function files(folder: string, pattern: RegExp): string[] {
 const pages = [
   "README.md",
   "CHANGELOG.md",
+  ...files("pkg", /\.md$/),
   ...files("test", /\.md$/),
   ...files("docs", /\.md$/),
   ...files("examples", /\.md$/),

@@ -1,10 +1,13 @@
 import { readFileSync } from "node:fs";
 import { type Profiler, Session } from "node:inspector/promises";
 import { fileURLToPath } from "node:url";
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { modeEnvironment } from "../../cmd/testing/launcher/index.js";
+import { openStateMachine } from "../../pkg/api/index.js";
+import { clusterEnvironments } from "../harness/embedded-cluster.js";
 import { httpRequest } from "../harness/http-request.js";
 import { until } from "../harness/until.js";
+import { set, store } from "../support/release-cluster.js";
 import { ScenarioContext } from "./context.js";
 
 /** Sequential writes, so that no two share a batch. */
@@ -25,10 +28,10 @@ beforeAll(async () => {
 afterAll(() => context.close());
 
 /** The write path in the chapter's table, as `file function` strings. */
-function documentedPath(): readonly string[] {
+function documentedPath(heading: string): readonly string[] {
   const page = readFileSync(chapter, "utf8");
-  const [, part = ""] = page.split("### In a cluster, by function\n");
-  const [table = ""] = part.split("\n## ");
+  const [, part = ""] = page.split(`### ${heading}, by function\n`);
+  const [table = ""] = part.split("\n##");
   return [...table.matchAll(/^\| `(\S+)` \| `(\S+)` \|/gm)].map(
     ([, file, name]) => `${file} ${name}`,
   );
@@ -49,29 +52,43 @@ function countCalls(scripts: readonly Profiler.ScriptCoverage[]): ReadonlyMap<st
   return calls;
 }
 
-it("a write calls every function of the chapter's write path, and that path is short", async () => {
-  const writePath = documentedPath();
+async function expectPath(heading: string, write: (n: number) => Promise<unknown>): Promise<void> {
+  const writePath = documentedPath(heading);
   expect(writePath.length).toBeGreaterThan(0);
   expect(writePath.length).toBeLessThanOrEqual(CALLS_MAX);
-  const leader = await until("a leader is elected", async () => {
-    for (const { url } of context.members()) {
-      if ((await httpRequest(`${url}/health`)).body.replication.is_leader) return url;
-    }
-    return undefined;
-  });
   const session = new Session();
   session.connect();
   try {
     await session.post("Profiler.enable");
     await session.post("Profiler.startPreciseCoverage", { callCount: true, detailed: false });
-    for (let n = 0; n < WRITES; n += 1) {
-      const response = await httpRequest(`${leader}/nodes/n${n}`, "PUT", {});
-      expect(response.body.receipt, response.text).toMatchObject({ durability: "quorum" });
-    }
+    for (let n = 0; n < WRITES; n += 1) await write(n);
     const { result } = await session.post("Profiler.takePreciseCoverage");
     const calls = countCalls(result);
     expect(writePath.filter((step) => (calls.get(step) ?? 0) < WRITES)).toEqual([]);
   } finally {
     session.disconnect();
   }
+}
+
+it("a write calls every function of the chapter's write path, and that path is short", async () => {
+  const leader = await until("a leader is elected", async () => {
+    for (const { url } of context.members()) {
+      if ((await httpRequest(`${url}/health`)).body.replication.is_leader) return url;
+    }
+    return undefined;
+  });
+  await expectPath("In a cluster", async (n) => {
+    const response = await httpRequest(`${leader}/nodes/n${n}`, "PUT", {});
+    expect(response.body.receipt, response.text).toMatchObject({ durability: "quorum" });
+  });
+});
+
+it("a library write calls every function of its documented path", async () => {
+  const environments = await clusterEnvironments("raft", { NORNICDB_CLUSTER_THREADS: "single" });
+  const nodes = await Promise.all(environments.map((env) => openStateMachine(store, { env })));
+  onTestFinished(async () => void (await Promise.all(nodes.map((node) => node.close()))));
+  const leader = await until("a leader is elected", async () =>
+    nodes.find(({ replicator }) => replicator.isLeader()),
+  );
+  await expectPath("In an application", (n) => leader.apply(set(`k${n}`)));
 });
