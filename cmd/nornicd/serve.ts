@@ -40,9 +40,10 @@ export async function serve(load: () => LoadedConfig): Promise<ExitCode> {
   process.on("SIGHUP", () => {}); // the default action would terminate the process
   const server = await start(config, logger).catch((error: unknown) => {
     logger.log("error", "start_failed", describeError(error));
-    return error instanceof ReplicationError && error.code === "INVALID"
-      ? EXIT.configuration
-      : EXIT.failed;
+    if (!(error instanceof ReplicationError) || error.code !== "INVALID") return EXIT.failed;
+    // A supervisor does not restart after a configuration error, and this address may come up late.
+    const mayRecover = !config.witness && error.details.field === "NORNICDB_CLUSTER_BIND_ADDR";
+    return mayRecover ? EXIT.failed : EXIT.configuration;
   });
   if (typeof server === "number") return exitWith(server);
   tuneV8(config.mode === "multi_region");

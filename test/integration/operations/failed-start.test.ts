@@ -146,13 +146,16 @@ describe("WI-10 a failed start of the server changes no byte", () => {
     expect(err).toMatch(cause);
     expect(code).not.toBe(0);
     expect(directoryHashes(dataDir)).toEqual(before);
+    return code;
   }
 
   it.each(["HTTP_ADDR", "BOLT_ADDR", "SQL_ADDR", "CLUSTER_BIND_ADDR"])(
     "as a region, with %s in use",
-    (setting) => {
+    async (setting) => {
       const environment = { ...REGION, ...BOLT_AND_SQL, [`NORNICDB_${setting}`]: takenAddress() };
-      return expectRefusal(killedGraph(), environment, /EADDRINUSE/);
+      const code = await expectRefusal(killedGraph(), environment, /EADDRINUSE/);
+      // systemd restarts the node after any status but this one.
+      expect(code === 78).toBe(setting !== "CLUSTER_BIND_ADDR");
     },
   );
 
