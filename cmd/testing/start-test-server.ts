@@ -1,6 +1,9 @@
 import { mkdtempSync, rmSync, statfsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
+import { OptionChecker } from "../../pkg/replication/options/checker.js";
+import { ANY } from "../../pkg/replication/options/rules.js";
+import { warningLogger } from "../../pkg/runtime/node/warning-logger.js";
 import type {
   StartTestClusterOptions,
   StartTestServerOptions,
@@ -8,18 +11,29 @@ import type {
   TestServer,
 } from "./test-server.js";
 
+const OPTIONS = new OptionChecker<StartTestServerOptions & StartTestClusterOptions>({
+  cypher: ANY,
+  snapshot: ANY,
+  dataDir: ANY,
+  boltPort: ANY,
+  httpPort: ANY,
+  nodes: ANY,
+  seed: ANY,
+});
+
 /** Starts a single node or a cluster with a new database, serving Bolt and HTTP on free ports. */
 export function startTestServer(options: StartTestClusterOptions): Promise<TestCluster>;
 export function startTestServer(options?: StartTestServerOptions): Promise<TestServer>;
 export async function startTestServer(
-  options: StartTestServerOptions | StartTestClusterOptions = {},
+  given?: StartTestServerOptions | StartTestClusterOptions,
 ): Promise<TestServer> {
+  const options = OPTIONS.check(given, warningLogger());
   const folder = options.dataDir ?? mkdtempSync(path.join(temporaryRoot(), "nornic-test-"));
   const remove = () => {
     if (options.dataDir === undefined) rmSync(folder, { recursive: true, force: true });
   };
   try {
-    if ("nodes" in options && options.nodes !== undefined) {
+    if (options.nodes !== undefined) {
       const { startCluster } = await import("./test-cluster.js");
       return await startCluster(options, folder, remove);
     }

@@ -8,6 +8,7 @@ import type { StateMachine } from "../replication/ports/index.js";
 import type { Replicator } from "../replication/replicator.js";
 import { BaseNode, type Fence, type NodeHandle } from "../state-machine/node-handle.js";
 import type { SqliteStorage } from "../storage/index.js";
+import type { StateKind } from "../wiring/kinds/state-kind.js";
 import { nodeSystem } from "../wiring/node-system.js";
 import { openNode, type Replica, withReplica } from "../wiring/open-node.js";
 import {
@@ -116,9 +117,18 @@ function prepareOwn(
       const message = "storage must return an open StateMachine";
       throw new ReplicationError("INVALID", message, { field: "storage" });
     }
-    const all = { ...options, onClosed, kind: kindOf(storage) };
+    const all = { ...options, onClosed, kind: await kindOrClose(storage) };
     return withReplica(system, config, storage, all, async (replica) => ({ ...replica, storage }));
   });
+}
+
+async function kindOrClose(storage: StateMachine): Promise<StateKind> {
+  try {
+    return kindOf(storage);
+  } catch (error) {
+    await storage.close();
+    throw error;
+  }
 }
 
 class CommandNode extends BaseNode<Writes> {

@@ -114,10 +114,9 @@ export type {
 export { encodeObjectOperation, ObjectCommandType } from "../storage/objects/commands.js";
 export { OBJECT_LIMITS } from "../storage/objects/limits.js";
 export { ObjectLeases, type ObjectLeasesOptions } from "../storage/objects/object-leases.js";
-export {
-  type ObjectCatalogueOptions,
-  openObjectCatalogue,
-  type SqliteObjectCatalogue,
+export type {
+  ObjectCatalogueOptions,
+  SqliteObjectCatalogue,
 } from "../storage/objects/open-object-catalogue.js";
 export {
   type EvictionPlan,
@@ -126,13 +125,11 @@ export {
   type EvictionRequest as EvictionWish,
   planEviction,
 } from "../storage/objects/plan-eviction.js";
-export {
-  type ConflictReads,
-  openRegionStorage,
-  type RegionStorage,
-  type RegionStorageOptions,
+export type {
+  ConflictReads,
+  RegionStorage,
+  RegionStorageOptions,
 } from "../storage/open-region-storage.js";
-export { openSqliteStorage } from "../storage/open-sqlite-storage.js";
 export { copyRegionAsGraph, dropRegionTables } from "../storage/revert-region.js";
 export { sqliteVersion } from "../storage/sqlite/connection.js";
 export { type GraphSnapshot, GraphSnapshots } from "../storage/sqlite/graph/graph-snapshots.js";
@@ -163,4 +160,5 @@ export {
 export { serveSharedWriter } from "../storage/threads/serve-shared-writer.js";
 export type { WriterWorkerData } from "../storage/threads/worker-messages.js";
 export { CallClient, serveCalls } from "../threads/thread-calls.js";
+export { openObjectCatalogue, openRegionStorage, openSqliteStorage } from "./open-storage.js";
 export { connectStateMachine, serveStateMachine } from "./remote-state-machine.js";

@@ -1,5 +1,5 @@
 import type { SqlStatement } from "../types.js";
-import { type OrmDatabase, type OrmOptions, route } from "./route.js";
+import { checkOrmOptions, type OrmDatabase, type OrmOptions, route } from "./route.js";
 
 type Method = "run" | "all" | "values" | "get";
 type Result = { rows: unknown[] };
@@ -10,11 +10,12 @@ type Result = { rows: unknown[] };
  */
 export function drizzleCallbacks(
   database: OrmDatabase,
-  options: OrmOptions = {},
+  given?: OrmOptions,
 ): [
   (sql: string, params: unknown[], method: Method) => Promise<Result>,
   (batch: { sql: string; params: unknown[]; method: Method }[]) => Promise<Result[]>,
 ] {
+  const options = checkOrmOptions(given);
   return [
     async (sql, params, method) =>
       shape(await route(database, { sql, params }, options, "array"), method),

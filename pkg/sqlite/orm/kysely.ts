@@ -1,7 +1,7 @@
 import { notReplicable } from "../errors.js";
 import { NO_INTERACTIVE_TRANSACTIONS } from "../sql/classify.js";
 import { INTERNAL_PREFIX } from "../sql/local-state.js";
-import { type OrmDatabase, type OrmOptions, route } from "./route.js";
+import { checkOrmOptions, type OrmDatabase, type OrmOptions, route } from "./route.js";
 
 interface Introspector {
   getTables(options?: never): Promise<{ readonly name: string }[]>;
@@ -31,7 +31,7 @@ export function kyselyDialect<Adapter extends object, Compiler, Db, Tables exten
     readonly SqliteQueryCompiler: new () => Compiler;
     readonly SqliteIntrospector: new (db: Db) => Tables;
   },
-  options: OrmOptions = {},
+  given?: OrmOptions,
 ): {
   createDriver(): KyselyDriver;
   createAdapter(): Adapter;
@@ -45,7 +45,7 @@ export function kyselyDialect<Adapter extends object, Compiler, Db, Tables exten
     );
   };
   return {
-    createDriver: () => createDriver(database, options),
+    createDriver: () => createDriver(database, checkOrmOptions(given)),
     createAdapter: () => Object.assign(new kysely.SqliteAdapter(), { acquireMigrationLock }),
     createQueryCompiler: () => new kysely.SqliteQueryCompiler(),
     createIntrospector(db) {

@@ -1,3 +1,6 @@
+import { OptionChecker } from "../../replication/options/checker.js";
+import { OBJECT } from "../../replication/options/rules.js";
+import { warningLogger } from "../../runtime/node/warning-logger.js";
 import { classify } from "../sql/classify.js";
 import type { ExecuteOptions, ExecuteResult, QueryOptions, SqliteDatabase } from "../types.js";
 import type { SqlParams } from "../values.js";
@@ -8,6 +11,15 @@ export type OrmDatabase = Pick<SqliteDatabase, "query" | "execute" | "batch">;
 export interface OrmOptions {
   readonly read?: Omit<QueryOptions, "rowMode"> | undefined;
   readonly write?: Omit<ExecuteOptions, "rowMode"> | undefined;
+}
+
+const ORM_OPTIONS = new OptionChecker<OrmOptions>({
+  read: OBJECT,
+  write: { ...OBJECT, resembles: /^(durability|term)$/ },
+});
+
+export function checkOrmOptions(given: OrmOptions | undefined): OrmOptions {
+  return ORM_OPTIONS.check(given, warningLogger());
 }
 
 /** An ORM does not say whether a statement writes. */

@@ -144,6 +144,13 @@ describe("own storage", () => {
   const openCatalogue = () =>
     storage.openObjectCatalogue({ path: path.join(dataDir, "objects.db") });
 
+  it("a built-in store checks its options", async () => {
+    const lines: LogLine[] = [];
+    const opening = storage.openObjectCatalogue({ pth: dataDir, logger: recordingLogger(lines) });
+    await expect(opening).rejects.toMatchObject({ code: "INVALID", details: { field: "path" } });
+    expect(lines).toMatchObject([{ event: "option_ignored" }]);
+  });
+
   it("opens as an instance, or from a function that runs under the lock", async () => {
     const instance = await openCatalogue();
     const first = await closing(openReplicator({ dataDir }, { storage: instance }));
@@ -200,6 +207,7 @@ describe("options of calls", () => {
       await expect(write({ durability: "quorum" })).rejects.toThrow("durability");
     }
     await expect(graph.put("a", {}, { if: { version: 9 } })).rejects.toMatchObject(INVALID);
+    await expect(graph.put("a", { requestId: "r" })).rejects.toMatchObject(INVALID);
     expect(await graph.count()).toBe(0);
     await new Promise((resolve) => graph.whileLeader(({ query }) => resolve(query("CREATE ()"))));
     expect(await graph.count()).toBe(1);

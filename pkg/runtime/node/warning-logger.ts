@@ -1,4 +1,4 @@
-import type { Logger } from "../runtime/index.js";
+import type { Logger } from "../index.js";
 
 /** Warnings about the arguments and settings that the application passed. */
 const USAGE_EVENTS = [
