@@ -43,7 +43,7 @@ export const READ_RULES: OptionRules<StateReadOptions> = {
     aliases: ["consistency", "consistencyLevel", "readConsistency", "readLevel"],
   },
   after: strict({
-    expected: "a receipt, an event, a bookmark or a log index",
+    expected: "an event, a receipt, a bookmark or a log index",
     parse: fromAnyBookmark,
     aliases: ["bookmark", "bookmarks"],
   }),
