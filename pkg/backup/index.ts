@@ -10,38 +10,17 @@
  * Only `stores` touches the machine. See docs/architecture/wal.md for the rules.
  */
 
-export { Archiver, type ArchiverDeps, type ArchiveSchedule } from "./archive/archiver.js";
-export { CompletionFile } from "./archive/completion-file.js";
-export { NodeArchive, type RunningArchiver } from "./archive/node-archive.js";
+export { Archiver, type ArchiveSchedule } from "./archive/archiver.js";
+export type { RunningArchiver } from "./archive/node-archive.js";
 export type { ArchiveProgress, ArchiveSource } from "./archive/source.js";
-export { type Catalog, firstGapOf, type History, isUnused } from "./catalog.js";
+export type { Catalog, History } from "./catalog.js";
 export { BackupError } from "./errors.js";
 export type { RestoredFrom } from "./identity.js";
 export type { ObjectStore } from "./object-store.js";
-export { isContested } from "./ownership/contest.js";
 export { requestReplacement } from "./ownership/replacement.js";
 export { BACKUP_RULES } from "./ownership/rules.js";
-export {
-  planRecovery,
-  type RecoveryPlan,
-  readSegments,
-  requireSegments,
-  startOf,
-} from "./recovery/plan.js";
+export { planRecovery, type RecoveryPlan, requireSegments, startOf } from "./recovery/plan.js";
 export { originOf, replay } from "./recovery/replay.js";
-export {
-  chooseHistory,
-  firstTransactionAfter,
-  type RecoveryTarget,
-  requireBackup,
-  resolvePosition,
-} from "./recovery/target.js";
-export {
-  lastBackdatedTransaction,
-  lastTransactionUpTo,
-  stampOf,
-  type TransactionStamp,
-} from "./recovery/timestamps.js";
+export { chooseHistory, type RecoveryTarget } from "./recovery/target.js";
 export { Repository, type SnapshotOrigin } from "./repository.js";
-export { openStore, type StoreLocation } from "./stores/open-store.js";
-export { gapWarnings, keyWarnings } from "./warnings.js";
+export type { StoreLocation } from "./stores/open-store.js";

@@ -11,7 +11,6 @@ export { Graph } from "./graph.js";
 export type {
   Condition,
   FindQuery,
-  Parameters,
   PlainEdge,
   PlainNode,
   PlainOperation,
@@ -19,5 +18,5 @@ export type {
   QueryOptions,
   Transaction,
 } from "./graph-types.js";
-export { type OpenGraphOptions, openGraph } from "./open-graph.js";
+export { openGraph } from "./open-graph.js";
 export type { PlainRecord } from "./plain-rows.js";

@@ -19,26 +19,15 @@ export type {
   WriteResultData,
 } from "./client/channel.js";
 export type { MemberCalls } from "./client/member-calls.js";
-export { describeFailure, type HostDeps, NodeHost, toWriteResultData } from "./client/node-host.js";
-export { type ClientDeps, ReplicatorClient } from "./client/replicator-client.js";
-export { type Command, CommandType, type CommandTypeCode } from "./command.js";
-export { ApplyWatchdog } from "./driver/apply-watchdog.js";
+export { describeFailure, type HostDeps, NodeHost } from "./client/node-host.js";
+export { ReplicatorClient } from "./client/replicator-client.js";
+export { type Command, CommandType } from "./command.js";
 export type { ArchiveHost, LogArchive } from "./driver/log-archive.js";
-export type { NodeIdentity } from "./driver/node.js";
 export type { WriteResult } from "./driver/tickets.js";
 export type { GatedWrite, GateHost, WriteGate } from "./driver/write-gate.js";
-export {
-  ERROR_CODES,
-  type ErrorCode,
-  type ErrorData,
-  type ErrorDetails,
-  fromErrorData,
-  type Outcome,
-  ReplicationError,
-  toErrorData,
-} from "./errors.js";
-export { checkLimits, DEFAULT_LIMITS, type ReplicationLimits } from "./limits.js";
-export { type PackedPayloads, PayloadPacker, unpackPayloads } from "./payload.js";
+export { type ErrorCode, fromErrorData, type Outcome, ReplicationError } from "./errors.js";
+export { DEFAULT_LIMITS, type ReplicationLimits } from "./limits.js";
+export { PayloadPacker, unpackPayloads } from "./payload.js";
 export type { PeerCredentials } from "./peer-credentials.js";
 export type {
   RegionChangeRange,
@@ -52,7 +41,6 @@ export {
   type ApplyOptions,
   type BackupHealth,
   type Bookmark,
-  DURABILITIES,
   type Durability,
   type Health,
   type HistoryConflict,

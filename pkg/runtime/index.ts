@@ -8,7 +8,7 @@
  */
 
 export type { File, FileLock, FileSystem } from "./file-system.js";
-export type { HttpClient, HttpRequest, HttpResponse } from "./http-client.js";
+export type { HttpClient, HttpRequest } from "./http-client.js";
 export {
   type LogFields,
   type Logger,
@@ -17,14 +17,7 @@ export {
   toLogger,
   type WithAnyLogger,
 } from "./logger.js";
-export {
-  type Counter,
-  type Gauge,
-  type Histogram,
-  type Labels,
-  type Metrics,
-  noMetrics,
-} from "./metrics.js";
+export { type Counter, type Gauge, type Histogram, type Metrics, noMetrics } from "./metrics.js";
 export type {
   Address,
   ConnectOptions,
@@ -37,4 +30,4 @@ export type {
 } from "./network.js";
 export type { Random } from "./random.js";
 export { type Cancel, type Clock, delay, type Timers } from "./time.js";
-export { createRequestIds, uuidV7TimeMs } from "./uuid.js";
+export { createRequestIds } from "./uuid.js";

@@ -16,11 +16,9 @@
 export type { User, UserRole } from "../base/user-roles.js";
 export {
   connectStateMachine,
-  type OptionalMembers,
   optionalMembersOf,
   serveStateMachine,
 } from "../state-machine/state-machine-port.js";
-export type { CallPort } from "../threads/thread-calls.js";
 export {
   isFeatureEnabled,
   LEVEL_FIRST,

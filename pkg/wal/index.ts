@@ -13,17 +13,7 @@
  *   torn tail, which is truncated, from corruption, which is refused.
  */
 
-export {
-  type CutAt,
-  cutLog,
-  firstIndexOf,
-  type LogInfo,
-  type LogLocation,
-  type LogProblem,
-  type SegmentInfo,
-  verifyLog,
-} from "./inspect.js";
-export { LOG_LIMITS } from "./limits.js";
+export { cutLog, firstIndexOf, type LogInfo, verifyLog } from "./inspect.js";
 export { openSegmentedLog } from "./open-log.js";
 export { type LogView, readLog } from "./read-log.js";
-export { SegmentedLog, type SegmentedLogOptions } from "./segmented-log.js";
+export { SegmentedLog } from "./segmented-log.js";

@@ -18,6 +18,6 @@
 
 export type { EtcdLogin } from "./etcd/etcd-gateway.js";
 export { ARBITER_LIMITS } from "./limits.js";
-export { type ArbiterDeps, type ArbiterSettings, openArbiter } from "./open-arbiter.js";
-export { LeaseRegister, type LeaseRegisterDeps } from "./witness/lease-register.js";
+export { type ArbiterSettings, openArbiter } from "./open-arbiter.js";
+export { LeaseRegister } from "./witness/lease-register.js";
 export { witnessHandler } from "./witness/serve-witness.js";

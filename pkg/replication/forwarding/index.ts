@@ -5,6 +5,6 @@
  * refusal becomes `COMMIT_UNKNOWN`.
  */
 
-export { decodeForwardResponse, forwardedWrites, forwardMessage } from "./forward-wire.js";
+export { decodeForwardResponse, forwardMessage } from "./forward-wire.js";
 export type { ForwardedWrite } from "./forwarder.js";
 export { WriteRouter, type WriteRouterDeps } from "./write-router.js";

@@ -18,15 +18,6 @@
  * (`semi_sync`) or durable on all of them (`sync`). It is then applied and acknowledged.
  */
 
-export type { HaEffect, HaInput, HaNote } from "./core/effects.js";
-export type { HaState } from "./core/state.js";
-export type { HaMessage } from "./messages.js";
-export type { HaMode } from "./mode.js";
 export type { HaSettings } from "./mode-deps.js";
 export { openHaStandby } from "./open-ha-standby.js";
 export type { PeerAddress } from "./peers.js";
-export {
-  type SalvagedEntry,
-  SalvageFiles,
-  type SalvageSummary,
-} from "./salvage/salvage-files.js";

@@ -14,15 +14,13 @@ export {
   type History,
   historyUpTo,
   isDivergent,
-  type Origin,
   type Relation,
-  TIMELINES_MAX,
   type Timeline,
   type TimelineCause,
   timelineAt,
 } from "./history.js";
 export { HISTORY_FILE, readStoredHistory, writeStoredHistory } from "./history-file.js";
-export { HISTORY_LEVEL, NodeHistory } from "./node-history.js";
+export { NodeHistory } from "./node-history.js";
 export { HISTORY_RULES } from "./rules.js";
 
 /** The admin action that returns the encoded history of a node's applied entries. */

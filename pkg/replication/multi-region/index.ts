@@ -10,10 +10,5 @@
  * that region's streamer, which appends it to the local Raft log as a `receive` command.
  */
 
-export type { MultiRegionMode } from "./mode.js";
-export {
-  type MultiRegionSettings,
-  type OpenMultiRegionDeps,
-  openMultiRegion,
-} from "./open-multi-region.js";
-export type { EncodeRegionOperation, RegionOperation, RegionSettings } from "./operations.js";
+export { type MultiRegionSettings, openMultiRegion } from "./open-multi-region.js";
+export type { RegionOperation } from "./operations.js";

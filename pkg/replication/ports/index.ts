@@ -6,7 +6,6 @@
 
 export {
   type AcquireRequest,
-  ARBITER_ERROR_CODES,
   type Arbiter,
   ArbiterError,
   type ArbiterErrorCode,
@@ -38,12 +37,11 @@ export {
   FIRST_FORMAT,
   type FormatInfo,
   RAISE_VERSION_ACTION,
-  type RaisedLevel,
   toFormat,
   VERSIONS_LEVEL,
 } from "./format-level.js";
 export { ForwardingStateMachine } from "./forwarding-state-machine.js";
-export { LOG_ERROR_CODES, LogError, type LogErrorCode, type LogErrorDetails } from "./log-error.js";
+export { LogError } from "./log-error.js";
 export type { HardState, LogOutline, LogStore } from "./log-store.js";
 export { MessageType } from "./message-type.js";
 export {
@@ -60,7 +58,6 @@ export {
   type StreamTimeline,
   streamOf,
   toStreams,
-  type VectorPairs,
 } from "./region-history.js";
 export {
   type EntityDetail,
@@ -97,12 +94,5 @@ export type {
   RequestHandler,
   Transport,
 } from "./transport.js";
-export {
-  kindConflictOf,
-  TRANSPORT_ERROR_CODES,
-  TransportError,
-  type TransportErrorCode,
-  type TransportErrorDetails,
-  WRONG_KIND_HINT,
-} from "./transport-error.js";
+export { kindConflictOf, TransportError, WRONG_KIND_HINT } from "./transport-error.js";
 export type { VersionGuard, VersionGuards } from "./version-guards.js";

@@ -22,7 +22,6 @@ export {
 export {
   assertProgress,
   createProgress,
-  type Inflight,
   maySend,
   onAcknowledged,
   onDisconnected,

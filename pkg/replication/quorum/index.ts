@@ -3,12 +3,4 @@
  * configuration intersect.
  */
 
-export {
-  countVotes,
-  type Electorate,
-  hasQuorum,
-  majority,
-  quorumReached,
-  reachedBy,
-  type VoteResult,
-} from "./quorum.js";
+export { countVotes, type Electorate, hasQuorum, quorumReached } from "./quorum.js";

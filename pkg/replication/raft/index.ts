@@ -13,43 +13,22 @@
  * durable on a quorum, and is acknowledged after it is applied.
  */
 
-export type { LogTerms, TermRun } from "../progress/index.js";
-export type {
-  MemberChange,
-  RaftEffect,
-  RaftInput,
-  RaftNote,
-  RaftStep,
-} from "./core/effects.js";
+export type { LogTerms } from "../progress/index.js";
+export type { MemberChange, RaftEffect, RaftInput } from "./core/effects.js";
 export {
   type ConfigEntry,
   decodeMembership,
   encodeMembership,
-  type Learner,
   type Member,
   type Membership,
-  toMembership,
 } from "./core/membership.js";
-export {
-  checkRaftOptions,
-  DEFAULT_RAFT_LIMITS,
-  DEFAULT_TICKS,
-  type RaftLimits,
-  type RaftOptions,
-  type RaftTicks,
-} from "./core/options.js";
+export type { RaftOptions } from "./core/options.js";
 export { RULES, type Rules } from "./core/rules.js";
 export type { RaftState } from "./core/state.js";
 export { createRaftCore, type RaftCore } from "./core/step.js";
-export type { PeerView, RaftView } from "./core/view.js";
-export {
-  forceSingleVoter,
-  type RecoveryInfo,
-  type RecoveryInfoDeps,
-  readRecoveryInfo,
-} from "./force-recovery.js";
+export { forceSingleVoter } from "./force-recovery.js";
 export { MembersFile } from "./membership/members-file.js";
 export type { RaftMessage } from "./messages.js";
-export { RaftMode, type RaftOwnEffect } from "./mode.js";
+export { RaftMode } from "./mode.js";
 export type { OpenRaftDeps, RaftModeDeps, RaftSettings } from "./mode-deps.js";
 export { openRaft, recoverRaft } from "./open-raft.js";

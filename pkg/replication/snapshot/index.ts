@@ -17,24 +17,12 @@
  * acknowledged chunk.
  */
 
-export {
-  CHUNK_BYTES_MAX,
-  decodeSnapshot,
-  encodeSnapshot,
-  type SnapshotManifest,
-} from "./container.js";
+export { decodeSnapshot, encodeSnapshot } from "./container.js";
 export { SNAPSHOT_LIMITS, type SnapshotLimits } from "./core/limits.js";
-export type { SnapshotOffer } from "./core/messages.js";
 export { removeIncrementally } from "./remove-incrementally.js";
 export { toSnapshotFile } from "./snapshot-file.js";
+export { type ReceivedSnapshot, SnapshotReceiver } from "./snapshot-receiver.js";
 export {
-  type ReceivedSnapshot,
-  type ReceiverProgress,
-  SnapshotReceiver,
-  type SnapshotReceiverDeps,
-} from "./snapshot-receiver.js";
-export {
-  type SenderProgress,
   SnapshotSender,
   type SnapshotSenderDeps,
   type TransferOutcome,

@@ -6,9 +6,4 @@
  */
 
 export { FormatLevelCache } from "./format-level-cache.js";
-export {
-  type LinkedClusters,
-  type MemberResponse,
-  Upgrade,
-  type UpgradeDeps,
-} from "./upgrade.js";
+export { type LinkedClusters, Upgrade } from "./upgrade.js";

@@ -21,6 +21,5 @@
 
 export { VERIFY_LIMITS } from "./core/limits.js";
 export { ReplaceableState } from "./replaceable-state.js";
-export type { IncomingSnapshot, Members } from "./replica.js";
-export type { NamedMismatch, NodeReport, RoundReport } from "./report.js";
-export { Verification, type VerificationDeps, type VerificationHost } from "./verification.js";
+export type { IncomingSnapshot } from "./replica.js";
+export { Verification, type VerificationHost } from "./verification.js";
