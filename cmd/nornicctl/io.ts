@@ -2,7 +2,6 @@ import { once } from "node:events";
 import type { ReadStream, WriteStream } from "node:tty";
 import { EXIT } from "../exit-codes.js";
 
-/** An interactive terminal. */
 export interface Terminal {
   readonly input: ReadStream;
   readonly output: WriteStream;

@@ -78,8 +78,8 @@ interface Pages {
 }
 
 /**
- * Serves the read-only health and metrics endpoints of a witness, the failover arbiter that stores
- * no data. As on a database node, metrics require credentials if authentication is configured.
+ * Serves the read-only health and metrics endpoints of a witness. As on a database node, metrics
+ * require credentials if authentication is configured.
  */
 async function listen(config: Config, { witness, metricsText, authenticator }: Pages) {
   const guard = new OriginGuard(originPolicyOf(config), config.http.address.host, authenticator);

@@ -43,7 +43,6 @@ export class FrontEndAddresses {
   readonly #timers: Timers;
   #own: FrontEnds = { http: null, bolt: null };
   #known: ReadonlyMap<string, CachedAddresses> = new Map();
-  /** The refresh in flight. */
   #inFlight: Promise<void> | undefined;
   #closed = false;
   #leaderId: string | undefined;

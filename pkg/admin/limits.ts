@@ -22,7 +22,6 @@ export const SERVICE_LIMITS = {
   eventListenersMax: 256,
   /** Interval at which lag is polled while there is an event listener. */
   lagPollMs: 1000,
-  /** Timeout of a health check. */
   checkTimeoutMs: 2000,
   /**
    * Timeout of a health check during a `/metrics` scrape. A slower check is reported as failing.

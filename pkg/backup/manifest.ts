@@ -11,7 +11,6 @@ import { identityName, MANIFEST_NAME, segmentName, timelineDirectory } from "./n
 import type { StoredObject } from "./object-store.js";
 import type { Repository } from "./repository.js";
 
-/** The metadata of the manifest. */
 export type ManifestHeader = {
   /** The directory of its writer's timeline. */
   readonly directory: string;

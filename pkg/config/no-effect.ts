@@ -20,7 +20,7 @@ export function whyNoEffect(name: SettingName, v: Values): string | undefined {
     const text = `has no effect in mode ${mode}, only in ${modes.join(", ")}`;
     return modes.includes(mode) ? undefined : text;
   }
-  // A witness (failover arbiter) uses only the settings that all clustered modes share.
+  // A witness uses only the settings that all clustered modes share.
   return modes.length > 2 ? undefined : "has no effect on a witness: set it on the nodes";
 }
 

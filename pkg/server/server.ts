@@ -26,7 +26,7 @@ import { listenSql } from "./listeners/listen-sql.js";
 import { LocalSql } from "./local-sql.js";
 import { memoryPlanOf, NodeMemory, type NodeMemoryDeps } from "./node-memory.js";
 
-/** A handle on a running database node or witness (a failover arbiter that stores no data). */
+/** A handle on a running database node or witness. */
 export interface RunningServer {
   readonly nodeId: NodeId;
   readonly httpUrl: string | null;

@@ -58,7 +58,6 @@ export class ChangeFeed {
     this.#limits = limits;
   }
 
-  /** Number of open streams. */
   get streams(): number {
     return this.#streams;
   }

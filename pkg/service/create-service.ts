@@ -260,8 +260,8 @@ class NodeService extends NodeAdminService implements Service {
   async #apply(operations: unknown, options: WriteOptions): Promise<Receipt> {
     const plain = normalizeOperations(operations);
     const { operations: valid, level } = inspectOperations(plain);
-    // Fast path: most operations are supported at every format level (the cluster-wide version of
-    // the rules for applying log entries), so the cluster's current level need not be checked.
+    // Fast path: most operations are supported at every format level, so the cluster's current
+    // level need not be checked.
     if (level > LEVEL_FIRST) await this.#levels.check(plain, level, options.signal);
     const { storage, timers, transactions } = this.#deps;
     await checkChangeSize(valid, storage, timers, () => this.allows("changesBound"));

@@ -113,9 +113,9 @@ export interface Service extends AdminService {
   /**
    * Atomically changes rows of SQL tables. The command must come from the SQL layer, never directly
    * from a client.
-   * @throws ReplicationError `INVALID` if the cluster's format level (the version of the rules by
-   * which log entries are applied) predates tables; `VERSION_MISMATCH` if a row fails optimistic
-   * concurrency validation; the errors of `Replicator.apply`
+   * @throws ReplicationError `INVALID` if the cluster's format level predates tables;
+   * `VERSION_MISMATCH` if a row fails optimistic concurrency validation; the errors of
+   * `Replicator.apply`
    */
   writeRows(command: RowCommand, options?: RowWriteOptions): Promise<Receipt>;
 

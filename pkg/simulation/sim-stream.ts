@@ -14,7 +14,6 @@ export interface StreamLink {
    * with TCP retransmission.
    */
   readonly cut: boolean;
-  /** Refuses new connections. */
   readonly refuse: boolean;
 }
 

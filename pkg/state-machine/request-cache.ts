@@ -66,8 +66,8 @@ export class RequestCache {
   #evictFrom = 0;
 
   /**
-   * Advances the idempotency window (the range of log entries that the cache covers) to `index`,
-   * dropping the oldest entry. Must be called for every log entry, in order.
+   * Advances the idempotency window to `index`, dropping the oldest entry. Must be called for every
+   * log entry, in order.
    */
   advance(index: number, timestampMs: number): void {
     const slot = index % WINDOW;

@@ -42,7 +42,6 @@ export class WorkerPool<Engines, Settings> {
     this.#limits = { ...POOL_LIMITS, ...deps.limits };
   }
 
-  /** The number of worker threads. */
   get size(): number {
     return this.#threads.length;
   }

@@ -32,7 +32,6 @@ export function textTypeNamed(given: string): TextType | undefined {
   return Object.hasOwn(SYNONYMS, name) ? SYNONYMS[name] : TYPES.find((one) => one === name);
 }
 
-/** The name of the type in Cypher. */
 export const typeName = (type: TextType): string =>
   type === "long" ? "integer" : type === "double" ? "float" : type;
 

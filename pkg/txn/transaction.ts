@@ -56,7 +56,6 @@ export interface Statement<E extends Execution> {
   canRestart?(error: TransactionError): boolean;
 }
 
-/** What a transaction needs from its session. */
 export interface TransactionContext {
   /** A read barrier, which also covers the session's earlier commits and grants. */
   snapshot(level: ReadLevel): Promise<Position>;

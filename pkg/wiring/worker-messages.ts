@@ -15,7 +15,6 @@ export interface ReplicationSetup {
   readonly rulesUrl: string | undefined;
 }
 
-/** The `workerData` of the replication worker. */
 export interface ReplicationWorkerData extends ReplicationSetup {
   /**
    * The port to the thread that runs the state machine. Undefined if it runs in the thread that

@@ -5,8 +5,8 @@ import { list, object, show, unexpected } from "../response-fields.js";
 import { inactiveRows } from "./history-status.js";
 
 /**
- * Shows the cluster's format level (its data format version) and the newest level that each member
- * supports; exit 2 if a member is not ready to upgrade.
+ * Shows the cluster's format level and the newest level that each member supports; exit 2 if a
+ * member is not ready to upgrade.
  */
 export async function upgradeStatus(client: Client): Promise<CommandResult> {
   const result = await client.admin("upgrade status");

@@ -85,7 +85,6 @@ export type AuthenticationPolicy =
       readonly scram?: Scram | undefined;
     };
 
-/** The verifiers for SCRAM authentication. */
 export interface Scram {
   readonly salts: ScramSalts;
   /** The SCRAM verifiers, by user or token name. Several tokens may share a name. */

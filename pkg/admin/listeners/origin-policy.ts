@@ -3,7 +3,7 @@ import type { OriginPolicy } from "../http/origin-guard.js";
 
 /**
  * Builds the policy for allowed `Origin` and `Host` headers. It is shared by HTTP, Bolt over
- * WebSocket and the witness (the lease server for primary/standby failover).
+ * WebSocket and the witness.
  */
 export function originPolicyOf({ http, admin, bolt, cluster }: Config): OriginPolicy {
   const advertised = [http.advertise, admin?.advertise, bolt.advertise, cluster.advertise];

@@ -34,7 +34,6 @@ export interface PackedRange {
   readonly outcomes?: readonly number[] | undefined;
 }
 
-/** What the archiver reports to its node. */
 export interface ArchiveProgress {
   /** False while another node is responsible for the backup. */
   readonly isActive: boolean;

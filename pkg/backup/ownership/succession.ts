@@ -61,7 +61,6 @@ export function newRestores(
 interface Succession {
   readonly right: Right;
   readonly current: History | undefined;
-  /** The tenure of the latest writer. */
   readonly latest: Tenure;
   /** The tenure of this node's previous timeline. */
   readonly own: Tenure | undefined;

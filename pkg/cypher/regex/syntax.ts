@@ -25,7 +25,6 @@ export type RegexNode =
 export interface ParsedPattern {
   readonly root: RegexNode;
   readonly groupCount: number;
-  /** The numbers of the named groups. */
   readonly names: ReadonlyMap<string, number>;
 }
 

@@ -1,9 +1,8 @@
 /**
  * Lease arbiters for hot standby failover. Two nodes cannot distinguish a dead peer from a
  * partition, so a third party, the arbiter, grants the primary's lease. Its backend is either etcd
- * or a small dedicated process (the witness). It keeps one lease record per cluster: the epoch
- * (leadership term), the lease holder and the in-sync set (the nodes eligible for promotion).
- * `lease.ts` holds the rules for both backends.
+ * or a small dedicated process (the witness). It keeps one lease record per cluster: the epoch, the
+ * lease holder and the in-sync set. `lease.ts` holds the rules for both backends.
  *
  * Invariants:
  * - At most one node holds the lease, and each grant has a higher epoch than all earlier ones.

@@ -1,6 +1,6 @@
 /**
  * Limits of the arbiter, which grants the primary's lease in hot standby mode. The arbiter is
- * either etcd or a witness, a separate process that stores only the lease records.
+ * either etcd or a witness.
  */
 export const ARBITER_LIMITS = {
   /** Longest lease TTL, so that a typo cannot block failover for days. */

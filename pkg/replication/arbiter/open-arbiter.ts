@@ -6,8 +6,8 @@ import { peerArbiter } from "./peer-arbiter.js";
 import { WitnessArbiter } from "./witness/witness-arbiter.js";
 
 /**
- * Settings for connecting to the arbiter, the service that grants the primary's lease. The settings
- * are plain data, so that they can be passed to a worker thread.
+ * Settings for connecting to the arbiter. The settings are plain data, so that they can be passed
+ * to a worker thread.
  */
 export interface ArbiterSettings {
   readonly kind: "peer" | "witness" | "etcd";

@@ -5,9 +5,8 @@ import { sameRecord } from "./lease.js";
 export interface RecordSource {
   read(): Promise<LeaseRecord>;
   /**
-   * Resolves when the lease record (which names the current primary) may differ from `known`;
-   * wake-ups may be spurious or late. Rejects if the arbiter, the external service that stores the
-   * record, cannot be watched now.
+   * Resolves when the lease record may differ from `known`; wake-ups may be spurious or late.
+   * Rejects if the arbiter cannot be watched now.
    */
   untilChange(known: LeaseRecord, stop: AbortSignal): Promise<void>;
   readonly timers: Timers;

@@ -40,7 +40,6 @@ export type WriteResultData =
     }
   | { readonly call: number; readonly error: ErrorData };
 
-/** The response to a read. */
 export interface PositionResponse {
   readonly kind: "position";
   readonly call: number;

@@ -22,7 +22,6 @@ const DISK_CHECK_BYTES = 1024 * 1024;
 
 export interface DiskMonitorDeps {
   readonly fileSystem: FileSystem;
-  /** The WAL directory. */
   readonly logDirectory: string;
   /** The state machine's directory. If given, its volume is monitored too. */
   readonly dataDirectory?: string | undefined;

@@ -14,10 +14,9 @@ import { WalApplier, type WalApplierDeps } from "./wal-applier.js";
 export type TicketResult = WriteResult & { readonly ticket: number };
 
 /**
- * The callbacks of the driver, which runs the core (the replication protocol's logic, without I/O).
- * Each step of the core handles one input and returns effects: I/O actions that the driver
- * executes. `onNote` reports a protocol event immediately; `onResults` delivers write results after
- * the step has ended.
+ * The callbacks of the driver, which runs the core. Each step of the core handles one input and
+ * returns effects: I/O actions that the driver executes. `onNote` reports a protocol event
+ * immediately; `onResults` delivers write results after the step has ended.
  */
 export interface DriverListener {
   onResults(results: readonly TicketResult[]): void;
@@ -74,10 +73,7 @@ export class Driver<
   /** Sequence number of the newest `persist` effect (a request to write to the log). */
   #persistSeq = 0;
   #syncWanted = false;
-  /**
-   * Results of applied writes that are not acknowledged yet, by ticket (the write's id within this
-   * node).
-   */
+  /** Results of applied writes that are not acknowledged yet, by ticket. */
   readonly #held = new Map<number, { readonly result: ApplyResult; readonly term: number }>();
   #results: TicketResult[] = [];
   #failure: Error | undefined;

@@ -5,8 +5,8 @@ import type { Durability, Health } from "../replicator.js";
 import type { DiskCheck } from "./disk-conditions.js";
 
 /**
- * A write as submitted to the core (the replication protocol's logic, without I/O). It consists of
- * the log entry's payload and a ticket: the number by which the write's callback is found later.
+ * A write as submitted to the core. It consists of the log entry's payload and a ticket: the number
+ * by which the write's callback is found later.
  */
 export interface Proposal {
   readonly ticket: number;

@@ -15,7 +15,6 @@ export const warn = (text: string): EventText => ({ level: "warn", text });
 export const error = (text: string): EventText => ({ level: "error", text });
 export const recorded = (event: EventText): EventText => ({ ...event, isRecorded: true });
 
-/** The events of every mode. */
 export const COMMON_EVENTS = {
   writes_refused: warn("[replication] Refusing writes"),
   writes_resumed: info("[replication] Accepting writes again"),

@@ -47,7 +47,6 @@ export interface ModeHost<State, I> {
   serveMember(request: MemberRequest): Promise<JsonValue>;
   /** HI-9: returns a peer that is known to have committed entries which this node lacks. */
   peerAhead(): NodeId | undefined;
-  /** Emits an event to this node's listeners. */
   emit(event: ReplicatorEvent): void;
   /** Fails the node: nothing more is acknowledged, and the process must exit. */
   fail(error: unknown): void;

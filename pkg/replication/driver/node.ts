@@ -54,10 +54,7 @@ export interface NodeDeps<State, I extends Kind, E extends Kind> extends DiskMon
   readonly identity: NodeIdentity;
   readonly mode: Mode<State, I, E>;
   readonly log: LogStore;
-  /**
-   * Caches the state machine's format level (the version of its apply behavior). Undefined if the
-   * state machine has no format levels.
-   */
+  /** Undefined if the state machine has no format levels. */
   readonly level?: FormatLevelCache | undefined;
   /** The identity of the log. Without it, entries are identified by their terms alone. */
   readonly history?: NodeHistory | undefined;

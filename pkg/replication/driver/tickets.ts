@@ -15,13 +15,9 @@ export interface Applied {
   readonly durability: Durability;
 }
 
-/** The result of one write. */
 export type WriteResult = Applied | Refusal;
 
-/**
- * A write before it enters the core (the protocol state machine). On entry, the `onResult` callback
- * is replaced by a ticket, a number that identifies the callback.
- */
+/** A write before it enters the core. On entry, the `onResult` callback is replaced by a ticket. */
 export interface Write extends Omit<Proposal, "ticket"> {
   /** The id of the client's call, for a write from this node's own client. */
   readonly call?: number | undefined;

@@ -28,23 +28,16 @@ export interface WalApplierDeps {
   /** True if a request is waiting for entries to be applied on this node. */
   readonly isAwaited: () => boolean;
   /**
-   * Called when a verification marker (a log entry at which replicas are compared) was applied.
-   * Later entries wait until the promise resolves.
+   * Called when a verification marker was applied. Later entries wait until the promise resolves.
    */
   readonly atMarker?: ((marker: Entry) => Promise<void>) | undefined;
-  /**
-   * Caches the state machine's format level (the version of the rules by which log entries are
-   * applied). Undefined if the state machine has no format levels.
-   */
+  /** Undefined if the state machine has no format levels. */
   readonly level?: FormatLevelCache | undefined;
   /** Entries that failed as a batch before this start. Applying them singly identifies the cause. */
   readonly suspects?: FailedRange | undefined;
 }
 
-/**
- * The applier's callbacks into the driver, the component that runs the replication protocol and
- * performs its I/O.
- */
+/** The applier's callbacks into the driver. */
 interface ApplierHost {
   input(input: Input): void;
   hasFailed(): boolean;

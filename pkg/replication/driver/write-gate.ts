@@ -5,7 +5,6 @@ import type { Write } from "./tickets.js";
 
 export type GatedWrite = Pick<Write, "payload" | "claim" | "isRetry" | "onResult">;
 
-/** What a node provides to its write gate. */
 export interface GateHost {
   readonly log: Pick<LogStore, "firstIndex" | "last" | "read" | "outline">;
   /** False on a standalone node. */

@@ -11,8 +11,8 @@ import type { EpochTable, HaMessage, WalBatch } from "./messages.js";
 import { HA_WIRE_LIMITS } from "./wire/index.js";
 
 /**
- * Placeholder for the disk id (the id of a node's data directory) of a peer that runs NornicDB and
- * so sends none. NornicDB is a separate database whose replication protocol this project extends.
+ * Placeholder for the disk id of a peer that runs NornicDB and so sends none. NornicDB is a
+ * separate database whose replication protocol this project extends.
  */
 const NO_DISK = "nornicdb";
 const EMPTY = new Uint8Array(0);

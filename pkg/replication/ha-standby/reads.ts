@@ -26,7 +26,6 @@ export interface HaReadsDeps {
    * protocol state machine.
    */
   ask(owner: (response: { readonly index: LogIndex } | Refusal) => void): void;
-  /** Runs an admin command on `node`. */
   runCommand(node: NodeId, command: AdminCommand): Promise<JsonValue | ReplicationError>;
   /**
    * Returns the error for strongly consistent reads while this replica is quarantined because its

@@ -7,10 +7,7 @@ import type { OperationOutcome } from "./region-proposals.js";
 
 export interface RegionBootstrapDeps {
   readonly settings: RegionSettings;
-  /**
-   * Returns the reason why the region cannot be bootstrapped yet, if any. A region is one Raft
-   * cluster of a multi-region deployment.
-   */
+  /** Returns the reason why the region cannot be bootstrapped yet, if any. */
   objection(): Promise<string | undefined>;
   /** Passes writes to the Raft core. */
   append(writes: readonly Write[]): void;

@@ -82,8 +82,8 @@ export class RegionLinks {
     if (link === undefined) throw new Error(`no address of region ${region} is known`);
     const { transport, callTimeoutMs, metadata, formats } = this.#deps;
     const objection = message.runs.length === 0 ? undefined : formats.objection(region);
-    // The remote region uses an older format level (version of the rules for applying changes) than
-    // this one. Withhold the changes and report a failure, so that the sender retries later.
+    // The remote region uses an older format level than this one. Withhold the changes and report a
+    // failure, so that the sender retries later.
     if (objection !== undefined) return { answer: { kind: "failed" } };
     link.isTried = true;
     link.connection ??= transport.connect({ address: link.address });

@@ -28,7 +28,7 @@ export interface RequestHandlerDeps {
    * clients should use, numbered by an epoch.
    */
   promoted(promotion: Promotion | undefined): void;
-  /** This node's format level: the version of the rules by which it applies log entries. */
+  /** This node's format level. */
   format(): FormatInfo | undefined;
   /** Returns the format level in effect and the highest that all members of this region support. */
   surveyFormat(): Promise<FormatInfo>;

@@ -46,7 +46,6 @@ export interface SnapshotSenderDeps {
   readonly limits: SnapshotLimits;
 }
 
-/** The outcome of a transfer. */
 export type TransferOutcome =
   /** The peer has durably installed the snapshot. */
   | { readonly kind: "installed"; readonly position: Position }

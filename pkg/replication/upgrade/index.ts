@@ -1,8 +1,7 @@
 /**
- * Rolling upgrades by format level, the version of the rules by which log entries are applied. The
- * node that receives the `finish upgrade` admin command checks that every member supports the new
- * level. The leader then appends a log entry that sets the level, so all nodes change their apply
- * behavior at the same log index.
+ * Rolling upgrades by format level. The node that receives the `finish upgrade` admin command
+ * checks that every member supports the new level. The leader then appends a log entry that sets
+ * the level, so all nodes change their apply behavior at the same log index.
  */
 
 export { FormatLevelCache } from "./format-level-cache.js";

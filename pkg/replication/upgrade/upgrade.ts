@@ -21,7 +21,7 @@ export interface MemberResponse {
 
 /**
  * Asks each linked cluster (another cluster that receives this one's writes) for the highest format
- * level (version of the rules by which entries are applied) that all its members support.
+ * level that all its members support.
  */
 export type LinkedClusters = (
   timeoutMs: number,

@@ -79,10 +79,9 @@ interface Waiting {
 
 /**
  * The replica's side of replica verification, which compares the data of all replicas. At each
- * marker (a log entry that the leader appends to compare or repair replicas), the replica pins a
- * read snapshot and answers queries about it. If the marker orders this replica to repair itself,
- * apply pauses there while correct data is fetched from peers as of that log position. Later
- * entries then apply on top of the repaired data.
+ * marker, the replica pins a read snapshot and answers queries about it. If the marker orders this
+ * replica to repair itself, apply pauses there while correct data is fetched from peers as of that
+ * log position. Later entries then apply on top of the repaired data.
  */
 export class Replica {
   readonly #deps: ReplicaDeps;

@@ -26,10 +26,7 @@ import type { OutcomeReview } from "./outcome-review.js";
 import type { Members, ReplicaHost } from "./replica.js";
 import type { NamedMismatch, NodeReport, RoundReport } from "./report.js";
 
-/**
- * The payload of a marker (a log entry at which replicas are compared or repaired), before its id
- * is assigned.
- */
+/** The payload of a marker, before its id is assigned. */
 export type MarkerRequest = Marker extends infer M
   ? M extends Marker
     ? Omit<M, "id">
@@ -60,9 +57,9 @@ const POSTPONED = {
 const NO_FINDINGS: Findings = { shards: [], action: "none", mismatches: [], more: false };
 
 /**
- * The leader's side of replica verification. In each round, it appends a marker (the log entry at
- * which all replicas are compared), collects and compares their checksums, and narrows differences
- * down to keys. `finish` then repairs at most one replica.
+ * The leader's side of replica verification. In each round, it appends a marker, collects and
+ * compares the replicas' checksums, and narrows differences down to keys. `finish` then repairs at
+ * most one replica.
  */
 export class Rounds {
   readonly #host: RoundsHost;
@@ -107,10 +104,7 @@ export class Rounds {
     return this.#buildReport(members, index, "sample", replies, undefined, new Map());
   }
 
-  /**
-   * VF-3: compares the checksums of all shards (hash partitions of the keys), recomputed from the
-   * stored data.
-   */
+  /** VF-3: compares the checksums of all shards, recomputed from the stored data. */
   async full(): Promise<RoundReport> {
     const { members, index } = await this.#mark(true);
     return this.#full(members, index);

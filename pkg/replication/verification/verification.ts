@@ -76,10 +76,7 @@ export interface VerificationDeps {
   readonly metrics: Metrics;
   /** Interval between periodic verification rounds, each of which compares all replicas. */
   readonly intervalMs: number;
-  /**
-   * Fraction of the shards (hash partitions of the keys) that a periodic round samples. Default:
-   * 0.1.
-   */
+  /** Fraction of the shards that a periodic round samples. Default: 0.1. */
   readonly sampleRatio?: number | undefined;
 }
 
@@ -174,8 +171,7 @@ export class Verification {
   }
 
   /**
-   * Handles a verification marker: a log entry that fixes the position at which all replicas are
-   * compared or repaired. No later entry may be applied until the promise resolves.
+   * Handles a verification marker. No later entry may be applied until the promise resolves.
    * @param replayedUpTo - the leader's commit index when this node first contacted it; markers up
    * to that index are old ones that this node replays while catching up
    */

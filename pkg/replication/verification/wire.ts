@@ -30,7 +30,7 @@ export function encodeMarker(marker: Marker): Uint8Array {
 }
 
 /**
- * Decodes the payload of a marker, the log entry at which replicas are compared or repaired.
+ * Decodes the payload of a marker.
  * @returns undefined for a marker that this release does not understand
  */
 export function decodeMarker(payload: Uint8Array): Marker | undefined {

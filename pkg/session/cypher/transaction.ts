@@ -112,7 +112,6 @@ interface CommitOptions
   readonly claim?: JsonValue | undefined;
 }
 
-/** What the transactions of one node share. */
 export interface SharedState {
   /** True once locks are known to be cluster-wide, which is final. */
   hasClusterLocks: boolean;

@@ -27,7 +27,6 @@ export interface ParsedText {
   readonly profiles: readonly (StatementProfile | undefined)[];
 }
 
-/** What the SQL sessions of a node share. */
 export interface SqlSessionDeps {
   readonly threads: Pick<SqlThreads, "pick">;
   readonly inline: InlineHost;
@@ -85,7 +84,6 @@ export interface SqlWarning {
 /** What needs format level 4 to hold across nodes. */
 export type Guarantee = "locks" | "serializable";
 
-/** What a statement needs from its session. */
 export interface SessionContext {
   readonly deps: SqlSessionDeps;
   readonly client: SqlClient;

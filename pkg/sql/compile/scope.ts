@@ -30,7 +30,6 @@ export interface Field extends Column {
   readonly nodeKey?: Sql | undefined;
 }
 
-/** Compiles expressions in a scope. */
 export interface Compiler {
   readonly castContext: CastContext;
   compile(expression: Expression, scope: Scope): Typed;

@@ -104,7 +104,6 @@ export function columnType(
   });
 }
 
-/** Returns the table definition with the constraint added. */
 export function withConstraint(
   table: TableDefinition,
   constraint: ConstraintSpec,

@@ -37,7 +37,6 @@ interface Query {
   readonly columns: readonly Column[];
 }
 
-/** A compiled ON CONFLICT clause. */
 export interface PreparedConflict {
   /** The arbiter indexes; null means every unique index. */
   readonly on: readonly TableIndex[] | null;

@@ -25,7 +25,7 @@ export interface RowSource {
    * ignoring the transaction's writes.
    */
   many(space: string, prefix: string): Omit<RangeGuard, "space" | "prefix">;
-  /** Scans all rows of a keyspace (the key-value collection that holds one table or index). */
+  /** Scans all rows of a keyspace. */
   rows(space: string): Iterable<readonly [key: string, data: string, version: number]>;
 }
 

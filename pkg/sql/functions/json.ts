@@ -152,7 +152,6 @@ export const jsonKeyFunction =
     return json.startsWith('"') ? json : `"${json}"`;
   };
 
-/** The functions that build JSON. */
 export function jsonBuilders(context: TextContext): Readonly<Record<string, SqlFunction>> {
   const mismatch = (message: string) => new SqlError("2202E", message);
   return {

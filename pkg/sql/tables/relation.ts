@@ -8,9 +8,9 @@ import {
 } from "./definition.js";
 
 /**
- * Returns the name of the SQLite table that holds a keyspace (one table's rows). This name and the
- * column expressions of `itemOf` must exactly match the tables and index expressions that the
- * storage layer creates, or SQLite does not use the indexes.
+ * Returns the name of the SQLite table that holds a keyspace. This name and the column expressions
+ * of `itemOf` must exactly match the tables and index expressions that the storage layer creates,
+ * or SQLite does not use the indexes.
  */
 export const tableOf = (keyspace: string): string => `rows_${keyspace}`;
 const itemOf = (data: string, ordinal: number) =>

@@ -145,7 +145,7 @@ export interface StateRules {
    * so `applyIfShort` never applies a batch that contains a command.
    */
   read?(envelope: Envelope): ParsedCommand;
-  /** Adds any deferred updates to the digest (the checksum of all data) before it is read. */
+  /** Adds any deferred updates to the digest before it is read. */
   settle?(digest: DigestSums): void;
 }
 

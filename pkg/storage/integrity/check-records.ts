@@ -27,7 +27,7 @@ export function noFindings(): Findings {
 /**
  * Verifies every record against its stored hash and its index entries, and adds any corruption to
  * `found`.
- * @returns the digest shards (partial sums of record hashes), recomputed from the data
+ * @returns the digest shards, recomputed from the data
  */
 export async function checkRecords<R>(
   source: ContentSource<R>,

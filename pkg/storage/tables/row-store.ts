@@ -18,7 +18,6 @@ export interface RowStore {
    */
   putRow(row: RowRecord, exists: boolean): void;
   deleteRow(space: string, key: string): void;
-  /** Drops a keyspace with all its rows. */
   dropKeyspace(space: string): void;
 }
 

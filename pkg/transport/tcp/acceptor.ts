@@ -11,10 +11,7 @@ import { Link } from "./link.js";
 /** How long the refusal of an inbound peer of another kind is reported. */
 const KIND_CONFLICT_MS = 30_000;
 
-/**
- * Accepts and authenticates inbound connections, and keeps the newest one per peer and lane
- * (message priority).
- */
+/** Accepts and authenticates inbound connections, and keeps the newest one per peer and lane. */
 export class Acceptor {
   readonly #context: TransportContext;
   readonly #handler: RequestHandler;

@@ -21,9 +21,9 @@ interface Slot {
 type Claim = Omit<Session, "macs">;
 
 /**
- * Tracks the newest connection per peer and lane (message priority). If two processes use the same
- * node id, the displaced one is rejected while the newer one is connected, so that they do not keep
- * evicting each other.
+ * Tracks the newest connection per peer and lane. If two processes use the same node id, the
+ * displaced one is rejected while the newer one is connected, so that they do not keep evicting
+ * each other.
  */
 export class ConnectionSlots {
   readonly #slots = new Map<string, Slot>();

@@ -18,7 +18,6 @@ export interface ArchiverSetup {
   readonly restoredFrom: RestoredFrom | undefined;
 }
 
-/** The `workerData` of the archiver's thread. */
 export interface ArchiverWorkerData extends ArchiverSetup {
   /** Serves the `ArchiveSource` and the logger. */
   readonly source: MessagePort;

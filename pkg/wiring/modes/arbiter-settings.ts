@@ -4,8 +4,8 @@ import type { ArbiterSettings } from "../../replication/arbiter/index.js";
 import { toPort } from "./node-setup.js";
 
 /**
- * Builds a primary's or standby's settings for the arbiter, the service that grants the primary's
- * lease. The result is plain data that can be sent to another thread.
+ * Builds a primary's or standby's settings for the arbiter. The result is plain data that can be
+ * sent to another thread.
  * @throws ReplicationError `INVALID` if a configured file is unreadable
  */
 export function arbiterSettings(config: Config, clusterId: string): ArbiterSettings {

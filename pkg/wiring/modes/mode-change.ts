@@ -110,8 +110,7 @@ function wrongMode(message: string, right: string): ReplicationError {
 }
 
 /**
- * Returns the node's role in the latest epoch that it has recorded. An epoch is one primary's term
- * in primary/standby mode.
+ * Returns the node's role in the latest epoch that it has recorded.
  * - `none`: the node has never run in that mode.
  * - `primary`: the node was that epoch's primary.
  * - `standby`: the node has entries of that epoch, so its log is a prefix of that primary's.

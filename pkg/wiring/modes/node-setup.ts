@@ -29,7 +29,6 @@ export interface HaSetup {
   readonly dial: { readonly minMs: number; readonly maxMs: number };
 }
 
-/** The setup of a Raft member. */
 export interface RaftSetup {
   readonly settings: RaftSettings;
   readonly port: ClusterPort;

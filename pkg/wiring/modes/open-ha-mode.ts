@@ -11,7 +11,7 @@ const HANDSHAKE_MS_MIN = 1_000;
 
 /**
  * Opens replication for a primary or standby. The result takes ownership of the transport and of
- * the client for the arbiter, the service that grants the primary's lease.
+ * the client for the arbiter.
  */
 export function openHaMode(
   deps: OpenModeDeps,

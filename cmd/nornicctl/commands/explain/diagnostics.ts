@@ -24,7 +24,6 @@ export interface LatencyMinute {
   readonly syncMsMax: number;
 }
 
-/** The diagnostics that one member reports. */
 export interface MemberDiagnostics {
   readonly id: string;
   /** Why the member did not respond. */
@@ -64,7 +63,7 @@ export async function fetchDiagnostics(client: Client, nowMs: number): Promise<C
     Object.entries(response).flatMap(([node, diagnostics]) =>
       list(object(diagnostics)[name]).map((part) => ({ ...part, node }) as Part),
     );
-  // Order by epoch (the leader's term) before time, because the members' clocks may differ.
+  // Order by epoch before time, because the members' clocks may differ.
   const events = of<HistoryEvent>("failovers").sort((a, b) => a.epoch - b.epoch || a.at - b.at);
   return { nowMs, mode: own.health.mode, members, events, minutes: of<LatencyMinute>("pace") };
 }

@@ -63,7 +63,6 @@ export async function snapshotRestore(
   }
 }
 
-/** Verifies a snapshot file. */
 export async function snapshotSource(file: string, io: Io): Promise<RestoreOptions["source"]> {
   const { manifest } = await verifySnapshotFile(file, io);
   if (manifest.storage !== "sqlite")

@@ -11,7 +11,6 @@ export interface ResultOptions {
 /** Output is buffered up to this size. */
 const OUTPUT_BUFFER_CHARS = 65_536;
 
-/** Prints the result of one statement. */
 export class ResultPrinter implements ResultSink {
   readonly #options: ResultOptions;
   #printer: Printer | undefined;

@@ -238,7 +238,6 @@ export class EtcdGateway {
   }
 }
 
-/** An error response from etcd. */
 export class EtcdError extends ArbiterError {
   constructor(
     readonly grpcCode: number,

@@ -38,9 +38,8 @@ interface Slot {
 }
 
 /**
- * The lease store of the witness, the process that decides which node of a cluster may be primary.
- * It keeps one durable lease record per cluster. A cluster's requests are serialized, and a
- * response never shows state that is not yet durable.
+ * The lease store of the witness. It keeps one durable lease record per cluster. A cluster's
+ * requests are serialized, and a response never shows state that is not yet durable.
  */
 export class LeaseRegister {
   readonly #deps: LeaseRegisterDeps;

@@ -5,8 +5,8 @@ import type { LeaseRequest } from "../lease.js";
 import { nodeIds } from "../stored-lease.js";
 
 /**
- * A request to the witness, the process that grants the primary's lease: change the lease, read the
- * lease record, or wait for the record to change.
+ * A request to the witness: change the lease, read the lease record, or wait for the record to
+ * change.
  */
 export type WitnessRequest =
   | LeaseRequest

@@ -4,8 +4,8 @@ import type { LeaseRegister } from "./lease-register.js";
 import { responseMessage, toRequest } from "./messages.js";
 
 /**
- * The request handler of the witness, the process that grants each cluster's primary lease.
- * `cluster` is the cluster for which the requesting node authenticated.
+ * The request handler of the witness. `cluster` is the cluster for which the requesting node
+ * authenticated.
  */
 export function witnessHandler(
   register: LeaseRegister,

@@ -9,8 +9,8 @@ type Durability = Extract<Effect, { kind: "answer" }>["durability"];
 type Shared<Kind extends Input["kind"]> = Extract<Input, { kind: Kind }>;
 
 /**
- * The result of request `id` to the arbiter, the external service that grants the primary's lease.
- * `answer` is null if the call failed with an unknown outcome.
+ * The result of request `id` to the arbiter. `answer` is null if the call failed with an unknown
+ * outcome.
  */
 export interface ArbiterOutcome {
   readonly kind: "arbiter";

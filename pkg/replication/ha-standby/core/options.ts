@@ -6,10 +6,7 @@ export interface HaTicks {
   readonly heartbeatTicks: number;
   /** A peer counts as disconnected after it has been silent for this long. */
   readonly contactTicks: number;
-  /**
-   * A standby that is silent for this long is removed from the in-sync set, the standbys that are
-   * eligible for promotion.
-   */
+  /** A standby that is silent for this long is removed from the in-sync set. */
   readonly lostTicks: number;
   /** Silence of the primary after which a standby seeks promotion. */
   readonly failoverTicks: number;
@@ -20,13 +17,10 @@ export interface HaTicks {
   readonly driftTicks: number;
   /**
    * Timeout of each of the two phases of a promotion: collecting the peers' log positions, and
-   * fencing, in which the peers confirm that they reject older epochs (earlier primaries' terms).
+   * fencing, in which the peers confirm that they reject older epochs.
    */
   readonly fenceTicks: number;
-  /**
-   * Timeout of a request to the arbiter, the external service that grants the primary's lease.
-   * After it, the outcome is unknown.
-   */
+  /** Timeout of a request to the arbiter. After it, the outcome is unknown. */
   readonly requestTicks: number;
   /** Timeout of a switchover. After it, the primary resumes writes. */
   readonly switchoverTicks: number;

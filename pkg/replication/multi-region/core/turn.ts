@@ -8,7 +8,7 @@ type MutableState = { -readonly [Key in keyof RegionState]: RegionState[Key] };
 
 /**
  * The working context while the cross-region streaming state machine handles one input: a private
- * copy of its state, and the effects (I/O actions for the caller to run) emitted so far.
+ * copy of its state, and the effects emitted so far.
  */
 export interface Turn {
   readonly options: RegionCoreOptions;

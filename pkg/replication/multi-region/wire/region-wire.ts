@@ -22,7 +22,6 @@ export interface RegionAgreement {
   readonly regions: readonly RegionId[];
 }
 
-/** The metadata sent with every message. */
 export interface MessageMetadata {
   readonly agreement?: RegionAgreement | undefined;
   readonly promotion?: Promotion | undefined;

@@ -22,10 +22,7 @@ export type MemberChange =
 
 type Shared<Kind extends Input["kind"]> = Extract<Input, { kind: Kind }>;
 
-/**
- * The inputs of the Raft core, a pure state machine. The driver is the code around it that performs
- * I/O and runs the timer.
- */
+/** The inputs of the Raft core, a pure state machine. */
 export type RaftInput =
   | Shared<
       | "propose"

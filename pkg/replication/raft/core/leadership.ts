@@ -15,7 +15,7 @@ const LOSS_ROUNDS = 3;
 
 /**
  * RA-9: makes this node the leader and appends the term's first entry: a no-op or, at bootstrap, a
- * configuration that records each voter's disk id (the identity of its data directory).
+ * configuration that records each voter's disk id.
  */
 export function becomeLeader(turn: Turn): void {
   const { s, options } = turn;

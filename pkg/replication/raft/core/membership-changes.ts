@@ -217,8 +217,8 @@ type AutomaticChange = { readonly membership: Membership; readonly reason: strin
 
 /**
  * Returns a change that records the disk ids of initial voters that were absent at bootstrap, or
- * undefined if none has responded since. A voter counts toward quorums only once its disk id (the
- * identity of its data directory) is recorded.
+ * undefined if none has responded since. A voter counts toward quorums only once its disk id is
+ * recorded.
  */
 function recordDiskIds(turn: Turn, membership: Membership): AutomaticChange {
   const { peers } = leadershipOf(turn);

@@ -66,8 +66,8 @@ export function findVoter(membership: Membership, id: NodeId): Member | undefine
 }
 
 /**
- * True if the configuration has a voter with this node id and disk id (data directory identity). An
- * unknown (null) disk id matches only null.
+ * True if the configuration has a voter with this node id and disk id. An unknown (null) disk id
+ * matches only null.
  */
 export function isVoter(membership: Membership, id: NodeId, disk: string | null): boolean {
   const has = (member: Member) => member.id === id && member.disk === disk;

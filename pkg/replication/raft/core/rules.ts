@@ -62,9 +62,8 @@ export interface Rules {
   /** RA-17: returns the voters from which quorums are formed: both sets in joint consensus. */
   electorate(membership: Membership): Electorate<Member>;
   /**
-   * RA-18: true if a response counts toward a quorum: the sender's disk id (the identity of its
-   * data directory) must be the one in the configuration. A member without a recorded disk id
-   * counts only at bootstrap.
+   * RA-18: true if a response counts toward a quorum: the sender's disk id must be the one in the
+   * configuration. A member without a recorded disk id counts only at bootstrap.
    */
   matchesDisk(member: Member, disk: string | null, bootstrapping: boolean): boolean;
   /**

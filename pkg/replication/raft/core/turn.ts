@@ -34,7 +34,6 @@ export function configIndexOf(state: RaftState): LogIndex {
   return state.configs.at(-1)?.index ?? (0 as LogIndex);
 }
 
-/** The newest committed configuration. */
 export function committedConfig(state: RaftState) {
   return state.configs.findLast((config) => config.index <= state.hard.commit);
 }

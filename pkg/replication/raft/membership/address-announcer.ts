@@ -6,7 +6,6 @@ import type { Membership } from "../core/membership.js";
 export interface AddressAnnouncerDeps {
   readonly self: { readonly id: NodeId; readonly address: string };
   membership(): Membership;
-  /** Runs an admin command on `node`. */
   sendCommand(node: NodeId, sendCommand: AdminCommand): Promise<JsonValue | ReplicationError>;
 }
 

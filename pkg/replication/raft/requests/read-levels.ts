@@ -20,7 +20,6 @@ export interface ReadLevelsDeps {
    * otherwise undefined. Only local reads (level `ONE` or `LOCAL_ONE`) are served in that state.
    */
   quarantine(): ReplicationError | undefined;
-  /** This node's applied position. */
   position(): Position;
   sendCommand(node: NodeId, sendCommand: AdminCommand): Promise<JsonValue | ReplicationError>;
 }

@@ -65,7 +65,6 @@ export function checkSnapshotLimits(limits: SnapshotLimits): void {
   invariant(limits.stallTicksMax < limits.idleTicksMax, "the sender times out before the receiver");
 }
 
-/** The window size in chunks. */
 export function windowChunks(limits: SnapshotLimits): number {
   return Math.floor(limits.windowBytes / limits.chunkBytes);
 }

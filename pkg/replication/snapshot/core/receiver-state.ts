@@ -25,7 +25,6 @@ export type ReceiverInput =
       readonly kind: "offer";
       readonly ticket: Ticket;
       readonly offer: SnapshotOffer;
-      /** This node's applied index. */
       readonly applied: LogIndex;
       readonly hasFreeSpace: boolean;
     }

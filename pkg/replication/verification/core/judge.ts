@@ -8,9 +8,8 @@ const MILLION = 1_000_000;
 export const NO_CHECKSUM = 2 ** 48;
 
 /**
- * Returns the shards (hash partitions of the keys) whose records are sampled in one round of
- * comparing replicas. Each round takes the next consecutive range, a fraction `ratio` of all
- * shards.
+ * Returns the shards whose records are sampled in one round of comparing replicas. Each round takes
+ * the next consecutive range, a fraction `ratio` of all shards.
  */
 export function sampleShards(
   round: number,
@@ -53,10 +52,7 @@ export function differences(one: readonly number[], other: readonly number[]): r
   return one.flatMap((sum, at) => (sum === other[at] ? [] : [at]));
 }
 
-/**
- * One replica's per-shard checksums at the marker, the log entry at which all replicas are
- * compared.
- */
+/** One replica's per-shard checksums at the marker. */
 export interface ReplicaChecksums {
   readonly node: NodeId;
   readonly isVoter: boolean;

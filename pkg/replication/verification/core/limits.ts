@@ -4,10 +4,7 @@
  */
 export const VERIFY_LIMITS = {
   shards: 1_024,
-  /**
-   * By default, sampling covers every shard (hash partition of the keys) once in this many
-   * verification rounds.
-   */
+  /** By default, sampling covers every shard once in this many verification rounds. */
   sampleRounds: 10,
   /** Keys sampled per shard. */
   sampleKeysMax: 100,
@@ -30,7 +27,7 @@ export const VERIFY_LIMITS = {
   keysMax: 1_000,
   /** Timeout of a query that reads a replica's content. */
   responseMsMax: 60_000,
-  /** Timeout for a replica to apply the marker, the log entry at which replicas are compared. */
+  /** Timeout for a replica to apply the marker. */
   reachMsMax: 10_000,
   /**
    * Timeout of the queries that a replica sends to its peers during a repair. The replica applies

@@ -81,7 +81,6 @@ export interface VerifyRequest {
 export type VerifyReply<Kind extends keyof VerifyAnswers = keyof VerifyAnswers> =
   | {
       readonly status: "ready";
-      /** The node's current applied index. */
       readonly applied: LogIndex;
       /**
        * The node has known corruption, or is quarantined: it was found to diverge, and refuses

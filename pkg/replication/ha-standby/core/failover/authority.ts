@@ -58,9 +58,8 @@ function hasAllPromises(turn: Turn): boolean {
 }
 
 /**
- * HA-11: returns every version of the in-sync set (the standbys eligible for promotion) that the
- * arbiter may hold now or later in this epoch: the confirmed set, and those of updates that are in
- * flight or have an unknown outcome.
+ * HA-11: returns every version of the in-sync set that the arbiter may hold now or later in this
+ * epoch: the confirmed set, and those of updates that are in flight or have an unknown outcome.
  */
 export function setsInForce(turn: Turn): readonly (readonly NodeId[])[] {
   const { lead } = turn.s;

@@ -58,8 +58,8 @@ export function onFence(turn: Turn, from: NodeId, message: Fence): void {
 
 /**
  * HA-39: whether the candidate can no longer acquire the primary's lease. That is so if this node
- * holds the lease and does not count the candidate as in sync (eligible for promotion). The
- * candidate's information that it was in sync is then outdated.
+ * holds the lease and does not count the candidate as in sync. The candidate's information that it
+ * was in sync is then outdated.
  */
 function hasLostRace(turn: Turn, { candidate, reason }: Fence): boolean {
   if (reason !== "standby_promotion" || !holdsLease(turn)) return false;

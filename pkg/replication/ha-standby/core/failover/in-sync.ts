@@ -7,10 +7,8 @@ import { requestArbiter, type Turn } from "../turn.js";
 import { stepDown } from "./roles.js";
 
 /**
- * Maximum number of updates to the in-sync set (the standbys eligible for promotion) whose outcome
- * is unknown. The set is stored by the arbiter, an external lease service. Beyond this limit the
- * primary starts a new epoch (leadership term), so that the arbiter rejects those updates if they
- * arrive late.
+ * Maximum number of updates to the in-sync set whose outcome is unknown. Beyond this limit the
+ * primary starts a new epoch, so that the arbiter rejects those updates if they arrive late.
  */
 const UNRESOLVED_UPDATES_MAX = 16;
 
@@ -127,7 +125,6 @@ function othersRemain(turn: Turn, id: NodeId): boolean {
   });
 }
 
-/** Makes `next` the current in-sync set. */
 export function adoptInSyncSet(turn: Turn, next: readonly NodeId[]): void {
   const { inSync, peers } = leadershipOf(turn);
   const added = next.filter((id) => !inSync.includes(id));

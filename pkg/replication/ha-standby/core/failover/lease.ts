@@ -10,7 +10,7 @@ import { stepDown } from "./roles.js";
 
 /**
  * HA-4: renews the primary's lease well before it expires, and times out pending requests to the
- * arbiter, the external service that grants the lease.
+ * arbiter.
  */
 export function maintainLease(turn: Turn): void {
   const { s, options } = turn;
@@ -31,8 +31,8 @@ export function renewLease(turn: Turn): void {
 }
 
 /**
- * HA-11: records that the outcome of the pending update of the in-sync set (the standbys eligible
- * for promotion) is unknown: the arbiter may have applied the update, or may apply it later.
+ * HA-11: records that the outcome of the pending update of the in-sync set is unknown: the arbiter
+ * may have applied the update, or may apply it later.
  */
 function markUpdateUnresolved(turn: Turn): void {
   const { pending, unsettled } = leadershipOf(turn);

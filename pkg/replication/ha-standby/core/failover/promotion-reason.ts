@@ -83,10 +83,10 @@ export function hasTimedOut(turn: Turn, attempt: PromotionAttempt, ticks: number
 }
 
 /**
- * Returns the lease record (lease holder and in-sync standbys) that decides whether this node is
- * eligible for promotion. Normally that is `record`, the arbiter's current one. If `record` names
- * this node as holder, a failed promotion of this node may have overwritten it, so the copy saved
- * before that promotion is returned, if there is one.
+ * Returns the lease record that decides whether this node is eligible for promotion. Normally that
+ * is `record`, the arbiter's current one. If `record` names this node as holder, a failed promotion
+ * of this node may have overwritten it, so the copy saved before that promotion is returned, if
+ * there is one.
  */
 export function basisOf(turn: Turn, record: LeaseRecord): LeaseRecord {
   const { basis } = turn.s;
@@ -167,7 +167,7 @@ function decideWithoutArbiter(turn: Turn, attempt: PromotionAttempt): Decision {
   }
   const lastTerm = lastPosition(s.log).term;
   const unbroken = s.basis !== null;
-  // A node that was only a candidate in the current epoch (leadership term) was not its primary.
+  // A node that was only a candidate in the current epoch was not its primary.
   const led = unbroken || lastTerm === s.hard.term;
   const isLastPrimary = rules.isLastPrimary({
     id: options.id,

@@ -14,8 +14,8 @@ type PromotionOptions = Pick<PromotionAttempt, "ticket" | "force" | "othersStopp
 export const AUTOMATIC: PromotionOptions = { ticket: null, force: false, othersStopped: false };
 
 /**
- * How many times a promotion attempt restarts because the in-sync set (the standbys eligible for
- * promotion) changed concurrently. After that, the attempt fails.
+ * How many times a promotion attempt restarts because the in-sync set changed concurrently. After
+ * that, the attempt fails.
  */
 const ATTEMPT_RESTARTS_MAX = 3;
 
