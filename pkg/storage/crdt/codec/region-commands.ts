@@ -73,7 +73,7 @@ export type RegionOperation =
 
 const DECODED_BYTES = 32 * 1024;
 
-interface EncodedCommand {
+export interface EncodedCommand {
   readonly type: number;
   readonly data: Uint8Array;
 }
