@@ -11,7 +11,7 @@ import {
 } from "../replication/index.js";
 import { isValidContent } from "../replication/ports/content.js";
 import type { SnapshotReader, StateMachine } from "../replication/ports/index.js";
-import type { Clock, Logger, Metrics, Timers } from "../runtime/index.js";
+import type { Metrics, RuntimeDeps } from "../runtime/index.js";
 import type { AdminService, ReplicasReport, ServiceEvent, VerifyReport } from "./admin-api.js";
 import { Admission } from "./admission.js";
 import { AuditLog } from "./auth/audit-log.js";
@@ -33,7 +33,9 @@ import { ReplicationGauges } from "./monitoring/replication-gauges.js";
 import { WriteMetrics } from "./monitoring/write-metrics.js";
 import { VerificationRunner } from "./verification-runner.js";
 
-export interface AdminServiceDeps extends Pick<HealthSources, "freeBytes" | "workers"> {
+export interface AdminServiceDeps
+  extends RuntimeDeps,
+    Pick<HealthSources, "freeBytes" | "workers"> {
   readonly replicator: Replicator & Pick<ReplicatorClient, "order">;
   /** Needed if the replicator learns its id only when it starts. */
   readonly nodeId?: string | undefined;
@@ -42,9 +44,6 @@ export interface AdminServiceDeps extends Pick<HealthSources, "freeBytes" | "wor
     "getWALPosition" | "durablePosition" | "digest" | "snapshot" | "content"
   > &
     ConflictSource;
-  readonly clock: Clock;
-  readonly timers: Timers;
-  readonly logger: Logger;
   readonly metrics: Metrics;
   readonly authentication: AuthenticationPolicy;
   readonly limits?: Partial<ServiceLimits> | undefined;

@@ -4,6 +4,7 @@
  * what a peer sends to this canonical form, so the fields of a log entry are always in this order.
  */
 
+import { asBuffer } from "../base/bytes.js";
 import { parseRequestId } from "../base/index.js";
 import type { Command } from "./command.js";
 import { ReplicationError } from "./errors.js";
@@ -145,12 +146,6 @@ export function toObject(data: Buffer): Fields {
   const object = parseObject(asText(data));
   if (object === undefined) throw invalid("the command's data is not a JSON object");
   return object;
-}
-
-export function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.isBuffer(bytes)
-    ? bytes
-    : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
 export function asText(bytes: Uint8Array): string {

@@ -1,6 +1,7 @@
+import { asBuffer } from "../base/bytes.js";
 import type { JsonValue, RequestId } from "../base/index.js";
 import type { CommandTypeCode } from "./command.js";
-import { asBuffer, envelopeHead, envelopeTail } from "./command-envelope.js";
+import { envelopeHead, envelopeTail } from "./command-envelope.js";
 import type { Durability } from "./replicator.js";
 
 /**

@@ -7,6 +7,7 @@
  * monotonic clock, and data is durable only after an explicit sync.
  */
 
+export type { RuntimeDeps } from "./deps.js";
 export type { File, FileLock, FileSystem } from "./file-system.js";
 export type { HttpClient, HttpRequest } from "./http-client.js";
 export {

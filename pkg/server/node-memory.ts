@@ -3,7 +3,7 @@ import { RequestMemory } from "../admin/memory/request-memory.js";
 import { ledgerBytes, type MemoryPlan } from "../base/index.js";
 import { MEMORY_BUDGET_BYTES_MIN, planMemory } from "../base/memory-plan.js";
 import type { Config } from "../config/index.js";
-import type { Clock, Logger, Metrics, Timers } from "../runtime/index.js";
+import type { Logger, Metrics, RuntimeDeps } from "../runtime/index.js";
 import { collectAllThreads, collectOnRequest } from "../runtime/node/garbage-collection.js";
 import { anonymousBytes, containerLimitBytes } from "../runtime/node/process-memory.js";
 import { areTemporaryFilesInMemory } from "../runtime/node/temporary-files.js";
@@ -55,14 +55,11 @@ export function memoryPlanOf(
   return plan;
 }
 
-export interface NodeMemoryDeps {
+export interface NodeMemoryDeps extends RuntimeDeps {
   readonly config: Pick<Config, "query">;
   readonly plan: MemoryPlan | undefined;
   /** Whether the memory of the process is that of the node, and so can be measured. */
   readonly ownsProcess: boolean;
-  readonly clock: Clock;
-  readonly timers: Timers;
-  readonly logger: Logger;
   readonly metrics: Metrics;
 }
 

@@ -6,7 +6,7 @@ import { READ_RULES, WRITE_OPTIONS, WRITE_RULES } from "../replication/options/c
 import { OptionChecker } from "../replication/options/checker.js";
 import { oneOf } from "../replication/options/rules.js";
 import type { ApplyOptions, Health, ReadLevel } from "../replication/replicator.js";
-import type { Clock, Logger, Random, Timers } from "../runtime/index.js";
+import type { Random, RuntimeDeps } from "../runtime/index.js";
 import { BaseNode, type Fence, type ReadyOptions } from "../state-machine/node-handle.js";
 import type { CommandOptions } from "../state-machine/replicated-state-machine.js";
 import { Watchers } from "../state-machine/watchers.js";
@@ -37,17 +37,14 @@ import type {
 } from "./types.js";
 import { checkParams, type SqlParams } from "./values.js";
 
-export interface SqliteNodeDeps {
+export interface SqliteNodeDeps extends RuntimeDeps {
   readonly replicator: AnyReplicator;
   readonly machine: SqliteMachine;
   readonly definition: CheckedDefinition;
   readonly readLevel: ReadLevel;
   readonly hasLagLimit: boolean;
   readonly commitTimeoutMs: number;
-  readonly clock: Clock;
-  readonly timers: Timers;
   readonly random: Random;
-  readonly logger: Logger;
 }
 
 const rowMode = oneOf(["object", "array"]);

@@ -8,7 +8,7 @@ import type {
   SnapshotReader,
   StateMachine,
 } from "../replication/ports/index.js";
-import type { Cancel, Clock, Logger, Timers } from "../runtime/index.js";
+import type { Cancel, RuntimeDeps } from "../runtime/index.js";
 import type { AnyDefinition } from "./application-state.js";
 import { ApplyBarrier } from "./capture/apply-barrier.js";
 import { hasMoreValues } from "./capture/inspect.js";
@@ -27,16 +27,13 @@ import {
 import type { SnapshotStore } from "./snapshot-store.js";
 import type { VersionedFormat } from "./versions.js";
 
-export interface DefinedStateMachineDeps {
+export interface DefinedStateMachineDeps extends RuntimeDeps {
   readonly store: SnapshotStore;
   /** Omit it where no client gets the results, as in a restore. */
   readonly outcomes?: OutcomeLog | undefined;
   readonly settings: SnapshotSettings;
   readonly clusterId: string;
   readonly nodeId: string;
-  readonly clock: Clock;
-  readonly timers: Timers;
-  readonly logger: Logger;
   readonly memberRank?: (() => Promise<MemberRank>) | undefined;
   readonly onClosed?: (() => void) | undefined;
 }

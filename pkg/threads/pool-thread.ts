@@ -1,7 +1,7 @@
 import { MessageChannel, type MessagePort, type Worker } from "node:worker_threads";
 import { TransientMap } from "../base/index.js";
 import { ReplicationError } from "../replication/index.js";
-import type { Clock, Logger, Timers } from "../runtime/index.js";
+import type { RuntimeDeps } from "../runtime/index.js";
 import { WIDE_THREAD_LIMITS } from "../runtime/node/thread-limits.js";
 import { startThread } from "../runtime/node/threads.js";
 import type { PoolLimits } from "./limits.js";
@@ -49,16 +49,13 @@ export interface PendingCall {
   isAbandoned: boolean;
 }
 
-export interface PoolThreadDeps {
+export interface PoolThreadDeps extends RuntimeDeps {
   readonly program: URL;
   readonly settings: unknown;
   readonly slot: number;
   readonly preload: readonly string[];
   readonly limits: PoolLimits;
   readonly heapBytes?: number | undefined;
-  readonly clock: Clock;
-  readonly timers: Timers;
-  readonly logger: Logger;
   readonly canceledError: () => Error;
   readonly onCall: () => void;
   readonly onExit: (thread: PoolThread) => void;

@@ -1,17 +1,14 @@
 import type { Method } from "../base/methods.js";
 import { ReplicationError } from "../replication/index.js";
-import type { Cancel, Clock, Logger, Timers } from "../runtime/index.js";
+import type { Cancel, RuntimeDeps } from "../runtime/index.js";
 import { type Lease, PoolLease } from "./lease.js";
 import { POOL_LIMITS, type PoolLimits } from "./limits.js";
 import { type PendingCall, PoolThread } from "./pool-thread.js";
 
-export interface WorkerPoolDeps<Settings> {
+export interface WorkerPoolDeps<Settings> extends RuntimeDeps {
   /** Locates the script that calls `serveEngines`. Not called before the first worker starts. */
   readonly program: () => URL;
   readonly settings: Settings;
-  readonly clock: Clock;
-  readonly timers: Timers;
-  readonly logger: Logger;
   /** Creates the error of a canceled call that the pool withdraws or abandons. */
   readonly canceledError: () => Error;
   readonly limits?: Partial<PoolLimits> | undefined;

@@ -8,14 +8,7 @@ import {
   ReplicationError,
   type ReplicatorClient,
 } from "../replication/index.js";
-import {
-  type Clock,
-  delay,
-  type Logger,
-  type Metrics,
-  type Random,
-  type Timers,
-} from "../runtime/index.js";
+import { delay, type Metrics, type Random, type RuntimeDeps } from "../runtime/index.js";
 import { isFeatureEnabled } from "../storage/apply/format-level.js";
 import type { Operation, SqliteStorage } from "../storage/index.js";
 import type { SessionClient } from "./activity.js";
@@ -35,7 +28,7 @@ import { type LockWait, NO_SNAPSHOT, UNLOCKED_CLAIM } from "./protocol.js";
 import { Registry } from "./registry.js";
 import { Session, type SessionOptions } from "./session.js";
 
-export interface TransactionManagerDeps {
+export interface TransactionManagerDeps extends RuntimeDeps {
   readonly replicator: Pick<ReplicatorClient, "read" | "order" | "mode" | "isLeader" | "onEvent">;
   readonly storage: Pick<SqliteStorage, "committed" | "format">;
   readonly nodeId: string;
@@ -45,10 +38,7 @@ export interface TransactionManagerDeps {
   readonly statementTimeoutMs?: number | undefined;
   /** Statements that take at least this long are logged; 0 or absent logs none. */
   readonly slowQueryMs?: number | undefined;
-  readonly clock: Clock;
-  readonly timers: Timers;
   readonly random: Random;
-  readonly logger: Logger;
   readonly metrics: Metrics;
 }
 

@@ -1,6 +1,8 @@
 /** Admission control for the bodies of requests and responses. */
+
 import type { IncomingMessage } from "node:http";
 import type { FastifyReply, FastifyRequest } from "fastify";
+import { closingQuote } from "../../base/bytes.js";
 import type { Awaitable } from "../../base/index.js";
 import { executionBytes, MEMORY_LIMITS, type RequestSize } from "../memory/request-memory.js";
 import { Reservation } from "../memory/reservation.js";
@@ -10,7 +12,6 @@ const QUOTE = 0x22;
 const COMMA = 0x2c;
 const COLON = 0x3a;
 const OPEN_BRACKET = 0x5b;
-const BACKSLASH = 0x5c;
 const OPEN_BRACE = 0x7b;
 
 const RESERVATIONS = new WeakMap<FastifyRequest, Reservation>();
@@ -90,17 +91,11 @@ function jsonSize(json: Buffer): RequestSize {
   let items = 0;
   for (let at = 0; at < json.length; at += 1) {
     const byte = json[at];
-    if (byte === QUOTE) at = endOfString(json, at);
+    if (byte === QUOTE) at = closingQuote(json, at);
     else if (byte === COMMA || byte === COLON) items += 1;
     else if (byte === OPEN_BRACE || byte === OPEN_BRACKET) containers += 1;
   }
   return { bytes: json.length, containers, items };
-}
-
-function endOfString(json: Buffer, start: number): number {
-  let at = start + 1;
-  while (at < json.length && json[at] !== QUOTE) at += json[at] === BACKSLASH ? 2 : 1;
-  return at;
 }
 
 /**

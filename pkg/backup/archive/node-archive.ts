@@ -7,7 +7,7 @@ import type { Entry } from "../../replication/ports/entry.js";
 import type { Digest, LogStore, StateMachine } from "../../replication/ports/index.js";
 import type { SkipList } from "../../replication/skip/skip-list.js";
 import { decodeMarker } from "../../replication/verification/wire.js";
-import type { Clock, Logger, Timers } from "../../runtime/index.js";
+import type { RuntimeDeps } from "../../runtime/index.js";
 import { commandOf, digestHash, packEntries } from "../entry-codec.js";
 import { BACKUP_LIMITS } from "../limits.js";
 import type { CompletionFile } from "./completion-file.js";
@@ -20,7 +20,7 @@ export interface RunningArchiver {
   close(): void;
 }
 
-export interface NodeArchiveDeps {
+export interface NodeArchiveDeps extends RuntimeDeps {
   readonly host: ArchiveHost;
   readonly log: LogStore;
   readonly stateMachine: StateMachine;
@@ -43,9 +43,6 @@ export interface NodeArchiveDeps {
   /** Replaces the state machine's `digest`. A checkpoint for which it returns undefined has none. */
   readonly digest?: (() => Promise<Digest | undefined>) | undefined;
   readonly startArchiver: (source: ArchiveSource) => RunningArchiver;
-  readonly clock: Clock;
-  readonly timers: Timers;
-  readonly logger: Logger;
 }
 
 /** Earlier releases read a merged segment, but not while it is made, nor across a fork. */

@@ -1,6 +1,6 @@
 import type { Duplex } from "node:stream";
 import { BoundedQueue, type Deferred, deferred, InvariantViolation } from "../../base/index.js";
-import type { Clock, Logger, Timers } from "../../runtime/index.js";
+import type { RuntimeDeps } from "../../runtime/index.js";
 import type { ReplicationError, RequestMemory } from "../../service/index.js";
 import { toFailure } from "../../session/index.js";
 import { Dechunker, TOO_LARGE } from "./dechunker.js";
@@ -16,10 +16,7 @@ import {
   readManifestChoice,
 } from "./versions.js";
 
-export interface ConnectionDeps extends Omit<BoltProtocolDeps, "flush" | "onRevoked"> {
-  readonly clock: Clock;
-  readonly timers: Timers;
-  readonly logger: Logger;
+export interface ConnectionDeps extends RuntimeDeps, Omit<BoltProtocolDeps, "flush" | "onRevoked"> {
   readonly memory?: RequestMemory | undefined;
 }
 

@@ -4,7 +4,7 @@ import type { Duplex } from "node:stream";
 import { createWebSocketStream, WebSocketServer } from "ws";
 import { OriginGuard, type OriginPolicy } from "../../admin/http/origin-guard.js";
 import type { ClientTls } from "../../admin/listeners/client-tls.js";
-import type { Address, Cancel, Clock, Logger, Timers } from "../../runtime/index.js";
+import type { Address, Cancel, RuntimeDeps } from "../../runtime/index.js";
 import type { Authenticator, ReplicationError, RequestMemory } from "../../service/index.js";
 import { SocketServer } from "../socket/socket-server.js";
 import { BoltConnection } from "./connection.js";
@@ -12,14 +12,11 @@ import { BOLT_LIMITS, type BoltLimits } from "./limits.js";
 import type { QueryRunner } from "./session.js";
 import { MAGIC } from "./versions.js";
 
-export interface BoltServerDeps extends OriginPolicy {
+export interface BoltServerDeps extends RuntimeDeps, OriginPolicy {
   readonly runner: QueryRunner;
   readonly authenticator: Authenticator;
   /** The listen address. Port 0 selects a free port. */
   readonly address: Address;
-  readonly clock: Clock;
-  readonly timers: Timers;
-  readonly logger: Logger;
   /** Enables TLS on the same port. The first byte shows whether a client uses it. */
   readonly tls?: ClientTls | undefined;
   /**

@@ -1,6 +1,6 @@
 import type { Duplex } from "node:stream";
 import { type Deferred, deferred, InvariantViolation } from "../../base/index.js";
-import type { Cancel, Clock, Logger, Random, Timers } from "../../runtime/index.js";
+import type { Cancel, Random, RuntimeDeps } from "../../runtime/index.js";
 import {
   type Authenticator,
   MEMORY_LIMITS,
@@ -25,7 +25,7 @@ import { errorResponse } from "./messages.js";
 import { runProtocol } from "./protocol.js";
 
 /** What all connections of a server share. */
-export interface SharedDeps {
+export interface SharedDeps extends RuntimeDeps {
   readonly sql: Sql;
   readonly authenticator: Authenticator;
   /** Resolves to true if another node is the leader, so that reads on this node may be stale. */
@@ -34,10 +34,7 @@ export interface SharedDeps {
   readonly isLeader: () => boolean;
   /** The PostgreSQL version reported to clients. */
   readonly version: string;
-  readonly clock: Clock;
-  readonly timers: Timers;
   readonly random: Random;
-  readonly logger: Logger;
   /** Absent if the node has no memory budget. */
   readonly memory?: RequestMemory | undefined;
 }

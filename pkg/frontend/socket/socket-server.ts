@@ -3,14 +3,7 @@ import { createServer as createTlsServer, type Server as TlsServer } from "node:
 import { bind } from "../../admin/listeners/bind.js";
 import { type ClientTls, tlsOptions } from "../../admin/listeners/client-tls.js";
 import { deferred } from "../../base/index.js";
-import {
-  type Address,
-  type Cancel,
-  type Clock,
-  delay,
-  type Logger,
-  type Timers,
-} from "../../runtime/index.js";
+import { type Address, type Cancel, delay, type RuntimeDeps } from "../../runtime/index.js";
 
 /** A protocol connection, as the socket server manages it. */
 export interface ClientConnection {
@@ -22,12 +15,9 @@ export interface ClientConnection {
   stop(): void;
 }
 
-export interface SocketServerDeps {
+export interface SocketServerDeps extends RuntimeDeps {
   /** Port 0 picks a free one. */
   readonly address: Address;
-  readonly clock: Clock;
-  readonly timers: Timers;
-  readonly logger: Logger;
   /** The event name and message that are logged when the listening socket reports an error. */
   readonly failure: { readonly event: string; readonly text: string };
   readonly tls: ClientTls | undefined;

@@ -1,5 +1,5 @@
 import { type Awaitable, isPromiseLike, type Position } from "../../base/index.js";
-import type { Cancel, Clock, Logger, Timers } from "../../runtime/index.js";
+import type { Cancel, RuntimeDeps } from "../../runtime/index.js";
 import {
   type ApplyResult,
   describeRange,
@@ -8,10 +8,7 @@ import {
   type StateMachine,
 } from "../ports/index.js";
 
-export interface ApplyWatchdogDeps {
-  readonly clock: Clock;
-  readonly timers: Timers;
-  readonly logger: Logger;
+export interface ApplyWatchdogDeps extends RuntimeDeps {
   readonly timeoutMs: number;
   /** Returns a further hint for the log, if it has one. */
   readonly onStall?: (() => string | undefined) | undefined;

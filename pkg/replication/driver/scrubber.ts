@@ -1,13 +1,5 @@
 import { messageOf } from "../../base/message-of.js";
-import type {
-  Cancel,
-  Clock,
-  Counter,
-  Gauge,
-  Logger,
-  Metrics,
-  Timers,
-} from "../../runtime/index.js";
+import type { Cancel, Counter, Gauge, Metrics, RuntimeDeps } from "../../runtime/index.js";
 import {
   type ContentCheck,
   damageCount,
@@ -17,11 +9,8 @@ import {
   StateMachineError,
 } from "../ports/index.js";
 
-export interface ScrubberDeps {
+export interface ScrubberDeps extends RuntimeDeps {
   readonly stateMachine: StateMachine;
-  readonly clock: Clock;
-  readonly timers: Timers;
-  readonly logger: Logger;
   readonly metrics: Metrics;
   /** Pause between scrubs, in milliseconds. */
   readonly intervalMs: number;

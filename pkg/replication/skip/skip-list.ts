@@ -1,6 +1,7 @@
+import { asBuffer } from "../../base/bytes.js";
 import { readFile, replaceFile } from "../../runtime/files.js";
 import type { FileSystem } from "../../runtime/index.js";
-import { asBuffer, decodeEnvelope } from "../command-envelope.js";
+import { decodeEnvelope } from "../command-envelope.js";
 import { entryChecksum } from "../outcomes/outcome-log.js";
 import { decodeLevel, encodeLevel } from "../ports/format-level.js";
 import type { Entry, PeerPayload } from "../ports/index.js";

@@ -1,6 +1,6 @@
 import { type Deferred, deferred, type LogIndex, type NodeId } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
-import type { Cancel, Clock, Logger, Timers } from "../../runtime/index.js";
+import type { Cancel, RuntimeDeps } from "../../runtime/index.js";
 import {
   type ComparableContent,
   type ContentCheck,
@@ -54,13 +54,10 @@ export interface ReplicaHost {
   fail(error: unknown): void;
 }
 
-export interface ReplicaDeps {
+export interface ReplicaDeps extends RuntimeDeps {
   readonly stateMachine: StateMachine;
   readonly setAside: SetAside;
   readonly evidence?: EvidenceDeps | undefined;
-  readonly clock: Clock;
-  readonly timers: Timers;
-  readonly logger: Logger;
   readonly host: ReplicaHost;
   onRepaired(how: "repair" | "sync"): void;
 }

@@ -6,14 +6,7 @@ import {
   type NodeId,
 } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
-import {
-  type Clock,
-  delay,
-  type FileSystem,
-  type Logger,
-  type Metrics,
-  type Timers,
-} from "../../runtime/index.js";
+import { delay, type FileSystem, type Metrics, type RuntimeDeps } from "../../runtime/index.js";
 import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import type {
@@ -63,16 +56,13 @@ export interface VerificationHost {
   fail(error: unknown): void;
 }
 
-export interface VerificationDeps {
+export interface VerificationDeps extends RuntimeDeps {
   readonly stateMachine: StateMachine;
   readonly setAside: SetAside;
   readonly evidence?: EvidenceDeps | undefined;
   readonly fileSystem: FileSystem;
   /** A dedicated directory for report files. */
   readonly directory: string;
-  readonly clock: Clock;
-  readonly timers: Timers;
-  readonly logger: Logger;
   readonly metrics: Metrics;
   /** Interval between periodic verification rounds, each of which compares all replicas. */
   readonly intervalMs: number;

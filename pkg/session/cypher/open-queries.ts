@@ -1,6 +1,6 @@
 import { invariant, NO_POSITION, type Position } from "../../base/index.js";
 import type { ReadLevel, Replicator } from "../../replication/index.js";
-import { type Clock, delay, type Logger, type Random, type Timers } from "../../runtime/index.js";
+import { delay, type Random, type RuntimeDeps } from "../../runtime/index.js";
 import type { Service } from "../../service/index.js";
 import { isFeatureEnabled } from "../../storage/apply/format-level.js";
 import { readAtBookmark } from "../../storage/graph/queries.js";
@@ -21,7 +21,7 @@ import { needsSchemaRepair, repairSchema } from "./schema-repair.js";
 import { ThreadHost } from "./thread-host.js";
 import { vectorIndexes } from "./vector-preload.js";
 
-export interface OpenQueriesParts {
+export interface OpenQueriesParts extends RuntimeDeps {
   readonly replicator: Pick<Replicator, "read" | "mode" | "isLeader">;
   readonly storage: SqliteStorage;
   readonly transactions: TransactionManager;
@@ -41,10 +41,7 @@ export interface OpenQueriesParts {
   readonly budgets?: SharedBudgets | undefined;
   /** The folder whose files LOAD CSV reads; null: none. */
   readonly importDir: string | null;
-  readonly clock: Clock;
-  readonly timers: Timers;
   readonly random: Random;
-  readonly logger: Logger;
 }
 
 /** Queries over a storage and its replicator, neither of which they own. */

@@ -1,17 +1,14 @@
 import { messageOf } from "../../base/message-of.js";
-import type { Cancel, Clock, Logger, Timers } from "../../runtime/index.js";
+import type { Cancel, RuntimeDeps } from "../../runtime/index.js";
 import type { ConversionStep } from "../../sql/index.js";
 import type { SqlStatement } from "./protocol.js";
 import type { SqlClient } from "./session-context.js";
 import type { SqlSession } from "./sql-session.js";
 
-export interface NumericConversionDeps {
+export interface NumericConversionDeps extends RuntimeDeps {
   /** Whether this node leads, and has a table to convert at its format level. */
   isDue(): boolean;
   openSession(client: SqlClient): Pick<SqlSession, "startStatement" | "write" | "close">;
-  readonly clock: Clock;
-  readonly timers: Timers;
-  readonly logger: Logger;
 }
 
 const POLL_MS = 2_000;

@@ -1,5 +1,5 @@
 import type { ReadLevel, Replicator } from "../../replication/index.js";
-import type { Clock, Logger, Timers } from "../../runtime/index.js";
+import type { RuntimeDeps } from "../../runtime/index.js";
 import { systemRandom } from "../../runtime/node/random.js";
 import type { Service } from "../../service/index.js";
 import type { SqliteStorage } from "../../storage/index.js";
@@ -16,7 +16,7 @@ import { SqlSession } from "./sql-session.js";
 import { SqlThreads } from "./sql-threads.js";
 import { StatementCache } from "./statements.js";
 
-export interface OpenSqlParts {
+export interface OpenSqlParts extends RuntimeDeps {
   readonly replicator: Pick<Replicator, "read" | "mode" | "isLeader" | "leaderId" | "onEvent">;
   readonly service: Pick<Service, "writeRows" | "requireTables"> & NoticeSource;
   readonly storage: SqliteStorage;
@@ -26,9 +26,6 @@ export interface OpenSqlParts {
   readonly budgets: SharedBudgets;
   /** The configured read consistency level. */
   readonly readLevel: ReadLevel;
-  readonly clock: Clock;
-  readonly timers: Timers;
-  readonly logger: Logger;
 }
 
 export interface Sql {

@@ -3,7 +3,7 @@ import { ReplicationError } from "../../replication/errors.js";
 import type { Page } from "../graph/graph.js";
 import { checkLimit, decodeCursor, toPage } from "../graph/queries.js";
 import { ContentTotals } from "../integrity/inspect-content.js";
-import { type Connection, limitedBy, type Statement } from "../sqlite/connection.js";
+import { type Connection, limitedBy, type Prepare, statementCache } from "../sqlite/connection.js";
 import { readState } from "../sqlite/schema.js";
 import type {
   CatalogueCounts,
@@ -20,10 +20,11 @@ import { CatalogueContent, OBJECT_COLUMNS, SEGMENT_COLUMNS } from "./sqlite-cata
 /** Reads committed data. Each call sees one consistent state. */
 export class CatalogueReader {
   readonly #connection: Connection;
-  readonly #statements = new Map<string, Statement>();
+  readonly #prepared: Prepare;
 
   constructor(connection: Connection) {
     this.#connection = connection;
+    this.#prepared = statementCache(connection);
   }
 
   getObject(key: string): StoredObject | undefined {
@@ -123,15 +124,6 @@ export class CatalogueReader {
 
   #rows<R>(sql: string, ...values: readonly (string | number)[]): IterableIterator<R> {
     return this.#prepared(sql).iterate(...values) as IterableIterator<R>;
-  }
-
-  #prepared(sql: string): Statement {
-    let statement = this.#statements.get(sql);
-    if (statement === undefined) {
-      statement = this.#connection.prepare(sql);
-      this.#statements.set(sql, statement);
-    }
-    return statement;
   }
 }
 

@@ -7,6 +7,7 @@ import { toStateMachineError } from "./sqlite-error.js";
 
 export type Connection = Database.Database;
 export type Statement = Database.Statement<unknown[]>;
+export type Prepare = (sql: string) => Statement;
 
 /** Older SQLite versions can corrupt a WAL file that two connections share (FC-049). */
 const VERSION_MIN = [3, 51, 3] as const;
@@ -169,4 +170,17 @@ export function checkSqliteVersion(version: string): void {
       );
     }
   }
+}
+
+/** Prepares each SQL text once. Nothing is evicted, so the set of texts must be bounded. */
+export function statementCache(connection: Connection): Prepare {
+  const statements = new Map<string, Statement>();
+  return (sql) => {
+    let statement = statements.get(sql);
+    if (statement === undefined) {
+      statement = connection.prepare(sql);
+      statements.set(sql, statement);
+    }
+    return statement;
+  };
 }

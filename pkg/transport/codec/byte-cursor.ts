@@ -1,3 +1,5 @@
+import { asBuffer } from "../../base/bytes.js";
+
 /**
  * A fast-path scanner for canonical JSON: the exact bytes that this package's encoder produces, as
  * does that of NornicDB, a separate database with the same wire protocol.
@@ -136,11 +138,4 @@ for (let byte = 0x20; byte < 0x7f; byte++) {
 
 export function ascii(text: string): Uint8Array {
   return new Uint8Array(Buffer.from(text, "latin1"));
-}
-
-/** Wraps the bytes in a `Buffer` that shares their memory, without copying. */
-export function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.isBuffer(bytes)
-    ? bytes
-    : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

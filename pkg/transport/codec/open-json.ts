@@ -1,3 +1,4 @@
+import { closingQuote } from "../../base/bytes.js";
 import type { JsonValue } from "../../base/index.js";
 import { CodecError } from "./codec-error.js";
 import { DEPTH_MAX, type ExactValue, parseExact } from "./exact-json.js";
@@ -63,7 +64,7 @@ function isPlain(bytes: Buffer): boolean {
       if (quote < 0) return false;
       if (nextEscape !== -1 && nextEscape < at) nextEscape = bytes.indexOf(0x5c, at);
       if (nextEscape !== -1 && nextEscape < quote) {
-        quote = endOfString(bytes, at + 1);
+        quote = closingQuote(bytes, at);
         if (bytes[quote + 1] !== 0x2c && bytes[quote + 1] !== 0x7d && bytes[quote + 1] !== 0x5d) {
           return false;
         }
@@ -81,10 +82,4 @@ function isPlain(bytes: Buffer): boolean {
     }
   }
   return true;
-}
-
-function endOfString(bytes: Buffer, from: number): number {
-  let at = from;
-  while (at < bytes.length && bytes[at] !== 0x22) at += bytes[at] === 0x5c ? 2 : 1;
-  return at;
 }

@@ -1,5 +1,5 @@
 import type { NodeId } from "../../../base/index.js";
-import type { Clock, FileSystem, Logger, Metrics, Random, Timers } from "../../../runtime/index.js";
+import type { FileSystem, Metrics, Random, RuntimeDeps } from "../../../runtime/index.js";
 import type { LogStore, StateMachine, Transport } from "../../ports/index.js";
 import type { SetAside } from "../../set-aside/index.js";
 import type { FormatLevelCache } from "../../upgrade/index.js";
@@ -18,7 +18,7 @@ export interface PeerSettings {
 }
 
 /** What every mode that has peers is opened with. */
-export interface PeerDeps<Settings extends PeerSettings = PeerSettings> {
+export interface PeerDeps<Settings extends PeerSettings = PeerSettings> extends RuntimeDeps {
   /** The name under which this node authenticates to its peers. */
   readonly nodeId: NodeId;
   /** Identifies the data directory. A wipe changes it, so that peers can detect the data loss. */
@@ -34,10 +34,7 @@ export interface PeerDeps<Settings extends PeerSettings = PeerSettings> {
   readonly level?: FormatLevelCache | undefined;
   readonly transport: Transport;
   readonly fileSystem: FileSystem;
-  readonly clock: Clock;
-  readonly timers: Timers;
   readonly random: Random;
-  readonly logger: Logger;
   readonly metrics?: Metrics | undefined;
 }
 

@@ -1,6 +1,12 @@
 import type { KeyRange } from "../../../replication/ports/index.js";
 import { BatchedInsert } from "../../sqlite/batched-insert.js";
-import { type Connection, limitedBy, type Statement } from "../../sqlite/connection.js";
+import {
+  type Connection,
+  limitedBy,
+  type Prepare,
+  type Statement,
+  statementCache,
+} from "../../sqlite/connection.js";
 import { SqliteStore } from "../../sqlite/graph/sqlite-store.js";
 import { decodeEntity } from "../codec/entity-codec.js";
 import { endpointsOf, isEdgeKey } from "../merge/entity.js";
@@ -44,15 +50,14 @@ export const NOTE_COLUMNS = "id, text, version, hash";
 
 /** The graph and its CRDT metadata in SQLite. */
 export class SqliteRegionStore extends SqliteStore implements RegionStore {
-  readonly #connection: Connection;
   readonly #getEntity: Statement;
   readonly #addEntity: BatchedInsert;
   readonly #setEntity: Statement;
-  readonly #statements = new Map<string, Statement>();
+  readonly #prepared: Prepare;
 
   constructor(connection: Connection) {
     super(connection);
-    this.#connection = connection;
+    this.#prepared = statementCache(connection);
     this.#getEntity = connection.prepare(
       `SELECT ${ENTITY_COLUMNS} FROM region_things WHERE key = ?`,
     );
@@ -161,14 +166,5 @@ export class SqliteRegionStore extends SqliteStore implements RegionStore {
 
   #run(sql: string, ...values: readonly unknown[]): void {
     this.#prepared(sql).run(...values);
-  }
-
-  #prepared(sql: string): Statement {
-    let statement = this.#statements.get(sql);
-    if (statement === undefined) {
-      statement = this.#connection.prepare(sql);
-      this.#statements.set(sql, statement);
-    }
-    return statement;
   }
 }

@@ -8,7 +8,7 @@ import type { EntityRecord } from "../../index/membership.js";
 import { labelsOf } from "../../index/schema-definition.js";
 import { isCorruption } from "../../integrity/corruption.js";
 import type { EntityKind } from "../../keyed-graph.js";
-import { type Connection, limitedBy, type Statement } from "../connection.js";
+import { limitedBy, type Prepare } from "../connection.js";
 import { PROPERTIES } from "../graph/stored-properties.js";
 import { labelKey } from "../graph/tokens.js";
 
@@ -54,17 +54,6 @@ export function indexedTexts(
   if (!names.some((name) => labels.includes(name))) return undefined;
   const values = JSON.parse(record.properties);
   return properties.map((name) => (Object.hasOwn(values, name) ? textsOf(values[name]) : []));
-}
-
-export type Prepare = (sql: string) => Statement;
-
-export function statementCache(connection: Connection): Prepare {
-  const statements = new Map<string, Statement>();
-  return (sql) => {
-    const statement = statements.get(sql) ?? connection.prepare(sql);
-    statements.set(sql, statement);
-    return statement;
-  };
 }
 
 export interface DocumentPage {

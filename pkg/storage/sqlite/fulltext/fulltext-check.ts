@@ -1,14 +1,12 @@
 import type { EntityRecord } from "../../index/membership.js";
 import { isCorruption } from "../../integrity/corruption.js";
-import type { Connection } from "../connection.js";
+import { type Connection, type Prepare, statementCache } from "../connection.js";
 import { MODULUS, OCCURRENCE_SUM, textChecksum, tokenChecksum } from "./checksums.js";
 import {
   type FulltextDefinition,
   fulltextDefinition,
   type IndexRow,
   indexedTexts,
-  type Prepare,
-  statementCache,
 } from "./documents.js";
 import { type FulltextState, GAP, Rowids, readIndexState, tablesOf } from "./layout.js";
 import { tokenPages } from "./token-pages.js";

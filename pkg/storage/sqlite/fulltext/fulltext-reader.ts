@@ -1,8 +1,8 @@
 import { plainName } from "../../../values/index.js";
 import { corruptionError, guardRead } from "../../integrity/corruption.js";
 import type { FulltextIndex } from "../../keyed-graph.js";
-import type { Connection } from "../connection.js";
-import { fulltextDefinition, type IndexRow, type Prepare, statementCache } from "./documents.js";
+import { type Connection, type Prepare, statementCache } from "../connection.js";
+import { fulltextDefinition, type IndexRow } from "./documents.js";
 import { readIndexState } from "./layout.js";
 import { StoredPostings } from "./stored-postings.js";
 

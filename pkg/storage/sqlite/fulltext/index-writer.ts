@@ -1,15 +1,9 @@
 import { encodeLength, type FieldStatistics } from "../../../fulltext/index.js";
 import type { EntityRecord } from "../../index/membership.js";
-import type { Connection } from "../connection.js";
+import { type Connection, type Prepare, statementCache } from "../connection.js";
 import { analyzeField } from "./analyzed-field.js";
 import { textChecksum } from "./checksums.js";
-import {
-  type FulltextDefinition,
-  indexedTexts,
-  type Prepare,
-  scanDocuments,
-  statementCache,
-} from "./documents.js";
+import { type FulltextDefinition, indexedTexts, scanDocuments } from "./documents.js";
 import {
   createTables,
   dropTables,

@@ -7,7 +7,8 @@ import {
   type TermRange,
 } from "../../../fulltext/index.js";
 import { guardRead } from "../../integrity/corruption.js";
-import { type FulltextDefinition, type Prepare, scanDocuments } from "./documents.js";
+import type { Prepare } from "../connection.js";
+import { type FulltextDefinition, scanDocuments } from "./documents.js";
 import {
   type FulltextState,
   type FulltextTables,

@@ -1,8 +1,8 @@
+import { closingQuote } from "../../../base/bytes.js";
 import type { FloatRun } from "../../cache/cached-records.js";
 import { HEADER_BYTES } from "./stored-properties.js";
 
 const QUOTE = 0x22;
-const BACKSLASH = 0x5c;
 const LIST_END = 0x5d;
 const MAP_START = 0x7b;
 const MAP_END = 0x7d;
@@ -46,10 +46,4 @@ export class FloatRunFinder {
     for (let at = from; at < to; at += 1) if (blob[at] !== opening[at - from]) return false;
     return true;
   }
-}
-
-function closingQuote(blob: Uint8Array, opening: number): number {
-  let at = opening + 1;
-  while (at < blob.length && blob[at] !== QUOTE) at += blob[at] === BACKSLASH ? 2 : 1;
-  return at;
 }

@@ -6,7 +6,13 @@ import { entryKey, isOnRelationships } from "../../index/definitions.js";
 import type { EntityRecord } from "../../index/membership.js";
 import { orderedBy, rangeKey } from "../../index/range-key.js";
 import { BatchedInsert } from "../batched-insert.js";
-import { type Connection, limitedBy, type Statement } from "../connection.js";
+import {
+  type Connection,
+  limitedBy,
+  type Prepare,
+  type Statement,
+  statementCache,
+} from "../connection.js";
 import { FulltextIndexes } from "../fulltext/fulltext-indexes.js";
 import type { BackgroundWork } from "../model.js";
 import { IndexedEntities } from "./indexed-entities.js";
@@ -78,7 +84,7 @@ export class IndexEntries implements BackgroundWork {
   readonly inserts: BatchedInsert;
   readonly #connection: Connection;
   readonly #sizes: BackfillSizes;
-  readonly #statements = new Map<string, Statement>();
+  readonly #prepared: Prepare;
   #sets: readonly EntrySet[] = [];
   /** The last value of `#sets` that was found to have no index on relationships. */
   #nodeOnlySets: readonly EntrySet[] | undefined;
@@ -94,6 +100,7 @@ export class IndexEntries implements BackgroundWork {
   constructor(connection: Connection, hasEdgesOf: (type: string) => boolean, sizes = SIZES) {
     this.#hasEdgesOf = hasEdgesOf;
     this.#connection = connection;
+    this.#prepared = statementCache(connection);
     this.#sizes = sizes;
     this.inserts = new BatchedInsert(connection, "index_entries", 4, "IGNORE");
     this.fulltext = new FulltextIndexes(connection, sizes.step);
@@ -366,15 +373,6 @@ export class IndexEntries implements BackgroundWork {
       if (last === null) return ids;
       ids.push(last);
     }
-  }
-
-  #prepared(sql: string): Statement {
-    let statement = this.#statements.get(sql);
-    if (statement === undefined) {
-      statement = this.#connection.prepare(sql);
-      this.#statements.set(sql, statement);
-    }
-    return statement;
   }
 }
 

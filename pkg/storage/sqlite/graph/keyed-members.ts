@@ -1,10 +1,8 @@
 import type { MemberSource } from "../../cache/cached-vectors.js";
 import { corruptionError, guardRead } from "../../integrity/corruption.js";
 import type { Key } from "../../keyed-graph.js";
-import type { Statement } from "../connection.js";
+import type { Prepare } from "../connection.js";
 import { linkChecksum } from "./link-checksum.js";
-
-type Prepare = (sql: string) => Statement;
 
 const NEXT_NODE = "SELECT min(node) FROM node_labels WHERE label = ? AND node >= ?";
 const NODES =

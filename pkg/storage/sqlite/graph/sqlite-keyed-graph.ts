@@ -24,7 +24,13 @@ import type {
   VectorColumn,
   VectorIndex,
 } from "../../keyed-graph.js";
-import { type Connection, limitedBy, type Statement } from "../connection.js";
+import {
+  type Connection,
+  limitedBy,
+  type Prepare,
+  type Statement,
+  statementCache,
+} from "../connection.js";
 import { FulltextReader } from "../fulltext/fulltext-reader.js";
 import { GraphStatistics } from "./graph-statistics.js";
 import { KeyChangeReader, type KeyChanges, LINK_FIELDS } from "./key-changes.js";
@@ -55,7 +61,6 @@ export class SqliteKeyedGraph implements KeyedGraph {
   readonly #seeks: Readonly<Record<EntityKind, CachedSeeks>>;
   readonly #hashedIds: Readonly<Record<EntityKind, CachedHashedIds>>;
   readonly #vectors: Readonly<Record<EntityKind, CachedVectors>>;
-  readonly #connection: Connection;
   readonly #owner: Owner;
   readonly #cache: ReadCache;
   readonly #changes: KeyChangeReader;
@@ -63,11 +68,11 @@ export class SqliteKeyedGraph implements KeyedGraph {
   readonly #fulltext: FulltextReader;
 
   readonly #tokenKeys = { label: new Map<string, number>(), type: new Map<string, number>() };
-  readonly #statements = new Map<string, Statement>();
+  readonly #prepared: Prepare;
   #isOpen = false;
 
   constructor(connection: Connection, owner: Owner, cache: ReadCache) {
-    this.#connection = connection;
+    this.#prepared = statementCache(connection);
     this.#owner = owner;
     this.#cache = cache;
     this.generation = cache.generation;
@@ -356,15 +361,6 @@ export class SqliteKeyedGraph implements KeyedGraph {
       if (key !== 0) this.#tokenKeys[kind].set(name, key);
     }
     return key;
-  }
-
-  #prepared(sql: string): Statement {
-    let statement = this.#statements.get(sql);
-    if (statement === undefined) {
-      statement = this.#connection.prepare(sql);
-      this.#statements.set(sql, statement);
-    }
-    return statement;
   }
 }
 

@@ -26,7 +26,7 @@ import { sumContent } from "../../integrity/digest-sums.js";
 import type { RowRecord } from "../../tables/row.js";
 import { decodeUser, USER_KEYSPACE } from "../../users/user.js";
 import { readChanges } from "../applied-rows.js";
-import { type Connection, limitedBy, type Statement } from "../connection.js";
+import { type Connection, limitedBy, type Prepare, statementCache } from "../connection.js";
 import { readState } from "../schema.js";
 import { allTableRows, keyspaceTable } from "../tables/table-rows.js";
 import { chooseIndex, type IndexAccess } from "./find-access.js";
@@ -55,12 +55,13 @@ const SORTED_MAX = 5_000;
 export class SqliteReader {
   readonly #connection: Connection;
   readonly #window: number;
-  readonly #statements = new Map<string, Statement>();
+  readonly #prepared: Prepare;
   #indexes: IndexList | undefined;
   #users: { readonly checksum: string; readonly all: readonly User[] } | undefined;
 
   constructor(connection: Connection, rememberedRequestsMax: number) {
     this.#connection = connection;
+    this.#prepared = statementCache(connection);
     this.#window = rememberedRequestsMax;
   }
 
@@ -249,15 +250,6 @@ export class SqliteReader {
 
   #inSnapshot<T>(body: () => T): T {
     return guardRead(this.#connection.transaction(body));
-  }
-
-  #prepared(sql: string): Statement {
-    let statement = this.#statements.get(sql);
-    if (statement === undefined) {
-      statement = this.#connection.prepare(sql);
-      this.#statements.set(sql, statement);
-    }
-    return statement;
   }
 }
 

@@ -24,7 +24,13 @@ import { definitionOf, isDefinition, isOnRelationships } from "../../index/defin
 import { orderedBy } from "../../index/range-key.js";
 import type { SchemaDefinition } from "../../index/schema-definition.js";
 import { guardRead } from "../../integrity/corruption.js";
-import { type Connection, limitedBy, type Statement } from "../connection.js";
+import {
+  type Connection,
+  limitedBy,
+  type Prepare,
+  type Statement,
+  statementCache,
+} from "../connection.js";
 import { fulltextPercent } from "../fulltext/fulltext-reader.js";
 import { readState } from "../schema.js";
 import { IndexList, type ReadableEntries } from "./index-entries.js";
@@ -50,7 +56,7 @@ function onlyProperty(index: SourceIndex): string | undefined {
 /** A `GraphSource` on a SQLite connection. The connection's owner holds the read transaction. */
 export class SqliteSource implements GraphSource {
   readonly #connection: Connection;
-  readonly #statements = new Map<string, Statement>();
+  readonly #prepared: Prepare;
   readonly #sides: Statement[] = [];
   readonly #labels = new Map<string, readonly string[]>();
   readonly #list: IndexList;
@@ -65,6 +71,7 @@ export class SqliteSource implements GraphSource {
 
   constructor(connection: Connection, cache = new ReadCache()) {
     this.#connection = connection;
+    this.#prepared = statementCache(connection);
     this.#cache = cache;
     this.#list = new IndexList(connection);
     this.#tokens = new TokenReader(connection);
@@ -392,15 +399,6 @@ export class SqliteSource implements GraphSource {
 
   #strings(sql: string): readonly string[] {
     return this.#prepared(sql).pluck().all() as string[];
-  }
-
-  #prepared(sql: string): Statement {
-    let statement = this.#statements.get(sql);
-    if (statement === undefined) {
-      statement = this.#connection.prepare(sql);
-      this.#statements.set(sql, statement);
-    }
-    return statement;
   }
 }
 

@@ -26,7 +26,13 @@ import {
 import type { ParsedKey, StoredRecord } from "../../integrity/stored-record.js";
 import { replaceRow } from "../../tables/replace-row.js";
 import { BatchedInsert } from "../batched-insert.js";
-import { type Connection, limitedBy, type Statement } from "../connection.js";
+import {
+  type Connection,
+  limitedBy,
+  type Prepare,
+  type Statement,
+  statementCache,
+} from "../connection.js";
 import { selfRepairRecord } from "../integrity/self-repair-record.js";
 import { TableRows } from "../tables/table-rows.js";
 import { incidentIds } from "./incident-edges.js";
@@ -85,7 +91,7 @@ export class SqliteStore implements GraphStore {
   #endKeys = new KeyCache(END_KEYS_BYTES);
   #isLoading = false;
   readonly #connection: Connection;
-  readonly #statements = new Map<string, Statement>();
+  readonly #prepared: Prepare;
   /** Declared indexes by `indexId`. */
   #indexes = new Map<string, StoredIndex>();
   #definitions: readonly IndexRecord[] = [];
@@ -97,6 +103,7 @@ export class SqliteStore implements GraphStore {
 
   constructor(connection: Connection, sizes?: BackfillSizes) {
     this.#connection = connection;
+    this.#prepared = statementCache(connection);
     this.entries = new IndexEntries(connection, (type) => this.#hasEdgesOf(type), sizes);
     this.tableRows = new TableRows(connection);
     this.keyChanges = new KeyChangeWriter(connection);
@@ -511,14 +518,5 @@ export class SqliteStore implements GraphStore {
     }
     for (const label of now)
       if (!old.includes(label)) this.#addLabel.add(this.#tokens.add("label", label, 1), key, id);
-  }
-
-  #prepared(sql: string): Statement {
-    let statement = this.#statements.get(sql);
-    if (statement === undefined) {
-      statement = this.#connection.prepare(sql);
-      this.#statements.set(sql, statement);
-    }
-    return statement;
   }
 }

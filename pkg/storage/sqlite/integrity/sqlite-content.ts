@@ -12,7 +12,7 @@ import {
 } from "../../integrity/stored-record.js";
 import { type RowRecord, rowId } from "../../tables/row.js";
 import { SqliteRows } from "../applied-rows.js";
-import type { Connection, Statement } from "../connection.js";
+import { type Connection, type Prepare, statementCache } from "../connection.js";
 import { FulltextCheck } from "../fulltext/fulltext-check.js";
 import { expectedKey, IndexList, type ReadableEntries } from "../graph/index-entries.js";
 import { PROPERTIES } from "../graph/stored-properties.js";
@@ -61,7 +61,7 @@ type TableRow = RowRecord & { readonly rowid: number };
 export class SqliteContent implements ContentSource<StoredRecord> {
   readonly shape = graphShape;
   readonly #connection: Connection;
-  readonly #statements = new Map<string, Statement>();
+  readonly #prepared: Prepare;
   /** Number of index entries expected for the records that have been checked so far. */
   readonly #entries: IndexEntryCounts = { nodes: 0, edges: 0, labels: 0, values: 0 };
   /** The indexes and their backfill progress. Cached, because the snapshot does not change. */
@@ -73,6 +73,7 @@ export class SqliteContent implements ContentSource<StoredRecord> {
   constructor(connection: Connection, indexCheck: IndexCheck = "lookup") {
     this.#sums = indexCheck === "checksum" ? emptyIndexSums() : undefined;
     this.#connection = connection;
+    this.#prepared = statementCache(connection);
   }
 
   *records(): Iterable<readonly StoredRecord[]> {
@@ -249,15 +250,6 @@ export class SqliteContent implements ContentSource<StoredRecord> {
   #indexes(): readonly { readonly kind: "i"; readonly row: IndexRecord }[] {
     const rows = this.#prepared("SELECT label, property, version, hash FROM indexes").all();
     return rows.map((row) => ({ kind: "i", row: row as IndexRecord }));
-  }
-
-  #prepared(sql: string): Statement {
-    let statement = this.#statements.get(sql);
-    if (statement === undefined) {
-      statement = this.#connection.prepare(sql);
-      this.#statements.set(sql, statement);
-    }
-    return statement;
   }
 }
 
