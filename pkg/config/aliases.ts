@@ -1,9 +1,6 @@
 import { environmentName, type SettingName } from "./settings.js";
 
-/**
- * Environment variable names accepted as aliases. They come from later releases of NornicDB, the
- * separate database whose setting names this project follows.
- */
+/** Environment variable names accepted as aliases. They come from later releases of NornicDB. */
 export const VARIABLE_ALIASES: Readonly<Record<string, SettingName>> = {
   NORNICDB_CLUSTER_REPLICATION_SECRET: "cluster.secret",
 };

@@ -34,10 +34,7 @@ const CHUNK_BYTES = 48 * 1024;
 export interface PackedPayloads {
   readonly bytes: Uint8Array;
   readonly ends: Uint32Array;
-  /**
-   * The writes that request their own durability level (how far they must be replicated before they
-   * are acknowledged), as pairs of payload index and level.
-   */
+  /** The writes that request their own durability level, as pairs of payload index and level. */
   readonly wants?: readonly (readonly [number, Durability])[];
   /** The claims for the leader's write gate, by payload index; null for a write without one. */
   readonly claims?: readonly JsonValue[];

@@ -10,10 +10,7 @@ import { PayloadFields, type PayloadRecord, toRecord } from "../wire/index.js";
 import type { EpochTable, HaMessage, WalBatch } from "./messages.js";
 import { HA_WIRE_LIMITS } from "./wire/index.js";
 
-/**
- * Placeholder for the disk id of a peer that runs NornicDB and so sends none. NornicDB is a
- * separate database whose replication protocol this project extends.
- */
+/** Placeholder for the disk id of a peer that runs NornicDB and so sends none. */
 const NO_DISK = "nornicdb";
 const EMPTY = new Uint8Array(0);
 

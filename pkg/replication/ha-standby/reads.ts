@@ -21,10 +21,7 @@ export interface HaReadsDeps {
   nameOf(id: NodeId): NodeId;
   primary(): NodeId | null;
   position(): Position;
-  /**
-   * Requests a read index (the log index that a linearizable read must see) from this node's
-   * protocol state machine.
-   */
+  /** Requests a read index from this node's protocol state machine. */
   ask(owner: (response: { readonly index: LogIndex } | Refusal) => void): void;
   runCommand(node: NodeId, command: AdminCommand): Promise<JsonValue | ReplicationError>;
   /**

@@ -16,10 +16,7 @@ export interface MarkersDeps {
   append(write: Write): void;
 }
 
-/**
- * Proposes markers (log entries at which replicas are compared or repaired), and tracks them until
- * this node has applied them.
- */
+/** Proposes markers, and tracks them until this node has applied them. */
 export class Markers {
   readonly #deps: MarkersDeps;
   readonly #open = new Map<string, Deferred<LogIndex>>();

@@ -1,9 +1,6 @@
 import { PLAIN } from "./byte-cursor.js";
 
-/**
- * Characters that `JSON.stringify` escapes differently from NornicDB, the database whose wire
- * format this transport implements.
- */
+/** Characters that `JSON.stringify` escapes differently from NornicDB. */
 const SPECIAL = /[<>&\u2028\u2029\ufffd\b\f\ud800-\udfff]/;
 const SPECIALS = /\\[bf]|\\\\|\\ud[89a-f][0-9a-f]{2}|[<>&\u2028\u2029\ufffd]/g;
 

@@ -83,8 +83,7 @@ export function scanAppendEntries(
 }
 
 /**
- * Fast path that decodes a WALBatch payload in canonical JSON, the exact form that the encoder
- * writes.
+ * Fast path that decodes a WALBatch payload in canonical JSON.
  * @returns the batch, or undefined if it needs the general JSON parser
  */
 export function scanWALBatch(bytes: Uint8Array, from: number, end: number): WALBatch | undefined {

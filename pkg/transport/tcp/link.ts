@@ -21,9 +21,8 @@ const WRITE_NOW_BYTES = 16 * 1024;
 const HANDSHAKE_FRAME_BYTES_MAX = 16 * 1024;
 const HANDSHAKE_FRAMES_MAX = 8;
 /**
- * Maximum frames buffered during the handshake phase. A peer that runs NornicDB (the database whose
- * protocol this one extends) sends no handshake, so many of its requests may arrive before the
- * first is handled.
+ * Maximum frames buffered during the handshake phase. A peer that runs NornicDB sends no handshake,
+ * so many of its requests may arrive before the first is handled.
  */
 const LEGACY_FRAMES_MAX = 1024;
 const SILENT_INTERVALS_MAX = 3;

@@ -51,7 +51,6 @@ export interface HaView extends CoreView {
    */
   readonly silentTicks: number | null;
   readonly lagEntries: number;
-  readonly switchoverTo: NodeId | null;
   /** The error that a write would get now; null if writes are accepted. */
   readonly refusal: Refusal | null;
   readonly lost: boolean;
@@ -89,7 +88,6 @@ export function viewOf(deps: CoreDeps, s: HaState): HaView {
     retainFrom: retainFrom(deps, s),
     silentTicks: s.lead !== null || s.follow === null ? null : s.now - s.follow.lastContactAt,
     lagEntries: s.lead !== null ? 0 : Math.max(0, primaryEnd(s) - s.applied),
-    switchoverTo: s.lead?.switchover?.target ?? null,
     refusal,
     lost: s.lost,
     standbys: standbysOf(deps, s),

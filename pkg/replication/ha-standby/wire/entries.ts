@@ -14,9 +14,8 @@ const EMPTY = new Uint8Array(0);
 const WHERE = "wal_batch";
 
 /**
- * Encodes a WAL batch in the wire format of NornicDB, the database whose replication protocol this
- * project extends. That format is a plain list of entries, so batch-level fields go into the
- * extension field `x` of the first entry.
+ * Encodes a WAL batch in the wire format of NornicDB. That format is a plain list of entries, so
+ * batch-level fields go into the extension field `x` of the first entry.
  */
 export function toWalEntries(batch: WalBatch, timestamp: string): PeerPayload {
   const { epoch, prev, commit, mayDelayAck } = batch;

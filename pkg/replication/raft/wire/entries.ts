@@ -6,8 +6,7 @@ import { WIRE_LIMITS } from "./limits.js";
 const FIELD = "append.entries";
 
 /**
- * Encodes log entries in the wire format of NornicDB, a separate database whose replication
- * protocol this project extends. Payload bytes are passed through unchanged.
+ * Encodes log entries in the wire format of NornicDB. Payload bytes are passed through unchanged.
  */
 export function toWireEntries(entries: readonly Entry[]): PeerPayload {
   return entries.map(({ index, term, kind, payload }) => {
