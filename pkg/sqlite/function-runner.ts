@@ -126,7 +126,11 @@ export class FunctionRunner {
       return this.#failure(`exceeded a limit of this node: ${message}`);
     }
     attempt.hasException = true;
-    if (this.#isUnchecked && name === "ReferenceError" && this.#isOuterVariable(message)) {
+    if (
+      this.#isUnchecked &&
+      name === "ReferenceError" &&
+      isOuterVariable(message, String(this.#function))
+    ) {
       return this.#failure(
         `uses a variable that must be initialized before openSqlite: ${message}`,
       );
@@ -138,16 +142,6 @@ export class FunctionRunner {
     };
   }
 
-  /** A function that reads its own variable too early fails on every replica alike. */
-  #isOuterVariable(message: string): boolean {
-    const variable = /^Cannot access '([\p{ID_Continue}$]+)' before initialization$/u.exec(
-      message,
-    )?.[1];
-    if (variable === undefined) return false;
-    const declaration = `\\b(const|let|class)\\b[^=;(]*\\W${variable.replaceAll("$", "\\$")}\\W`;
-    return !new RegExp(declaration).test(String(this.#function));
-  }
-
   /** Other replicas may succeed, so this stops the node and is not a result. */
   #failure(problem: string): Rejection {
     return {
@@ -155,4 +149,17 @@ export class FunctionRunner {
       message: `transaction function ${this.#call.name} ${problem}`,
     };
   }
+}
+
+const UNINITIALIZED = /^Cannot access '(.+)' before initialization$/;
+/** Captures the name or the destructuring pattern. */
+const DECLARATION = /\b(?:const|let|class)\b\s*([{[][^}\]]*|[^\s=;,{]+)/g;
+
+/** A function that reads its own variable too early fails on every replica alike. */
+function isOuterVariable(message: string, source: string): boolean {
+  const variable = UNINITIALIZED.exec(message)?.[1];
+  const declared = [...source.matchAll(DECLARATION)].flatMap(([, names = ""]) =>
+    names.split(/[\s{[,:.]+/),
+  );
+  return variable !== undefined && !declared.includes(variable);
 }

@@ -184,6 +184,15 @@ it("repeats a restore that failed, and refuses a corrupt one or another state", 
       withKey((key) => (key === "a" ? key : JSON.parse(key))),
     ),
   ).rejects.toThrow("restore cannot be completed");
+  const other = newNode();
+  await ctl({ ...other, ...backup }, "restore");
+  const rejecting: typeof journal = {
+    ...journal,
+    apply: (_all, _key, context) => context.reject("CONFLICT", "closed"),
+  };
+  await expect(openDefined(other, rejecting)).rejects.toThrow(
+    "was accepted, but this release rejects it",
+  );
   for (const _ of [1, 2])
     await expect(openDefined(env, changed)).rejects.toThrow("differs from what the leader had");
   const log = path.join(env.NORNICDB_DATA_DIR, "replication", "pending-restore.log");

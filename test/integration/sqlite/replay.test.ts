@@ -100,9 +100,12 @@ describe("a restore", () => {
         expect(await totals(await late(await restore())), name).toEqual(ACKNOWLEDGED);
 
       const restored = await restore();
-      const db = await start({ ...program(() => TOO_LATE), ...restored });
+      const add = (tx: Transaction) => {
+        for (const fee of TOO_LATE) tx.execute("INSERT INTO t VALUES (?)", [fee]);
+      };
+      const db = await start({ ...program(() => 2), transactions: { add }, ...restored });
       await expect(db.ready()).rejects.toThrow("TOO_LATE");
-      const TOO_LATE = 2;
+      const TOO_LATE = [2];
       await expect(totals(db)).rejects.toMatchObject({ code: "STORAGE_FAILED" });
       await db.close().catch(() => {});
       expect(await totals(await open({ ...program(() => 2), ...restored }))).toEqual(ACKNOWLEDGED);
