@@ -2,7 +2,7 @@ import type { LogIndex, Position } from "../../base/index.js";
 import type { Digest } from "../../replication/ports/index.js";
 import { silentLogger, type Timers } from "../../runtime/index.js";
 import { openFile } from "../sqlite/open-file.js";
-import { SqliteMachine } from "../sqlite/sqlite-machine.js";
+import { StoreMachine } from "../sqlite/store-machine.js";
 import { type StoreOptions, storeSettings } from "../sqlite/store-options.js";
 import type { ObjectCatalogue, ObjectEffect, PageQuery } from "./catalogue.js";
 import { CatalogueReader } from "./catalogue-reader.js";
@@ -46,7 +46,7 @@ export function openObjectCatalogue(
 }
 
 class Catalogue
-  extends SqliteMachine<CatalogueRules, CatalogueReader>
+  extends StoreMachine<CatalogueRules, CatalogueReader>
   implements SqliteObjectCatalogue
 {
   async getObject(key: string, atLeast: Position) {

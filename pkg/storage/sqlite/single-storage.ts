@@ -8,8 +8,8 @@ import type { CachedRequest, Counts, Prepared, StateRules } from "../apply/state
 import type { DecodedCommand } from "../graph/commands.js";
 import type { Change, EdgeQuery, GraphCounts, NodeQuery } from "../graph/graph.js";
 import type { SqliteReader } from "./graph/sqlite-reader.js";
-import { type MachineOptions, SqliteMachine } from "./sqlite-machine.js";
 import type { SqliteStorage } from "./sqlite-storage.js";
+import { type MachineOptions, StoreMachine } from "./store-machine.js";
 
 /** What the rules of a plain graph and of a region have in common. */
 export interface GraphCommandRules extends StateRules {
@@ -24,8 +24,8 @@ export type SingleThreadOptions<
 
 export interface SingleThreadStorage<Rules, Reader>
   extends Pick<
-    SqliteMachine<Rules, Reader>,
-    StateMachineMethod & keyof SqliteMachine<never, never>
+    StoreMachine<Rules, Reader>,
+    StateMachineMethod & keyof StoreMachine<never, never>
   > {}
 
 /**
@@ -48,11 +48,11 @@ export class SingleThreadStorage<
   readonly path: string;
   readonly content: ComparableContent;
   readonly regions: RegionLog | undefined;
-  readonly #machine: SqliteMachine<Rules, Reader>;
+  readonly #machine: StoreMachine<Rules, Reader>;
 
   constructor(options: SingleThreadOptions<Rules, Reader>, lock: FileLock) {
     super();
-    this.#machine = new SqliteMachine({ ...options, lock });
+    this.#machine = new StoreMachine({ ...options, lock });
     this.path = this.#machine.path;
     this.content = this.#machine.content;
     this.regions = this.#machine.regions;

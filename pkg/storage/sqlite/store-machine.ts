@@ -47,7 +47,7 @@ export interface MachineOptions<Rules extends StateRules, Reader> extends Writer
 }
 
 /** A state machine stored in one SQLite file and run in the calling thread. */
-export class SqliteMachine<Rules extends StateRules, Reader> implements StateMachine {
+export class StoreMachine<Rules extends StateRules, Reader> implements StateMachine {
   readonly path: string;
   readonly content: ComparableContent;
   readonly regions: RegionLog | undefined;
