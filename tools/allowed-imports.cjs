@@ -33,8 +33,10 @@ module.exports = {
   "pkg/values": "",
   "pkg/fulltext": "",
   "pkg/storage": `runtime ${PORTS} threads state-machine values fulltext`,
-  "pkg/storage/sqlite": `runtime runtime/node ${PORTS} threads state-machine values fulltext storage`,
-  "pkg/storage/threads": `runtime runtime/node ${PORTS} threads state-machine values fulltext storage`,
+  "pkg/storage/sqlite": `runtime runtime/node ${PORTS} threads state-machine values fulltext
+    storage`,
+  "pkg/storage/threads": `runtime runtime/node ${PORTS} threads state-machine values fulltext
+    storage`,
 
   // The database
   "pkg/csv": "values",
@@ -42,30 +44,31 @@ module.exports = {
   "pkg/sql": "values csv",
   "pkg/transfer": `runtime ${PORTS} values storage csv`,
   "pkg/txn": "runtime replication storage",
-  "pkg/service": `runtime replication state-machine/idempotency-cache admin storage
-    txn`,
+  "pkg/service": "runtime replication state-machine/idempotency-cache admin storage txn",
   "pkg/session": `runtime runtime/node replication threads admin values storage
     {csv,cypher,sql,txn,service}`,
   "pkg/frontend": `runtime replication/{errors,replicator} admin values
     {transfer/database,txn/index,service,session/index,session/sql/index}`,
-  "pkg/database": `runtime runtime/node replication wal config backup data-dir admin wiring
+  "pkg/database/backup": "replication backup storage",
+  "pkg/database/wiring": `runtime runtime/node replication wal config backup data-dir admin wiring
     storage {txn,service}`,
   "pkg/server": `runtime runtime/node replication config data-dir admin wiring storage
-    {sql,transfer,txn,service,session,frontend} database`,
+    {sql,transfer,txn,service,session,frontend,database/wiring}`,
   "pkg/embedded": `runtime runtime/node replication config state-machine wiring values storage
     {transfer,service,session,server}`,
 
   // Entry points and programs
   "pkg/api": `runtime runtime/node replication config data-dir threads state-machine sqlite wiring
-    storage {transfer,session,embedded} database`,
+    storage {transfer,session,embedded,database/wiring}`,
   "cmd/exit-codes": "",
   "cmd/check-files": "runtime/node config admin",
   "cmd/nornicd": `runtime runtime/node replication config admin wiring server
     cmd/{exit-codes,check-files}`,
-  "cmd/nornicctl": `runtime runtime/node replication wal config backup data-dir state-machine wiring
-    values storage {transfer,frontend} database cmd/{exit-codes,check-files}`,
-  "cmd/testing": `runtime runtime/node replication simulation config state-machine wiring
-    server cmd/{exit-codes,nornicctl}`,
+  "cmd/nornicctl": `runtime runtime/node replication wal config backup data-dir state-machine
+    wiring values storage {transfer,frontend,database/backup,database/wiring}
+    cmd/{exit-codes,check-files}`,
+  "cmd/testing": `runtime runtime/node replication simulation config state-machine wiring server
+    cmd/{exit-codes,nornicctl}`,
   "test/contract": "runtime runtime/node replication state-machine storage",
   examples: "storage/index api",
   // `.dependency-cruiser.cjs` narrows this to the files that work in a browser.

@@ -1,4 +1,4 @@
-import { GRAPH_KIND } from "../database/graph-kind.js";
+import { GRAPH_KIND } from "../database/wiring/graph-kind.js";
 import type { StateMachine } from "../replication/ports/index.js";
 import { OWN_KIND, ownKind } from "../wiring/kinds/own.js";
 import type { StateKind } from "../wiring/kinds/state-kind.js";

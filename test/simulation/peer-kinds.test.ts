@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import { GRAPH_KIND } from "../../pkg/database/graph-kind.js";
+import { GRAPH_KIND } from "../../pkg/database/wiring/graph-kind.js";
 import { createMemoryStorage, type MemoryStorage } from "../../pkg/storage/index.js";
 import { DEFINED_KIND } from "../../pkg/wiring/kinds/defined.js";
 import { OWN_KIND, ownKind } from "../../pkg/wiring/kinds/own.js";

@@ -8,8 +8,8 @@ import {
   walDirectory,
 } from "../../../pkg/data-dir/layout.js";
 import { RestoreTarget } from "../../../pkg/data-dir/restore-target.js";
-import { GRAPH_KIND } from "../../../pkg/database/graph-kind.js";
 import { hasRegionHistory } from "../../../pkg/database/wiring/check-store-mode.js";
+import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
 import { readRecoveryInfo } from "../../../pkg/replication/raft/force-recovery.js";
 import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
 import { inspectStore, type StoreInfo } from "../../../pkg/storage/inspect-store.js";

@@ -8,7 +8,7 @@ import { type DataDirectories, databaseFile } from "../../../pkg/data-dir/layout
 import { findFiles } from "../../../pkg/data-dir/node-files.js";
 import { RestoreTarget } from "../../../pkg/data-dir/restore-target.js";
 import { storedKind } from "../../../pkg/data-dir/stored-kinds.js";
-import { GRAPH_KIND } from "../../../pkg/database/graph-kind.js";
+import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
 import { ReplicationError } from "../../../pkg/replication/errors.js";
 import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
 import { DEFINED_KIND } from "../../../pkg/wiring/kinds/defined.js";

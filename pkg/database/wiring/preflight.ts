@@ -12,8 +12,8 @@ import { toHaSetup } from "../../wiring/modes/ha-setup.js";
 import { checkModeChange } from "../../wiring/modes/mode-change.js";
 import { crossRegionNodeId, type NodeSetup, toNodeSetup } from "../../wiring/modes/node-setup.js";
 import { nodeSystem } from "../../wiring/node-system.js";
-import { GRAPH_KIND } from "../graph-kind.js";
 import { checkStoreMode } from "./check-store-mode.js";
+import { GRAPH_KIND } from "./graph-kind.js";
 
 export interface PreflightOptions {
   /** The client listeners that startup requires; undefined if no clients are served. */

@@ -3,7 +3,7 @@ import { type Logger, silentLogger } from "../../runtime/index.js";
 import type { SqliteStorage } from "../../storage/index.js";
 import type { NodeOptions } from "../../wiring/create-replicator.js";
 import { openNode, type Replica, withReplica } from "../../wiring/open-node.js";
-import { GRAPH_KIND } from "../graph-kind.js";
+import { GRAPH_KIND } from "./graph-kind.js";
 import { openStorage } from "./open-storage.js";
 import { checkThreadPrograms, type PreflightOptions, preflight } from "./preflight.js";
 

@@ -51,7 +51,7 @@ const LIBRARY =
   /^pkg\/(api|base|config|data-dir|replication|runtime|state-machine|threads|transport|wal|wiring)\//;
 /** The entry point must define its exports: `Graph`, `openGraph`, its descriptor and two error classes. */
 const EXPORTED_NAMES = [
-  "pkg/database/graph-kind.ts",
+  "pkg/database/wiring/graph-kind.ts",
   "pkg/embedded/graph.ts",
   "pkg/embedded/open-graph.ts",
   "pkg/session/cypher/error.ts",

@@ -1,4 +1,4 @@
-import { GRAPH_KIND } from "../../../pkg/database/graph-kind.js";
+import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
 import { DEFAULT_HA_LIMITS } from "../../../pkg/replication/ha-standby/core/options.js";
 import { LOG_LIMITS } from "../../../pkg/wal/limits.js";
 import { preloadModes } from "../../../pkg/wiring/create-replicator.js";

@@ -2,7 +2,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { beforeAll, expect, it, onTestFinished, vi } from "vitest";
 import { requestReplacement } from "../../../pkg/backup/index.js";
-import { GRAPH_KIND } from "../../../pkg/database/graph-kind.js";
+import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
 import type { ModeName } from "../../../pkg/simulation/topology.js";
 import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
 import { run } from "../../support/nornicctl.js";

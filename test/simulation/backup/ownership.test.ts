@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, it, onTestFinished, vi } from "vitest";
 import { BACKUP_RULES, requestReplacement } from "../../../pkg/backup/index.js";
-import { GRAPH_KIND } from "../../../pkg/database/graph-kind.js";
+import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
 import { MODES, type ModeName } from "../../../pkg/simulation/topology.js";
 import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
 import { LIMIT, SharedBucket } from "./shared-bucket.js";

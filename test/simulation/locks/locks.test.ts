@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, it, vi } from "vitest";
-import { GRAPH_KIND } from "../../../pkg/database/graph-kind.js";
+import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
 import { STORAGE_COMMAND_RULES } from "../../../pkg/txn/coordinator/command-rules.js";
 import { CommitHistory } from "../../../pkg/txn/coordinator/commit-history.js";
 import { Coordinator } from "../../../pkg/txn/coordinator/coordinator.js";

@@ -1,5 +1,5 @@
 import { beforeAll, expect, it } from "vitest";
-import { GRAPH_KIND } from "../../../pkg/database/graph-kind.js";
+import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
 import { encodeOperations } from "../../../pkg/storage/index.js";
 import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
 import type { Machine } from "./machine.js";

@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, it } from "vitest";
-import { GRAPH_KIND } from "../../../pkg/database/graph-kind.js";
+import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
 import { MODES } from "../../../pkg/simulation/topology.js";
 import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
 import { runsOf } from "../../support/lane-sampling.js";

@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, it } from "vitest";
-import { GRAPH_KIND } from "../../../pkg/database/graph-kind.js";
+import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
 import { latestBookmark, parseBookmark } from "../../../pkg/service/index.js";
 import type { Queries } from "../../../pkg/session/index.js";
 import type { ModeName } from "../../../pkg/simulation/topology.js";

@@ -2,7 +2,7 @@ import { posix } from "node:path";
 import { NO_POSITION } from "../../../pkg/base/index.js";
 import { loadConfig } from "../../../pkg/config/index.js";
 import { resolveIdentity } from "../../../pkg/data-dir/identity.js";
-import { GRAPH_KIND } from "../../../pkg/database/graph-kind.js";
+import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
 import type { Health, ReplicatorClient } from "../../../pkg/replication/index.js";
 import { forceSingleVoter } from "../../../pkg/replication/raft/index.js";
 import { type Logger, noMetrics, silentLogger } from "../../../pkg/runtime/index.js";

@@ -1,13 +1,13 @@
 /** The graph's descriptor. Every application loads this file, so it imports the database lazily. */
 
-import { once } from "../base/index.js";
-import type { Config } from "../config/index.js";
-import { STORED_GRAPH } from "../data-dir/stored-kinds.js";
-import { ReplicationError } from "../replication/errors.js";
-import type { StateMachine } from "../replication/ports/index.js";
-import { threadProgram } from "../runtime/node/threads.js";
-import type { ConflictReads } from "../storage/index.js";
-import { NO_SNAPSHOT_FILES, type StateKind } from "../wiring/kinds/state-kind.js";
+import { once } from "../../base/index.js";
+import type { Config } from "../../config/index.js";
+import { STORED_GRAPH } from "../../data-dir/stored-kinds.js";
+import { ReplicationError } from "../../replication/errors.js";
+import type { StateMachine } from "../../replication/ports/index.js";
+import { threadProgram } from "../../runtime/node/threads.js";
+import type { ConflictReads } from "../../storage/index.js";
+import { NO_SNAPSHOT_FILES, type StateKind } from "../../wiring/kinds/state-kind.js";
 
 export const GRAPH_KIND = {
   ...STORED_GRAPH,
@@ -21,18 +21,18 @@ export const GRAPH_KIND = {
   isVersioned: false,
   commandRules: {
     url: () => threadProgram("graph-command-rules", import.meta.url),
-    load: once(() => import("./wiring/graph-command-rules.js")),
+    load: once(() => import("./graph-command-rules.js")),
   },
   checkConfig,
   regionDeps: (machine) => ({
     conflictStore: listsConflicts(machine) ? machine : undefined,
     async encodeResolution(id, choice) {
-      const { encodeRegionOperation } = await import("../storage/crdt/codec/region-commands.js");
+      const { encodeRegionOperation } = await import("../../storage/crdt/codec/region-commands.js");
       return encodeRegionOperation({ op: "resolve", id, choice });
     },
   }),
-  openAdminService: async (deps) => (await import("./wiring/admin-service.js")).openService(deps),
-  offline: () => import("./wiring/stopped-graph.js"),
+  openAdminService: async (deps) => (await import("./admin-service.js")).openService(deps),
+  offline: () => import("./stopped-graph.js"),
 } satisfies StateKind;
 
 function listsConflicts(machine: StateMachine): machine is StateMachine & ConflictReads {
