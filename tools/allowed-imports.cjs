@@ -30,32 +30,32 @@ module.exports = {
     state-machine sqlite admin`,
 
   // The built-in state machines
-  "pkg/values": "",
+  "pkg/storage/values": "",
   "pkg/fulltext": "",
-  "pkg/storage": `runtime ${PORTS} threads state-machine values fulltext`,
-  "pkg/storage/sqlite": `runtime runtime/node ${PORTS} threads state-machine values fulltext
-    storage`,
-  "pkg/storage/threads": `runtime runtime/node ${PORTS} threads state-machine values fulltext
-    storage`,
+  "pkg/storage": `runtime ${PORTS} threads state-machine storage/values fulltext`,
+  "pkg/storage/sqlite": `runtime runtime/node ${PORTS} threads state-machine storage/values
+    fulltext storage`,
+  "pkg/storage/threads": `runtime runtime/node ${PORTS} threads state-machine storage/values
+    fulltext storage`,
 
   // The database
-  "pkg/csv": "values",
-  "pkg/cypher": "values fulltext storage/{graph-source,keyed-graph}",
-  "pkg/sql": "values csv",
-  "pkg/transfer": `runtime ${PORTS} values storage csv`,
+  "pkg/csv": "storage/values",
+  "pkg/cypher": "storage/values fulltext storage/{graph-source,keyed-graph}",
+  "pkg/sql": "storage/values csv",
+  "pkg/transfer": `runtime ${PORTS} storage/values storage csv`,
   "pkg/txn": "runtime replication storage",
   "pkg/service": "runtime replication state-machine/idempotency-cache admin storage txn",
-  "pkg/session": `runtime runtime/node replication threads admin values storage
+  "pkg/session": `runtime runtime/node replication threads admin storage/values storage
     {csv,cypher,sql,txn,service}`,
-  "pkg/frontend": `runtime replication/{errors,replicator} admin values
+  "pkg/frontend": `runtime replication/{errors,replicator} admin storage/values
     {transfer/database,txn/index,service,session/index,session/sql/index}`,
   "pkg/database/backup": "replication backup storage",
   "pkg/database/wiring": `runtime runtime/node replication wal config backup data-dir admin wiring
     storage {txn,service}`,
   "pkg/server": `runtime runtime/node replication config data-dir admin wiring storage
     {sql,transfer,txn,service,session,frontend,database/wiring}`,
-  "pkg/embedded": `runtime runtime/node replication config state-machine wiring values storage
-    {transfer,service,session,server}`,
+  "pkg/embedded": `runtime runtime/node replication config state-machine wiring storage/values
+    storage {transfer,service,session,server}`,
 
   // Entry points and programs
   "pkg/api": `runtime runtime/node replication config data-dir threads state-machine sqlite wiring
@@ -65,7 +65,7 @@ module.exports = {
   "cmd/nornicd": `runtime runtime/node replication config admin wiring server
     cmd/{exit-codes,check-files}`,
   "cmd/nornicctl": `runtime runtime/node replication wal config backup data-dir state-machine
-    wiring values storage {transfer,frontend,database/backup,database/wiring}
+    wiring storage/values storage {transfer,frontend,database/backup,database/wiring}
     cmd/{exit-codes,check-files}`,
   "cmd/testing": `runtime runtime/node replication simulation config state-machine wiring server
     cmd/{exit-codes,nornicctl}`,

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { having, rows } from "../../test/support/cypher/results.js";
-import { float } from "../values/index.js";
+import { float } from "../storage/values/index.js";
 import { CypherEngine, WriteSet } from "./index.js";
 
 it.each([

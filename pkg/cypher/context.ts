@@ -1,5 +1,5 @@
 import type { QueryMemory } from "../base/index.js";
-import type { EdgeValue, NodeValue, Value, ValueMap } from "../values/index.js";
+import type { EdgeValue, NodeValue, Value, ValueMap } from "../storage/values/index.js";
 import type { WriteSet } from "./graph/write-set.js";
 import type { SchemaCommand, Statement } from "./parser/ast.js";
 

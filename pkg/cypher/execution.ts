@@ -1,4 +1,4 @@
-import type { Value } from "../values/index.js";
+import type { Value } from "../storage/values/index.js";
 import type { Counters, QueryContext } from "./context.js";
 import { CypherError, runtimeError } from "./errors.js";
 import type { CompiledPlan } from "./executor/compile-plan.js";

@@ -1,4 +1,4 @@
-import { typeName, type Value, ValueError } from "../values/index.js";
+import { typeName, type Value, ValueError } from "../storage/values/index.js";
 import { CypherError, runtimeError, syntaxError } from "./errors.js";
 import { canBe, describeKinds, describeType, type StaticType } from "./types.js";
 

@@ -1,5 +1,5 @@
-import { float, kindOf, type Value } from "../values/index.js";
-import { TEMPORAL_KINDS } from "../values/value.js";
+import { float, kindOf, type Value } from "../storage/values/index.js";
+import { TEMPORAL_KINDS } from "../storage/values/value.js";
 import type { ProcedureField } from "./context.js";
 import { runtimeError } from "./errors.js";
 import { canBe, type StaticType, typeOfValue } from "./types.js";

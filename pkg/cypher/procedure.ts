@@ -1,4 +1,4 @@
-import type { Value } from "../values/index.js";
+import type { Value } from "../storage/values/index.js";
 import type { Counters, ProcedureField, QueryContext } from "./context.js";
 import type { ExecutionState } from "./executor/state.js";
 

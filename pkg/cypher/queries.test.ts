@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { having, rows } from "../../test/support/cypher/results.js";
 import { Session } from "../../test/support/cypher/session.js";
-import type { Value } from "../values/index.js";
+import type { Value } from "../storage/values/index.js";
 import { type CsvOptions, CypherEngine, CypherError } from "./index.js";
 
 const engine = new CypherEngine();

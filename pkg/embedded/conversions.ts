@@ -10,10 +10,10 @@ import type {
   PropertyRange,
   PropertyValue,
 } from "../storage/index.js";
-import type { ValueMap } from "../values/index.js";
-import { fromPlain } from "../values/plain.js";
-import { storedName, toStoredMap } from "../values/stored.js";
-import { withStoredNames } from "../values/stored-names.js";
+import type { ValueMap } from "../storage/values/index.js";
+import { fromPlain } from "../storage/values/plain.js";
+import { storedName, toStoredMap } from "../storage/values/stored.js";
+import { withStoredNames } from "../storage/values/stored-names.js";
 import type {
   Condition,
   FindQuery,

@@ -1,8 +1,8 @@
 import { hash } from "node:crypto";
 import { crc32 } from "node:zlib";
 import type { JsonValue } from "../base/index.js";
-import { normalizeNumbers } from "../values/stored.js";
 import { STORAGE_LIMITS } from "./limits.js";
+import { normalizeNumbers } from "./values/stored.js";
 
 /** Serializes to JSON with object keys sorted, so that equal values produce identical strings. */
 export function canonicalText(value: JsonValue): string {

@@ -1,14 +1,14 @@
 /** Property values as text with a declared type, as in CSV and GraphML. Values are in the stored form. */
 import type { JsonObject, JsonValue } from "../base/index.js";
-import { ValueError } from "../values/error.js";
-import { constructPoint } from "../values/geometry.js";
-import type { Temporal, Value } from "../values/index.js";
-import { float, integer } from "../values/numbers.js";
-import { PointValue } from "../values/point.js";
-import { fromStored, toStored } from "../values/stored.js";
-import { parseTemporal } from "../values/temporal/construct.js";
-import { withSeconds } from "../values/temporal/instants.js";
-import { TEMPORAL_KINDS } from "../values/value.js";
+import { ValueError } from "../storage/values/error.js";
+import { constructPoint } from "../storage/values/geometry.js";
+import type { Temporal, Value } from "../storage/values/index.js";
+import { float, integer } from "../storage/values/numbers.js";
+import { PointValue } from "../storage/values/point.js";
+import { fromStored, toStored } from "../storage/values/stored.js";
+import { parseTemporal } from "../storage/values/temporal/construct.js";
+import { withSeconds } from "../storage/values/temporal/instants.js";
+import { TEMPORAL_KINDS } from "../storage/values/value.js";
 import { type Decimal, NULL_MARKER, normalizeNumber, plainInteger } from "./csv/numbers.js";
 import { RecordError, shown } from "./errors.js";
 

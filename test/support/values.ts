@@ -1,17 +1,17 @@
 import fc from "fast-check";
-import { Float, float, integer } from "../../pkg/values/numbers.js";
-import { PointValue } from "../../pkg/values/point.js";
-import { DAYS_MAX, DAYS_MIN, NANOS_PER_DAY } from "../../pkg/values/temporal/calendar.js";
-import { durationOf } from "../../pkg/values/temporal/duration.js";
+import { Float, float, integer } from "../../pkg/storage/values/numbers.js";
+import { PointValue } from "../../pkg/storage/values/point.js";
+import { DAYS_MAX, DAYS_MIN, NANOS_PER_DAY } from "../../pkg/storage/values/temporal/calendar.js";
+import { durationOf } from "../../pkg/storage/values/temporal/duration.js";
 import {
   DateTimeValue,
   DateValue,
   LocalDateTimeValue,
   LocalTimeValue,
   TimeValue,
-} from "../../pkg/values/temporal/instants.js";
-import { atZone } from "../../pkg/values/temporal/zoned.js";
-import type { Value } from "../../pkg/values/value.js";
+} from "../../pkg/storage/values/temporal/instants.js";
+import { atZone } from "../../pkg/storage/values/temporal/zoned.js";
+import type { Value } from "../../pkg/storage/values/value.js";
 
 /** Generates 64-bit integers, including those at the boundary between `number` and `bigint`. */
 export const anyInteger = fc.oneof(

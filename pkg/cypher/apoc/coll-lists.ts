@@ -1,6 +1,6 @@
 /** The functions and procedures of `apoc.coll` that rearrange a list by position. */
 
-import { float, isList, toNumber, typeName, type Value } from "../../values/index.js";
+import { float, isList, toNumber, typeName, type Value } from "../../storage/values/index.js";
 import { ListBuilder } from "../executor/memory.js";
 import type { ExecutionState } from "../executor/state.js";
 import type { FunctionDefinition } from "../functions/definition.js";

@@ -3,7 +3,7 @@
  * them in the order of their first occurrence.
  */
 
-import { groupingKey, type Value } from "../../values/index.js";
+import { groupingKey, type Value } from "../../storage/values/index.js";
 import type { FunctionDefinition } from "../functions/definition.js";
 import { BOOLEAN, INTEGER, LIST, MAP } from "../types.js";
 import { apocFunction, type List, mapOf, withAlias } from "./define.js";

@@ -11,7 +11,7 @@ import {
   toNumber,
   type Value,
   type ValueMap,
-} from "../../values/index.js";
+} from "../../storage/values/index.js";
 import type { FunctionDefinition } from "../functions/definition.js";
 import { ANY, FLOAT, INTEGER, LIST, NUMBER } from "../types.js";
 import { badArgument, Config } from "./config.js";

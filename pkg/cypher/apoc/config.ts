@@ -6,7 +6,7 @@ import {
   typeName,
   type Value,
   type ValueMap,
-} from "../../values/index.js";
+} from "../../storage/values/index.js";
 import type { ProcedureField } from "../context.js";
 import { type CypherError, runtimeError } from "../errors.js";
 

@@ -1,6 +1,6 @@
 /** `apoc.util`: calls that fail or delay a statement. */
 
-import { isList, scalarToString, type Value } from "../../values/index.js";
+import { isList, scalarToString, type Value } from "../../storage/values/index.js";
 import { CypherError } from "../errors.js";
 import type { FunctionDefinition } from "../functions/definition.js";
 import type { Procedure } from "../procedure.js";

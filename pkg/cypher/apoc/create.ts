@@ -8,7 +8,7 @@ import {
   PathValue,
   type Value,
   type ValueMap,
-} from "../../values/index.js";
+} from "../../storage/values/index.js";
 import { checkedProperties, withoutNulls } from "../executor/property-values.js";
 import type { ExecutionState } from "../executor/state.js";
 import {

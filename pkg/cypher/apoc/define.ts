@@ -10,7 +10,7 @@ import {
   typeName,
   type Value,
   type ValueMap,
-} from "../../values/index.js";
+} from "../../storage/values/index.js";
 import type { ProcedureField } from "../context.js";
 import type { ExecutionState } from "../executor/state.js";
 import type { FunctionDefinition } from "../functions/definition.js";

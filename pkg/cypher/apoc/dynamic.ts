@@ -1,6 +1,6 @@
 /** `apoc.when`, `apoc.case`, `apoc.do` and `apoc.cypher`: statements that are given as strings. */
 
-import type { Value, ValueMap } from "../../values/index.js";
+import type { Value, ValueMap } from "../../storage/values/index.js";
 import { ListBuilder } from "../executor/memory.js";
 import type { ExecutionState } from "../executor/state.js";
 import type { FunctionDefinition } from "../functions/definition.js";

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { Session } from "../../../test/support/cypher/session.js";
 import { byteBudget } from "../../base/index.js";
-import { float, type Value } from "../../values/index.js";
+import { float, type Value } from "../../storage/values/index.js";
 import { APOC_PROCEDURES, CypherEngine } from "../index.js";
 import { APOC_FUNCTIONS } from "./functions.js";
 

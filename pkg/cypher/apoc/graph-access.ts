@@ -9,7 +9,7 @@ import {
   type NodeValue,
   typeName,
   type Value,
-} from "../../values/index.js";
+} from "../../storage/values/index.js";
 import { runtimeError } from "../errors.js";
 import type { ExecutionState } from "../executor/state.js";
 import { Neighbors } from "../graph/neighbors.js";

@@ -1,6 +1,6 @@
 /** JSONPath without filters and functions, with the results of the Jayway library that APOC uses. */
 
-import { isList, isMap, type Value } from "../../values/index.js";
+import { isList, isMap, type Value } from "../../storage/values/index.js";
 import type { ExecutionState } from "../executor/state.js";
 import { badArgument } from "./config.js";
 import type { List } from "./define.js";

@@ -11,7 +11,7 @@ import {
   PathValue,
   PointValue,
   type Value,
-} from "../../values/index.js";
+} from "../../storage/values/index.js";
 import type { ExecutionState } from "../executor/state.js";
 import { badArgument } from "./config.js";
 import { mapOf } from "./define.js";

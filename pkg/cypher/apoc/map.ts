@@ -8,7 +8,7 @@ import {
   scalarToString,
   type Value,
   type ValueMap,
-} from "../../values/index.js";
+} from "../../storage/values/index.js";
 import type { ExecutionState } from "../executor/state.js";
 import type { FunctionDefinition } from "../functions/definition.js";
 import { ANY, LIST, MAP } from "../types.js";

@@ -9,7 +9,7 @@ import {
   scalarToString,
   type Value,
   type ValueMap,
-} from "../../values/index.js";
+} from "../../storage/values/index.js";
 import type { ExecutionState } from "../executor/state.js";
 import {
   ALL_RELATIONSHIPS,

@@ -1,6 +1,6 @@
 /** Writes whose labels and types are values. Each is translated to the equivalent query. */
 
-import { isMap, type Value } from "../../values/index.js";
+import { isMap, type Value } from "../../storage/values/index.js";
 import type { ExecutionState } from "../executor/state.js";
 import type { Procedure } from "../procedure.js";
 import { checkName, fields, optionalMap } from "./config.js";

@@ -1,6 +1,6 @@
 /** `apoc.meta.data` and `apoc.meta.schema`: two presentations of a `MetaSurvey`. */
 
-import type { Value, ValueMap } from "../../values/index.js";
+import type { Value, ValueMap } from "../../storage/values/index.js";
 import type { CatalogRow } from "../context.js";
 import type { ExecutionState } from "../executor/state.js";
 import type { Procedure } from "../procedure.js";

@@ -1,6 +1,13 @@
 /** The graph of labels and the relationship types between them, with exact counts. */
 
-import { EdgeValue, isList, isMap, NodeValue, PathValue, type Value } from "../../values/index.js";
+import {
+  EdgeValue,
+  isList,
+  isMap,
+  NodeValue,
+  PathValue,
+  type Value,
+} from "../../storage/values/index.js";
 import { Reservation } from "../executor/memory.js";
 import type { ExecutionState } from "../executor/state.js";
 import type { FunctionDefinition } from "../functions/definition.js";

@@ -1,7 +1,7 @@
 /** `apoc.meta.nodeTypeProperties` and `relTypeProperties`: the properties of each combination of labels. */
 
 import type { Key } from "../../storage/keyed-graph.js";
-import { isList, type Value } from "../../values/index.js";
+import { isList, type Value } from "../../storage/values/index.js";
 import type { ExecutionState } from "../executor/state.js";
 import { ALL_RELATIONSHIPS } from "../executor/writes.js";
 import type { Procedure } from "../procedure.js";

@@ -1,7 +1,7 @@
 /** Samples the graph to learn which properties and relationships each label has. */
 
 import type { Key } from "../../storage/keyed-graph.js";
-import type { Value } from "../../values/index.js";
+import type { Value } from "../../storage/values/index.js";
 import type { ExecutionState } from "../executor/state.js";
 import { Neighbors } from "../graph/neighbors.js";
 import { badArgument, Config } from "./config.js";

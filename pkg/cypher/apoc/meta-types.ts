@@ -1,4 +1,4 @@
-import { isList, typeName, type Value } from "../../values/index.js";
+import { isList, typeName, type Value } from "../../storage/values/index.js";
 import type { FunctionDefinition } from "../functions/definition.js";
 import { BOOLEAN, MAP, STRING } from "../types.js";
 import { apocFunction, propertiesOf } from "./define.js";

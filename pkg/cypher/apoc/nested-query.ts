@@ -1,6 +1,6 @@
 /** Statements that run inside the calling statement, on its write set. */
 
-import type { Value, ValueMap } from "../../values/index.js";
+import type { Value, ValueMap } from "../../storage/values/index.js";
 import type { Counters, NestedStatement, QueryContext } from "../context.js";
 import type { ExecutionState } from "../executor/state.js";
 import { badArgument } from "./config.js";

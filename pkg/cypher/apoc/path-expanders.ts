@@ -1,7 +1,12 @@
 /** APOC's path expanders. */
 
 import type { Key } from "../../storage/keyed-graph.js";
-import { type EdgeValue, type NodeValue, PathValue, type Value } from "../../values/index.js";
+import {
+  type EdgeValue,
+  type NodeValue,
+  PathValue,
+  type Value,
+} from "../../storage/values/index.js";
 import { Reservation } from "../executor/memory.js";
 import type { ExecutionState } from "../executor/state.js";
 import { ALL_RELATIONSHIPS } from "../executor/writes.js";

@@ -7,7 +7,7 @@ import {
   numericId,
   PathValue,
   type Value,
-} from "../../values/index.js";
+} from "../../storage/values/index.js";
 import type { ExecutionState } from "../executor/state.js";
 import type { FunctionDefinition } from "../functions/definition.js";
 import type { Procedure } from "../procedure.js";

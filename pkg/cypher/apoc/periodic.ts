@@ -11,7 +11,7 @@ import {
   typeName,
   type Value,
   type ValueMap,
-} from "../../values/index.js";
+} from "../../storage/values/index.js";
 import type { Counters, NestedStatement } from "../context.js";
 import { PAUSE, type Pauses } from "../executor/cursor.js";
 import { Reservation } from "../executor/memory.js";

@@ -1,6 +1,6 @@
 /** `apoc.schema.assert`: makes the indexes and constraints on nodes equal to a description. */
 
-import { isList, type Value, type ValueMap } from "../../values/index.js";
+import { isList, type Value, type ValueMap } from "../../storage/values/index.js";
 import type { CatalogRow } from "../context.js";
 import type { SchemaCommand } from "../parser/ast.js";
 import type { Procedure } from "../procedure.js";

@@ -1,7 +1,7 @@
 /** APOC's listings of indexes, constraints and the values of a property. */
 
 import { compareUtf8 } from "../../base/index.js";
-import { float, toNumber, type Value } from "../../values/index.js";
+import { float, toNumber, type Value } from "../../storage/values/index.js";
 import type { CatalogRow } from "../context.js";
 import type { ExecutionState } from "../executor/state.js";
 import type { Procedure } from "../procedure.js";

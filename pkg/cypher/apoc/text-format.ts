@@ -1,6 +1,12 @@
 /** `apoc.text.format`: the general, integral and floating-point conversions of Java's `Formatter`. */
 
-import { type Float, type Integer, toNumber, typeName, type Value } from "../../values/index.js";
+import {
+  type Float,
+  type Integer,
+  toNumber,
+  typeName,
+  type Value,
+} from "../../storage/values/index.js";
 import type { ExecutionState } from "../executor/state.js";
 import { badArgument } from "./config.js";
 import type { List } from "./define.js";

@@ -1,6 +1,6 @@
 /** The functions of `apoc.text` that search with Java's regular expressions. */
 
-import type { Value } from "../../values/index.js";
+import type { Value } from "../../storage/values/index.js";
 import { type Search, toSearch } from "../executor/expressions/regular-expression.js";
 import { ListBuilder } from "../executor/memory.js";
 import type { ExecutionState } from "../executor/state.js";

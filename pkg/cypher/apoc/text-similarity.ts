@@ -1,6 +1,6 @@
 /** The string metrics of `apoc.text`. */
 
-import { float } from "../../values/index.js";
+import { float } from "../../storage/values/index.js";
 import type { ExecutionState } from "../executor/state.js";
 import type { FunctionDefinition } from "../functions/definition.js";
 import { BOOLEAN, FLOAT, INTEGER } from "../types.js";

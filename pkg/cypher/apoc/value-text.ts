@@ -10,7 +10,7 @@ import {
   scalarToString,
   type Value,
   type ValueMap,
-} from "../../values/index.js";
+} from "../../storage/values/index.js";
 import type { ExecutionState } from "../executor/state.js";
 import { badArgument, Config } from "./config.js";
 import { propertiesOf } from "./define.js";

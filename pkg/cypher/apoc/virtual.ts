@@ -1,6 +1,6 @@
 /** Nodes and relationships that exist only as values. They are immutable, and have negative ids. */
 
-import { EdgeValue, NodeValue, type Value, type ValueMap } from "../../values/index.js";
+import { EdgeValue, NodeValue, type Value, type ValueMap } from "../../storage/values/index.js";
 import { runtimeError } from "../errors.js";
 import { withoutNulls } from "../executor/property-values.js";
 import type { ExecutionState } from "../executor/state.js";

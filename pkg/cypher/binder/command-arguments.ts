@@ -1,4 +1,4 @@
-import { isMap, type Value, type ValueMap } from "../../values/index.js";
+import { isMap, type Value, type ValueMap } from "../../storage/values/index.js";
 import { CypherError } from "../errors.js";
 import { wrongType } from "../failures.js";
 import type { CommandArguments, SchemaCommand } from "../parser/ast.js";

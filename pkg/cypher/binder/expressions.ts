@@ -1,5 +1,5 @@
-import type { Value } from "../../values/index.js";
-import { TEMPORAL_KINDS } from "../../values/value.js";
+import type { Value } from "../../storage/values/index.js";
+import { TEMPORAL_KINDS } from "../../storage/values/value.js";
 import { CypherError } from "../errors.js";
 import { expectAccess, expectKinds, typeMismatch } from "../failures.js";
 import type { Expression } from "../parser/ast.js";

@@ -1,4 +1,4 @@
-import { Float } from "../../values/index.js";
+import { Float } from "../../storage/values/index.js";
 import type { Expression, SetItem } from "../parser/ast.js";
 import { namesIn } from "./names.js";
 

@@ -1,5 +1,5 @@
-import { negate } from "../../values/index.js";
-import { TEMPORAL_KINDS } from "../../values/value.js";
+import { negate } from "../../storage/values/index.js";
+import { TEMPORAL_KINDS } from "../../storage/values/value.js";
 import { expectKinds, located, typeMismatch } from "../failures.js";
 import type { BinaryOperator, Expression } from "../parser/ast.js";
 import type { Expr } from "../planner/plan.js";

@@ -1,5 +1,5 @@
 import type { ChangePosition, Key, SearchIndex } from "../../storage/keyed-graph.js";
-import { storedText, type Value } from "../../values/index.js";
+import { storedText, type Value } from "../../storage/values/index.js";
 import { CypherError } from "../errors.js";
 import { containsEntity } from "../graph/graph-view.js";
 import { equalityKey } from "../graph/written-entities.js";

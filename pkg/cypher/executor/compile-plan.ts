@@ -1,5 +1,5 @@
 import type { Key } from "../../storage/keyed-graph.js";
-import type { Value } from "../../values/index.js";
+import type { Value } from "../../storage/values/index.js";
 import { truth } from "../failures.js";
 import type { PropertyColumn } from "../graph/graph-view.js";
 import type { Expr, Pipeline, Step, StepOf, Variable } from "../planner/plan.js";

@@ -1,5 +1,5 @@
 import type { EntityKind } from "../../storage/keyed-graph.js";
-import type { Value } from "../../values/index.js";
+import type { Value } from "../../storage/values/index.js";
 import type { FunctionSet } from "../functions/definition.js";
 import type { Assignment, Expr, Pipeline, Variable } from "../planner/plan.js";
 import type { Procedure } from "../procedure.js";

@@ -1,4 +1,4 @@
-import { groupingKey, type Value } from "../../values/index.js";
+import { groupingKey, type Value } from "../../storage/values/index.js";
 import { checkLength, type Reservation } from "./memory.js";
 import { Numbering } from "./numbering.js";
 

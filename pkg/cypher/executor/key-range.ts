@@ -1,4 +1,4 @@
-import { kindOf, SORT_KEY_BYTES_KEPT, sortKey, type Value } from "../../values/index.js";
+import { kindOf, SORT_KEY_BYTES_KEPT, sortKey, type Value } from "../../storage/values/index.js";
 import type { IndexRange, Seek } from "../planner/plan.js";
 
 export interface KeyRange {

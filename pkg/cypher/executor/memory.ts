@@ -1,5 +1,5 @@
 import type { QueryMemory } from "../../base/index.js";
-import { estimateBytes, isList, type Value } from "../../values/index.js";
+import { estimateBytes, isList, type Value } from "../../storage/values/index.js";
 import { type CypherError, runtimeError } from "../errors.js";
 
 /** The shared budget is drawn in such parts. The first is free, so that small statements never fail. */

@@ -11,7 +11,7 @@ import {
   toStored,
   type Value,
   type ValueMap,
-} from "../../values/index.js";
+} from "../../storage/values/index.js";
 import type { ExecutionState } from "./state.js";
 
 export interface NodeContent {

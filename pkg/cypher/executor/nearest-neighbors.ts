@@ -1,6 +1,6 @@
 import { compareUtf8 } from "../../base/index.js";
 import type { EntityKind, Key } from "../../storage/keyed-graph.js";
-import { toVector, type VectorQuery } from "../../values/index.js";
+import { toVector, type VectorQuery } from "../../storage/values/index.js";
 import type { Reservation } from "./memory.js";
 import type { ExecutionState } from "./state.js";
 

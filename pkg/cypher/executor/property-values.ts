@@ -6,7 +6,7 @@ import {
   NodeValue,
   type Value,
   type ValueMap,
-} from "../../values/index.js";
+} from "../../storage/values/index.js";
 import { runtimeError } from "../errors.js";
 import { wrongType } from "../failures.js";
 import type { ExecutionState } from "./state.js";

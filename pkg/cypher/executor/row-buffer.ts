@@ -1,4 +1,4 @@
-import type { Value } from "../../values/index.js";
+import type { Value } from "../../storage/values/index.js";
 import type { Variable } from "../planner/plan.js";
 import type { Live } from "./compiler.js";
 import { drain, generated, type Operator, PAUSE, ROW, type Signals } from "./cursor.js";

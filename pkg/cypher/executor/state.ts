@@ -1,5 +1,5 @@
 import type { Key } from "../../storage/keyed-graph.js";
-import { float, type Value } from "../../values/index.js";
+import { float, type Value } from "../../storage/values/index.js";
 import type { Counters, QueryContext } from "../context.js";
 import { runtimeError } from "../errors.js";
 import { GraphView, type PropertyColumn } from "../graph/graph-view.js";

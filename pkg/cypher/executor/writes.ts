@@ -1,6 +1,6 @@
 import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import type { EntityKind, Key } from "../../storage/keyed-graph.js";
-import { type EdgeValue, Float, type Value, type ValueMap } from "../../values/index.js";
+import { type EdgeValue, Float, type Value, type ValueMap } from "../../storage/values/index.js";
 import { runtimeError } from "../errors.js";
 import type { EdgeEntry, NodeEntry } from "../graph/entries.js";
 import { Neighbors } from "../graph/neighbors.js";

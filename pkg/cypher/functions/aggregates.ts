@@ -7,7 +7,7 @@ import {
   order,
   toNumber,
   type Value,
-} from "../../values/index.js";
+} from "../../storage/values/index.js";
 import { runtimeError } from "../errors.js";
 import { ANY, FLOAT, INTEGER, LIST, type StaticType } from "../types.js";
 import type { FunctionDefinition } from "./definition.js";

@@ -6,8 +6,8 @@ import {
   type Temporal,
   temporalComponent,
   type Value,
-} from "../../values/index.js";
-import { TEMPORAL_KINDS } from "../../values/value.js";
+} from "../../storage/values/index.js";
+import { TEMPORAL_KINDS } from "../../storage/values/value.js";
 import { runtimeError } from "../errors.js";
 
 const TEMPORAL: ReadonlySet<string> = new Set(TEMPORAL_KINDS);

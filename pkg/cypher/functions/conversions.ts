@@ -7,7 +7,7 @@ import {
   scalarToString,
   toNumber,
   type Value,
-} from "../../values/index.js";
+} from "../../storage/values/index.js";
 import { runtimeError } from "../errors.js";
 import { BOOLEAN, FLOAT, INTEGER, listOf, STRING, type StaticType } from "../types.js";
 import type { FunctionDefinition } from "./definition.js";

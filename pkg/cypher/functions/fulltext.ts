@@ -8,7 +8,7 @@ import {
   search,
 } from "../../fulltext/index.js";
 import type { EntityKind, FulltextIndex, Key } from "../../storage/keyed-graph.js";
-import { Float, float, isMap, type Value } from "../../values/index.js";
+import { Float, float, isMap, type Value } from "../../storage/values/index.js";
 import type { ExecutionState } from "../executor/state.js";
 import type { WriteSet } from "../graph/write-set.js";
 import type { Procedure } from "../procedure.js";

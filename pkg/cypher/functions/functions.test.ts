@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { Session } from "../../../test/support/cypher/session.js";
-import { float, type Value } from "../../values/index.js";
+import { float, type Value } from "../../storage/values/index.js";
 import { CypherEngine } from "../index.js";
 
 const session = new Session(new CypherEngine());

@@ -5,7 +5,7 @@ import {
   numericId,
   type PathValue,
   type Value,
-} from "../../values/index.js";
+} from "../../storage/values/index.js";
 import { VirtualEdge } from "../apoc/virtual.js";
 import type { ExecutionState } from "../executor/state.js";
 import { ANY, EDGE, INTEGER, listOf, MAP, NODE, STRING } from "../types.js";

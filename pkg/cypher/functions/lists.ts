@@ -6,7 +6,7 @@ import {
   isMap,
   kindOf,
   type Value,
-} from "../../values/index.js";
+} from "../../storage/values/index.js";
 import { runtimeError } from "../errors.js";
 import type { ExecutionState } from "../executor/state.js";
 import { CYPHER_LIMITS } from "../limits.js";

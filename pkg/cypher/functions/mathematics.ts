@@ -1,4 +1,4 @@
-import { Float, float, toNumber, type Value } from "../../values/index.js";
+import { Float, float, toNumber, type Value } from "../../storage/values/index.js";
 import { runtimeError } from "../errors.js";
 import type { ExecutionState } from "../executor/state.js";
 import { BOOLEAN, FLOAT, INTEGER, NUMBER, STRING, type StaticType } from "../types.js";

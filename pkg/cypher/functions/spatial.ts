@@ -6,8 +6,8 @@ import {
   pointDistance,
   toNumber,
   type ValueMap,
-} from "../../values/index.js";
-import { isNumeric } from "../../values/numbers.js";
+} from "../../storage/values/index.js";
+import { isNumeric } from "../../storage/values/numbers.js";
 import { runtimeError } from "../errors.js";
 import { BOOLEAN, FLOAT } from "../types.js";
 import type { FunctionDefinition } from "./definition.js";

@@ -1,4 +1,4 @@
-import { isList, type Value } from "../../values/index.js";
+import { isList, type Value } from "../../storage/values/index.js";
 import { runtimeError } from "../errors.js";
 import { isLarge } from "../executor/memory.js";
 import type { ExecutionState } from "../executor/state.js";

@@ -8,7 +8,7 @@ import {
   type Temporal,
   truncateTemporal,
   type Value,
-} from "../../values/index.js";
+} from "../../storage/values/index.js";
 import type { ExecutionState } from "../executor/state.js";
 import { INTEGER, type StaticType } from "../types.js";
 import type { FunctionDefinition } from "./definition.js";

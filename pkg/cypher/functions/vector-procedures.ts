@@ -5,7 +5,7 @@ import {
   type NodeValue,
   type Value,
   VectorQuery,
-} from "../../values/index.js";
+} from "../../storage/values/index.js";
 import type { ProcedureField } from "../context.js";
 import { Reservation } from "../executor/memory.js";
 import { nearestNeighbors, type VectorSearch } from "../executor/nearest-neighbors.js";

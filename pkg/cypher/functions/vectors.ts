@@ -7,7 +7,7 @@ import {
   type Value,
   type Vector,
   VectorQuery,
-} from "../../values/index.js";
+} from "../../storage/values/index.js";
 import { type CypherError, runtimeError } from "../errors.js";
 import { FLOAT } from "../types.js";
 import type { FunctionDefinition } from "./definition.js";

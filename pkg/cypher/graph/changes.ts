@@ -5,7 +5,7 @@ import {
   nodeFromStored,
   storedText,
   type ValueMap,
-} from "../../values/index.js";
+} from "../../storage/values/index.js";
 import type { EdgeEntry, NodeEntry } from "./entries.js";
 
 /** The net change to a node that exists in the snapshot. */

@@ -17,7 +17,7 @@ import {
   type PropertySource,
   type Value,
   type ValueMap,
-} from "../../values/index.js";
+} from "../../storage/values/index.js";
 import { runtimeError } from "../errors.js";
 import type { EdgeEntry, NodeEntry } from "./entries.js";
 import type { WriteSet } from "./write-set.js";

@@ -2,7 +2,13 @@
 
 import type { JsonValue } from "../../base/index.js";
 import { STABLE_SHAPE } from "../../base/stable-shape.js";
-import { EdgeValue, fromStored, NodeValue, toStored, type ValueMap } from "../../values/index.js";
+import {
+  EdgeValue,
+  fromStored,
+  NodeValue,
+  toStored,
+  type ValueMap,
+} from "../../storage/values/index.js";
 import type { EdgeEntry, MergeOrigin, NodeEntry } from "./entries.js";
 import type { SavedReads } from "./read-tracker.js";
 

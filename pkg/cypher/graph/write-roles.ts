@@ -1,5 +1,5 @@
 import { STABLE_SHAPE } from "../../base/stable-shape.js";
-import type { ValueMap } from "../../values/index.js";
+import type { ValueMap } from "../../storage/values/index.js";
 import type { EdgeEntry, MergeOrigin, NodeEntry } from "./entries.js";
 
 /**

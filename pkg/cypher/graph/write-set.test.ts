@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { Session } from "../../../test/support/cypher/session.js";
 import { TestGraph } from "../../../test/support/cypher/test-graph.js";
-import type { Value } from "../../values/index.js";
+import type { Value } from "../../storage/values/index.js";
 import { CypherEngine, WriteSet } from "../index.js";
 import { CYPHER_LIMITS } from "../limits.js";
 

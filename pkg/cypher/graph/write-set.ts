@@ -8,7 +8,7 @@ import {
   NodeValue,
   nodeFromStored,
   type ValueMap,
-} from "../../values/index.js";
+} from "../../storage/values/index.js";
 import { type NetChanges, netChanges } from "./changes.js";
 import type { Annotations, EdgeEntry, Entries, NodeEntry } from "./entries.js";
 import { ReadTracker } from "./read-tracker.js";

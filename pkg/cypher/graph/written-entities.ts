@@ -6,7 +6,7 @@ import {
   SORT_KEY_BYTES_KEPT,
   sortKey,
   type Value,
-} from "../../values/index.js";
+} from "../../storage/values/index.js";
 import type { EdgeEntry, NodeEntry } from "./entries.js";
 import { type EntryIndex, HashIndex, OrderedIndex, type OrderedKey } from "./entry-indexes.js";
 

@@ -1,4 +1,4 @@
-import { isList } from "../../values/index.js";
+import { isList } from "../../storage/values/index.js";
 import type { Expr, Pattern, Pipeline, Variable } from "../planner/plan.js";
 import { requiredLabels } from "../planner/seeks.js";
 import { disjuncts } from "../planner/traversal.js";

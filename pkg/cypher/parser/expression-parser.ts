@@ -1,4 +1,4 @@
-import { float, integer, type Value } from "../../values/index.js";
+import { float, integer, type Value } from "../../storage/values/index.js";
 import { syntaxError } from "../errors.js";
 import { CYPHER_LIMITS } from "../limits.js";
 import { cypher25 } from "../out-of-scope.js";

@@ -1,5 +1,5 @@
 import type { EntityKind, SearchIndex, Statistics } from "../../storage/keyed-graph.js";
-import { isList } from "../../values/index.js";
+import { isList } from "../../storage/values/index.js";
 import type { Count, Expr, Pipeline, Relationship, Step } from "./plan.js";
 import type { PlanningRule } from "./rules.js";
 import { isEntity } from "./seeks.js";

@@ -1,4 +1,10 @@
-import { isList, isMap, scalarToString, storedText, type Value } from "../../values/index.js";
+import {
+  isList,
+  isMap,
+  scalarToString,
+  storedText,
+  type Value,
+} from "../../storage/values/index.js";
 import {
   type Adjacency,
   type Connection,

@@ -7,7 +7,7 @@ import {
   withoutRules,
 } from "../../../test/support/cypher/work.js";
 import { scaled } from "../../../test/support/lane-sampling.js";
-import { numericId } from "../../values/index.js";
+import { numericId } from "../../storage/values/index.js";
 import { CypherEngine, type RuleName } from "../index.js";
 
 const SIZE = scaled(2_000, 20_000);

@@ -1,5 +1,5 @@
 import type { EntityKind, SearchIndex } from "../../storage/keyed-graph.js";
-import type { Value } from "../../values/index.js";
+import type { Value } from "../../storage/values/index.js";
 import type { WriteRole } from "../graph/write-roles.js";
 import type {
   BinaryOperator,

@@ -1,4 +1,4 @@
-import { isList, sampleKey, type Value } from "../../values/index.js";
+import { isList, sampleKey, type Value } from "../../storage/values/index.js";
 import { listLength, selectivity } from "./cost-model.js";
 import type { Expr, Seek } from "./plan.js";
 import { seeksOf } from "./seeks.js";

@@ -1,5 +1,5 @@
 import type { EntityKind } from "../../storage/keyed-graph.js";
-import { groupingKey } from "../../values/index.js";
+import { groupingKey } from "../../storage/values/index.js";
 import { NULL } from "../types.js";
 import type { Expr, Seek, Variable } from "./plan.js";
 import { conjuncts, disjuncts, isVolatile, variablesIn } from "./traversal.js";

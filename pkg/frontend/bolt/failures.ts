@@ -1,5 +1,5 @@
 import type { Failure } from "../../session/index.js";
-import type { Value, ValueMap } from "../../values/index.js";
+import type { Value, ValueMap } from "../../storage/values/index.js";
 import { type BoltVersion, isAtLeast } from "./versions.js";
 
 /** GQL status and description by status code prefix. Longer prefixes come first. */

@@ -1,5 +1,5 @@
 import type { Notification } from "../../session/index.js";
-import { isList, type Value, type ValueMap } from "../../values/index.js";
+import { isList, type Value, type ValueMap } from "../../storage/values/index.js";
 import { diagnosticRecord } from "./failures.js";
 
 /** Selects the notifications a client receives. Set in HELLO; a transaction may override it. */

@@ -6,7 +6,7 @@ import {
   ReplicationError,
 } from "../../service/index.js";
 import { type DatabaseName, type Failure, NEO4J_VERSION } from "../../session/index.js";
-import { MessageWriter, type Value, type ValueMap } from "../../values/index.js";
+import { MessageWriter, type Value, type ValueMap } from "../../storage/values/index.js";
 import { BoltError, failureFields, invalidRequest } from "./failures.js";
 import type { BoltLimits } from "./limits.js";
 import { ALL_NOTIFICATIONS, notificationFilter } from "./notifications.js";

@@ -15,7 +15,7 @@ import {
   type QueryResult as RunningResult,
   type Summary,
 } from "../../session/index.js";
-import { float, toStoredMap, type Value, type ValueMap } from "../../values/index.js";
+import { float, toStoredMap, type Value, type ValueMap } from "../../storage/values/index.js";
 import { BoltError } from "./failures.js";
 import type {
   QueryResult,

@@ -1,5 +1,5 @@
 import { type DatabaseName, databaseNamed } from "../../session/index.js";
-import { isList, isMap, Unpacker, type Value, type ValueMap } from "../../values/index.js";
+import { isList, isMap, Unpacker, type Value, type ValueMap } from "../../storage/values/index.js";
 import { BoltError, invalidRequest } from "./failures.js";
 import type { TransactionOptions } from "./session.js";
 

@@ -1,5 +1,5 @@
 import { toNotification } from "../../session/index.js";
-import type { Value, ValueMap } from "../../values/index.js";
+import type { Value, ValueMap } from "../../storage/values/index.js";
 import { diagnosticRecord } from "./failures.js";
 import {
   filterNotifications,

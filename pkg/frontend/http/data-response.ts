@@ -6,7 +6,7 @@ import { sendJsonText } from "../../admin/http/response.js";
 import { openStream, type ResponseStream } from "../../admin/http/response-stream.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { ReadResult, Receipt } from "../../service/index.js";
-import type { JsonFormat } from "../../values/index.js";
+import type { JsonFormat } from "../../storage/values/index.js";
 import { serializeResponse } from "./plain-data.js";
 
 export function setBookmark(context: AdminContext, reply: FastifyReply, bookmark: string): void {

@@ -2,7 +2,7 @@ import { booleanParam, type Query, stringParam } from "../../admin/http/query-st
 import { invalid } from "../../admin/invalid-field.js";
 import { findRoundedInteger } from "../../base/index.js";
 import type { NodeQuery, PropertyRange, PropertyValue } from "../../service/index.js";
-import { storedName } from "../../values/stored.js";
+import { storedName } from "../../storage/values/stored.js";
 
 /**
  * One `where.KEY=VALUE` filter. `value` is the parsed VALUE. The optional field `or` is the same

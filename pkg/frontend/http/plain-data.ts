@@ -1,9 +1,9 @@
 import { invalid } from "../../admin/invalid-field.js";
 import type { JsonObject, JsonValue } from "../../base/index.js";
-import { ValueError } from "../../values/error.js";
-import { fromJson, type JsonFormat, toJson } from "../../values/json.js";
-import { fromStored, setOwn, storedName, toStored } from "../../values/stored.js";
-import { withStoredNames } from "../../values/stored-names.js";
+import { ValueError } from "../../storage/values/error.js";
+import { fromJson, type JsonFormat, toJson } from "../../storage/values/json.js";
+import { fromStored, setOwn, storedName, toStored } from "../../storage/values/stored.js";
+import { withStoredNames } from "../../storage/values/stored-names.js";
 
 export type Fields = Readonly<Record<string, unknown>>;
 

@@ -6,7 +6,7 @@ import { invalid } from "../../admin/invalid-field.js";
 import { DURABILITIES, READ_LEVELS, type ReadLevel } from "../../replication/replicator.js";
 import type { ReadOptions, WriteOptions } from "../../service/index.js";
 import { parseTimeoutMs } from "../../service/timeout.js";
-import type { JsonFormat } from "../../values/index.js";
+import type { JsonFormat } from "../../storage/values/index.js";
 import type { HttpContext } from "./database-context.js";
 
 export function writeOptions(

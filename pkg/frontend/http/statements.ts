@@ -19,7 +19,12 @@ import {
   type QueryResult,
   type TransactionOptions,
 } from "../../session/index.js";
-import { fromJson, type JsonFormat, toStoredMap, type ValueMap } from "../../values/index.js";
+import {
+  fromJson,
+  type JsonFormat,
+  toStoredMap,
+  type ValueMap,
+} from "../../storage/values/index.js";
 import type { HttpContext } from "./database-context.js";
 import { clientOf, readOptions, writeOptions } from "./request-options.js";
 

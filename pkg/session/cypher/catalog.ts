@@ -6,7 +6,7 @@ import {
   labelsOf,
   type SchemaDefinition,
 } from "../../storage/index/schema-definition.js";
-import { plainName, type Value, type ValueMap } from "../../values/index.js";
+import { plainName, type Value, type ValueMap } from "../../storage/values/index.js";
 import { INDEX_PROVIDERS } from "./schema-options.js";
 import { hasSameSchema, isIneffective, type SchemaRule, schemaRules } from "./schema-rules.js";
 

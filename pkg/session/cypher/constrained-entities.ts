@@ -8,7 +8,7 @@ import {
   isUnescaped,
   NodeValue,
   nodeFromStored,
-} from "../../values/index.js";
+} from "../../storage/values/index.js";
 
 /**
  * The constraints that are checked after each statement. A later statement may still satisfy an

@@ -20,8 +20,8 @@ import type {
   QuerySource,
   SchemaDefinition,
 } from "../../storage/index.js";
+import { fromStoredMap } from "../../storage/values/index.js";
 import type { LockSet } from "../../txn/index.js";
-import { fromStoredMap } from "../../values/index.js";
 import { QUERY_LIMITS } from "../limits.js";
 import { catalogOf } from "./catalog.js";
 import { statementConstraints } from "./constrained-entities.js";

@@ -20,8 +20,8 @@ import type {
   VectorColumn,
   VectorIndex,
 } from "../../storage/keyed-graph.js";
+import { storedName } from "../../storage/values/index.js";
 import { existenceKey, GRAPH_PREDICATES as P } from "../../txn/coordinator/graph-footprint.js";
-import { storedName } from "../../values/index.js";
 
 /** The read set that a recorder adds to. */
 export interface ReadKeys {

@@ -11,7 +11,7 @@ import { isAbsolute, join, relative, resolve, sep } from "node:path";
 import { redactPasswords } from "../../base/redact-passwords.js";
 import { CsvError, csvRows, decodeFileText, decodeRecords, decompress } from "../../csv/index.js";
 import { type CsvReads, CypherError, type QueryContext } from "../../cypher/index.js";
-import type { Value } from "../../values/index.js";
+import type { Value } from "../../storage/values/index.js";
 import { QUERY_LIMITS } from "../limits.js";
 
 const CHUNK_BYTES = 256 * 1024;

@@ -1,5 +1,5 @@
 import type { Procedure, ProcedureField, QueryContext } from "../../cypher/index.js";
-import { EdgeValue, NodeValue, typeName, type Value } from "../../values/index.js";
+import { EdgeValue, NodeValue, typeName, type Value } from "../../storage/values/index.js";
 
 type Lock = (entity: NodeValue | EdgeValue, context: QueryContext) => void;
 

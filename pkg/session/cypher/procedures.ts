@@ -7,7 +7,7 @@ import {
   plainName,
   typeName,
   type Value,
-} from "../../values/index.js";
+} from "../../storage/values/index.js";
 import { SERVER_PROCEDURES } from "./server-procedures.js";
 
 const PAGE = 256;

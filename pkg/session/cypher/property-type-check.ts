@@ -2,7 +2,7 @@ import type { Entries } from "../../cypher/index.js";
 import { wrongTypeOf } from "../../storage/index/membership.js";
 import { wrongTypeMessage } from "../../storage/index/violation-messages.js";
 import type { SchemaDefinition } from "../../storage/index.js";
-import { type EdgeValue, type NodeValue, plainName, toStored } from "../../values/index.js";
+import { type EdgeValue, type NodeValue, plainName, toStored } from "../../storage/values/index.js";
 import { baseValue, entriesUnder, isCovered } from "./constrained-entities.js";
 
 /**

@@ -13,8 +13,8 @@ import {
   type QuerySource,
 } from "../../storage/index.js";
 import { ANY_TYPE, type KeyedGraph, type Links } from "../../storage/keyed-graph.js";
+import { numericId, sortKey, toVector, VectorQuery } from "../../storage/values/index.js";
 import { GRAPH_PREDICATES, graphFootprint } from "../../txn/coordinator/graph-footprint.js";
-import { numericId, sortKey, toVector, VectorQuery } from "../../values/index.js";
 import { ReadRecorder } from "./read-recorder.js";
 
 const NODES = ["a", "b", "c", "d"];

@@ -1,4 +1,4 @@
-import { Packer, toJson, type Value } from "../../values/index.js";
+import { Packer, toJson, type Value } from "../../storage/values/index.js";
 import type { RowFormat } from "./protocol.js";
 
 /** Encodes rows one behind the other, and says where each one ends. */

@@ -7,7 +7,7 @@ import {
   FULLTEXT_NAMES_MAX,
   type SchemaDefinition,
 } from "../../storage/index/schema-definition.js";
-import { storedName } from "../../values/index.js";
+import { storedName } from "../../storage/values/index.js";
 import { indexConfigOf } from "./schema-options.js";
 
 export type CreateIndex = Extract<SchemaCommand, { readonly kind: "create-index" }>;

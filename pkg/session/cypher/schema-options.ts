@@ -13,7 +13,7 @@ import {
   type SearchIndexType,
 } from "../../storage/index/index-config.js";
 import { hasEntries, type SchemaDefinition } from "../../storage/index/schema-definition.js";
-import { Float, isList, isMap, kindOf, type Value } from "../../values/index.js";
+import { Float, isList, isMap, kindOf, type Value } from "../../storage/values/index.js";
 
 /** By index type, with the current provider first. Neo4j 4's BTREE indexes are range indexes. */
 export const INDEX_PROVIDERS = {

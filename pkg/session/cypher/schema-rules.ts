@@ -5,7 +5,7 @@ import {
   toDefinition,
 } from "../../storage/index/schema-definition.js";
 import type { Operation } from "../../storage/index.js";
-import { isUnescaped, plainName, storedName } from "../../values/index.js";
+import { isUnescaped, plainName, storedName } from "../../storage/values/index.js";
 
 /** An index or constraint. Its `properties` are stored names. */
 export interface SchemaRule extends SchemaDefinition {

@@ -1,5 +1,5 @@
 import type { Catalog, Procedure } from "../../cypher/index.js";
-import type { Value } from "../../values/index.js";
+import type { Value } from "../../storage/values/index.js";
 import { NEO4J_VERSION } from "./neo4j-version.js";
 
 function describing(

@@ -8,7 +8,7 @@ import {
   plainName,
   storedText,
   type Value,
-} from "../../values/index.js";
+} from "../../storage/values/index.js";
 import { baseValue, entriesUnder, isCovered } from "./constrained-entities.js";
 
 /** An entity's values under a unique or key constraint. */

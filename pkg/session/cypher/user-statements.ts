@@ -10,7 +10,7 @@ import {
   type UserCommand,
 } from "../../cypher/index.js";
 import type { UserInfo, UserRequest } from "../../service/index.js";
-import { fromStoredMap, typeName } from "../../values/index.js";
+import { fromStoredMap, typeName } from "../../storage/values/index.js";
 
 /** @throws CypherError if a parameter is missing or not a string */
 export function toUserRequest(command: UserCommand, stored: JsonObject): UserRequest {

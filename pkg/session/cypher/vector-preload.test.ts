@@ -8,8 +8,8 @@ import { systemClock, systemRandom, systemTimers } from "../../runtime/node/inde
 import { GraphSnapshots } from "../../storage/index.js";
 import { openConnection } from "../../storage/sqlite/connection.js";
 import { KeyedNodes } from "../../storage/sqlite/graph/keyed-records.js";
+import { toVector, VectorQuery } from "../../storage/values/index.js";
 import { WorkerPool } from "../../threads/index.js";
-import { toVector, VectorQuery } from "../../values/index.js";
 import { createSharedBudgets } from "../memory-budgets.js";
 import type { QueryPool } from "../query-pool.js";
 import { openQueries } from "./open-queries.js";

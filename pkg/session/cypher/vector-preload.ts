@@ -3,7 +3,7 @@
 import type { Timers } from "../../runtime/index.js";
 import type { Key } from "../../storage/keyed-graph.js";
 import { type GraphSnapshot, GraphSnapshots } from "../../storage/sqlite/graph/graph-snapshots.js";
-import { toVector, type Vector, VectorQuery } from "../../values/index.js";
+import { toVector, type Vector, VectorQuery } from "../../storage/values/index.js";
 
 /** A thread evicts only its own pages, so unused preloaded vectors must leave room for others. */
 const CACHE_SHARE = 3 / 4;

@@ -1,6 +1,6 @@
 import type { EdgeEntry, Entries, NodeEntry } from "../../cypher/index.js";
 import type { Operation, Properties, WriteIntent } from "../../storage/index.js";
-import { storedName, storedText, toStored, type ValueMap } from "../../values/index.js";
+import { storedName, storedText, toStored, type ValueMap } from "../../storage/values/index.js";
 
 type Entry = NodeEntry | EdgeEntry;
 

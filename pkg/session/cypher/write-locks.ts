@@ -2,15 +2,15 @@ import { hash } from "node:crypto";
 import type { EdgeEntry, Entries, NodeEntry } from "../../cypher/index.js";
 import { edgeKey, nodeKey } from "../../storage/graph/command-keys.js";
 import type { SchemaDefinition } from "../../storage/index.js";
-import { existenceKey, GRAPH_PREDICATES } from "../../txn/coordinator/graph-footprint.js";
-import type { LockMode, LockSet } from "../../txn/index.js";
 import {
   type EdgeValue,
   NodeValue,
   plainName,
   storedText,
   type Value,
-} from "../../values/index.js";
+} from "../../storage/values/index.js";
+import { existenceKey, GRAPH_PREDICATES } from "../../txn/coordinator/graph-footprint.js";
+import type { LockMode, LockSet } from "../../txn/index.js";
 import { baseValue } from "./constrained-entities.js";
 import { normalized, uniqueValue } from "./unique-values.js";
 

@@ -19,7 +19,7 @@ import {
   storedName,
   toStoredMap,
   type ValueMap,
-} from "../../values/index.js";
+} from "../../storage/values/index.js";
 import type { WriteMode } from "./protocol.js";
 import { withIntent } from "./write-intents.js";
 

@@ -1,4 +1,4 @@
-import { integer, SORT_KEY_BYTES_KEPT, sortKey } from "../../values/index.js";
+import { integer, SORT_KEY_BYTES_KEPT, sortKey } from "../../storage/values/index.js";
 import type { SqlFunction } from "../functions/function.js";
 import type { Cell } from "../types/arrays.js";
 import type { SqlType } from "../types/types.js";

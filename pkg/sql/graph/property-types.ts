@@ -9,7 +9,7 @@ import {
   toJson,
   toNumber,
   type Value,
-} from "../../values/index.js";
+} from "../../storage/values/index.js";
 import type { Cell } from "../types/arrays.js";
 import { DAY_MICROS } from "../types/datetime.js";
 import { packInterval } from "../types/interval.js";

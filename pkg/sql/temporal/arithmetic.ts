@@ -1,4 +1,4 @@
-import { civilOf, daysInMonth, plusMonths } from "../../values/index.js";
+import { civilOf, daysInMonth, plusMonths } from "../../storage/values/index.js";
 import { SqlError } from "../errors.js";
 import {
   checkDate,

@@ -1,4 +1,4 @@
-import { civilOf, daysInMonth, daysOf } from "../../values/index.js";
+import { civilOf, daysInMonth, daysOf } from "../../storage/values/index.js";
 import type { Clock } from "../types/datetime.js";
 import { KEYWORDS } from "./keywords.js";
 import type { DateOrder } from "./style.js";

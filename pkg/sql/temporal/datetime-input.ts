@@ -1,4 +1,4 @@
-import { daysInMonth, daysOf } from "../../values/index.js";
+import { daysInMonth, daysOf } from "../../storage/values/index.js";
 import {
   checkDate,
   checkTimestamp,

@@ -1,4 +1,4 @@
-import { civilOf, dayOfWeek } from "../../values/index.js";
+import { civilOf, dayOfWeek } from "../../storage/values/index.js";
 import {
   isInfinite,
   isInfiniteDate,

@@ -1,4 +1,4 @@
-import { civilOf, dayOfWeek, dayOfYear, weekOf } from "../../values/index.js";
+import { civilOf, dayOfWeek, dayOfYear, weekOf } from "../../storage/values/index.js";
 import {
   DAY_MICROS,
   HOUR,

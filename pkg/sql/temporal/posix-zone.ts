@@ -1,4 +1,4 @@
-import { civilOf, dayOfWeek, daysInMonth, daysOf } from "../../values/index.js";
+import { civilOf, dayOfWeek, daysInMonth, daysOf } from "../../storage/values/index.js";
 import { DAY_SECONDS } from "../types/datetime.js";
 import { fixedZone, type TimeZone } from "./time-zone.js";
 

@@ -1,5 +1,5 @@
 import { STABLE_SHAPE } from "../../base/stable-shape.js";
-import { civilOf, dayOfWeek, dayOfYear, daysOf, weekOf } from "../../values/index.js";
+import { civilOf, dayOfWeek, dayOfYear, daysOf, weekOf } from "../../storage/values/index.js";
 import { SqlError } from "../errors.js";
 import {
   type Clock,

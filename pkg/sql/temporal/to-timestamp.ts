@@ -1,5 +1,5 @@
-import { civilOf, daysInMonth, daysOf } from "../../values/index.js";
-import { weekYearStart } from "../../values/temporal/calendar.js";
+import { civilOf, daysInMonth, daysOf } from "../../storage/values/index.js";
+import { weekYearStart } from "../../storage/values/temporal/calendar.js";
 import { SqlError } from "../errors.js";
 import {
   checkDate,

@@ -1,4 +1,4 @@
-import { civilOf, dayOfWeek, daysOf } from "../../values/index.js";
+import { civilOf, dayOfWeek, daysOf } from "../../storage/values/index.js";
 import {
   checkTimestamp,
   DAY_MICROS,

@@ -1,4 +1,4 @@
-import { ValueError, zoneOffsetAt } from "../../values/index.js";
+import { ValueError, zoneOffsetAt } from "../../storage/values/index.js";
 import { SqlError } from "../errors.js";
 import { DAY_SECONDS } from "../types/datetime.js";
 import { parsePosixZone } from "./posix-zone.js";

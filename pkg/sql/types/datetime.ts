@@ -1,4 +1,4 @@
-import { daysOf } from "../../values/index.js";
+import { daysOf } from "../../storage/values/index.js";
 import { SqlError, unsupported } from "../errors.js";
 
 /**

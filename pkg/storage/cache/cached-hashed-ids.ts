@@ -1,5 +1,5 @@
-import { isHashedId, numericId } from "../../values/index.js";
 import type { Key, KeyPage } from "../keyed-graph.js";
+import { isHashedId, numericId } from "../values/index.js";
 import { HashedIdPage } from "./hashed-id-page.js";
 import type { PageTable, ReadCache } from "./read-cache.js";
 

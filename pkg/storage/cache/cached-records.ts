@@ -1,5 +1,4 @@
 import type { JsonObject, JsonValue } from "../../base/index.js";
-import { estimateBytes, fromStored, storedName, type Value } from "../../values/index.js";
 import {
   COLUMN_VALUE_BYTES_MAX,
   type ColumnReader,
@@ -7,6 +6,7 @@ import {
   type Key,
   type KeyPage,
 } from "../keyed-graph.js";
+import { estimateBytes, fromStored, storedName, type Value } from "../values/index.js";
 import { PageView } from "./page-view.js";
 import type { PropertyReader } from "./property-reader.js";
 import type { ReadCache, RecordTable } from "./read-cache.js";

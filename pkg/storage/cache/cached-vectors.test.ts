@@ -10,7 +10,6 @@ import {
   referenceSearch,
 } from "../../../test/support/vector-model.js";
 import { byteBudget } from "../../base/index.js";
-import { toVector, VectorQuery } from "../../values/index.js";
 import {
   type GraphSnapshot,
   GraphSnapshots,
@@ -21,6 +20,7 @@ import {
 } from "../index.js";
 import type { EntityKind } from "../keyed-graph.js";
 import { KeyedNodes } from "../sqlite/graph/keyed-records.js";
+import { toVector, VectorQuery } from "../values/index.js";
 import { Page } from "./page.js";
 
 const DIMENSIONS = 20;

@@ -1,4 +1,5 @@
 import type { JsonObject, JsonValue } from "../../base/index.js";
+import type { Key, ScoredKeys, VectorColumn } from "../keyed-graph.js";
 import {
   fromStored,
   storedName,
@@ -7,8 +8,7 @@ import {
   type VectorMatrix,
   type VectorQuery,
   VectorUnpacker,
-} from "../../values/index.js";
-import type { Key, ScoredKeys, VectorColumn } from "../keyed-graph.js";
+} from "../values/index.js";
 import type { CachedRecords, Entity } from "./cached-records.js";
 import type { PageTable, ReadCache } from "./read-cache.js";
 import { NO_VECTOR, UNKNOWN, VectorPage } from "./vector-page.js";

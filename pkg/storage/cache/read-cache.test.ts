@@ -5,7 +5,6 @@ import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { Entries } from "../../../test/contract/entries.js";
 import { type SeededRandom, seededRandom } from "../../../test/support/index.js";
 import { byteBudget, type JsonValue } from "../../base/index.js";
-import { numericId, parseStoredMap } from "../../values/index.js";
 import {
   type GraphSnapshot,
   GraphSnapshots,
@@ -17,6 +16,7 @@ import {
 import { ANY_TYPE, type Links } from "../keyed-graph.js";
 import { KeyedLinks } from "../sqlite/graph/keyed-links.js";
 import { KeyedNodes } from "../sqlite/graph/keyed-records.js";
+import { numericId, parseStoredMap } from "../values/index.js";
 import { CachedSeeks } from "./cached-seeks.js";
 import { Page } from "./page.js";
 import type { CacheTuning } from "./read-cache.js";

@@ -1,5 +1,5 @@
-import { estimateBytes, type Value } from "../../values/index.js";
 import { COLUMN_VALUE_BYTES_MAX, type Key } from "../keyed-graph.js";
+import { estimateBytes, type Value } from "../values/index.js";
 import { Page } from "./page.js";
 
 const COLUMN_BYTES = 128;

@@ -1,5 +1,5 @@
-import type { Vector, VectorMatrix } from "../../values/index.js";
 import type { Key } from "../keyed-graph.js";
+import type { Vector, VectorMatrix } from "../values/index.js";
 import { Page } from "./page.js";
 
 /** In `VectorCells.dimensions`: the record has not been read, or its property is no vector. */

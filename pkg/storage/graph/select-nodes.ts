@@ -1,5 +1,6 @@
 import { compareUtf8, type JsonObject, type JsonValue } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
+import { STORAGE_LIMITS } from "../limits.js";
 import {
   compare,
   float,
@@ -12,8 +13,7 @@ import {
   toStored,
   type Value,
   ValueError,
-} from "../../values/index.js";
-import { STORAGE_LIMITS } from "../limits.js";
+} from "../values/index.js";
 import type { GraphNode, NodeQuery, Page, PropertyRange } from "./graph.js";
 import { decodeCursor, invalidCursor, matcherOf, takePage } from "./queries.js";
 import { type NodeRecord, toGraphNode } from "./records.js";

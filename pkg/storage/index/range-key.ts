@@ -1,5 +1,5 @@
 import type { JsonValue } from "../../base/index.js";
-import { fromStored, SORT_KEY_BYTES_KEPT, sortKey } from "../../values/index.js";
+import { fromStored, SORT_KEY_BYTES_KEPT, sortKey } from "../values/index.js";
 import { definitionOf, isDefinition } from "./definitions.js";
 import { hasEntries } from "./schema-definition.js";
 

@@ -1,4 +1,4 @@
-import { storedName } from "../../values/stored.js";
+import { storedName } from "../../storage/values/stored.js";
 import { type EntityRecord, type GraphInput, isEntity, prefixOf } from "../import/graph-input.js";
 import { KeySet } from "../key-set.js";
 import { parseText } from "../typed-text.js";

@@ -1,5 +1,5 @@
 import type { JsonValue } from "../../base/index.js";
-import { setOwn, storedName } from "../../values/stored.js";
+import { setOwn, storedName } from "../../storage/values/stored.js";
 import { inputError, RecordError, shown } from "../errors.js";
 import { parseApocCell } from "../import/apoc-values.js";
 import { declaredKeys } from "../import/entity-key.js";

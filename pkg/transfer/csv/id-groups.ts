@@ -1,6 +1,6 @@
 /** Decides which nodes the values of an endpoint column refer to. */
 import type { JsonObject } from "../../base/index.js";
-import { plainName, storedName } from "../../values/stored.js";
+import { plainName, storedName } from "../../storage/values/stored.js";
 import { inputError, shown } from "../errors.js";
 import { isReadFrom, originalId } from "../import/element-ids.js";
 import { declaredKeys, valueText } from "../import/entity-key.js";

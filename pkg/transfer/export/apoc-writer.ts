@@ -1,7 +1,7 @@
 import type { JsonObject, JsonValue } from "../../base/index.js";
-import type { PointValue } from "../../values/index.js";
-import { fromStored, plainName } from "../../values/stored.js";
-import { withSeconds } from "../../values/temporal/instants.js";
+import type { PointValue } from "../../storage/values/index.js";
+import { fromStored, plainName } from "../../storage/values/stored.js";
+import { withSeconds } from "../../storage/values/temporal/instants.js";
 import { type GraphData, type Output, tagOf } from "./graph-data.js";
 
 /** JSON without type tags. Numbers keep their type and digits; temporal values become strings. */

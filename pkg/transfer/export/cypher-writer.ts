@@ -1,5 +1,5 @@
 import type { JsonObject, JsonValue } from "../../base/index.js";
-import { formatFloat } from "../../values/numbers.js";
+import { formatFloat } from "../../storage/values/numbers.js";
 import type { EntityLine } from "../jsonl.js";
 import { cypherName } from "../quoting.js";
 import { type GraphData, type Output, propertiesOf, tagOf, unsupported } from "./graph-data.js";

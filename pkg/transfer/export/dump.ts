@@ -2,7 +2,7 @@
 import { ReplicationError } from "../../replication/errors.js";
 import { definitionOf, isDefinition } from "../../storage/index/definitions.js";
 import type { SchemaDefinition } from "../../storage/index/schema-definition.js";
-import { plainName } from "../../values/index.js";
+import { plainName } from "../../storage/values/index.js";
 import type { DumpOptions, SqlClient } from "../database.js";
 import { DatabaseError } from "../errors.js";
 import { type DumpLine, FORMAT_NAME, FORMAT_VERSION, lineOf } from "../jsonl.js";

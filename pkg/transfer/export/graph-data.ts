@@ -1,5 +1,5 @@
 import type { JsonObject, JsonValue } from "../../base/index.js";
-import { plainName } from "../../values/stored.js";
+import { plainName } from "../../storage/values/stored.js";
 import { shown, TransferError } from "../errors.js";
 import type { EntityLine } from "../jsonl.js";
 

@@ -1,10 +1,10 @@
 /** Property values in the JSON that APOC writes. */
 import type { JsonObject, JsonValue } from "../../base/index.js";
-import { ValueError } from "../../values/error.js";
-import { constructPoint } from "../../values/geometry.js";
-import type { Value } from "../../values/index.js";
-import { PointValue } from "../../values/point.js";
-import { fromStored, toStored } from "../../values/stored.js";
+import { ValueError } from "../../storage/values/error.js";
+import { constructPoint } from "../../storage/values/geometry.js";
+import type { Value } from "../../storage/values/index.js";
+import { PointValue } from "../../storage/values/point.js";
+import { fromStored, toStored } from "../../storage/values/stored.js";
 
 export const isMap = (value: unknown): value is JsonObject =>
   typeof value === "object" && value !== null && !Array.isArray(value);

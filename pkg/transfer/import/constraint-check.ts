@@ -1,7 +1,7 @@
 import type { JsonValue } from "../../base/index.js";
 import { valueKey } from "../../storage/canonical.js";
 import { hasValue } from "../../storage/index/definitions.js";
-import { plainName, storedName } from "../../values/stored.js";
+import { plainName, storedName } from "../../storage/values/stored.js";
 import { shown } from "../errors.js";
 import type { KeySet } from "../key-set.js";
 import { cypherName } from "../quoting.js";

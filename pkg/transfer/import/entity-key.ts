@@ -1,7 +1,7 @@
 /** Keys identify entities by their values, where element ids do not. */
 import type { JsonValue } from "../../base/index.js";
 import { valueKey } from "../../storage/canonical.js";
-import { storedName } from "../../values/stored.js";
+import { storedName } from "../../storage/values/stored.js";
 import { shown, usageError } from "../errors.js";
 import type { ImportOptions } from "../options.js";
 import type { Put } from "./graph-input.js";

@@ -1,4 +1,4 @@
-import { storedName } from "../../values/stored.js";
+import { storedName } from "../../storage/values/stored.js";
 import { shown, usageError } from "../errors.js";
 import { KeyMap } from "../key-map.js";
 import { alternativeId, isOfOtherGroup, isReadFrom } from "./element-ids.js";

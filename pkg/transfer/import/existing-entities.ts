@@ -1,7 +1,7 @@
 import type { JsonObject, JsonValue } from "../../base/index.js";
 import { canonicalText } from "../../storage/canonical.js";
 import type { Operation } from "../../storage/graph/graph.js";
-import { storedName } from "../../values/stored.js";
+import { storedName } from "../../storage/values/stored.js";
 import { shown } from "../errors.js";
 import type { EntityCounts, ImportOptions } from "../options.js";
 import { cypherName } from "../quoting.js";

@@ -1,7 +1,7 @@
 /** Reads GraphML, with the conventions of APOC and TinkerPop for labels and types. */
 
 import type { JsonValue } from "../../base/index.js";
-import { setOwn, storedName } from "../../values/stored.js";
+import { setOwn, storedName } from "../../storage/values/stored.js";
 import { RecordError, shown } from "../errors.js";
 import type { InputFile } from "../input-file.js";
 import { KeySet } from "../key-set.js";

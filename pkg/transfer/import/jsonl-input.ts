@@ -1,7 +1,7 @@
 /** Reads the lossless format and APOC's JSON Lines. */
 import type { JsonObject, JsonValue } from "../../base/index.js";
-import { ValueError } from "../../values/error.js";
-import { fromStored, setOwn, storedName, toStored } from "../../values/stored.js";
+import { ValueError } from "../../storage/values/error.js";
+import { fromStored, setOwn, storedName, toStored } from "../../storage/values/stored.js";
 import { incompleteError, inputError, RecordError, shown } from "../errors.js";
 import type { InputFile } from "../input-file.js";
 import { type DumpLine, FORMAT_NAME, FORMAT_VERSION, typeOfLine } from "../jsonl.js";

@@ -11,7 +11,7 @@ import {
   StoreBuilder,
   type StoreBuilderOptions,
 } from "../../storage/sqlite/graph/store-builder.js";
-import { withStoredNames } from "../../values/stored-names.js";
+import { withStoredNames } from "../../storage/values/stored-names.js";
 import type { GraphWriter } from "../database.js";
 import { DatabaseError, shown, TransferError } from "../errors.js";
 import { KeySet } from "../key-set.js";

@@ -11,7 +11,7 @@ import {
   parseTemporal,
   type Value,
   type ValueMap,
-} from "../../../pkg/values/index.js";
+} from "../../../pkg/storage/values/index.js";
 import type { ScenarioGraph } from "../../support/cypher/tck-scenarios.js";
 import { canonical } from "../../support/cypher/tck-values.js";
 

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
 import { WebSocket } from "ws";
-import { MessageWriter, type Value } from "../../../pkg/values/index.js";
+import { MessageWriter, type Value } from "../../../pkg/storage/values/index.js";
 import { send, startServingNode } from "../../harness/access.js";
 import { openGraph } from "../../harness/library.js";
 

@@ -7,7 +7,7 @@ import neo4j from "neo4j-driver";
 import pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
 import { WebSocket } from "ws";
-import { MessageWriter } from "../../../pkg/values/index.js";
+import { MessageWriter } from "../../../pkg/storage/values/index.js";
 import {
   logged,
   type ServingNode,

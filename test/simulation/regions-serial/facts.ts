@@ -1,4 +1,4 @@
-import { normalizeNumbers } from "../../../pkg/values/index.js";
+import { normalizeNumbers } from "../../../pkg/storage/values/index.js";
 import type { Replica } from "./replica.js";
 
 /**

@@ -26,7 +26,7 @@ import { SqliteSource } from "../../../pkg/storage/sqlite/graph/sqlite-source.js
 import { definePropertiesText } from "../../../pkg/storage/sqlite/graph/stored-properties.js";
 import type { SqliteModel } from "../../../pkg/storage/sqlite/model.js";
 import { prepareSchema, writeState } from "../../../pkg/storage/sqlite/schema.js";
-import { fromStoredMap } from "../../../pkg/values/index.js";
+import { fromStoredMap } from "../../../pkg/storage/values/index.js";
 
 /** A Cypher statement, or the operations that an HTTP request or a library call logs. */
 export type Request =

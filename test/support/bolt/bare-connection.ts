@@ -8,7 +8,7 @@ import { VERSION_RANGES } from "../../../pkg/frontend/bolt/versions.js";
 import type { Cancel } from "../../../pkg/runtime/index.js";
 import { systemTimers } from "../../../pkg/runtime/node/index.js";
 import { Authenticator } from "../../../pkg/service/index.js";
-import { MessageWriter, Unpacker, type Value } from "../../../pkg/values/index.js";
+import { MessageWriter, Unpacker, type Value } from "../../../pkg/storage/values/index.js";
 
 const REPLIES: Readonly<Record<number, string>> = {
   112: "SUCCESS",

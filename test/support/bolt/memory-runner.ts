@@ -12,7 +12,7 @@ import type {
 } from "../../../pkg/frontend/bolt/index.js";
 import { systemTimers } from "../../../pkg/runtime/node/index.js";
 import { parseBookmark, toBookmark } from "../../../pkg/service/index.js";
-import { Packer, type Value, type ValueMap } from "../../../pkg/values/index.js";
+import { Packer, type Value, type ValueMap } from "../../../pkg/storage/values/index.js";
 import { TestGraph } from "../cypher/test-graph.js";
 
 /**

@@ -2,7 +2,7 @@
 
 import { crc32 } from "node:zlib";
 import { CypherEngine, type RuleName, WriteSet } from "../../../pkg/cypher/index.js";
-import { fromStoredMap, toJson } from "../../../pkg/values/index.js";
+import { fromStoredMap, toJson } from "../../../pkg/storage/values/index.js";
 import { Session } from "../cypher/session.js";
 import { type CacheSettings, TestGraph } from "../cypher/test-graph.js";
 import { toCell, toJsonParameters } from "./sqlite-subject.js";

@@ -1,5 +1,5 @@
 import { CypherEngine } from "../../../pkg/cypher/index.js";
-import type { Value } from "../../../pkg/values/index.js";
+import type { Value } from "../../../pkg/storage/values/index.js";
 import { Session } from "./session.js";
 import { canonical } from "./tck-values.js";
 

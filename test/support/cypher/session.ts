@@ -5,7 +5,7 @@ import {
   type QueryContext,
   WriteSet,
 } from "../../../pkg/cypher/index.js";
-import type { Value, ValueMap } from "../../../pkg/values/index.js";
+import type { Value, ValueMap } from "../../../pkg/storage/values/index.js";
 import { TestGraph } from "./test-graph.js";
 
 export interface QueryResult {

@@ -9,7 +9,7 @@ import {
   type ErrorKind,
   type Procedure,
 } from "../../../pkg/cypher/index.js";
-import { equals, type Value, type ValueMap } from "../../../pkg/values/index.js";
+import { equals, type Value, type ValueMap } from "../../../pkg/storage/values/index.js";
 import { TCK_DIRECTORY } from "../../harness/prerequisites.js";
 import { type QueryResult, Session } from "./session.js";
 import { canonical, readValue } from "./tck-values.js";

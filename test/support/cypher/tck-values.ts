@@ -8,7 +8,7 @@ import {
   PathValue,
   type Value,
   type ValueMap,
-} from "../../../pkg/values/index.js";
+} from "../../../pkg/storage/values/index.js";
 
 /**
  * Formats a value in a canonical form of the TCK's notation (`(:A {x: 1})`, `[:T]`,

@@ -10,7 +10,7 @@ import { graphModel } from "../../../pkg/storage/sqlite/graph/graph-model.js";
 import { SqliteSource } from "../../../pkg/storage/sqlite/graph/sqlite-source.js";
 import { definePropertiesText } from "../../../pkg/storage/sqlite/graph/stored-properties.js";
 import { prepareSchema, writeState } from "../../../pkg/storage/sqlite/schema.js";
-import { parseStoredMap, storedText } from "../../../pkg/values/index.js";
+import { parseStoredMap, storedText } from "../../../pkg/storage/values/index.js";
 
 export interface CacheSettings {
   readonly bytes: number;

@@ -1,7 +1,7 @@
 /** Compares the cost of statements by `Execution.work`, which does not depend on the machine. */
 
 import { CypherEngine, type RuleName, WriteSet } from "../../../pkg/cypher/index.js";
-import type { Value } from "../../../pkg/values/index.js";
+import type { Value } from "../../../pkg/storage/values/index.js";
 import { Session } from "./session.js";
 import { canonical } from "./tck-values.js";
 import { type CacheSettings, TestGraph } from "./test-graph.js";

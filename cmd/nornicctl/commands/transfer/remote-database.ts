@@ -1,6 +1,7 @@
 import type { JsonObject, JsonValue } from "../../../../pkg/base/index.js";
 import { toTyped } from "../../../../pkg/frontend/http/neo4j/typed-json.js";
 import { systemClock, systemTimers } from "../../../../pkg/runtime/node/time.js";
+import { plainName } from "../../../../pkg/storage/values/stored.js";
 import type {
   CypherTransaction,
   DumpOptions,
@@ -15,7 +16,6 @@ import {
   type Statement,
   TransferError,
 } from "../../../../pkg/transfer/index.js";
-import { plainName } from "../../../../pkg/values/stored.js";
 import { Client, type ClientOptions, hintFor, type SendOptions } from "../../client.js";
 import { causeText, Failure } from "../../failure.js";
 import type { Io } from "../../io.js";

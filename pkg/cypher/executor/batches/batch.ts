@@ -1,4 +1,4 @@
-import type { Value } from "../../../values/index.js";
+import type { Value } from "../../../storage/values/index.js";
 import type { ExecutionState, Row } from "../state.js";
 
 const ROWS_MIN = 16;

@@ -1,4 +1,4 @@
-import type { Value } from "../../../values/index.js";
+import type { Value } from "../../../storage/values/index.js";
 import type { Expr, Pipeline, Step } from "../../planner/plan.js";
 import type { Test } from "../compiler.js";
 import type { ExecutionState } from "../state.js";

@@ -1,7 +1,7 @@
 /** Evaluates common expressions for all rows of a batch in one loop per operator. */
 
 import type { Key } from "../../../storage/keyed-graph.js";
-import type { Value } from "../../../values/index.js";
+import type { Value } from "../../../storage/values/index.js";
 import { located } from "../../failures.js";
 import { isInfallibleTest } from "../../optimizer/infallible.js";
 import type { BinaryOperator } from "../../parser/ast.js";

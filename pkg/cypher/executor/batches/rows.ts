@@ -1,6 +1,6 @@
 /** The conversions between rows and batches. */
 
-import { estimateBytes, type Value } from "../../../values/index.js";
+import { estimateBytes, type Value } from "../../../storage/values/index.js";
 import { type Cursor, END, PAUSE, ROW, type Signal } from "../cursor.js";
 import type { ExecutionState, Row } from "../state.js";
 import { Batch, type Batches, BatchSize, type Vector } from "./batch.js";

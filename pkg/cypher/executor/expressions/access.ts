@@ -1,4 +1,4 @@
-import { EdgeValue, isList, isMap, NodeValue, type Value } from "../../../values/index.js";
+import { EdgeValue, isList, isMap, NodeValue, type Value } from "../../../storage/values/index.js";
 import { runtimeError } from "../../errors.js";
 import { wrongType } from "../../failures.js";
 import { componentOf } from "../../functions/components.js";

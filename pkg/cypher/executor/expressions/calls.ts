@@ -1,5 +1,5 @@
 import type { Key } from "../../../storage/keyed-graph.js";
-import { integerIfWhole, kindOf, numericId, type Value } from "../../../values/index.js";
+import { integerIfWhole, kindOf, numericId, type Value } from "../../../storage/values/index.js";
 import { parameterAt } from "../../binder/calls.js";
 import { runtimeError } from "../../errors.js";
 import { located } from "../../failures.js";

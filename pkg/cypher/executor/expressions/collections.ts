@@ -1,4 +1,4 @@
-import { EdgeValue, isMap, NodeValue, type Value } from "../../../values/index.js";
+import { EdgeValue, isMap, NodeValue, type Value } from "../../../storage/values/index.js";
 import { wrongType } from "../../failures.js";
 import type { ExprOf, MapEntry } from "../../planner/plan.js";
 import type { Compiler, Evaluate } from "../compiler.js";

@@ -7,7 +7,7 @@ import {
   NodeValue,
   PathValue,
   type Value,
-} from "../../../values/index.js";
+} from "../../../storage/values/index.js";
 import { runtimeError } from "../../errors.js";
 import { wrongType } from "../../failures.js";
 import { Neighbors } from "../../graph/neighbors.js";

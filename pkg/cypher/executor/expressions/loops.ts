@@ -1,4 +1,4 @@
-import { isList, type Value } from "../../../values/index.js";
+import { isList, type Value } from "../../../storage/values/index.js";
 import { truth, wrongType } from "../../failures.js";
 import type { ExprOf } from "../../planner/plan.js";
 import type { Compiler, Evaluate } from "../compiler.js";

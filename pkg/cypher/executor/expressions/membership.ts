@@ -8,7 +8,7 @@ import {
   kindOf,
   NodeValue,
   type Value,
-} from "../../../values/index.js";
+} from "../../../storage/values/index.js";
 import { wrongType } from "../../failures.js";
 import type { Expr, ExprOf } from "../../planner/plan.js";
 import { isEntity } from "../../planner/seeks.js";

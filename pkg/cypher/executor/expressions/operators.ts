@@ -10,7 +10,7 @@ import {
   power,
   subtract,
   type Value,
-} from "../../../values/index.js";
+} from "../../../storage/values/index.js";
 import { located, truth, wrongType } from "../../failures.js";
 import type { BinaryOperator } from "../../parser/ast.js";
 import type { ExprOf } from "../../planner/plan.js";

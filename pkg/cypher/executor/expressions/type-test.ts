@@ -1,4 +1,4 @@
-import { isList, kindOf, type Value, type ValueKind } from "../../../values/index.js";
+import { isList, kindOf, type Value, type ValueKind } from "../../../storage/values/index.js";
 import { syntaxError } from "../../errors.js";
 import type { TypeName } from "../../parser/ast.js";
 

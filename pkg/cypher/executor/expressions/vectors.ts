@@ -11,7 +11,7 @@ import {
   toVector,
   type Value,
   VectorQuery,
-} from "../../../values/index.js";
+} from "../../../storage/values/index.js";
 import { SIMILARITIES } from "../../functions/vectors.js";
 import type { Expr, ExprOf, Pipeline } from "../../planner/plan.js";
 import { isEntity } from "../../planner/seeks.js";

@@ -1,4 +1,4 @@
-import { groupingKey, type Value } from "../../../values/index.js";
+import { groupingKey, type Value } from "../../../storage/values/index.js";
 import { located, wrongType } from "../../failures.js";
 import { type Aggregate, createAggregate } from "../../functions/aggregates.js";
 import type { AggregateCall, Assignment, StepOf } from "../../planner/plan.js";

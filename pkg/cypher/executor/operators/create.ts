@@ -1,5 +1,5 @@
 import type { Key } from "../../../storage/keyed-graph.js";
-import { EdgeValue, NodeValue, type Value, type ValueMap } from "../../../values/index.js";
+import { EdgeValue, NodeValue, type Value, type ValueMap } from "../../../storage/values/index.js";
 import { runtimeError } from "../../errors.js";
 import { noSingleType } from "../../failures.js";
 import type { Creation, Creations, StepOf, Variable } from "../../planner/plan.js";

@@ -1,5 +1,5 @@
 import type { EntityKind, Key } from "../../../storage/keyed-graph.js";
-import { EdgeValue, NodeValue, PathValue, type Value } from "../../../values/index.js";
+import { EdgeValue, NodeValue, PathValue, type Value } from "../../../storage/values/index.js";
 import { wrongType } from "../../failures.js";
 import { Neighbors } from "../../graph/neighbors.js";
 import type { StepOf } from "../../planner/plan.js";

@@ -1,4 +1,4 @@
-import type { Value } from "../../../values/index.js";
+import type { Value } from "../../../storage/values/index.js";
 import type { StepOf } from "../../planner/plan.js";
 import { END, type Operator, ROW } from "../cursor.js";
 import { GroupTable } from "../group-table.js";

@@ -1,4 +1,4 @@
-import { isList } from "../../../values/index.js";
+import { isList } from "../../../storage/values/index.js";
 import { wrongType } from "../../failures.js";
 import type { StepOf } from "../../planner/plan.js";
 import type { Compiler, Live } from "../compiler.js";

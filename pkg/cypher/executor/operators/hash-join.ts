@@ -1,4 +1,4 @@
-import { groupingKey } from "../../../values/index.js";
+import { groupingKey } from "../../../storage/values/index.js";
 import type { Expr, Pipeline, StepOf, Variable } from "../../planner/plan.js";
 import type { Compiler, Live } from "../compiler.js";
 import {

@@ -1,5 +1,11 @@
 import type { EntityKind, Key } from "../../../storage/keyed-graph.js";
-import { EdgeValue, Float, isHashedId, NodeValue, type Value } from "../../../values/index.js";
+import {
+  EdgeValue,
+  Float,
+  isHashedId,
+  NodeValue,
+  type Value,
+} from "../../../storage/values/index.js";
 import type { StepOf } from "../../planner/plan.js";
 import { isEntity } from "../../planner/seeks.js";
 import type { Compiler } from "../compiler.js";

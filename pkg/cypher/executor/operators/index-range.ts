@@ -1,6 +1,6 @@
 import type { RangeEntry } from "../../../storage/graph-source.js";
 import type { Key } from "../../../storage/keyed-graph.js";
-import type { Value } from "../../../values/index.js";
+import type { Value } from "../../../storage/values/index.js";
 import { orderedBy } from "../../planner/access-paths.js";
 import type { IndexRange, Seek, StepOf } from "../../planner/plan.js";
 import type { Compiler } from "../compiler.js";

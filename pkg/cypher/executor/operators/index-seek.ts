@@ -1,5 +1,5 @@
 import type { EntityKind, Key, SearchIndex } from "../../../storage/keyed-graph.js";
-import { storedText, type Value } from "../../../values/index.js";
+import { storedText, type Value } from "../../../storage/values/index.js";
 import { containsEntity } from "../../graph/graph-view.js";
 import { CYPHER_LIMITS } from "../../limits.js";
 import type { StepOf } from "../../planner/plan.js";

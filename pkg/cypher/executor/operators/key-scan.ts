@@ -1,5 +1,5 @@
 import type { Key, KeyPage } from "../../../storage/keyed-graph.js";
-import { groupingKey, isList, type Value } from "../../../values/index.js";
+import { groupingKey, isList, type Value } from "../../../storage/values/index.js";
 import type { EdgeEntry, NodeEntry } from "../../graph/entries.js";
 import type { WrittenEntities } from "../../graph/written-entities.js";
 import { CYPHER_LIMITS } from "../../limits.js";

@@ -1,4 +1,4 @@
-import type { Value } from "../../../values/index.js";
+import type { Value } from "../../../storage/values/index.js";
 import type { ProcedureField } from "../../context.js";
 import { CypherError } from "../../errors.js";
 import { located, missingParameter } from "../../failures.js";

@@ -1,4 +1,4 @@
-import type { Value } from "../../../values/index.js";
+import type { Value } from "../../../storage/values/index.js";
 import type { StepOf } from "../../planner/plan.js";
 import type { Compiler } from "../compiler.js";
 import { END, type Operator, PAUSE, perRow, ROW } from "../cursor.js";

@@ -1,5 +1,5 @@
 import type { Key } from "../../../storage/keyed-graph.js";
-import { integerIfWhole } from "../../../values/index.js";
+import { integerIfWhole } from "../../../storage/values/index.js";
 import { runtimeError } from "../../errors.js";
 import type { Expr, Segment, StepOf } from "../../planner/plan.js";
 import type { Compiler } from "../compiler.js";

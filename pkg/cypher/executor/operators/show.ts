@@ -1,4 +1,4 @@
-import type { Value } from "../../../values/index.js";
+import type { Value } from "../../../storage/values/index.js";
 import type { CatalogRow } from "../../context.js";
 import { wrongType } from "../../failures.js";
 import type { FunctionDefinition } from "../../functions/definition.js";

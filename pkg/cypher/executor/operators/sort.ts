@@ -1,4 +1,4 @@
-import { order, type Value } from "../../../values/index.js";
+import { order, type Value } from "../../../storage/values/index.js";
 import type { SortKey, StepOf } from "../../planner/plan.js";
 import type { Compiler, Evaluate, Live } from "../compiler.js";
 import { drain, generated, type Operator, PAUSE, ROW } from "../cursor.js";

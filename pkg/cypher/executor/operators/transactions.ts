@@ -1,4 +1,4 @@
-import { Float, type Value } from "../../../values/index.js";
+import { Float, type Value } from "../../../storage/values/index.js";
 import { CypherError, runtimeError } from "../../errors.js";
 import { wrongType } from "../../failures.js";
 import { containsEntity } from "../../graph/graph-view.js";

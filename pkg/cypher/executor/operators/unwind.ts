@@ -1,4 +1,4 @@
-import { isList, type Value } from "../../../values/index.js";
+import { isList, type Value } from "../../../storage/values/index.js";
 import type { StepOf } from "../../planner/plan.js";
 import type { Compiler } from "../compiler.js";
 import { END, flatMap, type Operator, PAUSE, ROW } from "../cursor.js";

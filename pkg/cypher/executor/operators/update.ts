@@ -1,5 +1,5 @@
 import type { Key } from "../../../storage/keyed-graph.js";
-import { EdgeValue, NodeValue, type Value, type ValueMap } from "../../../values/index.js";
+import { EdgeValue, NodeValue, type Value, type ValueMap } from "../../../storage/values/index.js";
 import { refuseVirtual } from "../../apoc/virtual.js";
 import { wrongType } from "../../failures.js";
 import type { EdgeEntry, NodeEntry } from "../../graph/entries.js";

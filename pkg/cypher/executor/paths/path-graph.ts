@@ -1,5 +1,5 @@
 import type { Key } from "../../../storage/keyed-graph.js";
-import type { Value } from "../../../values/index.js";
+import type { Value } from "../../../storage/values/index.js";
 import type { LengthRange } from "../../planner/plan.js";
 import type { Reservation } from "../memory.js";
 import type { ExecutionState } from "../state.js";

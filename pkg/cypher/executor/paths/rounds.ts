@@ -1,5 +1,5 @@
 import type { Key } from "../../../storage/keyed-graph.js";
-import type { Value } from "../../../values/index.js";
+import type { Value } from "../../../storage/values/index.js";
 import { Neighbors } from "../../graph/neighbors.js";
 import type { Expr, Relationship, Repetition, Variable } from "../../planner/plan.js";
 import type { Compiler } from "../compiler.js";

@@ -1,5 +1,5 @@
 import { type JsonObject, type JsonValue, numberLiteral } from "../../../base/index.js";
-import { withSeconds } from "../../../values/temporal/instants.js";
+import { withSeconds } from "../../../storage/values/temporal/instants.js";
 import { pointText } from "./value-text.js";
 
 /**

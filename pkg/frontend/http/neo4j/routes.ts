@@ -8,7 +8,7 @@ import { invalid } from "../../../admin/invalid-field.js";
 import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import type { ReplicationError } from "../../../service/index.js";
 import { type DatabaseName, databaseNamed, type Queries } from "../../../session/index.js";
-import { ValueError, type ValueMap } from "../../../values/index.js";
+import { ValueError, type ValueMap } from "../../../storage/values/index.js";
 import type { HttpContext } from "../database-context.js";
 import {
   parseStatementRequest,

@@ -1,6 +1,6 @@
 import { type JsonObject, type JsonValue, numberLiteral } from "../../../base/index.js";
-import { setOwn } from "../../../values/stored.js";
-import { withSeconds } from "../../../values/temporal/instants.js";
+import { setOwn } from "../../../storage/values/stored.js";
+import { withSeconds } from "../../../storage/values/temporal/instants.js";
 import { pointText } from "./value-text.js";
 
 /** The media types of Neo4j's typed JSON, in which every value carries its type. */

@@ -11,7 +11,7 @@ import {
   toNumber,
   type Value,
   type ValueMap,
-} from "../../../values/index.js";
+} from "../../../storage/values/index.js";
 
 /** Returns undefined if `_value` does not have the form that the type requires. */
 type Decoder = (value: Value) => Value | undefined;

@@ -19,7 +19,7 @@ import {
   MEMORY_LIMITS,
   parseBookmark,
 } from "../../../service/index.js";
-import type { JsonFormat } from "../../../values/index.js";
+import type { JsonFormat } from "../../../storage/values/index.js";
 import { NDJSON_TYPE, streamData } from "../data-response.js";
 import type { HttpContext } from "../database-context.js";
 import { TYPES_QUERY } from "../graph-schemas.js";

@@ -18,7 +18,7 @@ import {
   type ReadResult,
   ReplicationError,
 } from "../../../service/index.js";
-import { plainName } from "../../../values/index.js";
+import { plainName } from "../../../storage/values/index.js";
 import { sendRead } from "../data-response.js";
 import type { HttpContext } from "../database-context.js";
 import { conditions, order, ranges } from "../graph-filters.js";

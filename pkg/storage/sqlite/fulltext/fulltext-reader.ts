@@ -1,6 +1,6 @@
-import { plainName } from "../../../values/index.js";
 import { corruptionError, guardRead } from "../../integrity/corruption.js";
 import type { FulltextIndex } from "../../keyed-graph.js";
+import { plainName } from "../../values/index.js";
 import { type Connection, type Prepare, statementCache } from "../connection.js";
 import { fulltextDefinition, type IndexRow } from "./documents.js";
 import { readIndexState } from "./layout.js";

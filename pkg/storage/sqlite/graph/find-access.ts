@@ -1,16 +1,16 @@
+import { valueKey } from "../../canonical.js";
+import type { NodeQuery, PropertyRange } from "../../graph/graph.js";
+import { numberOf } from "../../graph/select-nodes.js";
+import { isDefinition, isOnRelationships } from "../../index/definitions.js";
+import { orderedBy } from "../../index/range-key.js";
 import {
   fromStored,
   parseTemporal,
   SORT_KEY_BYTES_KEPT,
   sortKey,
   type Value,
-} from "../../../values/index.js";
-import { isNumeric } from "../../../values/numbers.js";
-import { valueKey } from "../../canonical.js";
-import type { NodeQuery, PropertyRange } from "../../graph/graph.js";
-import { numberOf } from "../../graph/select-nodes.js";
-import { isDefinition, isOnRelationships } from "../../index/definitions.js";
-import { orderedBy } from "../../index/range-key.js";
+} from "../../values/index.js";
+import { isNumeric } from "../../values/numbers.js";
 import type { ReadableEntries } from "./index-entries.js";
 
 /** Index entries that include every node which a `NodeQuery` matches. */

@@ -1,9 +1,9 @@
-import { isUnescaped, plainName } from "../../../values/index.js";
 import type { GraphSource } from "../../graph-source.js";
 import { definitionOf, isDefinition } from "../../index/definitions.js";
 import { orderedBy } from "../../index/range-key.js";
 import { guardRead } from "../../integrity/corruption.js";
 import type { EntityKind, SearchIndex, Statistics } from "../../keyed-graph.js";
+import { isUnescaped, plainName } from "../../values/index.js";
 import type { Connection } from "../connection.js";
 import { DegreeSamples } from "./degree-samples.js";
 import { IndexList, type ReadableEntries } from "./index-entries.js";

@@ -2,9 +2,9 @@ import { expect, it } from "vitest";
 import { seededRandom } from "../../../../test/support/index.js";
 import { randomVector } from "../../../../test/support/vector-model.js";
 import type { JsonObject } from "../../../base/index.js";
-import { toVector, VectorUnpacker } from "../../../values/index.js";
 import { canonicalText } from "../../canonical.js";
 import { edgeRecord, nodeRecord } from "../../graph/records.js";
+import { toVector, VectorUnpacker } from "../../values/index.js";
 import { sealedProperties, unseal } from "./sealed-properties.js";
 import { propertiesText } from "./stored-properties.js";
 

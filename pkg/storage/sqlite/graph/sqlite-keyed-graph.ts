@@ -1,4 +1,3 @@
-import { plainName } from "../../../values/index.js";
 import { CachedHashedIds } from "../../cache/cached-hashed-ids.js";
 import { CachedLinks } from "../../cache/cached-links.js";
 import { CachedRecords } from "../../cache/cached-records.js";
@@ -24,6 +23,7 @@ import type {
   VectorColumn,
   VectorIndex,
 } from "../../keyed-graph.js";
+import { plainName } from "../../values/index.js";
 import {
   type Connection,
   limitedBy,

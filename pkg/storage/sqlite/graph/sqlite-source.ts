@@ -1,4 +1,3 @@
-import { isUnescaped, plainName, storedName } from "../../../values/index.js";
 import { LEVEL_FIRST, LEVEL_NEWEST } from "../../apply/format-level.js";
 import type { EngineState } from "../../apply/state-engine.js";
 import { ReadCache } from "../../cache/read-cache.js";
@@ -24,6 +23,7 @@ import { definitionOf, isDefinition, isOnRelationships } from "../../index/defin
 import { orderedBy } from "../../index/range-key.js";
 import type { SchemaDefinition } from "../../index/schema-definition.js";
 import { guardRead } from "../../integrity/corruption.js";
+import { isUnescaped, plainName, storedName } from "../../values/index.js";
 import {
   type Connection,
   limitedBy,

@@ -1,4 +1,4 @@
-import { parseStoredMap, sampleKey } from "../../../values/index.js";
+import { parseStoredMap, sampleKey } from "../../values/index.js";
 import type { Connection } from "../connection.js";
 import { KeyedNodes, unlessCorrupt } from "./keyed-records.js";
 import { type Counts, isCurrent, type Remembered, sampleNodes } from "./sampling.js";

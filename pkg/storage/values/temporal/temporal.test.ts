@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { anyDuration, anyInstant, anyLocalDateTime } from "../../../test/support/values.js";
+import { anyDuration, anyInstant, anyLocalDateTime } from "../../../../test/support/values.js";
 import {
   add,
   type BetweenUnit,

@@ -1,4 +1,4 @@
-import type { JsonObject, JsonValue } from "../base/index.js";
+import type { JsonObject, JsonValue } from "../../base/index.js";
 import { Float, toNumber } from "./numbers.js";
 import { fromStored, setOwn, toStored } from "./stored.js";
 import {

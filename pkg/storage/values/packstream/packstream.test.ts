@@ -1,7 +1,7 @@
 import { createRequire } from "node:module";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { anyStorable } from "../../../test/support/values.js";
+import { anyStorable } from "../../../../test/support/values.js";
 import {
   EdgeValue,
   NodeValue,

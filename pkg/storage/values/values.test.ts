@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { anyFloat, anyInteger, anyStorable } from "../../test/support/values.js";
-import type { JsonValue } from "../base/index.js";
-import { canonicalText } from "../storage/canonical.js";
+import { anyFloat, anyInteger, anyStorable } from "../../../test/support/values.js";
+import type { JsonValue } from "../../base/index.js";
+import { canonicalText } from "../canonical.js";
 import {
   DateValue,
   equals,

@@ -1,4 +1,4 @@
-import { compareUtf8 } from "../base/index.js";
+import { compareUtf8 } from "../../base/index.js";
 import { averageSeconds, TYPE_RANKS } from "./compare.js";
 import { Float, type Integer } from "./numbers.js";
 import { NANOS_PER_SECOND } from "./temporal/calendar.js";

@@ -1,4 +1,4 @@
-import { compareUtf8 } from "../base/index.js";
+import { compareUtf8 } from "../../base/index.js";
 import { Float, isNumeric, type Numeric } from "./numbers.js";
 import type { PointValue } from "./point.js";
 import { NANOS_PER_DAY, NANOS_PER_SECOND, SECONDS_PER_DAY } from "./temporal/calendar.js";

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { seededRandom } from "../../../test/support/index.js";
-import { referenceScore } from "../../../test/support/vector-model.js";
+import { seededRandom } from "../../../../test/support/index.js";
+import { referenceScore } from "../../../../test/support/vector-model.js";
 import { SimdKernel } from "./simd-kernel.js";
 import { dotProduct, squaredDistance } from "./sums.js";
 import { toVector, type Vector, VectorQuery } from "./vector.js";

@@ -1,4 +1,4 @@
-import type { JsonObject, JsonValue } from "../base/index.js";
+import type { JsonObject, JsonValue } from "../../base/index.js";
 import { ValueError } from "./error.js";
 import { Float, float, integer } from "./numbers.js";
 import { PointValue } from "./point.js";
