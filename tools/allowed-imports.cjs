@@ -31,16 +31,16 @@ module.exports = {
 
   // The built-in state machines
   "pkg/storage/values": "",
-  "pkg/fulltext": "",
-  "pkg/storage": `runtime ${PORTS} threads state-machine storage/values fulltext`,
+  "pkg/storage/fulltext": "",
+  "pkg/storage": `runtime ${PORTS} threads state-machine storage/values storage/fulltext`,
   "pkg/storage/sqlite": `runtime runtime/node ${PORTS} threads state-machine storage/values
-    fulltext storage`,
+    storage/fulltext storage`,
   "pkg/storage/threads": `runtime runtime/node ${PORTS} threads state-machine storage/values
-    fulltext storage`,
+    storage/fulltext storage`,
 
   // The database
   "pkg/csv": "storage/values",
-  "pkg/cypher": "storage/values fulltext storage/{graph-source,keyed-graph}",
+  "pkg/cypher": "storage/values storage/fulltext storage/{graph-source,keyed-graph}",
   "pkg/sql": "storage/values csv",
   "pkg/transfer": `runtime ${PORTS} storage/values storage csv`,
   "pkg/txn": "runtime replication storage",

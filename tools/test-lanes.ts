@@ -34,7 +34,7 @@ export const SLOW_UNITS = [
   "pkg/frontend/bolt/query-sessions.test.ts",
   "pkg/frontend/http/connections.test.ts",
   "pkg/frontend/http/routes/cypher.test.ts",
-  "pkg/fulltext/analysis/analyzers.test.ts",
+  "pkg/storage/fulltext/analysis/analyzers.test.ts",
   "pkg/replication/multi-region/mode.test.ts",
   "pkg/replication/raft/wire/raft-wire.test.ts",
   "pkg/replication/snapshot/core/transfer.test.ts",

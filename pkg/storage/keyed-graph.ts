@@ -1,4 +1,4 @@
-import type { Analyzer, PostingsSource } from "../fulltext/index.js";
+import type { Analyzer, PostingsSource } from "./fulltext/index.js";
 import type { Similarity, Value, VectorQuery } from "./values/index.js";
 
 /**

@@ -1,6 +1,11 @@
 /** A transaction's own writes, as a full-text search needs them. */
 
-import { type Analyzer, type DocumentTexts, termsOf, textsOf } from "../../fulltext/index.js";
+import {
+  type Analyzer,
+  type DocumentTexts,
+  termsOf,
+  textsOf,
+} from "../../storage/fulltext/index.js";
 import type { FulltextIndex } from "../../storage/keyed-graph.js";
 import type { ExecutionState } from "../executor/state.js";
 import type { EdgeEntry, NodeEntry } from "../graph/entries.js";

@@ -2,7 +2,7 @@ import { afterAll, describe, expect, it, vi } from "vitest";
 import { Session } from "../../../test/support/cypher/session.js";
 import { TestGraph } from "../../../test/support/cypher/test-graph.js";
 import { byteBudget } from "../../base/index.js";
-import { parseQuery, search } from "../../fulltext/index.js";
+import { parseQuery, search } from "../../storage/fulltext/index.js";
 import type { FulltextIndex } from "../../storage/keyed-graph.js";
 import { CypherEngine } from "../index.js";
 

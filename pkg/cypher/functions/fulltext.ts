@@ -6,7 +6,7 @@ import {
   parseQuery,
   SearchSyntaxError,
   search,
-} from "../../fulltext/index.js";
+} from "../../storage/fulltext/index.js";
 import type { EntityKind, FulltextIndex, Key } from "../../storage/keyed-graph.js";
 import { Float, float, isMap, type Value } from "../../storage/values/index.js";
 import type { ExecutionState } from "../executor/state.js";

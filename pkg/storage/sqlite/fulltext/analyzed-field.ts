@@ -1,4 +1,4 @@
-import type { Analyzer } from "../../../fulltext/index.js";
+import type { Analyzer } from "../../fulltext/index.js";
 import { PostingsChecksum } from "./checksums.js";
 import { GAP } from "./layout.js";
 

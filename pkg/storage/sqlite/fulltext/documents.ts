@@ -1,6 +1,6 @@
 /** Which entities a full-text index covers, and which of their strings. */
 
-import { ANALYZERS, type Analyzer, type DocumentTexts, textsOf } from "../../../fulltext/index.js";
+import { ANALYZERS, type Analyzer, type DocumentTexts, textsOf } from "../../fulltext/index.js";
 import { verifyEdge, verifyNode } from "../../graph/records.js";
 import { definitionOf, isDefinition } from "../../index/definitions.js";
 import { analyzerOf } from "../../index/index-config.js";

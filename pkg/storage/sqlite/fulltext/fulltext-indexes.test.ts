@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { FIELDS, TextGenerator } from "../../../../test/support/fulltext/generator.js";
+import { canonicalText, labelsText } from "../../canonical.js";
 import {
   ANALYZERS,
   type Analyzer,
@@ -11,8 +12,7 @@ import {
   SearchSyntaxError,
   search,
   textsOf,
-} from "../../../fulltext/index.js";
-import { canonicalText, labelsText } from "../../canonical.js";
+} from "../../fulltext/index.js";
 import { edgeRecord, indexRecord, nodeRecord } from "../../graph/records.js";
 import { definitionText } from "../../index/definitions.js";
 import type { SchemaDefinition } from "../../index/schema-definition.js";

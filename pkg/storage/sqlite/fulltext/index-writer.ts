@@ -1,4 +1,4 @@
-import { encodeLength, type FieldStatistics } from "../../../fulltext/index.js";
+import { encodeLength, type FieldStatistics } from "../../fulltext/index.js";
 import type { EntityRecord } from "../../index/membership.js";
 import { type Connection, type Prepare, statementCache } from "../connection.js";
 import { analyzeField } from "./analyzed-field.js";

@@ -7,7 +7,7 @@
  */
 
 import { crc32 } from "node:zlib";
-import { type FieldStatistics, NORMS, type TermRange } from "../../../fulltext/index.js";
+import { type FieldStatistics, NORMS, type TermRange } from "../../fulltext/index.js";
 import type { Connection } from "../connection.js";
 
 export interface FulltextTables {

@@ -5,7 +5,7 @@ import {
   type Postings,
   type PostingsSource,
   type TermRange,
-} from "../../../fulltext/index.js";
+} from "../../fulltext/index.js";
 import { guardRead } from "../../integrity/corruption.js";
 import type { Prepare } from "../connection.js";
 import { type FulltextDefinition, scanDocuments } from "./documents.js";

@@ -1,5 +1,5 @@
 import { compareUtf8 } from "../../../base/index.js";
-import type { TermRange } from "../../../fulltext/index.js";
+import type { TermRange } from "../../fulltext/index.js";
 import { corruptionError } from "../../integrity/corruption.js";
 import type { Statement } from "../connection.js";
 import { afterToken } from "./layout.js";

@@ -4,7 +4,7 @@
  * both a fuzzy term and another clause match gets the document frequency of the first of them.
  */
 
-import { compareUtf8 } from "../../base/index.js";
+import { compareUtf8 } from "../../../base/index.js";
 import { FULLTEXT_LIMITS } from "../limits.js";
 import { prefixRange } from "../postings.js";
 import type { Clause, FuzzyQuery, Query } from "../query/query.js";

@@ -1,10 +1,10 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
-import { requires } from "../../../test/harness/prerequisites.js";
-import { TextGenerator } from "../../../test/support/fulltext/generator.js";
-import { luceneTerms } from "../../../test/support/fulltext/lucene.js";
-import { scaled } from "../../../test/support/lane-sampling.js";
-import { ANALYZER_NAMES } from "../../storage/index/index-config.js";
+import { requires } from "../../../../test/harness/prerequisites.js";
+import { TextGenerator } from "../../../../test/support/fulltext/generator.js";
+import { luceneTerms } from "../../../../test/support/fulltext/lucene.js";
+import { scaled } from "../../../../test/support/lane-sampling.js";
+import { ANALYZER_NAMES } from "../../index/index-config.js";
 import { ANALYZERS, type Analyzer, termsOf } from "./analyzers.js";
 
 const analyze = (name: string, text: string) => termsOf(ANALYZERS.get(name) as Analyzer, text);
@@ -63,7 +63,7 @@ function sampleTexts(): readonly string[] {
     { length: scaled(2_500, 10_000) },
     () => join(1, STEMS) + join(generator.below(3), SUFFIXES),
   );
-  const pages = new URL("../../../docs/architecture/", import.meta.url);
+  const pages = new URL("../../../../docs/architecture/", import.meta.url);
   return [
     ...Array.from({ length: scaled(2_500, 10_000) }, () =>
       join(1 + generator.below(10), CHARACTERS),

@@ -1,4 +1,4 @@
-import { compareUtf8 } from "../../base/index.js";
+import { compareUtf8 } from "../../../base/index.js";
 import type { Analyzer } from "../analysis/analyzers.js";
 import {
   type DocumentTexts,

@@ -1,4 +1,4 @@
-import { InvariantViolation } from "../../base/index.js";
+import { InvariantViolation } from "../../../base/index.js";
 import { type Postings, successor } from "../postings.js";
 import type { Clause, PatternQuery, PhraseQuery, Query } from "../query/query.js";
 import { inverseFrequency, saturation } from "./bm25.js";
