@@ -7,7 +7,7 @@ import {
   decompress,
   EncodingError,
   markedEncoding,
-} from "../csv/index.js";
+} from "../database/csv/index.js";
 import { inputError, usageError } from "./errors.js";
 import { TRANSFER_LIMITS } from "./limits.js";
 

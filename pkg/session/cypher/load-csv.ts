@@ -9,8 +9,14 @@ import {
 } from "node:fs";
 import { isAbsolute, join, relative, resolve, sep } from "node:path";
 import { redactPasswords } from "../../base/redact-passwords.js";
-import { CsvError, csvRows, decodeFileText, decodeRecords, decompress } from "../../csv/index.js";
 import { type CsvReads, CypherError, type QueryContext } from "../../cypher/index.js";
+import {
+  CsvError,
+  csvRows,
+  decodeFileText,
+  decodeRecords,
+  decompress,
+} from "../../database/csv/index.js";
 import type { Value } from "../../storage/values/index.js";
 import { QUERY_LIMITS } from "../limits.js";
 

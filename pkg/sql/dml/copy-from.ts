@@ -1,4 +1,4 @@
-import type { CsvRecord } from "../../csv/index.js";
+import type { CsvRecord } from "../../database/csv/index.js";
 import type { Relation, Relations } from "../compile/relations.js";
 import { UnknownColumn } from "../compile/scope.js";
 import { SqlError, unsupported } from "../errors.js";

@@ -1,6 +1,6 @@
-import { type CsvRecord, decodeRecords } from "../../csv/decoder.js";
-import { CsvError } from "../../csv/errors.js";
-import type { Dialect } from "../../csv/index.js";
+import { type CsvRecord, decodeRecords } from "../../database/csv/decoder.js";
+import { CsvError } from "../../database/csv/errors.js";
+import type { Dialect } from "../../database/csv/index.js";
 import { SqlError } from "../errors.js";
 import type { CopyOptions } from "../parser/ast.js";
 import { decodeByteEscapes, type Encoding } from "../types/encodings.js";

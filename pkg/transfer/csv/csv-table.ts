@@ -1,4 +1,4 @@
-import type { CsvRecord } from "../../csv/index.js";
+import type { CsvRecord } from "../../database/csv/index.js";
 import { inputError, RecordError, shown, usageError } from "../errors.js";
 import type { ImportRun } from "../import/import-run.js";
 import type { InputFile } from "../input-file.js";

@@ -1,7 +1,7 @@
 /** Finds the delimiter and the header of a CSV file from its first lines. */
 
-import { type CsvRecord, decodeRecords } from "../../csv/decoder.js";
-import { CsvError } from "../../csv/errors.js";
+import { type CsvRecord, decodeRecords } from "../../database/csv/decoder.js";
+import { CsvError } from "../../database/csv/errors.js";
 import { inputError } from "../errors.js";
 import { delimiterOf, quoteOf } from "../file-format.js";
 import type { InputFile } from "../input-file.js";

@@ -1,4 +1,4 @@
-import type { Value } from "../storage/values/index.js";
+import type { Value } from "../../storage/values/index.js";
 import type { CsvRecord } from "./decoder.js";
 import { CsvError } from "./errors.js";
 
