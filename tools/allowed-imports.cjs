@@ -40,13 +40,13 @@ module.exports = {
 
   // The database
   "pkg/database/csv": "storage/values",
-  "pkg/cypher": "storage/values storage/fulltext storage/{graph-source,keyed-graph}",
+  "pkg/database/cypher": "storage/values storage/fulltext storage/{graph-source,keyed-graph}",
   "pkg/sql": "storage/values database/csv",
   "pkg/transfer": `runtime ${PORTS} storage/values storage database/csv`,
   "pkg/txn": "runtime replication storage",
   "pkg/service": "runtime replication state-machine/idempotency-cache admin storage txn",
   "pkg/session": `runtime runtime/node replication threads admin storage/values storage
-    {database/csv,cypher,sql,txn,service}`,
+    {database/csv,database/cypher,sql,txn,service}`,
   "pkg/frontend": `runtime replication/{errors,replicator} admin storage/values
     {transfer/database,txn/index,service,session/index,session/sql/index}`,
   "pkg/database/backup": "replication backup storage",

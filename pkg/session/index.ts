@@ -20,7 +20,7 @@
  * SQL sessions are exported by `sql/index.ts`, so that a node loads the SQL engine only to use it.
  */
 
-export type { Notice } from "../cypher/index.js";
+export type { Notice } from "../database/cypher/index.js";
 export { createStatementOf } from "./cypher/catalog.js";
 export { type DatabaseName, databaseNamed } from "./cypher/databases.js";
 export { QueryError } from "./cypher/error.js";

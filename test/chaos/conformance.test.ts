@@ -1,7 +1,7 @@
 import path from "node:path";
 import neo4j, { type Driver } from "neo4j-driver";
 import { expect, it } from "vitest";
-import type { Procedure } from "../../pkg/cypher/index.js";
+import type { Procedure } from "../../pkg/database/cypher/index.js";
 import { BoltServer, QuerySessions } from "../../pkg/frontend/bolt/index.js";
 import { toBookmark } from "../../pkg/replication/bookmark.js";
 import { silentLogger } from "../../pkg/runtime/index.js";

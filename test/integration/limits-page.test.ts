@@ -3,7 +3,7 @@ import { expect, it } from "vitest";
 import { USER_LIMITS as users } from "../../pkg/admin/auth/principal.js";
 import { HTTP_LIMITS as http } from "../../pkg/admin/http/limits.js";
 import { SERVICE_LIMITS as service } from "../../pkg/admin/limits.js";
-import { CYPHER_LIMITS as cypher } from "../../pkg/cypher/limits.js";
+import { CYPHER_LIMITS as cypher } from "../../pkg/database/cypher/limits.js";
 import { BOLT_LIMITS as bolt } from "../../pkg/frontend/bolt/limits.js";
 import { POSTGRES_LIMITS as postgres } from "../../pkg/frontend/postgres/limits.js";
 import { DEFAULT_LIMITS as replication } from "../../pkg/replication/limits.js";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { createReplicator } from "../../pkg/api/create-replicator.js";
 import type { JsonValue } from "../../pkg/base/index.js";
 import { loadConfig } from "../../pkg/config/index.js";
-import type { Procedure } from "../../pkg/cypher/index.js";
+import type { Procedure } from "../../pkg/database/cypher/index.js";
 import { ReplicationError } from "../../pkg/replication/index.js";
 import { noMetrics, silentLogger, type Timers } from "../../pkg/runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../pkg/runtime/node/index.js";

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import type { PlanStep } from "../../cypher/index.js";
+import type { PlanStep } from "../../database/cypher/index.js";
 import { type CachedResult, decodeNote, encodeNote } from "./cached-results.js";
 import type { Summary } from "./protocol.js";
 

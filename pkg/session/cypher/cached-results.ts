@@ -6,7 +6,7 @@
 
 import { crc32 } from "node:zlib";
 import type { JsonObject, JsonValue } from "../../base/index.js";
-import type { PlanStep } from "../../cypher/index.js";
+import type { PlanStep } from "../../database/cypher/index.js";
 import { ReplicationError } from "../../replication/index.js";
 import type { Batch, RowFormat, StatementType, Summary } from "./protocol.js";
 

@@ -1,4 +1,4 @@
-import type { Catalog, CatalogRow } from "../../cypher/index.js";
+import type { Catalog, CatalogRow } from "../../database/cypher/index.js";
 import type { QuerySource } from "../../storage/graph-source.js";
 import {
   entityOf,

@@ -1,6 +1,6 @@
 /** Lets the checks and locks of constraints treat nodes and relationships alike. */
 
-import type { EdgeEntry, Entries, NodeEntry } from "../../cypher/index.js";
+import type { EdgeEntry, Entries, NodeEntry } from "../../database/cypher/index.js";
 import type { QuerySource, SchemaDefinition, SourceEdge, SourceNode } from "../../storage/index.js";
 import {
   type EdgeValue,

@@ -1,6 +1,6 @@
 /** The graph database `neo4j`, and `system`, which describes the server and holds no graph. */
 
-import type { Catalog, CatalogRow } from "../../cypher/index.js";
+import type { Catalog, CatalogRow } from "../../database/cypher/index.js";
 import { QueryError } from "./error.js";
 import type { DatabaseHost, DatabaseName, ServerInfo } from "./server-info.js";
 

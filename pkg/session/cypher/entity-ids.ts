@@ -1,5 +1,5 @@
 import { hash } from "node:crypto";
-import type { QueryContext, WriteSet } from "../../cypher/index.js";
+import type { QueryContext, WriteSet } from "../../database/cypher/index.js";
 import { edgeKey, nodeKey } from "../../storage/graph/command-keys.js";
 import type { QuerySource } from "../../storage/index.js";
 import type { EntityKind } from "../../storage/keyed-graph.js";

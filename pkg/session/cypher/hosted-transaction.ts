@@ -9,7 +9,7 @@ import {
   type PreparedQuery,
   type QueryContext,
   WriteSet,
-} from "../../cypher/index.js";
+} from "../../database/cypher/index.js";
 import type { Clock } from "../../runtime/index.js";
 import { isFeatureEnabled } from "../../storage/apply/format-level.js";
 import { edgeKey, nodeKey } from "../../storage/graph/command-keys.js";

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { seededRandom } from "../../../test/support/index.js";
 import { openQueryFixture, type QueryFixture } from "../../../test/support/query-fixture.js";
-import type { PlanStep } from "../../cypher/index.js";
+import type { PlanStep } from "../../database/cypher/index.js";
 import { systemTimers } from "../../runtime/node/index.js";
 
 let room: QueryFixture;

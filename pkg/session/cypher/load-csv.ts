@@ -9,7 +9,6 @@ import {
 } from "node:fs";
 import { isAbsolute, join, relative, resolve, sep } from "node:path";
 import { redactPasswords } from "../../base/redact-passwords.js";
-import { type CsvReads, CypherError, type QueryContext } from "../../cypher/index.js";
 import {
   CsvError,
   csvRows,
@@ -17,6 +16,7 @@ import {
   decodeRecords,
   decompress,
 } from "../../database/csv/index.js";
+import { type CsvReads, CypherError, type QueryContext } from "../../database/cypher/index.js";
 import type { Value } from "../../storage/values/index.js";
 import { QUERY_LIMITS } from "../limits.js";
 

@@ -11,7 +11,7 @@ import {
   CypherError,
   type Procedure,
   runtimeLimitError,
-} from "../../cypher/index.js";
+} from "../../database/cypher/index.js";
 import type { Clock, Timers } from "../../runtime/index.js";
 import type { GraphSnapshots, SchemaDefinition } from "../../storage/index.js";
 import { surveyConstraint } from "./constraint-builds.js";

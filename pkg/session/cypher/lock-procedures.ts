@@ -1,4 +1,4 @@
-import type { Procedure, ProcedureField, QueryContext } from "../../cypher/index.js";
+import type { Procedure, ProcedureField, QueryContext } from "../../database/cypher/index.js";
 import { EdgeValue, NodeValue, typeName, type Value } from "../../storage/values/index.js";
 
 type Lock = (entity: NodeValue | EdgeValue, context: QueryContext) => void;

@@ -1,4 +1,4 @@
-import type { Procedure, ProcedureField, QueryContext } from "../../cypher/index.js";
+import type { Procedure, ProcedureField, QueryContext } from "../../database/cypher/index.js";
 import type { QuerySource, SourceEdge, SourceNode } from "../../storage/graph-source.js";
 import {
   EdgeValue,

@@ -1,4 +1,4 @@
-import type { Entries } from "../../cypher/index.js";
+import type { Entries } from "../../database/cypher/index.js";
 import { wrongTypeOf } from "../../storage/index/membership.js";
 import { wrongTypeMessage } from "../../storage/index/violation-messages.js";
 import type { SchemaDefinition } from "../../storage/index.js";

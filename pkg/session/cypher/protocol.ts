@@ -1,5 +1,11 @@
 import type { Awaitable, JsonObject, Position } from "../../base/index.js";
-import type { Counters, CypherError, Notice, PlanStep, SavedWriteSet } from "../../cypher/index.js";
+import type {
+  Counters,
+  CypherError,
+  Notice,
+  PlanStep,
+  SavedWriteSet,
+} from "../../database/cypher/index.js";
 import type { UserInfo, UserRequest } from "../../service/index.js";
 import type { CreationBatch } from "../../storage/graph/creation-batch.js";
 import type { Operation, SchemaDefinition } from "../../storage/index.js";

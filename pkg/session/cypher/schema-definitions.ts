@@ -1,6 +1,6 @@
 /** Translates a parsed CREATE INDEX or CREATE CONSTRAINT into the definition that it asks for. */
 
-import { CypherError, type SchemaCommand, type TypeName } from "../../cypher/index.js";
+import { CypherError, type SchemaCommand, type TypeName } from "../../database/cypher/index.js";
 import { isSearchIndexType } from "../../storage/index/index-config.js";
 import { canonicalPropertyType, PROPERTY_TYPES_TEXT } from "../../storage/index/property-types.js";
 import {

@@ -1,4 +1,4 @@
-import { CypherError, type SchemaCommand } from "../../cypher/index.js";
+import { CypherError, type SchemaCommand } from "../../database/cypher/index.js";
 import { isFeatureEnabled } from "../../storage/apply/format-level.js";
 import { isSearchIndexType } from "../../storage/index/index-config.js";
 import { hasEntries, type SchemaDefinition } from "../../storage/index/schema-definition.js";

@@ -4,7 +4,7 @@
  * they are accepted as hints and not stored.
  */
 
-import { CypherError } from "../../cypher/errors.js";
+import { CypherError } from "../../database/cypher/errors.js";
 import {
   canonicalConfig,
   configProblem,

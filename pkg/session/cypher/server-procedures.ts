@@ -1,4 +1,4 @@
-import type { Catalog, Procedure } from "../../cypher/index.js";
+import type { Catalog, Procedure } from "../../database/cypher/index.js";
 import type { Value } from "../../storage/values/index.js";
 import { NEO4J_VERSION } from "./neo4j-version.js";
 

@@ -1,4 +1,4 @@
-import type { CompiledPlan } from "../../cypher/index.js";
+import type { CompiledPlan } from "../../database/cypher/index.js";
 import {
   CypherError,
   type Execution,
@@ -6,7 +6,7 @@ import {
   type PreparedQuery,
   type QueryContext,
   type SchemaCommand,
-} from "../../cypher/index.js";
+} from "../../database/cypher/index.js";
 import type { Clock } from "../../runtime/index.js";
 import type { Operation } from "../../storage/index.js";
 import { QUERY_LIMITS } from "../limits.js";

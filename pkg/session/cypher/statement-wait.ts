@@ -1,4 +1,4 @@
-import { CypherError } from "../../cypher/index.js";
+import { CypherError } from "../../database/cypher/index.js";
 import type { Clock } from "../../runtime/index.js";
 import type { GraphSnapshots } from "../../storage/index.js";
 import { indexName, schemaRules } from "./schema-rules.js";

@@ -1,4 +1,4 @@
-import type { Catalog, CatalogRow, Notice } from "../../cypher/index.js";
+import type { Catalog, CatalogRow, Notice } from "../../database/cypher/index.js";
 import { fromStored, parseStoredMap, type Value } from "../../storage/values/index.js";
 import {
   describeUnavailable,

@@ -1,4 +1,4 @@
-import type { Entries } from "../../cypher/index.js";
+import type { Entries } from "../../database/cypher/index.js";
 import { valueKey } from "../../storage/canonical.js";
 import { duplicateMessage } from "../../storage/index/violation-messages.js";
 import type { QuerySource, SchemaDefinition } from "../../storage/index.js";

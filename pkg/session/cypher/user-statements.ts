@@ -8,7 +8,7 @@ import {
   CypherError,
   type UserArgument,
   type UserCommand,
-} from "../../cypher/index.js";
+} from "../../database/cypher/index.js";
 import type { UserInfo, UserRequest } from "../../service/index.js";
 import { fromStoredMap, typeName } from "../../storage/values/index.js";
 

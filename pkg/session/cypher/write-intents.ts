@@ -1,4 +1,4 @@
-import type { EdgeEntry, Entries, NodeEntry } from "../../cypher/index.js";
+import type { EdgeEntry, Entries, NodeEntry } from "../../database/cypher/index.js";
 import type { Operation, Properties, WriteIntent } from "../../storage/index.js";
 import { storedName, storedText, toStored, type ValueMap } from "../../storage/values/index.js";
 

@@ -1,5 +1,5 @@
 import { hash } from "node:crypto";
-import type { EdgeEntry, Entries, NodeEntry } from "../../cypher/index.js";
+import type { EdgeEntry, Entries, NodeEntry } from "../../database/cypher/index.js";
 import { edgeKey, nodeKey } from "../../storage/graph/command-keys.js";
 import type { SchemaDefinition } from "../../storage/index.js";
 import {

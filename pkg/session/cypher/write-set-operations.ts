@@ -1,5 +1,5 @@
 import { STABLE_SHAPE } from "../../base/stable-shape.js";
-import type { EdgeEntry, NodeEntry, WriteSet } from "../../cypher/index.js";
+import type { EdgeEntry, NodeEntry, WriteSet } from "../../database/cypher/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { FEATURE_LEVELS } from "../../storage/apply/format-level.js";
 import { edgeKey, nodeKey } from "../../storage/graph/command-keys.js";

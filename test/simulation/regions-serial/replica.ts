@@ -5,7 +5,7 @@ import {
   CypherError,
   type QueryContext,
   WriteSet,
-} from "../../../pkg/cypher/index.js";
+} from "../../../pkg/database/cypher/index.js";
 import { derivedIds, mergeIdentityOf } from "../../../pkg/session/cypher/entity-ids.js";
 import type { WriteMode } from "../../../pkg/session/cypher/protocol.js";
 import { toOperations } from "../../../pkg/session/cypher/write-set-operations.js";

@@ -1,5 +1,5 @@
 import { type LogIndex, toLogIndex, toTerm } from "../../../pkg/base/index.js";
-import { CypherEngine, type Execution, WriteSet } from "../../../pkg/cypher/index.js";
+import { CypherEngine, type Execution, WriteSet } from "../../../pkg/database/cypher/index.js";
 import type {
   QueryResult,
   QueryRunner,

@@ -1,8 +1,8 @@
 /** Faults of the optimizer and the read cache, planted in the real code for one test. */
 
 import { vi } from "vitest";
-import { LOGICAL_RULES, PHYSICAL_RULES } from "../../../pkg/cypher/optimizer/optimize.js";
-import type { Pipeline, Step } from "../../../pkg/cypher/planner/plan.js";
+import { LOGICAL_RULES, PHYSICAL_RULES } from "../../../pkg/database/cypher/optimizer/optimize.js";
+import type { Pipeline, Step } from "../../../pkg/database/cypher/planner/plan.js";
 import { CachedLinks } from "../../../pkg/storage/cache/cached-links.js";
 import { CachedRecords } from "../../../pkg/storage/cache/cached-records.js";
 import { LinkPage } from "../../../pkg/storage/cache/link-page.js";

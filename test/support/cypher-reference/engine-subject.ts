@@ -1,7 +1,7 @@
 /** The engine on a store in memory, with any cache, any optimizer rules and arbitrary statistics. */
 
 import { crc32 } from "node:zlib";
-import { CypherEngine, type RuleName, WriteSet } from "../../../pkg/cypher/index.js";
+import { CypherEngine, type RuleName, WriteSet } from "../../../pkg/database/cypher/index.js";
 import { fromStoredMap, toJson } from "../../../pkg/storage/values/index.js";
 import { Session } from "../cypher/session.js";
 import { type CacheSettings, TestGraph } from "../cypher/test-graph.js";

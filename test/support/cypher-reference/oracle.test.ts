@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { RULE_NAMES } from "../../../pkg/cypher/index.js";
+import { RULE_NAMES } from "../../../pkg/database/cypher/index.js";
 import { CACHES } from "../cypher/test-graph.js";
 import { runsOf } from "../lane-sampling.js";
 import { check, QUERIES_PER_SEED } from "./check.js";

@@ -1,4 +1,4 @@
-import { CypherEngine, CypherError } from "../../../pkg/cypher/index.js";
+import { CypherEngine, CypherError } from "../../../pkg/database/cypher/index.js";
 import { Session } from "./session.js";
 
 /** The seed corpus, which covers every clause. */

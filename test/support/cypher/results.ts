@@ -1,4 +1,4 @@
-import { CypherEngine } from "../../../pkg/cypher/index.js";
+import { CypherEngine } from "../../../pkg/database/cypher/index.js";
 import type { Value } from "../../../pkg/storage/values/index.js";
 import { Session } from "./session.js";
 import { canonical } from "./tck-values.js";

@@ -4,7 +4,7 @@ import {
   type Procedure,
   type QueryContext,
   WriteSet,
-} from "../../../pkg/cypher/index.js";
+} from "../../../pkg/database/cypher/index.js";
 import type { Value, ValueMap } from "../../../pkg/storage/values/index.js";
 import { TestGraph } from "./test-graph.js";
 

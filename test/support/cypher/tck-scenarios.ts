@@ -8,7 +8,7 @@ import {
   CypherError,
   type ErrorKind,
   type Procedure,
-} from "../../../pkg/cypher/index.js";
+} from "../../../pkg/database/cypher/index.js";
 import { equals, type Value, type ValueMap } from "../../../pkg/storage/values/index.js";
 import { TCK_DIRECTORY } from "../../harness/prerequisites.js";
 import { type QueryResult, Session } from "./session.js";

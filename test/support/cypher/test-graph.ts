@@ -1,6 +1,6 @@
 import Database from "better-sqlite3";
 import { byteBudget } from "../../../pkg/base/index.js";
-import type { WriteSet } from "../../../pkg/cypher/index.js";
+import type { WriteSet } from "../../../pkg/database/cypher/index.js";
 import { toOperations } from "../../../pkg/session/cypher/write-set-operations.js";
 import { toPosition } from "../../../pkg/storage/apply/state-engine.js";
 import { type CacheTuning, ReadCache } from "../../../pkg/storage/cache/read-cache.js";

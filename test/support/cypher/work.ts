@@ -1,6 +1,6 @@
 /** Compares the cost of statements by `Execution.work`, which does not depend on the machine. */
 
-import { CypherEngine, type RuleName, WriteSet } from "../../../pkg/cypher/index.js";
+import { CypherEngine, type RuleName, WriteSet } from "../../../pkg/database/cypher/index.js";
 import type { Value } from "../../../pkg/storage/values/index.js";
 import { Session } from "./session.js";
 import { canonical } from "./tck-values.js";

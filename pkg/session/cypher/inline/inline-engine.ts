@@ -5,7 +5,7 @@ import {
   type QueryMemory,
 } from "../../../base/index.js";
 import { STABLE_SHAPE } from "../../../base/stable-shape.js";
-import { CypherEngine } from "../../../cypher/index.js";
+import { CypherEngine } from "../../../database/cypher/index.js";
 import type { Clock } from "../../../runtime/index.js";
 import { LOW_LATENCY_TUNING } from "../../../storage/cache/read-cache.js";
 import { GraphSnapshots } from "../../../storage/sqlite/graph/graph-snapshots.js";

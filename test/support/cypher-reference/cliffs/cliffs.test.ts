@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { CypherEngine, type RuleName } from "../../../../pkg/cypher/index.js";
+import { CypherEngine, type RuleName } from "../../../../pkg/database/cypher/index.js";
 import { seededRandom } from "../../../../pkg/simulation/index.js";
 import { Session } from "../../cypher/session.js";
 import { canonical } from "../../cypher/tck-values.js";

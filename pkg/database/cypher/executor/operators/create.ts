@@ -1,0 +1,155 @@
+import type { Key } from "../../../../storage/keyed-graph.js";
+import {
+  EdgeValue,
+  NodeValue,
+  type Value,
+  type ValueMap,
+} from "../../../../storage/values/index.js";
+import { runtimeError } from "../../errors.js";
+import { noSingleType } from "../../failures.js";
+import type { Creation, Creations, StepOf, Variable } from "../../planner/plan.js";
+import type { Compiler, Live } from "../compiler.js";
+import { type Operator, ROW } from "../cursor.js";
+import { compileLabelList } from "../expressions/entities.js";
+import {
+  describePattern,
+  type EdgeContent,
+  mergedId,
+  type NodeContent,
+  placeholderId,
+} from "../merged-ids.js";
+import { checkedProperties, withoutNulls } from "../property-values.js";
+import { eagerly } from "../row-buffer.js";
+import type { ExecutionState, Row } from "../state.js";
+import { createEdge, createNode } from "../writes.js";
+
+type Create = (row: Row, run: ExecutionState) => void;
+
+interface Element {
+  readonly creation: Creation;
+  contentOf(
+    row: Row,
+    run: ExecutionState,
+  ): NodeContent | (EdgeContent & Record<"source" | "target", Key>);
+}
+
+export function compileCreate(step: StepOf<"create">, c: Compiler, live: Live): Operator {
+  const create = compileCreations(step, c, false);
+  return eagerly(
+    live,
+    function* (run) {
+      create(run.row, run);
+      yield ROW;
+    },
+    (run, rows) => run.checkChanges(rows * step.entities.length),
+  );
+}
+
+/** Creates the entities of a pattern, and binds their variables and its paths. */
+export function compileCreations(
+  { entities, paths }: Creations,
+  c: Compiler,
+  isMerge: boolean,
+): Create {
+  const elements = entities.map((creation) => ({
+    creation,
+    contentOf: creation.kind === "node" ? compileNode(creation, c) : compileEdge(creation, c),
+  }));
+  const setPaths = c.assign(paths);
+  return (row, run) => {
+    const places = isMerge ? placesOf(elements, row, run) : undefined;
+    for (let at = 0; at < elements.length; at += 1) {
+      const { creation, contentOf } = elements[at] as Element;
+      const content = contentOf(row, run);
+      const id =
+        (isMerge && mergedId(content, places?.[at], run)) || run.context.newId(creation.kind);
+      const { key, value } =
+        "labels" in content
+          ? createNode(id, content.labels, content.properties, run)
+          : createEdge(edgeValue(id, content), content.source, content.target, run);
+      if (isMerge) run.context.onMerge?.(value);
+      row[creation.variable.slot] = key;
+    }
+    setPaths(row, run);
+  };
+}
+
+/**
+ * Describes a pattern of several new entities, from which their ids are derived. A property may refer
+ * to an earlier entity of the pattern, so the entities are created under placeholders and rolled back.
+ */
+function placesOf(
+  elements: readonly Element[],
+  row: Row,
+  run: ExecutionState,
+): readonly string[] | undefined {
+  const { context, writeSet } = run;
+  if (elements.length < 2 || context.mergedId === undefined || context.mergeIdentity === "entity")
+    return undefined;
+  const mark = writeSet.mark();
+  try {
+    const contents = elements.map(({ creation, contentOf }, at) => {
+      const content = contentOf(row, run);
+      const id = placeholderId(at);
+      const { key } =
+        "labels" in content
+          ? writeSet.createNode(id, content.labels, withoutNulls(content.properties))
+          : writeSet.createEdge(edgeValue(id, content), content.source, content.target);
+      row[creation.variable.slot] = key;
+      return content;
+    });
+    return describePattern(contents);
+  } finally {
+    writeSet.undoTo(mark);
+  }
+}
+
+function compileNode(node: Creation & { kind: "node" }, c: Compiler): Element["contentOf"] {
+  const labelsOf = compileLabelList(node.labels, c);
+  const propertiesOf = compileProperties(node, c);
+  return (row, run) => ({ labels: labelsOf(row, run), properties: propertiesOf(row, run) });
+}
+
+function compileEdge(edge: Creation & { kind: "edge" }, c: Compiler): Element["contentOf"] {
+  const { isUndirected, at } = edge;
+  const typesOf = compileLabelList([edge.type], c);
+  const propertiesOf = compileProperties(edge, c);
+  return (row, run) => {
+    const source = endKey(edge.from, at, run);
+    const target = endKey(edge.to, at, run);
+    const from = run.graph.id("node", source);
+    const to = run.graph.id("node", target);
+    const types = typesOf(row, run);
+    const properties = propertiesOf(row, run);
+    if (types.length !== 1) throw noSingleType(at);
+    return { type: types[0] as string, from, to, source, target, properties, isUndirected };
+  };
+}
+
+function edgeValue(id: string, { type, from, to, properties }: EdgeContent): EdgeValue {
+  return new EdgeValue(id, type, from, to, withoutNulls(properties));
+}
+
+const NOTHING: ValueMap = new Map();
+
+function compileProperties(
+  { properties, at }: Creation,
+  c: Compiler,
+): (row: Row, run: ExecutionState) => ValueMap {
+  if (properties === undefined) return () => NOTHING;
+  const evaluate = c.expression(properties);
+  return (row, run) => checkedProperties(evaluate(row, run), at, run);
+}
+
+function endKey({ slot, holds }: Variable, at: number, { row, graph }: ExecutionState): Key {
+  const held = row[slot] as Value;
+  const key =
+    holds === "node"
+      ? ((held as Key | null) ?? undefined)
+      : held instanceof NodeValue
+        ? graph.keyOf(held)
+        : undefined;
+  if (key !== undefined && !graph.isDeleted("node", key)) return key;
+  const message = `Cannot create the relationship: one of its nodes is ${held === null ? "null" : "deleted"}`;
+  throw runtimeError("EntityNotFound", "DeletedEntityAccess", message, at);
+}

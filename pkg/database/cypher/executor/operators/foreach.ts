@@ -1,0 +1,23 @@
+import { isList } from "../../../../storage/values/index.js";
+import { wrongType } from "../../failures.js";
+import type { StepOf } from "../../planner/plan.js";
+import type { Compiler, Live } from "../compiler.js";
+import { drain, type Operator, ROW } from "../cursor.js";
+import { eagerly } from "../row-buffer.js";
+
+export function compileForeach(
+  { list, items, body, at }: StepOf<"foreach">,
+  c: Compiler,
+  live: Live,
+): Operator {
+  const evaluate = c.expression(list);
+  const cursorOf = c.local(c.pipeline(body));
+  return eagerly(live, function* (run) {
+    const value = evaluate(run.row, run);
+    if (value !== null && !isList(value)) throw wrongType("List", value, at);
+    run.row[items.slot] = value;
+    cursorOf(run).open();
+    yield* drain(cursorOf(run), () => true);
+    yield ROW;
+  });
+}

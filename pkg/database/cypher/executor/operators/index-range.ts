@@ -1,0 +1,113 @@
+import type { RangeEntry } from "../../../../storage/graph-source.js";
+import type { Key } from "../../../../storage/keyed-graph.js";
+import type { Value } from "../../../../storage/values/index.js";
+import { orderedBy } from "../../planner/access-paths.js";
+import type { IndexRange, Seek, StepOf } from "../../planner/plan.js";
+import type { Compiler } from "../compiler.js";
+import type { Operator } from "../cursor.js";
+import { keyRange, orderKey } from "../key-range.js";
+import type { ExecutionState } from "../state.js";
+import { isUsable, scanInstead } from "./index-seek.js";
+import {
+  compileSeekValues,
+  distinctKeys,
+  keyScan,
+  paged,
+  type SeekValue,
+  soughtValues,
+} from "./key-scan.js";
+import { compileCount } from "./limit.js";
+import { withWritesInOrder } from "./written-range.js";
+
+type KeyPages = Generator<readonly Key[], void>;
+/** Ends one range early. */
+type Cutoff = (pages: KeyPages, run: ExecutionState) => KeyPages;
+
+/** The combinations of the items of several lists that are sought at most. */
+const COMBINATIONS_MAX = 10_000;
+const NONE: readonly Key[] = [];
+
+export function compileIndexRange(step: StepOf<"index-range">, c: Compiler): Operator {
+  const sought = compileSeekValues([...step.range.equal, ...step.range.bounds], c);
+  const cutoff = compileCutoff(step, c);
+  return keyScan(step.variable, (run) => rangePages(step, sought, run, cutoff));
+}
+
+export function rangePages(
+  { range: planned, isDescending }: StepOf<"index-range">,
+  sought: SeekValue,
+  run: ExecutionState,
+  cutoff?: Cutoff,
+): KeyPages | undefined {
+  const { index } = planned;
+  if (!isUsable(index, run)) return scanInstead(index, run);
+  const lists = planned.equal.map((seek) => soughtValues(seek, sought(seek, run)));
+  if (lists.some(({ length }) => length === 0)) return undefined;
+  const range = affordablePart(planned, lists);
+  const scan = (values: readonly Value[]): KeyPages | undefined => {
+    const evaluate = (seek: Seek): Value =>
+      range.equal.includes(seek) ? (values[range.equal.indexOf(seek)] as Value) : sought(seek, run);
+    const keys = keyRange(range, evaluate);
+    if (keys === undefined) return undefined;
+    const seek = { index: -index.id, from: keys.from, to: keys.to, isDescending };
+    const stored = paged<RangeEntry>((after, limit) =>
+      run.graph.keyed.range(index, seek, after, limit),
+    );
+    const pages = withWritesInOrder(stored, index, seek, run);
+    return cutoff && keys.isInOrder && range === planned ? cutoff(pages, run) : pages;
+  };
+  if (lists.every(({ length }) => length === 1)) return scan(lists.map((list) => list[0] as Value));
+  const scans = function* (): Generator<Iterable<readonly Key[]>> {
+    for (const values of combinations(lists.slice(0, range.equal.length)))
+      yield scan(values) ?? [NONE];
+  };
+  // Truncated keys can be in several ranges.
+  return distinctKeys(scans(), run);
+}
+
+/** Leaves out the properties from the first list on that would make too many combinations. */
+function affordablePart(range: IndexRange, lists: readonly (readonly Value[])[]): IndexRange {
+  let count = 1;
+  for (const [at, { length }] of lists.entries()) {
+    if (count > 1 && length > 1 && count * length > COMBINATIONS_MAX)
+      return { index: range.index, equal: range.equal.slice(0, at), bounds: [] };
+    count *= length;
+  }
+  return range;
+}
+
+function* combinations([first, ...rest]: readonly (readonly Value[])[]): Generator<Value[]> {
+  if (first === undefined) yield [];
+  else for (const value of first) for (const others of combinations(rest)) yield [value, ...others];
+}
+
+/**
+ * Keys are passed on one at a time, so that the sort has received all rows of a key before the next.
+ * The index orders by a prefix of the value, so all keys that share the last one's are needed.
+ */
+function compileCutoff(
+  { variable: { slot }, range, top }: StepOf<"index-range">,
+  c: Compiler,
+): Cutoff | undefined {
+  if (top === undefined) return undefined;
+  const counts = top.map((count) => compileCount(count, c));
+  const column = c.column(range.index.entity, orderedBy(range) as string);
+  return function* (pages, run) {
+    const enough = counts.reduce((sum, count) => sum + count(run), run.sortedRows[slot] ?? 0);
+    const prefixOf = (key: Key): Buffer => orderKey(run.graph.property(key, column));
+    let previous: Key | undefined;
+    let last: Buffer | undefined;
+    for (const keys of pages) {
+      // The consumer can pause only between pages.
+      if (keys.length === 0) yield NONE;
+      for (const key of keys) {
+        if ((run.sortedRows[slot] ?? 0) >= enough) {
+          last ??= prefixOf(previous ?? key);
+          if (!last.equals(prefixOf(key))) return;
+        }
+        previous = key;
+        yield [key];
+      }
+    }
+  };
+}

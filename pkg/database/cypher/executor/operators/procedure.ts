@@ -1,0 +1,74 @@
+import type { Value } from "../../../../storage/values/index.js";
+import type { ProcedureField } from "../../context.js";
+import { CypherError } from "../../errors.js";
+import { located, missingParameter } from "../../failures.js";
+import type { StepOf } from "../../planner/plan.js";
+import type { Procedure } from "../../procedure.js";
+import { plainType, toArgument } from "../../procedure-types.js";
+import type { Compiler, Evaluate, Live } from "../compiler.js";
+import { type Operator, PAUSE, perRow, ROW, type Signals } from "../cursor.js";
+import { asInteger } from "../expressions/calls.js";
+import { eagerly } from "../row-buffer.js";
+import type { ExecutionState } from "../state.js";
+
+export function compileProcedure(step: StepOf<"procedure">, c: Compiler, live: Live): Operator {
+  const procedure = c.procedures.get(step.name.toLowerCase()) as Procedure;
+  const values = step.arguments.map(({ value, at }, index): Evaluate => {
+    const field = procedure.arguments[index] as ProcedureField;
+    const given =
+      value === undefined
+        ? fromParameters(field, at)
+        : plainType(field.type) === "INTEGER"
+          ? asInteger(value, c)
+          : c.expression(value);
+    return (row, run) => toArgument(run.graph.settled(given(row, run)), field, at);
+  });
+  const call = function* (run: ExecutionState): Signals {
+    const { row } = run;
+    let isFound = false;
+    for (const found of callProcedure(
+      procedure,
+      values.map((value) => value(row, run)),
+      step.at,
+      run,
+    )) {
+      if (found === null || run.isDue()) yield PAUSE;
+      if (found === null) continue;
+      isFound = true;
+      for (const { variable, column } of step.results) row[variable.slot] = found[column] ?? null;
+      yield ROW;
+    }
+    if (isFound || !(step.isOptional || procedure.columns.length === 0)) return;
+    for (const { variable } of step.results) row[variable.slot] = null;
+    yield ROW;
+  };
+  return step.writes ? eagerly(live, call) : perRow(call);
+}
+
+function fromParameters(field: ProcedureField, at: number): Evaluate {
+  return (_row, run) => {
+    const value = run.context.parameters.get(field.name) ?? field.default;
+    if (value === undefined) throw missingParameter(field.name, at);
+    return value;
+  };
+}
+
+function* callProcedure(
+  procedure: Procedure,
+  values: readonly Value[],
+  at: number,
+  run: ExecutionState,
+): Generator<readonly Value[] | null> {
+  try {
+    yield* procedure.call(values, run.context, run.counters, run);
+  } catch (error) {
+    const known = located(error, at);
+    if (known instanceof CypherError) throw known;
+    const message = `Failed to invoke procedure \`${procedure.name}\`: ${(error as Error).message}`;
+    throw new CypherError("ProcedureError", "ProcedureCallFailed", message, {
+      phase: "runtime",
+      at,
+      cause: error,
+    });
+  }
+}

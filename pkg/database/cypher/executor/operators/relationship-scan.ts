@@ -1,0 +1,45 @@
+import type { Key } from "../../../../storage/keyed-graph.js";
+import type { StepOf } from "../../planner/plan.js";
+import { type Operator, PAUSE, perRow } from "../cursor.js";
+import type { ExecutionState } from "../state.js";
+import { bindEnds } from "./endpoints.js";
+import { inPages, paged } from "./key-scan.js";
+
+export function compileRelationshipScan({ relationship }: StepOf<"relationship-scan">): Operator {
+  const { edge, types = [undefined] } = relationship;
+  return perRow(function* (run) {
+    for (const type of types) {
+      for (const keys of scanRelationships(type, run)) {
+        for (let at = 0; at < keys.length; at += 3) {
+          if (run.isDue()) yield PAUSE;
+          run.row[edge.slot] = keys[at] as Key;
+          run.writeSet.hits += 1;
+          yield* bindEnds(
+            relationship,
+            keys[at + 1] as Key,
+            keys[at + 2] as Key,
+            run.row,
+            false,
+            false,
+          );
+        }
+        if (keys.length === 0 && run.isDue()) yield PAUSE;
+      }
+    }
+  });
+}
+
+/** Pages of three keys per relationship: its own, its source's and its target's. */
+export function* scanRelationships(
+  type: string | undefined,
+  { graph, writeSet }: ExecutionState,
+): Generator<readonly Key[], void> {
+  const written = writeSet.edges;
+  for (const keys of paged<Key>((after = 0, limit) => graph.keyed.scanEdges(type, after, limit)))
+    yield written.byKey.size === 0
+      ? keys
+      : keys.filter((_, at) => !written.byKey.has(keys[at - (at % 3)] as Key));
+  if (written.byKey.size === 0) return;
+  for (const keys of inPages(written.named(type)))
+    yield keys.flatMap((key) => [key, graph.ends(key).source, graph.ends(key).target]);
+}

@@ -1,0 +1,27 @@
+import type { Value } from "../../storage/values/index.js";
+import type { Counters, ProcedureField, QueryContext } from "./context.js";
+import type { ExecutionState } from "./executor/state.js";
+
+/** A procedure for `CALL name(…) YIELD …`. Names are found without regard to case. */
+export interface Procedure {
+  readonly name: string;
+  readonly arguments: readonly ProcedureField[];
+  readonly columns: readonly ProcedureField[];
+  readonly description?: string;
+  /** Absent means `read`. */
+  readonly mode?: "read" | "write" | "schema" | "dbms";
+  /** In autocommit mode it commits in batches, like `CALL { … } IN TRANSACTIONS`. */
+  readonly commitsBatches?: boolean;
+  /** It reads no graph, so the database `system` can run it. */
+  readonly worksOnSystem?: boolean;
+  /**
+   * Rows have the order of `columns`; null is a pause.
+   * @param counters of the statement that calls; who writes adds to them
+   */
+  call(
+    values: readonly Value[],
+    context: QueryContext,
+    counters: Counters,
+    run: ExecutionState,
+  ): Iterable<readonly Value[] | null>;
+}
