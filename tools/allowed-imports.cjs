@@ -41,19 +41,19 @@ module.exports = {
   // The database
   "pkg/database/csv": "storage/values",
   "pkg/database/cypher": "storage/values storage/fulltext storage/{graph-source,keyed-graph}",
-  "pkg/sql": "storage/values database/csv",
+  "pkg/database/sql": "storage/values database/csv",
   "pkg/transfer": `runtime ${PORTS} storage/values storage database/csv`,
   "pkg/txn": "runtime replication storage",
   "pkg/service": "runtime replication state-machine/idempotency-cache admin storage txn",
   "pkg/session": `runtime runtime/node replication threads admin storage/values storage
-    {database/csv,database/cypher,sql,txn,service}`,
+    {database/csv,database/cypher,database/sql,txn,service}`,
   "pkg/frontend": `runtime replication/{errors,replicator} admin storage/values
     {transfer/database,txn/index,service,session/index,session/sql/index}`,
   "pkg/database/backup": "replication backup storage",
   "pkg/database/wiring": `runtime runtime/node replication wal config backup data-dir admin wiring
     storage {txn,service}`,
   "pkg/server": `runtime runtime/node replication config data-dir admin wiring storage
-    {sql,transfer,txn,service,session,frontend,database/wiring}`,
+    {database/sql,transfer,txn,service,session,frontend,database/wiring}`,
   "pkg/embedded": `runtime runtime/node replication config state-machine wiring storage/values
     storage {transfer,service,session,server}`,
 

@@ -26,7 +26,7 @@ export async function listenSql(config: Config, deps: SqlListenerDeps): Promise<
   // Loaded on demand: most nodes do not serve SQL.
   const [{ PostgresServer }, { POSTGRES_VERSION }] = await Promise.all([
     import("../../frontend/postgres/index.js"),
-    import("../../sql/index.js"),
+    import("../../database/sql/index.js"),
   ]);
   const { sql, service, tls, clock, timers, logger } = deps;
   const server = new PostgresServer({

@@ -1,4 +1,4 @@
-import type { ActivityRow, Cell, SessionCall } from "../../sql/index.js";
+import type { ActivityRow, Cell, SessionCall } from "../../database/sql/index.js";
 import { ExecutionInterrupted } from "./errors.js";
 import type { RecordedCalls } from "./protocol.js";
 

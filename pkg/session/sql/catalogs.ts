@@ -1,4 +1,3 @@
-import type { Clock } from "../../runtime/index.js";
 import {
   Catalog,
   decodeDefinition,
@@ -9,7 +8,8 @@ import {
   tableRelation,
   type VersionedTable,
   viewRelation,
-} from "../../sql/index.js";
+} from "../../database/sql/index.js";
+import type { Clock } from "../../runtime/index.js";
 import type { SqlReader } from "../../storage/index.js";
 import { ColumnsOfGraph } from "./columns-of-graph.js";
 

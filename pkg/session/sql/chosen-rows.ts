@@ -1,4 +1,4 @@
-import { type Cell, type functionLibrary, SqlError } from "../../sql/index.js";
+import { type Cell, type functionLibrary, SqlError } from "../../database/sql/index.js";
 import { rowKey } from "../../txn/coordinator/row-footprint.js";
 
 export interface ChosenRow {

@@ -1,6 +1,6 @@
 import type { JsonObject } from "../../base/index.js";
+import { type ColumnTooNarrow, LabelSchema, type UnknownColumn } from "../../database/sql/index.js";
 import type { Clock } from "../../runtime/index.js";
-import { type ColumnTooNarrow, LabelSchema, type UnknownColumn } from "../../sql/index.js";
 import type { SqlReader } from "../../storage/index.js";
 import { SQL_LIMITS } from "./limits.js";
 

@@ -1,4 +1,4 @@
-import type { RowEncoder } from "../../sql/index.js";
+import type { RowEncoder } from "../../database/sql/index.js";
 import type { SqlRows } from "../../storage/index.js";
 import { SQL_LIMITS } from "./limits.js";
 import type { SqlBatch } from "./protocol.js";

@@ -1,5 +1,5 @@
+import { SqlError } from "../../database/sql/index.js";
 import { ReplicationError } from "../../replication/errors.js";
-import { SqlError } from "../../sql/index.js";
 import { CANCEL, TransactionError } from "../../txn/errors.js";
 import type { Drawn, SqlAnswer, SqlFailure, SqlNeed } from "./protocol.js";
 import { fromSqliteError } from "./sqlite-failures.js";

@@ -1,4 +1,4 @@
-import { type DdlCommand, dataRows } from "../../sql/index.js";
+import { type DdlCommand, dataRows } from "../../database/sql/index.js";
 import { rowKey } from "../../txn/coordinator/row-footprint.js";
 import { toFailure } from "./errors.js";
 import { bind, type Plan, type PlanCache } from "./plan-cache.js";

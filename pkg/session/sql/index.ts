@@ -1,6 +1,6 @@
 /** The SQL sessions of `pkg/session`. Importing a value from here loads the SQL engine. */
 
-export { SqlError, type SqlErrorDetails } from "../../sql/errors.js";
+export { SqlError, type SqlErrorDetails } from "../../database/sql/errors.js";
 export {
   canonicalSetting,
   type Encoding,
@@ -9,7 +9,7 @@ export {
   parseQuantity,
   type TIMEOUTS,
   UTF8,
-} from "../../sql/index.js";
+} from "../../database/sql/index.js";
 export { SQL_LIMITS } from "./limits.js";
 export type { NoticeListener, SqlNotice } from "./notice-feed.js";
 export type { Rows as SqlRows } from "./open-results.js";

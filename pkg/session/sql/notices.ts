@@ -1,5 +1,5 @@
 import { hash } from "node:crypto";
-import { SqlError } from "../../sql/index.js";
+import { SqlError } from "../../database/sql/index.js";
 import type { UncommittedRow } from "../../storage/index.js";
 import { NOTIFICATION_KEYSPACE } from "../../storage/tables/row-store.js";
 

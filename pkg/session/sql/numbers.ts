@@ -1,5 +1,4 @@
 import { STABLE_SHAPE } from "../../base/stable-shape.js";
-import { ReplicationError } from "../../replication/errors.js";
 import {
   type Counter,
   type CounterState,
@@ -8,7 +7,8 @@ import {
   RETIRED_POSITION,
   SEQUENCES,
   SqlError,
-} from "../../sql/index.js";
+} from "../../database/sql/index.js";
+import { ReplicationError } from "../../replication/errors.js";
 import type { RowCommand, RowOverlay } from "../../storage/index.js";
 import { ExecutionInterrupted } from "./errors.js";
 import type { Drawn, SequenceNeed, SharedNumbers } from "./protocol.js";

@@ -1,6 +1,6 @@
 import { messageOf } from "../../base/message-of.js";
+import type { ConversionStep } from "../../database/sql/index.js";
 import type { Cancel, RuntimeDeps } from "../../runtime/index.js";
-import type { ConversionStep } from "../../sql/index.js";
 import type { SqlStatement } from "./protocol.js";
 import type { SqlClient } from "./session-context.js";
 import type { SqlSession } from "./sql-session.js";

@@ -16,7 +16,7 @@ import {
   typeModifier,
   typeOfOid,
   UnknownColumn,
-} from "../../sql/index.js";
+} from "../../database/sql/index.js";
 import { isBoundedPlan } from "./bounded-plans.js";
 import type { Catalogs } from "./catalogs.js";
 import { ExecutionInterrupted } from "./errors.js";

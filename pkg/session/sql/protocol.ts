@@ -13,7 +13,7 @@ import type {
   SessionCall,
   SqlErrorDetails,
   WriteCommand,
-} from "../../sql/index.js";
+} from "../../database/sql/index.js";
 import type { RowCommand, UncommittedRow, UncommittedSteps } from "../../storage/index.js";
 import type { Execution, LockSet } from "../../txn/index.js";
 

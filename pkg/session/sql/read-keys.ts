@@ -1,4 +1,4 @@
-import { readSetOf } from "../../sql/index.js";
+import { readSetOf } from "../../database/sql/index.js";
 import { GRAPH_PREDICATES } from "../../txn/coordinator/graph-footprint.js";
 import { keyspaceKey, rowKey } from "../../txn/coordinator/row-footprint.js";
 import type { Bound, Plan } from "./plan-cache.js";

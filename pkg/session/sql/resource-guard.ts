@@ -1,5 +1,5 @@
+import { SqlError } from "../../database/sql/index.js";
 import type { Clock } from "../../runtime/index.js";
-import { SqlError } from "../../sql/index.js";
 
 const CHECK_INTERVAL_MS = 25;
 /** Finding the temporary files visits every socket too, so it may take at most this share of the time. */

@@ -1,5 +1,5 @@
 import { STABLE_SHAPE } from "../../base/stable-shape.js";
-import type { WriteSet } from "../../sql/index.js";
+import type { WriteSet } from "../../database/sql/index.js";
 import type {
   RowCommand,
   RowOverlay,

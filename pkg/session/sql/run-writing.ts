@@ -17,7 +17,7 @@ import {
   type WriteSet,
   WriteSetBuilder,
   withPortableLiterals,
-} from "../../sql/index.js";
+} from "../../database/sql/index.js";
 import { FEATURE_LEVELS, isFeatureEnabled } from "../../storage/apply/format-level.js";
 import { STORAGE_LIMITS } from "../../storage/limits.js";
 import type { SettingChange } from "./protocol.js";

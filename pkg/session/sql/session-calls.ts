@@ -1,4 +1,9 @@
-import { type ActivityRow, type Cell, type SessionCall, SqlError } from "../../sql/index.js";
+import {
+  type ActivityRow,
+  type Cell,
+  type SessionCall,
+  SqlError,
+} from "../../database/sql/index.js";
 import {
   describeUnavailable,
   type ListedActivity,

@@ -6,7 +6,7 @@ import {
   type TextStyle,
   textStyleOf,
   UTF8,
-} from "../../sql/index.js";
+} from "../../database/sql/index.js";
 import { StatementCache } from "./statements.js";
 
 /** `SqlEnvironment.settings`, parsed. */

@@ -3,7 +3,7 @@
  * leader admits its commit only if nothing that it read has changed since.
  */
 
-import { TABLES } from "../../sql/index.js";
+import { TABLES } from "../../database/sql/index.js";
 import { keyspaceKey, type LockSet } from "../../txn/index.js";
 import type { SqlWriting } from "./protocol.js";
 

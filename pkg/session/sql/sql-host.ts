@@ -9,7 +9,7 @@ import {
   resolveLockTable,
   SqlError,
   typeInfo,
-} from "../../sql/index.js";
+} from "../../database/sql/index.js";
 import type { RowCommand } from "../../storage/index.js";
 import { CallReplay } from "./call-replay.js";
 import { Catalogs } from "./catalogs.js";

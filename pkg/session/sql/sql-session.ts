@@ -1,7 +1,7 @@
 import type { Position } from "../../base/index.js";
+import { SqlError } from "../../database/sql/index.js";
 import type { ReadLevel } from "../../replication/index.js";
 import type { Cancel } from "../../runtime/index.js";
-import { SqlError } from "../../sql/index.js";
 import {
   type CancelReason,
   NO_SNAPSHOT,

@@ -1,4 +1,4 @@
-import { TABLES, type TableLock, type WriteSet } from "../../sql/index.js";
+import { TABLES, type TableLock, type WriteSet } from "../../database/sql/index.js";
 import { rowKey } from "../../txn/coordinator/row-footprint.js";
 import type { Execution, LockMode, LockSet } from "../../txn/index.js";
 import type { ChosenRow } from "./chosen-rows.js";

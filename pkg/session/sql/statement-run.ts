@@ -1,7 +1,7 @@
 import type { Position } from "../../base/index.js";
 import { STABLE_SHAPE } from "../../base/stable-shape.js";
+import { SqlError } from "../../database/sql/index.js";
 import { type ReadLevel, type Receipt, ReplicationError } from "../../replication/index.js";
-import { SqlError } from "../../sql/index.js";
 import {
   type Attempt,
   type Execution,

@@ -1,4 +1,9 @@
-import { type Command, isDdl, parseStatements, type WriteCommand } from "../../sql/index.js";
+import {
+  type Command,
+  isDdl,
+  parseStatements,
+  type WriteCommand,
+} from "../../database/sql/index.js";
 import { SQL_LIMITS } from "./limits.js";
 import type { SqlAction, SqlStatement } from "./protocol.js";
 

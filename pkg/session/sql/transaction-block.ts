@@ -1,5 +1,5 @@
 import { STABLE_SHAPE } from "../../base/stable-shape.js";
-import type { SqlError } from "../../sql/index.js";
+import type { SqlError } from "../../database/sql/index.js";
 import type { RowCommand } from "../../storage/index.js";
 import { rowKey } from "../../txn/coordinator/row-footprint.js";
 import { CANCEL, type Execution, keyspaceKey, type Transaction } from "../../txn/index.js";

@@ -1,6 +1,5 @@
 import type { QueryMemory } from "../../base/index.js";
 import { STABLE_SHAPE } from "../../base/stable-shape.js";
-import type { Clock, Random } from "../../runtime/index.js";
 import {
   aggregateFunctions,
   CATALOG_COLUMNS_MAX,
@@ -16,7 +15,8 @@ import {
   StatementMemory,
   TABLE_FUNCTIONS,
   valueAt,
-} from "../../sql/index.js";
+} from "../../database/sql/index.js";
+import type { Clock, Random } from "../../runtime/index.js";
 import { isFeatureEnabled } from "../../storage/apply/format-level.js";
 import {
   type ConnectionBudgets,

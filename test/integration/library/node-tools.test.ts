@@ -79,7 +79,7 @@ it("a graph's first write loads neither the SQL engine nor the writer's own thre
   const { code, err } = await runNode([...flags, "--input-type=module", "-e", program]);
   expect(code, err).toBe(0);
   expect(loaded()).toContain("pkg/session/query-worker.ts");
-  expect(loaded().filter((file) => /^pkg\/sql\/|\/writer-worker/.test(file))).toEqual([]);
+  expect(loaded().filter((file) => /^pkg\/database\/sql\/|\/writer-worker/.test(file))).toEqual([]);
 });
 
 it("ignores the messages that node --watch posts from worker threads", async () => {

@@ -1,8 +1,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { ApplyResult } from "../../../pkg/replication/ports/index.js";
-import type { RowSource } from "../../../pkg/sql/dml/write-set.js";
+import type { RowSource } from "../../../pkg/database/sql/dml/write-set.js";
 import {
   type ActivityRow,
   aggregateFunctions,
@@ -33,7 +32,8 @@ import {
   viewRelation,
   type WriteSet,
   WriteSetBuilder,
-} from "../../../pkg/sql/index.js";
+} from "../../../pkg/database/sql/index.js";
+import type { ApplyResult } from "../../../pkg/replication/ports/index.js";
 import { LEVEL_NEWEST } from "../../../pkg/storage/apply/format-level.js";
 import {
   encodeRows,

@@ -5,6 +5,7 @@ import { DataRowMessage } from "pg-protocol/dist/messages.js";
 import { Parser } from "pg-protocol/dist/parser.js";
 import { SERVICE_LIMITS } from "../../../pkg/admin/limits.js";
 import type { QueryMemory } from "../../../pkg/base/index.js";
+import { typeInfo, typeOfOid } from "../../../pkg/database/sql/index.js";
 import { type Receipt, ReplicationError } from "../../../pkg/replication/index.js";
 import type { ApplyResult, Entry } from "../../../pkg/replication/ports/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../../pkg/runtime/node/index.js";
@@ -25,7 +26,6 @@ import type {
 } from "../../../pkg/session/sql/protocol.js";
 import { SqlHost } from "../../../pkg/session/sql/sql-host.js";
 import type { SqlHostParts } from "../../../pkg/session/sql/view.js";
-import { typeInfo, typeOfOid } from "../../../pkg/sql/index.js";
 import { LEVEL_NEWEST } from "../../../pkg/storage/apply/format-level.js";
 import {
   encodeRows,

@@ -1,0 +1,40 @@
+import type { JsonObject, JsonValue } from "../../../base/index.js";
+import type { SqlFunction } from "../functions/function.js";
+import type { SqlType } from "../types/types.js";
+import { INDEX_KEY_FUNCTIONS } from "./index-keys.js";
+import {
+  ColumnTooNarrow,
+  cellOfStored,
+  readableMap,
+  typeOfStored,
+  widerType,
+} from "./property-types.js";
+
+/** The last row's JSON is cached, so it is parsed once for all columns. */
+export function propertyFunctions(): Readonly<Record<string, SqlFunction>> {
+  let lastText = "";
+  let last: JsonObject = {};
+  const parsed = (text: string): JsonObject => {
+    if (text !== lastText) {
+      last = JSON.parse(text) as JsonObject;
+      lastText = text;
+    }
+    return last;
+  };
+  return {
+    ...INDEX_KEY_FUNCTIONS,
+    properties: (text: string) => readableMap(parsed(text)),
+    property: (text: string, name: string, type: string, label: string) => {
+      const properties = parsed(text);
+      const key = name.startsWith("$") ? `$${name}` : name;
+      const stored = Object.hasOwn(properties, key) ? (properties[key] as JsonValue) : null;
+      const cell = cellOfStored(stored, type as SqlType);
+      if (cell !== undefined) return cell;
+      const own = typeOfStored(stored);
+      // If the column's type should already fit this value, the value is outside the range of its
+      // SQL type, as with a date in a distant year. Only a `text` column can then hold it.
+      const isWider = own !== undefined && widerType(type as SqlType, own) !== type;
+      throw new ColumnTooNarrow(label, name, isWider ? own : "text");
+    },
+  };
+}
