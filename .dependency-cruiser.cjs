@@ -29,7 +29,7 @@ function folderRule([folder, row]) {
 
 const sharedWithConsole = [
   "^pkg/base/redact-passwords\\.ts$",
-  "^pkg/transfer/(quoting|csv/spreadsheet|script/(cypher-splitter|shell-commands))\\.ts$",
+  "^pkg/database/transfer/(quoting|csv/spreadsheet|script/(cypher-splitter|shell-commands))\\.ts$",
 ];
 
 module.exports = {

@@ -42,36 +42,36 @@ module.exports = {
   "pkg/database/csv": "storage/values",
   "pkg/database/cypher": "storage/values storage/fulltext storage/{graph-source,keyed-graph}",
   "pkg/database/sql": "storage/values database/csv",
-  "pkg/transfer": `runtime ${PORTS} storage/values storage database/csv`,
+  "pkg/database/transfer": `runtime ${PORTS} storage/values storage database/csv`,
   "pkg/txn": "runtime replication storage",
   "pkg/service": "runtime replication state-machine/idempotency-cache admin storage txn",
   "pkg/session": `runtime runtime/node replication threads admin storage/values storage
     {database/csv,database/cypher,database/sql,txn,service}`,
   "pkg/frontend": `runtime replication/{errors,replicator} admin storage/values
-    {transfer/database,txn/index,service,session/index,session/sql/index}`,
+    {database/transfer/database,txn/index,service,session/index,session/sql/index}`,
   "pkg/database/backup": "replication backup storage",
   "pkg/database/wiring": `runtime runtime/node replication wal config backup data-dir admin wiring
     storage {txn,service}`,
   "pkg/server": `runtime runtime/node replication config data-dir admin wiring storage
-    {database/sql,transfer,txn,service,session,frontend,database/wiring}`,
+    {database/sql,database/transfer,txn,service,session,frontend,database/wiring}`,
   "pkg/embedded": `runtime runtime/node replication config state-machine wiring storage/values
-    storage {transfer,service,session,server}`,
+    storage {database/transfer,service,session,server}`,
 
   // Entry points and programs
   "pkg/api": `runtime runtime/node replication config data-dir threads state-machine sqlite wiring
-    storage {transfer,session,embedded,database/wiring}`,
+    storage {database/transfer,session,embedded,database/wiring}`,
   "cmd/exit-codes": "",
   "cmd/check-files": "runtime/node config admin",
   "cmd/nornicd": `runtime runtime/node replication config admin wiring server
     cmd/{exit-codes,check-files}`,
   "cmd/nornicctl": `runtime runtime/node replication wal config backup data-dir state-machine
-    wiring storage/values storage {transfer,frontend,database/backup,database/wiring}
+    wiring storage/values storage {database/transfer,frontend,database/backup,database/wiring}
     cmd/{exit-codes,check-files}`,
   "cmd/testing": `runtime runtime/node replication simulation config state-machine wiring server
     cmd/{exit-codes,nornicctl}`,
   "test/contract": "runtime runtime/node replication state-machine storage",
   examples: "storage/index api",
   // `.dependency-cruiser.cjs` narrows this to the files that work in a browser.
-  console: "transfer",
+  console: "database/transfer",
   tools: "",
 };

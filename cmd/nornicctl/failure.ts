@@ -1,8 +1,8 @@
 import { messageOf } from "../../pkg/base/message-of.js";
 import { ConfigError, renderProblems } from "../../pkg/config/problem.js";
+import { type DatabaseError, TransferError } from "../../pkg/database/transfer/errors.js";
 import { ReplicationError } from "../../pkg/replication/errors.js";
 import { LogError, StateMachineError } from "../../pkg/replication/ports/index.js";
-import { type DatabaseError, TransferError } from "../../pkg/transfer/errors.js";
 import { EXIT, type ExitCode } from "../exit-codes.js";
 
 /** A failed subcommand: exit code, stable error code, cause and next step. */

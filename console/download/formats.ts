@@ -1,5 +1,5 @@
-import { toSpreadsheet } from "../../pkg/transfer/csv/spreadsheet.js";
-import { csvField } from "../../pkg/transfer/quoting.js";
+import { toSpreadsheet } from "../../pkg/database/transfer/csv/spreadsheet.js";
+import { csvField } from "../../pkg/database/transfer/quoting.js";
 import type { Json } from "../api/types.js";
 import { isList, isMap, plainKey, tagOf } from "../values/entities.js";
 import { exactJsonText } from "../values/exact-json.js";

@@ -3,7 +3,7 @@ import {
   parameterMap,
   SCHEMA_STATEMENTS,
   splitCommand,
-} from "../../pkg/transfer/script/shell-commands.js";
+} from "../../pkg/database/transfer/script/shell-commands.js";
 import { rejection } from "../api/client.js";
 import type { QueryResult } from "../api/result-reader.js";
 import type { Json, JsonMap } from "../api/types.js";

@@ -1,6 +1,6 @@
 /** Decides what may be written to the browser's storage. */
 import { passwordOffset } from "../../pkg/base/redact-passwords.js";
-import { SECRET_PARAMETER } from "../../pkg/transfer/script/shell-commands.js";
+import { SECRET_PARAMETER } from "../../pkg/database/transfer/script/shell-commands.js";
 import { QUOTED } from "../query/cypher-syntax.js";
 import { inputsOf, type ScriptInput } from "./inputs.js";
 

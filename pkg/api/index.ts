@@ -10,6 +10,18 @@ export {
   type LoadedConfig,
   type LoadOptions,
 } from "../config/index.js";
+export { TransferError } from "../database/transfer/errors.js";
+export type {
+  BadRow,
+  ExportOptions,
+  ExportResult,
+  ExportTarget,
+  ImportOptions,
+  ImportPlan,
+  ImportResult,
+  ImportSource,
+  Progress as TransferProgress,
+} from "../database/transfer/index.js";
 export { Graph, type GraphWrites } from "../embedded/graph.js";
 export type {
   Condition,
@@ -135,18 +147,6 @@ export {
   withChecks,
 } from "../state-machine/index.js";
 export type { NodeHandle, ReadyOptions } from "../state-machine/node-handle.js";
-export { TransferError } from "../transfer/errors.js";
-export type {
-  BadRow,
-  ExportOptions,
-  ExportResult,
-  ExportTarget,
-  ImportOptions,
-  ImportPlan,
-  ImportResult,
-  ImportSource,
-  Progress as TransferProgress,
-} from "../transfer/index.js";
 export type { CreateReplicatorOptions } from "../wiring/create-replicator.js";
 export { openStateMachine } from "../wiring/open-state-machine.js";
 export {

@@ -1,5 +1,6 @@
 /** The options of the methods of `Graph`. */
 
+import type { ExportOptions, ImportOptions } from "../database/transfer/index.js";
 import { READ_RULES, WRITE_RULES } from "../replication/options/call-options.js";
 import { OptionChecker, type OptionRule } from "../replication/options/checker.js";
 import {
@@ -17,7 +18,6 @@ import {
 import type { Bookmark } from "../replication/replicator.js";
 import type { WriteOptions } from "../service/index.js";
 import type { EdgeQuery } from "../storage/index.js";
-import type { ExportOptions, ImportOptions } from "../transfer/index.js";
 import type { ChangesOptions, FindQuery, QueryOptions } from "./graph-types.js";
 
 /** Options whose bookmark is parsed. */

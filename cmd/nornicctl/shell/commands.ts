@@ -2,7 +2,7 @@
 import { createReadStream } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { VERSION } from "../../../pkg/base/version.js";
-import { SOURCE_DEPTH_MAX } from "../../../pkg/transfer/script/cypher-script.js";
+import { SOURCE_DEPTH_MAX } from "../../../pkg/database/transfer/script/cypher-script.js";
 import { EXIT } from "../../exit-codes.js";
 import { Failure, toFailure } from "../failure.js";
 import type { Io } from "../io.js";

@@ -1,12 +1,12 @@
 import { expect, it } from "vitest";
 import { connectRemote } from "../../../cmd/nornicctl/commands/transfer/remote-database.js";
-import { importData } from "../../../pkg/transfer/import/import-data.js";
+import { importData } from "../../../pkg/database/transfer/import/import-data.js";
 import {
   type Database,
   DatabaseError,
   type ImportOptions,
   type ImportSource,
-} from "../../../pkg/transfer/index.js";
+} from "../../../pkg/database/transfer/index.js";
 import { TransferNode } from "../../harness/transfer.js";
 import { seededRandom } from "../../support/index.js";
 

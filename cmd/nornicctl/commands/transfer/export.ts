@@ -1,8 +1,12 @@
 import type { JsonObject, JsonValue } from "../../../../pkg/base/index.js";
+import { exportData } from "../../../../pkg/database/transfer/export/export-data.js";
+import type {
+  Database,
+  ExportOptions,
+  ExportTarget,
+} from "../../../../pkg/database/transfer/index.js";
 import { fromPlain } from "../../../../pkg/storage/values/plain.js";
 import { storedName, toStored } from "../../../../pkg/storage/values/stored.js";
-import { exportData } from "../../../../pkg/transfer/export/export-data.js";
-import type { Database, ExportOptions, ExportTarget } from "../../../../pkg/transfer/index.js";
 import { EXIT } from "../../../exit-codes.js";
 import type { ClientOptions } from "../../client.js";
 import { Failure } from "../../failure.js";

@@ -2,16 +2,16 @@ import { createWriteStream, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
-import { rejectOptions } from "../../../../pkg/transfer/file-format.js";
-import { importData } from "../../../../pkg/transfer/import/import-data.js";
-import type { ImportDeps } from "../../../../pkg/transfer/import/import-run.js";
+import { rejectOptions } from "../../../../pkg/database/transfer/file-format.js";
+import { importData } from "../../../../pkg/database/transfer/import/import-data.js";
+import type { ImportDeps } from "../../../../pkg/database/transfer/import/import-run.js";
 import type {
   BadRow,
   ImportOptions,
   ImportPlan,
   ImportResult,
   ImportSource,
-} from "../../../../pkg/transfer/index.js";
+} from "../../../../pkg/database/transfer/index.js";
 import { EXIT } from "../../../exit-codes.js";
 import type { ClientOptions } from "../../client.js";
 import { Failure } from "../../failure.js";

@@ -2,13 +2,13 @@
 import type { Config } from "../../../../pkg/config/index.js";
 import { databaseFile } from "../../../../pkg/data-dir/layout.js";
 import { RestoreTarget } from "../../../../pkg/data-dir/restore-target.js";
+import type { ImportDeps } from "../../../../pkg/database/transfer/import/import-run.js";
+import { type ImportResult, TransferError } from "../../../../pkg/database/transfer/index.js";
+import { OfflineStore } from "../../../../pkg/database/transfer/offline/offline-store.js";
 import { IMPORT_POSITION, stageImport } from "../../../../pkg/database/wiring/stage-import.js";
 import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
 import { systemClock, systemTimers } from "../../../../pkg/runtime/node/time.js";
 import { toStateMachineError } from "../../../../pkg/storage/sqlite/sqlite-error.js";
-import type { ImportDeps } from "../../../../pkg/transfer/import/import-run.js";
-import { type ImportResult, TransferError } from "../../../../pkg/transfer/index.js";
-import { OfflineStore } from "../../../../pkg/transfer/offline/offline-store.js";
 import { EXIT } from "../../../exit-codes.js";
 import { Failure, toFailure } from "../../failure.js";
 import type { Io } from "../../io.js";

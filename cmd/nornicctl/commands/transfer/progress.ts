@@ -1,4 +1,4 @@
-import type { Progress } from "../../../../pkg/transfer/index.js";
+import type { Progress } from "../../../../pkg/database/transfer/index.js";
 import type { Io } from "../../io.js";
 
 const TERMINAL_EVERY_MS = 200;

@@ -1,12 +1,9 @@
 import type { JsonObject, JsonValue } from "../../../../pkg/base/index.js";
-import { toTyped } from "../../../../pkg/frontend/http/neo4j/typed-json.js";
-import { systemClock, systemTimers } from "../../../../pkg/runtime/node/time.js";
-import { plainName } from "../../../../pkg/storage/values/stored.js";
 import type {
   CypherTransaction,
   DumpOptions,
   SqlClient,
-} from "../../../../pkg/transfer/database.js";
+} from "../../../../pkg/database/transfer/database.js";
 import {
   type Counters,
   type Database,
@@ -15,7 +12,10 @@ import {
   type QueryRows,
   type Statement,
   TransferError,
-} from "../../../../pkg/transfer/index.js";
+} from "../../../../pkg/database/transfer/index.js";
+import { toTyped } from "../../../../pkg/frontend/http/neo4j/typed-json.js";
+import { systemClock, systemTimers } from "../../../../pkg/runtime/node/time.js";
+import { plainName } from "../../../../pkg/storage/values/stored.js";
 import { Client, type ClientOptions, hintFor, type SendOptions } from "../../client.js";
 import { causeText, Failure } from "../../failure.js";
 import type { Io } from "../../io.js";
@@ -124,7 +124,7 @@ class RemoteDatabase implements Database {
     const [{ discoverSql }, { configOf }, { connectSql }] = await Promise.all([
       import("../../shell/sql/discovery.js"),
       import("../../shell/sql/sql-connection.js"),
-      import("../../../../pkg/transfer/sql-client.js"),
+      import("../../../../pkg/database/transfer/sql-client.js"),
     ]);
     try {
       const found = await discoverSql(

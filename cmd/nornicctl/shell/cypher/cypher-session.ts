@@ -2,13 +2,13 @@ import type { Plan, ProfiledPlan, ResultSummary } from "neo4j-driver";
 import {
   CypherStatementSplitter,
   type ShellInput,
-} from "../../../../pkg/transfer/script/cypher-splitter.js";
+} from "../../../../pkg/database/transfer/script/cypher-splitter.js";
 import {
   parameterMap,
   SCHEMA_STATEMENTS,
   splitCommand,
   withAliases,
-} from "../../../../pkg/transfer/script/shell-commands.js";
+} from "../../../../pkg/database/transfer/script/shell-commands.js";
 import { EXIT } from "../../../exit-codes.js";
 import { Failure } from "../../failure.js";
 import { table } from "../../output.js";

@@ -1,4 +1,4 @@
-import { PARAMETER_ASSIGNMENT } from "../../../../pkg/transfer/script/shell-commands.js";
+import { PARAMETER_ASSIGNMENT } from "../../../../pkg/database/transfer/script/shell-commands.js";
 import { EXIT } from "../../../exit-codes.js";
 import { Failure } from "../../failure.js";
 

@@ -2,7 +2,7 @@ import { createInterface, type Interface } from "node:readline";
 import {
   CypherStatementSplitter,
   type ShellInput,
-} from "../../../../pkg/transfer/script/cypher-splitter.js";
+} from "../../../../pkg/database/transfer/script/cypher-splitter.js";
 import type { Failure } from "../../failure.js";
 import type { Terminal } from "../../io.js";
 import { greeting } from "../commands.js";

@@ -1,7 +1,7 @@
 import { homedir } from "node:os";
 import path from "node:path";
 import { createInterface } from "node:readline";
-import { SqlStatementSplitter } from "../../../../pkg/transfer/script/sql-splitter.js";
+import { SqlStatementSplitter } from "../../../../pkg/database/transfer/script/sql-splitter.js";
 import { EXIT } from "../../../exit-codes.js";
 import type { ClientOptions } from "../../client.js";
 import { Failure } from "../../failure.js";

@@ -1,9 +1,12 @@
-import { sqlString } from "../../../../pkg/transfer/quoting.js";
-import { splitCommand, withAliases } from "../../../../pkg/transfer/script/shell-commands.js";
+import { sqlString } from "../../../../pkg/database/transfer/quoting.js";
+import {
+  splitCommand,
+  withAliases,
+} from "../../../../pkg/database/transfer/script/shell-commands.js";
 import {
   type SqlStatement,
   SqlStatementSplitter,
-} from "../../../../pkg/transfer/script/sql-splitter.js";
+} from "../../../../pkg/database/transfer/script/sql-splitter.js";
 import { Failure } from "../../failure.js";
 import type { Io } from "../../io.js";
 import { table } from "../../output.js";

@@ -1,0 +1,66 @@
+import { storedName } from "../../../storage/values/stored.js";
+import { type EntityRecord, type GraphInput, isEntity, prefixOf } from "../import/graph-input.js";
+import { KeySet } from "../key-set.js";
+import { parseText } from "../typed-text.js";
+import type { IdGroup } from "./graph-input.js";
+import { isCanonicalInteger } from "./numbers.js";
+
+const OPERATION_CHARS = 100;
+
+/** The distinct endpoints of one label that some relationships have, as nodes. */
+export class EndpointInput implements GraphInput {
+  readonly kinds = ["node"] as const;
+  readonly size: number;
+  readonly impliedGroup: IdGroup;
+  readonly idColumn: GraphInput["idColumn"];
+  readonly #inputs: readonly GraphInput[];
+  #type: "long" | "string" | undefined;
+
+  constructor(group: IdGroup, inputs: readonly GraphInput[]) {
+    this.impliedGroup = group;
+    const { label, property } = group;
+    this.idColumn = property === undefined ? undefined : { label, property };
+    this.#inputs = inputs;
+    this.size = inputs.reduce((sum, { size }) => sum + size, 0);
+  }
+
+  *read(): Generator<EntityRecord> {
+    const { label, property = "id" } = this.impliedGroup;
+    const labels = label === "" ? [] : [label];
+    this.#type ??= this.#inferType();
+    const seen = new KeySet();
+    try {
+      for (const [{ file, line }, value] of this.#values()) {
+        if (!seen.add(0, value)) continue;
+        const properties = { [storedName(property)]: parseText(value, this.#type, {}) };
+        const chars = OPERATION_CHARS + 2 * value.length;
+        yield {
+          file,
+          line,
+          chars,
+          put: { op: "put_node", id: prefixOf(label) + value, labels, properties },
+        };
+      }
+    } finally {
+      seen.close();
+    }
+  }
+
+  #inferType(): "long" | "string" {
+    if (this.impliedGroup.hasStringIds) return "string";
+    for (const [, value] of this.#values()) if (!isCanonicalInteger(value)) return "string";
+    return "long";
+  }
+
+  *#values(): Generator<readonly [EntityRecord, string]> {
+    const { label } = this.impliedGroup;
+    for (const input of this.#inputs) {
+      const sides = (["from", "to"] as const).filter(
+        (side) => input.endpoints?.[side].label === label,
+      );
+      for (const record of sides.length > 0 ? input.read("relationship") : [])
+        if (isEntity(record) && record.put.op === "put_edge")
+          for (const side of sides) yield [record, record.put[side].slice(prefixOf(label).length)];
+    }
+  }
+}
