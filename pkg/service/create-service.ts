@@ -5,6 +5,7 @@ import { invalid } from "../admin/invalid-field.js";
 import { BudgetQueue, type Release } from "../admin/memory/budget-queue.js";
 import { executionBytes } from "../admin/memory/request-memory.js";
 import { byteBudget, type JsonValue, NO_POSITION, type Position } from "../base/index.js";
+import type { TransactionManager } from "../database/txn/index.js";
 import type { AdminAction } from "../replication/admin/commands.js";
 import { parseBookmark, toBookmark } from "../replication/bookmark.js";
 import {
@@ -39,7 +40,6 @@ import type {
   RowCommand,
 } from "../storage/index.js";
 import { encodeRows } from "../storage/tables/row-command.js";
-import type { TransactionManager } from "../txn/index.js";
 import { auditSignals } from "./audit-signals.js";
 import { ChangeFeed } from "./change-feed.js";
 import { checkChangeMemory, checkChangeSize } from "./change-size.js";

@@ -4,7 +4,7 @@
  *
  * Algorithm: a statement runs on the node that the client is connected to, over a read snapshot, and
  * buffers its writes. Its locks, and under SERIALIZABLE its read set, are derived at the storage
- * interface and passed to `pkg/txn`, which decides whether the execution stands. A commit proposes
+ * interface and passed to `pkg/database/txn`, which decides whether the execution stands. A commit proposes
  * the write set as ordinary storage operations, each guarded by the version that was read.
  *
  * Invariants:

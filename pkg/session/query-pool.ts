@@ -1,8 +1,8 @@
+import { TransactionError } from "../database/txn/errors.js";
 import type { Clock, Logger, Timers } from "../runtime/index.js";
 import { heapLimitBytes } from "../runtime/node/thread-limits.js";
 import { threadProgram } from "../runtime/node/threads.js";
 import { POOL_LIMITS, WorkerPool } from "../threads/index.js";
-import { TransactionError } from "../txn/errors.js";
 import type { LocalHost } from "./cypher/local-host.js";
 import { releaseBudgets, type SharedBudgets } from "./memory-budgets.js";
 import type { SqlHost } from "./sql/sql-host.js";

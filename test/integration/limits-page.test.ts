@@ -5,6 +5,7 @@ import { HTTP_LIMITS as http } from "../../pkg/admin/http/limits.js";
 import { SERVICE_LIMITS as service } from "../../pkg/admin/limits.js";
 import { CYPHER_LIMITS as cypher } from "../../pkg/database/cypher/limits.js";
 import { TRANSFER_LIMITS as transfer } from "../../pkg/database/transfer/limits.js";
+import { TXN_LIMITS } from "../../pkg/database/txn/index.js";
 import { BOLT_LIMITS as bolt } from "../../pkg/frontend/bolt/limits.js";
 import { POSTGRES_LIMITS as postgres } from "../../pkg/frontend/postgres/limits.js";
 import { DEFAULT_LIMITS as replication } from "../../pkg/replication/limits.js";
@@ -15,7 +16,6 @@ import { SQL_LIMITS as sql } from "../../pkg/session/sql/limits.js";
 import { REGION_LIMITS as region } from "../../pkg/storage/crdt/limits.js";
 import { FULLTEXT_LIMITS as fulltext } from "../../pkg/storage/fulltext/limits.js";
 import { STORAGE_LIMITS as storage } from "../../pkg/storage/limits.js";
-import { TXN_LIMITS } from "../../pkg/txn/index.js";
 
 const PAGE = new URL("../../docs/reference/limits.md", import.meta.url);
 const GENERATED = /(?<=<!-- limits: generated, do not edit -->\n)[\s\S]*(?=<!-- end of limits -->)/;

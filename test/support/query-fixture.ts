@@ -5,6 +5,7 @@ import { createReplicator } from "../../pkg/api/create-replicator.js";
 import type { JsonValue } from "../../pkg/base/index.js";
 import { loadConfig } from "../../pkg/config/index.js";
 import type { Procedure } from "../../pkg/database/cypher/index.js";
+import { TransactionManager } from "../../pkg/database/txn/index.js";
 import { ReplicationError } from "../../pkg/replication/index.js";
 import { noMetrics, silentLogger, type Timers } from "../../pkg/runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../pkg/runtime/node/index.js";
@@ -19,7 +20,6 @@ import {
 import { CALLER_SLOT, createSharedBudgets, openBudgets } from "../../pkg/session/memory-budgets.js";
 import { type CreationBatch, expandCreations } from "../../pkg/storage/graph/creation-batch.js";
 import { GraphSnapshots, type Operation, openSqliteStorage } from "../../pkg/storage/index.js";
-import { TransactionManager } from "../../pkg/txn/index.js";
 
 const JSON_ROWS: RowFormat = { kind: "json", jsonFormat: "readable" };
 const PORTS = {

@@ -2,8 +2,8 @@
 
 import type { GateHost, WriteGate } from "../../replication/index.js";
 import type { Clock } from "../../runtime/index.js";
-import { STORAGE_COMMAND_RULES } from "../../txn/coordinator/command-rules.js";
-import { LeaderGate } from "../../txn/coordinator/leader-gate.js";
+import { STORAGE_COMMAND_RULES } from "../txn/coordinator/command-rules.js";
+import { LeaderGate } from "../txn/coordinator/leader-gate.js";
 
 export { onlyDeletes } from "../../storage/apply/only-deletes.js";
 export { VERSION_GUARDS as guards } from "../../storage/apply/version-guards.js";

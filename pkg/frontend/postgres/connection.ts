@@ -1,5 +1,6 @@
 import type { Duplex } from "node:stream";
 import { type Deferred, deferred, InvariantViolation } from "../../base/index.js";
+import type { TerminateReason } from "../../database/txn/index.js";
 import type { Cancel, Random, RuntimeDeps } from "../../runtime/index.js";
 import {
   type Authenticator,
@@ -16,7 +17,6 @@ import {
   type SqlRows,
   type SqlSession,
 } from "../../session/sql/index.js";
-import type { TerminateReason } from "../../txn/index.js";
 import type { AuthenticatedClient, Effect, StartupInfo } from "./effects.js";
 import { type Frame, FrameDecoder } from "./frames.js";
 import type { PostgresLimits } from "./limits.js";

@@ -1,12 +1,12 @@
 /** Runs Cypher executions through the transaction layer. */
 
-import { ReplicationError } from "../../replication/index.js";
 import {
   type Attempt,
   type Execution,
   type Transaction,
   TransactionError,
-} from "../../txn/index.js";
+} from "../../database/txn/index.js";
+import { ReplicationError } from "../../replication/index.js";
 import { QUERY_LIMITS } from "../limits.js";
 import { QueryError } from "./error.js";
 import type { BatchFailure } from "./protocol.js";

@@ -10,6 +10,7 @@ import {
   type QueryContext,
   WriteSet,
 } from "../../database/cypher/index.js";
+import type { LockSet } from "../../database/txn/index.js";
 import type { Clock } from "../../runtime/index.js";
 import { isFeatureEnabled } from "../../storage/apply/format-level.js";
 import { edgeKey, nodeKey } from "../../storage/graph/command-keys.js";
@@ -21,7 +22,6 @@ import type {
   SchemaDefinition,
 } from "../../storage/index.js";
 import { fromStoredMap } from "../../storage/values/index.js";
-import type { LockSet } from "../../txn/index.js";
 import { QUERY_LIMITS } from "../limits.js";
 import { catalogOf } from "./catalog.js";
 import { statementConstraints } from "./constrained-entities.js";

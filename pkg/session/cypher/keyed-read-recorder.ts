@@ -1,3 +1,7 @@
+import {
+  existenceKey,
+  GRAPH_PREDICATES as P,
+} from "../../database/txn/coordinator/graph-footprint.js";
 import { edgeKey, nodeKey } from "../../storage/graph/command-keys.js";
 import type {
   ColumnReader,
@@ -21,7 +25,6 @@ import type {
   VectorIndex,
 } from "../../storage/keyed-graph.js";
 import { storedName } from "../../storage/values/index.js";
-import { existenceKey, GRAPH_PREDICATES as P } from "../../txn/coordinator/graph-footprint.js";
 
 /** The read set that a recorder adds to. */
 export interface ReadKeys {

@@ -6,11 +6,11 @@ import type {
   PlanStep,
   SavedWriteSet,
 } from "../../database/cypher/index.js";
+import type { Listing, LockSet } from "../../database/txn/index.js";
 import type { UserInfo, UserRequest } from "../../service/index.js";
 import type { CreationBatch } from "../../storage/graph/creation-batch.js";
 import type { Operation, SchemaDefinition } from "../../storage/index.js";
 import type { JsonFormat, PackStreamFormat } from "../../storage/values/index.js";
-import type { Listing, LockSet } from "../../txn/index.js";
 import type { DatabaseName, ServerInfo } from "./server-info.js";
 import type { SavedHolders } from "./unique-values.js";
 import type { SavedLocks } from "./write-locks.js";

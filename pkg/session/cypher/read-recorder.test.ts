@@ -6,6 +6,10 @@ import { Entries } from "../../../test/contract/entries.js";
 import { type SeededRandom, seededRandom } from "../../../test/support/index.js";
 import type { JsonValue } from "../../base/index.js";
 import {
+  GRAPH_PREDICATES,
+  graphFootprint,
+} from "../../database/txn/coordinator/graph-footprint.js";
+import {
   GraphSnapshots,
   LEVEL_NEWEST,
   type Operation,
@@ -14,7 +18,6 @@ import {
 } from "../../storage/index.js";
 import { ANY_TYPE, type KeyedGraph, type Links } from "../../storage/keyed-graph.js";
 import { numericId, sortKey, toVector, VectorQuery } from "../../storage/values/index.js";
-import { GRAPH_PREDICATES, graphFootprint } from "../../txn/coordinator/graph-footprint.js";
 import { ReadRecorder } from "./read-recorder.js";
 
 const NODES = ["a", "b", "c", "d"];

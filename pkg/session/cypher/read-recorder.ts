@@ -1,3 +1,7 @@
+import {
+  existenceKey,
+  GRAPH_PREDICATES as P,
+} from "../../database/txn/coordinator/graph-footprint.js";
 import { edgeKey, nodeKey } from "../../storage/graph/command-keys.js";
 import type {
   BackfillProgress,
@@ -10,7 +14,6 @@ import type {
   SourceNode,
 } from "../../storage/graph-source.js";
 import type { KeyedGraph, SchemaDefinition } from "../../storage/index.js";
-import { existenceKey, GRAPH_PREDICATES as P } from "../../txn/coordinator/graph-footprint.js";
 import { QUERY_LIMITS } from "../limits.js";
 import { KeyedReadRecorder } from "./keyed-read-recorder.js";
 

@@ -1,5 +1,5 @@
+import { TransactionError } from "../../database/txn/index.js";
 import { ReplicationError } from "../../replication/index.js";
-import { TransactionError } from "../../txn/index.js";
 import { QUERY_LIMITS } from "../limits.js";
 import { QueryError, transient } from "./error.js";
 

@@ -1,7 +1,7 @@
 import { TransientMap } from "../../base/index.js";
+import { TransactionError } from "../../database/txn/index.js";
 import { ReplicationError } from "../../replication/index.js";
 import type { Arguments, Lease, Method, Result } from "../../threads/index.js";
-import { TransactionError } from "../../txn/index.js";
 import type { QueryEngines, QueryPool } from "../query-pool.js";
 import type { QueryHost, TransactionStart } from "./protocol.js";
 

@@ -1,11 +1,11 @@
 import type { Catalog, CatalogRow, Notice } from "../../database/cypher/index.js";
-import { fromStored, parseStoredMap, type Value } from "../../storage/values/index.js";
 import {
   describeUnavailable,
   type ListedActivity,
   type Listing,
   nodeOfSession,
-} from "../../txn/index.js";
+} from "../../database/txn/index.js";
+import { fromStored, parseStoredMap, type Value } from "../../storage/values/index.js";
 
 /**
  * SHOW TRANSACTIONS and TERMINATE TRANSACTIONS over a listing of the registry.

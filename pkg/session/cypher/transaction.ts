@@ -6,6 +6,7 @@ import {
   type Position,
 } from "../../base/index.js";
 import { STABLE_SHAPE } from "../../base/stable-shape.js";
+import type { Execution, Transaction, TransactionManager } from "../../database/txn/index.js";
 import {
   type ReadLevel,
   type ReadOptions,
@@ -18,7 +19,6 @@ import { CLAIM_MARKER } from "../../storage/apply/claim-marker.js";
 import type { CreationBatch } from "../../storage/graph/creation-batch.js";
 import { mayHaveFloats } from "../../storage/graph/packed-operations.js";
 import type { Operation } from "../../storage/index.js";
-import type { Execution, Transaction, TransactionManager } from "../../txn/index.js";
 import {
   type CachedResult,
   encodeNote,

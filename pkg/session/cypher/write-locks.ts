@@ -1,5 +1,7 @@
 import { hash } from "node:crypto";
 import type { EdgeEntry, Entries, NodeEntry } from "../../database/cypher/index.js";
+import { existenceKey, GRAPH_PREDICATES } from "../../database/txn/coordinator/graph-footprint.js";
+import type { LockMode, LockSet } from "../../database/txn/index.js";
 import { edgeKey, nodeKey } from "../../storage/graph/command-keys.js";
 import type { SchemaDefinition } from "../../storage/index.js";
 import {
@@ -9,8 +11,6 @@ import {
   storedText,
   type Value,
 } from "../../storage/values/index.js";
-import { existenceKey, GRAPH_PREDICATES } from "../../txn/coordinator/graph-footprint.js";
-import type { LockMode, LockSet } from "../../txn/index.js";
 import { baseValue } from "./constrained-entities.js";
 import { normalized, uniqueValue } from "./unique-values.js";
 

@@ -1,5 +1,5 @@
 import { type Cell, type functionLibrary, SqlError } from "../../database/sql/index.js";
-import { rowKey } from "../../txn/coordinator/row-footprint.js";
+import { rowKey } from "../../database/txn/coordinator/row-footprint.js";
 
 export interface ChosenRow {
   readonly space: string;

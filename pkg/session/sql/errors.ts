@@ -1,6 +1,6 @@
 import { SqlError } from "../../database/sql/index.js";
+import { CANCEL, TransactionError } from "../../database/txn/errors.js";
 import { ReplicationError } from "../../replication/errors.js";
-import { CANCEL, TransactionError } from "../../txn/errors.js";
 import type { Drawn, SqlAnswer, SqlFailure, SqlNeed } from "./protocol.js";
 import { fromSqliteError } from "./sqlite-failures.js";
 

@@ -1,5 +1,5 @@
 import { type DdlCommand, dataRows } from "../../database/sql/index.js";
-import { rowKey } from "../../txn/coordinator/row-footprint.js";
+import { rowKey } from "../../database/txn/coordinator/row-footprint.js";
 import { toFailure } from "./errors.js";
 import { bind, type Plan, type PlanCache } from "./plan-cache.js";
 import type { BufferedWrites, SqlWriting, WriteRequest } from "./protocol.js";

@@ -14,8 +14,8 @@ import type {
   SqlErrorDetails,
   WriteCommand,
 } from "../../database/sql/index.js";
+import type { Execution, LockSet } from "../../database/txn/index.js";
 import type { RowCommand, UncommittedRow, UncommittedSteps } from "../../storage/index.js";
-import type { Execution, LockSet } from "../../txn/index.js";
 
 /** The session state that SQL functions see. Like all types here, it is plain data that is sent to a worker. */
 export interface SqlEnvironment {

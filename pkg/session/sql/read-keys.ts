@@ -1,6 +1,6 @@
 import { readSetOf } from "../../database/sql/index.js";
-import { GRAPH_PREDICATES } from "../../txn/coordinator/graph-footprint.js";
-import { keyspaceKey, rowKey } from "../../txn/coordinator/row-footprint.js";
+import { GRAPH_PREDICATES } from "../../database/txn/coordinator/graph-footprint.js";
+import { keyspaceKey, rowKey } from "../../database/txn/coordinator/row-footprint.js";
 import type { Bound, Plan } from "./plan-cache.js";
 import { sourceOf } from "./run-writing.js";
 import type { View } from "./view.js";

@@ -12,7 +12,7 @@ import {
   type Session,
   type Transaction,
   type Viewer,
-} from "../../txn/index.js";
+} from "../../database/txn/index.js";
 import { callName } from "./call-replay.js";
 import { SQL_LIMITS } from "./limits.js";
 import type { RecordedCalls, SqlNeed } from "./protocol.js";

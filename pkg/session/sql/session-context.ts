@@ -1,15 +1,15 @@
 import type { Position } from "../../base/index.js";
-import type { ReadLevel, Receipt, Replicator } from "../../replication/index.js";
-import type { Clock, Timers } from "../../runtime/index.js";
-import type { RowCommand } from "../../storage/index.js";
-import type { ConnectionBudgets } from "../../storage/sqlite/connection-memory.js";
 import type {
   Propose,
   Session,
   TerminateReason,
   TransactionManager,
   Viewer,
-} from "../../txn/index.js";
+} from "../../database/txn/index.js";
+import type { ReadLevel, Receipt, Replicator } from "../../replication/index.js";
+import type { Clock, Timers } from "../../runtime/index.js";
+import type { RowCommand } from "../../storage/index.js";
+import type { ConnectionBudgets } from "../../storage/sqlite/connection-memory.js";
 import type { StatementProfile } from "../inline/statement-profile.js";
 import type { InlineHost } from "./inline-host.js";
 import type { NumberSupply } from "./numbers.js";

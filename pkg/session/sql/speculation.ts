@@ -4,7 +4,7 @@
  */
 
 import { TABLES } from "../../database/sql/index.js";
-import { keyspaceKey, type LockSet } from "../../txn/index.js";
+import { keyspaceKey, type LockSet } from "../../database/txn/index.js";
 import type { SqlWriting } from "./protocol.js";
 
 /** Whether an execution ends in a commit, and depends on nothing but the rows that it read. */

@@ -1,14 +1,14 @@
 import type { Position } from "../../base/index.js";
 import { SqlError } from "../../database/sql/index.js";
-import type { ReadLevel } from "../../replication/index.js";
-import type { Cancel } from "../../runtime/index.js";
 import {
   type CancelReason,
   NO_SNAPSHOT,
   type Propose,
   type Session,
   TransactionError,
-} from "../../txn/index.js";
+} from "../../database/txn/index.js";
+import type { ReadLevel } from "../../replication/index.js";
+import type { Cancel } from "../../runtime/index.js";
 import { INLINE_LIMITS } from "../inline/limits.js";
 import { StatementProfile } from "../inline/statement-profile.js";
 import { isSimpleCommand } from "./bounded-plans.js";

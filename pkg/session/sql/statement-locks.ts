@@ -1,6 +1,6 @@
 import { TABLES, type TableLock, type WriteSet } from "../../database/sql/index.js";
-import { rowKey } from "../../txn/coordinator/row-footprint.js";
-import type { Execution, LockMode, LockSet } from "../../txn/index.js";
+import { rowKey } from "../../database/txn/coordinator/row-footprint.js";
+import type { Execution, LockMode, LockSet } from "../../database/txn/index.js";
 import type { ChosenRow } from "./chosen-rows.js";
 
 /** A table is locked by the key of its definition, so DDL counts as a write to the locked key. */

@@ -1,7 +1,6 @@
 import type { Position } from "../../base/index.js";
 import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import { SqlError } from "../../database/sql/index.js";
-import { type ReadLevel, type Receipt, ReplicationError } from "../../replication/index.js";
 import {
   type Attempt,
   type Execution,
@@ -10,7 +9,8 @@ import {
   type Statement,
   type Transaction,
   TransactionError,
-} from "../../txn/index.js";
+} from "../../database/txn/index.js";
+import { type ReadLevel, type Receipt, ReplicationError } from "../../replication/index.js";
 import { INLINE_LIMITS } from "../inline/limits.js";
 import { fits } from "../inline/size.js";
 import type { StatementProfile } from "../inline/statement-profile.js";

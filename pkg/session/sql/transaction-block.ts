@@ -1,8 +1,8 @@
 import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import type { SqlError } from "../../database/sql/index.js";
+import { rowKey } from "../../database/txn/coordinator/row-footprint.js";
+import { CANCEL, type Execution, keyspaceKey, type Transaction } from "../../database/txn/index.js";
 import type { RowCommand } from "../../storage/index.js";
-import { rowKey } from "../../txn/coordinator/row-footprint.js";
-import { CANCEL, type Execution, keyspaceKey, type Transaction } from "../../txn/index.js";
 import { INLINE_LIMITS } from "../inline/limits.js";
 import { canceled, unwrap, workerLost } from "./errors.js";
 import { SQL_LIMITS } from "./limits.js";

@@ -1,6 +1,6 @@
 import { invariant } from "../../base/index.js";
+import { keyspaceKey, rowKey } from "../../database/txn/coordinator/row-footprint.js";
 import type { RowStep, UncommittedRow } from "../../storage/index.js";
-import { keyspaceKey, rowKey } from "../../txn/coordinator/row-footprint.js";
 import { INLINE_LIMITS } from "../inline/limits.js";
 import { fits } from "../inline/size.js";
 import { SQL_LIMITS } from "./limits.js";

@@ -1,9 +1,9 @@
 import { expect, it } from "vitest";
-import { STORAGE_COMMAND_RULES } from "../../../pkg/txn/coordinator/command-rules.js";
-import { Coordinator } from "../../../pkg/txn/coordinator/coordinator.js";
-import { Lease } from "../../../pkg/txn/locks/lease.js";
-import { LockOwner } from "../../../pkg/txn/locks/lock-owner.js";
-import { leaderLockService } from "../../../pkg/txn/locks/lock-service.js";
+import { STORAGE_COMMAND_RULES } from "../../../pkg/database/txn/coordinator/command-rules.js";
+import { Coordinator } from "../../../pkg/database/txn/coordinator/coordinator.js";
+import { Lease } from "../../../pkg/database/txn/locks/lease.js";
+import { LockOwner } from "../../../pkg/database/txn/locks/lock-owner.js";
+import { leaderLockService } from "../../../pkg/database/txn/locks/lock-service.js";
 import { VirtualTime } from "../../support/index.js";
 import { type Cases, expectFixture } from "./fixture.js";
 

@@ -1,11 +1,11 @@
 import { beforeAll, describe, expect, it, vi } from "vitest";
+import { STORAGE_COMMAND_RULES } from "../../../pkg/database/txn/coordinator/command-rules.js";
+import { CommitHistory } from "../../../pkg/database/txn/coordinator/commit-history.js";
+import { Coordinator } from "../../../pkg/database/txn/coordinator/coordinator.js";
+import { WriteHistory } from "../../../pkg/database/txn/coordinator/write-history.js";
+import { NO_SNAPSHOT, type Propose } from "../../../pkg/database/txn/index.js";
+import { LockOwner } from "../../../pkg/database/txn/locks/lock-owner.js";
 import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
-import { STORAGE_COMMAND_RULES } from "../../../pkg/txn/coordinator/command-rules.js";
-import { CommitHistory } from "../../../pkg/txn/coordinator/commit-history.js";
-import { Coordinator } from "../../../pkg/txn/coordinator/coordinator.js";
-import { WriteHistory } from "../../../pkg/txn/coordinator/write-history.js";
-import { NO_SNAPSHOT, type Propose } from "../../../pkg/txn/index.js";
-import { LockOwner } from "../../../pkg/txn/locks/lock-owner.js";
 import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
 import { runsOf } from "../../support/lane-sampling.js";
 import { LOCK_MODES, LockCluster, type Running, running } from "./cluster.js";

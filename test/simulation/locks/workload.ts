@@ -1,5 +1,5 @@
+import { type Execution, type Session, TransactionError } from "../../../pkg/database/txn/index.js";
 import { ReplicationError } from "../../../pkg/replication/index.js";
-import { type Execution, type Session, TransactionError } from "../../../pkg/txn/index.js";
 import { type ClusterMode, LockCluster, type Running, running } from "./cluster.js";
 
 /**

@@ -4,6 +4,7 @@ import { kindOf } from "../../../pkg/api/kind-of.js";
 import type { ObjectStore } from "../../../pkg/backup/index.js";
 import { type Deferred, deferred } from "../../../pkg/base/index.js";
 import { type Config, loadConfig } from "../../../pkg/config/index.js";
+import { TransactionManager } from "../../../pkg/database/txn/index.js";
 import { DEFAULT_LIMITS, type ReplicatorClient } from "../../../pkg/replication/index.js";
 import { type Logger, noMetrics } from "../../../pkg/runtime/index.js";
 import { createService, type Service } from "../../../pkg/service/index.js";
@@ -14,7 +15,6 @@ import {
   openSqliteStorage,
   type SqliteStorage,
 } from "../../../pkg/storage/index.js";
-import { TransactionManager } from "../../../pkg/txn/index.js";
 import { createReplicatorOn } from "../../../pkg/wiring/create-replicator.js";
 import {
   type NodeTime,

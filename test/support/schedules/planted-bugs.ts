@@ -14,14 +14,24 @@ export const BUGS: readonly Bug[] = [
     name: "a statement that waited for a lock keeps its stale result",
     language: "sql",
     topology: "one-node",
-    edits: [["pkg/txn/transaction.ts", 'if (retry === "none" || change === "none")', "if (true)"]],
+    edits: [
+      [
+        "pkg/database/txn/transaction.ts",
+        'if (retry === "none" || change === "none")',
+        "if (true)",
+      ],
+    ],
   },
   {
     name: "read sets are not validated",
     language: "sql",
     topology: "one-node",
     edits: [
-      ["pkg/txn/coordinator/coordinator.ts", "if (claim.reads !== undefined) {", "if (false) {"],
+      [
+        "pkg/database/txn/coordinator/coordinator.ts",
+        "if (claim.reads !== undefined) {",
+        "if (false) {",
+      ],
     ],
   },
   {
@@ -30,7 +40,7 @@ export const BUGS: readonly Bug[] = [
     topology: "two-nodes",
     edits: [
       [
-        "pkg/txn/manager.ts",
+        "pkg/database/txn/manager.ts",
         "(await this.isClusterWide()) ? this.#leader : this.#local",
         "this.#local",
       ],
@@ -53,9 +63,9 @@ export const BUGS: readonly Bug[] = [
     language: "sql",
     topology: "leader-change",
     edits: [
-      ["pkg/txn/locks/lock-owner.ts", "this.#isLost ||= hadLocks;", ""],
+      ["pkg/database/txn/locks/lock-owner.ts", "this.#isLost ||= hadLocks;", ""],
       [
-        "pkg/txn/coordinator/coordinator.ts",
+        "pkg/database/txn/coordinator/coordinator.ts",
         "if (name.term === undefined) return false;",
         "return false;",
       ],

@@ -1,5 +1,5 @@
 import { type Awaitable, invariant, type Position } from "../../../base/index.js";
-import { TransactionError } from "../../../txn/index.js";
+import { TransactionError } from "../../../database/txn/index.js";
 import { INLINE_LIMITS } from "../../inline/limits.js";
 import type {
   Answer,

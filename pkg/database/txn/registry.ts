@@ -1,7 +1,7 @@
-import { TransientMap } from "../base/index.js";
-import { redactPasswords } from "../base/redact-passwords.js";
-import type { MemberCalls } from "../replication/index.js";
-import type { Clock, Counter, Histogram, Logger, Metrics } from "../runtime/index.js";
+import { TransientMap } from "../../base/index.js";
+import { redactPasswords } from "../../base/redact-passwords.js";
+import type { MemberCalls } from "../../replication/index.js";
+import type { Clock, Counter, Histogram, Logger, Metrics } from "../../runtime/index.js";
 import {
   type Activity,
   type Listing,

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { seededRandom } from "../../../test/support/index.js";
-import type { Entry } from "../../replication/ports/index.js";
+import { seededRandom } from "../../../../test/support/index.js";
+import type { Entry } from "../../../replication/ports/index.js";
 import { TXN_LIMITS } from "../limits.js";
 import { CommitHistory } from "./commit-history.js";
 import { type HistoryLog, WriteHistory } from "./write-history.js";

@@ -1,6 +1,6 @@
-import type { Position } from "../base/index.js";
-import { STABLE_SHAPE } from "../base/stable-shape.js";
-import { type ReadLevel, type Receipt, ReplicationError } from "../replication/index.js";
+import type { Position } from "../../base/index.js";
+import { STABLE_SHAPE } from "../../base/stable-shape.js";
+import { type ReadLevel, type Receipt, ReplicationError } from "../../replication/index.js";
 import { TransactionError } from "./errors.js";
 import { TXN_LIMITS } from "./limits.js";
 import type { LockSet } from "./locks/lock-modes.js";

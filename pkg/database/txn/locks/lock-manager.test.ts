@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { seededRandom } from "../../../test/support/index.js";
+import { seededRandom } from "../../../../test/support/index.js";
 import { type LockEvent, LockManager } from "./lock-manager.js";
 import { conflictsWith, LOCK_MODES, type Lock, type LockMode, modeBit } from "./lock-modes.js";
 

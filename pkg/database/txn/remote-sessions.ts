@@ -1,4 +1,4 @@
-import type { MemberCalls } from "../replication/index.js";
+import type { MemberCalls } from "../../replication/index.js";
 import type { Activity, Listing, Signal, SignalOutcome, Viewer } from "./activity.js";
 import { TXN_LIMITS } from "./limits.js";
 

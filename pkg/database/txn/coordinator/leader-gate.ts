@@ -1,8 +1,8 @@
-import type { JsonValue } from "../../base/index.js";
-import { STABLE_SHAPE } from "../../base/stable-shape.js";
-import { ReplicationError } from "../../replication/errors.js";
-import type { GatedWrite, GateHost, WriteGate, WriteResult } from "../../replication/index.js";
-import type { Clock } from "../../runtime/index.js";
+import type { JsonValue } from "../../../base/index.js";
+import { STABLE_SHAPE } from "../../../base/stable-shape.js";
+import { ReplicationError } from "../../../replication/errors.js";
+import type { GatedWrite, GateHost, WriteGate, WriteResult } from "../../../replication/index.js";
+import type { Clock } from "../../../runtime/index.js";
 import type { Lock } from "../locks/lock-modes.js";
 import {
   type CommitClaim,

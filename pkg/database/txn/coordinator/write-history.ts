@@ -1,5 +1,5 @@
-import type { LogIndex } from "../../base/index.js";
-import { decodeLevel, type Entry, type LogStore } from "../../replication/ports/index.js";
+import type { LogIndex } from "../../../base/index.js";
+import { decodeLevel, type Entry, type LogStore } from "../../../replication/ports/index.js";
 import { TXN_LIMITS } from "../limits.js";
 
 export type HistoryLog = Pick<LogStore, "firstIndex" | "last" | "read">;

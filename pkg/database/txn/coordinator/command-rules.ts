@@ -1,14 +1,14 @@
-import { CommandType } from "../../replication/command.js";
-import { decodeEnvelope, replaceCommand } from "../../replication/command-envelope.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { LEVEL_NEWEST } from "../../storage/apply/format-level.js";
+import { CommandType } from "../../../replication/command.js";
+import { decodeEnvelope, replaceCommand } from "../../../replication/command-envelope.js";
+import { ReplicationError } from "../../../replication/errors.js";
+import { LEVEL_NEWEST } from "../../../storage/apply/format-level.js";
 import {
   REGION_COMMAND,
   type RegionOperation,
   readRegionOperation,
-} from "../../storage/crdt/codec/region-commands.js";
-import { decodeCommand, encodeQueryWrites, readCommand } from "../../storage/graph/commands.js";
-import { decodeRows } from "../../storage/tables/row-command.js";
+} from "../../../storage/crdt/codec/region-commands.js";
+import { decodeCommand, encodeQueryWrites, readCommand } from "../../../storage/graph/commands.js";
+import { decodeRows } from "../../../storage/tables/row-command.js";
 import { graphFootprint, mergeFootprint, operationLocks } from "./graph-footprint.js";
 import type { CommandRules } from "./leader-gate.js";
 import { rowFootprint } from "./row-footprint.js";

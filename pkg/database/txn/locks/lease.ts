@@ -1,4 +1,4 @@
-import type { Cancel, Clock, Timers } from "../../runtime/index.js";
+import type { Cancel, Clock, Timers } from "../../../runtime/index.js";
 import { TXN_LIMITS } from "../limits.js";
 import type { LockService } from "./lock-service.js";
 

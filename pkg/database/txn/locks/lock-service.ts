@@ -1,6 +1,10 @@
-import type { JsonValue, LogIndex, Position } from "../../base/index.js";
-import { type Receipt, ReplicationError, type ReplicatorClient } from "../../replication/index.js";
-import type { Clock } from "../../runtime/index.js";
+import type { JsonValue, LogIndex, Position } from "../../../base/index.js";
+import {
+  type Receipt,
+  ReplicationError,
+  type ReplicatorClient,
+} from "../../../replication/index.js";
+import type { Clock } from "../../../runtime/index.js";
 import { Coordinator } from "../coordinator/coordinator.js";
 import { verdictError } from "../coordinator/leader-gate.js";
 import type { CommitClaim, CoordinatorRequest, CoordinatorResponse } from "../protocol.js";

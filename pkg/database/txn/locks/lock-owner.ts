@@ -1,6 +1,6 @@
-import { deferred, type Position } from "../../base/index.js";
-import { ReplicationError } from "../../replication/index.js";
-import type { Clock, Timers } from "../../runtime/index.js";
+import { deferred, type Position } from "../../../base/index.js";
+import { ReplicationError } from "../../../replication/index.js";
+import type { Clock, Timers } from "../../../runtime/index.js";
 import { TransactionError } from "../errors.js";
 import { TXN_LIMITS } from "../limits.js";
 import type {

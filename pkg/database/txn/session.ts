@@ -1,7 +1,7 @@
-import type { Position } from "../base/index.js";
-import { STABLE_SHAPE } from "../base/stable-shape.js";
-import type { ReadLevel, ReadOptions } from "../replication/index.js";
-import type { Cancel, Clock, Timers } from "../runtime/index.js";
+import type { Position } from "../../base/index.js";
+import { STABLE_SHAPE } from "../../base/stable-shape.js";
+import type { ReadLevel, ReadOptions } from "../../replication/index.js";
+import type { Cancel, Clock, Timers } from "../../runtime/index.js";
 import type { Activity, SessionClient } from "./activity.js";
 import { newCancelFlag } from "./cancel-flags.js";
 import { CANCEL, type CancelReason, TransactionError } from "./errors.js";

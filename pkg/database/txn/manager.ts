@@ -1,5 +1,5 @@
-import { type LogIndex, NO_POSITION, type Position } from "../base/index.js";
-import { STABLE_SHAPE } from "../base/stable-shape.js";
+import { type LogIndex, NO_POSITION, type Position } from "../../base/index.js";
+import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import {
   type MemberCalls,
   type ReadLevel,
@@ -7,10 +7,10 @@ import {
   type Receipt,
   ReplicationError,
   type ReplicatorClient,
-} from "../replication/index.js";
-import { delay, type Metrics, type Random, type RuntimeDeps } from "../runtime/index.js";
-import { isFeatureEnabled } from "../storage/apply/format-level.js";
-import type { Operation, SqliteStorage } from "../storage/index.js";
+} from "../../replication/index.js";
+import { delay, type Metrics, type Random, type RuntimeDeps } from "../../runtime/index.js";
+import { isFeatureEnabled } from "../../storage/apply/format-level.js";
+import type { Operation, SqliteStorage } from "../../storage/index.js";
 import type { SessionClient } from "./activity.js";
 import { isProbeRefusal } from "./coordinator/command-rules.js";
 import { operationLocks } from "./coordinator/graph-footprint.js";

@@ -1,4 +1,4 @@
-import type { Clock } from "../../runtime/index.js";
+import type { Clock } from "../../../runtime/index.js";
 import { TXN_LIMITS } from "../limits.js";
 import { type LockEvent, LockManager } from "../locks/lock-manager.js";
 import { countLocks, type Lock, listLocks } from "../locks/lock-modes.js";
