@@ -115,7 +115,7 @@ module.exports = {
       from: {
         path: [
           "^pkg/(base|replication|storage|transport)/",
-          "^pkg/service/",
+          "^pkg/database/service/",
           "^pkg/admin/(?!http/|listeners/)",
         ],
         pathNot: "\\.test\\.ts$",

@@ -1,7 +1,7 @@
 /** Converts between the JavaScript values of `Graph` and the forms that the database uses. */
 
+import { isReadOnlyRequest } from "../database/service/access-mode.js";
 import { ReplicationError } from "../replication/index.js";
-import { isReadOnlyRequest } from "../service/access-mode.js";
 import type { Queries, QueryTransaction, TransactionOptions } from "../session/index.js";
 import type {
   GraphEdge,

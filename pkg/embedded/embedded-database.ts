@@ -1,3 +1,4 @@
+import type { Service } from "../database/service/index.js";
 import {
   type Counters,
   type Database,
@@ -6,7 +7,6 @@ import {
 } from "../database/transfer/index.js";
 import { ReplicationError } from "../replication/index.js";
 import { systemClock, systemTimers } from "../runtime/node/time.js";
-import type { Service } from "../service/index.js";
 import { QueryError } from "../session/cypher/error.js";
 import type { Queries, QueryResult } from "../session/index.js";
 

@@ -1,4 +1,5 @@
 import { type Awaitable, andThen } from "../base/index.js";
+import type { ReadOptions, Service, WriteOptions, WriteResult } from "../database/service/index.js";
 import type {
   ExportOptions,
   ExportResult,
@@ -10,7 +11,6 @@ import type {
 import { toBookmark } from "../replication/bookmark.js";
 import { READ_OPTIONS } from "../replication/options/call-options.js";
 import type { Bookmark, StateReadOptions } from "../replication/replicator.js";
-import type { ReadOptions, Service, WriteOptions, WriteResult } from "../service/index.js";
 import { QueryError } from "../session/cypher/error.js";
 import type { Queries, TransactionOptions } from "../session/index.js";
 import { BaseNode, type Fence, type NodeHandleDeps } from "../state-machine/node-handle.js";

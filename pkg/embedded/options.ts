@@ -1,5 +1,6 @@
 /** The options of the methods of `Graph`. */
 
+import type { WriteOptions } from "../database/service/index.js";
 import type { ExportOptions, ImportOptions } from "../database/transfer/index.js";
 import { READ_RULES, WRITE_RULES } from "../replication/options/call-options.js";
 import { OptionChecker, type OptionRule } from "../replication/options/checker.js";
@@ -16,7 +17,6 @@ import {
   strict,
 } from "../replication/options/rules.js";
 import type { Bookmark } from "../replication/replicator.js";
-import type { WriteOptions } from "../service/index.js";
 import type { EdgeQuery } from "../storage/index.js";
 import type { ChangesOptions, FindQuery, QueryOptions } from "./graph-types.js";
 

@@ -1,7 +1,7 @@
+import type { Service } from "../database/service/index.js";
 import type { DumpOptions, SqlClient } from "../database/transfer/database.js";
 import { ReplicationError } from "../replication/index.js";
 import type { Random } from "../runtime/index.js";
-import type { Service } from "../service/index.js";
 import { createStatementOf } from "../session/index.js";
 import type { OpenSqlParts, Sql } from "../session/sql/index.js";
 

@@ -5,11 +5,11 @@ import { createReplicator } from "../../pkg/api/create-replicator.js";
 import type { JsonValue } from "../../pkg/base/index.js";
 import { loadConfig } from "../../pkg/config/index.js";
 import type { Procedure } from "../../pkg/database/cypher/index.js";
+import { createService } from "../../pkg/database/service/index.js";
 import { TransactionManager } from "../../pkg/database/txn/index.js";
 import { ReplicationError } from "../../pkg/replication/index.js";
 import { noMetrics, silentLogger, type Timers } from "../../pkg/runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../pkg/runtime/node/index.js";
-import { createService } from "../../pkg/service/index.js";
 import { LocalHost } from "../../pkg/session/cypher/local-host.js";
 import {
   Queries,

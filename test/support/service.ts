@@ -5,6 +5,9 @@ import {
   toLogIndex,
   toTerm,
 } from "../../pkg/base/index.js";
+import { createService, type ServiceDeps } from "../../pkg/database/service/create-service.js";
+import type { Service } from "../../pkg/database/service/service.js";
+import type { ServiceStorage } from "../../pkg/database/service/service-storage.js";
 import {
   type ApplyOptions,
   type Command,
@@ -18,9 +21,6 @@ import {
 } from "../../pkg/replication/index.js";
 import { type Entry, encodeLevel, type StateMachine } from "../../pkg/replication/ports/index.js";
 import { noMetrics, silentLogger } from "../../pkg/runtime/index.js";
-import { createService, type ServiceDeps } from "../../pkg/service/create-service.js";
-import type { Service } from "../../pkg/service/service.js";
-import type { ServiceStorage } from "../../pkg/service/service-storage.js";
 import {
   createMemoryStorage,
   type MemoryStorage,

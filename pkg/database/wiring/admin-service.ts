@@ -1,8 +1,8 @@
 import type { OpenAdminService } from "../../admin/admin-listener.js";
 import type { StateMachine } from "../../replication/ports/index.js";
 import { systemRandom } from "../../runtime/node/random.js";
-import { createService } from "../../service/create-service.js";
-import type { ServiceStorage } from "../../service/service-storage.js";
+import { createService } from "../service/create-service.js";
+import type { ServiceStorage } from "../service/service-storage.js";
 
 /** The graph adds stored users, conflicts between regions and a check of every row. */
 export const openService: OpenAdminService = async (deps) => {

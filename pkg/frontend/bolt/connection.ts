@@ -1,7 +1,7 @@
 import type { Duplex } from "node:stream";
 import { BoundedQueue, type Deferred, deferred, InvariantViolation } from "../../base/index.js";
+import type { ReplicationError, RequestMemory } from "../../database/service/index.js";
 import type { RuntimeDeps } from "../../runtime/index.js";
-import type { ReplicationError, RequestMemory } from "../../service/index.js";
 import { toFailure } from "../../session/index.js";
 import { Dechunker, TOO_LARGE } from "./dechunker.js";
 import { BoltError } from "./failures.js";

@@ -3,7 +3,7 @@ import {
   MEMORY_LIMITS,
   type RequestMemory,
   Reservation,
-} from "../../service/index.js";
+} from "../../database/service/index.js";
 import { messageSize } from "./message-size.js";
 
 /** The memory of one connection's large messages, on a node with a memory budget. */

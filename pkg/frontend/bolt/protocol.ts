@@ -1,10 +1,10 @@
-import type { Clock } from "../../runtime/index.js";
 import {
   type Authenticator,
   type Credentials,
   type Principal,
   ReplicationError,
-} from "../../service/index.js";
+} from "../../database/service/index.js";
+import type { Clock } from "../../runtime/index.js";
 import { type DatabaseName, type Failure, NEO4J_VERSION } from "../../session/index.js";
 import { MessageWriter, type Value, type ValueMap } from "../../storage/values/index.js";
 import { BoltError, failureFields, invalidRequest } from "./failures.js";

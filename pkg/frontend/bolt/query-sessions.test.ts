@@ -2,10 +2,10 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import neo4j, { type Driver } from "neo4j-driver";
 import { afterEach, describe, expect, it } from "vitest";
 import { openQueryFixture } from "../../../test/support/query-fixture.js";
+import { Authenticator, parseTokens } from "../../database/service/index.js";
 import { toBookmark } from "../../replication/bookmark.js";
 import { silentLogger } from "../../runtime/index.js";
 import { systemClock, systemTimers } from "../../runtime/node/index.js";
-import { Authenticator, parseTokens } from "../../service/index.js";
 import { BoltServer, type QueryRunner, QuerySessions } from "./index.js";
 
 const opened: (() => Promise<unknown>)[] = [];

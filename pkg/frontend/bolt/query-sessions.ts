@@ -5,7 +5,7 @@ import {
   ReplicationError,
   SERVICE_LIMITS,
   type Service,
-} from "../../service/index.js";
+} from "../../database/service/index.js";
 import {
   type Queries,
   QueryError,

@@ -9,9 +9,13 @@ import { generate } from "selfsigned";
 import { afterEach, describe, expect, it } from "vitest";
 import { WebSocket } from "ws";
 import { MemoryRunner } from "../../../test/support/bolt/memory-runner.js";
+import {
+  Authenticator,
+  parsePasswordPolicy,
+  ReplicationError,
+} from "../../database/service/index.js";
 import { silentLogger } from "../../runtime/index.js";
 import { systemClock, systemTimers } from "../../runtime/node/index.js";
-import { Authenticator, parsePasswordPolicy, ReplicationError } from "../../service/index.js";
 import { BoltServer, type BoltServerDeps } from "./index.js";
 
 const opened: (() => Promise<unknown>)[] = [];

@@ -4,8 +4,12 @@ import type { Duplex } from "node:stream";
 import { createWebSocketStream, WebSocketServer } from "ws";
 import { OriginGuard, type OriginPolicy } from "../../admin/http/origin-guard.js";
 import type { ClientTls } from "../../admin/listeners/client-tls.js";
+import type {
+  Authenticator,
+  ReplicationError,
+  RequestMemory,
+} from "../../database/service/index.js";
 import type { Address, Cancel, RuntimeDeps } from "../../runtime/index.js";
-import type { Authenticator, ReplicationError, RequestMemory } from "../../service/index.js";
 import { SocketServer } from "../socket/socket-server.js";
 import { BoltConnection } from "./connection.js";
 import { BOLT_LIMITS, type BoltLimits } from "./limits.js";

@@ -8,9 +8,9 @@ import { WebSocket } from "ws";
 import { createTestService, type DirectReplicator } from "../../../test/support/service.js";
 import type { HttpServer } from "../../admin/http/listener.js";
 import { deferred } from "../../base/index.js";
+import type { Service } from "../../database/service/index.js";
 import type { Logger } from "../../runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../runtime/node/index.js";
-import type { Service } from "../../service/index.js";
 import { createHttpServer, type HttpServerDeps } from "./server.js";
 
 let server: HttpServer;

@@ -4,8 +4,8 @@ import { admitResponse } from "../../admin/http/body-memory.js";
 import type { AdminContext } from "../../admin/http/context.js";
 import { sendJsonText } from "../../admin/http/response.js";
 import { openStream, type ResponseStream } from "../../admin/http/response-stream.js";
+import type { ReadResult, Receipt } from "../../database/service/index.js";
 import { ReplicationError } from "../../replication/errors.js";
-import type { ReadResult, Receipt } from "../../service/index.js";
 import type { JsonFormat } from "../../storage/values/index.js";
 import { serializeResponse } from "./plain-data.js";
 

@@ -1,7 +1,7 @@
 import type { AdminContext } from "../../admin/http/context.js";
+import type { MemberCalls, Service } from "../../database/service/index.js";
 import type { DumpOptions } from "../../database/transfer/database.js";
 import type { Registry } from "../../database/txn/index.js";
-import type { MemberCalls, Service } from "../../service/index.js";
 
 /** The context of the routes that serve the database. */
 export interface HttpContext extends AdminContext {

@@ -1,7 +1,7 @@
 import { booleanParam, type Query, stringParam } from "../../admin/http/query-string.js";
 import { invalid } from "../../admin/invalid-field.js";
 import { findRoundedInteger } from "../../base/index.js";
-import type { NodeQuery, PropertyRange, PropertyValue } from "../../service/index.js";
+import type { NodeQuery, PropertyRange, PropertyValue } from "../../database/service/index.js";
 import { storedName } from "../../storage/values/stored.js";
 
 /**

@@ -6,8 +6,8 @@ import {
   type Schema,
   string,
 } from "../../admin/http/schemas.js";
+import { DEFINITION_TYPES, INDEX_TYPES, OPERATION_FIELDS } from "../../database/service/index.js";
 import { DURABILITIES } from "../../replication/replicator.js";
-import { DEFINITION_TYPES, INDEX_TYPES, OPERATION_FIELDS } from "../../service/index.js";
 
 const properties = {
   type: "object",

@@ -3,9 +3,9 @@ import { idempotencyKey } from "../../admin/http/headers.js";
 import { principalOf } from "../../admin/http/principal.js";
 import { enumParam, integerParam, type Query, stringParam } from "../../admin/http/query-string.js";
 import { invalid } from "../../admin/invalid-field.js";
+import type { ReadOptions, WriteOptions } from "../../database/service/index.js";
+import { parseTimeoutMs } from "../../database/service/timeout.js";
 import { DURABILITIES, READ_LEVELS, type ReadLevel } from "../../replication/replicator.js";
-import type { ReadOptions, WriteOptions } from "../../service/index.js";
-import { parseTimeoutMs } from "../../service/timeout.js";
 import type { JsonFormat } from "../../storage/values/index.js";
 import type { HttpContext } from "./database-context.js";
 

@@ -2,7 +2,7 @@ import type { FastifyInstance } from "fastify";
 import { createListener, type HttpServer, type ListenerDeps } from "../../admin/http/listener.js";
 import { addAdminRoutes } from "../../admin/http/routes/admin.js";
 import { addHealthRoutes } from "../../admin/http/routes/health.js";
-import type { Service } from "../../service/index.js";
+import type { Service } from "../../database/service/index.js";
 import { NEO4J_VERSION, type Queries } from "../../session/index.js";
 import type { HttpContext } from "./database-context.js";
 import { SHARED_SCHEMAS } from "./graph-schemas.js";

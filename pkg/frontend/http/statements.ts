@@ -12,7 +12,7 @@ import {
   mayWrite,
   ReplicationError,
   Reservation,
-} from "../../service/index.js";
+} from "../../database/service/index.js";
 import {
   type DatabaseName,
   QueryError,

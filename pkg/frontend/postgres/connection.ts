@@ -1,13 +1,13 @@
 import type { Duplex } from "node:stream";
 import { type Deferred, deferred, InvariantViolation } from "../../base/index.js";
-import type { TerminateReason } from "../../database/txn/index.js";
-import type { Cancel, Random, RuntimeDeps } from "../../runtime/index.js";
 import {
   type Authenticator,
   MEMORY_LIMITS,
   mayWrite,
   type RequestMemory,
-} from "../../service/index.js";
+} from "../../database/service/index.js";
+import type { TerminateReason } from "../../database/txn/index.js";
+import type { Cancel, Random, RuntimeDeps } from "../../runtime/index.js";
 import {
   type NoticeListener,
   SQL_LIMITS,

@@ -1,4 +1,4 @@
-import type { Credentials, Principal, ScramChallenge } from "../../service/index.js";
+import type { Credentials, Principal, ScramChallenge } from "../../database/service/index.js";
 import type {
   ParsedText,
   SettingChange,

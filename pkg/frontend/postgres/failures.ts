@@ -1,4 +1,4 @@
-import { type ErrorCode, ReplicationError } from "../../service/index.js";
+import { type ErrorCode, ReplicationError } from "../../database/service/index.js";
 import { SqlError, type SqlErrorDetails } from "../../session/sql/index.js";
 
 /** Errors of classes 40, 53 and 57 are safe to retry. */

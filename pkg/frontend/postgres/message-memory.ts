@@ -3,7 +3,7 @@ import {
   MEMORY_LIMITS,
   type RequestMemory,
   Reservation,
-} from "../../service/index.js";
+} from "../../database/service/index.js";
 
 /** The syntax tree of a value in SQL text, or a row or field of COPY data or of an array. */
 const SQL_VALUE_BYTES = 1_000;

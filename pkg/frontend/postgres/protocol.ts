@@ -1,4 +1,4 @@
-import { MEMORY_LIMITS } from "../../service/index.js";
+import { MEMORY_LIMITS } from "../../database/service/index.js";
 import type {
   SqlAction,
   SqlArguments,

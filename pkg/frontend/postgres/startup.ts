@@ -1,4 +1,4 @@
-import type { Principal, ScramChallenge } from "../../service/index.js";
+import type { Principal, ScramChallenge } from "../../database/service/index.js";
 import { SqlError } from "../../session/sql/index.js";
 import { type AuthenticatedClient, perform, type Routine, send } from "./effects.js";
 import { protocolViolation } from "./failures.js";

@@ -1,9 +1,9 @@
 import type { ClientTls } from "../../admin/listeners/client-tls.js";
 import { type Config, formatHostPort } from "../../config/index.js";
+import type { Service } from "../../database/service/index.js";
 import type { PostgresServer } from "../../frontend/postgres/index.js";
 import { explainAddressError } from "../../replication/listen-error.js";
 import { systemRandom } from "../../runtime/node/random.js";
-import type { Service } from "../../service/index.js";
 import type { OpenSqlParts, Sql } from "../../session/sql/index.js";
 
 export interface SqlListenerDeps

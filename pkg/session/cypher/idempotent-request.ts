@@ -1,6 +1,6 @@
 import { hash } from "node:crypto";
 import type { JsonValue } from "../../base/index.js";
-import { type FindRequest, findOutcome } from "../../service/index.js";
+import { type FindRequest, findOutcome } from "../../database/service/index.js";
 import type { CachedRequest } from "../../storage/index.js";
 import {
   type CachedResult,

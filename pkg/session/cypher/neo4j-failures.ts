@@ -1,6 +1,6 @@
 /** Errors as Neo4j's clients expect them, on Bolt and on the Query API. */
 
-import { type ErrorCode, ReplicationError } from "../../service/index.js";
+import { type ErrorCode, ReplicationError } from "../../database/service/index.js";
 import { ValueError, type ValueErrorCode } from "../../storage/values/index.js";
 import { withNeo4jWording } from "./violation-wording.js";
 

@@ -1,8 +1,8 @@
 import { invariant, NO_POSITION, type Position } from "../../base/index.js";
+import type { Service } from "../../database/service/index.js";
 import type { TransactionManager } from "../../database/txn/index.js";
 import type { ReadLevel, Replicator } from "../../replication/index.js";
 import { delay, type Random, type RuntimeDeps } from "../../runtime/index.js";
-import type { Service } from "../../service/index.js";
 import { isFeatureEnabled } from "../../storage/apply/format-level.js";
 import { readAtBookmark } from "../../storage/graph/queries.js";
 import type { SqliteStorage } from "../../storage/index.js";

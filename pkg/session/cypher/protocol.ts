@@ -6,8 +6,8 @@ import type {
   PlanStep,
   SavedWriteSet,
 } from "../../database/cypher/index.js";
+import type { UserInfo, UserRequest } from "../../database/service/index.js";
 import type { Listing, LockSet } from "../../database/txn/index.js";
-import type { UserInfo, UserRequest } from "../../service/index.js";
 import type { CreationBatch } from "../../storage/graph/creation-batch.js";
 import type { Operation, SchemaDefinition } from "../../storage/index.js";
 import type { JsonFormat, PackStreamFormat } from "../../storage/values/index.js";

@@ -1,10 +1,10 @@
 /** The interface of a Cypher transaction, as the front ends use it. */
 
 import type { JsonObject, Position } from "../../base/index.js";
+import type { Principal } from "../../database/service/index.js";
 import type { SessionClient, Viewer } from "../../database/txn/index.js";
 import type { ReadLevel } from "../../replication/index.js";
 import type { WriteOptions } from "../../replication/replicator.js";
-import type { Principal } from "../../service/index.js";
 import type { DatabaseName } from "./databases.js";
 import type { Batch, RowFormat, StatementType, Summary } from "./protocol.js";
 

@@ -1,7 +1,7 @@
 import { STABLE_SHAPE } from "../../base/stable-shape.js";
+import { accessError, type ReplicationError } from "../../database/service/index.js";
 import type { CancelReason, Session, TransactionManager } from "../../database/txn/index.js";
 import type { Clock } from "../../runtime/index.js";
-import { accessError, type ReplicationError } from "../../service/index.js";
 import { QUERY_LIMITS } from "../limits.js";
 import type { QueryError } from "./error.js";
 import type { QueryClient, TransactionOptions } from "./query-transaction.js";

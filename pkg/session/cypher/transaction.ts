@@ -6,6 +6,12 @@ import {
   type Position,
 } from "../../base/index.js";
 import { STABLE_SHAPE } from "../../base/stable-shape.js";
+import {
+  type FindRequest,
+  rolesOf,
+  type Service,
+  type UserRequest,
+} from "../../database/service/index.js";
 import type { Execution, Transaction, TransactionManager } from "../../database/txn/index.js";
 import {
   type ReadLevel,
@@ -14,7 +20,6 @@ import {
   ReplicationError,
 } from "../../replication/index.js";
 import type { Random, Timers } from "../../runtime/index.js";
-import { type FindRequest, rolesOf, type Service, type UserRequest } from "../../service/index.js";
 import { CLAIM_MARKER } from "../../storage/apply/claim-marker.js";
 import type { CreationBatch } from "../../storage/graph/creation-batch.js";
 import { mayHaveFloats } from "../../storage/graph/packed-operations.js";

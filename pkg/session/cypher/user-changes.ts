@@ -1,5 +1,10 @@
 import type { Position } from "../../base/index.js";
-import type { Service, UserInfo, UserRequest, UserTransaction } from "../../service/index.js";
+import type {
+  Service,
+  UserInfo,
+  UserRequest,
+  UserTransaction,
+} from "../../database/service/index.js";
 import { QueryError } from "./error.js";
 import { NO_SUMMARY, type Summary } from "./protocol.js";
 import type { QueryResult, TransactionOptions } from "./query-transaction.js";

@@ -9,7 +9,7 @@ import {
   type UserArgument,
   type UserCommand,
 } from "../../database/cypher/index.js";
-import type { UserInfo, UserRequest } from "../../service/index.js";
+import type { UserInfo, UserRequest } from "../../database/service/index.js";
 import { fromStoredMap, typeName } from "../../storage/values/index.js";
 
 /** @throws CypherError if a parameter is missing or not a string */

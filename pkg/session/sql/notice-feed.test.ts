@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
 import { settle, VirtualTime } from "../../../test/support/index.js";
 import { createTestService } from "../../../test/support/service.js";
+import type { Health } from "../../database/service/index.js";
 import { systemRandom } from "../../runtime/node/index.js";
-import type { Health } from "../../service/index.js";
 import { encodeOperations } from "../../storage/index.js";
 import { SQL_LIMITS } from "./limits.js";
 import { NoticeFeed } from "./notice-feed.js";

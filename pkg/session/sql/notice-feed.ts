@@ -1,5 +1,5 @@
 import type { Position } from "../../base/index.js";
-import type { Health, Service } from "../../service/index.js";
+import type { Health, Service } from "../../database/service/index.js";
 import type { Change } from "../../storage/index.js";
 import { SQL_LIMITS } from "./limits.js";
 

@@ -1,8 +1,8 @@
+import type { Service } from "../../database/service/index.js";
 import type { TransactionManager } from "../../database/txn/index.js";
 import type { ReadLevel, Replicator } from "../../replication/index.js";
 import type { RuntimeDeps } from "../../runtime/index.js";
 import { systemRandom } from "../../runtime/node/random.js";
-import type { Service } from "../../service/index.js";
 import type { SqliteStorage } from "../../storage/index.js";
 import { CALLER_SLOT, openBudgets, type SharedBudgets } from "../memory-budgets.js";
 import type { QueryPool } from "../query-pool.js";

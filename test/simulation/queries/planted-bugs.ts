@@ -1,5 +1,5 @@
 import { NO_POSITION } from "../../../pkg/base/index.js";
-import type { Service } from "../../../pkg/service/index.js";
+import type { Service } from "../../../pkg/database/service/index.js";
 import type { GraphNode, Operation, SqliteStorage } from "../../../pkg/storage/index.js";
 
 /**

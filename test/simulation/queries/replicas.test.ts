@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, it } from "vitest";
+import { latestBookmark, parseBookmark } from "../../../pkg/database/service/index.js";
 import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
-import { latestBookmark, parseBookmark } from "../../../pkg/service/index.js";
 import type { Queries } from "../../../pkg/session/index.js";
 import type { ModeName } from "../../../pkg/simulation/topology.js";
 import type { RegionStorage } from "../../../pkg/storage/index.js";

@@ -1,4 +1,5 @@
 import { Duplex } from "node:stream";
+import { Authenticator } from "../../../pkg/database/service/index.js";
 import { BoltConnection } from "../../../pkg/frontend/bolt/connection.js";
 import { Dechunker, TOO_LARGE } from "../../../pkg/frontend/bolt/dechunker.js";
 import { BOLT_LIMITS, type BoltLimits } from "../../../pkg/frontend/bolt/limits.js";
@@ -7,7 +8,6 @@ import type { QueryResult, QuerySession } from "../../../pkg/frontend/bolt/sessi
 import { VERSION_RANGES } from "../../../pkg/frontend/bolt/versions.js";
 import type { Cancel } from "../../../pkg/runtime/index.js";
 import { systemTimers } from "../../../pkg/runtime/node/index.js";
-import { Authenticator } from "../../../pkg/service/index.js";
 import { MessageWriter, Unpacker, type Value } from "../../../pkg/storage/values/index.js";
 
 const REPLIES: Readonly<Record<number, string>> = {

@@ -1,5 +1,6 @@
 import { type LogIndex, toLogIndex, toTerm } from "../../../pkg/base/index.js";
 import { CypherEngine, type Execution, WriteSet } from "../../../pkg/database/cypher/index.js";
+import { parseBookmark, toBookmark } from "../../../pkg/database/service/index.js";
 import type {
   QueryResult,
   QueryRunner,
@@ -11,7 +12,6 @@ import type {
   TransactionOptions,
 } from "../../../pkg/frontend/bolt/index.js";
 import { systemTimers } from "../../../pkg/runtime/node/index.js";
-import { parseBookmark, toBookmark } from "../../../pkg/service/index.js";
 import { Packer, type Value, type ValueMap } from "../../../pkg/storage/values/index.js";
 import { TestGraph } from "../cypher/test-graph.js";
 

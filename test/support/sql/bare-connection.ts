@@ -1,10 +1,10 @@
 import { Duplex } from "node:stream";
 import type { DatabaseError, ReadyForQueryMessage } from "pg-protocol/dist/messages.js";
 import type { NodeId } from "../../../pkg/base/index.js";
+import { type AuthenticationPolicy, Authenticator } from "../../../pkg/database/service/index.js";
 import { PostgresConnection } from "../../../pkg/frontend/postgres/connection.js";
 import { POSTGRES_LIMITS, type PostgresLimits } from "../../../pkg/frontend/postgres/limits.js";
 import { systemRandom, systemTimers } from "../../../pkg/runtime/node/index.js";
-import { type AuthenticationPolicy, Authenticator } from "../../../pkg/service/index.js";
 import type { Sql } from "../../../pkg/session/sql/index.js";
 import type { SqlSessionDeps } from "../../../pkg/session/sql/session-context.js";
 import type { SqlHost } from "../../../pkg/session/sql/sql-host.js";

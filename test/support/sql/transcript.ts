@@ -1,5 +1,5 @@
 import type { DatabaseError } from "pg-protocol/dist/messages.js";
-import type { AuthenticationPolicy } from "../../../pkg/service/index.js";
+import type { AuthenticationPolicy } from "../../../pkg/database/service/index.js";
 import { type DecodedMessage, openAuthenticated, settle } from "./bare-connection.js";
 import type { SqlFixture } from "./sql-fixture.js";
 

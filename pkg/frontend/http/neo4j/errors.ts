@@ -1,4 +1,4 @@
-import { ReplicationError } from "../../../service/index.js";
+import { ReplicationError } from "../../../database/service/index.js";
 import { type Failure, QueryError, toFailure } from "../../../session/index.js";
 
 const INVALID_REQUEST = "Neo.ClientError.Request.Invalid";

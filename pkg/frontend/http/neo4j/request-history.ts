@@ -4,7 +4,7 @@
  */
 
 import { hash } from "node:crypto";
-import type { Principal } from "../../../service/index.js";
+import type { Principal } from "../../../database/service/index.js";
 import { QueryError } from "../../../session/index.js";
 import type { Body } from "./result-body.js";
 

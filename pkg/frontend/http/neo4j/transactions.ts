@@ -1,5 +1,5 @@
 import type { JsonObject } from "../../../base/index.js";
-import type { Principal } from "../../../service/index.js";
+import type { Principal } from "../../../database/service/index.js";
 import {
   type Queries,
   QueryError,

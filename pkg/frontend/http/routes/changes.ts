@@ -18,7 +18,7 @@ import {
   executionBytes,
   MEMORY_LIMITS,
   parseBookmark,
-} from "../../../service/index.js";
+} from "../../../database/service/index.js";
 import type { JsonFormat } from "../../../storage/values/index.js";
 import { NDJSON_TYPE, streamData } from "../data-response.js";
 import type { HttpContext } from "../database-context.js";

@@ -2,9 +2,9 @@ import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { openQueryFixture, type QueryFixture } from "../../../../test/support/query-fixture.js";
 import { createTestService } from "../../../../test/support/service.js";
 import type { HttpServer } from "../../../admin/http/listener.js";
+import { parseTokens } from "../../../database/service/index.js";
 import { silentLogger } from "../../../runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../../runtime/node/index.js";
-import { parseTokens } from "../../../service/index.js";
 import { createHttpServer } from "../server.js";
 
 let fixture: QueryFixture;

@@ -6,7 +6,7 @@ import {
   ReplicationError,
   type WriteOptions,
   type WriteResult,
-} from "../../../service/index.js";
+} from "../../../database/service/index.js";
 import {
   receiptText,
   redirectFromFollower,

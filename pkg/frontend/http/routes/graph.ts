@@ -17,7 +17,7 @@ import {
   OPERATION_FIELDS,
   type ReadResult,
   ReplicationError,
-} from "../../../service/index.js";
+} from "../../../database/service/index.js";
 import { plainName } from "../../../storage/values/index.js";
 import { sendRead } from "../data-response.js";
 import type { HttpContext } from "../database-context.js";

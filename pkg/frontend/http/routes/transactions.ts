@@ -4,8 +4,8 @@ import { principalOf } from "../../../admin/http/principal.js";
 import { sendJson } from "../../../admin/http/response.js";
 import { addRoute } from "../../../admin/http/route.js";
 import { ANY } from "../../../admin/http/schemas.js";
+import { ReplicationError } from "../../../database/service/index.js";
 import type { ListedActivity, Registry, Viewer } from "../../../database/txn/index.js";
-import { ReplicationError } from "../../../service/index.js";
 import type { HttpContext } from "../database-context.js";
 
 const SUMMARIES = {

@@ -7,7 +7,7 @@ import { sendJson } from "../../../admin/http/response.js";
 import { addRoute, type Route, type RouteCall } from "../../../admin/http/route.js";
 import { ANY, listOf, object, type Schema, WRITE_HEADERS } from "../../../admin/http/schemas.js";
 import { invalid } from "../../../admin/invalid-field.js";
-import { ROLES, type UserInfo, type UserRequest } from "../../../service/index.js";
+import { ROLES, type UserInfo, type UserRequest } from "../../../database/service/index.js";
 import type { HttpContext } from "../database-context.js";
 
 type Body = Readonly<Record<string, unknown>>;

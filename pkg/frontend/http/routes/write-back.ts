@@ -1,5 +1,5 @@
 import type { JsonObject } from "../../../base/index.js";
-import type { Service } from "../../../service/index.js";
+import type { Service } from "../../../database/service/index.js";
 import { type Fields, hasTag, isMap, toStoredData, withTypesOf } from "../plain-data.js";
 
 interface WriteBack {

@@ -1,6 +1,6 @@
-import { type AuditEntry, type AuditLog, EMBEDDER } from "../../admin/auth/audit-log.js";
-import type { Principal } from "../../admin/auth/principal.js";
-import type { Receipt } from "../../replication/index.js";
+import { type AuditEntry, type AuditLog, EMBEDDER } from "../../../admin/auth/audit-log.js";
+import type { Principal } from "../../../admin/auth/principal.js";
+import type { Receipt } from "../../../replication/index.js";
 import type { UserRequest } from "./user-request.js";
 import {
   UserTransaction,

@@ -1,15 +1,15 @@
-import { sendAdminCommand } from "../replication/admin/send.js";
-import type { ReplicatorClient } from "../replication/client/replicator-client.js";
-import { ReplicationError } from "../replication/index.js";
-import { delay, type Timers } from "../runtime/index.js";
+import { sendAdminCommand } from "../../replication/admin/send.js";
+import type { ReplicatorClient } from "../../replication/client/replicator-client.js";
+import { ReplicationError } from "../../replication/index.js";
+import { delay, type Timers } from "../../runtime/index.js";
 import {
   FEATURE_LEVELS,
   isFeatureEnabled,
   LEVEL_FIRST,
   LEVEL_NEWEST,
-} from "../storage/apply/format-level.js";
-import { validateOperations } from "../storage/graph/validate.js";
-import type { LevelFeature } from "../storage/index.js";
+} from "../../storage/apply/format-level.js";
+import { validateOperations } from "../../storage/graph/validate.js";
+import type { LevelFeature } from "../../storage/index.js";
 import type { ServiceStorage } from "./service-storage.js";
 
 /**

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { VirtualTime } from "../../test/support/index.js";
-import { toLogIndex, toTerm } from "../base/index.js";
-import { LEVEL_FIRST, LEVEL_NEWEST } from "../storage/index.js";
+import { VirtualTime } from "../../../test/support/index.js";
+import { toLogIndex, toTerm } from "../../base/index.js";
+import { LEVEL_FIRST, LEVEL_NEWEST } from "../../storage/index.js";
 import { FormatLevels } from "./format-levels.js";
 
 /** Reports no level, so that the store's level applies. */

@@ -1,5 +1,5 @@
-import { invalid } from "../admin/invalid-field.js";
-import { parseDurationMs } from "../base/index.js";
+import { invalid } from "../../admin/invalid-field.js";
+import { parseDurationMs } from "../../base/index.js";
 
 /**
  * Parses a timeout such as `250ms`.

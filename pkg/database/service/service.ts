@@ -1,10 +1,9 @@
-import type { AdminService } from "../admin/admin-api.js";
-import type { Principal } from "../admin/auth/principal.js";
-import type { Awaitable, JsonValue, LogIndex, Position } from "../base/index.js";
-import type { SessionClient } from "../database/txn/index.js";
-import type { AdminAction } from "../replication/admin/commands.js";
-import type { Bookmark, Durability, ReadLevel, Receipt } from "../replication/index.js";
-import type { CreationBatch } from "../storage/graph/creation-batch.js";
+import type { AdminService } from "../../admin/admin-api.js";
+import type { Principal } from "../../admin/auth/principal.js";
+import type { Awaitable, JsonValue, LogIndex, Position } from "../../base/index.js";
+import type { AdminAction } from "../../replication/admin/commands.js";
+import type { Bookmark, Durability, ReadLevel, Receipt } from "../../replication/index.js";
+import type { CreationBatch } from "../../storage/graph/creation-batch.js";
 import type {
   Change,
   EdgeQuery,
@@ -16,7 +15,8 @@ import type {
   OperationResult,
   Page,
   RowCommand,
-} from "../storage/index.js";
+} from "../../storage/index.js";
+import type { SessionClient } from "../txn/index.js";
 import type { UserTransaction, UserTransactionOptions } from "./users/user-transaction.js";
 
 export interface WriteOptions {

@@ -1,6 +1,6 @@
-import { ANONYMOUS, type AuditEntry, type AuditLog, EMBEDDER } from "../admin/auth/audit-log.js";
-import type { SignalListener } from "../database/txn/index.js";
-import { ReplicationError } from "../replication/errors.js";
+import { ANONYMOUS, type AuditEntry, type AuditLog, EMBEDDER } from "../../admin/auth/audit-log.js";
+import { ReplicationError } from "../../replication/errors.js";
+import type { SignalListener } from "../txn/index.js";
 
 const CODES = { not_found: "NOT_FOUND", forbidden: "FORBIDDEN" } as const;
 

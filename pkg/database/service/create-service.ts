@@ -1,35 +1,34 @@
-import type { VerifyReport } from "../admin/admin-api.js";
-import { type AdminServiceDeps, NodeAdminService } from "../admin/admin-service.js";
-import type { Principal } from "../admin/auth/principal.js";
-import { invalid } from "../admin/invalid-field.js";
-import { BudgetQueue, type Release } from "../admin/memory/budget-queue.js";
-import { executionBytes } from "../admin/memory/request-memory.js";
-import { byteBudget, type JsonValue, NO_POSITION, type Position } from "../base/index.js";
-import type { TransactionManager } from "../database/txn/index.js";
-import type { AdminAction } from "../replication/admin/commands.js";
-import { parseBookmark, toBookmark } from "../replication/bookmark.js";
+import type { VerifyReport } from "../../admin/admin-api.js";
+import { type AdminServiceDeps, NodeAdminService } from "../../admin/admin-service.js";
+import type { Principal } from "../../admin/auth/principal.js";
+import { invalid } from "../../admin/invalid-field.js";
+import { BudgetQueue, type Release } from "../../admin/memory/budget-queue.js";
+import { executionBytes } from "../../admin/memory/request-memory.js";
+import { byteBudget, type JsonValue, NO_POSITION, type Position } from "../../base/index.js";
+import type { AdminAction } from "../../replication/admin/commands.js";
+import { parseBookmark, toBookmark } from "../../replication/bookmark.js";
 import {
   type Command,
   READ_LEVELS,
   type ReadLevel,
   type Receipt,
   ReplicationError,
-} from "../replication/index.js";
-import type { Random } from "../runtime/index.js";
-import { KEY_REUSED } from "../state-machine/idempotency-cache.js";
-import { CLAIM_MARKER } from "../storage/apply/claim-marker.js";
-import { LEVEL_FIRST } from "../storage/apply/format-level.js";
-import { edgeKey, nodeKey } from "../storage/graph/command-keys.js";
+} from "../../replication/index.js";
+import type { Random } from "../../runtime/index.js";
+import { KEY_REUSED } from "../../state-machine/idempotency-cache.js";
+import { CLAIM_MARKER } from "../../storage/apply/claim-marker.js";
+import { LEVEL_FIRST } from "../../storage/apply/format-level.js";
+import { edgeKey, nodeKey } from "../../storage/graph/command-keys.js";
 import {
   encodeCanonicalOperations,
   encodeOperations,
   encodePackedOperations,
   encodeQueryWrites,
-} from "../storage/graph/commands.js";
-import { type CreationBatch, encodeCreations } from "../storage/graph/creation-batch.js";
-import { mayHaveFloats } from "../storage/graph/packed-operations.js";
-import { readAtBookmark } from "../storage/graph/queries.js";
-import { inspectOperations } from "../storage/graph/validate.js";
+} from "../../storage/graph/commands.js";
+import { type CreationBatch, encodeCreations } from "../../storage/graph/creation-batch.js";
+import { mayHaveFloats } from "../../storage/graph/packed-operations.js";
+import { readAtBookmark } from "../../storage/graph/queries.js";
+import { inspectOperations } from "../../storage/graph/validate.js";
 import type {
   ConflictReads,
   EdgeQuery,
@@ -38,8 +37,9 @@ import type {
   Operation,
   OperationResult,
   RowCommand,
-} from "../storage/index.js";
-import { encodeRows } from "../storage/tables/row-command.js";
+} from "../../storage/index.js";
+import { encodeRows } from "../../storage/tables/row-command.js";
+import type { TransactionManager } from "../txn/index.js";
 import { auditSignals } from "./audit-signals.js";
 import { ChangeFeed } from "./change-feed.js";
 import { checkChangeMemory, checkChangeSize } from "./change-size.js";

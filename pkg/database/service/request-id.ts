@@ -1,6 +1,6 @@
-import { invalid } from "../admin/invalid-field.js";
-import { parseRequestId, type RequestId } from "../base/index.js";
-import type { CachedRequest } from "../storage/index.js";
+import { invalid } from "../../admin/invalid-field.js";
+import { parseRequestId, type RequestId } from "../../base/index.js";
+import type { CachedRequest } from "../../storage/index.js";
 
 /** @throws ReplicationError `INVALID` if the string is not a valid request id */
 export function toRequestId(text: string | undefined): RequestId | undefined {

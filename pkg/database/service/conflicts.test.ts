@@ -2,12 +2,12 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, it } from "vitest";
-import { VirtualTime } from "../../test/support/index.js";
-import { createTestService } from "../../test/support/service.js";
-import type { ServiceEvent } from "../admin/admin-api.js";
-import { parseRegionId, type RegionId } from "../base/index.js";
-import { prometheusMetrics, systemRandom } from "../runtime/node/index.js";
-import { encodeRegionOperation, openRegionStorage } from "../storage/index.js";
+import { VirtualTime } from "../../../test/support/index.js";
+import { createTestService } from "../../../test/support/service.js";
+import type { ServiceEvent } from "../../admin/admin-api.js";
+import { parseRegionId, type RegionId } from "../../base/index.js";
+import { prometheusMetrics, systemRandom } from "../../runtime/node/index.js";
+import { encodeRegionOperation, openRegionStorage } from "../../storage/index.js";
 
 const [EU, US] = ["eu", "us"].map((name) => parseRegionId(name)) as [RegionId, RegionId];
 const close: (() => unknown)[] = [];

@@ -1,7 +1,7 @@
-import type { JsonValue } from "../base/index.js";
-import { ReplicationError, type Replicator } from "../replication/index.js";
-import { encodeRegionOperation } from "../storage/crdt/codec/region-commands.js";
-import type { Choice, ConflictReads } from "../storage/index.js";
+import type { JsonValue } from "../../base/index.js";
+import { ReplicationError, type Replicator } from "../../replication/index.js";
+import { encodeRegionOperation } from "../../storage/crdt/codec/region-commands.js";
+import type { Choice, ConflictReads } from "../../storage/index.js";
 import { toRequestId } from "./request-id.js";
 import type { AdminActions } from "./service.js";
 

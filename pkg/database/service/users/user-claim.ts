@@ -6,11 +6,11 @@
  */
 
 import { hash } from "node:crypto";
-import { createVerifier, matchesPassword, parseVerifier } from "../../admin/auth/scram.js";
-import type { JsonValue } from "../../base/index.js";
-import { type Receipt, ReplicationError } from "../../replication/index.js";
-import type { Random } from "../../runtime/index.js";
-import { KEY_REUSED } from "../../state-machine/idempotency-cache.js";
+import { createVerifier, matchesPassword, parseVerifier } from "../../../admin/auth/scram.js";
+import type { JsonValue } from "../../../base/index.js";
+import { type Receipt, ReplicationError } from "../../../replication/index.js";
+import type { Random } from "../../../runtime/index.js";
+import { KEY_REUSED } from "../../../state-machine/idempotency-cache.js";
 import { type FindRequest, findOutcome } from "../request-id.js";
 import type { UserRequest } from "./user-request.js";
 

@@ -1,13 +1,13 @@
 import { describe, expect, it } from "vitest";
-import { settle, VirtualTime } from "../../test/support/index.js";
-import { createTestService } from "../../test/support/service.js";
-import { parseTokens, SecretDigest } from "../admin/auth/authentication.js";
-import type { Principal } from "../admin/auth/principal.js";
-import { SERVICE_LIMITS } from "../admin/limits.js";
-import { deferred, type NodeId, toLogIndex, toTerm } from "../base/index.js";
-import { parseBookmark, toBookmark } from "../replication/bookmark.js";
-import { ReplicationError } from "../replication/index.js";
-import { prometheusMetrics, systemRandom } from "../runtime/node/index.js";
+import { settle, VirtualTime } from "../../../test/support/index.js";
+import { createTestService } from "../../../test/support/service.js";
+import { parseTokens, SecretDigest } from "../../admin/auth/authentication.js";
+import type { Principal } from "../../admin/auth/principal.js";
+import { SERVICE_LIMITS } from "../../admin/limits.js";
+import { deferred, type NodeId, toLogIndex, toTerm } from "../../base/index.js";
+import { parseBookmark, toBookmark } from "../../replication/bookmark.js";
+import { ReplicationError } from "../../replication/index.js";
+import { prometheusMetrics, systemRandom } from "../../runtime/node/index.js";
 import { parseTimeoutMs } from "./timeout.js";
 
 const time = new VirtualTime();

@@ -1,16 +1,21 @@
-import type { Origin } from "../../admin/auth/audit-log.js";
-import type { Authenticator } from "../../admin/auth/authentication.js";
-import { accessError, type Principal, type Role, USER_LIMITS } from "../../admin/auth/principal.js";
-import { createVerifier } from "../../admin/auth/scram.js";
-import { type Command, type Receipt, ReplicationError } from "../../replication/index.js";
-import type { WriteOptions } from "../../replication/replicator.js";
-import type { User } from "../../storage/index.js";
+import type { Origin } from "../../../admin/auth/audit-log.js";
+import type { Authenticator } from "../../../admin/auth/authentication.js";
+import {
+  accessError,
+  type Principal,
+  type Role,
+  USER_LIMITS,
+} from "../../../admin/auth/principal.js";
+import { createVerifier } from "../../../admin/auth/scram.js";
+import { type Command, type Receipt, ReplicationError } from "../../../replication/index.js";
+import type { WriteOptions } from "../../../replication/replicator.js";
+import type { User } from "../../../storage/index.js";
 import {
   encodeUserCommand,
   USER_OPERATIONS_MAX,
   type UserOperation,
-} from "../../storage/users/user-command.js";
-import { UserWriteSet } from "../../storage/users/user-write-set.js";
+} from "../../../storage/users/user-command.js";
+import { UserWriteSet } from "../../../storage/users/user-write-set.js";
 import { toRequestId } from "../request-id.js";
 import { UserClaim, type UserClaimDeps } from "./user-claim.js";
 import type { UserDirectory } from "./user-directory.js";

@@ -1,7 +1,7 @@
-import { deferred, type LogIndex, type Position } from "../base/index.js";
-import { ReplicationError } from "../replication/index.js";
-import type { Cancel, Timers } from "../runtime/index.js";
-import type { Change, GraphReader } from "../storage/index.js";
+import { deferred, type LogIndex, type Position } from "../../base/index.js";
+import { ReplicationError } from "../../replication/index.js";
+import type { Cancel, Timers } from "../../runtime/index.js";
+import type { Change, GraphReader } from "../../storage/index.js";
 
 type Batch = readonly Change[];
 

@@ -1,9 +1,9 @@
-import type { UserSource } from "../../admin/auth/stored-users.js";
-import { NO_POSITION, type Position } from "../../base/index.js";
-import { ReplicationError, type Replicator } from "../../replication/index.js";
-import type { Cancel, Logger, Timers } from "../../runtime/index.js";
-import type { User } from "../../storage/index.js";
-import { DROPPED_MARKER } from "../../storage/users/user.js";
+import type { UserSource } from "../../../admin/auth/stored-users.js";
+import { NO_POSITION, type Position } from "../../../base/index.js";
+import { ReplicationError, type Replicator } from "../../../replication/index.js";
+import type { Cancel, Logger, Timers } from "../../../runtime/index.js";
+import type { User } from "../../../storage/index.js";
+import { DROPPED_MARKER } from "../../../storage/users/user.js";
 import type { ServiceStorage } from "../service-storage.js";
 
 /** Interval at which a node looks for changes that were made through other nodes. */

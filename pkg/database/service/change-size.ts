@@ -1,11 +1,11 @@
-import { MEMORY_LIMITS, type RequestMemory } from "../admin/memory/request-memory.js";
-import { NO_POSITION } from "../base/index.js";
-import { ReplicationError } from "../replication/index.js";
-import type { Timers } from "../runtime/index.js";
-import { edgeKey, nodeKey } from "../storage/graph/command-keys.js";
-import { isCreation } from "../storage/graph/creations.js";
-import type { Operation } from "../storage/index.js";
-import { STORAGE_LIMITS } from "../storage/limits.js";
+import { MEMORY_LIMITS, type RequestMemory } from "../../admin/memory/request-memory.js";
+import { NO_POSITION } from "../../base/index.js";
+import { ReplicationError } from "../../replication/index.js";
+import type { Timers } from "../../runtime/index.js";
+import { edgeKey, nodeKey } from "../../storage/graph/command-keys.js";
+import { isCreation } from "../../storage/graph/creations.js";
+import type { Operation } from "../../storage/index.js";
+import { STORAGE_LIMITS } from "../../storage/limits.js";
 import type { ServiceStorage } from "./service-storage.js";
 
 /**

@@ -1,10 +1,10 @@
 import { expect, it } from "vitest";
-import { settle, VirtualTime } from "../../test/support/index.js";
-import { MEMORY_LIMITS, RequestMemory } from "../admin/memory/request-memory.js";
-import { Reservation } from "../admin/memory/reservation.js";
-import { byteBudget } from "../base/index.js";
-import { planMemory } from "../base/memory-plan.js";
-import type { Operation } from "../storage/index.js";
+import { settle, VirtualTime } from "../../../test/support/index.js";
+import { MEMORY_LIMITS, RequestMemory } from "../../admin/memory/request-memory.js";
+import { Reservation } from "../../admin/memory/reservation.js";
+import { byteBudget } from "../../base/index.js";
+import { planMemory } from "../../base/memory-plan.js";
+import type { Operation } from "../../storage/index.js";
 import { checkChangeMemory } from "./change-size.js";
 
 const MIB = 1024 * 1024;

@@ -1,13 +1,13 @@
 import { describe, expect, it } from "vitest";
-import { settle, VirtualTime } from "../../../test/support/index.js";
-import { createTestService } from "../../../test/support/service.js";
-import { parsePasswordPolicy } from "../../admin/auth/authentication.js";
-import type { Principal } from "../../admin/auth/principal.js";
-import { type ScramChallenge, ScramSalts } from "../../admin/auth/scram.js";
-import { NO_POSITION } from "../../base/index.js";
-import { ReplicationError } from "../../replication/index.js";
-import { systemRandom } from "../../runtime/node/index.js";
-import { createMemoryStorage, encodeUserCommand } from "../../storage/index.js";
+import { settle, VirtualTime } from "../../../../test/support/index.js";
+import { createTestService } from "../../../../test/support/service.js";
+import { parsePasswordPolicy } from "../../../admin/auth/authentication.js";
+import type { Principal } from "../../../admin/auth/principal.js";
+import { type ScramChallenge, ScramSalts } from "../../../admin/auth/scram.js";
+import { NO_POSITION } from "../../../base/index.js";
+import { ReplicationError } from "../../../replication/index.js";
+import { systemRandom } from "../../../runtime/node/index.js";
+import { createMemoryStorage, encodeUserCommand } from "../../../storage/index.js";
 import type { UserRequest } from "./user-request.js";
 
 const PASSWORD = "password of ann";

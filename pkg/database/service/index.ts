@@ -18,25 +18,31 @@ export {
   type Credentials,
   parsePasswordPolicy,
   parseTokens,
-} from "../admin/auth/authentication.js";
-export { accessError, mayWrite, type Principal, ROLES, rolesOf } from "../admin/auth/principal.js";
-export type { ScramChallenge } from "../admin/auth/scram.js";
-export { SERVICE_LIMITS } from "../admin/limits.js";
+} from "../../admin/auth/authentication.js";
+export {
+  accessError,
+  mayWrite,
+  type Principal,
+  ROLES,
+  rolesOf,
+} from "../../admin/auth/principal.js";
+export type { ScramChallenge } from "../../admin/auth/scram.js";
+export { SERVICE_LIMITS } from "../../admin/limits.js";
 export {
   executionBytes,
   MEMORY_LIMITS,
   type RequestMemory,
   type RequestSize,
-} from "../admin/memory/request-memory.js";
-export { Reservation } from "../admin/memory/reservation.js";
-export { latestBookmark, parseBookmark, toBookmark } from "../replication/bookmark.js";
-export type { MemberCalls } from "../replication/index.js";
+} from "../../admin/memory/request-memory.js";
+export { Reservation } from "../../admin/memory/reservation.js";
+export { latestBookmark, parseBookmark, toBookmark } from "../../replication/bookmark.js";
+export type { MemberCalls } from "../../replication/index.js";
 export {
   type ErrorCode,
   type Health,
   type Receipt,
   ReplicationError,
-} from "../replication/index.js";
+} from "../../replication/index.js";
 export type {
   Change,
   GraphEdge,
@@ -45,8 +51,8 @@ export type {
   Precondition,
   PropertyRange,
   PropertyValue,
-} from "../storage/index.js";
-export { DEFINITION_TYPES, INDEX_TYPES, OPERATION_FIELDS } from "../storage/index.js";
+} from "../../storage/index.js";
+export { DEFINITION_TYPES, INDEX_TYPES, OPERATION_FIELDS } from "../../storage/index.js";
 export { isReadOnlyRequest } from "./access-mode.js";
 export { createService } from "./create-service.js";
 export { type FindRequest, findOutcome } from "./request-id.js";
