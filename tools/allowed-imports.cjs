@@ -44,23 +44,23 @@ module.exports = {
   "pkg/database/sql": "storage/values database/csv",
   "pkg/database/transfer": `runtime ${PORTS} storage/values storage database/csv`,
   "pkg/database/txn": "runtime replication storage",
-  "pkg/database/service":
-    "runtime replication state-machine/idempotency-cache admin storage database/txn",
-  "pkg/session": `runtime runtime/node replication threads admin storage/values storage
+  "pkg/database/service": `runtime replication state-machine/idempotency-cache admin storage
+    database/txn`,
+  "pkg/database/session": `runtime runtime/node replication threads admin storage/values storage
     {database/csv,database/cypher,database/sql,database/txn,database/service}`,
   "pkg/frontend": `runtime replication/{errors,replicator} admin storage/values
-    {database/transfer/database,database/txn/index,database/service,session/index,session/sql/index}`,
+    {database/transfer/database,database/txn/index,database/service,database/session/index,database/session/sql/index}`,
   "pkg/database/backup": "replication backup storage",
   "pkg/database/wiring": `runtime runtime/node replication wal config backup data-dir admin wiring
     storage {database/txn,database/service}`,
   "pkg/server": `runtime runtime/node replication config data-dir admin wiring storage
-    {database/sql,database/transfer,database/txn,database/service,session,frontend,database/wiring}`,
+    {database/sql,database/transfer,database/txn,database/service,database/session,frontend,database/wiring}`,
   "pkg/embedded": `runtime runtime/node replication config state-machine wiring storage/values
-    storage {database/transfer,database/service,session,server}`,
+    storage {database/transfer,database/service,database/session,server}`,
 
   // Entry points and programs
   "pkg/api": `runtime runtime/node replication config data-dir threads state-machine sqlite wiring
-    storage {database/transfer,session,embedded,database/wiring}`,
+    storage {database/transfer,database/session,embedded,database/wiring}`,
   "cmd/exit-codes": "",
   "cmd/check-files": "runtime/node config admin",
   "cmd/nornicd": `runtime runtime/node replication config admin wiring server

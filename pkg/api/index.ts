@@ -10,6 +10,7 @@ export {
   type LoadedConfig,
   type LoadOptions,
 } from "../config/index.js";
+export { QueryError } from "../database/session/cypher/error.js";
 export { TransferError } from "../database/transfer/errors.js";
 export type {
   BadRow,
@@ -121,7 +122,6 @@ export type {
   StreamHandlers,
   TlsOptions,
 } from "../runtime/index.js";
-export { QueryError } from "../session/cypher/error.js";
 export {
   type ApplicationNode,
   type ApplyContext,

@@ -1,8 +1,8 @@
 /** Converts between the JavaScript values of `Graph` and the forms that the database uses. */
 
 import { isReadOnlyRequest } from "../database/service/access-mode.js";
+import type { Queries, QueryTransaction, TransactionOptions } from "../database/session/index.js";
 import { ReplicationError } from "../replication/index.js";
-import type { Queries, QueryTransaction, TransactionOptions } from "../session/index.js";
 import type {
   GraphEdge,
   GraphNode,

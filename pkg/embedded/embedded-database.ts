@@ -1,4 +1,6 @@
 import type { Service } from "../database/service/index.js";
+import { QueryError } from "../database/session/cypher/error.js";
+import type { Queries, QueryResult } from "../database/session/index.js";
 import {
   type Counters,
   type Database,
@@ -7,8 +9,6 @@ import {
 } from "../database/transfer/index.js";
 import { ReplicationError } from "../replication/index.js";
 import { systemClock, systemTimers } from "../runtime/node/time.js";
-import { QueryError } from "../session/cypher/error.js";
-import type { Queries, QueryResult } from "../session/index.js";
 
 export interface EmbeddedDeps {
   readonly service: Service;

@@ -1,5 +1,7 @@
 import { type Awaitable, andThen } from "../base/index.js";
 import type { ReadOptions, Service, WriteOptions, WriteResult } from "../database/service/index.js";
+import { QueryError } from "../database/session/cypher/error.js";
+import type { Queries, TransactionOptions } from "../database/session/index.js";
 import type {
   ExportOptions,
   ExportResult,
@@ -11,8 +13,6 @@ import type {
 import { toBookmark } from "../replication/bookmark.js";
 import { READ_OPTIONS } from "../replication/options/call-options.js";
 import type { Bookmark, StateReadOptions } from "../replication/replicator.js";
-import { QueryError } from "../session/cypher/error.js";
-import type { Queries, TransactionOptions } from "../session/index.js";
 import { BaseNode, type Fence, type NodeHandleDeps } from "../state-machine/node-handle.js";
 import type {
   Change,

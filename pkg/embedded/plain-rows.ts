@@ -1,5 +1,5 @@
 import type { JsonObject, JsonValue } from "../base/index.js";
-import type { Batch } from "../session/index.js";
+import type { Batch } from "../database/session/index.js";
 import { type Plain, toPlain } from "../storage/values/plain.js";
 import { fromStored } from "../storage/values/stored.js";
 

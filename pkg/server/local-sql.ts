@@ -1,9 +1,9 @@
 import type { Service } from "../database/service/index.js";
+import { createStatementOf } from "../database/session/index.js";
+import type { OpenSqlParts, Sql } from "../database/session/sql/index.js";
 import type { DumpOptions, SqlClient } from "../database/transfer/database.js";
 import { ReplicationError } from "../replication/index.js";
 import type { Random } from "../runtime/index.js";
-import { createStatementOf } from "../session/index.js";
-import type { OpenSqlParts, Sql } from "../session/sql/index.js";
 
 export interface LocalSqlDeps extends OpenSqlParts {
   readonly service: Service;
@@ -24,7 +24,7 @@ export class LocalSql {
   }
 
   async engine(): Promise<Sql> {
-    const { openSql } = await import("../session/sql/index.js");
+    const { openSql } = await import("../database/session/sql/index.js");
     if (this.#isClosed) throw new ReplicationError("CLOSED", "this node has stopped");
     this.#engine ??= openSql(this.#deps);
     return this.#engine;

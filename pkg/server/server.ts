@@ -11,13 +11,18 @@ import { closeAllInOrder, type NodeId, once } from "../base/index.js";
 import { type Config, formatHostPort } from "../config/index.js";
 import { STORED_GRAPH } from "../data-dir/stored-kinds.js";
 import { createService, type Service } from "../database/service/index.js";
+import {
+  createQueryPool,
+  openQueries,
+  type Queries,
+  type QueryPool,
+} from "../database/session/index.js";
 import { TransactionManager } from "../database/txn/index.js";
 import { type PreparedNode, prepareNode } from "../database/wiring/prepare-node.js";
 import { type Logger, noMetrics } from "../runtime/index.js";
 import { setProcessMemoryPlan } from "../runtime/node/process-memory.js";
 import { systemRandom } from "../runtime/node/random.js";
 import { systemClock, systemTimers } from "../runtime/node/time.js";
-import { createQueryPool, openQueries, type Queries, type QueryPool } from "../session/index.js";
 import type { CreateReplicatorOptions } from "../wiring/create-replicator.js";
 import { toPeerCredentials } from "../wiring/modes/node-setup.js";
 import { nodeFilesOf } from "../wiring/restore/saved-snapshot.js";

@@ -4,6 +4,8 @@ import { USER_LIMITS as users } from "../../pkg/admin/auth/principal.js";
 import { HTTP_LIMITS as http } from "../../pkg/admin/http/limits.js";
 import { SERVICE_LIMITS as service } from "../../pkg/admin/limits.js";
 import { CYPHER_LIMITS as cypher } from "../../pkg/database/cypher/limits.js";
+import { QUERY_LIMITS as query } from "../../pkg/database/session/limits.js";
+import { SQL_LIMITS as sql } from "../../pkg/database/session/sql/limits.js";
 import { TRANSFER_LIMITS as transfer } from "../../pkg/database/transfer/limits.js";
 import { TXN_LIMITS } from "../../pkg/database/txn/index.js";
 import { BOLT_LIMITS as bolt } from "../../pkg/frontend/bolt/limits.js";
@@ -11,8 +13,6 @@ import { POSTGRES_LIMITS as postgres } from "../../pkg/frontend/postgres/limits.
 import { DEFAULT_LIMITS as replication } from "../../pkg/replication/limits.js";
 import { MEMBERS_MAX } from "../../pkg/replication/raft/core/membership.js";
 import { SET_ASIDE_ITEMS_MAX } from "../../pkg/replication/set-aside/index.js";
-import { QUERY_LIMITS as query } from "../../pkg/session/limits.js";
-import { SQL_LIMITS as sql } from "../../pkg/session/sql/limits.js";
 import { REGION_LIMITS as region } from "../../pkg/storage/crdt/limits.js";
 import { FULLTEXT_LIMITS as fulltext } from "../../pkg/storage/fulltext/limits.js";
 import { STORAGE_LIMITS as storage } from "../../pkg/storage/limits.js";

@@ -1,7 +1,7 @@
 import type { JsonObject } from "../../pkg/base/index.js";
+import type { TransactionOptions } from "../../pkg/database/session/index.js";
 import { delay } from "../../pkg/runtime/index.js";
 import { systemTimers } from "../../pkg/runtime/node/index.js";
-import type { TransactionOptions } from "../../pkg/session/index.js";
 import { allRows, type QueryFixture } from "./query-fixture.js";
 
 /** Begins an explicit transaction whose statements return all their rows. */

@@ -6,18 +6,22 @@ import type { JsonValue } from "../../pkg/base/index.js";
 import { loadConfig } from "../../pkg/config/index.js";
 import type { Procedure } from "../../pkg/database/cypher/index.js";
 import { createService } from "../../pkg/database/service/index.js";
-import { TransactionManager } from "../../pkg/database/txn/index.js";
-import { ReplicationError } from "../../pkg/replication/index.js";
-import { noMetrics, silentLogger, type Timers } from "../../pkg/runtime/index.js";
-import { systemClock, systemRandom, systemTimers } from "../../pkg/runtime/node/index.js";
-import { LocalHost } from "../../pkg/session/cypher/local-host.js";
+import { LocalHost } from "../../pkg/database/session/cypher/local-host.js";
 import {
   Queries,
   type QueriesParts,
   type RowFormat,
   type TransactionOptions,
-} from "../../pkg/session/index.js";
-import { CALLER_SLOT, createSharedBudgets, openBudgets } from "../../pkg/session/memory-budgets.js";
+} from "../../pkg/database/session/index.js";
+import {
+  CALLER_SLOT,
+  createSharedBudgets,
+  openBudgets,
+} from "../../pkg/database/session/memory-budgets.js";
+import { TransactionManager } from "../../pkg/database/txn/index.js";
+import { ReplicationError } from "../../pkg/replication/index.js";
+import { noMetrics, silentLogger, type Timers } from "../../pkg/runtime/index.js";
+import { systemClock, systemRandom, systemTimers } from "../../pkg/runtime/node/index.js";
 import { type CreationBatch, expandCreations } from "../../pkg/storage/graph/creation-batch.js";
 import { GraphSnapshots, type Operation, openSqliteStorage } from "../../pkg/storage/index.js";
 

@@ -1,8 +1,8 @@
 import type { Duplex } from "node:stream";
 import { BoundedQueue, type Deferred, deferred, InvariantViolation } from "../../base/index.js";
 import type { ReplicationError, RequestMemory } from "../../database/service/index.js";
+import { toFailure } from "../../database/session/index.js";
 import type { RuntimeDeps } from "../../runtime/index.js";
-import { toFailure } from "../../session/index.js";
 import { Dechunker, TOO_LARGE } from "./dechunker.js";
 import { BoltError } from "./failures.js";
 import { admitMessage, MessageMemory } from "./message-memory.js";

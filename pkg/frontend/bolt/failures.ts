@@ -1,4 +1,4 @@
-import type { Failure } from "../../session/index.js";
+import type { Failure } from "../../database/session/index.js";
 import type { Value, ValueMap } from "../../storage/values/index.js";
 import { type BoltVersion, isAtLeast } from "./versions.js";
 

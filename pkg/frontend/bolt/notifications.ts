@@ -1,4 +1,4 @@
-import type { Notification } from "../../session/index.js";
+import type { Notification } from "../../database/session/index.js";
 import { isList, type Value, type ValueMap } from "../../storage/values/index.js";
 import { diagnosticRecord } from "./failures.js";
 

@@ -4,8 +4,8 @@ import {
   type Principal,
   ReplicationError,
 } from "../../database/service/index.js";
+import { type DatabaseName, type Failure, NEO4J_VERSION } from "../../database/session/index.js";
 import type { Clock } from "../../runtime/index.js";
-import { type DatabaseName, type Failure, NEO4J_VERSION } from "../../session/index.js";
 import { MessageWriter, type Value, type ValueMap } from "../../storage/values/index.js";
 import { BoltError, failureFields, invalidRequest } from "./failures.js";
 import type { BoltLimits } from "./limits.js";

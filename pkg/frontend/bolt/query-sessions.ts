@@ -14,7 +14,7 @@ import {
   type RowFormat,
   type QueryResult as RunningResult,
   type Summary,
-} from "../../session/index.js";
+} from "../../database/session/index.js";
 import { float, toStoredMap, type Value, type ValueMap } from "../../storage/values/index.js";
 import { BoltError } from "./failures.js";
 import type {

@@ -1,4 +1,4 @@
-import { type DatabaseName, databaseNamed } from "../../session/index.js";
+import { type DatabaseName, databaseNamed } from "../../database/session/index.js";
 import { isList, isMap, Unpacker, type Value, type ValueMap } from "../../storage/values/index.js";
 import { BoltError, invalidRequest } from "./failures.js";
 import type { TransactionOptions } from "./session.js";

@@ -1,6 +1,6 @@
 import type { Awaitable } from "../../base/index.js";
 import type { Principal } from "../../database/service/index.js";
-import type { DatabaseName, Notice } from "../../session/index.js";
+import type { DatabaseName, Notice } from "../../database/session/index.js";
 import type { PackStreamFormat, Value, ValueMap } from "../../storage/values/index.js";
 
 /**

@@ -1,4 +1,4 @@
-import { toNotification } from "../../session/index.js";
+import { toNotification } from "../../database/session/index.js";
 import type { Value, ValueMap } from "../../storage/values/index.js";
 import { diagnosticRecord } from "./failures.js";
 import {

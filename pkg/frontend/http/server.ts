@@ -3,7 +3,7 @@ import { createListener, type HttpServer, type ListenerDeps } from "../../admin/
 import { addAdminRoutes } from "../../admin/http/routes/admin.js";
 import { addHealthRoutes } from "../../admin/http/routes/health.js";
 import type { Service } from "../../database/service/index.js";
-import { NEO4J_VERSION, type Queries } from "../../session/index.js";
+import { NEO4J_VERSION, type Queries } from "../../database/session/index.js";
 import type { HttpContext } from "./database-context.js";
 import { SHARED_SCHEMAS } from "./graph-schemas.js";
 import { addNeo4jRoutes } from "./neo4j/routes.js";

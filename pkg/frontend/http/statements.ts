@@ -18,7 +18,7 @@ import {
   QueryError,
   type QueryResult,
   type TransactionOptions,
-} from "../../session/index.js";
+} from "../../database/session/index.js";
 import {
   fromJson,
   type JsonFormat,

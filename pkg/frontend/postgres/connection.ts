@@ -6,8 +6,6 @@ import {
   mayWrite,
   type RequestMemory,
 } from "../../database/service/index.js";
-import type { TerminateReason } from "../../database/txn/index.js";
-import type { Cancel, Random, RuntimeDeps } from "../../runtime/index.js";
 import {
   type NoticeListener,
   SQL_LIMITS,
@@ -16,7 +14,9 @@ import {
   type SqlNotice,
   type SqlRows,
   type SqlSession,
-} from "../../session/sql/index.js";
+} from "../../database/session/sql/index.js";
+import type { TerminateReason } from "../../database/txn/index.js";
+import type { Cancel, Random, RuntimeDeps } from "../../runtime/index.js";
 import type { AuthenticatedClient, Effect, StartupInfo } from "./effects.js";
 import { type Frame, FrameDecoder } from "./frames.js";
 import type { PostgresLimits } from "./limits.js";

@@ -9,7 +9,7 @@ import type {
   SqlStatement,
   SqlWarning,
   StatementSettings,
-} from "../../session/sql/index.js";
+} from "../../database/session/sql/index.js";
 import type { Frame } from "./frames.js";
 
 /**

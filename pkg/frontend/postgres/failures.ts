@@ -1,5 +1,5 @@
 import { type ErrorCode, ReplicationError } from "../../database/service/index.js";
-import { SqlError, type SqlErrorDetails } from "../../session/sql/index.js";
+import { SqlError, type SqlErrorDetails } from "../../database/session/sql/index.js";
 
 /** Errors of classes 40, 53 and 57 are safe to retry. */
 const REPLICATION_ERROR_CODES: Readonly<Record<ErrorCode, string>> = {

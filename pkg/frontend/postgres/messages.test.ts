@@ -1,7 +1,7 @@
 import { serialize } from "pg-protocol";
 import { describe, expect, it } from "vitest";
 import { ResponseDecoder } from "../../../test/support/sql/response-decoder.js";
-import { type SqlColumn, UTF8 } from "../../session/sql/index.js";
+import { type SqlColumn, UTF8 } from "../../database/session/sql/index.js";
 import * as messages from "./messages.js";
 import { readRequest } from "./requests.js";
 

@@ -1,5 +1,10 @@
 import { Writer } from "pg-protocol/dist/buffer-writer.js";
-import { type Encoding, type SqlColumn, type SqlNotice, UTF8 } from "../../session/sql/index.js";
+import {
+  type Encoding,
+  type SqlColumn,
+  type SqlNotice,
+  UTF8,
+} from "../../database/session/sql/index.js";
 import type { Failure } from "./failures.js";
 
 /** All connections can share it, because each message is encoded in one synchronous call. */

@@ -6,8 +6,8 @@ import type {
   SqlColumn,
   SqlNotice,
   SqlStatement,
-} from "../../session/sql/index.js";
-import { SqlError } from "../../session/sql/index.js";
+} from "../../database/session/sql/index.js";
+import { SqlError } from "../../database/session/sql/index.js";
 import { type OpenResult, perform, type Routine, send } from "./effects.js";
 import { type Failure, protocolViolation, toFailure } from "./failures.js";
 import type { Frame } from "./frames.js";

@@ -1,5 +1,5 @@
 import { BufferReader } from "pg-protocol/dist/buffer-reader.js";
-import { type Encoding, type SqlArguments, UTF8 } from "../../session/sql/index.js";
+import { type Encoding, type SqlArguments, UTF8 } from "../../database/session/sql/index.js";
 import { protocolViolation } from "./failures.js";
 
 /** The frontend messages that are valid after authentication. */

@@ -8,7 +8,7 @@ import {
   type StatementSettings,
   type TIMEOUTS,
   UTF8,
-} from "../../session/sql/index.js";
+} from "../../database/session/sql/index.js";
 
 const READ_ONLY_DEFAULT = "default_transaction_read_only";
 const READ_ONLY = "transaction_read_only";

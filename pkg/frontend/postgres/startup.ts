@@ -1,5 +1,5 @@
 import type { Principal, ScramChallenge } from "../../database/service/index.js";
-import { SqlError } from "../../session/sql/index.js";
+import { SqlError } from "../../database/session/sql/index.js";
 import { type AuthenticatedClient, perform, type Routine, send } from "./effects.js";
 import { protocolViolation } from "./failures.js";
 import type { PostgresLimits } from "./limits.js";

@@ -2,11 +2,11 @@ import type { ClientTls } from "../../admin/listeners/client-tls.js";
 import { originPolicyOf } from "../../admin/listeners/origin-policy.js";
 import { type Config, formatHostPort } from "../../config/index.js";
 import type { Service } from "../../database/service/index.js";
+import type { Queries } from "../../database/session/index.js";
 import type { BoltServer, RoutingTable } from "../../frontend/bolt/index.js";
 import { explainAddressError } from "../../replication/listen-error.js";
 import type { Logger } from "../../runtime/index.js";
 import { systemClock, systemTimers } from "../../runtime/node/time.js";
-import type { Queries } from "../../session/index.js";
 
 /** Lifetime of a driver's routing table; short because leaders change. */
 const ROUTES_TTL_SECONDS = 10;

@@ -1,10 +1,10 @@
 import type { ClientTls } from "../../admin/listeners/client-tls.js";
 import { type Config, formatHostPort } from "../../config/index.js";
 import type { Service } from "../../database/service/index.js";
+import type { OpenSqlParts, Sql } from "../../database/session/sql/index.js";
 import type { PostgresServer } from "../../frontend/postgres/index.js";
 import { explainAddressError } from "../../replication/listen-error.js";
 import { systemRandom } from "../../runtime/node/random.js";
-import type { OpenSqlParts, Sql } from "../../session/sql/index.js";
 
 export interface SqlListenerDeps
   extends Pick<OpenSqlParts, "replicator" | "clock" | "timers" | "logger"> {

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from "vitest";
-import type { RowFormat } from "../../../pkg/session/index.js";
+import type { RowFormat } from "../../../pkg/database/session/index.js";
 import { allRows, openQueryFixture } from "../../support/query-fixture.js";
 import { openSqlFixture } from "../../support/sql/sql-fixture.js";
 import { type Cases, expectFixture } from "./fixture.js";

@@ -51,11 +51,11 @@ const LIBRARY =
   /^pkg\/(api|base|config|data-dir|replication|runtime|state-machine|threads|transport|wal|wiring)\//;
 /** The entry point must define its exports: `Graph`, `openGraph`, its descriptor and two error classes. */
 const EXPORTED_NAMES = [
+  "pkg/database/session/cypher/error.ts",
   "pkg/database/transfer/errors.ts",
   "pkg/database/wiring/graph-kind.ts",
   "pkg/embedded/graph.ts",
   "pkg/embedded/open-graph.ts",
-  "pkg/session/cypher/error.ts",
 ];
 
 it.each(["standalone", "ha_standby", "raft"] as const)(
@@ -78,7 +78,7 @@ it("a graph's first write loads neither the SQL engine nor the writer's own thre
     await graph.close();`;
   const { code, err } = await runNode([...flags, "--input-type=module", "-e", program]);
   expect(code, err).toBe(0);
-  expect(loaded()).toContain("pkg/session/query-worker.ts");
+  expect(loaded()).toContain("pkg/database/session/query-worker.ts");
   expect(loaded().filter((file) => /^pkg\/database\/sql\/|\/writer-worker/.test(file))).toEqual([]);
 });
 

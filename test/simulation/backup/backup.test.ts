@@ -13,7 +13,7 @@ const SEEDS = { standalone: 6, ha_standby: 5, raft: 2, multi_region: 2 };
 const ROUNDS = 5;
 
 beforeAll(async () => {
-  await import("../../../pkg/session/cypher/local-host.js");
+  await import("../../../pkg/database/session/cypher/local-host.js");
   await preloadModes(GRAPH_KIND);
 });
 

@@ -11,7 +11,7 @@ import { type Deployment, LIMIT, SharedBucket } from "./shared-bucket.js";
 const HOUR_MS = 3_600_000;
 
 beforeAll(async () => {
-  await import("../../../pkg/session/cypher/local-host.js");
+  await import("../../../pkg/database/session/cypher/local-host.js");
   await preloadModes(GRAPH_KIND);
 });
 

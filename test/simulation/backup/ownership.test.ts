@@ -21,7 +21,7 @@ const REFUSED = { state: "failing", error: expect.stringContaining("nornicctl ba
 const MANY = Array.from({ length: 20 }, (_, at) => `x${at}`);
 
 beforeAll(async () => {
-  await import("../../../pkg/session/cypher/local-host.js");
+  await import("../../../pkg/database/session/cypher/local-host.js");
   await preloadModes(GRAPH_KIND);
 });
 

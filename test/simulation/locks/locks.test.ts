@@ -16,7 +16,7 @@ const COUNT = runsOf(8);
 
 /** A module that is imported during a run would make virtual time pass. */
 beforeAll(async () => {
-  await import("../../../pkg/session/cypher/local-host.js");
+  await import("../../../pkg/database/session/cypher/local-host.js");
   await preloadModes(GRAPH_KIND);
 });
 

@@ -12,7 +12,7 @@ const SEED = 1;
  * Preloads the modules that a node imports at startup, because virtual time does not wait for them.
  */
 beforeAll(async () => {
-  await import("../../../pkg/session/cypher/local-host.js");
+  await import("../../../pkg/database/session/cypher/local-host.js");
   await preloadModes(GRAPH_KIND);
 });
 

@@ -1,6 +1,6 @@
 import type { JsonObject, Position } from "../../../pkg/base/index.js";
+import { type Queries, QueryError, type RowFormat } from "../../../pkg/database/session/index.js";
 import { type ErrorCode, ReplicationError } from "../../../pkg/replication/index.js";
-import { type Queries, QueryError, type RowFormat } from "../../../pkg/session/index.js";
 import type { SeededRandom } from "../../support/index.js";
 import { allRows } from "../../support/query-fixture.js";
 import type { NodeProcess } from "./machine.js";

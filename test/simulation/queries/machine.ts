@@ -5,10 +5,10 @@ import type { ObjectStore } from "../../../pkg/backup/index.js";
 import { type Deferred, deferred } from "../../../pkg/base/index.js";
 import { type Config, loadConfig } from "../../../pkg/config/index.js";
 import { createService, type Service } from "../../../pkg/database/service/index.js";
+import { openQueries, type Queries } from "../../../pkg/database/session/index.js";
 import { TransactionManager } from "../../../pkg/database/txn/index.js";
 import { DEFAULT_LIMITS, type ReplicatorClient } from "../../../pkg/replication/index.js";
 import { type Logger, noMetrics } from "../../../pkg/runtime/index.js";
-import { openQueries, type Queries } from "../../../pkg/session/index.js";
 import { ProcessNetwork } from "../../../pkg/simulation/process-network.js";
 import {
   openRegionStorage,

@@ -15,7 +15,7 @@ const COUNT = runsOf(3);
  * later ones.
  */
 beforeAll(async () => {
-  await import("../../../pkg/session/cypher/local-host.js");
+  await import("../../../pkg/database/session/cypher/local-host.js");
   await preloadModes(GRAPH_KIND);
 });
 

@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, it } from "vitest";
 import { latestBookmark, parseBookmark } from "../../../pkg/database/service/index.js";
+import type { Queries } from "../../../pkg/database/session/index.js";
 import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
-import type { Queries } from "../../../pkg/session/index.js";
 import type { ModeName } from "../../../pkg/simulation/topology.js";
 import type { RegionStorage } from "../../../pkg/storage/index.js";
 import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
@@ -15,7 +15,7 @@ const CONVERGENCE_MS = 20_000;
 
 // Virtual time does not wait for the modules that a node imports at startup.
 beforeAll(async () => {
-  await import("../../../pkg/session/cypher/local-host.js");
+  await import("../../../pkg/database/session/cypher/local-host.js");
   await preloadModes(GRAPH_KIND);
 }, 120_000);
 

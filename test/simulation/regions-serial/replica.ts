@@ -6,9 +6,9 @@ import {
   type QueryContext,
   WriteSet,
 } from "../../../pkg/database/cypher/index.js";
-import { derivedIds, mergeIdentityOf } from "../../../pkg/session/cypher/entity-ids.js";
-import type { WriteMode } from "../../../pkg/session/cypher/protocol.js";
-import { toOperations } from "../../../pkg/session/cypher/write-set-operations.js";
+import { derivedIds, mergeIdentityOf } from "../../../pkg/database/session/cypher/entity-ids.js";
+import type { WriteMode } from "../../../pkg/database/session/cypher/protocol.js";
+import { toOperations } from "../../../pkg/database/session/cypher/write-set-operations.js";
 import {
   type Prepared,
   type StateRules,

@@ -1,7 +1,7 @@
 /** The product as a subject: Cypher sessions on a standalone node with SQLite storage. */
 
 import type { JsonObject, JsonValue } from "../../../pkg/base/index.js";
-import type { Queries } from "../../../pkg/session/index.js";
+import type { Queries } from "../../../pkg/database/session/index.js";
 import { allRows, openQueryFixture } from "../query-fixture.js";
 import { isList, type Literal } from "./graph.js";
 import type { Parameters } from "./query.js";

@@ -1,7 +1,7 @@
 import Database from "better-sqlite3";
 import { byteBudget } from "../../../pkg/base/index.js";
 import type { WriteSet } from "../../../pkg/database/cypher/index.js";
-import { toOperations } from "../../../pkg/session/cypher/write-set-operations.js";
+import { toOperations } from "../../../pkg/database/session/cypher/write-set-operations.js";
 import { toPosition } from "../../../pkg/storage/apply/state-engine.js";
 import { type CacheTuning, ReadCache } from "../../../pkg/storage/cache/read-cache.js";
 import { type GraphSource, LEVEL_NEWEST, type Operation } from "../../../pkg/storage/index.js";

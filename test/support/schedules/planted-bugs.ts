@@ -52,7 +52,7 @@ export const BUGS: readonly Bug[] = [
     topology: "two-nodes",
     edits: [
       [
-        "pkg/session/cypher/hosted-transaction.ts",
+        "pkg/database/session/cypher/hosted-transaction.ts",
         "onMerge: (entity) => locks.onMerge(entity),",
         "",
       ],

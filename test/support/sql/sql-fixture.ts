@@ -6,15 +6,11 @@ import { Parser } from "pg-protocol/dist/parser.js";
 import { SERVICE_LIMITS } from "../../../pkg/admin/limits.js";
 import type { QueryMemory } from "../../../pkg/base/index.js";
 import { ChangeFeed } from "../../../pkg/database/service/change-feed.js";
-import { typeInfo, typeOfOid } from "../../../pkg/database/sql/index.js";
-import { type Receipt, ReplicationError } from "../../../pkg/replication/index.js";
-import type { ApplyResult, Entry } from "../../../pkg/replication/ports/index.js";
-import { systemClock, systemRandom, systemTimers } from "../../../pkg/runtime/node/index.js";
-import { fromFailure, unwrap } from "../../../pkg/session/sql/errors.js";
-import { InlineHost } from "../../../pkg/session/sql/inline-host.js";
-import { NoticeFeed } from "../../../pkg/session/sql/notice-feed.js";
-import { reservation } from "../../../pkg/session/sql/numbers.js";
-import { CONVERSION_STATEMENT } from "../../../pkg/session/sql/numeric-conversion.js";
+import { fromFailure, unwrap } from "../../../pkg/database/session/sql/errors.js";
+import { InlineHost } from "../../../pkg/database/session/sql/inline-host.js";
+import { NoticeFeed } from "../../../pkg/database/session/sql/notice-feed.js";
+import { reservation } from "../../../pkg/database/session/sql/numbers.js";
+import { CONVERSION_STATEMENT } from "../../../pkg/database/session/sql/numeric-conversion.js";
 import type {
   OpenRequest,
   SequenceNeed,
@@ -23,9 +19,13 @@ import type {
   SqlStatement,
   SqlWriting,
   WriteRequest,
-} from "../../../pkg/session/sql/protocol.js";
-import { SqlHost } from "../../../pkg/session/sql/sql-host.js";
-import type { SqlHostParts } from "../../../pkg/session/sql/view.js";
+} from "../../../pkg/database/session/sql/protocol.js";
+import { SqlHost } from "../../../pkg/database/session/sql/sql-host.js";
+import type { SqlHostParts } from "../../../pkg/database/session/sql/view.js";
+import { typeInfo, typeOfOid } from "../../../pkg/database/sql/index.js";
+import { type Receipt, ReplicationError } from "../../../pkg/replication/index.js";
+import type { ApplyResult, Entry } from "../../../pkg/replication/ports/index.js";
+import { systemClock, systemRandom, systemTimers } from "../../../pkg/runtime/node/index.js";
 import { LEVEL_NEWEST } from "../../../pkg/storage/apply/format-level.js";
 import {
   encodeRows,

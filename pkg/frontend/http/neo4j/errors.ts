@@ -1,5 +1,5 @@
 import { ReplicationError } from "../../../database/service/index.js";
-import { type Failure, QueryError, toFailure } from "../../../session/index.js";
+import { type Failure, QueryError, toFailure } from "../../../database/session/index.js";
 
 const INVALID_REQUEST = "Neo.ClientError.Request.Invalid";
 

@@ -5,7 +5,7 @@
 
 import { hash } from "node:crypto";
 import type { Principal } from "../../../database/service/index.js";
-import { QueryError } from "../../../session/index.js";
+import { QueryError } from "../../../database/session/index.js";
 import type { Body } from "./result-body.js";
 
 /** A longer result is not kept for a retry. */

@@ -1,5 +1,5 @@
 import type { JsonValue } from "../../../base/index.js";
-import type { QueryResult } from "../../../session/index.js";
+import type { QueryResult } from "../../../database/session/index.js";
 import type { HttpContext } from "../database-context.js";
 import { allRows } from "../statements.js";
 import { toPlainText } from "./plain-json.js";

@@ -7,7 +7,7 @@ import { ANY, object } from "../../../admin/http/schemas.js";
 import { invalid } from "../../../admin/invalid-field.js";
 import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import type { ReplicationError } from "../../../database/service/index.js";
-import { type DatabaseName, databaseNamed, type Queries } from "../../../session/index.js";
+import { type DatabaseName, databaseNamed, type Queries } from "../../../database/session/index.js";
 import { ValueError, type ValueMap } from "../../../storage/values/index.js";
 import type { HttpContext } from "../database-context.js";
 import {

@@ -1,5 +1,5 @@
 import { STABLE_SHAPE } from "../../../base/stable-shape.js";
-import { type Notice, type Summary, toNotification } from "../../../session/index.js";
+import { type Notice, type Summary, toNotification } from "../../../database/session/index.js";
 
 type PlanStep = NonNullable<Summary["plan"]>;
 

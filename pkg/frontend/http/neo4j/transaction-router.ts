@@ -3,13 +3,13 @@ import { principalOf } from "../../../admin/http/principal.js";
 import { toReplicationError } from "../../../admin/http/problem.js";
 import type { RouteCall } from "../../../admin/http/route.js";
 import type { Principal } from "../../../database/service/index.js";
+import { type Queries, QueryError } from "../../../database/session/index.js";
 import {
   type ErrorData,
   fromErrorData,
   ReplicationError,
   toErrorData,
 } from "../../../replication/errors.js";
-import { type Queries, QueryError } from "../../../session/index.js";
 import type { HttpContext } from "../database-context.js";
 import { type StatementRequest, toHttpError, transactionOptions } from "../statements.js";
 import type { Body, ResultShape } from "./result-body.js";

@@ -5,7 +5,7 @@ import {
   QueryError,
   type QueryTransaction,
   type TransactionOptions,
-} from "../../../session/index.js";
+} from "../../../database/session/index.js";
 import type { HttpContext } from "../database-context.js";
 import { EndedTransactions, RequestHistory } from "./request-history.js";
 import { type Body, dataOf, type ResultShape, ROWS } from "./result-body.js";

@@ -13,7 +13,7 @@ import {
   type Summary,
   type TransactionOptions,
   toNotification,
-} from "../../../session/index.js";
+} from "../../../database/session/index.js";
 import { setBookmark, streamData } from "../data-response.js";
 import type { HttpContext } from "../database-context.js";
 import { TYPES_QUERY } from "../graph-schemas.js";

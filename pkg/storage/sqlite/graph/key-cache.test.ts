@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { seededNumbers } from "../../../session/cypher/seeded.js";
+import { seededNumbers } from "../../../database/session/cypher/seeded.js";
 import { KeyCache } from "./key-cache.js";
 
 it.each([

@@ -1,0 +1,112 @@
+import { hash } from "node:crypto";
+import { edgeKey, nodeKey } from "../../../storage/graph/command-keys.js";
+import type { QuerySource } from "../../../storage/index.js";
+import type { EntityKind } from "../../../storage/keyed-graph.js";
+import type { QueryContext, WriteSet } from "../../cypher/index.js";
+import { ID_END, ID_FIRST, RANGE_IDS } from "./id-blocks.js";
+import type { WriteMode } from "./protocol.js";
+
+interface TakenIds {
+  /** @param number - the value of `id` */
+  isTaken(kind: EntityKind, id: string, number: number): boolean;
+}
+
+/**
+ * The ids of one statement are consecutive, so that related rows are stored together. A statement
+ * that exhausts its range continues at a random id.
+ */
+export function freshIds(
+  taken: TakenIds,
+  random: () => number,
+  firstId: number | undefined,
+): QueryContext["newId"] {
+  let next = firstId ?? 0;
+  let end = firstId === undefined ? 0 : firstId + RANGE_IDS;
+  return (kind) => {
+    for (;;) {
+      if (next === end) {
+        next = ID_FIRST + Math.floor(random() * (ID_END - RANGE_IDS - ID_FIRST));
+        end = next + RANGE_IDS;
+      }
+      const id = String(next);
+      next += 1;
+      if (!taken.isTaken(kind, id, next - 1)) return id;
+    }
+  };
+}
+
+/** A statement that generates more ids finds the gaps between stored ids instead. */
+const SINGLE_LOOKUPS_MAX = 64;
+
+/** The generated ids between `after` and `before` are not stored in the write set's `epoch`. */
+interface Gap {
+  readonly epoch: number;
+  readonly after: number;
+  readonly before: number;
+}
+
+/** Answers `isTaken` for generated ids, with one lookup for a whole run of unused ones. */
+export function takenIds(writeSet: WriteSet, source: () => QuerySource): TakenIds {
+  const gaps: Partial<Record<EntityKind, Gap>> = {};
+  let lookups = 0;
+  return {
+    isTaken: (kind, id, number) => {
+      const { epoch, nodes, edges } = writeSet;
+      const gap = gaps[kind];
+      if (gap?.epoch === epoch && gap.after < number && number < gap.before)
+        return (kind === "node" ? nodes : edges).byId.has(id);
+      lookups += 1;
+      if (lookups % SINGLE_LOOKUPS_MAX === 0) {
+        const page = { after: id, limit: 1 };
+        const [next] = kind === "node" ? source().nodes(page) : source().edges(undefined, page);
+        gaps[kind] = { epoch, after: number, before: firstIdFrom(next?.id) };
+      }
+      return writeSet.isTaken(kind, id);
+    },
+  };
+}
+
+/** The lowest generated id that does not sort before a stored id, which may be any string. */
+function firstIdFrom(stored: string | undefined): number {
+  if (stored === undefined) return ID_END;
+  let low = ID_FIRST;
+  for (let high = ID_END; low < high; ) {
+    const middle = Math.floor((low + high) / 2);
+    if (String(middle) < stored) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+/**
+ * Ids derived from a MERGE's pattern, for writers that share no lock manager.
+ * @param skipped - receives the keys of the ids that were tried
+ * @returns undefined if locks exclude all other writers
+ */
+export function derivedIds(
+  { hasClusterLocks, isMultiRegion }: WriteMode,
+  source: () => QuerySource,
+  skipped: Set<string>,
+): QueryContext["mergedId"] {
+  if (hasClusterLocks && !isMultiRegion) return undefined;
+  return (kind, description, salt) => {
+    const id = derive(description, salt);
+    skipped.add((kind === "node" ? nodeKey : edgeKey)(id));
+    // Below level 4, members of earlier versions must arrive at the same id.
+    return hasClusterLocks && source().hasRegionHistory?.(kind, id) ? undefined : id;
+  };
+}
+
+/** A cluster without locks relies on equal ids, so it derives them as its oldest members do. */
+export function mergeIdentityOf({
+  isMultiRegion,
+  recordsIntents,
+}: WriteMode): QueryContext["mergeIdentity"] {
+  if (recordsIntents) return "canonical";
+  return isMultiRegion ? "pattern" : "entity";
+}
+
+function derive(description: string, salt: number): string {
+  const digest = hash("sha256", `${salt}\0${description}`, "hex");
+  return String(ID_FIRST + (Number.parseInt(digest.slice(0, 13), 16) % (ID_END - ID_FIRST)));
+}

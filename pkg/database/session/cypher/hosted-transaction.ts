@@ -1,0 +1,452 @@
+import { invariant, type QueryMemory } from "../../../base/index.js";
+import type { Clock } from "../../../runtime/index.js";
+import { isFeatureEnabled } from "../../../storage/apply/format-level.js";
+import { edgeKey, nodeKey } from "../../../storage/graph/command-keys.js";
+import type {
+  GraphSnapshot,
+  GraphSnapshots,
+  Operation,
+  QuerySource,
+  SchemaDefinition,
+} from "../../../storage/index.js";
+import { fromStoredMap } from "../../../storage/values/index.js";
+import {
+  type CompiledPlan,
+  CsvReads,
+  type CypherEngine,
+  CypherError,
+  type Entries,
+  type Notice,
+  type PreparedQuery,
+  type QueryContext,
+  WriteSet,
+} from "../../cypher/index.js";
+import type { LockSet } from "../../txn/index.js";
+import { QUERY_LIMITS } from "../limits.js";
+import { catalogOf } from "./catalog.js";
+import { statementConstraints } from "./constrained-entities.js";
+import { type DatabaseName, serverCatalog } from "./databases.js";
+import { derivedIds, freshIds, mergeIdentityOf, takenIds } from "./entity-ids.js";
+import { csvReader } from "./load-csv.js";
+import { findWrongType } from "./property-type-check.js";
+import type {
+  Batch,
+  BatchFailure,
+  Begun,
+  Changes,
+  Replayed,
+  Resumed,
+  SavedTransaction,
+  Shown,
+  Started,
+  TransactionStart,
+} from "./protocol.js";
+import { ReadRecorder } from "./read-recorder.js";
+import { seededNumbers } from "./seeded.js";
+import { type Statement, StatementRun, terminated } from "./statement-run.js";
+import { StatementWait } from "./statement-wait.js";
+import type { Steps } from "./steps.js";
+import { listingNotices, transactionCatalog } from "./transaction-catalog.js";
+import { UniqueCheck } from "./unique-values.js";
+import { toUserRequest, userCatalog } from "./user-statements.js";
+import { WriteLocks } from "./write-locks.js";
+import { toCreationBatch, toOperations } from "./write-set-operations.js";
+
+export interface HostedTransactionDeps {
+  readonly engine: CypherEngine;
+  readonly snapshots: GraphSnapshots;
+  readonly memory: QueryMemory;
+  readonly clock: Clock;
+  readonly importDir: string | null;
+  checkpoint(): void;
+}
+
+export type Plans = readonly (CompiledPlan | undefined)[];
+
+/** The state of one execution of the transaction. A replay starts with a new one. */
+class Attempt {
+  readonly resumed: Resumed | undefined;
+  /** Those that have run here, which follow the ones in `resumed`. */
+  readonly statements: StatementRun[] = [];
+  readonly locks: WriteLocks;
+  readonly uniqueCheck: UniqueCheck;
+  /** The keys of the derived ids that a MERGE tried. */
+  readonly skipped: Set<string>;
+  writeSet: WriteSet | undefined;
+  /** The `statementConstraints` at the latest statement that wrote. */
+  constraints: readonly SchemaDefinition[] = [];
+
+  constructor(resumed?: Resumed) {
+    this.resumed = resumed;
+    this.locks = new WriteLocks(resumed?.saved.locks);
+    this.uniqueCheck = new UniqueCheck(resumed?.saved.holders);
+    this.skipped = new Set(resumed?.saved.skipped);
+  }
+
+  /** The statements that ran elsewhere. */
+  get earlier(): readonly Statement[] {
+    return this.resumed?.saved.statements ?? [];
+  }
+
+  get all(): readonly Statement[] {
+    return this.earlier.concat(this.statements.map(({ statement }) => statement));
+  }
+
+  get schema(): Operation[] {
+    return this.statements.flatMap(({ schema }) => schema);
+  }
+}
+
+/** The half of a transaction that lives where statements run: its snapshot, write set and results. */
+export class HostedTransaction {
+  /** Stops the running statement at its next checkpoint. */
+  hasEnded = false;
+  readonly #deps: HostedTransactionDeps;
+  readonly #start: TransactionStart;
+  readonly #recordsReads: boolean;
+  #attempt: Attempt;
+  /** The latest snapshot, which may be closed already. */
+  #snapshot: GraphSnapshot | undefined;
+  #allowsCreationBatches = false;
+  #reads: ReadRecorder | undefined;
+
+  /** @param recordsReads - provide `readKeys` under READ COMMITTED too */
+  constructor(deps: HostedTransactionDeps, start: TransactionStart, recordsReads = false) {
+    this.#deps = deps;
+    this.#start = start;
+    this.#recordsReads = recordsReads || start.isolation !== "read committed";
+    this.#attempt = new Attempt(start.resumed);
+  }
+
+  /** The read set on the latest snapshot, if it is recorded. */
+  get readKeys(): readonly string[] | undefined {
+    return this.#reads?.keys;
+  }
+
+  /** Those of the statements that have run here. */
+  get plans(): Plans {
+    return this.#attempt.statements.map(({ plan }) => plan);
+  }
+
+  save(): SavedTransaction {
+    const { all: statements, writeSet, locks, uniqueCheck, skipped } = this.#attempt;
+    if (this.#start.isStatement || this.#start.readOnly) return { statements };
+    return {
+      statements,
+      writeSet: writeSet?.save(),
+      locks: locks.save(),
+      holders: uniqueCheck.save(),
+      skipped: [...skipped],
+    };
+  }
+
+  *run(statement: Statement): Steps<Begun> {
+    const prepared = this.#prepare(statement.text);
+    if (prepared.userCommand !== undefined)
+      return { userRequest: toUserRequest(prepared.userCommand, statement.parameters) };
+    if (this.#start.isRestricted) return { needs: "access" };
+    if (prepared.listsUsers && statement.users === undefined) return { needs: "users" };
+    const writes = prepared.writes && prepared.mode !== "explain";
+    if (writes && statement.writeMode === undefined) return { needs: "writeMode" };
+    if (prepared.listsTransactions && statement.activities === undefined)
+      return { needs: "activities" };
+    if (prepared.describesServer && statement.server === undefined) return { needs: "server" };
+    const previous = this.#attempt.statements.at(-1);
+    if (previous !== undefined) yield* previous.keepRest();
+    const terminated: string[] = [];
+    const run = yield* this.#execute(statement, prepared, terminated);
+    const { columns, type, isBatch } = run;
+    const checked = this.#check(run);
+    const first = isBatch ? NO_ROWS : yield* run.first();
+    return { columns, type, isBatch, first, terminated, ...checked };
+  }
+
+  *proceed(failure: BatchFailure | undefined): Steps<Changes | undefined> {
+    const { writeSet, locks, skipped, statements } = this.#attempt;
+    const run = this.#at(statements.length - 1);
+    const source = this.#openSnapshot();
+    locks.endBatch(failure === undefined);
+    if (failure === undefined) {
+      writeSet?.reset(source);
+      skipped.clear();
+    } else writeSet?.abandonBatch(source);
+    this.#attempt.constraints = statementConstraints(source);
+    yield* run.proceed(failure);
+    if (run.isBatch) return this.changes();
+    this.#releaseSnapshot();
+    return undefined;
+  }
+
+  fetch(statement: number): Steps<Batch> {
+    return this.#at(statement).next();
+  }
+
+  discard(statement: number): Batch {
+    return this.#at(statement).discard();
+  }
+
+  /** @param withLocks - false if the statements have taken their locks already */
+  changes(withLocks = this.#start.isStatement): Changes {
+    const { writeSet, skipped, schema, all } = this.#attempt;
+    const mode = all.find(({ writeMode }) => writeMode)?.writeMode;
+    // Indexes and constraints come first, so that they apply to the transaction's own writes.
+    const operations = schema.concat(writeSet ? toOperations(writeSet, skipped, mode) : []);
+    if (operations.length > QUERY_LIMITS.operationsMax) throw tooManyChanges(operations.length);
+    const locks = withLocks && writeSet ? this.#locksOf(writeSet.entries) : {};
+    const reads = this.#start.isolation === "serializable" ? this.#reads?.keys : undefined;
+    const snapshot = this.#latestSnapshot().position;
+    const creations =
+      mode?.isFinal && this.#allowsCreationBatches ? toCreationBatch(operations) : undefined;
+    return { snapshot, locks, operations: creations ? [] : operations, creations, reads };
+  }
+
+  /** @param earlierPlans - those of the statements that ran elsewhere, if that was in this thread */
+  *replay(shown: readonly Shown[], earlierPlans: Plans = []): Steps<Replayed> {
+    const { all, earlier } = this.#attempt;
+    const plans = [...earlier.map((_, at) => earlierPlans[at]), ...this.plans];
+    this.free();
+    this.#attempt = new Attempt();
+    this.#reads = undefined;
+    let violation: string | undefined;
+    for (const [at, statement] of all.entries()) {
+      const seen = shown[at];
+      try {
+        const run = yield* this.#execute(statement, this.#prepare(statement.text), [], plans[at]);
+        // A replay cannot commit batches, for which the first execution had no rows.
+        if (run.isBatch) return DIFFERENT;
+        violation = this.#start.isStatement ? undefined : this.#check(run).violation;
+        if (seen !== undefined && (violation || !(yield* run.repeats(seen)))) return DIFFERENT;
+        yield* run.keepRest();
+      } catch (error) {
+        // The client was told that this statement succeeded.
+        const isFailure = error instanceof CypherError && error.detail !== "Terminated";
+        if (isFailure && seen !== undefined) return DIFFERENT;
+        throw error;
+      }
+    }
+    const changes = this.changes(true);
+    this.#releaseSnapshot();
+    return { changes, violation };
+  }
+
+  free(): void {
+    for (const run of this.#attempt.statements) run.end();
+    this.#snapshot?.close();
+  }
+
+  #at(statement: number): StatementRun {
+    const run = this.#attempt.statements[statement - this.#attempt.earlier.length];
+    invariant(run !== undefined, "rows are fetched from a statement that has started");
+    return run;
+  }
+
+  #prepare(text: string): PreparedQuery {
+    this.#checkCanceled();
+    const prepared = this.#deps.engine.prepare(text);
+    if (this.#start.isRestricted) return prepared;
+    if (this.#databaseOf(prepared) === "system" && !prepared.worksOnSystem) throw noGraph();
+    if (prepared.writes && this.#start.readOnly && prepared.mode !== "explain")
+      throw readOnly(this.#start.readOnly);
+    if (prepared.commitsItself && !this.#start.isStatement) throw needsAutocommit();
+    return prepared;
+  }
+
+  #databaseOf({ database }: PreparedQuery): DatabaseName {
+    return database ?? this.#start.database ?? "neo4j";
+  }
+
+  *#execute(
+    statement: Statement,
+    prepared: PreparedQuery,
+    terminated: string[],
+    plan?: CompiledPlan,
+  ): Steps<StatementRun> {
+    const { snapshots, clock } = this.#deps;
+    const { readOnly, isStatement, isolation } = this.#start;
+    const attempt = this.#attempt;
+    const source = this.#openSnapshot();
+    const tracking = !readOnly && !isStatement;
+    attempt.writeSet?.rebase(source);
+    if (attempt.writeSet === undefined) {
+      const { resumed } = attempt;
+      attempt.writeSet = new WriteSet(source, { tracking });
+      if (resumed?.saved.writeSet)
+        attempt.writeSet.load(resumed.saved.writeSet, resumed.isRestored);
+    }
+    const { writeSet, schema: pendingSchema } = attempt;
+    if (prepared.writes) {
+      attempt.constraints = statementConstraints(source);
+      // An empty store has no format level yet.
+      this.#allowsCreationBatches =
+        source.keyed.version > 0 && isFeatureEnabled("creationBatches", source.formatLevel());
+    }
+    const wait = new StatementWait(snapshots, clock);
+    const database = this.#databaseOf(prepared);
+    const csv = new CsvReads();
+    const context = this.#context(statement, database, writeSet, wait, { terminated, csv });
+    const onFinish = (): readonly Notice[] => {
+      // The lookups for warnings are not part of the read set.
+      const notices = prepared.notices(
+        { isClean: writeSet.isClean, ...this.#latestSnapshot() },
+        csv,
+      );
+      // The snapshot of a write stays open for its constraint check.
+      if (!prepared.writes) this.#releaseSnapshot();
+      if (statement.activities) return [...notices, ...listingNotices(statement.activities)];
+      return isolation === "snapshot" ? [...notices, NOT_SERIALIZABLE] : notices;
+    };
+    const deps = { statement, prepared, context, clock, wait, pendingSchema, plan, onFinish };
+    const run = new StatementRun(deps);
+    attempt.statements.push(run);
+    yield* run.start();
+    return run;
+  }
+
+  /** Derives the locks of the statement that has just run, and checks its writes. */
+  #check(run: StatementRun): Pick<Started, "intent" | "isStale" | "violation"> {
+    const { position: snapshot, source } = this.#latestSnapshot();
+    if (run.type === "r") return { intent: { snapshot, locks: {} } };
+    try {
+      if (this.#start.isStatement) return { intent: this.changes() };
+      const { uniqueCheck, constraints, schema } = this.#attempt;
+      const writeSet = this.#attempt.writeSet as WriteSet;
+      const latest = writeSet.latestEntries();
+      const inForce = constraints.filter(
+        ({ name }) => !schema.some((one) => one.op === "drop_schema" && one.name === name),
+      );
+      return {
+        intent: { snapshot, locks: this.#locksOf(latest) },
+        isStale: hasStaleWrite(writeSet, latest),
+        violation:
+          findWrongType(inForce, latest) ??
+          uniqueCheck.findViolation(inForce, latest, writeSet.entries, source),
+      };
+    } finally {
+      if (!run.isBatch) this.#releaseSnapshot();
+    }
+  }
+
+  #locksOf(written: Entries): LockSet {
+    const { locks, writeSet, constraints } = this.#attempt;
+    return locks.of(written, writeSet?.entries ?? written, constraints);
+  }
+
+  /** Under READ COMMITTED each statement has its own snapshot, and so has each batch. */
+  get #keepsSnapshot(): boolean {
+    return this.#start.isolation !== "read committed" && !this.#start.isStatement;
+  }
+
+  #openSnapshot(): QuerySource {
+    if (this.#keepsSnapshot && this.#reads !== undefined) return this.#reads;
+    this.#snapshot?.close();
+    this.#snapshot = this.#deps.snapshots.open(this.#keepsSnapshot);
+    const { source } = this.#snapshot;
+    if (this.#recordsReads) this.#reads = new ReadRecorder(source);
+    return this.#reads ?? source;
+  }
+
+  #releaseSnapshot(): void {
+    if (!this.#keepsSnapshot) this.#snapshot?.close();
+  }
+
+  #latestSnapshot(): GraphSnapshot {
+    invariant(this.#snapshot !== undefined, "a statement has run");
+    return this.#snapshot;
+  }
+
+  #context(
+    statement: Statement,
+    database: DatabaseName,
+    writeSet: WriteSet,
+    wait: StatementWait,
+    { terminated, csv }: { readonly terminated: string[]; readonly csv: CsvReads },
+  ): QueryContext {
+    const { seed, nowMs, writeMode, activities, server, users } = statement;
+    const { locks, skipped } = this.#attempt;
+    const random = seededNumbers(seed);
+    const listing = activities && transactionCatalog(activities, nowMs, terminated);
+    const described = server && { ...serverCatalog(server), database };
+    return {
+      writeSet,
+      parameters: fromStoredMap(statement.parameters),
+      clock: { statement: nanos(nowMs), transaction: nanos(this.#start.startedMs) },
+      random,
+      memory: this.#deps.memory,
+      changesMax: QUERY_LIMITS.operationsMax,
+      newId: freshIds(
+        takenIds(writeSet, () => this.#latestSnapshot().source),
+        random,
+        statement.firstId,
+      ),
+      mergedId: writeMode && derivedIds(writeMode, () => this.#latestSnapshot().source, skipped),
+      mergeIdentity: writeMode && mergeIdentityOf(writeMode),
+      recordsIntents: writeMode?.recordsIntents,
+      onMerge: (entity) => locks.onMerge(entity),
+      lockShared: (entity) => locks.lockShared(entity),
+      isFilling: (index, secondsMax) => wait.isFilling(index, secondsMax),
+      sleep: (ms) => wait.sleep(ms),
+      monotonicMs: () => this.#deps.clock.monotonicMs(),
+      prepare: (text) => this.#deps.engine.prepare(text),
+      commitsBatches: this.#start.isStatement,
+      catalog: Object.assign(
+        catalogOf(writeSet.source),
+        listing,
+        described,
+        users && userCatalog(users),
+      ),
+      checkCancelled: () => {
+        this.#deps.checkpoint();
+        this.#checkCanceled();
+      },
+      readCsv: csvReader(this.#deps.importDir, csv),
+    };
+  }
+
+  #checkCanceled(): void {
+    if (this.hasEnded || Atomics.load(this.#start.cancel, 0) !== 0) throw terminated();
+  }
+}
+
+/** Whether an entity was written at a later version than an earlier statement read. */
+function hasStaleWrite({ readSet }: WriteSet, { nodes, edges }: Entries): boolean {
+  const isStale = (key: string, version: number | undefined): boolean =>
+    version !== undefined && readSet.get(key)?.version !== version;
+  for (const [id, { base }] of nodes) if (isStale(nodeKey(id), base?.version)) return true;
+  for (const [id, { base }] of edges) if (isStale(edgeKey(id), base?.version)) return true;
+  return false;
+}
+
+const NO_ROWS: Batch = { rows: "", ends: [] };
+const DIFFERENT: Replayed = { changes: undefined };
+const NOT_SERIALIZABLE: Notice = {
+  kind: "NotSerializable",
+  subject: "",
+  place: { offset: 0, line: 1, column: 1 },
+};
+
+const nanos = (ms: number): bigint => BigInt(Math.trunc(ms)) * 1_000_000n;
+
+function readOnly(cause: true | "role"): CypherError {
+  const message =
+    cause === "role"
+      ? "The role read does not permit writes: sign in with the role write"
+      : "This transaction may only read: open it with access mode WRITE";
+  return new CypherError("ArgumentError", "AccessMode", message, { phase: "runtime" });
+}
+
+function noGraph(): CypherError {
+  const message = "The database system holds no graph: run this statement on the database neo4j";
+  return new CypherError("SemanticError", "SystemDatabase", message);
+}
+
+function needsAutocommit(): CypherError {
+  const message =
+    "CALL { … } IN TRANSACTIONS can only be executed in an implicit transaction, but tried to execute in an explicit transaction: run it in autocommit mode";
+  return new CypherError("SemanticError", "NeedsAutocommit", message, { phase: "runtime" });
+}
+
+function tooManyChanges(count: number): CypherError {
+  const { operationsMax } = QUERY_LIMITS;
+  const message = `The transaction changes ${count} entities, and the limit is ${operationsMax}: use CALL { … } IN TRANSACTIONS`;
+  return new CypherError("ArgumentError", "TooLarge", message, { phase: "runtime" });
+}

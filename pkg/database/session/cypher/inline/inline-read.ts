@@ -1,0 +1,37 @@
+import type { Position } from "../../../../base/index.js";
+import type { Batch, Started, StatementType, Summary } from "../protocol.js";
+import type { CommittedResult } from "../query-transaction.js";
+import { hasEnded } from "../refusals.js";
+import { splitBatch } from "../row-batches.js";
+
+/** The result of a read that has run to its end. It holds no snapshot, and needs no cleanup. */
+export class InlineRead implements CommittedResult {
+  readonly columns: readonly string[];
+  readonly type: StatementType;
+  readonly bookmark: Position;
+  #rest: Batch | undefined;
+
+  constructor({ columns, type, first }: Started, bookmark: Position) {
+    this.columns = columns;
+    this.type = type;
+    this.bookmark = bookmark;
+    this.#rest = first;
+  }
+
+  async ready(): Promise<void> {}
+
+  async fetch(rowsMax: number): Promise<Batch> {
+    if (this.#rest === undefined) throw hasEnded();
+    const [part, rest] = splitBatch(this.#rest, rowsMax);
+    this.#rest = rest;
+    return part;
+  }
+
+  async discard(): Promise<Summary> {
+    return (await this.fetch(-1)).summary as Summary;
+  }
+
+  withOutcome(error: unknown): unknown {
+    return error;
+  }
+}

@@ -1,0 +1,163 @@
+import { invariant, NO_POSITION, type Position } from "../../../base/index.js";
+import type { ReadLevel, Replicator } from "../../../replication/index.js";
+import { delay, type Random, type RuntimeDeps } from "../../../runtime/index.js";
+import { isFeatureEnabled } from "../../../storage/apply/format-level.js";
+import { readAtBookmark } from "../../../storage/graph/queries.js";
+import type { SqliteStorage } from "../../../storage/index.js";
+import { GraphSnapshots } from "../../../storage/sqlite/graph/graph-snapshots.js";
+import type { Service } from "../../service/index.js";
+import type { TransactionManager } from "../../txn/index.js";
+import {
+  CALLER_SLOT,
+  createSharedBudgets,
+  openBudgets,
+  type SharedBudgets,
+} from "../memory-budgets.js";
+import type { QueryPool } from "../query-pool.js";
+import { InlineRunner } from "./inline/inline-runner.js";
+import type { LocalHost } from "./local-host.js";
+import { Queries } from "./queries.js";
+import { needsSchemaRepair, repairSchema } from "./schema-repair.js";
+import { ThreadHost } from "./thread-host.js";
+import { vectorIndexes } from "./vector-preload.js";
+
+export interface OpenQueriesParts extends RuntimeDeps {
+  readonly replicator: Pick<Replicator, "read" | "mode" | "isLeader">;
+  readonly storage: SqliteStorage;
+  readonly transactions: TransactionManager;
+  readonly service: Pick<Service, "writeCreations" | "write" | "allows" | "beginUsers">;
+  /** How fresh reads are that do not say it. */
+  readonly readLevel: ReadLevel;
+  /**
+   * An open transaction is rolled back after this many milliseconds without a request; 0 for never.
+   * The default is 60 s. Between two fetches of an open result it is at least 10 minutes.
+   */
+  readonly idleTimeoutMs?: number | undefined;
+  /** `single`: queries run in the caller's thread, in slices. */
+  readonly threads: "worker" | "single";
+  /** Required with `threads: "worker"`. */
+  readonly workers?: QueryPool | undefined;
+  /** Those of `workers`, if given. The default is new budgets with the default limits. */
+  readonly budgets?: SharedBudgets | undefined;
+  /** The folder whose files LOAD CSV reads; null: none. */
+  readonly importDir: string | null;
+  readonly random: Random;
+}
+
+/** Queries over a storage and its replicator, neither of which they own. */
+export async function openQueries(parts: OpenQueriesParts): Promise<Queries> {
+  const { replicator, storage, service, readLevel, clock, timers, random } = parts;
+  const host = parts.threads === "worker" ? threadHost(parts) : await localHost(parts);
+  const inline = parts.threads === "worker" ? inlineRunner(parts) : undefined;
+  const isMultiRegion = replicator.mode() === "multi_region";
+  const closing = new AbortController();
+  let repair = startSchemaRepair(parts, closing.signal)?.then(() => {
+    repair = undefined;
+  });
+  void startVectorPreload(parts, host, closing.signal);
+  return new Queries({
+    host,
+    inline,
+    transactions: parts.transactions,
+    readLevel,
+    idleTimeoutMs: parts.idleTimeoutMs,
+    isMultiRegion,
+    // In a pair, only a statement's own barrier waits for the end of a switchover.
+    defersBegin: replicator.mode() !== "ha_standby" || readLevel !== "LEADER",
+    isLeader: () => replicator.isLeader(),
+    findRequest: (requestId) => storage.findRequest(requestId),
+    read: (level, { after, timeoutMs, signal, seesOwnWrites }) => {
+      const options = { after, timeoutMs, signal, seesOwnWrites, ignoresUncommitted: true };
+      return readAtBookmark(replicator, storage, level, options);
+    },
+    committed: (at) => storage.committed(at),
+    write: async (operations, { requestId, timeoutMs, signal, claim, durability, term }) => {
+      if (repair !== undefined) await Promise.race([repair, delay(timers, REPAIR_WAIT_MS)]);
+      const options = { requestId, timeoutMs, signal, claim, durability, term, isQuery: true };
+      if ("data" in operations) return service.writeCreations(operations, options);
+      const { receipt } = await service.write(operations, options);
+      // Between regions, a write can resolve conflicts that its footprint does not describe.
+      if (!isMultiRegion) inline?.commits.record(operations, receipt);
+      return receipt;
+    },
+    beginUsers: (actor, options) => service.beginUsers(actor, options),
+    allowsNewer: () => service.allows("note"),
+    allowsIntents: isMultiRegion
+      ? async () => isFeatureEnabled("writeIntents", (await storage.format?.())?.level ?? 0)
+      : undefined,
+    onClose: () => {
+      closing.abort();
+      inline?.close();
+    },
+    clock,
+    timers,
+    random,
+  });
+}
+
+/** How long a commit waits for the repair, so that it meets the rebuilt constraints. */
+const REPAIR_WAIT_MS = 1_000;
+
+function startSchemaRepair(
+  { replicator, storage, service, timers, logger }: OpenQueriesParts,
+  signal: AbortSignal,
+): Promise<void> | undefined {
+  if (!needsSchemaRepair(storage.path)) return undefined;
+  return repairSchema({
+    path: storage.path,
+    catchUp: async () => storage.committed(await replicator.read("LEADER", { signal })),
+    write: (operations) => service.write(operations, { signal }),
+    timers,
+    logger,
+    signal,
+  });
+}
+
+async function startVectorPreload(
+  { storage, budgets, logger }: OpenQueriesParts,
+  host: ThreadHost | LocalHost,
+  signal: AbortSignal,
+): Promise<void> {
+  if (budgets?.settings.readCacheBytes === 0) return;
+  try {
+    // This waits while a restore replaces the file.
+    await storage.committed(NO_POSITION);
+    const indexes = signal.aborted ? [] : vectorIndexes(storage.path);
+    if (indexes.length > 0) await host.preloadVectors(indexes);
+  } catch (error) {
+    logger.log("debug", "vector_preload_skipped", `[query] Vectors are not preloaded: ${error}`);
+  }
+}
+
+function threadHost({ storage, workers }: OpenQueriesParts): ThreadHost {
+  invariant(workers !== undefined, "worker threads need a pool");
+  const host = new ThreadHost(workers);
+  storage.onRelease(() => host.release());
+  return host;
+}
+
+function inlineRunner({ storage, budgets, clock, timers }: OpenQueriesParts): InlineRunner {
+  const committed = (at: Position): Promise<Position> => storage.committed(at);
+  const { readCache } = openBudgets(budgets ?? createSharedBudgets(), CALLER_SLOT);
+  const runner = new InlineRunner({ path: storage.path, committed, readCache, clock, timers });
+  storage.onRelease(async () => {
+    runner.suspend();
+    runner.resumeAfterRestore(storage);
+  });
+  return runner;
+}
+
+/** The engine is loaded where queries run, which for a server is not the thread that starts it. */
+async function localHost({
+  storage,
+  budgets = createSharedBudgets(),
+  importDir,
+  clock,
+  timers,
+}: OpenQueriesParts): Promise<LocalHost> {
+  const { LocalHost } = await import("./local-host.js");
+  const { memory, readCache, connections } = openBudgets(budgets, CALLER_SLOT);
+  const snapshots = new GraphSnapshots(storage.path, readCache, undefined, connections);
+  storage.onRelease(() => snapshots.release());
+  return new LocalHost({ snapshots, memory, clock, timers, importDir });
+}

@@ -1,0 +1,87 @@
+import { ReplicationError } from "../../../replication/index.js";
+import { FEATURE_LEVELS } from "../../../storage/apply/format-level.js";
+import { isSearchIndexType } from "../../../storage/index/index-config.js";
+import { isExtended, labelsOf } from "../../../storage/index/schema-definition.js";
+import type { Operation } from "../../../storage/index.js";
+import { STORAGE_LIMITS } from "../../../storage/limits.js";
+
+const UNPRINTABLE = /[\p{Cc}\p{Cs}]/u;
+const EXCERPT_LENGTH = 32;
+
+type Name = readonly [kind: string, name: string];
+
+/**
+ * Rewords the store's refusal of a label, type or key. The store names a field of an operation, such
+ * as `ops[0].labels[0]`, which the author of a query has never seen. Other errors are unchanged.
+ */
+export function explainRefusal(error: unknown, operations: readonly Operation[]): unknown {
+  if (!(error instanceof ReplicationError)) return error;
+  if (error.code !== "TOO_LARGE" && error.code !== "INVALID") return error;
+  const index = /^ops\[(\d+)\]/.exec(error.details.field ?? "")?.[1];
+  const operation = operations[Number(index)];
+  const message = operation && (describeLevel(error, operation) ?? describeProblem(operation));
+  if (message === undefined) return error;
+  return new ReplicationError(error.code, message, error.details, { cause: error });
+}
+
+function describeLevel({ details }: ReplicationError, operation: Operation): string | undefined {
+  if (operation.op !== "create_schema" || !isExtended(operation)) return undefined;
+  if (!details.hint?.includes("upgrade finish")) return undefined;
+  const advice = "Once all members are upgraded, run: nornicctl upgrade finish";
+  if (isSearchIndexType(operation.indexType))
+    return `Vector and full-text indexes need format level ${FEATURE_LEVELS.searchIndexes}. ${advice}`;
+  const what =
+    operation.entity === undefined
+      ? "Property type constraints"
+      : "Indexes and constraints on relationships";
+  return `${what} need format level ${FEATURE_LEVELS.extendedSchema}. ${advice}`;
+}
+
+function describeProblem(operation: Operation): string | undefined {
+  const names = namesOf(operation);
+  const { labelsMax } = STORAGE_LIMITS;
+  const labels = names.filter(([kind]) => kind === "label").length;
+  if (labels > labelsMax) return `A node would have ${labels} labels; the limit is ${labelsMax}`;
+  for (const [kind, name] of names) {
+    const problem = problemOf(name);
+    const excerpt = name.length > EXCERPT_LENGTH ? `${name.slice(0, EXCERPT_LENGTH)}…` : name;
+    if (problem !== undefined) return `The ${kind} ${JSON.stringify(excerpt)} ${problem}`;
+  }
+  return undefined;
+}
+
+const asLabel = (name: string): Name => ["label", name];
+const asKey = (name: string): Name => ["property key", name];
+const keysOf = (properties: object = {}): Name[] => Object.keys(properties).map(asKey);
+
+function namesOf(operation: Operation): readonly Name[] {
+  switch (operation.op) {
+    case "put_node":
+    case "patch_node":
+      return [...(operation.labels ?? []).map(asLabel), ...keysOf(operation.properties)];
+    case "put_edge":
+      return [["relationship type", operation.type], ...keysOf(operation.properties)];
+    case "patch_edge":
+      return keysOf(operation.properties);
+    case "create_index":
+      return [asLabel(operation.label), asKey(operation.property)];
+    case "create_schema": {
+      const { name, entity, indexType, properties } = operation;
+      const kind = entity === undefined ? "label" : "relationship type";
+      const subjects = labelsOf(operation).map((label): Name => [kind, label]);
+      const covered = indexType === "lookup" ? [] : [...subjects, ...properties.map(asKey)];
+      return [...covered, ["index or constraint name", name]];
+    }
+    default:
+      return [];
+  }
+}
+
+function problemOf(name: string): string | undefined {
+  const { nameBytesMax } = STORAGE_LIMITS;
+  const bytes = Buffer.byteLength(name);
+  if (bytes === 0) return "is empty";
+  if (bytes > nameBytesMax)
+    return `is ${bytes} bytes long; the limit is ${nameBytesMax} bytes of UTF-8`;
+  return UNPRINTABLE.test(name) ? "contains a control character or a lone surrogate" : undefined;
+}

@@ -1,0 +1,255 @@
+import type { Awaitable, JsonObject, Position } from "../../../base/index.js";
+import type { CreationBatch } from "../../../storage/graph/creation-batch.js";
+import type { Operation, SchemaDefinition } from "../../../storage/index.js";
+import type { JsonFormat, PackStreamFormat } from "../../../storage/values/index.js";
+import type { Counters, CypherError, Notice, PlanStep, SavedWriteSet } from "../../cypher/index.js";
+import type { UserInfo, UserRequest } from "../../service/index.js";
+import type { Listing, LockSet } from "../../txn/index.js";
+import type { DatabaseName, ServerInfo } from "./server-info.js";
+import type { SavedHolders } from "./unique-values.js";
+import type { SavedLocks } from "./write-locks.js";
+
+/** How far a constraint is that is made ready as an index. */
+export type Survey = "few-nodes" | "not-begun" | "filling" | "holds" | { readonly broken: string };
+
+/**
+ * What crosses between a front end's thread and the one where queries run: plain data only.
+ * Parameters are in the stored form (`toStoredMap`), rows are encoded where they are made.
+ */
+export type RowFormat =
+  | { readonly kind: "json"; readonly jsonFormat: JsonFormat }
+  | ({ readonly kind: "packstream" } & PackStreamFormat);
+
+export interface StatementText {
+  readonly text: string;
+  readonly parameters: JsonObject;
+  readonly format: RowFormat;
+}
+
+/** Fixed when a statement first runs, so that running it again gives the same. */
+export interface StatementContext {
+  readonly nowMs: number;
+  readonly seed: string;
+  /** The start of its range of generated ids. Without one, the start derives from the seed. */
+  readonly firstId?: number | undefined;
+  /** Present once the node has the leader's state, which a statement that writes must see. */
+  readonly writeMode?: WriteMode | undefined;
+  /** For SHOW TRANSACTIONS and TERMINATE TRANSACTIONS: the sessions that the user may see. */
+  readonly activities?: Listing | undefined;
+  /** For SHOW DATABASES and SHOW CURRENT USER. */
+  readonly server?: ServerInfo | undefined;
+  /** For SHOW USERS and SHOW ROLES. */
+  readonly users?: readonly UserInfo[] | undefined;
+}
+
+/** How far locks reach, which decides how MERGE chooses ids. */
+export interface WriteMode {
+  /** The commit adds no operation, such as a cached result, so the host may encode it. */
+  readonly isFinal?: boolean;
+  /** False below format level 4, where locks exclude only the transactions of this node. */
+  readonly hasClusterLocks: boolean;
+  /** Other regions write without these locks. */
+  readonly isMultiRegion: boolean;
+  /** In a region from format level 8 on: operations carry their `WriteIntent`. */
+  readonly recordsIntents?: boolean | undefined;
+}
+
+export interface TransactionStart {
+  /** A statement that writes is refused, because of the access mode or of the user's role. */
+  readonly readOnly: boolean | "role";
+  /** The user may run only user commands, which are authorized one by one. */
+  readonly isRestricted?: boolean | undefined;
+  /** It is one statement, which may commit parts of its work by itself. */
+  readonly isStatement: boolean;
+  /** `snapshot` stands in for `serializable` where the leader cannot validate reads. */
+  readonly isolation: "read committed" | "snapshot" | "serializable";
+  readonly startedMs: number;
+  /** The default is `neo4j`. */
+  readonly database?: DatabaseName | undefined;
+  /** One shared number; anything but 0 ends what runs. */
+  readonly cancel: Int32Array;
+  /** Present if its first statements have run elsewhere. */
+  readonly resumed?: Resumed | undefined;
+}
+
+export interface Resumed {
+  readonly saved: SavedTransaction;
+  /** The store has been replaced since, so the saved keys mean nothing. */
+  readonly isRestored: boolean;
+}
+
+/** A READ COMMITTED transaction without schema changes, whose statements have all run to their end. */
+export interface SavedTransaction {
+  readonly statements: readonly (StatementText & StatementContext)[];
+  /** The rest is absent if no later statement can write. */
+  readonly writeSet?: SavedWriteSet | undefined;
+  readonly locks?: SavedLocks;
+  readonly holders?: SavedHolders;
+  readonly skipped?: readonly string[];
+}
+
+export type StatementType = "r" | "rw" | "w" | "s";
+
+export type Begun = Started | Deferred | Delegated;
+
+/** The statement is a command about users, which the caller executes. */
+export interface Delegated {
+  readonly userRequest: UserRequest;
+}
+
+/**
+ * The statement has not run. It must be sent again with this field; `access` means that the client
+ * may not run it.
+ */
+export interface Deferred {
+  readonly needs: "writeMode" | "activities" | "server" | "users" | "access";
+}
+
+/** A statement that has started. One that writes has run to its end, or to its first batch. */
+export interface Started {
+  readonly columns: readonly string[];
+  readonly type: StatementType;
+  /** Rows that were ready at once. */
+  readonly first: Batch;
+  /** The statement's locks. In autocommit, a statement that writes also has its operations here. */
+  readonly intent: Intent | Changes;
+  /** True if `intent` is a batch of `IN TRANSACTIONS`. Commit it, then call `proceed`. */
+  readonly isBatch: boolean;
+  /** It wrote an entity that has changed since an earlier statement read it: replay. */
+  readonly isStale?: boolean | undefined;
+  /** The message of a unique or property type constraint that it violates. */
+  readonly violation?: string | undefined;
+  /** The ids of the sessions that the caller must terminate. */
+  readonly terminated?: readonly string[] | undefined;
+}
+
+/** The locks that writes need, and the snapshot on which they were computed. */
+export interface Intent {
+  readonly snapshot: Position;
+  readonly locks: LockSet;
+}
+
+/** Rows one after the other. `ends` says where each one ends: in bytes, or in characters of JSON. */
+export interface Batch {
+  readonly rows: Uint8Array | string;
+  readonly ends: readonly number[];
+  /** With the last row. */
+  readonly summary?: Summary | undefined;
+}
+
+export interface SchemaCounters {
+  readonly indexesAdded: number;
+  readonly indexesRemoved: number;
+  readonly constraintsAdded: number;
+  readonly constraintsRemoved: number;
+}
+
+export interface Summary {
+  readonly counters: Readonly<Counters & Partial<SchemaCounters> & { systemUpdates?: number }>;
+  readonly notices: readonly Notice[];
+  /** For EXPLAIN and PROFILE. */
+  readonly plan?: PlanStep | undefined;
+  readonly mode: "run" | "explain" | "profile";
+}
+
+export const NO_SUMMARY: Summary = {
+  counters: {
+    nodesCreated: 0,
+    nodesDeleted: 0,
+    relationshipsCreated: 0,
+    relationshipsDeleted: 0,
+    propertiesSet: 0,
+    labelsAdded: 0,
+    labelsRemoved: 0,
+  },
+  notices: [],
+  mode: "run",
+};
+
+/** A write set as one command for the log. */
+export interface Changes extends Intent {
+  readonly operations: readonly Operation[];
+  /** If present, it holds the whole write set, and `operations` is empty. */
+  readonly creations?: CreationBatch | undefined;
+  /** The read set of a serializable transaction. */
+  readonly reads: readonly string[] | undefined;
+}
+
+/** Why a batch was not committed. With `retry` it runs again on a newer snapshot. */
+export type BatchFailure =
+  | { readonly kind: "retry" }
+  | { readonly kind: "constraint" | "conflict"; readonly message: string };
+
+/** A `CypherError` as data. */
+export interface FailedQuery {
+  readonly kind: CypherError["kind"];
+  readonly detail: string;
+  readonly code: string;
+  readonly phase: CypherError["phase"];
+  readonly message: string;
+  readonly reason: string;
+  readonly place?: CypherError["position"];
+}
+
+export interface Replayed {
+  /** With all the transaction's locks. Undefined if the client has seen a result that now differs. */
+  readonly changes: Changes | undefined;
+  /** See `Started.violation`. */
+  readonly violation?: string | undefined;
+}
+
+export type Answer<T> = { readonly value: T } | { readonly failed: FailedQuery };
+
+/** What a client has seen of a statement's rows. */
+export interface Shown {
+  readonly rows: number;
+  readonly checksum: number;
+  /** It has seen that there are no more. */
+  readonly isWhole: boolean;
+}
+
+/** The calls that a transaction makes if it has no batches and changes no schema. */
+export type StatementHost = Pick<
+  QueryHost,
+  "run" | "replay" | "fetch" | "discard" | "changes" | "end"
+>;
+
+/** Where queries run: this thread or another. Ids are chosen by the caller. */
+export interface QueryHost {
+  /**
+   * Runs a statement over a snapshot of what is committed now. Rows of an earlier statement of the
+   * transaction that were not fetched are kept for it.
+   * @param start - with its first statement a transaction begins
+   */
+  run(
+    transaction: number,
+    statement: StatementText & StatementContext,
+    start?: TransactionStart,
+  ): Awaitable<Answer<Begun>>;
+  /** The next rows of the statement with this number in the transaction, from 0. */
+  fetch(transaction: number, statement: number): Awaitable<Answer<Batch>>;
+  /** Forgets rows that were not fetched. */
+  discard(transaction: number, statement: number): Awaitable<Answer<Batch>>;
+  /**
+   * Continues a statement that commits in batches.
+   * @param failure why the last batch was not committed
+   * @returns the next batch; undefined at the end of the statement
+   */
+  proceed(transaction: number, failure?: BatchFailure): Awaitable<Answer<Changes | undefined>>;
+  changes(transaction: number): Awaitable<Answer<Changes>>;
+  /**
+   * Runs all statements again on a new snapshot. Their next rows are those after the ones shown.
+   * @param shown - one item for each statement that the client knows to have succeeded
+   * @param start - begins a transaction that is resumed here
+   */
+  replay(
+    transaction: number,
+    shown: readonly Shown[],
+    start?: TransactionStart,
+  ): Awaitable<Answer<Replayed>>;
+  /** See `ConstraintBuilds`; of no transaction. */
+  survey(constraint: SchemaDefinition): Awaitable<Answer<Survey>>;
+  /** Once it is said, nothing of the transaction is left. */
+  end(transaction: number): void;
+  close(): Promise<void>;
+}

@@ -1,0 +1,34 @@
+import type { Clock, Random } from "../../../runtime/index.js";
+import { IdBlocks } from "./id-blocks.js";
+import type { StatementContext, StatementText } from "./protocol.js";
+import { newSeed } from "./seeded.js";
+
+/** Fixes the time, random numbers and generated ids of each statement, which its retries reuse. */
+export class StatementContexts {
+  readonly #clock: Clock;
+  readonly #ids: IdBlocks;
+  /** A secret prefix of every seed. A counter makes each seed distinct. */
+  readonly #key: string;
+  #statements = 0;
+
+  constructor({ clock, random }: { readonly clock: Clock; readonly random: Random }) {
+    this.#clock = clock;
+    this.#ids = new IdBlocks(random);
+    this.#key = newSeed(random);
+  }
+
+  statementOf({ text, parameters, format }: StatementText): StatementText & StatementContext {
+    this.#statements += 1;
+    return {
+      text,
+      parameters,
+      format,
+      nowMs: this.#clock.wallMs(),
+      seed: this.#key + this.#statements,
+      firstId: this.#ids.nextRange(),
+      writeMode: undefined,
+      activities: undefined,
+      server: undefined,
+    };
+  }
+}

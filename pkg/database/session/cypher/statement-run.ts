@@ -1,0 +1,235 @@
+import type { Clock } from "../../../runtime/index.js";
+import type { Operation } from "../../../storage/index.js";
+import type { CompiledPlan } from "../../cypher/index.js";
+import {
+  CypherError,
+  type Execution,
+  type Notice,
+  type PreparedQuery,
+  type QueryContext,
+  type SchemaCommand,
+} from "../../cypher/index.js";
+import { QUERY_LIMITS } from "../limits.js";
+import {
+  type Batch,
+  type BatchFailure,
+  NO_SUMMARY,
+  type SchemaCounters,
+  type Shown,
+  type StatementContext,
+  type StatementText,
+  type StatementType,
+  type Summary,
+} from "./protocol.js";
+import { NOTHING_SHOWN, showMore, splitBatch } from "./row-batches.js";
+import { type RowWriter, rowWriter } from "./row-writer.js";
+import { schemaCounters, schemaOperations } from "./schema-operations.js";
+import { schemaRules, withPending } from "./schema-rules.js";
+import type { StatementWait } from "./statement-wait.js";
+import type { Steps } from "./steps.js";
+
+export type Statement = StatementText & StatementContext;
+
+interface StatementRunDeps {
+  readonly statement: Statement;
+  readonly prepared: PreparedQuery;
+  readonly context: QueryContext;
+  readonly clock: Clock;
+  /** Called when the last row has been computed. Returns the statement's warnings. */
+  onFinish(): readonly Notice[];
+  readonly wait: StatementWait;
+  /** The plan of an earlier attempt. */
+  readonly plan: CompiledPlan | undefined;
+  /** Schema changes of earlier statements in the transaction. */
+  readonly pendingSchema: readonly Operation[];
+}
+
+/** One statement under way. What writes runs to its end at once; what reads, as far as it is asked. */
+export class StatementRun {
+  readonly statement: Statement;
+  readonly #deps: StatementRunDeps;
+  readonly #execution: Execution | undefined;
+  readonly #writer: RowWriter;
+  /** Result batches that are buffered until the client fetches them. */
+  readonly #kept: Batch[] = [];
+  #keptBytes = 0;
+  /** The operations that create or drop the statement's indexes and constraints. */
+  readonly schema: Operation[] = [];
+  readonly #schemaCounters: { -readonly [name in keyof SchemaCounters]?: number } = {};
+  #summary: Summary | undefined;
+  /** It waits until what it has written so far is committed. */
+  isBatch = false;
+  #hasRow = false;
+
+  constructor(deps: StatementRunDeps) {
+    this.#deps = deps;
+    this.statement = deps.statement;
+    this.#writer = rowWriter(deps.statement.format);
+    const { prepared, context } = deps;
+    if (!prepared.changesSchema) this.#execution = prepared.start(context, deps.plan);
+    else if (prepared.command === undefined) {
+      const changeSchema = (command: SchemaCommand): void => this.#changeSchema(command);
+      this.#execution = prepared.start({ ...context, changeSchema }, deps.plan);
+    } else {
+      if (prepared.mode !== "explain")
+        this.#changeSchema(prepared.commandWith(context) as SchemaCommand);
+      this.#finish();
+    }
+  }
+
+  #changeSchema(command: SchemaCommand): void {
+    const { context, pendingSchema } = this.#deps;
+    const { source } = context.writeSet;
+    const rules = withPending(schemaRules(source), [...pendingSchema, ...this.schema]);
+    const operations = schemaOperations(command, rules, source.formatLevel());
+    this.schema.push(...operations);
+    for (const name of Object.keys(schemaCounters(operations, rules)) as (keyof SchemaCounters)[])
+      this.#schemaCounters[name] = (this.#schemaCounters[name] ?? 0) + 1;
+  }
+
+  get columns(): readonly string[] {
+    return this.#deps.prepared.columns;
+  }
+
+  get plan(): CompiledPlan | undefined {
+    return this.#execution?.compiled;
+  }
+
+  get type(): StatementType {
+    return typeOf(this.#deps.prepared);
+  }
+
+  /** A statement with effects runs to its end at once. */
+  *start(): Steps<void> {
+    const { writes, listsTransactions } = this.#deps.prepared;
+    if (writes || listsTransactions) yield* this.keepRest();
+  }
+
+  /** Continues after a batch has been committed, or has failed. */
+  *proceed(failure: BatchFailure | undefined): Steps<void> {
+    this.isBatch = false;
+    if (failure !== undefined) this.#execution?.commitFailed(batchFailed(failure));
+    yield* this.keepRest();
+  }
+
+  /** Runs to the end and keeps the rows, since the next statement takes over the write set. */
+  *keepRest(): Steps<void> {
+    while (this.#summary === undefined && !this.isBatch) {
+      yield* this.#advance();
+      this.#keptBytes += this.#writer.size;
+      this.#kept.push(this.#writer.take());
+      if (this.#keptBytes > QUERY_LIMITS.keptBytesMax) throw tooLarge();
+    }
+  }
+
+  /** What is ready after one slice; later rows are waited for. */
+  *first(): Steps<Batch> {
+    if (this.#kept.length === 0) yield* this.#advance(true);
+    return this.#take();
+  }
+
+  *next(): Steps<Batch> {
+    if (this.#kept.length === 0) yield* this.#advance();
+    return this.#take();
+  }
+
+  discard(): Batch {
+    this.#kept.length = 0;
+    if (this.#summary === undefined) this.#finish();
+    return { rows: "", ends: [], summary: this.#summary };
+  }
+
+  /** Passes over what a client has seen of an earlier run. @returns whether it is the same here */
+  *repeats(shown: Shown): Steps<boolean> {
+    let same = NOTHING_SHOWN;
+    while (same.rows < shown.rows || (shown.isWhole && !same.isWhole)) {
+      const [seen, rest] = splitBatch(yield* this.next(), shown.rows - same.rows);
+      same = showMore(same, seen);
+      if (rest !== undefined) this.#kept.unshift(rest);
+      if (rest !== undefined || same.isWhole) break;
+    }
+    return (
+      same.rows === shown.rows &&
+      same.checksum === shown.checksum &&
+      (same.isWhole || !shown.isWhole)
+    );
+  }
+
+  end(): void {
+    this.#execution?.close();
+  }
+
+  #take(): Batch {
+    const { rows, ends } = this.#kept.shift() ?? this.#writer.take();
+    return { rows, ends, summary: this.#kept.length === 0 ? this.#summary : undefined };
+  }
+
+  /**
+   * Encodes the rows of one message. Reads one row ahead, to recognize the last.
+   * @param isBrief - for one slice at most
+   */
+  *#advance(isBrief = false): Steps<void> {
+    const { clock, context, wait } = this.#deps;
+    let sliceEndMs = clock.monotonicMs() + QUERY_LIMITS.sliceMs;
+    while (this.#summary === undefined) {
+      if (this.#hasRow) {
+        if (this.#writer.size >= QUERY_LIMITS.batchBytes) return;
+        this.#writer.add((this.#execution as Execution).row);
+        this.#hasRow = false;
+      }
+      const progress = (this.#execution as Execution).advance();
+      if (progress === "end") this.#finish();
+      else if (progress === "row") this.#hasRow = true;
+      else if (progress === "commit") {
+        this.isBatch = true;
+        return;
+      } else {
+        context.checkCancelled?.();
+        const { waitMs } = wait;
+        if (waitMs === 0 && clock.monotonicMs() < sliceEndMs) continue;
+        if (isBrief) return;
+        yield waitMs;
+        context.checkCancelled?.();
+        sliceEndMs = clock.monotonicMs() + QUERY_LIMITS.sliceMs;
+      }
+    }
+  }
+
+  #finish(): void {
+    const { mode, changesSchema } = this.#deps.prepared;
+    const plan = mode === "run" ? undefined : this.#execution?.plan;
+    const counters = this.#execution?.counters ?? NO_SUMMARY.counters;
+    this.#summary = {
+      counters: changesSchema ? { ...counters, ...this.#schemaCounters } : counters,
+      notices: this.#deps.onFinish(),
+      plan,
+      mode,
+    };
+    this.#execution?.close();
+  }
+}
+
+function typeOf({ changesSchema, writes, columns }: PreparedQuery): StatementType {
+  if (changesSchema) return "s";
+  if (!writes) return "r";
+  return columns.length === 0 ? "w" : "rw";
+}
+
+export function terminated(): CypherError {
+  const message = "The transaction was terminated";
+  return new CypherError("Cancelled", "Terminated", message, { phase: "runtime" });
+}
+
+function batchFailed(failure: BatchFailure): CypherError | "retry" {
+  if (failure.kind === "retry") return "retry";
+  return failure.kind === "constraint"
+    ? new CypherError("ConstraintValidationFailed", "ConstraintViolated", failure.message, RUNTIME)
+    : new CypherError("Cancelled", "Outdated", failure.message, RUNTIME);
+}
+
+const RUNTIME = { phase: "runtime" } as const;
+
+function tooLarge(): CypherError {
+  const message = `The statement returns more than ${QUERY_LIMITS.keptBytesMax} bytes while it writes, or before the next statement: return less, or fetch its records first`;
+  return new CypherError("ArgumentError", "TooLarge", message, { phase: "runtime" });
+}

@@ -1,0 +1,66 @@
+import type { Operation, Properties, WriteIntent } from "../../../storage/index.js";
+import { storedName, storedText, toStored, type ValueMap } from "../../../storage/values/index.js";
+import type { EdgeEntry, Entries, NodeEntry } from "../../cypher/index.js";
+
+type Entry = NodeEntry | EdgeEntry;
+
+/** Adds to an operation what the transaction wrote beyond its net change. Needs format level 8. */
+export function withIntent(operation: Operation, { nodes, edges }: Entries): Operation {
+  switch (operation.op) {
+    case "put_node":
+    case "put_edge":
+    case "patch_node":
+    case "patch_edge":
+    case "touch_node":
+    case "touch_edge": {
+      const entry = (operation.op.endsWith("_node") ? nodes : edges).get(operation.id);
+      // No other region can write an entity from CREATE before it has received it.
+      if (entry === undefined || (entry.base ?? entry.origin) === undefined) return operation;
+      const intent = intentOf(entry, ("properties" in operation && operation.properties) || {});
+      const isNeeded = entry.origin !== undefined || Object.values(intent).some(Boolean);
+      return isNeeded ? { ...operation, intent } : operation;
+    }
+    default:
+      return operation;
+  }
+}
+
+function intentOf(entry: Entry, sent: Properties): WriteIntent {
+  const { origin, incremented } = entry;
+  const assigned: string[] = [];
+  const computed: string[] = [];
+  const increments: NonNullable<WriteIntent["increments"]>[number][] = [];
+  for (const key of entry.patch.keys()) {
+    const name = storedName(key);
+    if (incremented?.has(key)) {
+      const initial = origin?.initial.get(key) ?? null;
+      increments.push(initial === null ? [name] : [name, toStored(initial)]);
+      continue;
+    }
+    if (!Object.hasOwn(sent, name)) assigned.push(name);
+    if (
+      origin?.pattern.has(key)
+        ? differ(origin.pattern, entry.patch, key)
+        : origin?.computed.has(key)
+    )
+      computed.push(name);
+  }
+  return {
+    assigned: nonEmpty(assigned),
+    labels: "labels" in entry && entry.labels.size > 0 ? [...entry.labels.keys()] : undefined,
+    increments: nonEmpty(increments),
+    computed: nonEmpty(computed),
+    replaces: entry.isReplaced,
+    undirected: origin?.isUndirected || undefined,
+    onCreate: origin?.onCreate,
+    once: origin?.once,
+  };
+}
+
+function differ(one: ValueMap, other: ValueMap, key: string): boolean {
+  return storedText(one.get(key) ?? null) !== storedText(other.get(key) ?? null);
+}
+
+function nonEmpty<T>(items: readonly T[]): readonly T[] | undefined {
+  return items.length === 0 ? undefined : items;
+}

@@ -1,0 +1,143 @@
+import {
+  type BudgetLedger,
+  type ByteBudget,
+  budgetLedger,
+  clearLedgerSlot,
+  conditionalBudget,
+  ledgerBytes,
+  type MemoryPlan,
+  type QueryMemory,
+  sharedByteBudget,
+} from "../../base/index.js";
+import { ReplicationError } from "../../replication/errors.js";
+import { heapLimitBytes } from "../../runtime/node/thread-limits.js";
+import type { ConnectionBudgets } from "../../storage/sqlite/connection-memory.js";
+import { POOL_LIMITS } from "../../threads/index.js";
+
+const MIB = 1024 * 1024;
+/** The part of the memory for read snapshots that transactions may take. */
+const TRANSACTIONS_SHARE = 7 / 8;
+
+/** The slot of the thread that owns the pool. Workers are numbered from 1. */
+export const CALLER_SLOT = 0;
+
+/** The configured limits. Null selects a share of the heap limit of the thread that runs a query. */
+export interface MemorySettings {
+  readonly memoryBytes: number | null;
+  readonly memoryTotalBytes: number | null;
+  readonly readCacheBytes: number | null;
+}
+
+const USES = ["statements", "read_cache", "snapshots", "page_caches", "requests"] as const;
+
+/** The budgets of one node, in a form that can be sent to a worker. */
+export interface SharedBudgets {
+  readonly settings: MemorySettings;
+  /** Undefined if the node has no memory budget. */
+  readonly plan: MemoryPlan | undefined;
+  readonly ledgers: Readonly<Record<(typeof USES)[number], BudgetLedger>>;
+  /** Element 0 is 1 while the measured memory of the process is about to exceed the budget. */
+  readonly pressure: Int32Array;
+}
+
+/** One thread's access to the budgets. */
+export interface MemoryBudgets {
+  readonly memory: QueryMemory;
+  readonly readCache: ByteBudget;
+  /** Undefined if the node has no memory budget. */
+  readonly connections: ConnectionBudgets | undefined;
+}
+
+const DEFAULTS: MemorySettings = {
+  memoryBytes: null,
+  memoryTotalBytes: null,
+  readCacheBytes: null,
+};
+
+export function createSharedBudgets(
+  settings: MemorySettings = DEFAULTS,
+  plan?: MemoryPlan,
+): SharedBudgets {
+  const slots = POOL_LIMITS.workersMax + 1;
+  const ledgers = Object.fromEntries(USES.map((use) => [use, budgetLedger(slots)]));
+  const pressure = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+  return { settings, plan, ledgers: ledgers as SharedBudgets["ledgers"], pressure };
+}
+
+export const isUnderPressure = ({ pressure }: SharedBudgets): boolean =>
+  Atomics.load(pressure, 0) !== 0;
+
+/** Whether all reservations together are within the node's budget. */
+function isWithinPlan({ plan, ledgers }: SharedBudgets): boolean {
+  let bytes = 0;
+  for (const use of USES) bytes += ledgerBytes(ledgers[use]);
+  return bytes <= (plan?.workBytes ?? Infinity);
+}
+
+/** The most that a limit of statements or of the read cache can be under a plan. */
+export function settingsMax({ requestsBytes }: MemoryPlan): Record<keyof MemorySettings, number> {
+  return {
+    memoryBytes: requestsBytes,
+    memoryTotalBytes: requestsBytes,
+    readCacheBytes: Math.floor(requestsBytes / 2),
+  };
+}
+
+/** Call it once per thread and node. */
+export function openBudgets(
+  shared: SharedBudgets,
+  slot: number,
+  heapBytes: number = heapLimitBytes(),
+): MemoryBudgets {
+  const { settings, plan, ledgers } = shared;
+  const limit = (name: keyof MemorySettings, divisor: number, mibMax: number): number => {
+    const share = Math.floor(Math.min(heapBytes, plan?.workerHeapBytes ?? Infinity) / divisor);
+    const wanted = settings[name] ?? Math.min(share, mibMax * MIB);
+    return plan === undefined ? wanted : Math.min(wanted, settingsMax(plan)[name]);
+  };
+  const hasRoom = (): boolean => isWithinPlan(shared) && !isUnderPressure(shared);
+  const open = (ledger: BudgetLedger, bytesMax: number): ByteBudget => {
+    const budget = sharedByteBudget(ledger, slot, bytesMax);
+    return plan === undefined ? budget : conditionalBudget(budget, hasRoom);
+  };
+  const openConnections = ({ snapshotsBytes, pageCachesBytes }: MemoryPlan): ConnectionBudgets => ({
+    connections: sharedByteBudget(ledgers.snapshots, slot, snapshotsBytes),
+    pageCaches: open(ledgers.page_caches, pageCachesBytes),
+    admitsTransaction: () =>
+      ledgerBytes(ledgers.snapshots) < TRANSACTIONS_SHARE * snapshotsBytes && hasRoom(),
+  });
+  const queryBytesMax = limit("memoryBytes", 4, 1_024);
+  const total = open(ledgers.statements, limit("memoryTotalBytes", 2, 2_048));
+  const canRetry = plan !== undefined && queryBytesMax <= total.bytesMax;
+  return {
+    memory: { queryBytesMax, total, overloaded: canRetry ? overloaded : undefined },
+    readCache: open(ledgers.read_cache, limit("readCacheBytes", 8, 512)),
+    connections: plan && openConnections(plan),
+  };
+}
+
+function overloaded(): ReplicationError {
+  return new ReplicationError(
+    "OVERLOADED",
+    "the statement was stopped: other work holds the memory that it needs (NORNICDB_MEMORY_BYTES, NORNICDB_QUERY_MEMORY_TOTAL_BYTES)",
+    { retryAfterMs: 1_000, hint: "retry shortly, or run fewer large statements at once" },
+  );
+}
+
+/**
+ * The budget for executing large requests, for the thread that owns the pool. The read cache never
+ * shrinks on demand, so a request that runs alone does not wait for it.
+ */
+export function openRequestBudget(shared: SharedBudgets, plan: MemoryPlan): ByteBudget {
+  const { ledgers } = shared;
+  const budget = sharedByteBudget(ledgers.requests, CALLER_SLOT, plan.requestsBytes);
+  return conditionalBudget(budget, (bytes) => {
+    const isAlone = ledgerBytes(ledgers.requests) + ledgerBytes(ledgers.statements) < bytes + MIB;
+    return (isAlone || isWithinPlan(shared)) && !isUnderPressure(shared);
+  });
+}
+
+/** Returns what a worker held when it ended. */
+export function releaseBudgets({ ledgers }: SharedBudgets, slot: number): void {
+  for (const use of USES) clearLedgerSlot(ledgers[use], slot);
+}

@@ -1,0 +1,77 @@
+import type { Clock } from "../../../runtime/index.js";
+import type { SqlReader } from "../../../storage/index.js";
+import {
+  Catalog,
+  decodeDefinition,
+  graphViews,
+  isSchema,
+  SEQUENCES,
+  TABLES,
+  tableRelation,
+  type VersionedTable,
+  viewRelation,
+} from "../../sql/index.js";
+import { ColumnsOfGraph } from "./columns-of-graph.js";
+
+/** Names and types of one state, as one transaction sees them. */
+export interface KnownCatalog {
+  readonly catalog: Catalog;
+  readonly tables: readonly VersionedTable[];
+  /** Beside `public`. */
+  readonly schemas: readonly VersionedTable[];
+  /** Statements that were prepared under the same one are still right. */
+  readonly stamp: string;
+}
+
+/** Of transactions that look at different states at the same time. */
+const KEPT_MAX = 16;
+
+/** What there is to be read: tables, which have definitions, and the graph, whose columns are found. */
+export class Catalogs {
+  readonly columns: ColumnsOfGraph;
+  readonly #known = new Map<string, KnownCatalog>();
+
+  readonly #hasLabels: boolean;
+
+  /** @param hasLabels - false omits the views of labels, and so never samples the graph */
+  constructor(clock: Clock, hasLabels: boolean) {
+    this.#hasLabels = hasLabels;
+    this.columns = new ColumnsOfGraph(clock);
+  }
+
+  forget(): void {
+    this.#known.clear();
+  }
+
+  of(reader: SqlReader): KnownCatalog {
+    const { rows } = reader;
+    const shapes = this.#hasLabels ? this.columns.shapes(reader) : [];
+    const statistics = shapes.length === 0 ? undefined : reader.source.keyed.statistics;
+    const changed = rows.spaces.size === 0 ? "" : [...rows.spaces].sort().join();
+    const hasCounters = rows.exists(SEQUENCES);
+    const stamp = `${this.columns.generation} ${rows.stampOf(TABLES)} ${hasCounters} ${changed} ${statistics?.schemaSignature ?? ""}`;
+    const known = this.#known.get(stamp);
+    if (known !== undefined) return known;
+    const all = [...rows.rows(TABLES)].map(([, data, version]) => decodeDefinition(data, version));
+    const schemas = all.filter(isSchema);
+    const sequences = all.filter(({ sequence }) => sequence !== undefined);
+    const tables = all.filter((one) => !isSchema(one) && one.sequence === undefined);
+    const relations = tables.map((table) =>
+      table.view === undefined
+        ? tableRelation(table, rows.spaces.has(table.keyspace))
+        : viewRelation(table),
+    );
+    const catalog = Catalog.of(
+      [...relations, ...graphViews(shapes, [...tables, ...sequences], statistics?.indexes)],
+      {
+        schemas,
+        sequences,
+        counters: { exists: hasCounters, isChanged: rows.spaces.has(SEQUENCES) },
+      },
+    );
+    if (this.#known.size >= KEPT_MAX) this.#known.clear();
+    const found = { catalog, tables, schemas, stamp };
+    this.#known.set(stamp, found);
+    return found;
+  }
+}

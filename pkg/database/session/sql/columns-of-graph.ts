@@ -1,0 +1,81 @@
+import type { JsonObject } from "../../../base/index.js";
+import type { Clock } from "../../../runtime/index.js";
+import type { SqlReader } from "../../../storage/index.js";
+import { type ColumnTooNarrow, LabelSchema, type UnknownColumn } from "../../sql/index.js";
+import { SQL_LIMITS } from "./limits.js";
+
+type GraphSamples = Pick<SqlReader, "source" | "sample">;
+
+/**
+ * The columns of each label, inferred from a sample of its nodes. Other properties are added when a
+ * statement names or encounters them.
+ */
+export class ColumnsOfGraph {
+  readonly #clock: Clock;
+  #shapes = new Map<string, LabelSchema>();
+  #foundMs: number | undefined;
+  /** Names and types that were found are the same as long as this is. */
+  generation = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  shapes(reader: GraphSamples): readonly LabelSchema[] {
+    const nowMs = this.#clock.monotonicMs();
+    if (this.#foundMs === undefined || nowMs - this.#foundMs > SQL_LIMITS.columnsKeptMs)
+      this.look(reader);
+    return [...this.#shapes.values()];
+  }
+
+  /** A value did not fit into its column. @returns false if the label has gone meanwhile */
+  widen({ label, property, type }: ColumnTooNarrow): boolean {
+    const shape = this.#shapes.get(label);
+    shape?.widen(property, type);
+    this.generation += 1;
+    return shape !== undefined;
+  }
+
+  /** Looks for a property that a statement names, in all nodes. @returns whether there is one */
+  find(reader: GraphSamples, { text, raw }: UnknownColumn["column"]): boolean {
+    const isIt = (key: string) => key === text || (raw !== undefined && key.toLowerCase() === text);
+    let isFound = false;
+    for (const shape of this.#shapes.values()) {
+      const stored = text.startsWith("$") ? `$${text}` : text;
+      const place = { label: shape.label, key: stored };
+      for (const { properties } of reader.sample(place, SQL_LIMITS.nodesSampledAgain)) {
+        const found = Object.entries(JSON.parse(properties) as JsonObject);
+        const own = found.filter(([key]) => isIt(key) && !shape.has(key));
+        shape.addSample(Object.fromEntries(own), true);
+        isFound ||= own.length > 0;
+      }
+    }
+    if (isFound) this.generation += 1;
+    return isFound;
+  }
+
+  /** For labels that are new, and for properties that are new on known ones. */
+  look(reader: GraphSamples): void {
+    const before = this.#shapes;
+    // Sampling can be canceled, or run other statements, so the result is published at the end.
+    const shapes = new Map<string, LabelSchema>();
+    let hasChanged = false;
+    for (const label of reader.source.labels()) {
+      const known = before.get(label);
+      const shape = known ?? new LabelSchema(label);
+      const columns = JSON.stringify(shape.properties);
+      const { nodesSampled, nodesSampledAgain } = SQL_LIMITS;
+      const max = known === undefined ? nodesSampled : nodesSampledAgain;
+      const nodes = reader.sample({ label, after: shape.lastSampledId }, max);
+      for (const { properties } of nodes) shape.addSample(JSON.parse(properties));
+      // Each time others, so that in the end all of them were looked at.
+      shape.lastSampledId = nodes.length < max ? "" : (nodes.at(-1)?.id ?? "");
+      hasChanged ||= known === undefined || columns !== JSON.stringify(shape.properties);
+      shapes.set(label, shape);
+    }
+    hasChanged ||= this.#shapes !== before;
+    this.#shapes = shapes;
+    this.#foundMs = this.#clock.monotonicMs();
+    if (hasChanged || before.size !== this.#shapes.size) this.generation += 1;
+  }
+}

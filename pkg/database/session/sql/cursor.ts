@@ -1,0 +1,82 @@
+import type { SqlRows } from "../../../storage/index.js";
+import type { RowEncoder } from "../../sql/index.js";
+import { SQL_LIMITS } from "./limits.js";
+import type { SqlBatch } from "./protocol.js";
+
+/** The result rows of a statement, as protocol messages. */
+export class Cursor {
+  #source: { readonly rows: SqlRows; readonly encode: RowEncoder } | undefined;
+  /** Encoded rows; those from `#position` on have not been sent. */
+  #buffered: Buffer[];
+  #position = 0;
+  #bufferedBytes = 0;
+
+  /** @param source - the rows that follow the buffered ones */
+  constructor(
+    buffered: Buffer[],
+    source?: { readonly rows: SqlRows; readonly encode: RowEncoder },
+  ) {
+    this.#buffered = buffered;
+    this.#source = source;
+    for (const message of buffered) this.#bufferedBytes += message.length;
+  }
+
+  /** Whether all rows are buffered and fit into one batch. */
+  get isSmall(): boolean {
+    return this.#source === undefined && this.#bufferedBytes <= SQL_LIMITS.batchBytes;
+  }
+
+  /**
+   * Reads ahead one batch, and further as long as `needsAll` returns true.
+   * @param hold - accounts for each row beyond that batch
+   */
+  fill(needsAll: () => boolean, hold: (message: Buffer) => void): void {
+    while (this.#bufferedBytes < SQL_LIMITS.batchBytes && this.#readRow());
+    while (needsAll() && this.#readRow()) hold(this.#buffered.at(-1) as Buffer);
+  }
+
+  /** @param rowsMax - 0 for as many as a batch holds */
+  take(rowsMax: number): SqlBatch {
+    const messages: Buffer[] = [];
+    let size = 0;
+    while (size < SQL_LIMITS.batchBytes && (rowsMax === 0 || messages.length < rowsMax)) {
+      if (this.#position === this.#buffered.length) {
+        [this.#buffered, this.#position] = [[], 0];
+        if (!this.#readRow()) break;
+      }
+      const message = this.#buffered[this.#position] as Buffer;
+      this.#position += 1;
+      messages.push(message);
+      size += message.length;
+    }
+    this.#bufferedBytes -= size;
+    // Small buffers share a pool, all of which would be copied to the other thread.
+    const bytes = new Uint8Array(size);
+    let offset = 0;
+    for (const message of messages) {
+      bytes.set(message, offset);
+      offset += message.length;
+    }
+    const isLast = this.#source === undefined && this.#position === this.#buffered.length;
+    return { bytes, rows: messages.length, isLast };
+  }
+
+  /** Idempotent. */
+  close(): void {
+    this.#source?.rows.close();
+    this.#source = undefined;
+  }
+
+  /** @returns false at the end */
+  #readRow(): boolean {
+    const row = this.#source?.rows.next();
+    if (row === undefined || this.#source === undefined) {
+      this.close();
+      return false;
+    }
+    const message = this.#source.encode(row);
+    this.#buffered.push(message);
+    this.#bufferedBytes += message.length;
+    return true;
+  }
+}

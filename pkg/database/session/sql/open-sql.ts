@@ -1,0 +1,100 @@
+import type { ReadLevel, Replicator } from "../../../replication/index.js";
+import type { RuntimeDeps } from "../../../runtime/index.js";
+import { systemRandom } from "../../../runtime/node/random.js";
+import type { SqliteStorage } from "../../../storage/index.js";
+import type { Service } from "../../service/index.js";
+import type { TransactionManager } from "../../txn/index.js";
+import { CALLER_SLOT, openBudgets, type SharedBudgets } from "../memory-budgets.js";
+import type { QueryPool } from "../query-pool.js";
+import { unwrap } from "./errors.js";
+import { InlineHost } from "./inline-host.js";
+import { NoticeFeed, type NoticeSource } from "./notice-feed.js";
+import { NumberSupply } from "./numbers.js";
+import { NumericConversion } from "./numeric-conversion.js";
+import type { SqlClient, SqlSessionDeps } from "./session-context.js";
+import { SqlSession } from "./sql-session.js";
+import { SqlThreads } from "./sql-threads.js";
+import { StatementCache } from "./statements.js";
+
+export interface OpenSqlParts extends RuntimeDeps {
+  readonly replicator: Pick<Replicator, "read" | "mode" | "isLeader" | "leaderId" | "onEvent">;
+  readonly service: Pick<Service, "writeRows" | "requireTables"> & NoticeSource;
+  readonly storage: SqliteStorage;
+  readonly transactions: TransactionManager;
+  readonly workers: QueryPool;
+  /** Those of `workers`. */
+  readonly budgets: SharedBudgets;
+  /** The configured read consistency level. */
+  readonly readLevel: ReadLevel;
+}
+
+export interface Sql {
+  openSession(client: SqlClient): SqlSession;
+  readonly notices: Pick<NoticeFeed, "listener">;
+  close(): Promise<void>;
+}
+
+export function openSql(parts: OpenSqlParts): Sql {
+  const { replicator, service, storage } = parts;
+  const threads = new SqlThreads(parts.workers);
+  const inline = new InlineHost({
+    path: storage.path,
+    clock: parts.clock,
+    timers: parts.timers,
+    random: systemRandom,
+  });
+  const sessions = new Set<SqlSession>();
+  const supply = new NumberSupply({
+    read: async (sequence) => {
+      await storage.committed(await replicator.read("LEADER"));
+      return unwrap(await threads.pick().call("sequence", sequence));
+    },
+    replicate: (command) => service.writeRows(command),
+  });
+  storage.onRelease(async () => {
+    inline.suspend();
+    for (const session of sessions) session.onRestore();
+    await threads.release();
+    supply.forget();
+    inline.resumeAfterRestore(storage);
+  });
+  const unsubscribe = replicator.onEvent(({ kind }) => {
+    if (kind === "leader") supply.forget();
+  });
+  let lastId = 0;
+  const deps: SqlSessionDeps = {
+    ...parts,
+    threads,
+    inline,
+    supply,
+    connections: openBudgets(parts.budgets, CALLER_SLOT).connections,
+    parsed: new StatementCache(),
+    hasTables: replicator.mode() !== "multi_region",
+    replicate: (command, claim) => service.writeRows(command, { claim }),
+    requireTables: () => service.requireTables(),
+    nextId: () => {
+      lastId += 1;
+      return lastId;
+    },
+  };
+  const openSession = (client: SqlClient): SqlSession => {
+    const session = new SqlSession(deps, client, () => sessions.delete(session));
+    sessions.add(session);
+    return session;
+  };
+  const conversion = new NumericConversion({
+    ...parts,
+    isDue: () => deps.hasTables && replicator.isLeader() && inline.hasTablesToConvert(),
+    openSession,
+  });
+  return {
+    notices: new NoticeFeed(service),
+    openSession,
+    close: async () => {
+      conversion.close();
+      unsubscribe();
+      inline.close();
+      for (const session of [...sessions]) session.close();
+    },
+  };
+}

@@ -1,0 +1,15 @@
+import { readSetOf } from "../../sql/index.js";
+import { GRAPH_PREDICATES } from "../../txn/coordinator/graph-footprint.js";
+import { keyspaceKey, rowKey } from "../../txn/coordinator/row-footprint.js";
+import type { Bound, Plan } from "./plan-cache.js";
+import { sourceOf } from "./run-writing.js";
+import type { View } from "./view.js";
+
+/** The validation keys of what a plan's queries read with these parameters. */
+export function readKeysOf(view: View, { prepared }: Plan, { parameters }: Bound): string[] {
+  const { reads, readsGraph } = readSetOf(prepared, parameters, sourceOf(view));
+  const keys = reads.map(({ space, key }) =>
+    key === undefined ? keyspaceKey(space) : rowKey(space, key),
+  );
+  return readsGraph ? [...keys, GRAPH_PREDICATES.any] : keys;
+}

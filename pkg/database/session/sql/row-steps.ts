@@ -1,0 +1,55 @@
+import { STABLE_SHAPE } from "../../../base/stable-shape.js";
+import type {
+  RowCommand,
+  RowOverlay,
+  RowStep,
+  UncommittedRow,
+  UncommittedSteps,
+} from "../../../storage/index.js";
+import type { WriteSet } from "../../sql/index.js";
+import type { BufferedWrites } from "./protocol.js";
+
+/** What must hold beside the rows that a statement changes, and what goes as a whole. */
+export function stepsOf({
+  versionGuards,
+  existenceGuards,
+  rangeGuards,
+  drop,
+}: WriteSet): UncommittedSteps {
+  const rows = versionGuards.map(
+    ({ space, key, version }): RowStep => ({ space, key, if: { version } }),
+  );
+  const needed = existenceGuards.map(
+    (row): RowStep => ({ ...STABLE_SHAPE, ...row, if: { exists: true } }),
+  );
+  return { guards: [...rows, ...needed, ...rangeGuards], drop };
+}
+
+/** @returns undefined if nothing is left to be written */
+export function commandOf({ rows, guards, drop }: BufferedWrites): RowCommand | undefined {
+  const gone = new Set(drop);
+  const changed = rows.filter(
+    ({ space, data, version }) => !gone.has(space) && (data !== null || version > 0),
+  );
+  if (changed.length + drop.length === 0) return undefined;
+  const steps = changed.map(
+    ({ space, key, data, version }): RowStep => ({ space, key, data, if: { version } }),
+  );
+  return { rows: [...guards, ...steps], drop };
+}
+
+/** Rows that are read for the transaction alone must stay as they are until its end. */
+export function withChosen(
+  changes: WriteSet,
+  chosen: readonly Pick<UncommittedRow, "space" | "key">[],
+  rows: Pick<RowOverlay, "row">,
+): WriteSet {
+  if (chosen.length === 0) return changes;
+  const changed = new Set(changes.rows.map(nameOfRow));
+  const versionGuards = chosen
+    .filter((row) => !changed.has(nameOfRow(row)))
+    .map(({ space, key }) => ({ space, key, version: rows.row(space, key).version }));
+  return { ...changes, versionGuards: [...changes.versionGuards, ...versionGuards] };
+}
+
+const nameOfRow = ({ space, key }: Pick<UncommittedRow, "space" | "key">) => `${space}\0${key}`;

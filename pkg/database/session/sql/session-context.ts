@@ -1,0 +1,99 @@
+import type { Position } from "../../../base/index.js";
+import type { ReadLevel, Receipt, Replicator } from "../../../replication/index.js";
+import type { Clock, Timers } from "../../../runtime/index.js";
+import type { RowCommand } from "../../../storage/index.js";
+import type { ConnectionBudgets } from "../../../storage/sqlite/connection-memory.js";
+import type {
+  Propose,
+  Session,
+  TerminateReason,
+  TransactionManager,
+  Viewer,
+} from "../../txn/index.js";
+import type { StatementProfile } from "../inline/statement-profile.js";
+import type { InlineHost } from "./inline-host.js";
+import type { NumberSupply } from "./numbers.js";
+import type { OpenResults } from "./open-results.js";
+import type { SqlEnvironment, SqlStatement } from "./protocol.js";
+import type { SqlThreads } from "./sql-threads.js";
+import type { StatementCache } from "./statements.js";
+
+/** A parsed query string. */
+export interface ParsedText {
+  readonly statements: readonly SqlStatement[];
+  /** It was described without an error at least once. */
+  wasDescribed: boolean;
+  /** For each statement that may run on the calling thread. */
+  readonly profiles: readonly (StatementProfile | undefined)[];
+}
+
+export interface SqlSessionDeps {
+  readonly threads: Pick<SqlThreads, "pick">;
+  readonly inline: InlineHost;
+  /** Absent if the node has no memory budget. */
+  readonly connections?: Pick<ConnectionBudgets, "admitsTransaction"> | undefined;
+  readonly transactions: Pick<TransactionManager, "openSession" | "registry" | "isClusterWide">;
+  readonly replicator: Pick<Replicator, "isLeader" | "leaderId">;
+  /** The configured read consistency level. */
+  readonly readLevel: ReadLevel;
+  readonly supply: Pick<NumberSupply, "of">;
+  readonly parsed: StatementCache<ParsedText>;
+  /** False in `multi_region`, which refuses tables. */
+  readonly hasTables: boolean;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  /** Commits row changes atomically. */
+  replicate(command: RowCommand, claim: Parameters<Propose>[0]): Promise<Receipt>;
+  /** Rejects unless the format level has tables. In a new cluster, first waits for it. */
+  requireTables(): Promise<void>;
+  /** Returns a number that is unique on this node, for a cursor or a transaction. */
+  nextId(): number;
+}
+
+/** The connection that a session serves. */
+export interface SqlClient
+  extends Pick<SqlEnvironment, "user" | "database" | "processId" | "startedMs" | "socket"> {
+  readonly address: string;
+  readonly viewer: Viewer;
+  /** The client was told at startup that this node is the leader. */
+  readonly expectsLeader: boolean;
+  /** The channels that it listens on. */
+  channels(): readonly string[];
+  role(): NonNullable<SqlEnvironment["role"]>;
+  /** @throws if its role may not write */
+  authorizeWrite(): void;
+  /** Must close the connection and the session. */
+  onTerminate(reason: TerminateReason): void;
+}
+
+export interface StatementSettings {
+  /** See `SqlEnvironment.settings`. */
+  readonly text: string;
+  /** 0 for no limit. */
+  readonly lockTimeoutMs: number;
+  /** Undefined if the client has not chosen: only the leader then accepts writes. */
+  readonly isReadOnly: boolean | undefined;
+}
+
+export interface SqlWarning {
+  readonly code: string;
+  readonly message: string;
+  readonly hint?: string | undefined;
+}
+
+/** What needs format level 4 to hold across nodes. */
+export type Guarantee = "locks" | "serializable";
+
+export interface SessionContext {
+  readonly deps: SqlSessionDeps;
+  readonly client: SqlClient;
+  readonly session: Session;
+  readonly results: OpenResults;
+  /** A read barrier that a cancel request interrupts. */
+  barrier(level: ReadLevel): Promise<Position>;
+  warn(warning: SqlWarning): void;
+  /** Warns, once per session, if the guarantee holds only among this node's transactions. */
+  warnIfNodeLocal(guarantee: Guarantee): Promise<void>;
+  /** Called after a commit that sent notifications. */
+  onNotified(receipt: Receipt): void;
+}

@@ -1,0 +1,146 @@
+import type { RowOverlay } from "../../../storage/index.js";
+import { admitTransaction } from "../../../storage/sqlite/connection-memory.js";
+import type { Catalogs } from "./catalogs.js";
+import { dataRestored } from "./errors.js";
+import type { BufferedWrites, History, TransactionRef } from "./protocol.js";
+import { type SqlHostParts, View } from "./view.js";
+
+interface PinnedTransaction {
+  view: View;
+  /** The writes of the last execution. The next call says whether the session accepted it. */
+  pending: { readonly execution: number; readonly writes: BufferedWrites } | undefined;
+}
+
+/** Connections that stay open for later statements. */
+const IDLE_MAX = 4;
+
+/** One worker's pool of connections, and the transactions that are pinned to it. */
+export class Snapshots {
+  readonly #parts: SqlHostParts;
+  readonly #catalogs: Catalogs;
+  readonly #idle: View[] = [];
+  readonly #transactions = new Map<number, PinnedTransaction>();
+  /** The histories of the transactions that got no snapshot. Their next call tries again. */
+  readonly #refused = new Map<number, History>();
+
+  constructor(parts: SqlHostParts, catalogs: Catalogs) {
+    this.#parts = parts;
+    this.#catalogs = catalogs;
+  }
+
+  /** Returns the snapshot that a statement reads, which the caller must pass to `leave`. */
+  enter(ref: TransactionRef | undefined): View {
+    if (ref === undefined) return this.#take();
+    const transaction = this.#resolve(ref);
+    if (ref.isRenewed && ref.history === undefined) this.#renew(transaction);
+    keepAccepted(transaction, ref);
+    transaction.view.users += 1;
+    return transaction.view;
+  }
+
+  leave(view: View): void {
+    view.users -= 1;
+    if (view.users > 0) return;
+    view.reader.end();
+    if (this.#idle.length < IDLE_MAX) this.#idle.push(view);
+    else view.reader.close();
+  }
+
+  /** Holds an execution's writes until the session accepts or discards it. */
+  propose(ref: TransactionRef, execution: number, writes: BufferedWrites): void {
+    this.#resolve({ ...ref, history: undefined }).pending = { execution, writes };
+  }
+
+  /** The transaction's accepted writes. */
+  overlayOf(ref: TransactionRef): RowOverlay {
+    const transaction = this.#resolve(ref);
+    keepAccepted(transaction, ref);
+    return transaction.view.reader.rows;
+  }
+
+  releaseSavepoint(ref: TransactionRef, number: number): void {
+    const rest = this.#refused
+      .get(ref.id)
+      ?.filter((one) => typeof one !== "number" || one < number);
+    if (rest === undefined) this.overlayOf(ref).release(number);
+    else this.#refused.set(ref.id, rest);
+  }
+
+  rollBackTo(ref: TransactionRef, number: number): void {
+    const history = this.#refused.get(ref.id);
+    if (history === undefined) this.overlayOf(ref).rollBackTo(number);
+    else this.#refused.set(ref.id, history.slice(0, history.indexOf(number) + 1));
+  }
+
+  /** Closes a transaction's snapshot, but keeps its writes. */
+  rest(id: number): void {
+    this.#transactions.get(id)?.view.reader.rest();
+  }
+
+  end(id: number): void {
+    const transaction = this.#transactions.get(id);
+    this.#transactions.delete(id);
+    this.#refused.delete(id);
+    if (transaction !== undefined) this.leave(transaction.view);
+  }
+
+  /** Closes all connections. No statement may be running, and no cursor open. */
+  release(): void {
+    for (const id of [...this.#transactions.keys()]) this.end(id);
+    this.#refused.clear();
+    for (const view of this.#idle.splice(0)) view.reader.close();
+  }
+
+  #resolve({ id, history = this.#refused.get(id) }: TransactionRef): PinnedTransaction {
+    const known = this.#transactions.get(id);
+    if (known !== undefined) return known;
+    if (history === undefined) throw dataRestored();
+    this.#refused.set(id, history);
+    admitTransaction(this.#parts.connections);
+    const transaction = { view: this.#take(), pending: undefined };
+    const overlay = transaction.view.reader.rows;
+    try {
+      for (const step of history) {
+        if (typeof step === "number") overlay.savepoint(step);
+        else overlay.keep(step.rows, step);
+      }
+    } catch (error) {
+      this.leave(transaction.view);
+      throw error;
+    }
+    this.#refused.delete(id);
+    this.#transactions.set(id, transaction);
+    return transaction;
+  }
+
+  /** Open cursors keep their snapshot, so the transaction then moves to another connection. */
+  #renew(transaction: PinnedTransaction): void {
+    const { view } = transaction;
+    if (view.users === 1) {
+      view.renew();
+      return;
+    }
+    admitTransaction(this.#parts.connections);
+    transaction.view = this.#take();
+    transaction.view.reader.rows.takeOver(view.reader.rows);
+    this.leave(view);
+  }
+
+  #take(): View {
+    const view = this.#idle.pop() ?? new View(this.#parts, this.#catalogs);
+    view.users = 1;
+    try {
+      view.renew();
+    } catch (error) {
+      view.reader.close();
+      throw error;
+    }
+    return view;
+  }
+}
+
+function keepAccepted(transaction: PinnedTransaction, { accepted }: TransactionRef): void {
+  const { view, pending } = transaction;
+  transaction.pending = undefined;
+  if (pending?.execution === accepted) view.reader.rows.keep(pending.writes.rows, pending.writes);
+}

@@ -1,0 +1,339 @@
+import type { Position } from "../../../base/index.js";
+import type { ReadLevel } from "../../../replication/index.js";
+import type { Cancel } from "../../../runtime/index.js";
+import { SqlError } from "../../sql/index.js";
+import {
+  type CancelReason,
+  NO_SNAPSHOT,
+  type Propose,
+  type Session,
+  TransactionError,
+} from "../../txn/index.js";
+import { INLINE_LIMITS } from "../inline/limits.js";
+import { StatementProfile } from "../inline/statement-profile.js";
+import { isSimpleCommand } from "./bounded-plans.js";
+import { dataRestored, toSqlError, unwrap } from "./errors.js";
+import { SQL_LIMITS } from "./limits.js";
+import { OpenResults } from "./open-results.js";
+import type { SqlArguments, SqlBegun, SqlStatement, SqlWriting } from "./protocol.js";
+import type {
+  Guarantee,
+  ParsedText,
+  SessionContext,
+  SqlClient,
+  SqlSessionDeps,
+  SqlWarning,
+  StatementSettings,
+} from "./session-context.js";
+import { type Executed, StatementRun } from "./statement-run.js";
+import { parseCommands, toStatements } from "./statements.js";
+import { type FixedSnapshot, TransactionBlock } from "./transaction-block.js";
+
+/** One client's statements, one call at a time. `cancel` and `close` may be called at any time. */
+export class SqlSession {
+  readonly #deps: SqlSessionDeps;
+  readonly #session: Session;
+  readonly #context: SessionContext;
+  readonly #onClose: () => void;
+  readonly #warned = new Set<string>();
+  #warnings: SqlWarning[] = [];
+  #block: TransactionBlock | undefined;
+  #notified: Position | undefined;
+  #interruptBarrier: ((error: Error) => void) | undefined;
+  #cancelIdleSnapshot: Cancel | undefined;
+  #isBusy = false;
+
+  constructor(deps: SqlSessionDeps, client: SqlClient, onClose: () => void) {
+    this.#deps = deps;
+    this.#onClose = onClose;
+    this.#session = deps.transactions.openSession({
+      protocol: "sql",
+      user: client.viewer.user,
+      address: client.address,
+      processId: client.processId,
+      onCancel: () => this.#interruptBarrier?.(new TransactionError("canceled")),
+      onTerminate: client.onTerminate,
+    });
+    this.#context = {
+      deps,
+      client,
+      session: this.#session,
+      results: new OpenResults((work) => this.#use(work)),
+      barrier: (level) => this.#barrier(level),
+      warn: (warning) => void this.#warnings.push(warning),
+      warnIfNodeLocal: (guarantee) => this.#warnIfNodeLocal(guarantee),
+      onNotified: (receipt) => {
+        this.#notified = receipt;
+      },
+    };
+    this.setStatus("", false);
+  }
+
+  /** The log position of the last commit that sent notifications. */
+  get notified(): Position | undefined {
+    return this.#notified;
+  }
+
+  /** Updates the session's entry in the registry. */
+  setStatus(applicationName: string, isAborted: boolean): void {
+    const { user, database } = this.#context.client;
+    const attributes = { user, database, application_name: applicationName };
+    this.#session.attributes = isAborted ? { ...attributes, aborted: "true" } : attributes;
+  }
+
+  /** @param timeoutMs - the statement timeout; 0 for none */
+  startStatement(text: string, timeoutMs: number): void {
+    this.endStatement(false);
+    this.#session.startStatement(text, timeoutMs);
+  }
+
+  endStatement(isFailed: boolean): void {
+    this.#session.endStatement(isFailed);
+    // A timeout that fired too late must not cancel the request's next statement.
+    if (this.#session.cancelReason === "timeout") this.#session.clearCancel();
+  }
+
+  /** The request is complete. The session is terminated unless `resume` is called in time. */
+  idle(timeoutMs: number): void {
+    this.endStatement(false);
+    this.#session.clearCancel();
+    this.#session.idle(timeoutMs);
+  }
+
+  resume(): void {
+    this.#session.resume();
+  }
+
+  /** Returns the warnings since the last call. */
+  takeWarnings(): readonly SqlWarning[] {
+    const warnings = this.#warnings;
+    if (warnings.length > 0) this.#warnings = [];
+    return warnings;
+  }
+
+  /** @throws SqlError for a syntax error or an unsupported statement */
+  parse(text: string): ParsedText | Promise<ParsedText> {
+    const { parsed, threads } = this.#deps;
+    const remember = (
+      statements: readonly SqlStatement[],
+      profiles: ParsedText["profiles"] = [],
+    ): ParsedText => {
+      const entry = { statements, wasDescribed: false, profiles };
+      parsed.set(text, entry);
+      return entry;
+    };
+    const known = parsed.get(text);
+    if (known !== undefined) return known;
+    try {
+      if (text.length <= INLINE_LIMITS.textCharsMax) {
+        const commands = parseCommands(text);
+        const profiles = commands.map((one) =>
+          isSimpleCommand(one) ? new StatementProfile() : undefined,
+        );
+        return remember(toStatements(commands, text), profiles);
+      }
+    } catch (error) {
+      // A worker has a larger stack for deeply nested expressions.
+      if (!(error instanceof RangeError)) throw error;
+    }
+    return this.#use(async () =>
+      remember(unwrap(await threads.pick(this.#session.cancelFlag).call("parse", text))),
+    );
+  }
+
+  /** Resolves a statement's parameter types and result columns. */
+  async describe(statement: SqlStatement, settings: StatementSettings): Promise<SqlStatement> {
+    const described = await this.#use(() => this.#run(statement, settings).describe());
+    const parsed = this.#deps.parsed.get(statement.text);
+    if (parsed !== undefined) parsed.wasDescribed = true;
+    return described;
+  }
+
+  open(
+    statement: SqlStatement,
+    given: SqlArguments,
+    settings: StatementSettings,
+  ): Promise<Executed<SqlBegun>> {
+    return this.#use(() => this.#run(statement, settings).query(given));
+  }
+
+  /** Runs a statement that writes or locks. Outside a transaction block it is committed on return. */
+  write(
+    statement: SqlStatement,
+    given: SqlArguments,
+    settings: StatementSettings,
+  ): Promise<Executed<SqlWriting>> {
+    const { action } = statement;
+    if (action.kind === "write" && action.needsWriteAccess) this.#context.client.authorizeWrite();
+    const isCreate =
+      action.kind === "write" &&
+      ["create-table", "create-schema", "create-sequence"].includes(action.what);
+    if (isCreate && !this.#deps.hasTables) throw tablesUnsupported();
+    const write = () => this.#run(statement, settings).write(given);
+    // A new cluster raises its format level in one step. A definition must be made at the final one.
+    return this.#use(isCreate ? () => this.#deps.requireTables().then(write) : write);
+  }
+
+  /** `LOCK TABLE`, in a transaction block. */
+  lockTables(statement: SqlStatement, settings: StatementSettings): Promise<void> {
+    const { action } = statement;
+    if (action.kind === "lock-table" && action.mode !== "access share")
+      this.#context.client.authorizeWrite();
+    return this.#use(() => this.#run(statement, settings).lockTables(this.#inBlock()));
+  }
+
+  /** Releases the session-level advisory locks. */
+  unlockAll(): Promise<void> {
+    return this.#session.unlockAll();
+  }
+
+  /** Begins a READ COMMITTED transaction; see `keepSnapshot`. */
+  begin(): void {
+    const { nextId, clock, threads } = this.#deps;
+    const pick = () => threads.pick(this.#session.cancelFlag);
+    this.#block = new TransactionBlock(this.#session.begin(), nextId(), clock.wallMs(), pick);
+  }
+
+  /** The rest of the transaction reads the snapshot of its next statement. */
+  async keepSnapshot(isolation: FixedSnapshot): Promise<void> {
+    this.#inBlock().fixed = isolation;
+    if (isolation.isSerializable) await this.#warnIfNodeLocal("serializable");
+  }
+
+  /** Ends the transaction, whether or not it succeeds. Its locks are free on return. */
+  commit(): Promise<void> {
+    const block = this.#block;
+    if (block === undefined || !block.needsLocks) return this.rollBack();
+    return this.#use(async () => {
+      try {
+        const command = await block.command();
+        const propose: Propose | undefined =
+          command === null ? undefined : (claim) => this.#deps.replicate(command, claim);
+        const execution = {
+          snapshot: NO_SNAPSHOT,
+          locks: {},
+          commit: { propose, reads: block.reads },
+        };
+        const { receipt } = await block.transaction.execute({
+          retry: "none",
+          lockTimeoutMs: 0,
+          run: async () => execution,
+        });
+        if (receipt !== undefined && block.hasNotices) this.#notified = receipt;
+      } finally {
+        await this.rollBack();
+      }
+    });
+  }
+
+  /** Resolves when the transaction's locks are free. */
+  async rollBack(): Promise<void> {
+    const block = this.#block;
+    this.#block = undefined;
+    this.#cancelIdleSnapshot?.();
+    await block?.end();
+  }
+
+  /** A statement of the transaction block has failed: frees the locks since the last savepoint. */
+  async abort(): Promise<void> {
+    await this.#block?.abort();
+  }
+
+  /** @returns the savepoint's number */
+  savepoint(): Promise<number> {
+    return this.#use(() => this.#inBlock().savepoint());
+  }
+
+  releaseSavepoint(number: number): void {
+    this.#inBlock().releaseSavepoint(number);
+  }
+
+  rollBackTo(number: number): Promise<void> {
+    return this.#use(() => this.#inBlock().rollBackTo(number));
+  }
+
+  /** Interrupts the running statement. A commit in flight continues. */
+  cancel(reason: CancelReason): void {
+    this.#session.cancel(reason);
+  }
+
+  /** A restore is about to replace the database file, and cannot wait for a long statement. */
+  onRestore(): void {
+    if (this.#isBusy) this.cancel("closing");
+    this.#block?.lose(dataRestored());
+  }
+
+  /** Cancels the statement, rolls back, and releases all locks. Idempotent. */
+  close(): void {
+    void this.#session.close();
+    this.#context.results.close();
+    void this.rollBack();
+    this.#onClose();
+  }
+
+  #run(statement: SqlStatement, settings: StatementSettings): StatementRun {
+    return new StatementRun(this.#context, this.#block, statement, settings);
+  }
+
+  #inBlock(): TransactionBlock {
+    if (this.#block === undefined)
+      throw new SqlError("25P01", "there is no transaction in progress");
+    return this.#block;
+  }
+
+  async #use<T>(work: () => Promise<T>): Promise<T> {
+    this.#cancelIdleSnapshot?.();
+    this.#isBusy = true;
+    try {
+      return await work();
+    } catch (error) {
+      throw toSqlError(error, this.#session.cancelFlag);
+    } finally {
+      this.#isBusy = false;
+      this.#limitIdleSnapshot();
+    }
+  }
+
+  /** An open snapshot keeps SQLite from truncating its write-ahead log. */
+  #limitIdleSnapshot(): void {
+    const block = this.#block;
+    const { results } = this.#context;
+    if (block === undefined || (!block.isPinned && results.size === 0)) return;
+    this.#cancelIdleSnapshot = this.#deps.timers.after(SQL_LIMITS.idleViewMs, () => {
+      results.closeAll();
+      if (block.fixed === undefined) block.rest();
+      else block.lose(snapshotExpired());
+    });
+  }
+
+  #barrier(level: ReadLevel): Promise<Position> {
+    return new Promise((resolve, reject) => {
+      this.#interruptBarrier = reject;
+      this.#session.snapshot(level).then(resolve, reject);
+    });
+  }
+
+  async #warnIfNodeLocal(guarantee: Guarantee): Promise<void> {
+    if (this.#warned.has(guarantee) || (await this.#deps.transactions.isClusterWide())) return;
+    this.#warned.add(guarantee);
+    const message =
+      guarantee === "serializable"
+        ? "SERIALIZABLE needs format level 4: transactions run under snapshot isolation (REPEATABLE READ)"
+        : "locks exclude only the transactions of this node below format level 4";
+    const hint = "upgrade all members, then run: nornicctl upgrade finish";
+    this.#warnings.push({ code: "01000", message, hint });
+  }
+}
+
+function snapshotExpired(): SqlError {
+  const message = `the transaction was idle for ${SQL_LIMITS.idleViewMs / 1000} s, and its snapshot was closed`;
+  return new SqlError("25P03", message, { hint: "roll back and begin again" });
+}
+
+function tablesUnsupported(): SqlError {
+  return new SqlError("0A000", "CREATE TABLE: not supported with several regions", {
+    detail:
+      "Regions merge concurrent writes field by field, which can violate a table's constraints.",
+    hint: "use another mode, or nodes of the graph, which are written with openCypher",
+  });
+}

@@ -1,0 +1,54 @@
+import { type Command, isDdl, parseStatements, type WriteCommand } from "../../sql/index.js";
+import { SQL_LIMITS } from "./limits.js";
+import type { SqlAction, SqlStatement } from "./protocol.js";
+
+export const isDml = (command: Command): command is WriteCommand =>
+  command.kind === "insert" || command.kind === "update" || command.kind === "delete";
+
+const OTHER_WRITES: readonly Command["kind"][] = ["call", "notify", "copy-in"];
+
+export const parseCommands = (text: string): readonly Command[] =>
+  parseStatements(text).map(({ command }) => command);
+
+/** Classifies the commands of a query string, without consulting the catalog. */
+export const toStatements = (commands: readonly Command[], text: string): readonly SqlStatement[] =>
+  commands.map((command, place) => {
+    return { action: actionOf(command), text, place, types: [], columns: null, parameters: [] };
+  });
+
+function actionOf(command: Command): SqlAction {
+  if (command.kind === "lock-table")
+    return { kind: command.kind, mode: command.mode, noWait: command.noWait };
+  if (!isDml(command) && !isDdl(command) && !OTHER_WRITES.includes(command.kind)) {
+    const { select: _, ...rest } = { select: undefined, ...command };
+    return rest as SqlAction;
+  }
+  const isCall = command.kind === "call";
+  return {
+    kind: "write",
+    what: command.kind,
+    needsWriteAccess: isCall ? command.needsWriteAccess : command.kind !== "notify",
+    returnsRows: isCall || (isDml(command) && command.returning !== null),
+  } as SqlAction;
+}
+
+/** A cache of values derived from a query string. The oldest entry is evicted first. */
+export class StatementCache<T> {
+  readonly #entries = new Map<string, T>();
+
+  get(key: string): T | undefined {
+    return this.#entries.get(key);
+  }
+
+  /** Long query strings are not cached: they are rarely repeated. */
+  set(key: string, value: T): void {
+    if (key.length > SQL_LIMITS.cachedCharsMax) return;
+    if (this.#entries.size >= SQL_LIMITS.statementsKept)
+      this.#entries.delete(this.#entries.keys().next().value as string);
+    this.#entries.set(key, value);
+  }
+
+  clear(): void {
+    this.#entries.clear();
+  }
+}
