@@ -67,8 +67,8 @@ module.exports = {
       name: "frontends-are-independent",
       severity: "error",
       comment: "Code shared by connection-oriented protocols belongs in socket/.",
-      from: { path: "^pkg/frontend/([^/]+)/" },
-      to: { path: "^pkg/frontend/", pathNot: "^pkg/frontend/($1|socket)/" },
+      from: { path: "^pkg/database/frontend/([^/]+)/" },
+      to: { path: "^pkg/database/frontend/", pathNot: "^pkg/database/frontend/($1|socket)/" },
     },
     {
       name: "admin-service-runs-in-simulations",

@@ -48,13 +48,13 @@ module.exports = {
     database/txn`,
   "pkg/database/session": `runtime runtime/node replication threads admin storage/values storage
     {database/csv,database/cypher,database/sql,database/txn,database/service}`,
-  "pkg/frontend": `runtime replication/{errors,replicator} admin storage/values
+  "pkg/database/frontend": `runtime replication/{errors,replicator} admin storage/values
     {database/transfer/database,database/txn/index,database/service,database/session/index,database/session/sql/index}`,
   "pkg/database/backup": "replication backup storage",
   "pkg/database/wiring": `runtime runtime/node replication wal config backup data-dir admin wiring
     storage {database/txn,database/service}`,
   "pkg/server": `runtime runtime/node replication config data-dir admin wiring storage
-    {database/sql,database/transfer,database/txn,database/service,database/session,frontend,database/wiring}`,
+    {database/sql,database/transfer,database/txn,database/service,database/session,database/frontend,database/wiring}`,
   "pkg/embedded": `runtime runtime/node replication config state-machine wiring storage/values
     storage {database/transfer,database/service,database/session,server}`,
 
@@ -66,7 +66,8 @@ module.exports = {
   "cmd/nornicd": `runtime runtime/node replication config admin wiring server
     cmd/{exit-codes,check-files}`,
   "cmd/nornicctl": `runtime runtime/node replication wal config backup data-dir state-machine
-    wiring storage/values storage {database/transfer,frontend,database/backup,database/wiring}
+    wiring storage/values storage
+    {database/transfer,database/frontend,database/backup,database/wiring}
     cmd/{exit-codes,check-files}`,
   "cmd/testing": `runtime runtime/node replication simulation config state-machine wiring server
     cmd/{exit-codes,nornicctl}`,

@@ -1,10 +1,10 @@
 import { Duplex } from "node:stream";
+import { POSTGRES_LIMITS, PostgresConnection } from "../database/frontend/postgres/index.js";
 import { Authenticator } from "../database/service/index.js";
 import type { OpenSqlParts, Sql } from "../database/session/sql/index.js";
 import { POSTGRES_VERSION } from "../database/sql/index.js";
 import type { SqlClient } from "../database/transfer/database.js";
 import { connectSql } from "../database/transfer/sql-client.js";
-import { POSTGRES_LIMITS, PostgresConnection } from "../frontend/postgres/index.js";
 import type { Random } from "../runtime/index.js";
 
 type Deps = Pick<OpenSqlParts, "replicator" | "clock" | "timers" | "logger"> & {

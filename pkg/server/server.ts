@@ -166,7 +166,7 @@ interface Components extends Pick<PreparedNode, "replicator" | "storage"> {
 }
 
 const loadMonitoring = () => import("../admin/monitoring/monitoring.js");
-const loadHttp = () => import("../frontend/http/index.js");
+const loadHttp = () => import("../database/frontend/http/index.js");
 
 /** @param opened - receives a closer for each component; they run in reverse order */
 async function openComponents(

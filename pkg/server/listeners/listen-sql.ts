@@ -1,8 +1,8 @@
 import type { ClientTls } from "../../admin/listeners/client-tls.js";
 import { type Config, formatHostPort } from "../../config/index.js";
+import type { PostgresServer } from "../../database/frontend/postgres/index.js";
 import type { Service } from "../../database/service/index.js";
 import type { OpenSqlParts, Sql } from "../../database/session/sql/index.js";
-import type { PostgresServer } from "../../frontend/postgres/index.js";
 import { explainAddressError } from "../../replication/listen-error.js";
 import { systemRandom } from "../../runtime/node/random.js";
 
@@ -25,7 +25,7 @@ export interface ListeningSql extends Pick<PostgresServer, "reloadTls" | "close"
 export async function listenSql(config: Config, deps: SqlListenerDeps): Promise<ListeningSql> {
   // Loaded on demand: most nodes do not serve SQL.
   const [{ PostgresServer }, { POSTGRES_VERSION }] = await Promise.all([
-    import("../../frontend/postgres/index.js"),
+    import("../../database/frontend/postgres/index.js"),
     import("../../database/sql/index.js"),
   ]);
   const { sql, service, tls, clock, timers, logger } = deps;

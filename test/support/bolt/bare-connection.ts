@@ -1,11 +1,11 @@
 import { Duplex } from "node:stream";
+import { BoltConnection } from "../../../pkg/database/frontend/bolt/connection.js";
+import { Dechunker, TOO_LARGE } from "../../../pkg/database/frontend/bolt/dechunker.js";
+import { BOLT_LIMITS, type BoltLimits } from "../../../pkg/database/frontend/bolt/limits.js";
+import { REQUESTS, type RequestName } from "../../../pkg/database/frontend/bolt/requests.js";
+import type { QueryResult, QuerySession } from "../../../pkg/database/frontend/bolt/session.js";
+import { VERSION_RANGES } from "../../../pkg/database/frontend/bolt/versions.js";
 import { Authenticator } from "../../../pkg/database/service/index.js";
-import { BoltConnection } from "../../../pkg/frontend/bolt/connection.js";
-import { Dechunker, TOO_LARGE } from "../../../pkg/frontend/bolt/dechunker.js";
-import { BOLT_LIMITS, type BoltLimits } from "../../../pkg/frontend/bolt/limits.js";
-import { REQUESTS, type RequestName } from "../../../pkg/frontend/bolt/requests.js";
-import type { QueryResult, QuerySession } from "../../../pkg/frontend/bolt/session.js";
-import { VERSION_RANGES } from "../../../pkg/frontend/bolt/versions.js";
 import type { Cancel } from "../../../pkg/runtime/index.js";
 import { systemTimers } from "../../../pkg/runtime/node/index.js";
 import { MessageWriter, Unpacker, type Value } from "../../../pkg/storage/values/index.js";

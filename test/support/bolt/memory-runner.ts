@@ -1,6 +1,5 @@
 import { type LogIndex, toLogIndex, toTerm } from "../../../pkg/base/index.js";
 import { CypherEngine, type Execution, WriteSet } from "../../../pkg/database/cypher/index.js";
-import { parseBookmark, toBookmark } from "../../../pkg/database/service/index.js";
 import type {
   QueryResult,
   QueryRunner,
@@ -10,7 +9,8 @@ import type {
   RowBatch,
   SessionClient,
   TransactionOptions,
-} from "../../../pkg/frontend/bolt/index.js";
+} from "../../../pkg/database/frontend/bolt/index.js";
+import { parseBookmark, toBookmark } from "../../../pkg/database/service/index.js";
 import { systemTimers } from "../../../pkg/runtime/node/index.js";
 import { Packer, type Value, type ValueMap } from "../../../pkg/storage/values/index.js";
 import { TestGraph } from "../cypher/test-graph.js";

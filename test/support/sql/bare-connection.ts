@@ -1,6 +1,11 @@
 import { Duplex } from "node:stream";
 import type { DatabaseError, ReadyForQueryMessage } from "pg-protocol/dist/messages.js";
 import type { NodeId } from "../../../pkg/base/index.js";
+import { PostgresConnection } from "../../../pkg/database/frontend/postgres/connection.js";
+import {
+  POSTGRES_LIMITS,
+  type PostgresLimits,
+} from "../../../pkg/database/frontend/postgres/limits.js";
 import { type AuthenticationPolicy, Authenticator } from "../../../pkg/database/service/index.js";
 import type { Sql } from "../../../pkg/database/session/sql/index.js";
 import type { SqlSessionDeps } from "../../../pkg/database/session/sql/session-context.js";
@@ -8,8 +13,6 @@ import type { SqlHost } from "../../../pkg/database/session/sql/sql-host.js";
 import { SqlSession } from "../../../pkg/database/session/sql/sql-session.js";
 import type { SqlPlace } from "../../../pkg/database/session/sql/sql-threads.js";
 import { StatementCache } from "../../../pkg/database/session/sql/statements.js";
-import { PostgresConnection } from "../../../pkg/frontend/postgres/connection.js";
-import { POSTGRES_LIMITS, type PostgresLimits } from "../../../pkg/frontend/postgres/limits.js";
 import { systemRandom, systemTimers } from "../../../pkg/runtime/node/index.js";
 import { type DecodedMessage, ResponseDecoder } from "./response-decoder.js";
 import type { SqlFixture } from "./sql-fixture.js";

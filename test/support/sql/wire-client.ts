@@ -122,7 +122,7 @@ export interface Exchange {
 export const TRANSCRIPTS = ["settings", "datetime", "copy"] as const;
 
 const fileOf = (name: string): URL =>
-  new URL(`../../../pkg/frontend/postgres/transcripts/${name}.txt`, import.meta.url);
+  new URL(`../../../pkg/database/frontend/postgres/transcripts/${name}.txt`, import.meta.url);
 
 /** A transcript has each step after `> `, followed by the lines of PostgreSQL's answer. */
 export const readTranscript = (name: string): readonly Exchange[] =>

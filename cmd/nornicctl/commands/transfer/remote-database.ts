@@ -1,4 +1,5 @@
 import type { JsonObject, JsonValue } from "../../../../pkg/base/index.js";
+import { toTyped } from "../../../../pkg/database/frontend/http/neo4j/typed-json.js";
 import type {
   CypherTransaction,
   DumpOptions,
@@ -13,7 +14,6 @@ import {
   type Statement,
   TransferError,
 } from "../../../../pkg/database/transfer/index.js";
-import { toTyped } from "../../../../pkg/frontend/http/neo4j/typed-json.js";
 import { systemClock, systemTimers } from "../../../../pkg/runtime/node/time.js";
 import { plainName } from "../../../../pkg/storage/values/stored.js";
 import { Client, type ClientOptions, hintFor, type SendOptions } from "../../client.js";

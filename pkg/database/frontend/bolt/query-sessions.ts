@@ -1,0 +1,261 @@
+import type { Awaitable } from "../../../base/index.js";
+import { float, toStoredMap, type Value, type ValueMap } from "../../../storage/values/index.js";
+import {
+  latestBookmark,
+  mayWrite,
+  ReplicationError,
+  SERVICE_LIMITS,
+  type Service,
+} from "../../service/index.js";
+import {
+  type Queries,
+  QueryError,
+  type TransactionOptions as QueryOptions,
+  type QueryTransaction,
+  type RowFormat,
+  type QueryResult as RunningResult,
+  type Summary,
+} from "../../session/index.js";
+import { BoltError } from "./failures.js";
+import type {
+  QueryResult,
+  QueryRunner,
+  QuerySession,
+  QuerySummary,
+  RoutingTable,
+  SessionClient,
+  TransactionOptions,
+} from "./session.js";
+
+export interface QuerySessionsDeps {
+  readonly queries: Queries;
+  readonly bookmark: Service["bookmark"];
+  readonly routes: () => Awaitable<RoutingTable>;
+}
+
+/** Implements Bolt sessions on the Cypher query layer that HTTP also uses. */
+export class QuerySessions implements QueryRunner {
+  readonly #deps: QuerySessionsDeps;
+
+  constructor(deps: QuerySessionsDeps) {
+    this.#deps = deps;
+  }
+
+  openSession(client: SessionClient): QuerySession {
+    return new Session(this.#deps, client);
+  }
+
+  routes(): Awaitable<RoutingTable> {
+    return this.#deps.routes();
+  }
+}
+
+class Session implements QuerySession {
+  readonly #deps: QuerySessionsDeps;
+  readonly #client: SessionClient;
+  readonly #format: RowFormat;
+  #transaction: QueryTransaction | undefined;
+  /** True if the transaction has a request id, which makes a retry idempotent. */
+  #hasRequestId = false;
+  /** Aborts the current transaction, including one that is still being opened. */
+  #abortController = new AbortController();
+
+  /** Requests in progress, which may be waiting on the signal. */
+  #unfinished = 0;
+
+  constructor(deps: QuerySessionsDeps, client: SessionClient) {
+    this.#deps = deps;
+    this.#client = client;
+    this.#format = { kind: "packstream", ...client.format };
+  }
+
+  readonly #onBegin = (transaction: QueryTransaction): void => {
+    this.#transaction = transaction;
+  };
+
+  async begin(options: TransactionOptions): Promise<void> {
+    this.#transaction = await this.#abortable(this.#deps.queries.begin(this.#optionsOf(options)));
+  }
+
+  async run(
+    text: string,
+    parameters: ValueMap,
+    options: TransactionOptions | null,
+  ): Promise<QueryResult> {
+    const stored = toStoredMap(parameters);
+    const format = this.#format;
+    if (options === null)
+      return toResult(await this.#redirectOnConflict(this.#current().run(text, stored, format)));
+    this.#transaction = undefined;
+    const run = this.#deps.queries.run(
+      text,
+      stored,
+      format,
+      this.#optionsOf(options),
+      this.#onBegin,
+    );
+    const result = await this.#awaitCommit(run);
+    return toResult(result, this.#deps.bookmark(result.bookmark));
+  }
+
+  async commit(): Promise<string> {
+    return this.#deps.bookmark(await this.#awaitCommit(this.#current().commit()));
+  }
+
+  /**
+   * Reports an unknown commit outcome as retryable, but only if a request id makes the retry
+   * idempotent.
+   */
+  async #awaitCommit<T>(commit: Promise<T>): Promise<T> {
+    try {
+      return await this.#redirectOnConflict(commit);
+    } catch (error) {
+      const isUnknown = error instanceof ReplicationError && error.code === "COMMIT_UNKNOWN";
+      if (!isUnknown || !this.#hasRequestId) throw error;
+      throw new BoltError(
+        "Neo.TransientError.Transaction.Outdated",
+        `${error.message}; retry the transaction`,
+      );
+    }
+  }
+
+  /**
+   * Awaits `work`. On a follower, turns a write conflict into Neo4j's `NotALeader` error, so that a
+   * routing driver retries on the leader. A follower reads stale data, so a contended write would
+   * keep failing its optimistic concurrency check there.
+   */
+  async #redirectOnConflict<T>(work: Promise<T>): Promise<T> {
+    try {
+      return await this.#abortable(work);
+    } catch (error) {
+      const isRetryable = error instanceof QueryError && error.isTransient;
+      if (!isRetryable || !this.#client.isRouted) throw error;
+      const { writer, writesHere } = await this.#deps.routes();
+      if (writer === null || writesHere !== false) throw error;
+      throw new BoltError(
+        "Neo.ClientError.Cluster.NotALeader",
+        `${error.message}. Another node is the leader`,
+      );
+    }
+  }
+
+  async #abortable<T>(request: Promise<T>): Promise<T> {
+    this.#unfinished += 1;
+    try {
+      return await request;
+    } finally {
+      this.#unfinished -= 1;
+    }
+  }
+
+  async rollback(): Promise<void> {
+    const transaction = this.#transaction;
+    this.#transaction = undefined;
+    await transaction?.rollback();
+  }
+
+  reset(): Promise<void> {
+    // Drivers send RESET after every statement, and an abort costs more than a point query.
+    if (this.#unfinished > 0) {
+      this.#abortController.abort(terminated());
+      this.#abortController = new AbortController();
+    }
+    return this.rollback();
+  }
+
+  close(): Promise<void> {
+    return this.reset();
+  }
+
+  #current(): QueryTransaction {
+    if (this.#transaction !== undefined) return this.#transaction;
+    throw terminated();
+  }
+
+  #optionsOf(options: TransactionOptions): QueryOptions {
+    const { timeoutMs, metadata, mode } = options;
+    const given = metadata.get("requestId");
+    const requestId = typeof given === "string" ? given : undefined;
+    this.#hasRequestId = requestId !== undefined;
+    const { principal, remote, connectionId } = this.#client;
+    const serializable = metadata.get("serializable") ?? false;
+    if (typeof serializable !== "boolean") {
+      const message = "serializable in the transaction metadata must be true or false";
+      throw new BoltError("Neo.ClientError.Statement.ArgumentError", message);
+    }
+    return {
+      client: {
+        protocol: "bolt",
+        user: principal.name,
+        principal,
+        isAdmin: principal.role === "admin",
+        address: remote,
+        origin: { protocol: "bolt", address: remote },
+        connectionId,
+      },
+      metadata: metadata.size === 0 ? undefined : toStoredMap(metadata),
+      database: options.database,
+      serializable,
+      after: latestBookmark(options.bookmarks, "bookmarks"),
+      timeoutMs: timeoutMs && Math.min(timeoutMs, SERVICE_LIMITS.timeoutMsMax),
+      openMsMax: timeoutMs,
+      requestId,
+      readOnly: mayWrite(principal) ? mode === "read" : "role",
+      signal: this.#abortController.signal,
+    };
+  }
+}
+
+/**
+ * Adapts a result of the query layer to Bolt's result interface. Waits for the first records of a
+ * read, because the response to RUN reports the time until they were available.
+ * @param bookmark set for an autocommit statement
+ */
+async function toResult(result: RunningResult, bookmark?: string): Promise<QueryResult> {
+  if (result.type === "r") await result.ready();
+  const summary = (of: Summary): QuerySummary => ({
+    type: result.type,
+    bookmark,
+    ...summaryOf(of),
+  });
+  return {
+    columns: result.columns,
+    next: async (rowsMax) => {
+      const { rows, ends, summary: last } = await result.fetch(rowsMax);
+      return { rows: { bytes: rows as Uint8Array, ends }, summary: last && summary(last) };
+    },
+    discard: async () => summary(await result.discard()),
+  };
+}
+
+function summaryOf({ counters, plan, mode, notices }: Summary): Omit<QuerySummary, "type"> {
+  const root = plan && planOf(plan);
+  return {
+    counters: { ...counters },
+    notices,
+    ...(root === undefined ? {} : mode === "profile" ? { profile: root } : { plan: root }),
+  };
+}
+
+/** Converts a plan to the maps that drivers expect. */
+function planOf(plan: NonNullable<Summary["plan"]>): ValueMap {
+  const { operator, details, identifiers, estimatedRows, rows, dbHits = 0, children } = plan;
+  const args = new Map<string, Value>([
+    ["Details", details],
+    ["EstimatedRows", float(estimatedRows)],
+  ]);
+  const step = new Map<string, Value>([
+    ["operatorType", operator],
+    ["args", args],
+    ["identifiers", identifiers],
+    ["children", children.map(planOf)],
+  ]);
+  if (rows === undefined) return step;
+  args.set("Rows", rows).set("DbHits", dbHits);
+  return step.set("rows", rows).set("dbHits", dbHits);
+}
+
+function terminated(): BoltError {
+  const message = "the transaction was terminated by a reset and rolled back";
+  return new BoltError("Neo.ClientError.Transaction.TransactionTerminated", message);
+}

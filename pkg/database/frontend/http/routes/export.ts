@@ -1,0 +1,57 @@
+import type { FastifyInstance } from "fastify";
+import { auditEntry } from "../../../../admin/http/audit.js";
+import { orRevocation } from "../../../../admin/http/principal.js";
+import { toProblem, toReplicationError } from "../../../../admin/http/problem.js";
+import { enumParam } from "../../../../admin/http/query-string.js";
+import type { ResponseStream } from "../../../../admin/http/response-stream.js";
+import { addRoute, type RouteCall } from "../../../../admin/http/route.js";
+import { streamData } from "../data-response.js";
+import type { HttpContext } from "../database-context.js";
+import { READ_QUERY } from "../graph-schemas.js";
+import { readOptions } from "../request-options.js";
+import { withoutSocketTimeout } from "../statements.js";
+
+type Dump = NonNullable<HttpContext["dump"]>;
+
+const PARTS = ["graph", "tables"] as const;
+
+export function addExportRoute(app: FastifyInstance, context: HttpContext, dump: Dump): void {
+  addRoute(app, context, {
+    method: "GET",
+    url: "/export",
+    tag: "graph",
+    role: "read",
+    summary: "Stream the graph, its schema and the tables at one log position",
+    description: 'JSON Lines. The last line has the type "end", or an `error` member.',
+    query: { only: { enum: PARTS }, ...READ_QUERY },
+    responses: { 200: { type: "string" } },
+    responseTypes: ["application/x-ndjson"],
+    handle: (call) => withoutSocketTimeout(call, context, () => stream(context, call, dump)),
+  });
+}
+
+async function stream(context: HttpContext, call: RouteCall, dump: Dump): Promise<void> {
+  const { request, reply, query } = call;
+  const read = readOptions(context, request, query);
+  const only = enumParam(query, "only", PARTS);
+  const { audit } = context.service;
+  const entry = auditEntry(context, request, { event: "export", action: "export", detail: only });
+  let out: ResponseStream | undefined;
+  try {
+    for await (const text of dump({ ...read, only })) {
+      read.signal?.throwIfAborted();
+      context.closing.throwIfAborted();
+      if (out === undefined) audit.succeeded(entry);
+      out ??= streamData(context, reply);
+      if (!(await out.write(text))) return;
+    }
+  } catch (error) {
+    if (out === undefined) {
+      audit.failed(entry, error);
+      throw error;
+    }
+    const cause = toReplicationError(orRevocation(context, reply.request, error), false);
+    await out.write(`{"error":${JSON.stringify(toProblem(cause, context.httpOf))}}\n`);
+  }
+  out?.end();
+}

@@ -1,0 +1,75 @@
+import type { JsonObject } from "../../../../base/index.js";
+import type { Service } from "../../../service/index.js";
+import { type Fields, hasTag, isMap, toStoredData, withTypesOf } from "../plain-data.js";
+
+interface WriteBack {
+  readonly id: string;
+  readonly properties: Fields;
+  /** The version of the entity that the client read. */
+  readonly version: unknown;
+}
+
+interface StoredOperations {
+  readonly operations: unknown;
+  /**
+   * True if converting the request's operations to their stored form read an entity's current
+   * properties. A retry of the same request may then produce different operations.
+   */
+  readonly depends: boolean;
+}
+
+/**
+ * Converts write operations from plain JSON to the typed JSON used in storage. An operation with an
+ * expected version is a read-modify-write, so values that the client did not change keep their
+ * stored type: a date that the client read as a string stays a date.
+ */
+export function storedOperations(
+  service: Service,
+  operations: unknown,
+): StoredOperations | Promise<StoredOperations> {
+  const plain = toStoredData(operations, "readable");
+  if (!Array.isArray(operations) || !operations.some(asWriteBack)) {
+    return { operations: plain, depends: false };
+  }
+  return withStoredTypes(service, operations, [...(plain as unknown[])]);
+}
+
+async function withStoredTypes(
+  service: Service,
+  operations: readonly Fields[],
+  stored: unknown[],
+): Promise<StoredOperations> {
+  let depends = false;
+  for (const [at, operation] of operations.entries()) {
+    const put = asWriteBack(operation);
+    const before = put && (await propertiesOf(service, operation, put));
+    if (!put || !before || !hasTag(before)) continue;
+    stored[at] = { ...operation, properties: withTypesOf(before, put.properties) };
+    depends = true;
+  }
+  return { operations: stored, depends };
+}
+
+function asWriteBack(operation: unknown): WriteBack | undefined {
+  if (!isMap(operation) || !/^(put|patch)_/.test(String(operation.op))) return undefined;
+  const { id, properties, if: guard } = operation;
+  const version = isMap(guard) ? guard.version : operation.version;
+  if (version === undefined || typeof id !== "string" || !isMap(properties)) return undefined;
+  return { id, properties, version };
+}
+
+/**
+ * Returns the stored properties of the entity being written back. Reads the local replica if that
+ * has the version that the client saw, and otherwise reads at `QUORUM`.
+ */
+async function propertiesOf(
+  service: Service,
+  { op }: Fields,
+  { id, version }: WriteBack,
+): Promise<JsonObject | undefined> {
+  const read = op === "put_edge" || op === "patch_edge" ? "getEdge" : "getNode";
+  const local = await service[read](id, { level: "ONE", maxLagEntries: Number.MAX_SAFE_INTEGER });
+  const seen =
+    local.value?.version === version ? local : await service[read](id, { level: "QUORUM" });
+  return seen.value?.properties as JsonObject | undefined;
+}

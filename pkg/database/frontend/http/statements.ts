@@ -1,0 +1,183 @@
+import type { FastifyRequest } from "fastify";
+import { originOf } from "../../../admin/http/audit.js";
+import { principalOf } from "../../../admin/http/principal.js";
+import type { RouteCall } from "../../../admin/http/route.js";
+import { ANY } from "../../../admin/http/schemas.js";
+import { invalid } from "../../../admin/invalid-field.js";
+import type { JsonObject, JsonValue } from "../../../base/index.js";
+import { STABLE_SHAPE } from "../../../base/stable-shape.js";
+import {
+  fromJson,
+  type JsonFormat,
+  toStoredMap,
+  type ValueMap,
+} from "../../../storage/values/index.js";
+import {
+  isReadOnlyRequest,
+  latestBookmark,
+  mayWrite,
+  ReplicationError,
+  Reservation,
+} from "../../service/index.js";
+import {
+  type DatabaseName,
+  QueryError,
+  type QueryResult,
+  type TransactionOptions,
+} from "../../session/index.js";
+import type { HttpContext } from "./database-context.js";
+import { clientOf, readOptions, writeOptions } from "./request-options.js";
+
+/** A Cypher request, parsed from the body of `/query` or of Neo4j's Query API. */
+export interface StatementRequest {
+  /** The Cypher text. Empty if the request only begins, keeps alive or ends a transaction. */
+  readonly statement: string;
+  readonly parameters: JsonObject;
+  readonly database?: DatabaseName | undefined;
+  readonly readOnly: boolean;
+  readonly bookmarks: readonly string[];
+  /** The transaction timeout. */
+  readonly openMsMax: number | undefined;
+}
+
+export const STATEMENT = {
+  statement: { type: "string", description: "An openCypher statement. Pass values as parameters." },
+  parameters: ANY,
+};
+
+export function parseStatementRequest(
+  { body, headers }: FastifyRequest,
+  /** The format of the parameters, or a function that decodes them. */
+  format: JsonFormat | ((parameters: unknown) => ValueMap),
+  isOptional = false,
+): StatementRequest {
+  const given = (body ?? {}) as Readonly<Record<string, JsonValue | undefined>>;
+  const { statement = isOptional ? "" : undefined, bookmarks = [] } = given;
+  const { parameters = {}, maxExecutionTime: seconds = null } = given;
+  if (typeof statement !== "string") throw invalid("statement", "must be a string");
+  if (parameters !== null && (typeof parameters !== "object" || Array.isArray(parameters)))
+    throw invalid("parameters", "must be a map of names to values");
+  if (!Array.isArray(bookmarks) || !bookmarks.every((one) => typeof one === "string"))
+    throw invalid("bookmarks", "must be a list of bookmarks");
+  if (seconds !== null && !(typeof seconds === "number" && seconds > 0 && seconds < 1e6))
+    throw invalid("maxExecutionTime", "must be a number of seconds");
+  // Clients of Neo4j's HTTP API send the access mode as a header.
+  const isReadHeader = isReadOnlyRequest({ "Access-Mode": headers["access-mode"] });
+  const values =
+    typeof format === "function"
+      ? format(parameters)
+      : (fromJson(parameters ?? {}, format) as ValueMap);
+  return {
+    statement,
+    parameters: toStoredMap(values),
+    readOnly: isReadOnlyRequest(given) || isReadHeader,
+    bookmarks,
+    openMsMax: seconds === null ? undefined : seconds * 1_000,
+  };
+}
+
+/**
+ * Builds the transaction options. A principal without the role `write` always gets a read-only
+ * transaction.
+ */
+export function transactionOptions(
+  context: HttpContext,
+  { request, query }: RouteCall,
+  parsed: StatementRequest,
+): TransactionOptions {
+  const { level, timeoutMs, signal, after } = readOptions(context, request, query);
+  const { requestId } = writeOptions(context, request, query);
+  const allBookmarks = [...(after === undefined ? [] : [after]), ...parsed.bookmarks];
+  const latest = latestBookmark(allBookmarks);
+  const principal = principalOf(request);
+  const readOnly = principal === undefined || mayWrite(principal) ? parsed.readOnly : "role";
+  const client = {
+    ...STABLE_SHAPE,
+    ...clientOf(request),
+    principal,
+    isAdmin: principal?.role === "admin",
+    origin: originOf(context, request.raw),
+  };
+  const openMsMax = parsed.openMsMax ?? timeoutMs;
+  const { database } = parsed;
+  return {
+    level,
+    timeoutMs,
+    openMsMax,
+    signal,
+    after: latest,
+    requestId,
+    readOnly,
+    client,
+    database,
+  };
+}
+
+/** Suspends the socket's inactivity timeout while a query runs, since a query may take longer. */
+export async function withoutSocketTimeout(
+  { request }: RouteCall,
+  { limits }: HttpContext,
+  source: () => Promise<void>,
+): Promise<void> {
+  const { socket } = request.raw;
+  socket.setTimeout(0);
+  try {
+    await source();
+  } finally {
+    socket.setTimeout(limits.connectionTimeoutMs);
+  }
+}
+
+export function toHttpError(error: unknown): unknown {
+  if (!(error instanceof QueryError)) return error;
+  const { outcome } = error;
+  const cause = { cause: error };
+  if (outcome !== "not_applied" && !error.isTransient)
+    return new ReplicationError("COMMIT_UNKNOWN", error.message, { outcome });
+  if (error.code.includes("TransactionTimedOut"))
+    return new ReplicationError("INVALID", error.message, { field: "timeout" }, cause);
+  const details = { field: "statement", hint: error.code };
+  if (error.isTransient) return new ReplicationError("CONFLICT", error.message, details, cause);
+  const isForbidden = error.code === "Neo.ClientError.Statement.AccessMode";
+  const isConflict = error.code === "Neo.ClientError.Schema.ConstraintValidationFailed";
+  const code = isForbidden ? "FORBIDDEN" : isConflict ? "CONFLICT" : "INVALID";
+  return new ReplicationError(code, error.message, details, cause);
+}
+
+export async function allRows(source: QueryResult, { limits, service: { memory } }: HttpContext) {
+  const reservation = memory && new Reservation(memory);
+  try {
+    return await bufferRows(source, limits.bodyBytesMax, reservation);
+  } finally {
+    reservation?.release();
+  }
+}
+
+async function bufferRows(
+  source: QueryResult,
+  bytesMax: number,
+  reservation: Reservation | undefined,
+) {
+  const rows: string[] = [];
+  let size = 0;
+  for (;;) {
+    const batch = await source.fetch(-1);
+    rows.push(...rowTexts(batch));
+    size += batch.rows.length;
+    if (batch.summary !== undefined) return { rows, summary: batch.summary };
+    if (size > bytesMax) {
+      await source.discard();
+      const message = `the result is larger than ${bytesMax} bytes`;
+      const hint = "stream it with Accept: application/x-ndjson, or return fewer rows";
+      throw new ReplicationError("TOO_LARGE", message, { hint });
+    }
+    await reservation?.respond(size, bytesMax)?.catch(async (error: unknown) => {
+      await source.discard();
+      throw error;
+    });
+  }
+}
+
+export function rowTexts({ rows, ends }: Awaited<ReturnType<QueryResult["fetch"]>>): string[] {
+  return ends.map((end, at) => (rows as string).slice(ends[at - 1] ?? 0, end));
+}
