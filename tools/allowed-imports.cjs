@@ -53,24 +53,24 @@ module.exports = {
   "pkg/database/backup": "replication backup storage",
   "pkg/database/wiring": `runtime runtime/node replication wal config backup data-dir admin wiring
     storage {database/txn,database/service}`,
-  "pkg/server": `runtime runtime/node replication config data-dir admin wiring storage
+  "pkg/database/server": `runtime runtime/node replication config data-dir admin wiring storage
     {database/sql,database/transfer,database/txn,database/service,database/session,database/frontend,database/wiring}`,
   "pkg/embedded": `runtime runtime/node replication config state-machine wiring storage/values
-    storage {database/transfer,database/service,database/session,server}`,
+    storage {database/transfer,database/service,database/session,database/server}`,
 
   // Entry points and programs
   "pkg/api": `runtime runtime/node replication config data-dir threads state-machine sqlite wiring
     storage {database/transfer,database/session,embedded,database/wiring}`,
   "cmd/exit-codes": "",
   "cmd/check-files": "runtime/node config admin",
-  "cmd/nornicd": `runtime runtime/node replication config admin wiring server
+  "cmd/nornicd": `runtime runtime/node replication config admin wiring database/server
     cmd/{exit-codes,check-files}`,
   "cmd/nornicctl": `runtime runtime/node replication wal config backup data-dir state-machine
     wiring storage/values storage
     {database/transfer,database/frontend,database/backup,database/wiring}
     cmd/{exit-codes,check-files}`,
-  "cmd/testing": `runtime runtime/node replication simulation config state-machine wiring server
-    cmd/{exit-codes,nornicctl}`,
+  "cmd/testing": `runtime runtime/node replication simulation config state-machine wiring
+    database/server cmd/{exit-codes,nornicctl}`,
   "test/contract": "runtime runtime/node replication state-machine storage",
   examples: "storage/index api",
   // `.dependency-cruiser.cjs` narrows this to the files that work in a browser.

@@ -4,11 +4,11 @@ import {
   type LoadedConfig,
   renderProblems,
 } from "../../pkg/config/index.js";
+import type { RunningServer } from "../../pkg/database/server/index.js";
 import { ReplicationError } from "../../pkg/replication/errors.js";
 import type { Logger } from "../../pkg/runtime/index.js";
 import { pinoLogger, prettyFormat } from "../../pkg/runtime/node/logger.js";
 import { tuneV8 } from "../../pkg/runtime/node/thread-limits.js";
-import type { RunningServer } from "../../pkg/server/index.js";
 import { EXIT, type ExitCode } from "../exit-codes.js";
 import { ConfigReloader } from "./config-reloader.js";
 import { describeError } from "./describe-error.js";
@@ -132,7 +132,7 @@ function banner(server: RunningServer, config: Config): string {
  */
 async function start(config: Config, logger: Logger): Promise<RunningServer> {
   if (config.witness) return (await import("./witness.js")).startWitness(config, logger);
-  return (await import("../../pkg/server/server.js")).startServer(config, logger, {
+  return (await import("../../pkg/database/server/server.js")).startServer(config, logger, {
     ownsProcess: true,
   });
 }

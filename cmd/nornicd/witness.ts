@@ -13,11 +13,11 @@ import { originPolicyOf } from "../../pkg/admin/listeners/origin-policy.js";
 import { ProcessGauges } from "../../pkg/admin/monitoring/process-gauges.js";
 import { closeAllInOrder, once } from "../../pkg/base/index.js";
 import { type Config, formatHostPort } from "../../pkg/config/index.js";
+import type { RunningServer } from "../../pkg/database/server/index.js";
 import { ReplicationError } from "../../pkg/replication/errors.js";
 import { listenError } from "../../pkg/replication/listen-error.js";
 import type { Logger } from "../../pkg/runtime/index.js";
 import { prometheusMetrics, systemClock, systemTimers } from "../../pkg/runtime/node/index.js";
-import type { RunningServer } from "../../pkg/server/index.js";
 import { openWitness, type RunningWitness } from "../../pkg/wiring/open-witness.js";
 
 const REQUEST_TIMEOUT_MS = 5_000;

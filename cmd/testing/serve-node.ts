@@ -1,6 +1,6 @@
 import { type LoadOptions, loadConfig } from "../../pkg/config/index.js";
+import { type RunningServer, startServer } from "../../pkg/database/server/server.js";
 import { type Network, silentLogger } from "../../pkg/runtime/index.js";
-import { type RunningServer, startServer } from "../../pkg/server/server.js";
 
 /**
  * The options of a test node. They are serializable, so that they can be passed to a child process.

@@ -85,7 +85,7 @@ async function open(options: Arguments, afterClose: readonly (() => void)[]): Pr
     warnOfUnused(loaded, /^http\.(console|advertise_addr|trusted_proxies)/, reason, options);
   }
   // Loaded on demand: an application with its own state machine does not need the database.
-  const { startServer } = await import("../server/server.js");
+  const { startServer } = await import("../database/server/server.js");
   const conversions = await import("./conversions.js");
   const server = await startServer(config, logger, {
     metrics,

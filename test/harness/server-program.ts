@@ -3,6 +3,6 @@
 export { startWitness } from "../../cmd/nornicd/witness.js";
 export { createReplicator } from "../../pkg/api/create-replicator.js";
 export { ConfigError, loadConfig } from "../../pkg/config/index.js";
+export { startServer } from "../../pkg/database/server/index.js";
 export { ReplicationError } from "../../pkg/replication/index.js";
-export { startServer } from "../../pkg/server/index.js";
 export { encodeOperations, openSqliteStorage } from "../../pkg/storage/index.js";

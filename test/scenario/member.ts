@@ -1,7 +1,7 @@
 import path from "node:path";
 import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
+import type { RunningServer } from "../../pkg/database/server/index.js";
 import type { LogFields, Logger, LogLevel } from "../../pkg/runtime/index.js";
-import type { RunningServer } from "../../pkg/server/index.js";
 import type { Links } from "./links.js";
 import { program, THREAD_SETTINGS } from "./program.js";
 

@@ -4,8 +4,8 @@ import path from "node:path";
 import { generate } from "selfsigned";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { loadConfig } from "../../../../pkg/config/index.js";
+import { startServer } from "../../../../pkg/database/server/index.js";
 import { silentLogger } from "../../../../pkg/runtime/index.js";
-import { startServer } from "../../../../pkg/server/index.js";
 import { run } from "../../../../test/support/nornicctl.js";
 import { startTestServer, type TestServer } from "../../../testing/index.js";
 

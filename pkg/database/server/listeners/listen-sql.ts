@@ -1,10 +1,10 @@
-import type { ClientTls } from "../../admin/listeners/client-tls.js";
-import { type Config, formatHostPort } from "../../config/index.js";
-import type { PostgresServer } from "../../database/frontend/postgres/index.js";
-import type { Service } from "../../database/service/index.js";
-import type { OpenSqlParts, Sql } from "../../database/session/sql/index.js";
-import { explainAddressError } from "../../replication/listen-error.js";
-import { systemRandom } from "../../runtime/node/random.js";
+import type { ClientTls } from "../../../admin/listeners/client-tls.js";
+import { type Config, formatHostPort } from "../../../config/index.js";
+import { explainAddressError } from "../../../replication/listen-error.js";
+import { systemRandom } from "../../../runtime/node/random.js";
+import type { PostgresServer } from "../../frontend/postgres/index.js";
+import type { Service } from "../../service/index.js";
+import type { OpenSqlParts, Sql } from "../../session/sql/index.js";
 
 export interface SqlListenerDeps
   extends Pick<OpenSqlParts, "replicator" | "clock" | "timers" | "logger"> {
@@ -25,8 +25,8 @@ export interface ListeningSql extends Pick<PostgresServer, "reloadTls" | "close"
 export async function listenSql(config: Config, deps: SqlListenerDeps): Promise<ListeningSql> {
   // Loaded on demand: most nodes do not serve SQL.
   const [{ PostgresServer }, { POSTGRES_VERSION }] = await Promise.all([
-    import("../../database/frontend/postgres/index.js"),
-    import("../../database/sql/index.js"),
+    import("../../frontend/postgres/index.js"),
+    import("../../sql/index.js"),
   ]);
   const { sql, service, tls, clock, timers, logger } = deps;
   const server = new PostgresServer({

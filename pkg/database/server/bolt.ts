@@ -1,7 +1,7 @@
-import type { FrontEndAddresses } from "../admin/front-end-addresses.js";
-import { type Config, formatHostPort } from "../config/index.js";
-import type { Service } from "../database/service/index.js";
-import type { Logger } from "../runtime/index.js";
+import type { FrontEndAddresses } from "../../admin/front-end-addresses.js";
+import { type Config, formatHostPort } from "../../config/index.js";
+import type { Logger } from "../../runtime/index.js";
+import type { Service } from "../service/index.js";
 import { type BoltDeps, type ListeningBolt, listenBolt } from "./listeners/listen-bolt.js";
 
 const DEFAULT_PORT = 7687;

@@ -1,9 +1,9 @@
-import type { Service } from "../database/service/index.js";
-import { createStatementOf } from "../database/session/index.js";
-import type { OpenSqlParts, Sql } from "../database/session/sql/index.js";
-import type { DumpOptions, SqlClient } from "../database/transfer/database.js";
-import { ReplicationError } from "../replication/index.js";
-import type { Random } from "../runtime/index.js";
+import { ReplicationError } from "../../replication/index.js";
+import type { Random } from "../../runtime/index.js";
+import type { Service } from "../service/index.js";
+import { createStatementOf } from "../session/index.js";
+import type { OpenSqlParts, Sql } from "../session/sql/index.js";
+import type { DumpOptions, SqlClient } from "../transfer/database.js";
 
 export interface LocalSqlDeps extends OpenSqlParts {
   readonly service: Service;
@@ -24,7 +24,7 @@ export class LocalSql {
   }
 
   async engine(): Promise<Sql> {
-    const { openSql } = await import("../database/session/sql/index.js");
+    const { openSql } = await import("../session/sql/index.js");
     if (this.#isClosed) throw new ReplicationError("CLOSED", "this node has stopped");
     this.#engine ??= openSql(this.#deps);
     return this.#engine;
@@ -39,7 +39,7 @@ export class LocalSql {
   /** Streams the store as JSON Lines, from a snapshot that satisfies the read options. */
   async *dump({ only, ...read }: DumpOptions): AsyncGenerator<string> {
     await this.#deps.service.counts(read);
-    const { dumpLines } = await import("../database/transfer/export/dump.js");
+    const { dumpLines } = await import("../transfer/export/dump.js");
     const client = await this.connect();
     try {
       yield* dumpLines(client, only, createStatementOf);

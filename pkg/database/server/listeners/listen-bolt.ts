@@ -1,12 +1,12 @@
-import type { ClientTls } from "../../admin/listeners/client-tls.js";
-import { originPolicyOf } from "../../admin/listeners/origin-policy.js";
-import { type Config, formatHostPort } from "../../config/index.js";
-import type { BoltServer, RoutingTable } from "../../database/frontend/bolt/index.js";
-import type { Service } from "../../database/service/index.js";
-import type { Queries } from "../../database/session/index.js";
-import { explainAddressError } from "../../replication/listen-error.js";
-import type { Logger } from "../../runtime/index.js";
-import { systemClock, systemTimers } from "../../runtime/node/time.js";
+import type { ClientTls } from "../../../admin/listeners/client-tls.js";
+import { originPolicyOf } from "../../../admin/listeners/origin-policy.js";
+import { type Config, formatHostPort } from "../../../config/index.js";
+import { explainAddressError } from "../../../replication/listen-error.js";
+import type { Logger } from "../../../runtime/index.js";
+import { systemClock, systemTimers } from "../../../runtime/node/time.js";
+import type { BoltServer, RoutingTable } from "../../frontend/bolt/index.js";
+import type { Service } from "../../service/index.js";
+import type { Queries } from "../../session/index.js";
 
 /** Lifetime of a driver's routing table; short because leaders change. */
 const ROUTES_TTL_SECONDS = 10;
@@ -40,7 +40,7 @@ export async function listenBolt(
   logger: Logger,
 ): Promise<ListeningBolt> {
   // Loaded on demand: an embedded graph without Bolt does not need it.
-  const { BoltServer, QuerySessions } = await import("../../database/frontend/bolt/index.js");
+  const { BoltServer, QuerySessions } = await import("../../frontend/bolt/index.js");
   const server = new BoltServer({
     runner: new QuerySessions({
       queries,

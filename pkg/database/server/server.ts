@@ -1,31 +1,26 @@
 import { createSecureContext } from "node:tls";
-import { clusterDeps } from "../admin/cluster-deps.js";
-import { FrontEndAddresses } from "../admin/front-end-addresses.js";
-import type { ListenerDeps } from "../admin/http/listener.js";
-import { advertised, publicUrl } from "../admin/listeners/advertised.js";
-import { authenticationOf } from "../admin/listeners/authentication.js";
-import { type ClientTls, clientTlsOf } from "../admin/listeners/client-tls.js";
-import { type HttpListener, listenAdmin, listenHttp } from "../admin/listeners/listen-http.js";
-import type { Monitoring } from "../admin/monitoring/monitoring.js";
-import { closeAllInOrder, type NodeId, once } from "../base/index.js";
-import { type Config, formatHostPort } from "../config/index.js";
-import { STORED_GRAPH } from "../data-dir/stored-kinds.js";
-import { createService, type Service } from "../database/service/index.js";
-import {
-  createQueryPool,
-  openQueries,
-  type Queries,
-  type QueryPool,
-} from "../database/session/index.js";
-import { TransactionManager } from "../database/txn/index.js";
-import { type PreparedNode, prepareNode } from "../database/wiring/prepare-node.js";
-import { type Logger, noMetrics } from "../runtime/index.js";
-import { setProcessMemoryPlan } from "../runtime/node/process-memory.js";
-import { systemRandom } from "../runtime/node/random.js";
-import { systemClock, systemTimers } from "../runtime/node/time.js";
-import type { CreateReplicatorOptions } from "../wiring/create-replicator.js";
-import { toPeerCredentials } from "../wiring/modes/node-setup.js";
-import { nodeFilesOf } from "../wiring/restore/saved-snapshot.js";
+import { clusterDeps } from "../../admin/cluster-deps.js";
+import { FrontEndAddresses } from "../../admin/front-end-addresses.js";
+import type { ListenerDeps } from "../../admin/http/listener.js";
+import { advertised, publicUrl } from "../../admin/listeners/advertised.js";
+import { authenticationOf } from "../../admin/listeners/authentication.js";
+import { type ClientTls, clientTlsOf } from "../../admin/listeners/client-tls.js";
+import { type HttpListener, listenAdmin, listenHttp } from "../../admin/listeners/listen-http.js";
+import type { Monitoring } from "../../admin/monitoring/monitoring.js";
+import { closeAllInOrder, type NodeId, once } from "../../base/index.js";
+import { type Config, formatHostPort } from "../../config/index.js";
+import { STORED_GRAPH } from "../../data-dir/stored-kinds.js";
+import { type Logger, noMetrics } from "../../runtime/index.js";
+import { setProcessMemoryPlan } from "../../runtime/node/process-memory.js";
+import { systemRandom } from "../../runtime/node/random.js";
+import { systemClock, systemTimers } from "../../runtime/node/time.js";
+import type { CreateReplicatorOptions } from "../../wiring/create-replicator.js";
+import { toPeerCredentials } from "../../wiring/modes/node-setup.js";
+import { nodeFilesOf } from "../../wiring/restore/saved-snapshot.js";
+import { createService, type Service } from "../service/index.js";
+import { createQueryPool, openQueries, type Queries, type QueryPool } from "../session/index.js";
+import { TransactionManager } from "../txn/index.js";
+import { type PreparedNode, prepareNode } from "../wiring/prepare-node.js";
 import { type BoltOptions, isBoltRequired, startBolt } from "./bolt.js";
 import { listenSql } from "./listeners/listen-sql.js";
 import { LocalSql } from "./local-sql.js";
@@ -165,8 +160,8 @@ interface Components extends Pick<PreparedNode, "replicator" | "storage"> {
   readonly failed: Promise<string>;
 }
 
-const loadMonitoring = () => import("../admin/monitoring/monitoring.js");
-const loadHttp = () => import("../database/frontend/http/index.js");
+const loadMonitoring = () => import("../../admin/monitoring/monitoring.js");
+const loadHttp = () => import("../frontend/http/index.js");
 
 /** @param opened - receives a closer for each component; they run in reverse order */
 async function openComponents(

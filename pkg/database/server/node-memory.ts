@@ -1,20 +1,20 @@
-import { SERVICE_LIMITS, type ServiceLimits } from "../admin/limits.js";
-import { RequestMemory } from "../admin/memory/request-memory.js";
-import { ledgerBytes, type MemoryPlan } from "../base/index.js";
-import { MEMORY_BUDGET_BYTES_MIN, planMemory } from "../base/memory-plan.js";
-import type { Config } from "../config/index.js";
+import { SERVICE_LIMITS, type ServiceLimits } from "../../admin/limits.js";
+import { RequestMemory } from "../../admin/memory/request-memory.js";
+import { ledgerBytes, type MemoryPlan } from "../../base/index.js";
+import { MEMORY_BUDGET_BYTES_MIN, planMemory } from "../../base/memory-plan.js";
+import type { Config } from "../../config/index.js";
+import type { Logger, Metrics, RuntimeDeps } from "../../runtime/index.js";
+import { collectAllThreads, collectOnRequest } from "../../runtime/node/garbage-collection.js";
+import { anonymousBytes, containerLimitBytes } from "../../runtime/node/process-memory.js";
+import { areTemporaryFilesInMemory } from "../../runtime/node/temporary-files.js";
+import { trimAllocator } from "../../storage/sqlite/trim-allocator.js";
 import {
   createSharedBudgets,
   isUnderPressure,
   openRequestBudget,
   type SharedBudgets,
   settingsMax,
-} from "../database/session/memory-budgets.js";
-import type { Logger, Metrics, RuntimeDeps } from "../runtime/index.js";
-import { collectAllThreads, collectOnRequest } from "../runtime/node/garbage-collection.js";
-import { anonymousBytes, containerLimitBytes } from "../runtime/node/process-memory.js";
-import { areTemporaryFilesInMemory } from "../runtime/node/temporary-files.js";
-import { trimAllocator } from "../storage/sqlite/trim-allocator.js";
+} from "../session/memory-budgets.js";
 import { MemoryMonitor } from "./memory-monitor.js";
 
 const LOG_INTERVAL_MS = 60_000;

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { VirtualTime } from "../../test/support/index.js";
-import type { Config } from "../config/index.js";
-import { type Logger, silentLogger } from "../runtime/index.js";
+import { VirtualTime } from "../../../test/support/index.js";
+import type { Config } from "../../config/index.js";
+import { type Logger, silentLogger } from "../../runtime/index.js";
 import { MemoryMonitor } from "./memory-monitor.js";
 import { memoryPlanOf } from "./node-memory.js";
 

@@ -1,11 +1,11 @@
 import { Duplex } from "node:stream";
-import { POSTGRES_LIMITS, PostgresConnection } from "../database/frontend/postgres/index.js";
-import { Authenticator } from "../database/service/index.js";
-import type { OpenSqlParts, Sql } from "../database/session/sql/index.js";
-import { POSTGRES_VERSION } from "../database/sql/index.js";
-import type { SqlClient } from "../database/transfer/database.js";
-import { connectSql } from "../database/transfer/sql-client.js";
-import type { Random } from "../runtime/index.js";
+import type { Random } from "../../runtime/index.js";
+import { POSTGRES_LIMITS, PostgresConnection } from "../frontend/postgres/index.js";
+import { Authenticator } from "../service/index.js";
+import type { OpenSqlParts, Sql } from "../session/sql/index.js";
+import { POSTGRES_VERSION } from "../sql/index.js";
+import type { SqlClient } from "../transfer/database.js";
+import { connectSql } from "../transfer/sql-client.js";
 
 type Deps = Pick<OpenSqlParts, "replicator" | "clock" | "timers" | "logger"> & {
   readonly random: Random;
