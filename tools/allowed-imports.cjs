@@ -55,12 +55,12 @@ module.exports = {
     storage {database/txn,database/service}`,
   "pkg/database/server": `runtime runtime/node replication config data-dir admin wiring storage
     {database/sql,database/transfer,database/txn,database/service,database/session,database/frontend,database/wiring}`,
-  "pkg/embedded": `runtime runtime/node replication config state-machine wiring storage/values
+  "pkg/database/embedded": `runtime runtime/node replication config state-machine wiring storage/values
     storage {database/transfer,database/service,database/session,database/server}`,
 
   // Entry points and programs
   "pkg/api": `runtime runtime/node replication config data-dir threads state-machine sqlite wiring
-    storage {database/transfer,database/session,embedded,database/wiring}`,
+    storage {database/transfer,database/session,database/embedded,database/wiring}`,
   "cmd/exit-codes": "",
   "cmd/check-files": "runtime/node config admin",
   "cmd/nornicd": `runtime runtime/node replication config admin wiring database/server

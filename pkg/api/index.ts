@@ -10,6 +10,19 @@ export {
   type LoadedConfig,
   type LoadOptions,
 } from "../config/index.js";
+export { Graph, type GraphWrites } from "../database/embedded/graph.js";
+export type {
+  Condition,
+  FindQuery,
+  PlainEdge,
+  PlainNode,
+  PlainOperation,
+  PlainRecord,
+  QueryAnswer,
+  QueryOptions,
+  Transaction,
+} from "../database/embedded/index.js";
+export { type OpenGraphOptions, openGraph } from "../database/embedded/open-graph.js";
 export { QueryError } from "../database/session/cypher/error.js";
 export { TransferError } from "../database/transfer/errors.js";
 export type {
@@ -23,19 +36,6 @@ export type {
   ImportSource,
   Progress as TransferProgress,
 } from "../database/transfer/index.js";
-export { Graph, type GraphWrites } from "../embedded/graph.js";
-export type {
-  Condition,
-  FindQuery,
-  PlainEdge,
-  PlainNode,
-  PlainOperation,
-  PlainRecord,
-  QueryAnswer,
-  QueryOptions,
-  Transaction,
-} from "../embedded/index.js";
-export { type OpenGraphOptions, openGraph } from "../embedded/open-graph.js";
 export {
   type AnyReplicator,
   type CompactionResult,

@@ -51,11 +51,11 @@ const LIBRARY =
   /^pkg\/(api|base|config|data-dir|replication|runtime|state-machine|threads|transport|wal|wiring)\//;
 /** The entry point must define its exports: `Graph`, `openGraph`, its descriptor and two error classes. */
 const EXPORTED_NAMES = [
+  "pkg/database/embedded/graph.ts",
+  "pkg/database/embedded/open-graph.ts",
   "pkg/database/session/cypher/error.ts",
   "pkg/database/transfer/errors.ts",
   "pkg/database/wiring/graph-kind.ts",
-  "pkg/embedded/graph.ts",
-  "pkg/embedded/open-graph.ts",
 ];
 
 it.each(["standalone", "ha_standby", "raft"] as const)(

@@ -1,19 +1,19 @@
 /** Converts between the JavaScript values of `Graph` and the forms that the database uses. */
 
-import { isReadOnlyRequest } from "../database/service/access-mode.js";
-import type { Queries, QueryTransaction, TransactionOptions } from "../database/session/index.js";
-import { ReplicationError } from "../replication/index.js";
+import { ReplicationError } from "../../replication/index.js";
 import type {
   GraphEdge,
   GraphNode,
   NodeQuery,
   PropertyRange,
   PropertyValue,
-} from "../storage/index.js";
-import type { ValueMap } from "../storage/values/index.js";
-import { fromPlain } from "../storage/values/plain.js";
-import { storedName, toStoredMap } from "../storage/values/stored.js";
-import { withStoredNames } from "../storage/values/stored-names.js";
+} from "../../storage/index.js";
+import type { ValueMap } from "../../storage/values/index.js";
+import { fromPlain } from "../../storage/values/plain.js";
+import { storedName, toStoredMap } from "../../storage/values/stored.js";
+import { withStoredNames } from "../../storage/values/stored-names.js";
+import { isReadOnlyRequest } from "../service/access-mode.js";
+import type { Queries, QueryTransaction, TransactionOptions } from "../session/index.js";
 import type {
   Condition,
   FindQuery,

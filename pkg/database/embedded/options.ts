@@ -1,9 +1,7 @@
 /** The options of the methods of `Graph`. */
 
-import type { WriteOptions } from "../database/service/index.js";
-import type { ExportOptions, ImportOptions } from "../database/transfer/index.js";
-import { READ_RULES, WRITE_RULES } from "../replication/options/call-options.js";
-import { OptionChecker, type OptionRule } from "../replication/options/checker.js";
+import { READ_RULES, WRITE_RULES } from "../../replication/options/call-options.js";
+import { OptionChecker, type OptionRule } from "../../replication/options/checker.js";
 import {
   ANY,
   BOOLEAN,
@@ -15,9 +13,11 @@ import {
   oneOf,
   STRING,
   strict,
-} from "../replication/options/rules.js";
-import type { Bookmark } from "../replication/replicator.js";
-import type { EdgeQuery } from "../storage/index.js";
+} from "../../replication/options/rules.js";
+import type { Bookmark } from "../../replication/replicator.js";
+import type { EdgeQuery } from "../../storage/index.js";
+import type { WriteOptions } from "../service/index.js";
+import type { ExportOptions, ImportOptions } from "../transfer/index.js";
 import type { ChangesOptions, FindQuery, QueryOptions } from "./graph-types.js";
 
 /** Options whose bookmark is parsed. */

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import neo4j from "neo4j-driver";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { DateValue } from "../storage/values/index.js";
+import { DateValue } from "../../storage/values/index.js";
 import { type FindQuery, type Graph, openGraph } from "./index.js";
 
 const settings = { "cluster.threads": "single" } as const;

@@ -1,12 +1,12 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { closeAllInOrder } from "../base/index.js";
-import { type Config, formatHostPort, loadConfig } from "../config/index.js";
-import { STRING, strict } from "../replication/options/rules.js";
-import type { WithAnyLogger } from "../runtime/index.js";
-import { systemTimers } from "../runtime/node/time.js";
-import type { CreateReplicatorOptions } from "../wiring/create-replicator.js";
+import { closeAllInOrder } from "../../base/index.js";
+import { type Config, formatHostPort, loadConfig } from "../../config/index.js";
+import { STRING, strict } from "../../replication/options/rules.js";
+import type { WithAnyLogger } from "../../runtime/index.js";
+import { systemTimers } from "../../runtime/node/time.js";
+import type { CreateReplicatorOptions } from "../../wiring/create-replicator.js";
 import {
   type ConfigSources,
   loadSources,
@@ -15,7 +15,7 @@ import {
   type NodeSource,
   readArguments,
   warnOfUnused,
-} from "../wiring/settings/config-sources.js";
+} from "../../wiring/settings/config-sources.js";
 import { Graph } from "./graph.js";
 
 export interface OpenGraphOptions extends ConfigSources, CreateReplicatorOptions {
@@ -85,7 +85,7 @@ async function open(options: Arguments, afterClose: readonly (() => void)[]): Pr
     warnOfUnused(loaded, /^http\.(console|advertise_addr|trusted_proxies)/, reason, options);
   }
   // Loaded on demand: an application with its own state machine does not need the database.
-  const { startServer } = await import("../database/server/server.js");
+  const { startServer } = await import("../server/server.js");
   const conversions = await import("./conversions.js");
   const server = await startServer(config, logger, {
     metrics,

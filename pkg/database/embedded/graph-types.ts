@@ -1,7 +1,7 @@
-import type { Summary } from "../database/session/index.js";
-import type { AnyBookmark, StateReadOptions, WriteOptions } from "../replication/replicator.js";
-import type { GraphEdge, GraphNode, Operation, Properties } from "../storage/index.js";
-import type { Plain } from "../storage/values/index.js";
+import type { AnyBookmark, StateReadOptions, WriteOptions } from "../../replication/replicator.js";
+import type { GraphEdge, GraphNode, Operation, Properties } from "../../storage/index.js";
+import type { Plain } from "../../storage/values/index.js";
+import type { Summary } from "../session/index.js";
 import type { PlainRecord } from "./plain-rows.js";
 
 /** The result of a query. Each record is an object keyed by column name. */

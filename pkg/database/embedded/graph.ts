@@ -1,19 +1,8 @@
-import { type Awaitable, andThen } from "../base/index.js";
-import type { ReadOptions, Service, WriteOptions, WriteResult } from "../database/service/index.js";
-import { QueryError } from "../database/session/cypher/error.js";
-import type { Queries, TransactionOptions } from "../database/session/index.js";
-import type {
-  ExportOptions,
-  ExportResult,
-  ExportTarget,
-  ImportOptions,
-  ImportResult,
-  ImportSource,
-} from "../database/transfer/index.js";
-import { toBookmark } from "../replication/bookmark.js";
-import { READ_OPTIONS } from "../replication/options/call-options.js";
-import type { Bookmark, StateReadOptions } from "../replication/replicator.js";
-import { BaseNode, type Fence, type NodeHandleDeps } from "../state-machine/node-handle.js";
+import { type Awaitable, andThen } from "../../base/index.js";
+import { toBookmark } from "../../replication/bookmark.js";
+import { READ_OPTIONS } from "../../replication/options/call-options.js";
+import type { Bookmark, StateReadOptions } from "../../replication/replicator.js";
+import { BaseNode, type Fence, type NodeHandleDeps } from "../../state-machine/node-handle.js";
 import type {
   Change,
   EdgeQuery,
@@ -21,7 +10,18 @@ import type {
   GraphNode,
   Page,
   Precondition,
-} from "../storage/index.js";
+} from "../../storage/index.js";
+import type { ReadOptions, Service, WriteOptions, WriteResult } from "../service/index.js";
+import { QueryError } from "../session/cypher/error.js";
+import type { Queries, TransactionOptions } from "../session/index.js";
+import type {
+  ExportOptions,
+  ExportResult,
+  ExportTarget,
+  ImportOptions,
+  ImportResult,
+  ImportSource,
+} from "../transfer/index.js";
 import type { EmbeddedDeps } from "./embedded-database.js";
 import type {
   ChangesOptions,
@@ -296,7 +296,7 @@ export class Graph extends BaseNode<GraphWrites> {
    */
   async import(source: ImportSource, options?: ImportOptions): Promise<ImportResult> {
     const checked = this.#deps.conversions.IMPORT_OPTIONS.check(options, this.#deps.logger);
-    const { importData } = await import("../database/transfer/import/import-data.js");
+    const { importData } = await import("../transfer/import/import-data.js");
     const { transferDeps } = await import("./embedded-database.js");
     return importData(transferDeps(this.#deps), source, checked);
   }
@@ -308,7 +308,7 @@ export class Graph extends BaseNode<GraphWrites> {
   async export(target: ExportTarget, given?: ExportOptions): Promise<ExportResult> {
     const convert = this.#deps.conversions;
     const options = convert.EXPORT_OPTIONS.check(given, this.#deps.logger);
-    const { exportData } = await import("../database/transfer/export/export-data.js");
+    const { exportData } = await import("../transfer/export/export-data.js");
     const { transferDeps } = await import("./embedded-database.js");
     const parameters = options.parameters && convert.toStored(options.parameters);
     return exportData(transferDeps(this.#deps), target, { ...options, parameters });

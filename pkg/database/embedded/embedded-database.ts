@@ -1,14 +1,9 @@
-import type { Service } from "../database/service/index.js";
-import { QueryError } from "../database/session/cypher/error.js";
-import type { Queries, QueryResult } from "../database/session/index.js";
-import {
-  type Counters,
-  type Database,
-  databaseError,
-  TransferError,
-} from "../database/transfer/index.js";
-import { ReplicationError } from "../replication/index.js";
-import { systemClock, systemTimers } from "../runtime/node/time.js";
+import { ReplicationError } from "../../replication/index.js";
+import { systemClock, systemTimers } from "../../runtime/node/time.js";
+import type { Service } from "../service/index.js";
+import { QueryError } from "../session/cypher/error.js";
+import type { Queries, QueryResult } from "../session/index.js";
+import { type Counters, type Database, databaseError, TransferError } from "../transfer/index.js";
 
 export interface EmbeddedDeps {
   readonly service: Service;
