@@ -37,6 +37,18 @@ module.exports = {
     ...Object.entries(ALLOWED).map(folderRule),
     { name: "no-cycle", severity: "error", from: {}, to: { circular: true } },
     {
+      name: "only-api-imports-the-database",
+      severity: "error",
+      from: { path: "^pkg/(?!api/|database/)", pathNot: tests },
+      to: { path: "^pkg/database/" },
+    },
+    {
+      name: "the-library-does-not-import-storage",
+      severity: "error",
+      from: { path: "^pkg/(?!api/|database/|storage/)", pathNot: tests },
+      to: { path: "^pkg/storage/" },
+    },
+    {
       name: "nothing-imports-cmd",
       severity: "error",
       from: { pathNot: "^(cmd|test)/" },

@@ -32,43 +32,39 @@ module.exports = {
   // The built-in state machines
   "pkg/storage/values": "",
   "pkg/storage/fulltext": "",
-  "pkg/storage": `runtime ${PORTS} threads state-machine storage/values storage/fulltext`,
-  "pkg/storage/sqlite": `runtime runtime/node ${PORTS} threads state-machine storage/values
-    storage/fulltext storage`,
-  "pkg/storage/threads": `runtime runtime/node ${PORTS} threads state-machine storage/values
-    storage/fulltext storage`,
+  "pkg/storage": `runtime ${PORTS} threads state-machine`,
+  "pkg/storage/sqlite": `runtime runtime/node ${PORTS} threads state-machine storage`,
+  "pkg/storage/threads": `runtime runtime/node ${PORTS} threads state-machine storage`,
 
   // The database
   "pkg/database/csv": "storage/values",
   "pkg/database/cypher": "storage/values storage/fulltext storage/{graph-source,keyed-graph}",
   "pkg/database/sql": "storage/values database/csv",
-  "pkg/database/transfer": `runtime ${PORTS} storage/values storage database/csv`,
+  "pkg/database/transfer": `runtime ${PORTS} storage database/csv`,
   "pkg/database/txn": "runtime replication storage",
   "pkg/database/service": `runtime replication state-machine/idempotency-cache admin storage
     database/txn`,
-  "pkg/database/session": `runtime runtime/node replication threads admin storage/values storage
-    {database/csv,database/cypher,database/sql,database/txn,database/service}`,
+  "pkg/database/session": `runtime runtime/node replication threads admin storage
+    database/{csv,cypher,sql,txn,service}`,
   "pkg/database/frontend": `runtime replication/{errors,replicator} admin storage/values
-    {database/transfer/database,database/txn/index,database/service,database/session/index,database/session/sql/index}`,
+    database/{transfer/database,txn/index,service,session/index,session/sql/index}`,
   "pkg/database/backup": "replication backup storage",
   "pkg/database/wiring": `runtime runtime/node replication wal config backup data-dir admin wiring
-    storage {database/txn,database/service}`,
+    storage database/{txn,service}`,
   "pkg/database/server": `runtime runtime/node replication config data-dir admin wiring storage
-    {database/sql,database/transfer,database/txn,database/service,database/session,database/frontend,database/wiring}`,
-  "pkg/database/embedded": `runtime runtime/node replication config state-machine wiring storage/values
-    storage {database/transfer,database/service,database/session,database/server}`,
+    database/{sql,transfer,txn,service,session,frontend,wiring}`,
+  "pkg/database/embedded": `runtime runtime/node replication config state-machine wiring storage
+    database/{transfer,service,session,server}`,
 
   // Entry points and programs
   "pkg/api": `runtime runtime/node replication config data-dir threads state-machine sqlite wiring
-    storage {database/transfer,database/session,database/embedded,database/wiring}`,
+    storage database/{transfer,session,embedded,wiring}`,
   "cmd/exit-codes": "",
   "cmd/check-files": "runtime/node config admin",
   "cmd/nornicd": `runtime runtime/node replication config admin wiring database/server
     cmd/{exit-codes,check-files}`,
   "cmd/nornicctl": `runtime runtime/node replication wal config backup data-dir state-machine
-    wiring storage/values storage
-    {database/transfer,database/frontend,database/backup,database/wiring}
-    cmd/{exit-codes,check-files}`,
+    wiring storage database/{transfer,frontend,backup,wiring} cmd/{exit-codes,check-files}`,
   "cmd/testing": `runtime runtime/node replication simulation config state-machine wiring
     database/server cmd/{exit-codes,nornicctl}`,
   "test/contract": "runtime runtime/node replication state-machine storage",
