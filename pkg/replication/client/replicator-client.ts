@@ -4,6 +4,7 @@ import {
   InFlightMap,
   invariant,
   type JsonValue,
+  NO_POSITION,
   type NodeId,
   type Position,
   type RequestId,
@@ -415,7 +416,8 @@ export class ReplicatorClient implements Replicator {
 
   async #awaitOwnWrite(write: Position, options: ReadOptions): Promise<Position> {
     try {
-      return await this.#read("ONE", { ...options, after: write });
+      // Without its term, a write that a failover has lost is not rejected as a bookmark.
+      return await this.#read("ONE", { ...options, after: { ...NO_POSITION, index: write.index } });
     } catch (error) {
       // A failover during the wait may have lost the write.
       if ((this.#health?.term ?? 0) <= write.term) throw error;

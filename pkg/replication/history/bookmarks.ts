@@ -1,7 +1,7 @@
-import type { Position } from "../../base/index.js";
+import { beginsHistory, type Position } from "../../base/index.js";
 import { ReplicationError } from "../errors.js";
 import type { Bookmark } from "../replicator.js";
-import { TIMELINES_MAX, type Timeline } from "./history.js";
+import { TIMELINES_MAX, type Timeline, type TimelineCause } from "./history.js";
 
 /** What a node's client needs to issue and check bookmarks without a call to the node. */
 export interface BookmarkTimelines {
@@ -14,6 +14,8 @@ export interface BookmarkTimelines {
 }
 
 export const NO_TIMELINES: BookmarkTimelines = { own: [], leader: [], isActive: false };
+
+const LOSSY_CAUSES: readonly TimelineCause[] = ["failover", "forced", "restore"];
 
 function covering(timelines: readonly Timeline[], index: number): Timeline | undefined {
   return timelines.findLast(({ first }) => first <= index);
@@ -37,7 +39,10 @@ export function timelineOf(
 export function checkTimeline(known: BookmarkTimelines, bookmark: Bookmark, applied: number): void {
   for (const other of bookmark.others ?? []) checkTimeline(known, other, applied);
   const { index, term, timeline } = bookmark;
-  if (timeline === undefined) return;
+  if (timeline === undefined) {
+    if (isLost(known.own, bookmark, applied)) throw otherHistoryError(index);
+    return;
+  }
   const isIn = (timelines: readonly Timeline[]): boolean => {
     const found = covering(timelines, index);
     // A full table has dropped its oldest timelines, whose bookmarks stay valid.
@@ -46,7 +51,22 @@ export function checkTimeline(known: BookmarkTimelines, bookmark: Bookmark, appl
   if (isIn(known.own)) return;
   const mayBeNewer = term === 0 || term > (known.leader.at(-1)?.term ?? 0);
   if (index > applied && (mayBeNewer || isIn(known.leader))) return;
-  throw new ReplicationError(
+  throw otherHistoryError(index);
+}
+
+/** A receipt names no timeline, but its term shows whether a later writer has reused its index. */
+function isLost(own: readonly Timeline[], { index, term }: Position, applied: number): boolean {
+  const last = Math.min(index, applied);
+  const replaces = (later: Timeline): boolean =>
+    later.term > term &&
+    later.first <= last &&
+    // `recover` writes its entry without a cause.
+    (LOSSY_CAUSES.includes(later.cause) || beginsHistory(later, { index, term }));
+  return term > 0 && own.some(replaces);
+}
+
+function otherHistoryError(index: number): ReplicationError {
+  return new ReplicationError(
     "INVALID",
     `after: the bookmark refers to entry ${index} of another history: it is from another region or cluster, from before this store was restored, or was lost in a failover`,
     {

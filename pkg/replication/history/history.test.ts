@@ -241,6 +241,18 @@ describe("the gate", () => {
   });
 });
 
+it.each(["failover", "forced", "restore"] as const)(
+  "HI-11 %s invalidates lost receipts",
+  (cause) => {
+    const [old, next] = nodes("ab");
+    next.copy(old.lead(1, 9, "start"), 4).lead(2, 3, cause);
+    const check = (index, term) => () =>
+      checkTimeline(next.history.bookmarkTimelines(), { index, term }, next.commit);
+    for (const lost of [check(5, 1), check(9, 1)]) expect(lost).toThrow("another history");
+    for (const valid of [check(4, 1), check(5, 2), check(5, 0)]) expect(valid).not.toThrow();
+  },
+);
+
 it("HI-11 a bookmark is valid exactly where its entry is", () => {
   const [a, image, foreign, upgraded, behind] = nodes("abcde");
   image.copy(a.lead(1, 9, "start"), 4).lead(1, 20, "start");
