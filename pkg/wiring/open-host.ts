@@ -105,6 +105,7 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
       logDirectory: setup.logDirectory,
       dataDirectory: fileSystem.exists(setup.dataDirectory) ? setup.dataDirectory : undefined,
       onlyDeletes: rules && deleteRuleOf(rules),
+      mayRefuseDeletes: kind.unsupported.lowDiskDeletes !== undefined,
       openGate:
         (await prepareLeaderClock(levelled)) ??
         (openGate && ((host: GateHost) => openGate(host, clock))),

@@ -27,6 +27,8 @@ export interface DiskMonitorDeps {
   readonly dataDirectory?: string | undefined;
   /** Identifies commands that only delete, which are accepted on a nearly full disk. */
   readonly onlyDeletes?: ((payload: Uint8Array) => boolean) | undefined;
+  /** Set if `onlyDeletes` may not know this state's commands, so that no message promises deletes. */
+  readonly mayRefuseDeletes?: boolean | undefined;
   readonly stateMachine: StateMachine;
   readonly limits: ReplicationLimits;
   readonly logger: Logger;
@@ -136,6 +138,7 @@ export class DiskMonitor {
   }
 
   #refusesDeletes(): boolean {
-    return this.#deps.onlyDeletes === undefined || this.#freeBytes < DELETE_BYTES_MIN;
+    const { onlyDeletes, mayRefuseDeletes = false } = this.#deps;
+    return onlyDeletes === undefined || mayRefuseDeletes || this.#freeBytes < DELETE_BYTES_MIN;
   }
 }
