@@ -1,7 +1,10 @@
+import type { Awaitable } from "../../base/index.js";
+import { messageOf } from "../../base/message-of.js";
 import { isPlainName } from "../../data-dir/identity.js";
 import { isNodeFile, ROOTS } from "../../data-dir/node-files.js";
 import { BUILT_IN_KINDS, STORED_OWN, storedKind } from "../../data-dir/stored-kinds.js";
 import { ReplicationError } from "../../replication/errors.js";
+import { StateMachineError } from "../../replication/ports/index.js";
 import type { StateKindDescriptor } from "../../replication/ports/state-kind.js";
 import {
   NO_CONFLICT_RESOLUTION,
@@ -69,12 +72,23 @@ function checkMember(member: string, value: unknown): void {
   throw new ReplicationError("INVALID", `${field} ${problem}`, { field });
 }
 
+/** An exception of the application must not be reported as a bug in `nornicctl`. */
+async function callApplication<T>(name: string, call: () => Awaitable<T>): Promise<T> {
+  try {
+    return await call();
+  } catch (cause) {
+    const code = Object(cause).code === "STORAGE_DAMAGED" ? "STORAGE_DAMAGED" : "STORAGE_FAILED";
+    throw new StateMachineError(code, `${name}() threw: ${messageOf(cause)}`, { cause });
+  }
+}
+
 function offlineAccess(open: NonNullable<StateKindDescriptor["openOffline"]>): OfflineAccess {
   return {
     async withState({ dataDir }, use) {
-      const state = await open({ dataDir });
+      const state = await callApplication("stateKind.openOffline", () => open({ dataDir }));
       try {
-        return await use({ snapshot: () => state.snapshot(), content: state.content });
+        const snapshot = () => callApplication("snapshot", () => state.snapshot());
+        return await use({ snapshot, content: state.content });
       } finally {
         await state.close();
       }

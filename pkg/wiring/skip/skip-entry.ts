@@ -40,7 +40,7 @@ export async function skipEntry(
   if (!fileSystem.exists(`${directory}/${APPLY_DIRECTORY}`)) {
     throw refusal(
       `no application's state machine has run in ${directory} with this release`,
-      "start the application once; entries of the built-in graph cannot be skipped",
+      "start the application once; the built-in graph skips nothing, because its entries run no application code",
     );
   }
   const setup = (config.mode === "ha_standby" ? toHaSetup : toNodeSetup)(config, identity);
