@@ -60,6 +60,7 @@ export abstract class BaseNode<Writes> implements NodeHandle<Writes> {
   readonly #deps: NodeHandleDeps;
   readonly #tasks: LeaderTasks;
   #closing: Promise<void> | undefined;
+  #isClosed = false;
 
   constructor(deps: NodeHandleDeps) {
     this.replicator = deps.replicator;
@@ -68,6 +69,11 @@ export abstract class BaseNode<Writes> implements NodeHandle<Writes> {
   }
 
   protected abstract leaderWrites(fence: Fence): Writes;
+
+  /** For calls that another layer would refuse as `SHUTTING_DOWN`, which invites a retry. */
+  protected checkOpen(): void {
+    if (this.#isClosed) throw stopped();
+  }
 
   /** Returns why the state cannot serve requests yet, and throws if it never will. */
   protected pendingSetup(): string | undefined {
@@ -121,7 +127,9 @@ export abstract class BaseNode<Writes> implements NodeHandle<Writes> {
 
   close(): Promise<void> {
     const { close = () => this.replicator.shutdown() } = this.#deps;
-    this.#closing ??= this.#tasks.close()?.then(close) ?? close();
+    this.#closing ??= (this.#tasks.close()?.then(close) ?? close()).finally(() => {
+      this.#isClosed = true;
+    });
     return this.#closing;
   }
 

@@ -83,6 +83,11 @@ export class Graph extends BaseNode<GraphWrites> {
     this.sqlUrl = deps.sqlUrl ?? null;
   }
 
+  get #service(): Service {
+    this.checkOpen();
+    return this.#deps.service;
+  }
+
   /** Creates or replaces a node. */
   put(
     id: string,
@@ -140,7 +145,7 @@ export class Graph extends BaseNode<GraphWrites> {
   async write(operations: readonly PlainOperation[], options?: WriteOptions): Promise<WriteResult> {
     const convert = this.#deps.conversions;
     const checked = convert.GRAPH_WRITE_OPTIONS.check(options, this.#deps.logger);
-    return this.#deps.service.write(operations.map(convert.toStoredOperation), checked);
+    return this.#service.write(operations.map(convert.toStoredOperation), checked);
   }
 
   async get<P = PlainNode["properties"]>(
@@ -148,7 +153,7 @@ export class Graph extends BaseNode<GraphWrites> {
     options?: StateReadOptions,
   ): Promise<PlainNode<P> | undefined> {
     const convert = this.#deps.conversions;
-    const { value } = await this.#read(options, (read) => this.#deps.service.getNode(id, read));
+    const { value } = await this.#read(options, (read) => this.#service.getNode(id, read));
     return value && convert.toPlainEntity<GraphNode, P>(value);
   }
 
@@ -157,7 +162,7 @@ export class Graph extends BaseNode<GraphWrites> {
     options?: StateReadOptions,
   ): Promise<PlainEdge<P> | undefined> {
     const convert = this.#deps.conversions;
-    const { value } = await this.#read(options, (read) => this.#deps.service.getEdge(id, read));
+    const { value } = await this.#read(options, (read) => this.#service.getEdge(id, read));
     return value && convert.toPlainEntity<GraphEdge, P>(value);
   }
 
@@ -168,9 +173,7 @@ export class Graph extends BaseNode<GraphWrites> {
   ): Promise<Page<PlainNode<P>>> {
     const convert = this.#deps.conversions;
     const request = convert.toNodeQuery(convert.FIND_QUERY.check(query, this.#deps.logger));
-    const { value } = await this.#read(options, (read) =>
-      this.#deps.service.findNodes(request, read),
-    );
+    const { value } = await this.#read(options, (read) => this.#service.findNodes(request, read));
     return {
       ...value,
       items: value.items.map((node) => convert.toPlainEntity<GraphNode, P>(node)),
@@ -197,9 +200,7 @@ export class Graph extends BaseNode<GraphWrites> {
       ...rest
     } = convert.EDGE_QUERY.check(query, this.#deps.logger);
     const request = { ...rest, direction, limit, nodeId };
-    const { value } = await this.#read(options, (read) =>
-      this.#deps.service.findEdges(request, read),
-    );
+    const { value } = await this.#read(options, (read) => this.#service.findEdges(request, read));
     return { ...value, items: value.items.map((edge) => convert.toPlainEntity(edge)) };
   }
 
@@ -215,7 +216,7 @@ export class Graph extends BaseNode<GraphWrites> {
       follow,
       signal,
     };
-    for await (const batch of await this.#deps.service.changes(request)) yield* batch;
+    for await (const batch of await this.#service.changes(request)) yield* batch;
   }
 
   /**
