@@ -51,8 +51,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
   readonly applyAheadMax = 4;
   readonly feed: CommandFeed;
   readonly #barrier = new ApplyBarrier();
-  readonly validate: AnyDefinition<State>["validate"];
-  readonly #definition: AnyDefinition<State>;
+  readonly definition: AnyDefinition<State>;
   readonly #deps: DefinedStateMachineDeps;
   #state: MachineState<State>;
   /** Position of the newest snapshot on disk. */
@@ -97,10 +96,8 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     deps: DefinedStateMachineDeps,
     image: MachineImage | undefined,
   ) {
-    this.#definition = definition;
+    this.definition = definition;
     this.#deps = deps;
-    const { validate } = definition;
-    this.validate = validate && ("~standard" in validate ? validate : validate.bind(definition));
     this.#state = new MachineState(definition, image);
     this.#saved = this.#state.position;
     this.#durable = this.#saved;
@@ -222,7 +219,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     const image = await decodeImage(chunks);
     return this.#enqueue(async () => {
       this.#validState();
-      const state = new MachineState(this.#definition, image);
+      const state = new MachineState(this.definition, image);
       // Retain only the snapshot being restored: older ones may hold a diverged state or the
       // effects of discarded log entries.
       await this.#deps.store.save(image.position.index, await this.#encode(image), 1);

@@ -120,9 +120,10 @@ export class StateMachineNode<State extends object, Command, Result>
         command = JSON.parse(JSON.stringify(input));
       await this.#firstVersion.settle(options.timeoutMs);
     }
-    const { validate } = this.#machine;
-    const encoded = validate
-      ? andThen(validateCommand(validate, command, this.version), (valid) => this.#encode(valid))
+    const { definition } = this.#machine;
+    const context = { version: this.version, logger: this.#logger };
+    const encoded = definition.validate
+      ? andThen(validateCommand(definition, command, context), (valid) => this.#encode(valid))
       : this.#encode(command);
     const receipt = await this.#queue.send(encoded, options, (data) => this.#send(data, options));
     const { index, term, durability, replayed } = receipt;

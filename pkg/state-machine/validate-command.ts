@@ -1,8 +1,13 @@
 import { type Awaitable, andThen, isPromiseLike } from "../base/index.js";
 import { ReplicationError } from "../replication/errors.js";
-import { type CommandValidator, rejectionOf, type SchemaResult } from "./definition.js";
+import { warnOnce } from "../replication/options/checker.js";
+import type { Logger } from "../runtime/index.js";
+import type { AnyDefinition } from "./application-state.js";
+import { CHECKS, rejectionOf, type SchemaResult } from "./definition.js";
 
 const ISSUES_SHOWN = 5;
+const AMBIGUOUS =
+  "validate() returned null, which may mean no error or no match; return true or false";
 const FLAGS = ["success", "valid", "ok"];
 /** A command may have fields of these names too. */
 const REPORT_FIELDS = [...FLAGS, "data", "value", "output", "error", "errors", "message", "reason"];
@@ -13,16 +18,25 @@ const REPORT_FIELDS = [...FLAGS, "data", "value", "output", "error", "errors", "
  * @throws ReplicationError `INVALID`, or the code passed to `reject`
  */
 export function validateCommand(
-  validate: CommandValidator<unknown>,
+  definition: Pick<AnyDefinition<object>, "validate" | typeof CHECKS>,
   command: unknown,
-  version: number,
+  { version, logger }: { readonly version: number; readonly logger: Logger },
 ): Awaitable<unknown> {
+  const { validate, [CHECKS]: isChecking } = definition;
+  if (validate === undefined) return command;
+  const judge = (verdict: unknown): unknown => {
+    if (verdict !== null || command === null) return accept(command, verdict);
+    if (isChecking) throw new Error(AMBIGUOUS);
+    // Released validators return a message or null, and must keep accepting their commands.
+    warnOnce(logger, "validate_ambiguous", `${AMBIGUOUS}. The command is accepted`);
+    return command;
+  };
   try {
     // Some schemas are functions too.
     const valid =
       "~standard" in validate
         ? andThen(validate["~standard"].validate(command), outputOf)
-        : andThen(validate(command, { version }), (verdict) => accept(command, verdict));
+        : andThen(validate.call(definition, command, { version }), judge);
     return isPromiseLike(valid) ? valid.then(undefined, refuse) : valid;
   } catch (error) {
     return refuse(error);
@@ -40,8 +54,6 @@ function outputOf({ value, issues }: SchemaResult): unknown {
 
 function accept(command: unknown, verdict: unknown): unknown {
   if (verdict === false) throw new Error("validate() returned false");
-  if (verdict === null && command !== null)
-    throw new Error("validate() returned null; to accept a command, return true or nothing");
   if (verdict instanceof Error) throw verdict;
   if (typeof verdict === "string" && verdict !== command) throw new Error(verdict);
   if (typeof verdict === "object" && verdict !== null) checkReport(verdict, Object(command));

@@ -7,5 +7,6 @@ export const {
   openGraph,
   openReplicator,
   openStateMachine,
+  withChecks,
 }: typeof import("../../pkg/api/index.js") = await built("index");
 export const storage: typeof import("../../pkg/api/storage.js") = await built("storage");

@@ -145,11 +145,7 @@ function invalidOption(field: string, problem: string): Error {
   return new ReplicationError("INVALID", `the call had no effect: ${field} ${problem}`, { field });
 }
 
-export function warnOnce(
-  logger: Logger,
-  event: "option_ignored" | "option_renamed",
-  message: string,
-): void {
+export function warnOnce(logger: Logger, event: string, message: string): void {
   const logged = warnings.get(logger) ?? new Set<string>();
   if (logged.has(message) || logged.size >= REMEMBERED_MAX) return;
   warnings.set(logger, logged.add(message));

@@ -7,6 +7,7 @@ const USAGE_EVENTS = [
   "option_ignored",
   "option_renamed",
   "setting_without_effect",
+  "validate_ambiguous",
 ];
 /** Warnings that the application's results may be wrong. */
 const RESULT_EVENTS = ["clock_skew", "result_changed", "sqlite_call_unchecked"];

@@ -17,6 +17,7 @@ import {
   openReplicator,
   openStateMachine,
   storage,
+  withChecks,
 } from "../../harness/library.js";
 import { ROOT } from "../../harness/nornicd.js";
 import { runNode } from "../../harness/run-program.js";
@@ -248,16 +249,25 @@ describe("options of calls", () => {
 });
 
 describe("validate", () => {
-  it("rejects null and the failures of validation libraries, but not a copy of the command", async () => {
+  it("accepts null with one warning, and rejects it in checking mode", async () => {
+    const definition = { ...list, validate: (item) => (item < 0 ? "negative" : null) };
+    const lines: LogLine[] = [];
+    const node = await closing(
+      openStateMachine(definition, { dataDir, logger: recordingLogger(lines) }),
+    );
+    await node.apply(1);
+    expect((await node.apply(2)).result).toBe(2);
+    expect(lines.filter(({ event }) => event === "validate_ambiguous")).toHaveLength(1);
+    await node.close();
+    const checked = await closing(openStateMachine(withChecks(definition), { dataDir }));
+    await expect(checked.apply(3)).rejects.toThrow("validate() returned null");
+  });
+
+  it("rejects the failures of validation libraries, but not a copy of the command", async () => {
     const validate = vi.fn();
     const node = await closing(openStateMachine({ ...list, validate }, { dataDir }));
     const command = { op: "report", value: 1, ok: false, issues: ["a"] };
-    const failures = [
-      null,
-      { success: false },
-      { valid: false },
-      { value: 1, error: new Error("no") },
-    ];
+    const failures = [{ success: false }, { valid: false }, { value: 1, error: new Error("no") }];
     for (const verdict of failures) {
       validate.mockReturnValue(verdict);
       await expect(node.apply(command)).rejects.toMatchObject(INVALID);
