@@ -60,9 +60,17 @@ const LANES = {
     simulations({ exclude: QUICK_SIMULATIONS }),
     project("integration", { exclude: QUICK_INTEGRATION }),
     project("compat"),
+    project("guarantees"),
     ...scenarios,
   ],
-  all: [project("unit"), simulations(), project("integration"), project("compat"), ...scenarios],
+  all: [
+    project("unit"),
+    simulations(),
+    project("integration"),
+    project("compat"),
+    project("guarantees"),
+    ...scenarios,
+  ],
 };
 
 /** A fresh clone has no recorded durations, and vitest then orders the files by their size. */

@@ -30,6 +30,7 @@ const LINT_AND_TESTS = [
   { ...slowTests("simulation"), isBackground: true },
   slowTests("scenario", "--project=scenario-threads", MORE_WORKERS),
   slowTests("compat", MORE_WORKERS),
+  slowTests("guarantees", MORE_WORKERS),
   slowTests("integration", MORE_WORKERS),
 ];
 

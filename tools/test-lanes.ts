@@ -12,6 +12,7 @@ export const PROJECT_FILES = {
   simulation: ["test/simulation/**/*.test.ts", "test/support/**/*.test.ts"],
   scenario: ["test/scenario/*.test.ts"],
   compat: ["test/compat/*.test.ts"],
+  guarantees: ["test/guarantees/*.test.ts"],
   integration: ["test/integration/**/*.test.ts"],
 };
 

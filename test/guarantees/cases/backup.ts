@@ -1,0 +1,133 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { pathToFileURL } from "node:url";
+import { expect } from "vitest";
+import { otherKinds } from "../drivers/index.js";
+import type { Cluster } from "../harness/cluster.js";
+import { type Guarantee, RAFT_MODES, type Setup, THREADED } from "../harness/guarantee.js";
+import type { TestNode } from "../harness/node.js";
+import { addOperatorFiles, expectRefusal, restoredContent, writeOnce } from "../harness/steps.js";
+
+const BACKED_UP: Setup = {
+  hasBackup: true,
+  hasOneRegion: true,
+  settings: { NORNICDB_BACKUP_INTERVAL: "100ms" },
+};
+
+/** Writes, and waits until the backup has that write. Returns the backup's URL. */
+async function writeAndArchive(cluster: Cluster): Promise<string> {
+  const { receipt } = await cluster.put(cluster.follower);
+  const status = async () => (await cluster.leader.handle.health()).backup;
+  await expect
+    .poll(async () => (await status())?.archivedIndex)
+    .toBeGreaterThanOrEqual(receipt.index);
+  return (await status())?.url as string;
+}
+
+/** Follows the runbook that rolls a whole deployment back, with this restore command. */
+async function rollBack(cluster: Cluster, ...command: readonly (string | number)[]): Promise<void> {
+  const [first, ...others] = cluster.members as [TestNode, ...TestNode[]];
+  const expectUntouched = addOperatorFiles(first);
+  await expect(first.ctl(...command, "--force")).rejects.toThrow("ELOCKED");
+  await cluster.stop();
+  await expect(first.ctl(...command)).rejects.toThrow("NOT_EMPTY");
+  await first.ctl(...command, "--force");
+  first.driver.removeUndeclaredFiles?.(first.dataDir);
+  if (RAFT_MODES.includes(cluster.mode)) await first.ctl("recover", "--yes");
+  for (const node of others) await node.rejoin();
+  await cluster.converge();
+  await first.ctl("set-aside", "discard", ...(await first.setAside()).map(({ name }) => name));
+  expectUntouched();
+}
+
+export const backup: readonly Guarantee[] = [
+  {
+    title: "a snapshot from the library or from nornicctl holds every acknowledged write",
+    setup: THREADED,
+    async run(cluster) {
+      const { leader, follower } = cluster;
+      for (const save of [
+        (file: string) => follower.replicator.saveSnapshot(file),
+        (file: string) => leader.admin("snapshot", "save", file),
+      ]) {
+        const file = cluster.newPath();
+        await cluster.put(leader);
+        await save(file);
+        await leader.ctl("snapshot", "info", file);
+        expect(await restoredContent(cluster, "snapshot", "restore", file)).toEqual(cluster.model);
+      }
+    },
+  },
+  {
+    title: "the backup restores a position and a time before and after a change of leader",
+    setup: BACKED_UP,
+    async run(cluster) {
+      const { leader, follower } = cluster;
+      const url = await writeAndArchive(cluster);
+      const points = [];
+      for (const node of [leader, follower]) {
+        if (node !== leader) await leader.replicator.transferLeadership({ target: node.id });
+        const { receipt } = await cluster.put(node, "point");
+        const time = new Date().toISOString();
+        points.push({ index: receipt.index, time, content: { ...cluster.model } });
+        // The next write needs a later timestamp.
+        await sleep(3);
+      }
+      await writeAndArchive(cluster);
+      expect(await leader.ctl("backup", "verify")).toMatch(/valid +yes/);
+      const log = await leader.ctl("backup", "log");
+      const restore = ["restore", "--from", url];
+      for (const { index, time, content } of points) {
+        expect(log).toMatch(new RegExp(`^${index} `, "m"));
+        expect(await restoredContent(cluster, ...restore, "--position", index)).toEqual(content);
+        expect(await restoredContent(cluster, ...restore, "--at", time)).toEqual(content);
+      }
+    },
+  },
+  ...(["a snapshot", "the backup"] as const).map(
+    (source): Guarantee => ({
+      title: `a rollback from ${source} restores the request ids, rejects lost bookmarks and is backed up`,
+      setup: BACKED_UP,
+      async run(cluster) {
+        const file = cluster.newPath();
+        await writeAndArchive(cluster);
+        const retry = await writeOnce(cluster, cluster.follower);
+        const saved = { ...cluster.model };
+        await cluster.leader.replicator.saveSnapshot(file);
+        const options = { requestId: cluster.unique("lost") };
+        const lost = await cluster.put(cluster.leader, options.requestId, "1", options);
+        await writeAndArchive(cluster);
+        cluster.model = saved;
+        if (source === "a snapshot") await rollBack(cluster, "snapshot", "restore", file);
+        else await rollBack(cluster, "restore", "--before", lost.receipt.index);
+        await retry(cluster.follower);
+        await cluster.put(cluster.follower, options.requestId, "1", options);
+        await expectRefusal(cluster.leader.read({ after: lost.response }), "INVALID");
+        const url = await writeAndArchive(cluster);
+        expect(await restoredContent(cluster, "restore", "--from", url)).toEqual(cluster.model);
+      },
+    }),
+  ),
+  {
+    title: "an empty standalone node restores a backup of its own kind at start, and continues it",
+    setup: BACKED_UP,
+    async run(cluster) {
+      const settings = {
+        NORNICDB_BACKUP_URL: pathToFileURL(cluster.newPath()).href,
+        NORNICDB_BACKUP_RESTORE_IF_EMPTY: "true",
+      };
+      const model: Record<string, string> = {};
+      for (const key of ["first", "second", "third"]) {
+        const node = cluster.newNode(settings);
+        await node.start();
+        expect(await node.read()).toEqual(model);
+        await node.put(key, "1");
+        model[key] = "1";
+        await node.stop();
+      }
+      for (const other of otherKinds(cluster.driver)) {
+        const start = cluster.newNode(settings, other).start();
+        await expect(start).rejects.toThrow(`not ${other.kind.description}`);
+      }
+    },
+  },
+];

@@ -1,0 +1,27 @@
+import type { Guarantee } from "../harness/guarantee.js";
+import { backup } from "./backup.js";
+import { errors } from "./errors.js";
+import { join } from "./join.js";
+import { lifecycle } from "./lifecycle.js";
+import { lowDisk } from "./low-disk.js";
+import { offline } from "./offline.js";
+import { options } from "./options.js";
+import { reads } from "./reads.js";
+import { rejoin } from "./rejoin.js";
+import { requestIds } from "./request-ids.js";
+import { stall } from "./stall.js";
+
+/** The guarantees by topic. */
+export const GUARANTEES: Readonly<Record<string, readonly Guarantee[]>> = {
+  options,
+  "request-ids": requestIds,
+  reads,
+  errors,
+  lifecycle,
+  "low-disk": lowDisk,
+  stall,
+  join,
+  rejoin,
+  backup,
+  offline,
+};

@@ -1,0 +1,80 @@
+import { expect } from "vitest";
+import type { Written } from "../drivers/driver.js";
+import { type Guarantee, REPLICATED_MODES, SINGLE_THREAD, THREADED } from "../harness/guarantee.js";
+import { expectRefusal } from "../harness/steps.js";
+
+const BOOKMARK_FORMS: Readonly<Record<string, (write: Written, earlier: Written) => unknown>> = {
+  response: ({ response }) => response,
+  receipt: ({ receipt }) => receipt,
+  json: ({ response }) => JSON.parse(JSON.stringify(response)),
+  position: ({ receipt: { index, term } }) => ({ index, term }),
+  index: ({ receipt }) => receipt.index,
+  string: ({ receipt: { index, term } }) => `nb1:${index.toString(36)}:${term.toString(36)}`,
+  list: ({ response }, earlier) => [earlier.response, response, earlier.receipt.index],
+};
+
+export const reads: readonly Guarantee[] = [
+  {
+    title: "a read without a level sees the node's own writes",
+    setup: SINGLE_THREAD,
+    async run(cluster) {
+      for (const node of cluster.members) {
+        for (let round = 0; round < 10; round += 1) {
+          await cluster.put(node, "own");
+          expect(await node.read()).toEqual(cluster.model);
+        }
+      }
+    },
+  },
+  {
+    title: "a read at LEADER, QUORUM or ALL sees every acknowledged write",
+    setup: THREADED,
+    async run(cluster) {
+      const levels = ["LEADER", "QUORUM", "ALL", "leader"].map((level) => ({ level }));
+      for (const options of [...levels, { consistency: "LEADER" }]) {
+        for (const node of cluster.members) {
+          await cluster.put(cluster.leader, "level");
+          expect(await node.read(options), JSON.stringify(options)).toEqual(cluster.model);
+        }
+      }
+    },
+  },
+  {
+    title: "a read with a bookmark in any form sees its write on any member",
+    setup: THREADED,
+    async run(cluster) {
+      const earlier = await cluster.put(cluster.leader);
+      for (const [name, form] of Object.entries(BOOKMARK_FORMS)) {
+        for (const node of cluster.members) {
+          const after = form(await cluster.put(cluster.leader, "bookmarked"), earlier);
+          expect(await node.read({ level: "ONE", after }), name).toEqual(cluster.model);
+        }
+      }
+    },
+  },
+  {
+    title: "a partitioned member serves old data only at ONE without a newer bookmark",
+    setup: SINGLE_THREAD,
+    modes: REPLICATED_MODES,
+    async run(cluster) {
+      const { leader, follower } = cluster;
+      const earlier = await cluster.put(leader);
+      await cluster.converge();
+      const old = { ...cluster.model };
+      follower.network.cut();
+      // A primary waits for its standby until the arbiter has recorded it as out of sync.
+      const write = await cluster.put(leader, "partitioned", "1", { timeoutMs: 60_000 });
+      expect(await follower.read({ level: "ONE", after: earlier.response })).toEqual(old);
+      for (const form of Object.values(BOOKMARK_FORMS)) {
+        const options = { level: "ONE", after: form(write, earlier), timeoutMs: 20 };
+        await expectRefusal(follower.read(options), "LAGGING");
+      }
+      await expect(follower.read({ level: "LEADER", timeoutMs: 20 })).rejects.toMatchObject({
+        code: expect.stringMatching(/^(LAGGING|NO_LEADER)$/),
+      });
+      const waiting = follower.read({ level: "ONE", after: write.response, timeoutMs: 60_000 });
+      follower.network.heal();
+      expect(await waiting).toEqual(cluster.model);
+    },
+  },
+];

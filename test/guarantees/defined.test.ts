@@ -1,0 +1,4 @@
+import { defined } from "./drivers/defined.js";
+import { testGuarantees } from "./harness/matrix.js";
+
+testGuarantees(defined);

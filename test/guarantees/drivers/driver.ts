@@ -1,0 +1,70 @@
+import { onTestFinished, vi } from "vitest";
+import type { AnyReplicator, Health, Receipt, StateMachine } from "../../../pkg/api/index.js";
+import type { StateKind } from "../../../pkg/wiring/kinds/state-kind.js";
+
+export type Library = typeof import("../../../pkg/api/index.js");
+
+/** Every driver stores a map of strings. */
+export type Content = Record<string, string>;
+
+/** Drivers pass sources and options on unchanged, because the cases also try invalid ones. */
+// biome-ignore lint/suspicious/noExplicitAny: any argument that JavaScript allows
+export type Unchecked = any;
+
+export interface Written {
+  /** Its `result` differs from that of every other write. */
+  readonly receipt: Receipt;
+  /** Exactly what the entry point returned. */
+  readonly response: unknown;
+}
+
+/** The members that the result of every entry point has. */
+export interface Handle extends AsyncDisposable {
+  readonly replicator: AnyReplicator;
+  ready(options?: { timeoutMs?: number; signal?: AbortSignal }): Promise<void>;
+  health(): Promise<Health>;
+  whileLeader(task: (leader: { term: number; signal: AbortSignal }) => unknown): () => void;
+  close(): Promise<void>;
+}
+
+/** Translates the operations of the suite into the calls of one entry point. */
+export interface Driver<Node extends Handle = Unchecked> {
+  readonly name: string;
+  readonly kind: StateKind;
+  /** The error code of `insert` for an existing key. */
+  readonly duplicateCode: string;
+  /** The flags with which `nornicctl` opens the state of a stopped node. */
+  readonly offlineFlags?: readonly string[];
+  open(library: Library, source: Unchecked, options?: Unchecked): Promise<Node>;
+  /** @param writer - a node, or the argument of its leader task */
+  put(writer: Node, key: string, value: string, options?: Unchecked): Promise<Written>;
+  insert(node: Node, key: string, value: string, options?: Unchecked): Promise<unknown>;
+  remove(node: Node, key: string): Promise<unknown>;
+  read(node: Node, options?: Unchecked): Promise<Content>;
+  /**
+   * Blocks apply on one node that runs on a single thread.
+   * @returns a function that resumes it
+   */
+  stall(node: Node, dataDir: string): Promise<() => void>;
+  /** The step of a rejoin that the manual leaves to the operator, for files unknown to the library. */
+  removeUndeclaredFiles?(dataDir: string): void;
+}
+
+/** Delays `applyBatch` of a state machine, or of the selected instances of a prototype. */
+export function stallApply<Machine extends StateMachine>(
+  target: Machine,
+  isSelected: (machine: Machine) => boolean = () => true,
+): () => void {
+  let resume = (): void => {};
+  const resumed = new Promise<void>((resolve) => {
+    resume = resolve;
+  });
+  const { applyBatch } = target;
+  const spy = vi.spyOn<StateMachine, "applyBatch">(target, "applyBatch");
+  spy.mockImplementation(function (this: Machine, ...args) {
+    const apply = () => applyBatch.apply(this, args);
+    return isSelected(this) ? resumed.then(apply) : apply();
+  });
+  onTestFinished(() => spy.mockRestore());
+  return resume;
+}

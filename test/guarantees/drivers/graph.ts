@@ -1,0 +1,51 @@
+import path from "node:path";
+import type { Graph, PlainNode, ReplicatorNode } from "../../../pkg/api/index.js";
+import { encodeCanonicalOperations as encode } from "../../../pkg/api/storage.js";
+import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
+import { SingleThreadStorage } from "../../../pkg/storage/sqlite/single-storage.js";
+import { type Content, type Driver, stallApply } from "./driver.js";
+
+const ALL = { limit: 1_000 };
+
+const toContent = (nodes: readonly PlainNode[]): Content =>
+  Object.fromEntries(nodes.map(({ id, properties }) => [id, String(properties.value)]));
+
+export const graph: Driver<Graph> = {
+  name: "graph",
+  kind: GRAPH_KIND,
+  duplicateCode: "VERSION_MISMATCH",
+  open: (library, source, options) => library.openGraph(source, options),
+  async put(writer, key, value, options) {
+    const response = await writer.put(key, { properties: { value } }, options);
+    return { receipt: response.receipt, response };
+  },
+  insert: (node, key, value, options) =>
+    node.put(key, { properties: { value }, if: { exists: false } }, options),
+  remove: (node, key) => node.delete(key),
+  read: async (node, options) => toContent((await node.find(ALL, options)).items),
+  stall: async (_, dataDir) =>
+    stallApply(SingleThreadStorage.prototype, (store) => path.dirname(store.path) === dataDir),
+};
+
+/** The graph without its front ends. */
+export const replicator: Driver<ReplicatorNode> = {
+  name: "replicator",
+  kind: GRAPH_KIND,
+  duplicateCode: "VERSION_MISMATCH",
+  open: (library, source, options) => library.openReplicator(source, options),
+  async put(writer, id, value, options) {
+    const command = encode([{ op: "put_node", id, properties: { value } }]);
+    const receipt = await (writer.replicator ?? writer).apply(command, options);
+    return { receipt, response: receipt };
+  },
+  insert(node, id, value, options) {
+    const command = encode([{ op: "put_node", id, properties: { value }, if: { exists: false } }]);
+    return node.replicator.apply(command, options);
+  },
+  remove: (node, id) => node.replicator.apply(encode([{ op: "delete_node", id }])),
+  async read(node, options) {
+    const position = await node.replicator.read(options);
+    return toContent((await node.storage.findNodes(ALL, position)).items);
+  },
+  stall: async (node) => stallApply(node.storage),
+};

@@ -1,0 +1,31 @@
+import Database from "better-sqlite3";
+import type { SqliteDatabase } from "../../../pkg/api/sqlite.js";
+import { SQLITE_KIND } from "../../../pkg/wiring/kinds/sqlite.js";
+import { sqlite as built } from "../../support/sqlite/cluster.js";
+import type { Driver } from "./driver.js";
+
+const migrations = ["CREATE TABLE items (key TEXT PRIMARY KEY, value TEXT)"];
+
+export const sqlite: Driver<SqliteDatabase> = {
+  name: "sqlite",
+  kind: SQLITE_KIND,
+  duplicateCode: "SQLITE_CONSTRAINT_PRIMARYKEY",
+  // Its writer is always a worker thread, which only the built package can start.
+  open: (_, source, options) => built.openSqlite(source, { migrations, ...options }),
+  async put(writer, key, value, options) {
+    const sql = "REPLACE INTO items VALUES (?, ?) RETURNING hex(randomblob(8)) AS token";
+    const response = await writer.execute<{ token: string }>(sql, [key, value], options);
+    return { receipt: { ...response, result: response.rows }, response };
+  },
+  insert: (node, key, value, options) =>
+    node.execute("INSERT INTO items VALUES (?, ?)", [key, value], options),
+  remove: (node, key) => node.execute("DELETE FROM items WHERE key = ?", [key]),
+  async read(node, options) {
+    const rows = await node.query("SELECT key, value FROM items", [], options);
+    return Object.fromEntries(rows.map(({ key, value }) => [key, value]));
+  },
+  async stall(node) {
+    const lockHolder = new Database(node.path).exec("BEGIN IMMEDIATE");
+    return () => void lockHolder.close();
+  },
+};

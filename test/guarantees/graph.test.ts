@@ -1,0 +1,4 @@
+import { graph } from "./drivers/graph.js";
+import { testGuarantees } from "./harness/matrix.js";
+
+testGuarantees(graph);

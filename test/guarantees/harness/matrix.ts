@@ -1,0 +1,93 @@
+import { afterAll, describe, it } from "vitest";
+import { MODES, type Mode } from "../../../pkg/replication/replicator.js";
+import { requires } from "../../harness/prerequisites.js";
+import { scaled } from "../../support/lane-sampling.js";
+import { GUARANTEES } from "../cases/index.js";
+import type { Driver } from "../drivers/driver.js";
+import { DRIVERS } from "../drivers/index.js";
+import { Cluster } from "./cluster.js";
+import type { Guarantee, Setup } from "./guarantee.js";
+
+export interface Cell {
+  /** `DRIVER/MODE/TOPIC`. */
+  readonly path: string;
+  readonly driver: Driver;
+  readonly mode: Mode;
+  readonly guarantee: Guarantee;
+  readonly isInCi: boolean;
+}
+
+/** The modes of each driver in CI. A guarantee that lacks the first one runs in `raft`. */
+const CI_MODES: Readonly<Record<string, readonly [Mode, ...Mode[]]>> = {
+  graph: ["multi_region"],
+  replicator: ["ha_standby"],
+  defined: ["ha_standby", "standalone"],
+  sqlite: ["raft"],
+  own: ["raft", "standalone"],
+  ledger: ["raft"],
+};
+
+/** The declared reason why a driver's kind does not run in a mode; undefined if it does. */
+export const unsupportedMode = ({ kind }: Driver, mode: Mode): string | undefined =>
+  (kind.unsupported as Partial<Record<Mode, string>>)[mode];
+
+function cellsOf(driver: Driver, topic: string, guarantee: Guarantee): readonly Cell[] {
+  const modes = (guarantee.modes ?? MODES).filter((mode) => !unsupportedMode(driver, mode));
+  const [preferred, ...more] = CI_MODES[driver.name] ?? ["raft"];
+  const inCi = [modes.includes(preferred) ? preferred : "raft", ...more];
+  return modes.map((mode) => {
+    const path = `${driver.name}/${mode}/${topic}`;
+    return { path, driver, mode, guarantee, isInCi: inCi.includes(mode) };
+  });
+}
+
+export const CELLS: readonly Cell[] = DRIVERS.flatMap((driver) =>
+  Object.entries(GUARANTEES).flatMap(([topic, guarantees]) =>
+    guarantees.flatMap((guarantee) => cellsOf(driver, topic, guarantee)),
+  ),
+);
+
+export function isSelected({ path, isInCi }: Cell): boolean {
+  const pattern = process.env.GUARANTEES;
+  return pattern === undefined ? scaled(isInCi, true) : new RegExp(pattern).test(path);
+}
+
+/** Defines a test for each cell of a driver. Those that are not selected count as skipped. */
+export function testGuarantees(driver: Driver): void {
+  for (const mode of MODES) {
+    const cells = CELLS.filter((cell) => cell.driver === driver && cell.mode === mode);
+    for (const setup of new Set(cells.map(({ guarantee }) => guarantee.setup))) {
+      const sharing = cells.filter(({ guarantee }) => guarantee.setup === setup);
+      describe(mode, () => testOnOneCluster(sharing, setup));
+    }
+  }
+}
+
+const NOT_SELECTED = { skip: true, meta: { skipReason: "needs TEST_SCALE=full or GUARANTEES" } };
+
+function testOnOneCluster(cells: readonly Cell[], setup: Setup): void {
+  const prerequisites = setup.volumeMib === undefined ? {} : requires("namespaces");
+  let cluster: Cluster | undefined;
+  afterAll(() => cluster?.destroy());
+  for (const cell of cells) {
+    const options = isSelected(cell) ? prerequisites : NOT_SELECTED;
+    it(`${cell.guarantee.title} (${cell.path})`, options, async ({ onTestFailed }) => {
+      onTestFailed(async () => {
+        process.stderr.write(`${cell.path}: ${cell.guarantee.title}\n${cluster?.logs()}\n`);
+        await cluster?.destroy();
+        cluster = undefined;
+      });
+      if (cluster === undefined) {
+        cluster = new Cluster(cell.driver, cell.mode, setup);
+        await cluster.bootstrap();
+      }
+      await check(cell.guarantee, cluster);
+      await cluster.endCase();
+    });
+  }
+}
+
+function check({ needs, run }: Guarantee, cluster: Cluster): Promise<void> {
+  const reason = needs && cluster.driver.kind.unsupported[needs.capability];
+  return needs && reason !== undefined ? needs.refused(cluster, reason) : run(cluster);
+}

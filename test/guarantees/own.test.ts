@@ -1,0 +1,4 @@
+import { own } from "./drivers/own.js";
+import { testGuarantees } from "./harness/matrix.js";
+
+testGuarantees(own);
