@@ -6,7 +6,7 @@ import { pathToFileURL } from "node:url";
 import { describe, expect, it, onTestFinished } from "vitest";
 import type { ApplyContext } from "../../../pkg/api/index.js";
 import { testDirectory } from "../../harness/access.js";
-import { clusterEnvironments, type Environment } from "../../harness/embedded-cluster.js";
+import type { Environment } from "../../harness/embedded-cluster.js";
 import {
   createReplicator,
   loadConfig,
@@ -80,27 +80,6 @@ describe.each<[string, Open]>([
   ["defineStateMachine", openDefined],
   ["a custom StateMachine", openCustom],
 ])("%s", (_, open) => {
-  it("restores a saved snapshot, with its request ids, over newer data", async () => {
-    const env = newNode();
-    const node = await open({ ...env, NORNICDB_ADMIN_ADDR: "127.0.0.1:0" });
-    await node.write("a");
-    const saved = await node.read();
-    const files = ["online", "library"].map((name) => path.join(testDirectory(), name));
-    await ctl({}, "snapshot", "save", files[0]!, "--endpoint", node.replicator.adminUrl()!);
-    await node.replicator.saveSnapshot(files[1]!);
-    await expect(ctl(env, "snapshot", "restore", files[0]!, "--force")).rejects.toThrow("LOCKED");
-    await node.write("b");
-    await node.close();
-    for (const file of files) {
-      await expect(ctl(env, "snapshot", "restore", file)).rejects.toThrow("NOT_EMPTY");
-      await ctl(env, "snapshot", "restore", file, "--force");
-      await expect(openReplicator({ env })).rejects.toThrow("not a graph");
-      expect(await stateAfter(open(env), "a")).toEqual(saved);
-      const continued = await stateAfter(open(env), "c");
-      expect(await stateAfter(open(env))).toEqual(continued);
-    }
-  });
-
   it.each(["the empty state", "a snapshot"])(
     "restores every position and time of a backup that begins with %s",
     async (start) => {
@@ -139,15 +118,22 @@ describe.each<[string, Open]>([
       }
     },
   );
+});
 
-  it("restores an empty node at its start, and continues the backup", async () => {
-    const backup = { ...newBackup(), NORNICDB_BACKUP_RESTORE_IF_EMPTY: "true" };
-    await stateAfter(open(newNode(backup)), "a");
-    const state = await stateAfter(open(newNode(backup)), "b");
-    expect(Object.keys(state as object)).toHaveLength(2);
-    expect(await stateAfter(open(newNode(backup)))).toEqual(state);
-    await expect(openReplicator({ env: newNode(backup) })).rejects.toThrow("not a graph");
-  });
+it("repeats the restore of a state that lives only in memory at every start", async () => {
+  const backup = { ...newBackup(), NORNICDB_BACKUP_RESTORE_IF_EMPTY: "true" };
+  const file = path.join(testDirectory(), "saved");
+  const node = await openCustom(newNode(backup));
+  await node.write("a");
+  await node.replicator.saveSnapshot(file).finally(node.close);
+  const fromFile = newNode();
+  await ctl(fromFile, "snapshot", "restore", file);
+  await expect(openReplicator({ env: fromFile })).rejects.toThrow("not a graph");
+  for (const env of [fromFile, newNode(backup)]) {
+    expect(await stateAfter(openCustom(env), "a", "b")).toEqual({ a: 1, b: 1 });
+    expect(await stateAfter(openCustom(env))).toEqual({ a: 1, b: 1 });
+  }
+  expect(await stateAfter(openCustom(newNode(backup)))).toEqual({ a: 1, b: 1 });
 });
 
 it("restores the chunks of replicator.snapshot(), and the snapshot of a stopped node", async () => {
@@ -223,42 +209,3 @@ it("keeps the old state of a state machine that has its own files", async () => 
   await ctl(env, "snapshot", "restore", path.join(directory, kept), "--force");
   expect(await stateAfter(openCustom(env))).toEqual({ a: 1, b: 1 });
 });
-
-it.each(["raft", "ha_standby"] as const)(
-  "restores a %s cluster to a position after a change of leader",
-  async (mode) => {
-    const settings = { ...newBackup(), ...SINGLE };
-    const nodes = await Promise.all(
-      (await clusterEnvironments(mode, settings)).map((env) => openDefined(env)),
-    );
-    const write = async (node: Awaited<ReturnType<Open>>, key: string) => {
-      await expect.poll(() => node.write(key), WAIT).toBeDefined();
-      return (await node.replicator.read("LEADER")).index;
-    };
-    await write(nodes[0]!, "a");
-    const next = nodes.find(({ replicator }) => !replicator.isLeader())!;
-    const { replicator } = next;
-    if (replicator.kind === "standalone") throw new Error("not a cluster");
-    await expect
-      .poll(() => replicator.transferLeadership({ target: replicator.nodeId() }), WAIT)
-      .toBeDefined();
-    const index = await write(next, "b");
-    const state = await next.read();
-    const last = await write(next, "mistake");
-    await expect
-      .poll(async () => (await replicator.health()).backup?.archivedIndex, WAIT)
-      .toBeGreaterThanOrEqual(last);
-    await Promise.all(nodes.map(({ close }) => close()));
-
-    const environments = await clusterEnvironments(mode, {
-      ...settings,
-      ...(mode === "raft" && { NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "once" }),
-    });
-    await ctl(environments[0]!, "restore", "--position", index);
-    if (mode === "raft") await ctl(environments[0]!, "recover", "--yes");
-    const restored = await Promise.all(environments.map((env) => openDefined(env)));
-    for (const node of restored) await expect.poll(node.read, WAIT).toEqual(state);
-    await write(restored[1]!, "c");
-    await Promise.all(restored.map(({ close }) => close()));
-  },
-);

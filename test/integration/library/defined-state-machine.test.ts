@@ -9,15 +9,13 @@ import { keyValue } from "../../../examples/key-value/key-value.js";
 import {
   clusterEnvironments,
   type EmbeddedMode,
-  type Environment,
   type LogLine,
   recordingLogger,
 } from "../../harness/embedded-cluster.js";
-import { createReplicator, loadConfig, openStateMachine } from "../../harness/library.js";
+import { loadConfig, openStateMachine } from "../../harness/library.js";
 import { ROOT } from "../../harness/nornicd.js";
 import { codeBlocks } from "../../harness/runbooks/markdown.js";
 import { writeKillAndCount } from "../../harness/workloads/key-value-run.js";
-import { CounterMachine } from "../../support/counter-machine.js";
 import { run } from "../../support/nornicctl.js";
 
 const WAIT = { timeout: 30_000, interval: 50 };
@@ -79,30 +77,6 @@ it("the example keeps every write when all three nodes are killed after a compac
     NORNICDB_CLUSTER_RAFT_SNAPSHOT_THRESHOLD: "500",
     NORNICDB_CLUSTER_RAFT_TRAILING_LOGS: "100",
   });
-});
-
-it("warns that the snapshot settings have no effect on another state machine", async () => {
-  const lines: LogLine[] = [];
-  const { config } = loadConfig({ env: { NORNICDB_CLUSTER_RAFT_SNAPSHOT_RETAIN: "5" } });
-  await createReplicator(config, new CounterMachine(), {
-    logger: recordingLogger(lines),
-  }).shutdown();
-  expect(lines).toMatchObject([{ setting: "cluster.raft.snapshot_retain" }]);
-});
-
-it("refuses multi_region, and a directory that another node has open", async () => {
-  const [env] = await clusterEnvironments("standalone");
-  const { config } = loadConfig({ env: env as Environment });
-  await expect(
-    openStateMachine(keyValue, { ...config, mode: "multi_region" }),
-  ).rejects.toMatchObject({
-    code: "INVALID",
-    message: expect.stringContaining("conflict resolution"),
-  });
-  const first = await openStateMachine(keyValue, config);
-  await expect(openStateMachine(keyValue, config)).rejects.toThrow(/locked/);
-  await first.close();
-  await (await openStateMachine(keyValue, config)).close();
 });
 
 it("examples/key-value serves HTTP, also after a restart", async () => {

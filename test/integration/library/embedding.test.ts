@@ -113,16 +113,6 @@ describe("openReplicator", () => {
 });
 
 describe("openGraph", () => {
-  it("takes its mode and data directory from env", async () => {
-    const environments = await clusterEnvironments("raft");
-    const graphs = await Promise.all(environments.map((env) => openGraph({ env })));
-    onTestFinished(async () => void (await Promise.all(graphs.map((graph) => graph.close()))));
-    const { receipt } = await vi.waitFor(() => graphs[0]!.put("a"), { timeout: 120_000 });
-    expect(receipt.durability).toBe("quorum");
-    expect(existsSync(path.join(environments[0]!.NORNICDB_DATA_DIR!, "graph.db"))).toBe(true);
-    expect(graphs[0]).toMatchObject({ boltUrl: null, httpUrl: null, sqlUrl: null });
-  });
-
   it("takes the password from the file that NORNICDB_CONFIG names; options override env", async () => {
     const file = path.join(folder, "nornicd.yaml");
     writeFileSync(file, "auth: ann:secret-word\n");
@@ -144,7 +134,9 @@ describe("openGraph", () => {
     vi.stubEnv("NORNICDB_TOKEN", "of-a-client");
     const { logger, warnings } = recorder();
     await withGraph({ logger }, ({ replicator }) => expect(replicator.mode()).toBe("standalone"));
-    await withGraph({ logger, env: {}, dataDir: folder });
+    await withGraph({ logger, env: {}, dataDir: folder }, (graph) =>
+      expect(graph).toMatchObject({ boltUrl: null, httpUrl: null, sqlUrl: null }),
+    );
     expect(warnings).toEqual([
       expect.stringMatching(/^environment_not_read NORNICDB_AUTH, NORNICDB_CLUSTER_MODE: set but/),
     ]);

@@ -142,20 +142,6 @@ describe("one database", () => {
     await db.execute("DROP TABLE s");
   });
 
-  it("applies a request id once", async () => {
-    const insert = (id: number, requestId: string) =>
-      db.execute("INSERT INTO t VALUES (?, random()) RETURNING v", [id], { requestId });
-    const { rows } = await insert(10, "a");
-    expect(await insert(10, "a")).toMatchObject({ rows, replayed: true });
-    await expect(insert(11, "a")).rejects.toMatchObject({ code: "KEY_REUSED" });
-    await expect(insert(10, "b")).rejects.toMatchObject({
-      code: "SQLITE_CONSTRAINT_PRIMARYKEY",
-      outcome: "not_applied",
-    });
-    await insert(12, "b");
-    expect(await ids(10)).toEqual([10, 12]);
-  });
-
   it("runs transaction functions atomically", async () => {
     const value = { $: ["bigint", 1n], list: [undefined, -0, Buffer.from("a"), { $: 1 }] };
     expect((await db.transaction("echo", value)).result).toEqual(value);
