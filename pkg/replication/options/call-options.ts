@@ -26,7 +26,7 @@ export const WRITE_RULES: OptionRules<WriteOptions> = {
       return Number.isSafeInteger(value) || typeof value === "bigint" ? String(value) : undefined;
     },
     aliases: ["idempotencyKey"],
-    resembles: /^x?req.*(id|key|token)$|idempoten|dedup|^id$/,
+    resembles: /^x?req(?!ueste[dr]).*(id|key|token)$|idempoten|dedup|^id$/,
   }),
   ...WAIT_RULES,
   durability: {
@@ -45,6 +45,8 @@ export const READ_RULES: OptionRules<StateReadOptions> = {
   after: strict({
     expected: "an event, a receipt, a bookmark or a log index",
     parse: fromAnyBookmark,
+    // From `header && JSON.parse(header)` and `isOwn && receipt`.
+    absent: ["", false],
     aliases: ["bookmark", "bookmarks"],
   }),
   maxLagEntries: COUNT,

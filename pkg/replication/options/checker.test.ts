@@ -24,6 +24,8 @@ it.each([
   ["write", { requestId: 7, signal: null, colour: undefined }, { requestId: "7" }],
   ["write", { timeoutMs: "500", term: 2n }, { timeoutMs: 500, term: 2 }],
   ["write", { timeoutMs: Infinity }, { timeoutMs: 2 ** 31 - 1 }],
+  ["read", { after: "" }, {}],
+  ["read", { after: false }, {}],
   ["read", "leader", { level: "LEADER" }],
   ["read", { after: "nb1:10:2" }, { after: { index: 36, term: 2 } }],
   ["read", { after: { index: "3", term: 2n } }, { after: { index: 3, term: 2 } }],
@@ -39,6 +41,7 @@ it.each([
   ["write", { timeoutMs: "soon" }, {}, "number of milliseconds"],
   ["write", { team: "a" }, {}, "use requestId, timeoutMs, signal, durability, term"],
   ["write", { requestId: "a", reqId: "b" }, { requestId: "a" }, "reqId is ignored"],
+  ["write", { requestedById: 1 }, {}, "requestedById is ignored"],
   ["write", 5000, {}, "must be an object"],
 ])("a %s warns once about %o", (call, given, options, text) => {
   expect(checkTwice(call, given)).toEqual({ options, warnings: [expect.stringContaining(text)] });

@@ -15,6 +15,8 @@ export interface OptionRule {
   readonly parse: (value: unknown) => unknown;
   /** Other names of the option. Case, `_` and `-` never matter. */
   readonly aliases?: readonly string[];
+  /** The values besides null that count as absent. */
+  readonly absent?: readonly unknown[];
   /** An unusable value is rejected, not ignored. */
   readonly isStrict?: boolean;
   /**
@@ -65,7 +67,7 @@ export class OptionChecker<Options extends object> {
       const value = (given as Values)[name];
       const rule = this.#rules.get(name);
       const isProper =
-        rule && value !== null && (value === undefined || rule.parse(value) === value);
+        rule && (value === undefined || (!isAbsent(rule, value) && rule.parse(value) === value));
       if (!isProper) return this.#normalize(given as Values, logger) as Options;
     }
     return given as Options;
@@ -104,8 +106,9 @@ export class OptionChecker<Options extends object> {
   }
 
   #parse(name: string, given: unknown, logger: Logger): unknown {
-    if (given === undefined || given === null) return undefined;
-    const { parse, expected, isStrict } = this.#rules.get(name) as OptionRule;
+    const rule = this.#rules.get(name) as OptionRule;
+    if (isAbsent(rule, given)) return undefined;
+    const { parse, expected, isStrict } = rule;
     const value = parse(given);
     if (value !== undefined) return value;
     if (isStrict) throw this.#toError(name, `must be ${expected}`);
@@ -129,6 +132,10 @@ export class OptionChecker<Options extends object> {
       names.find((one) => this.#rules.get(one)?.resembles?.test(folded));
     return { name, isCertain: false };
   }
+}
+
+function isAbsent({ absent }: OptionRule, value: unknown): boolean {
+  return value === undefined || value === null || absent?.includes(value) === true;
 }
 
 const fold = (name: string): string => name.toLowerCase().replace(/[_-]/g, "");

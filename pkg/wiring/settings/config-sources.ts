@@ -107,10 +107,27 @@ export function readArguments<Own extends object>(
   const second = toOptions(more, rules);
   const given = { ...second, ...first, ...withoutUndefined(second) };
   if (first.settings && second.settings) given.settings = { ...first.settings, ...second.settings };
+  if (first.config && !isConfig(given.config)) given.config = first.config;
+  Object.assign(rules, settledRules(given));
   const fallback = toLogger(given.logger) ?? warningLogger();
   const options = new OptionChecker<NodeArguments & Own>(rules, optionError).check(given, fallback);
   const logger = toLogger(options.logger) ?? fallback;
   return { ...options, logger, limits: withoutUndefined(LIMITS.check(options.limits, logger)) };
+}
+
+/**
+ * Earlier releases ignored an application's own keys, such as `db` or `uploadDir`. They cannot stand
+ * for a source that is given in another way, so only a misspelling is rejected then.
+ */
+function settledRules({
+  config,
+  env,
+  settings,
+}: Partial<NodeArguments>): Partial<OptionRules<ConfigSources>> {
+  const resembles = /^$/;
+  const dataDir = { ...SOURCE_RULES.dataDir, resembles };
+  if (config) return { dataDir, env: ANY, settings: { ...SOURCE_RULES.settings, resembles } };
+  return env?.NORNICDB_DATA_DIR || settings?.data_dir ? { dataDir } : {};
 }
 
 function toOptions(source: unknown, rules: object): Partial<NodeArguments> {

@@ -6,6 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { deferred } from "../../../pkg/base/index.js";
+import { REJOIN_REQUEST } from "../../../pkg/replication/set-aside/inventory.js";
 import {
   clusterEnvironments,
   type LogLine,
@@ -76,6 +77,17 @@ describe("sources", () => {
       await expect(closing(openGraph({ [name]: dataDir }))).rejects.toMatchObject(expected);
     },
   );
+
+  it("ignores an application's own keys where the directory is settled", async () => {
+    const env = { NORNICDB_DATA_DIR: dataDir };
+    const own = { logger: recordingLogger([]), db: {}, uploadDir: "uploads" };
+    const first = await closing(openStateMachine(list, { env }, own));
+    await first.apply("a");
+    await first.close();
+    const more = { ...own, mode: "test", env: "test", config: { port: 1 } };
+    const second = await closing(openStateMachine(list, loadConfig({ env }).config, more));
+    expect(await second.read(({ items }) => items)).toEqual(["a"]);
+  });
 
   it("loadConfig reads the file that NORNICDB_CONFIG names, unless it is given one", () => {
     const env = { NORNICDB_CONFIG: path.join(dataDir, "node.yaml") };
@@ -150,6 +162,24 @@ describe("own storage", () => {
     const opening = storage.openObjectCatalogue({ pth: dataDir, logger: recordingLogger(lines) });
     await expect(opening).rejects.toMatchObject({ code: "INVALID", details: { field: "path" } });
     expect(lines).toMatchObject([{ event: "option_ignored" }]);
+  });
+
+  it("a pending rejoin sets its files aside before a function opens them", async () => {
+    const stateKind = { files: ["objects.db", "objects.db-wal", "objects.db-shm"] };
+    const found: boolean[] = [];
+    const open = async () => {
+      found.push(existsSync(path.join(dataDir, "objects.db")));
+      return Object.assign(await openCatalogue(), { stateKind });
+    };
+    const [env] = await clusterEnvironments("raft");
+    const { config, close } = await openReplicator({ env, dataDir, storage: open });
+    await close();
+    writeFileSync(path.join(config.cluster.dataDir, REJOIN_REQUEST), "");
+    const instance = await open();
+    await expect(openReplicator({ env, dataDir, storage: instance })).rejects.toThrow("rejoin");
+    await instance.close();
+    await closing(openReplicator({ env, dataDir, storage: open }));
+    expect(found).toEqual([false, true, false]);
   });
 
   it("opens as an instance, or from a function that runs under the lock", async () => {
