@@ -61,10 +61,9 @@ export class ReleaseCluster {
       NORNICDB_DATA_DIR: "/data",
       NORNICDB_CLUSTER_THREADS: "single",
       NORNICDB_CLUSTER_VERIFY_INTERVAL: "1h",
-      ...settings,
     };
     for (const [name, env] of sitesOf(mode, "sync").flatMap(({ machines }) => [...machines])) {
-      const { config } = loadConfig({ env: { ...common, ...env } });
+      const { config } = loadConfig({ env: { ...common, ...env, ...settings } });
       this.#hosts.set(name, {
         config,
         disk: new SimDisk({ time: this.time, random: this.#random }),
@@ -135,6 +134,12 @@ export class ReleaseCluster {
     if (how === "power") host.disk.crash();
     else host.disk.kill();
     this.#network.killHost(name);
+  }
+
+  /** Drops or restores all traffic between two hosts. */
+  partition(one: string, other: string, cut = true): void {
+    this.#network.setLink(one, other, { cut });
+    this.#network.setLink(other, one, { cut });
   }
 
   async deploy(names: readonly string[], release: Release, how?: "close" | "kill"): Promise<void> {

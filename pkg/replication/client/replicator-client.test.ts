@@ -18,10 +18,10 @@ const depsOn = (clock: Clock & Timers) =>
   }) as const;
 
 /** Returns a client whose node responds to reads immediately, and the read requests it received. */
-async function follower(maxLagEntries: number | null) {
+async function follower(maxLagEntries: number | null, appliedIndex = 7) {
   const clock = new VirtualTime().clock();
   const sent: ToNode[] = [];
-  const health = { nodeId: "n1", isLeader: false, appliedIndex: 7, term: 2 } as Health;
+  const health = { nodeId: "n1", isLeader: false, appliedIndex, term: 2 } as Health;
   const client = new ReplicatorClient({
     ...depsOn(clock),
     maxLagEntries,
@@ -53,6 +53,11 @@ describe("replicator client in a cluster", () => {
     const open = await follower(null);
     await open.client.read("ONE");
     expect(open.requests()[0]?.maxLagEntries).toBeNull();
+  });
+
+  it("SM-20 a read does not wait for entries that the node discarded after its start", async () => {
+    const { client } = await follower(null, 100);
+    expect(await client.read()).toEqual({ index: 7, term: 2 });
   });
 
   it("requests wait for a starting node, up to their timeout", async () => {

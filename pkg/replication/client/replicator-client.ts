@@ -420,10 +420,14 @@ export class ReplicatorClient implements Replicator {
       return await this.#read("ONE", { ...options, after: { ...NO_POSITION, index: write.index } });
     } catch (error) {
       // A failover during the wait may have lost the write.
-      if ((this.#health?.term ?? 0) <= write.term) throw error;
-      const reached = await this.#read("ONE", options);
-      if (lacksWrite(reached, write)) throw error;
-      return reached;
+      if ((this.#health?.term ?? 0) > write.term) {
+        const reached = await this.#read("ONE", options);
+        if (!lacksWrite(reached, write)) return reached;
+      }
+      if (!(error instanceof ReplicationError) || error.code !== "LAGGING") throw error;
+      const message = `this node has not applied entry ${write.index}, which it has acknowledged: ${error.message}`;
+      const hint = "read at the level ONE, or restore its leader: nornicctl explain leader";
+      throw new ReplicationError("LAGGING", message, { ...error.details, hint });
     }
   }
 
@@ -561,10 +565,12 @@ export class ReplicatorClient implements Replicator {
         this.#health = message.health;
         this.#lease = message.lease && new ReadLease(message.lease);
         this.#phase = "open";
-        this.#pending.lastAcknowledged = {
-          index: message.health.appliedIndex,
-          term: message.health.term,
-        };
+        // A member may yet discard what it has applied, so its reads must not wait for that.
+        if (this.#deps.mode === "standalone")
+          this.#pending.acknowledge({
+            index: message.health.appliedIndex,
+            term: message.health.term,
+          });
         this.#started.resolve();
         return;
       case "start_failed":
