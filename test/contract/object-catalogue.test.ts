@@ -1,13 +1,14 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { describe, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { systemTimers } from "../../pkg/runtime/node/index.js";
 import {
   encodeObjectOperation,
   type ObjectOperation,
   openObjectCatalogue,
 } from "../../pkg/storage/index.js";
+import { Entries } from "./entries.js";
 import { type CommandSamples, stateMachineContract } from "./state-machine-contract.js";
 
 async function openCatalogue() {
@@ -55,4 +56,21 @@ const SAMPLES: CommandSamples = {
 describe("state machine contract: object catalogue", () => {
   const cases = stateMachineContract(openCatalogue, SAMPLES);
   test.each(cases.map((one) => [one.title, one] as const))("%s", (_title, one) => one.run());
+
+  test("ST-10 has a result for an entry that cannot be decoded", async () => {
+    const { machine, destroy } = await openCatalogue();
+    onTestFinished(destroy);
+    const log = new Entries();
+    const entries = [
+      log.bytes(""),
+      log.bytes("[]"),
+      log.bytes('{"Type":7}'),
+      log.raw({ Type: 128, Data: "not base64!" }),
+      log.raw({ Type: 255, Data: "" }),
+      log.raw({ Type: 128, Data: "e30=", RequestID: 7 }),
+    ];
+    expect(await machine.applyBatch(entries)).toMatchObject(
+      entries.map(({ index }) => ({ index, ok: false, code: "INVALID" })),
+    );
+  });
 });

@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { packEntries } from "../../../pkg/backup/entry-codec.js";
+import { Merger } from "../../../pkg/backup/archive/merger.js";
+import { packEntries, segmentMetadata } from "../../../pkg/backup/entry-codec.js";
 import { Repository } from "../../../pkg/backup/index.js";
 import { segmentName } from "../../../pkg/backup/names.js";
 import { toLogIndex } from "../../../pkg/base/index.js";
@@ -21,6 +22,28 @@ const firstOf = async (load: SteadyLoad) => (await load.verify())[0];
 function denyDeletes(request: string): void {
   if (request.startsWith("DELETE")) throw unavailable();
 }
+
+it("BK-14 a merged segment keeps the outcomes of its parts", async () => {
+  const load = await running(5_000);
+  const repository = load.reader();
+  const [timeline] = (await repository.catalog()).timelines;
+  const parts = timeline.segments.slice(-3);
+  const expected: number[] = [];
+  for (const [at, part] of parts.entries()) {
+    const { entries, digest } = await repository.readSegment(part);
+    // The middle part has none, like a segment of 0.4.0.
+    const outcomes = entries.map(({ index }) => (at === 1 ? 0 : -index));
+    expected.push(...outcomes);
+    await repository.store.delete(part.name);
+    const metadata = segmentMetadata(digest, outcomes);
+    await repository.write(part.name, { metadata, body: [packEntries(entries)] });
+  }
+  await new Merger(repository, () => false).execute({ kind: "merge", timeline, parts });
+  for (const { name } of parts) await repository.store.delete(name);
+  const merged = (await repository.catalog()).timelines[0].segments.at(-1);
+  const { entries } = await repository.readSegment(merged);
+  expect(entries.map(({ outcome }) => outcome)).toEqual(expected);
+});
 
 it("BK-14 BK-15 neither the objects nor a leader's first requests grow with the uploads", async () => {
   const load = await running(10 * MINUTE_MS);
