@@ -123,6 +123,7 @@ export type {
   TlsOptions,
 } from "../runtime/index.js";
 export {
+  type ApplicationHandle,
   type ApplicationNode,
   type ApplyContext,
   type CommandContext,
@@ -130,6 +131,7 @@ export {
   type CommandOptions,
   type CommandReceipt,
   type CommandsDefinition,
+  type CommandsHandle,
   type CommandsNode,
   type CommandValidator,
   type DecodedEntry,
@@ -156,4 +158,9 @@ export {
   type OpenOptions,
 } from "../wiring/settings/config-sources.js";
 export { createReplicator } from "./create-replicator.js";
-export { openReplicator, type ReplicatorNode, type StorageOptions } from "./open-replicator.js";
+export {
+  openReplicator,
+  type ReplicatorHandle,
+  type ReplicatorNode,
+  type StorageOptions,
+} from "./open-replicator.js";

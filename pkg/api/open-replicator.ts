@@ -22,13 +22,19 @@ import { kindOf } from "./kind-of.js";
 
 type Writes = Pick<Replicator, "apply" | "applyBatch">;
 
-/** One node of a replicated storage, without front ends. */
-export interface ReplicatorNode<Storage = SqliteStorage> extends NodeHandle<Writes> {
+/** One node of a replicated storage. Applications implement it in tests, so it gains no members. */
+export interface ReplicatorNode<Storage = SqliteStorage>
+  extends Pick<NodeHandle, "replicator" | "close">,
+    AsyncDisposable {
   /** This node's replica. Read it at the position that `replicator.read` returns. */
   readonly storage: Storage;
   /** The effective configuration, including the node id. */
   readonly config: Config;
 }
+
+/** What `openReplicator` returns. */
+export type ReplicatorHandle<Storage = SqliteStorage> = ReplicatorNode<Storage> &
+  NodeHandle<Writes>;
 
 export interface StorageOptions<Storage extends StateMachine> extends OpenOptions {
   /**
@@ -58,22 +64,25 @@ const RULES = {
 export function openReplicator<Storage extends StateMachine>(
   source: NodeSource | undefined,
   options: StorageOptions<Storage>,
-): Promise<ReplicatorNode<Storage>>;
+): Promise<ReplicatorHandle<Storage>>;
 export function openReplicator<Storage extends StateMachine>(
   source: StorageOptions<Storage>,
   options?: OpenOptions,
-): Promise<ReplicatorNode<Storage>>;
+): Promise<ReplicatorHandle<Storage>>;
 /**
  * Opens the graph storage and the replicator of the configured mode, and starts them. It resolves
  * when the log is recovered; a cluster may not have a leader yet, see `ready`.
  * @throws ConfigError for invalid settings; Error `ELOCKED` if the data directory is in use;
  * ReplicationError or StateMachineError if its data does not fit the settings or cannot be read
  */
-export function openReplicator(source?: NodeSource, options?: OpenOptions): Promise<ReplicatorNode>;
+export function openReplicator(
+  source?: NodeSource,
+  options?: OpenOptions,
+): Promise<ReplicatorHandle>;
 export async function openReplicator(
   source?: unknown,
   more?: unknown,
-): Promise<ReplicatorNode<StateMachine>> {
+): Promise<ReplicatorHandle<StateMachine>> {
   const options = readArguments<{ readonly storage?: StorageOption }>(source, more, RULES);
   const config = toConfig(options);
   // Loaded on demand: an application with its own state machine does not need the graph.

@@ -25,9 +25,11 @@ export {
   withChecks,
 } from "./definition.js";
 export {
+  type ApplicationHandle,
   type ApplicationNode,
   type CommandOptions,
   type CommandReceipt,
+  type CommandsHandle,
   type CommandsNode,
   type LeaderContext,
   type ReplicatedStateMachine,

@@ -11,9 +11,10 @@ import { findNonJson } from "./json-check.js";
 import type { Leadership } from "./leader-tasks.js";
 import { JSON_COMMAND } from "./machine-state.js";
 import { BaseNode, type Fence, type NodeHandle, type NodeHandleDeps } from "./node-handle.js";
+import { RolloutGuard, type RolloutGuardDeps } from "./rollout-guard.js";
 import { validateCommand } from "./validate-command.js";
 import { ValidationQueue } from "./validation-queue.js";
-import { checkKnownOp, type FirstVersion } from "./versions.js";
+import type { FirstVersion } from "./versions.js";
 import { type WatchEvent, Watchers, type WatchOptions } from "./watchers.js";
 
 export type CommandOptions = WriteOptions;
@@ -57,10 +58,10 @@ export interface ReplicatedStateMachine<State, Command, Result> extends AsyncDis
   close(): Promise<void>;
 }
 
-/** One running node of a state machine; see `openStateMachine`. */
+/** One running node of a state machine. It gains no members either; see `ApplicationHandle`. */
 export interface ApplicationNode<State, Command, Result>
   extends ReplicatedStateMachine<State, Command, Result>,
-    NodeHandle<Writes<Command, Result>> {
+    Pick<NodeHandle<Writes<Command, Result>>, "whileLeader"> {
   /** The version in force on this node. During a rollout it is below the definition's. */
   readonly version: number;
   /**
@@ -81,8 +82,17 @@ interface TypedWrites<Handlers> {
 
 /** A node of a definition with `commands`: the command's `op` selects the type of the result. */
 export type CommandsNode<State, Handlers> = TypedWrites<Handlers> &
-  NodeHandle<TypedWrites<Handlers> & Writes<CommandOf<Handlers>, ResultOf<Handlers>>> &
   ApplicationNode<State, CommandOf<Handlers>, ResultOf<Handlers>>;
+
+/** What `openStateMachine` returns. */
+export type ApplicationHandle<State, Command, Result> = ApplicationNode<State, Command, Result> &
+  NodeHandle<Writes<Command, Result>>;
+
+/** What `openStateMachine` returns for a definition with `commands`. */
+export type CommandsHandle<State, Handlers> = NodeHandle<
+  TypedWrites<Handlers> & Writes<CommandOf<Handlers>, ResultOf<Handlers>>
+> &
+  CommandsNode<State, Handlers>;
 
 export class StateMachineNode<State extends object, Command, Result>
   extends BaseNode<Writes<Command, Result>>
@@ -90,6 +100,7 @@ export class StateMachineNode<State extends object, Command, Result>
 {
   readonly #machine: DefinedStateMachine<State>;
   readonly #firstVersion: FirstVersion;
+  readonly #rollout: RolloutGuard;
   readonly #logger: Logger;
   readonly #queue: ValidationQueue;
   readonly #watchers: Watchers;
@@ -97,7 +108,7 @@ export class StateMachineNode<State extends object, Command, Result>
   constructor(
     machine: DefinedStateMachine<State>,
     firstVersion: FirstVersion,
-    deps: NodeHandleDeps,
+    deps: NodeHandleDeps & RolloutGuardDeps,
   ) {
     super(deps);
     this.#machine = machine;
@@ -105,6 +116,7 @@ export class StateMachineNode<State extends object, Command, Result>
     this.#queue = new ValidationQueue(deps.timers);
     this.#watchers = new Watchers(deps.replicator, machine.feed, deps.logger);
     this.#firstVersion = firstVersion;
+    this.#rollout = new RolloutGuard(() => machine.format(), deps);
   }
 
   get version(): number {
@@ -114,11 +126,12 @@ export class StateMachineNode<State extends object, Command, Result>
   async apply(input: Command, given?: CommandOptions): Promise<CommandReceipt<Result>> {
     const options = WRITE_OPTIONS.check(given, this.#logger);
     let command: unknown = input;
-    if (this.#firstVersion.isPending) {
+    if (this.#firstVersion.isPending || this.#rollout.isPending) {
       // The caller may change the object once the call has returned.
       if (findNonJson(input, "command", true) === undefined)
         command = JSON.parse(JSON.stringify(input));
-      await this.#firstVersion.settle(options.timeoutMs);
+      if (this.#firstVersion.isPending) await this.#firstVersion.settle(options.timeoutMs);
+      if (this.#rollout.isPending) await this.#rollout.settle(options.timeoutMs);
     }
     const { definition } = this.#machine;
     const context = { version: this.version, logger: this.#logger };
@@ -137,7 +150,7 @@ export class StateMachineNode<State extends object, Command, Result>
       const message = `${problem}, and commands must be JSON`;
       throw new ReplicationError("INVALID", message, { field: "command" });
     }
-    checkKnownOp(command, this.#machine.format());
+    this.#rollout.check(command);
     return Buffer.from(JSON.stringify(command));
   }
 

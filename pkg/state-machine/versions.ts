@@ -97,18 +97,6 @@ export function unknownOpMessage(op: unknown, version: number): string {
   return `unknown op ${JSON.stringify(op)} in version ${version}; a new command is accepted once every member has it`;
 }
 
-/**
- * SM-14: while no list of commands is in force, keeps a command that this release lacks out of the
- * log, where a release that has it would apply it.
- * @throws ReplicationError `INVALID`
- */
-export function checkKnownOp(command: unknown, format: VersionedFormat): void {
-  if (format.commands !== undefined || format.newestCommands === undefined) return;
-  const { op } = Object(command);
-  if (format.newestCommands.includes(op)) return;
-  throw new ReplicationError("INVALID", unknownOpMessage(op, format.newestVersion));
-}
-
 /** Delays the first requests to a new cluster, so that they do not see the state of version 1. */
 export class FirstVersion {
   readonly #format: () => VersionedFormat;

@@ -4,10 +4,10 @@ import { OutcomeLog } from "../replication/outcomes/outcome-log.js";
 import type { Replicator } from "../replication/replicator.js";
 import type { Logger } from "../runtime/index.js";
 import {
-  type ApplicationNode,
+  type ApplicationHandle,
   type CommandContext,
   type CommandsDefinition,
-  type CommandsNode,
+  type CommandsHandle,
   DefinedStateMachine,
   defineStateMachine,
   SnapshotStore,
@@ -32,7 +32,7 @@ export function openStateMachine<State extends object, Handlers, Snapshot>(
   definition: CommandsDefinition<State, Handlers, Snapshot>,
   source?: NodeSource,
   more?: OpenOptions,
-): Promise<CommandsNode<State, Handlers>>;
+): Promise<CommandsHandle<State, Handlers>>;
 /**
  * Starts a node of a state machine in the configured mode: loads its newest snapshot from
  * the data directory and replays the log.
@@ -43,12 +43,12 @@ export function openStateMachine<State extends object, Command, Result, Snapshot
   definition: StateMachineDefinition<State, Command, Result, Snapshot, CommandContext>,
   source?: NodeSource,
   more?: OpenOptions,
-): Promise<ApplicationNode<State, Command, Result>>;
+): Promise<ApplicationHandle<State, Command, Result>>;
 export async function openStateMachine<State extends object, Command, Result, Snapshot>(
   members: StateMachineDefinition<State, Command, Result, Snapshot>,
   source?: NodeSource,
   more?: OpenOptions,
-): Promise<ApplicationNode<State, Command, Result>> {
+): Promise<ApplicationHandle<State, Command, Result>> {
   const definition = defineStateMachine(members);
   const options = readArguments(source, more, {});
   const config = toConfig(options, DEFINED_KIND);
@@ -65,7 +65,7 @@ export async function openStateMachineOn<State extends object, Command, Result, 
   definition: StateMachineDefinition<State, Command, Result, Snapshot>,
   config: Config,
   options: CreateReplicatorOptions & { readonly logger: Logger; readonly onClosed?: () => void },
-): Promise<ApplicationNode<State, Command, Result>> {
+): Promise<ApplicationHandle<State, Command, Result>> {
   const { logger, onClosed } = options;
   checkStateKind(config, DEFINED_KIND, system.fileSystem);
   const store = await SnapshotStore.open({

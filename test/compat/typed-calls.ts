@@ -1,7 +1,9 @@
 /** The manual's calls, which must compile in strict TypeScript. `tsc` checks this file; it never runs. */
 
 import {
+  type ApplicationNode,
   type Command,
+  type CommandsNode,
   createReplicator,
   defineStateMachine,
   loadConfig,
@@ -9,6 +11,7 @@ import {
   openReplicator,
   openStateMachine,
   type Position,
+  type ReplicatorNode,
 } from "../../pkg/api/index.js";
 import { openSqlite } from "../../pkg/api/sqlite.js";
 import { openObjectCatalogue } from "../../pkg/api/storage.js";
@@ -51,3 +54,13 @@ const first = await openSqlite({ transactions: { one: (_transaction) => 1 } }, {
 const second = await openSqlite("./data", { transactions: { one: (_transaction) => 1 } });
 for (const database of [first, second]) (await database.transaction("one")).result.toFixed();
 for (const handle of [graph, own, node, first]) await handle.ready({ timeoutMs: 1 });
+
+// A test double that has only the members of 0.4.0.
+type Common = "replicator" | "close" | typeof Symbol.asyncDispose;
+type Members = Common | "apply" | "read" | "health" | "version" | "watch" | "whileLeader";
+declare function double<Node, Names extends keyof Node>(): Pick<Node, Names>;
+type Application = ApplicationNode<object, string, number>;
+type Commands = CommandsNode<object, { one: () => 1 }>;
+double<Application, Members>() satisfies Application;
+double<Commands, Members>() satisfies Commands;
+double<ReplicatorNode, Common | "storage" | "config">() satisfies ReplicatorNode;

@@ -90,6 +90,52 @@ it("SM-14 an unknown command is not logged before the cluster has a list", async
   expect(await cluster.health("c")).toMatchObject({ state: "ready" });
 });
 
+describe("an added command in a cluster without a list", () => {
+  /** A first leader that never hears from one member leaves the format level as it is. */
+  async function unlisted(release: Release): Promise<ReleaseCluster> {
+    await preloadModes();
+    const cluster = new ReleaseCluster("raft");
+    for (const name of ["a", "b"]) await cluster.start(name, release);
+    await cluster.settle();
+    await cluster.apply(set("k"));
+    await cluster.lead(cluster.leader() === "a" ? "b" : "a");
+    await cluster.start("c", release);
+    await cluster.settle();
+    const status = cluster.node("a").replicator.order("upgrade status", { brief: true });
+    expect(await cluster.run(status)).toMatchObject({ level: 1 });
+    return cluster;
+  }
+
+  it("SM-14 is refused by its sender until the new version is in force", async () => {
+    const cluster = await unlisted(first);
+    const last = cluster.leader();
+    await cluster.deploy(cluster.followers(), second);
+    await expect(cluster.apply(TAG)).rejects.toMatchObject(REJECTED);
+    await cluster.apply(set("l"));
+    await cluster.deploy([last], second);
+    await cluster.apply(TAG);
+    expect(await cluster.read(keys)).toEqual(cluster.each(["k", "l"]));
+    expect(cluster.events("error")).toEqual([]);
+  });
+
+  it("SM-14 waits for the migration after all members restart with it", async () => {
+    const cluster = await unlisted(first);
+    for (const name of cluster.names) await cluster.stop(name, "close");
+    for (const name of cluster.names) await cluster.start(name, second);
+    const receipt = await cluster.run(cluster.node("a").apply(TAG, { timeoutMs: 30_000 }));
+    expect(receipt.result).toBe(1);
+  });
+
+  it("warns once, and keeps writing, if no member reports the previous commands", async () => {
+    const cluster = await unlisted(first);
+    await cluster.deploy(["a", "b"], second);
+    await cluster.lead("a");
+    await cluster.stop("c");
+    for (const key of ["l", "m"]) await cluster.apply(set(key));
+    expect(cluster.events("warn").filter((one) => one === "commands_unchecked")).toHaveLength(1);
+  });
+});
+
 describe("a migration", () => {
   const clearing: Release = { ...store, version: 2, migrate: ({ values }) => values.clear() };
 

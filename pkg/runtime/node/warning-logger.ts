@@ -10,7 +10,12 @@ const USAGE_EVENTS = [
   "validate_ambiguous",
 ];
 /** Warnings that the application's results may be wrong. */
-const RESULT_EVENTS = ["clock_skew", "result_changed", "sqlite_call_unchecked"];
+const RESULT_EVENTS = [
+  "clock_skew",
+  "commands_unchecked",
+  "result_changed",
+  "sqlite_call_unchecked",
+];
 
 /**
  * The default logger of a node. It emits errors as process warnings, which Node.js prints, so that
