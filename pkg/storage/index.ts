@@ -13,21 +13,9 @@
  * - Every record has a hash. Reads verify it, and replicas compare the sums (integrity/).
  */
 
-export type { User, UserRole } from "../base/user-roles.js";
-export {
-  connectStateMachine,
-  optionalMembersOf,
-  serveStateMachine,
-} from "../state-machine/state-machine-port.js";
-export {
-  isFeatureEnabled,
-  LEVEL_FIRST,
-  LEVEL_NEWEST,
-  type LevelFeature,
-} from "./apply/format-level.js";
-export { onlyDeletes } from "./apply/only-deletes.js";
+export type { User } from "../base/user-roles.js";
+export { LEVEL_FIRST, LEVEL_NEWEST, type LevelFeature } from "./apply/format-level.js";
 export type { CachedRequest } from "./apply/state-engine.js";
-export { VERSION_GUARDS } from "./apply/version-guards.js";
 export { encodeRegionOperation } from "./crdt/codec/region-commands.js";
 export type { Choice } from "./crdt/conflicts/resolve-conflict.js";
 export { keysOfCommand } from "./graph/command-keys.js";
@@ -50,11 +38,9 @@ export type {
   PropertyValue,
 } from "./graph/graph.js";
 export { OPERATION_FIELDS } from "./graph/operation-fields.js";
-export { validateOperations } from "./graph/validate.js";
 export type { WriteIntent } from "./graph/write-intent.js";
 export type { GraphSource, QuerySource, SourceEdge, SourceNode } from "./graph-source.js";
 export { DEFINITION_TYPES, INDEX_TYPES, type SchemaDefinition } from "./index/schema-definition.js";
-export { inspectStore } from "./inspect-store.js";
 export type {
   ColumnReader,
   EntityTable,
@@ -66,31 +52,19 @@ export type {
   SearchIndex,
 } from "./keyed-graph.js";
 export { STORAGE_LIMITS } from "./limits.js";
-export {
-  createMemoryStorage,
-  type MemoryStorage,
-  type MemoryStorageOptions,
-} from "./memory/memory-storage.js";
+export { createMemoryStorage, type MemoryStorage } from "./memory/memory-storage.js";
 export type { ObjectCatalogue, ObjectOperation } from "./objects/catalogue.js";
 export { encodeObjectOperation } from "./objects/commands.js";
 export { ObjectLeases } from "./objects/object-leases.js";
-export {
-  openObjectCatalogue,
-  type SqliteObjectCatalogue,
-} from "./objects/open-object-catalogue.js";
+export { openObjectCatalogue } from "./objects/open-object-catalogue.js";
 export { planEviction } from "./objects/plan-eviction.js";
-export {
-  type ConflictReads,
-  openRegionStorage,
-  type RegionStorage,
-} from "./open-region-storage.js";
+export { type ConflictReads, openRegionStorage } from "./open-region-storage.js";
 export { openSqliteStorage } from "./open-sqlite-storage.js";
 export { type GraphSnapshot, GraphSnapshots } from "./sqlite/graph/graph-snapshots.js";
 export type { SqliteStorage } from "./sqlite/sqlite-storage.js";
 export type { RowOverlay, UncommittedRow, UncommittedSteps } from "./sqlite/tables/row-overlay.js";
 export { SqlReader, type SqlRows } from "./sqlite/tables/sql-reader.js";
 export type { Storage } from "./storage.js";
-export { revertLayout } from "./store-layout.js";
 export { encodeRows, type RowCommand, type RowStep } from "./tables/row-command.js";
 export type { WriterWorkerData } from "./threads/worker-messages.js";
 export { encodeUserCommand, type UserOperation } from "./users/user-command.js";

@@ -83,42 +83,24 @@ export async function openRegionStorage(options: RegionStorageOptions): Promise<
     );
   }
   if (options.threads === "worker") checkStorageThreads();
-  return openFile<RegionStorage>(options.path, (lock) => {
-    return options.threads === "worker"
-      ? openThreads(options, lock)
-      : openSingleThread(options, lock);
-  });
+  return openFile(options.path, (lock) => openLocked(options, lock));
 }
 
-function openThreads(options: RegionStorageOptions, lock: FileLock): Promise<WorkerRegion> {
-  const { timers, onFailure } = options;
-  const logger = toLogger(options.logger) ?? silentLogger;
-  return WorkerRegion.open({
-    settings: storeSettings("region", options),
-    lock,
-    logger,
-    timers,
-    onFailure,
-  });
-}
-
-function openSingleThread(options: RegionStorageOptions, lock: FileLock): SingleThreadRegion {
-  const { timers, clock, resolver } = options;
-  const regional: RegionalOptions = { rules: options.rules ?? REGION_RULES, resolver };
+function openLocked(options: RegionStorageOptions, lock: FileLock): Awaitable<RegionStorage> {
+  const { timers, clock, resolver, onFailure } = options;
+  const deps = { lock, logger: toLogger(options.logger) ?? silentLogger, timers };
   const settings = storeSettings("region", options);
+  if (options.threads === "worker")
+    return new WorkerRegion({ ...deps, settings, onFailure }).open();
+  const regional: RegionalOptions = { rules: options.rules ?? REGION_RULES, resolver };
   const { rememberedRequestsMax } = settings.identity;
-  return new SingleThreadRegion(
-    {
-      ...settings,
-      model: regionModel(regional),
-      timers,
-      clock,
-      logger: toLogger(options.logger) ?? silentLogger,
-      requestCheckpoint: undefined,
-      newReader: (connection) => new RegionFileReader(connection, rememberedRequestsMax, regional),
-    },
-    lock,
-  );
+  return new SingleThreadRegion({
+    ...deps,
+    ...settings,
+    clock,
+    model: regionModel(regional),
+    newReader: (connection) => new RegionFileReader(connection, rememberedRequestsMax, regional),
+  });
 }
 
 /** Region storage that runs entirely in the calling thread. */
@@ -152,10 +134,6 @@ export class SingleThreadRegion
 
 class WorkerRegion extends WorkerStorage implements RegionStorage {
   readonly regions = latestRegionLog(() => this.live().regions);
-
-  static override open(options: Parameters<typeof WorkerStorage.open>[0]): Promise<WorkerRegion> {
-    return new WorkerRegion(options).opened();
-  }
 
   conflicts(after: string, limit: number): Promise<ConflictPage> {
     return this.scan("conflicts", after, limit);

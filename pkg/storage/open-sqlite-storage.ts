@@ -24,21 +24,16 @@ export async function openSqliteStorage(options: SqliteStorageOptions): Promise<
 async function openLocked(options: SqliteStorageOptions, lock: FileLock): Promise<SqliteStorage> {
   const logger = toLogger(options.logger) ?? silentLogger;
   const settings = storeSettings(graphModel.name, options);
-  if (options.threads === "worker") {
-    const { timers, onFailure, writerProgram } = options;
-    return WorkerStorage.open({ settings, writerProgram, lock, logger, timers, onFailure });
-  }
+  const { timers, clock, onFailure, writerProgram } = options;
+  const deps = { lock, logger, timers };
+  if (options.threads === "worker")
+    return new WorkerStorage({ ...deps, settings, writerProgram, onFailure }).open();
   const { rememberedRequestsMax } = settings.identity;
-  return new SingleThreadStorage(
-    {
-      ...settings,
-      model: graphModel,
-      timers: options.timers,
-      clock: options.clock,
-      logger,
-      requestCheckpoint: undefined,
-      newReader: (connection) => new SqliteReader(connection, rememberedRequestsMax),
-    },
-    lock,
-  );
+  return new SingleThreadStorage({
+    ...deps,
+    ...settings,
+    clock,
+    model: graphModel,
+    newReader: (connection) => new SqliteReader(connection, rememberedRequestsMax),
+  });
 }

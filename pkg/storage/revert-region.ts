@@ -6,7 +6,7 @@ import { REGION_TABLE_NAMES } from "./crdt/store/sqlite-regions.js";
 import { assertNoCorruption } from "./integrity/corruption.js";
 import { openRegionStorage } from "./open-region-storage.js";
 import { openSqliteStorage } from "./open-sqlite-storage.js";
-import { openConnection, readStore } from "./sqlite/connection.js";
+import { readStore, withWriteConnection } from "./sqlite/connection.js";
 import { graphModel } from "./sqlite/graph/graph-model.js";
 import { openFile } from "./sqlite/open-file.js";
 import { writeModel } from "./sqlite/schema.js";
@@ -20,16 +20,13 @@ import type { SqliteStorage } from "./sqlite/sqlite-storage.js";
  */
 export function dropRegionTables(path: string): Promise<void> {
   return openFile(path, (lock) => {
-    const connection = openConnection(path, "write");
-    try {
+    withWriteConnection(path, (connection) => {
       connection.pragma("synchronous = FULL");
       connection.transaction(() => {
         for (const table of REGION_TABLE_NAMES) connection.exec(`DROP TABLE ${table}`);
         writeModel(connection, graphModel.name);
       })();
-    } finally {
-      connection.close();
-    }
+    });
     lock.release();
   });
 }

@@ -1,6 +1,6 @@
 import type { Awaitable, Position } from "../base/index.js";
 import type { StateMachine } from "../replication/ports/index.js";
-import type { GraphReader, OperationResult, Properties } from "./graph/graph.js";
+import type { GraphEdge, GraphReader, OperationResult, Properties } from "./graph/graph.js";
 
 /**
  * The graph store: a replicated state machine that also serves reads. The write methods declared
@@ -19,13 +19,7 @@ export interface Storage extends StateMachine, GraphReader {
     properties: Properties,
   ): Awaitable<OperationResult>;
   deleteNode(id: string, options?: { readonly detach?: boolean }): Awaitable<OperationResult>;
-  createEdge(edge: {
-    readonly id: string;
-    readonly from: string;
-    readonly to: string;
-    readonly type: string;
-    readonly properties: Properties;
-  }): Awaitable<OperationResult>;
+  createEdge(edge: Omit<GraphEdge, "version">): Awaitable<OperationResult>;
   deleteEdge(id: string): Awaitable<OperationResult>;
   setProperty(nodeId: string, key: string, value: Properties[string]): Awaitable<OperationResult>;
   setWALPosition(position: Position): Awaitable<void>;

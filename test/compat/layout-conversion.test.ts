@@ -10,9 +10,9 @@ import { isValidContent } from "../../pkg/replication/ports/index.js";
 import {
   openRegionStorage,
   openSqliteStorage,
-  revertLayout,
   type SqliteStorage,
 } from "../../pkg/storage/index.js";
+import { revertLayout } from "../../pkg/storage/store-layout.js";
 import { ROOT } from "../harness/nornicd.js";
 import { LAYOUT_1_RELEASES, unpackReleased } from "../harness/released-files.js";
 import { seededRandom } from "../support/index.js";

@@ -14,7 +14,7 @@ import {
   connectStateMachine,
   optionalMembersOf,
   serveStateMachine,
-} from "../../pkg/storage/index.js";
+} from "../../pkg/state-machine/state-machine-port.js";
 import {
   callsOver,
   serveApplicationStateMachine,

@@ -21,11 +21,8 @@ import {
 } from "../../pkg/replication/index.js";
 import { type Entry, encodeLevel, type StateMachine } from "../../pkg/replication/ports/index.js";
 import { noMetrics, silentLogger } from "../../pkg/runtime/index.js";
-import {
-  createMemoryStorage,
-  type MemoryStorage,
-  type MemoryStorageOptions,
-} from "../../pkg/storage/index.js";
+import { createMemoryStorage, type MemoryStorage } from "../../pkg/storage/index.js";
+import type { MemoryStorageOptions } from "../../pkg/storage/memory/memory-storage.js";
 
 const TIMESTAMP = "2026-01-01T00:00:00Z";
 

@@ -1,4 +1,5 @@
-import type { UserOperation, UserRole } from "../../pkg/storage/index.js";
+import type { UserRole } from "../../pkg/base/user-roles.js";
+import type { UserOperation } from "../../pkg/storage/index.js";
 
 /** Creates a user. Storage does not interpret the verifier. */
 export const createUser = (

@@ -1,7 +1,7 @@
 import type { Awaitable } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { DecodedCommand } from "../graph/commands.js";
-import type { Operation, OperationResult, Properties } from "../graph/graph.js";
+import type { GraphEdge, Operation, OperationResult, Properties } from "../graph/graph.js";
 import { validateOperations } from "../graph/validate.js";
 import type { Outcome } from "./state-engine.js";
 
@@ -26,13 +26,7 @@ export abstract class OfflineWrites {
     return this.writeOffline(command({ op: "delete_node", id, detach: options.detach ?? false }));
   }
 
-  createEdge(edge: {
-    readonly id: string;
-    readonly from: string;
-    readonly to: string;
-    readonly type: string;
-    readonly properties: Properties;
-  }) {
+  createEdge(edge: Omit<GraphEdge, "version">) {
     return this.writeOffline(command({ op: "put_edge", ...edge }, "absent"));
   }
 

@@ -11,6 +11,7 @@ import {
   toTerm,
 } from "../../base/index.js";
 import { decodeEnvelope, type Envelope, type Refusal } from "../../replication/command-envelope.js";
+import { ReplicationError } from "../../replication/errors.js";
 import {
   type ApplyResult,
   decodeLevel,
@@ -164,6 +165,12 @@ interface ParsedEntry<Command = Pick<ParsedCommand, "prepare">> {
 /** Returns a prepared command that changes nothing and whose outcome is the given error. */
 export function refusedCommand(refusal: Refusal): Prepared {
   return { outcome: { ok: false, ...refusal }, effects: "[]", commit: () => {} };
+}
+
+/** The same for a `ReplicationError`. Any other error is rethrown. */
+export function refusedBy(error: unknown): Prepared {
+  if (!(error instanceof ReplicationError)) throw error;
+  return refusedCommand({ code: error.code, message: error.message });
 }
 
 /**

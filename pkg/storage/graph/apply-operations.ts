@@ -316,16 +316,17 @@ function createIndex(
   version: number,
 ): OperationResult {
   const { label, property } = op;
+  const target = { op: op.op, id: indexName(op) };
   const before = writeSet.index(label, property);
-  if (before !== undefined) return indexResult(op, "unchanged", before.version);
+  if (before !== undefined) return result(target, "unchanged", before.version);
   writeSet.setIndex(undefined, indexRecord({ label, property, version }));
-  return indexResult(op, "created", version);
+  return result(target, "created", version);
 }
 
 function dropIndex(writeSet: WriteSet, op: Step<"drop_index">): OperationResult {
   const before = writeSet.index(op.label, op.property) ?? notFound("index", indexName(op));
   writeSet.setIndex(before, undefined);
-  return indexResult(op, "deleted", 0);
+  return result({ op: op.op, id: indexName(op) }, "deleted", 0);
 }
 
 /** Does nothing if an identical definition exists, and refuses another with the same name. */
@@ -416,14 +417,6 @@ function bounded(text: string, id: string): string {
 
 function result(op: { op: Operation["op"]; id: string }, outcome: Outcome, version: number) {
   return { op: op.op, id: op.id, outcome, version };
-}
-
-function indexResult(
-  op: Step<"create_index"> | Step<"drop_index">,
-  outcome: Outcome,
-  version: number,
-): OperationResult {
-  return { op: op.op, id: indexName(op), outcome, version };
 }
 
 function indexName(index: { readonly label: string; readonly property: string }): string {

@@ -16,7 +16,7 @@ export interface CommandKeys {
 /** A payload that would be refused yields no keys. */
 export function keysOfCommand(payload: Uint8Array): CommandKeys {
   const { requestId, operations } = decodeCommand(payload, LEVEL_NEWEST);
-  return { requestId, keys: operations.flatMap((operation) => keyOf(operation) ?? []) };
+  return { requestId, keys: operations.flatMap((operation) => writtenKey(operation) ?? []) };
 }
 
 /** The key that identifies a node among all stored records, as when replicas are compared. */
@@ -28,21 +28,8 @@ export function edgeKey(id: string): string {
   return `e:${id}`;
 }
 
-function keyOf(operation: Operation): string | undefined {
-  switch (operation.op) {
-    case "put_node":
-    case "patch_node":
-    case "delete_node":
-    case "increment_node":
-    case "touch_node":
-      return nodeKey(operation.id);
-    case "put_edge":
-    case "patch_edge":
-    case "delete_edge":
-    case "increment_edge":
-    case "touch_edge":
-      return edgeKey(operation.id);
-    default:
-      return undefined;
-  }
+/** The key of the node or edge that a validated operation writes, if any. */
+export function writtenKey(operation: Operation): string | undefined {
+  if (!("id" in operation)) return undefined;
+  return operation.op.endsWith("_node") ? nodeKey(operation.id) : edgeKey(operation.id);
 }

@@ -38,7 +38,7 @@ export interface DecodedCommand {
   readonly refusal?: Refusal | undefined;
 }
 
-interface EncodedOperations {
+export interface EncodedCommand {
   readonly type: number;
   readonly data: Uint8Array;
 }
@@ -48,7 +48,7 @@ interface EncodedOperations {
  * @throws ReplicationError `TOO_LARGE`; `INVALID` for NaN or an infinity, which JSON turns into
  * null
  */
-export function encodeOperations(operations: readonly Operation[]): EncodedOperations {
+export function encodeOperations(operations: readonly Operation[]): EncodedCommand {
   const text = JSON.stringify({ ops: operations });
   if (text.includes("null")) checkNumbers(operations, "ops");
   return encoded(text);
@@ -73,7 +73,7 @@ function checkNumbers(value: unknown, name: string): void {
  * identical bytes regardless of field order, so a retry can be distinguished from a reused id.
  * @throws ReplicationError `TOO_LARGE`
  */
-export function encodeCanonicalOperations(operations: readonly Operation[]): EncodedOperations {
+export function encodeCanonicalOperations(operations: readonly Operation[]): EncodedCommand {
   return encoded(canonicalText({ ops: operations } as unknown as JsonValue));
 }
 
@@ -83,7 +83,7 @@ export function encodeCanonicalOperations(operations: readonly Operation[]): Enc
  * id reused with different content.
  * @throws ReplicationError `TOO_LARGE`
  */
-export function encodeQueryWrites(operations: readonly Operation[]): EncodedOperations {
+export function encodeQueryWrites(operations: readonly Operation[]): EncodedCommand {
   return encoded(`{"ops":${JSON.stringify(operations)}${NON_REPEATABLE_SUFFIX}`);
 }
 
@@ -96,7 +96,7 @@ export function encodeQueryWrites(operations: readonly Operation[]): EncodedOper
 export function encodePackedOperations(
   operations: readonly Operation[],
   like: "plain" | "canonical" | "query",
-): EncodedOperations | undefined {
+): EncodedCommand | undefined {
   const packed = packOperations(operations);
   if (packed === undefined) return undefined;
   const text = JSON.stringify(packed.fields);
@@ -106,7 +106,7 @@ export function encodePackedOperations(
   return encoded(joinPacked({ checksum, binary: packed.binary, json }));
 }
 
-function encoded(content: string | Buffer): EncodedOperations {
+function encoded(content: string | Buffer): EncodedCommand {
   const data = typeof content === "string" ? Buffer.from(content) : content;
   if (data.length > STORAGE_LIMITS.commandBytesMax) {
     throw new ReplicationError(

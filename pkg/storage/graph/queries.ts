@@ -74,16 +74,15 @@ function encodeCursor(id: string): string {
  * Builds a page of results, with a cursor if another page follows.
  * @param found - up to `limit + 1` items in order; the extra item indicates another page
  */
-export function toPage<R extends { readonly id: string }, T>(
-  found: readonly R[],
-  limit: number,
-  toItem: (record: R) => T,
-): Page<T> {
-  const items = found.slice(0, limit).map(toItem);
-  const last = found[limit - 1];
-  return found.length > limit && last !== undefined
-    ? { items, cursor: encodeCursor(last.id) }
-    : { items };
+export function toPage<T>(found: readonly Identified<T>[], limit: number): Page<T> {
+  const items = found.slice(0, limit).map(({ item }) => item);
+  const last = found.length > limit ? found[limit - 1] : undefined;
+  return last === undefined ? { items } : { items, cursor: encodeCursor(last.id) };
+}
+
+export interface Identified<T> {
+  readonly id: string;
+  readonly item: T;
 }
 
 /**
@@ -157,14 +156,7 @@ export async function checkBookmark(
   if (after === undefined || after.index === 0 || after.term === at.term) return;
   await checkNotLost(storage, after, at);
   if (belongsToHistory(after, (await storage.histories?.(at)) ?? [])) return;
-  throw new ReplicationError(
-    "INVALID",
-    `after: the bookmark refers to entry ${after.index}, from before this store was restored`,
-    {
-      field: "after",
-      hint: "read without the bookmark, and continue with the one in that response",
-    },
-  );
+  throw invalidBookmark(after, "from before this store was restored");
 }
 
 /**
@@ -178,14 +170,13 @@ export async function checkNotLost(
   at: Position = NO_POSITION,
 ): Promise<void> {
   if (after === undefined || !isLost(after, (await storage.forks?.(at)) ?? [])) return;
-  throw new ReplicationError(
-    "INVALID",
-    `after: the bookmark refers to entry ${after.index}, which was lost in a failover`,
-    {
-      field: "after",
-      hint: "read without the bookmark, and continue with the one in that response",
-    },
-  );
+  throw invalidBookmark(after, "which was lost in a failover");
+}
+
+function invalidBookmark({ index }: Position, reason: string): ReplicationError {
+  const message = `after: the bookmark refers to entry ${index}, ${reason}`;
+  const hint = "read without the bookmark, and continue with the one in that response";
+  return new ReplicationError("INVALID", message, { field: "after", hint });
 }
 
 /**

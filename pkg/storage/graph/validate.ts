@@ -1,3 +1,4 @@
+import { isSafeCount } from "../../base/ids.js";
 import type { JsonValue } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import {
@@ -253,10 +254,7 @@ function checkSchema(input: Fields, at: At, budget: Budget): void {
 
 function checkCheck(input: Fields, at: At, budget: Budget): void {
   for (const field of ["count", "version"]) {
-    const value = input[field];
-    if (!Number.isSafeInteger(value) || (value as number) < 0) {
-      throw invalid(at(field), "must be a whole number from 0");
-    }
+    if (!isSafeCount(input[field])) throw invalid(at(field), "must be a whole number from 0");
   }
   const { checkedMax } = STORAGE_LIMITS;
   if ((input.count as number) > checkedMax) throw tooLarge(at("count"), `is above ${checkedMax}`);
@@ -282,8 +280,7 @@ function checkCheck(input: Fields, at: At, budget: Budget): void {
 function checkPrecondition(value: unknown, field: string): asserts value is Precondition {
   const keys = isPlainMap(value) ? Object.keys(value) : [];
   const only = isPlainMap(value) && keys.length === 1 ? value : undefined;
-  const byVersion = Number.isSafeInteger(only?.version) && (only?.version as number) >= 0;
-  if (byVersion || typeof only?.exists === "boolean") return;
+  if (isSafeCount(only?.version) || typeof only?.exists === "boolean") return;
   throw invalid(field, 'must be {"version": number} or {"exists": true or false}');
 }
 
@@ -389,10 +386,10 @@ function overBudget(field: string): ReplicationError {
   return tooLarge(field, `makes the command larger than ${STORAGE_LIMITS.commandBytesMax} bytes`);
 }
 
-function invalid(field: string, problem: string, hint?: string): ReplicationError {
+export function invalid(field: string, problem: string, hint?: string): ReplicationError {
   return new ReplicationError("INVALID", `${field} ${problem}`, { field, hint });
 }
 
-function tooLarge(field: string, problem: string): ReplicationError {
+export function tooLarge(field: string, problem: string): ReplicationError {
   return new ReplicationError("TOO_LARGE", `${field} ${problem}`, { field });
 }

@@ -154,7 +154,7 @@ export class WriteSet implements Pick<GraphView, "node" | "edge" | "edgesOf" | "
     this.#edges ??= new Map();
     this.chars += set(this.#edges, id, known, after, edgeChars);
     if (after === undefined) this.#increments?.delete(edgeKey(id));
-    if (this.#edgesByNode !== undefined) this.#touchEnds(id, known, after);
+    this.#touchEnds(id, known, after);
   }
 
   addIncrement(key: string, property: string, by: number): void {
@@ -170,18 +170,13 @@ export class WriteSet implements Pick<GraphView, "node" | "edge" | "edgesOf" | "
   }
 
   #touchEnds(id: string, before: EdgeRecord | undefined, after: EdgeRecord | undefined): void {
+    const byNode = this.#edgesByNode;
+    if (byNode === undefined) return;
     for (const edge of [before, after]) {
       if (edge === undefined) continue;
-      this.#touch(edge.from, id);
-      this.#touch(edge.to, id);
+      for (const end of [edge.from, edge.to])
+        byNode.set(end, (byNode.get(end) ?? new Set<string>()).add(id));
     }
-  }
-
-  #touch(nodeId: string, edgeId: string): void {
-    this.#edgesByNode ??= new Map();
-    const ids = this.#edgesByNode.get(nodeId);
-    if (ids === undefined) this.#edgesByNode.set(nodeId, new Set([edgeId]));
-    else ids.add(edgeId);
   }
 }
 

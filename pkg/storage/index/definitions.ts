@@ -1,4 +1,4 @@
-import type { JsonValue } from "../../base/index.js";
+import type { JsonObject, JsonValue } from "../../base/index.js";
 import { canonicalText, valueKey } from "../canonical.js";
 import type { IndexRecord } from "../graph/records.js";
 import { hasEntries, type SchemaDefinition, toDefinition } from "./schema-definition.js";
@@ -47,7 +47,7 @@ export function isOnRelationships(index: Omit<IndexRecord, "version" | "hash">):
 /** An entity's key in an index; undefined if the index has no entry for these properties. */
 export function entryKey(
   index: { readonly label: string; readonly property: string },
-  properties: { readonly [name: string]: JsonValue },
+  properties: JsonObject,
 ): string | undefined {
   if (!isDefinition(index)) {
     return Object.hasOwn(properties, index.property)
@@ -80,9 +80,6 @@ export function hasSameEntries(one: IndexRecord, other: IndexRecord): boolean {
   return hasEntries(definition) && isIndexOf(one, definition);
 }
 
-export function hasValue(
-  properties: { readonly [name: string]: JsonValue },
-  name: string,
-): boolean {
+export function hasValue(properties: JsonObject, name: string): boolean {
   return Object.hasOwn(properties, name) && properties[name] !== null;
 }

@@ -1,4 +1,4 @@
-import type { JsonValue } from "../../base/index.js";
+import type { JsonObject } from "../../base/index.js";
 import { fromStored, SORT_KEY_BYTES_KEPT, sortKey } from "../values/index.js";
 import { definitionOf, isDefinition } from "./definitions.js";
 import { hasEntries } from "./schema-definition.js";
@@ -16,10 +16,7 @@ export function orderedBy(index: Index): readonly string[] {
  * An entity's sort key in an index. All properties but the first may be missing.
  * @returns undefined if the entity lacks the first property
  */
-export function rangeKey(
-  index: Index,
-  properties: { readonly [name: string]: JsonValue },
-): Buffer | undefined {
+export function rangeKey(index: Index, properties: JsonObject): Buffer | undefined {
   const names = orderedBy(index);
   const values = names.map((name) => (Object.hasOwn(properties, name) ? properties[name] : null));
   if ((values[0] ?? null) === null) return undefined;

@@ -22,20 +22,18 @@ export function corruptionError(subject: string, cause?: unknown): StateMachineE
  */
 export function isSqliteCorruption(error: unknown): boolean {
   const code = (error as { readonly code?: unknown } | null)?.code;
-  return typeof code === "string" && CORRUPTION_CODES.some((one) => code.startsWith(one));
+  return typeof code === "string" && CORRUPTION_CODES.test(code);
 }
 
-const CORRUPTION_CODES = [
-  "SQLITE_CORRUPT",
-  "SQLITE_NOTADB",
-  "SQLITE_CONSTRAINT",
-  "SQLITE_MISMATCH",
-];
+const CORRUPTION_CODES = /^SQLITE_(CORRUPT|NOTADB|CONSTRAINT|MISMATCH)/;
+
+export function isCorruptionError(error: unknown): error is StateMachineError {
+  return error instanceof StateMachineError && error.code === "STORAGE_DAMAGED";
+}
 
 /** Whether the error is corruption, detected either by SQLite or by our own checksums. */
 export function isCorruption(error: unknown): boolean {
-  const isChecksumError = error instanceof StateMachineError && error.code === "STORAGE_DAMAGED";
-  return isChecksumError || isSqliteCorruption(error);
+  return isCorruptionError(error) || isSqliteCorruption(error);
 }
 
 /**
@@ -46,9 +44,8 @@ export function guardRead<T>(read: () => T): T {
   try {
     return read();
   } catch (error) {
-    const isChecksumError = error instanceof StateMachineError && error.code === "STORAGE_DAMAGED";
-    if (!isChecksumError && !isSqliteCorruption(error)) throw error;
-    const { message } = isChecksumError ? error : corruptionError("the database");
+    if (!isCorruption(error)) throw error;
+    const { message } = isCorruptionError(error) ? error : corruptionError("the database");
     throw new ReplicationError(
       "STORAGE_FAILED",
       message,

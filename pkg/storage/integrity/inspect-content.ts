@@ -87,8 +87,13 @@ export async function inspectContent<R>(
 
 /** Accumulates record counts and the sums of the shards during a scan. */
 export class ContentTotals {
-  readonly #sums = new Array<number>(SHARDS).fill(0);
-  readonly #counts = new Array<number>(SHARDS).fill(0);
+  readonly #sums: number[];
+  readonly #counts: number[];
+
+  constructor(start?: ContentSums) {
+    this.#sums = start?.sums.slice() ?? new Array(SHARDS).fill(0);
+    this.#counts = start?.counts.slice() ?? new Array(SHARDS).fill(0);
+  }
 
   add(key: string, hash: number): void {
     const shard = shardOfSlot(slotOf(key));

@@ -75,19 +75,14 @@ function toRecord(v: { readonly [name: string]: JsonValue }): StoredRecord | und
   const text = (...names: readonly string[]) => names.every((name) => typeof v[name] === "string");
   if (typeof version !== "number") return undefined;
   if (kind === "n" && text("id", "labels", "properties")) {
-    const { id, labels, properties } = v as Record<string, string>;
-    return {
-      kind,
-      row: nodeRecord(id as string, labels as string, properties as string, version),
-    };
+    const { id, labels, properties } = v as unknown as NodeRecord;
+    return { kind, row: nodeRecord(id, labels, properties, version) };
   }
   if (kind === "e" && text("id", "from", "to", "type", "properties")) {
-    const { id, from, to, type, properties } = v as unknown as EdgeRecord;
-    return { kind, row: edgeRecord({ id, from, to, type, properties, version }) };
+    return { kind, row: edgeRecord(v as unknown as EdgeRecord) };
   }
   if (kind === "t" && text("space", "key", "data")) {
-    const { space, key, data } = v as unknown as RowRecord;
-    return { kind, row: rowRecord({ space, key, data, version }) };
+    return { kind, row: rowRecord(v as unknown as RowRecord) };
   }
   if (kind === "i" && text("label", "property")) {
     const { label, property } = v as unknown as IndexRecord;

@@ -38,17 +38,17 @@ export function applyObjectOperation(
     case "put_start":
       return putStart(writeSet, operation, entry);
     case "put_end":
-      return putEnd(writeSet, operation, entry);
+      return putEnd(writeSet, operation, entry.index);
     case "put_revoke":
-      return putRevoke(writeSet, operation, entry);
+      return putRevoke(writeSet, operation, entry.index);
     case "remove":
-      return remove(writeSet, operation, entry);
+      return remove(writeSet, operation, entry.index);
     case "mount_segment":
-      return mount(writeSet, operation, entry);
+      return mount(writeSet, operation, entry.index);
     case "unmount_segment":
       return unmount(writeSet, operation);
     case "evict":
-      return evict(writeSet, operation, entry);
+      return evict(writeSet, operation, entry.index);
     default:
       return unreachable(operation);
   }
@@ -81,28 +81,16 @@ function putStart(
   };
 }
 
-function putEnd(
-  writeSet: CatalogueWriteSet,
-  op: Step<"put_end">,
-  entry: EntryInfo,
-): AppliedOperation {
+function putEnd(writeSet: CatalogueWriteSet, op: Step<"put_end">, index: number): AppliedOperation {
   const before = putOf(writeSet, op);
-  const replicas = liveReplicas(before, (name) => writeSet.segments.get(name)?.mount);
+  const replicas = liveReplicas(before, writeSet.mountOf);
   if (replicas.length === 0) {
     throw refuse("NOT_FOUND", `put ${op.put} of "${op.key}" has lost its segments; revoke it`);
   }
-  if (before.complete === 1) {
-    const result = {
-      op: op.op,
-      id: op.key,
-      outcome: "unchanged",
-      version: before.version,
-    } as const;
-    return { result, effects: [] };
-  }
-  writeSet.objects.set(op.key, objectRecord({ ...before, complete: 1, version: entry.index }));
+  if (before.complete === 1) return unchanged(op.op, op.key, before.version);
+  writeSet.objects.set(op.key, objectRecord({ ...before, complete: 1, version: index }));
   return {
-    result: { op: op.op, id: op.key, outcome: "updated", version: entry.index },
+    result: { op: op.op, id: op.key, outcome: "updated", version: index },
     effects: [{ kind: "put_ended", key: op.key, replicas }],
   };
 }
@@ -110,21 +98,17 @@ function putEnd(
 function putRevoke(
   writeSet: CatalogueWriteSet,
   op: Step<"put_revoke">,
-  entry: EntryInfo,
+  index: number,
 ): AppliedOperation {
   const before = putOf(writeSet, op);
   if (before.complete === 1) {
     throw refuse("CONFLICT", `put ${op.put} of "${op.key}" has ended; remove the object`);
   }
-  drop(writeSet, before, entry.index);
+  drop(writeSet, before, index);
   return deleted(op.op, op.key, { kind: "put_revoked", key: op.key });
 }
 
-function remove(
-  writeSet: CatalogueWriteSet,
-  op: Step<"remove">,
-  entry: EntryInfo,
-): AppliedOperation {
+function remove(writeSet: CatalogueWriteSet, op: Step<"remove">, index: number): AppliedOperation {
   const before = writeSet.objects.get(op.key);
   if (before === undefined || !isLive(writeSet, before)) {
     throw refuse("NOT_FOUND", `object "${op.key}" does not exist`);
@@ -136,19 +120,18 @@ function remove(
     const text = `object "${op.key}" has version ${before.version}, not ${op.version}`;
     throw refuse("VERSION_MISMATCH", text);
   }
-  drop(writeSet, before, entry.index);
+  drop(writeSet, before, index);
   return deleted(op.op, op.key, { kind: "object_removed", key: op.key });
 }
 
 function mount(
   writeSet: CatalogueWriteSet,
   op: Step<"mount_segment">,
-  entry: EntryInfo,
+  index: number,
 ): AppliedOperation {
   const { segment, bytes, address } = op;
   const before = writeSet.segments.get(segment);
   if (before === undefined) {
-    const { index } = entry;
     const row = { segment, bytes, address, used: 0, mount: index, version: index };
     writeSet.segments.set(segment, segmentRecord(row));
     return {
@@ -159,8 +142,7 @@ function mount(
   if (before.bytes !== bytes || before.address !== address) {
     throw refuse("CONFLICT", `segment "${segment}" is mounted otherwise; unmount it first`);
   }
-  const result = { op: op.op, id: segment, outcome: "unchanged", version: before.version } as const;
-  return { result, effects: [] };
+  return unchanged(op.op, segment, before.version);
 }
 
 function unmount(writeSet: CatalogueWriteSet, op: Step<"unmount_segment">): AppliedOperation {
@@ -171,7 +153,7 @@ function unmount(writeSet: CatalogueWriteSet, op: Step<"unmount_segment">): Appl
   return deleted(op.op, op.segment, { kind: "segment_unmounted", segment: op.segment });
 }
 
-function evict(writeSet: CatalogueWriteSet, op: Step<"evict">, entry: EntryInfo): AppliedOperation {
+function evict(writeSet: CatalogueWriteSet, op: Step<"evict">, index: number): AppliedOperation {
   const evicted: string[] = [];
   const kept: string[] = [];
   for (const { key, version } of op.objects) {
@@ -179,7 +161,7 @@ function evict(writeSet: CatalogueWriteSet, op: Step<"evict">, entry: EntryInfo)
     const isEvictable =
       before?.version === version && (before.complete === 1 || !isLive(writeSet, before));
     (isEvictable ? evicted : kept).push(key);
-    if (isEvictable) drop(writeSet, before, entry.index);
+    if (isEvictable) drop(writeSet, before, index);
   }
   return {
     result: { op: op.op, evicted, kept },
@@ -213,10 +195,7 @@ function allocate(
 
 /** Skips the copies in unmounted segments, because unmounting already discarded them. */
 function drop(writeSet: CatalogueWriteSet, object: ObjectRecord, index: number): void {
-  for (const { segment, bytes } of liveReplicas(
-    object,
-    (name) => writeSet.segments.get(name)?.mount,
-  )) {
+  for (const { segment, bytes } of liveReplicas(object, writeSet.mountOf)) {
     const before = writeSet.segments.get(segment);
     if (before === undefined) continue;
     const used = before.used - bytes;
@@ -232,7 +211,11 @@ function putOf(writeSet: CatalogueWriteSet, op: { readonly key: string; readonly
 }
 
 function isLive(writeSet: CatalogueWriteSet, object: ObjectRecord): boolean {
-  return liveReplicas(object, (name) => writeSet.segments.get(name)?.mount).length > 0;
+  return liveReplicas(object, writeSet.mountOf).length > 0;
+}
+
+function unchanged(op: "put_end" | "mount_segment", id: string, version: number): AppliedOperation {
+  return { result: { op, id, outcome: "unchanged", version }, effects: [] };
 }
 
 function deleted(

@@ -1,7 +1,7 @@
 import { type LogIndex, toLogIndex } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { Page } from "../graph/graph.js";
-import { checkLimit, decodeCursor, toPage } from "../graph/queries.js";
+import { checkLimit, decodeCursor, type Identified, toPage } from "../graph/queries.js";
 import { ContentTotals } from "../integrity/inspect-content.js";
 import { type Connection, limitedBy, type Prepare, statementCache } from "../sqlite/connection.js";
 import { readState } from "../sqlite/schema.js";
@@ -48,7 +48,7 @@ export class CatalogueReader {
         found.push({ id: row.key, item: object });
         if (found.length > query.limit) break;
       }
-      return toPage(found, query.limit, itemOf);
+      return toPage(found, query.limit);
     });
   }
 
@@ -60,7 +60,7 @@ export class CatalogueReader {
       id: key,
       item: { key, put: toLogIndex(put), startedMs },
     }));
-    return toPage(found, query.limit, itemOf);
+    return toPage(found, query.limit);
   }
 
   segments(): readonly Segment[] {
@@ -92,7 +92,7 @@ export class CatalogueReader {
         found.push({ id: String(row.id), item: { key: row.key, version: row.version, bytes } });
         if (found.length > query.limit) break;
       }
-      return toPage(found, query.limit, itemOf);
+      return toPage(found, query.limit);
     });
   }
 
@@ -125,15 +125,6 @@ export class CatalogueReader {
   #rows<R>(sql: string, ...values: readonly (string | number)[]): IterableIterator<R> {
     return this.#prepared(sql).iterate(...values) as IterableIterator<R>;
   }
-}
-
-interface Identified<T> {
-  readonly id: string;
-  readonly item: T;
-}
-
-function itemOf<T>({ item }: Identified<T>): T {
-  return item;
 }
 
 function visible(row: ObjectRecord, mountOf: MountOf): StoredObject | undefined {

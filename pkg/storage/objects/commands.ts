@@ -1,11 +1,12 @@
+import { isSafeCount } from "../../base/ids.js";
 import {
   type Envelope,
   type Fields,
   invalid,
   toObject,
 } from "../../replication/command-envelope.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { checkIdentifier } from "../graph/validate.js";
+import type { EncodedCommand } from "../graph/commands.js";
+import { checkIdentifier, invalid as invalidField, tooLarge } from "../graph/validate.js";
 import type { ObjectOperation } from "./catalogue.js";
 import { OBJECT_LIMITS } from "./limits.js";
 
@@ -52,15 +53,10 @@ const FIELDS: Readonly<Record<Op, Readonly<Record<string, Check>>>> = {
  * Encodes an operation as a command for `Replicator.apply`.
  * @throws ReplicationError `INVALID` | `TOO_LARGE` naming the field
  */
-export function encodeObjectOperation(operation: ObjectOperation): {
-  readonly type: number;
-  readonly data: Uint8Array;
-} {
+export function encodeObjectOperation(operation: ObjectOperation): EncodedCommand {
   const { op, ...fields } = operation;
   if (!Object.hasOwn(TYPES, op)) {
-    throw new ReplicationError("INVALID", `op must be one of ${Object.keys(TYPES).join(", ")}`, {
-      field: "op",
-    });
+    throw invalidField("op", `must be one of ${Object.keys(TYPES).join(", ")}`);
   }
   checkFields(op, fields);
   return { type: TYPES[op], data: Buffer.from(JSON.stringify(fields)) };
@@ -87,19 +83,15 @@ function checkFields(op: Op, fields: Fields): void {
 }
 
 function checkKey(value: unknown, field: string): void {
-  checkIdentifier(value, asIs, field, OBJECT_LIMITS.keyBytesMax);
+  checkIdentifier(value, () => field, field, OBJECT_LIMITS.keyBytesMax);
 }
 
 function checkAddress(value: unknown, field: string): void {
-  checkIdentifier(value, asIs, field, OBJECT_LIMITS.addressBytesMax);
-}
-
-function asIs(field: string): string {
-  return field;
+  checkIdentifier(value, () => field, field, OBJECT_LIMITS.addressBytesMax);
 }
 
 function checkCount(value: unknown, field: string): void {
-  if (Number.isSafeInteger(value) && (value as number) >= 0) return;
+  if (isSafeCount(value)) return;
   throw invalidField(field, "must be a whole number from 0 to 2^53 - 1");
 }
 
@@ -142,9 +134,7 @@ function checkList(
   if (!Array.isArray(value) || value.length === 0) {
     throw invalidField(field, "must be a list with at least one item");
   }
-  if (value.length > max) {
-    throw new ReplicationError("TOO_LARGE", `${field} has more than ${max} items`, { field });
-  }
+  if (value.length > max) throw tooLarge(field, `has more than ${max} items`);
   for (const [at, item] of value.entries()) {
     const isMap = typeof item === "object" && item !== null && !Array.isArray(item);
     const unknown = isMap ? Object.keys(item).find((name) => !names.includes(name)) : undefined;
@@ -155,8 +145,4 @@ function checkList(
     );
   }
   return value;
-}
-
-function invalidField(field: string, problem: string): ReplicationError {
-  return new ReplicationError("INVALID", `${field} ${problem}`, { field });
 }

@@ -1,5 +1,6 @@
 import { ReplicationError } from "../../replication/errors.js";
 import type { Clock } from "../../runtime/index.js";
+import { invalid } from "../graph/validate.js";
 
 /** Maximum duration of a lease or pin. */
 const LEASE_MS_MAX = 60 * 60 * 1_000;
@@ -100,8 +101,4 @@ export class ObjectLeases {
       hint: "wait for leases to expire, or use shorter leases",
     });
   }
-}
-
-function invalid(field: string, problem: string): ReplicationError {
-  return new ReplicationError("INVALID", `${field} ${problem}`, { field });
 }

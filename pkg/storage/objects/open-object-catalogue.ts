@@ -38,7 +38,6 @@ export function openObjectCatalogue(
         ...storeSettings(catalogueModel.name, options),
         timers: options.timers,
         logger: options.logger ?? silentLogger,
-        requestCheckpoint: undefined,
         lock,
         newReader: (connection) => new CatalogueReader(connection),
       }),

@@ -1,12 +1,6 @@
 import type { JsonValue } from "../../base/index.js";
 import type { Envelope } from "../../replication/command-envelope.js";
-import { ReplicationError } from "../../replication/errors.js";
-import {
-  type Counts,
-  type Prepared,
-  refusedCommand,
-  type StateRules,
-} from "../apply/state-engine.js";
+import { type Counts, type Prepared, refusedBy, type StateRules } from "../apply/state-engine.js";
 import type { DigestSums } from "../integrity/digest-sums.js";
 import { applyObjectOperation } from "./apply-operation.js";
 import type { CatalogueCounts } from "./catalogue.js";
@@ -53,8 +47,7 @@ export class CatalogueRules implements StateRules {
         commit: (digest) => this.#commit(writeSet, digest),
       };
     } catch (error) {
-      if (!(error instanceof ReplicationError)) throw error;
-      return refusedCommand({ code: error.code, message: error.message });
+      return refusedBy(error);
     }
   }
 

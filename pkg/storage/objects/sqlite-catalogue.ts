@@ -9,6 +9,7 @@ import {
 } from "../integrity/inspect-content.js";
 import { SqliteRows } from "../sqlite/applied-rows.js";
 import type { Connection, Statement } from "../sqlite/connection.js";
+import { idSlices, rowSlices } from "../sqlite/integrity/table-slices.js";
 import { TEXT_KEY_LAYOUT } from "../sqlite/layout/versions.js";
 import type { Repaired, SqliteModel } from "../sqlite/model.js";
 import {
@@ -37,10 +38,6 @@ CREATE TABLE segments (
 export const OBJECT_COLUMNS =
   'key, complete, put, started_ms AS "startedMs", replicas, version, hash';
 export const SEGMENT_COLUMNS = "segment, address, bytes, used, mount, version, hash";
-
-/** Maximum rows, or keys, in one batch of a scan. */
-const SLICE_ROWS_MAX = 256;
-const SLICE_KEYS_MAX = 1_024;
 
 export const catalogueModel: SqliteModel<CatalogueRules> = {
   name: "objects",
@@ -156,29 +153,14 @@ export class CatalogueContent implements ContentSource<CatalogueRecord> {
   }
 
   *records(): Iterable<readonly CatalogueRecord[]> {
-    const slice = this.#connection.prepare(
-      `SELECT id, ${OBJECT_COLUMNS} FROM objects WHERE id > ? ORDER BY id LIMIT ${SLICE_ROWS_MAX}`,
-    );
-    let after = Number.MIN_SAFE_INTEGER;
-    for (;;) {
-      const rows = slice.all(after) as (ObjectRecord & { readonly id: number })[];
-      const last = rows.at(-1);
-      if (last === undefined) break;
-      after = last.id;
-      yield rows.map(({ id: _, ...row }) => ({ kind: "o", row }));
-    }
+    for (const rows of rowSlices<ObjectRecord>(this.#connection, "objects", OBJECT_COLUMNS))
+      yield rows.map((row) => ({ kind: "o", row }));
     yield this.#segments();
   }
 
   *keys(): Iterable<readonly string[]> {
-    const next = this.#connection
-      .prepare(`SELECT key FROM objects WHERE key > ? ORDER BY key LIMIT ${SLICE_KEYS_MAX}`)
-      .pluck();
-    let keys = next.all("") as string[];
-    while (keys.length > 0) {
+    for (const keys of idSlices(this.#connection, "objects", "key"))
       yield keys.map((key) => `o:${key}`);
-      keys = next.all(keys.at(-1)) as string[];
-    }
     yield this.#segments().map(keyOf);
   }
 

@@ -1,5 +1,5 @@
 import type { Change } from "../graph/write-set.js";
-import type { ObjectRecord, SegmentRecord } from "./records.js";
+import type { MountOf, ObjectRecord, SegmentRecord } from "./records.js";
 
 /** The read access to object and storage segment metadata that is needed to apply a command. */
 export interface CatalogueView {
@@ -32,6 +32,7 @@ class Changes<R> {
 export class CatalogueWriteSet {
   readonly objects: Changes<ObjectRecord>;
   readonly segments: Changes<SegmentRecord>;
+  readonly mountOf: MountOf = (name) => this.segments.get(name)?.mount;
 
   constructor(base: CatalogueView) {
     this.objects = new Changes((key) => base.object(key));

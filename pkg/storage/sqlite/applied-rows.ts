@@ -177,10 +177,8 @@ export function readChanges<E = Effect>(
  */
 const SEAL = /,"=([0-9a-f]{8}):([0-9a-f]{8}):(\d+)"\]$/;
 
-type RowTexts = Pick<AppliedRow, "requests" | "results" | "effects">;
-
 function seal(
-  { requests, results, effects }: Pick<StoredRow, keyof RowTexts>,
+  { requests, results, effects }: Pick<StoredRow, "requests" | "results" | "effects">,
   before: number,
 ): string {
   const sums = `${hex(crc32(requests, before))}:${hex(crc32(effects, crc32(results)))}`;

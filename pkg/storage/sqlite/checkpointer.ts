@@ -11,7 +11,7 @@ export interface CheckpointOptions {
   readonly timers: Timers | undefined;
   readonly logger: Logger;
   /** Requests a checkpoint from another thread. Without it, the writer runs its own. */
-  readonly requestCheckpoint: (() => void) | undefined;
+  readonly requestCheckpoint?: (() => void) | undefined;
 }
 
 /** Size of the -wal file, in pages, that triggers a checkpoint. */

@@ -82,6 +82,15 @@ export function openConnection(path: string, mode: "write" | "read"): Connection
   }
 }
 
+export function withWriteConnection<T>(path: string, use: (connection: Connection) => T): T {
+  const connection = openConnection(path, "write");
+  try {
+    return use(connection);
+  } finally {
+    connection.close();
+  }
+}
+
 /**
  * Closes the last write connection without the checkpoint that SQLite runs on close, which could
  * use up a nearly full disk. A temporary read-only connection suppresses the checkpoint, and never

@@ -12,6 +12,7 @@ import type { Awaitable } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
 import { StateMachineError } from "../../replication/ports/index.js";
 import type { FileLock } from "../../runtime/index.js";
+import { delay } from "../../runtime/index.js";
 import { nodeFileSystem } from "../../runtime/node/file-system.js";
 import { systemTimers } from "../../runtime/node/time.js";
 import { isOpenElsewhere } from "./connection.js";
@@ -53,7 +54,7 @@ export async function openFile<T>(
  */
 async function refuseOlderVersion(path: string): Promise<void> {
   if (!existsSync(path) || !isOfOlderVersion(`${path}.lock`)) return;
-  await new Promise<void>((resolve) => systemTimers.after(OLDER_VERSION_OPENS_MS, resolve));
+  await delay(systemTimers, OLDER_VERSION_OPENS_MS);
   if (!isOpenElsewhere(path)) return;
   throw new StateMachineError(
     "STORAGE_FAILED",

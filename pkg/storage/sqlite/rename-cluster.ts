@@ -1,4 +1,4 @@
-import { openConnection } from "./connection.js";
+import { withWriteConnection } from "./connection.js";
 import { openFile } from "./open-file.js";
 import { writeClusterId } from "./schema.js";
 
@@ -9,13 +9,10 @@ import { writeClusterId } from "./schema.js";
  */
 export function renameCluster(path: string, clusterId: string): Promise<void> {
   return openFile(path, (lock) => {
-    const connection = openConnection(path, "write");
-    try {
+    withWriteConnection(path, (connection) => {
       writeClusterId(connection, clusterId);
       connection.pragma("wal_checkpoint(TRUNCATE)");
-    } finally {
-      connection.close();
-    }
+    });
     lock.release();
   });
 }

@@ -2,12 +2,12 @@ import type { Awaitable, LogIndex, Position } from "../../base/index.js";
 import { callMethod, forwardMethods } from "../../replication/ports/forwarding-state-machine.js";
 import type { ComparableContent, Digest, RegionLog } from "../../replication/ports/index.js";
 import type { StateMachineMethod } from "../../replication/ports/state-machine.js";
-import type { FileLock } from "../../runtime/index.js";
-import { OfflineWrites, toOperationResult } from "../apply/offline-writes.js";
+import { toOperationResult } from "../apply/offline-writes.js";
 import type { CachedRequest, Counts, Prepared, StateRules } from "../apply/state-engine.js";
 import type { DecodedCommand } from "../graph/commands.js";
 import type { Change, EdgeQuery, GraphCounts, NodeQuery } from "../graph/graph.js";
 import type { SqliteReader } from "./graph/sqlite-reader.js";
+import { PointReads } from "./point-reads.js";
 import type { SqliteStorage } from "./sqlite-storage.js";
 import { type MachineOptions, StoreMachine } from "./store-machine.js";
 
@@ -16,11 +16,6 @@ export interface GraphCommandRules extends StateRules {
   readonly counts: Counts & GraphCounts;
   prepareCommand(command: DecodedCommand, version: number): Prepared;
 }
-
-export type SingleThreadOptions<
-  Rules extends GraphCommandRules,
-  Reader extends SqliteReader,
-> = Omit<MachineOptions<Rules, Reader>, "lock">;
 
 export interface SingleThreadStorage<Rules, Reader>
   extends Pick<
@@ -36,7 +31,7 @@ export class SingleThreadStorage<
     Rules extends GraphCommandRules = GraphCommandRules,
     Reader extends SqliteReader = SqliteReader,
   >
-  extends OfflineWrites
+  extends PointReads
   implements SqliteStorage
 {
   static {
@@ -50,9 +45,9 @@ export class SingleThreadStorage<
   readonly regions: RegionLog | undefined;
   readonly #machine: StoreMachine<Rules, Reader>;
 
-  constructor(options: SingleThreadOptions<Rules, Reader>, lock: FileLock) {
+  constructor(options: MachineOptions<Rules, Reader>) {
     super();
-    this.#machine = new StoreMachine({ ...options, lock });
+    this.#machine = new StoreMachine(options);
     this.path = this.#machine.path;
     this.content = this.#machine.content;
     this.regions = this.#machine.regions;
@@ -67,44 +62,12 @@ export class SingleThreadStorage<
     return { position, shards: reader.recomputeShards(read) };
   }
 
-  async getNode(id: string, atLeast: Position) {
-    return this.#machine.readerAt(atLeast).getNode(id);
-  }
-
-  async getEdge(id: string, atLeast: Position) {
-    return this.#machine.readerAt(atLeast).getEdge(id);
-  }
-
   async findNodes(query: NodeQuery, atLeast: Position) {
     return this.#machine.readerAt(atLeast).findNodes(query);
   }
 
   async findEdges(query: EdgeQuery, atLeast: Position) {
     return this.#machine.readerAt(atLeast).findEdges(query);
-  }
-
-  async storedBytes(keys: readonly string[], atLeast: Position) {
-    return this.#machine.readerAt(atLeast).storedBytes(keys);
-  }
-
-  async counts(atLeast: Position) {
-    return this.#machine.readerAt(atLeast).counts();
-  }
-
-  async indexes(atLeast: Position) {
-    return this.#machine.readerAt(atLeast).indexes();
-  }
-
-  async users(atLeast: Position) {
-    return this.#machine.readerAt(atLeast).users();
-  }
-
-  async forks(atLeast: Position) {
-    return this.#machine.readerAt(atLeast).forks();
-  }
-
-  async histories(atLeast: Position) {
-    return this.#machine.readerAt(atLeast).histories();
   }
 
   async committed(atLeast: Position) {
@@ -121,6 +84,10 @@ export class SingleThreadStorage<
 
   changes(after: LogIndex | Position, limit: number): Promise<readonly Change[]> {
     return this.#machine.readChanges(after, limit);
+  }
+
+  protected async withReader<T>(atLeast: Position, read: (reader: Reader) => T): Promise<T> {
+    return read(this.#machine.readerAt(atLeast));
   }
 
   protected get rules(): Rules {

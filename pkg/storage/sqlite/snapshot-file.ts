@@ -12,12 +12,12 @@ import {
 } from "../../replication/ports/index.js";
 import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.js";
 import { LEVEL_FIRST } from "../apply/format-level.js";
-import type { EngineState, StateRules } from "../apply/state-engine.js";
+import type { StateRules } from "../apply/state-engine.js";
 import { assertNoCorruption } from "../integrity/corruption.js";
 import type { Pause } from "../integrity/inspect-content.js";
 import { type Connection, openConnection } from "./connection.js";
 import { checkStore } from "./integrity/check-store.js";
-import { convertSnapshot } from "./layout/convert-snapshot.js";
+import { type Conversion, copyTables } from "./layout/copy-tables.js";
 import { toIntegerKeys } from "./layout/to-integer-keys.js";
 import { toTextKeys } from "./layout/to-text-keys.js";
 import { TEXT_KEY_LAYOUT, TEXT_KEY_LEVEL_MAX } from "./layout/versions.js";
@@ -59,28 +59,17 @@ export async function copyDatabase(
   rmSync(target, { force: true });
   closeSync(openSync(target, "wx", 0o600));
   connection.prepare("VACUUM INTO ?").run(target);
-  const { position, level = LEVEL_FIRST } = await verifyCopy(target, model, pause);
-  if (model.layout !== TEXT_KEY_LAYOUT && level <= TEXT_KEY_LEVEL_MAX)
-    convertSnapshot(target, toTextKeys);
-  return position;
-}
-
-async function verifyCopy(
-  target: string,
-  model: Pick<SqliteModel<StateRules>, "check">,
-  pause: Pause,
-): Promise<EngineState> {
-  const copy = openConnection(target, "write");
-  try {
+  const { position, level = LEVEL_FIRST } = await withFile(target, async (copy) => {
     const state = readState(copy);
     if (state === undefined)
       throw new StateMachineError("STORAGE_FAILED", "the store has no committed state yet");
     assertNoCorruption(await checkCopy(copy, model, pause));
     copy.pragma("journal_mode = delete");
     return state;
-  } finally {
-    copy.close();
-  }
+  });
+  if (model.layout !== TEXT_KEY_LAYOUT && level <= TEXT_KEY_LEVEL_MAX)
+    convertSnapshot(target, toTextKeys);
+  return position;
 }
 
 /**
@@ -161,6 +150,13 @@ export async function checkSnapshot(
     const reason = messageOf(error);
     throw invalidSnapshot(`the snapshot is not a database: ${reason}`);
   }
+}
+
+/** Converts a temporary snapshot file that no connection has open. The result is not synced. */
+function convertSnapshot(file: string, conversion: Conversion): void {
+  const copy = `${file}-converted`;
+  copyTables(file, copy, conversion);
+  renameSync(copy, file);
 }
 
 async function withFile<T>(file: string, use: (copy: Connection) => Awaitable<T>): Promise<T> {

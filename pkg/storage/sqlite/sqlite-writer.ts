@@ -26,7 +26,7 @@ import {
   type StateRules,
 } from "../apply/state-engine.js";
 import { changesFloor } from "../graph/queries.js";
-import { isSqliteCorruption } from "../integrity/corruption.js";
+import { isCorruptionError, isSqliteCorruption } from "../integrity/corruption.js";
 import { areRowsValid, SqliteRows } from "./applied-rows.js";
 import { BulkCache, hasBulkEntry } from "./bulk-writes.js";
 import { Checkpointer, type CheckpointOptions } from "./checkpointer.js";
@@ -310,13 +310,6 @@ export class SqliteWriter<Rules extends StateRules> {
     this.#throwIfRolledBack(entries[0]);
   }
 
-  #inTransaction<T>(body: () => T): T {
-    return this.#guard(() => {
-      this.#ensureTransaction();
-      return body();
-    });
-  }
-
   /** Commits the open transaction, so that readers see all applied entries. */
   commit(): Position {
     this.#isCommitOverdue = false;
@@ -324,7 +317,7 @@ export class SqliteWriter<Rules extends StateRules> {
     this.#cancelCommit = undefined;
     this.#throwFailure();
     if (!this.#connection.inTransaction) return this.#committed;
-    this.#guard(() => {
+    this.#inTransaction(() => {
       this.#pruneAppliedRows();
       if (this.#options.timers === undefined)
         while (this.#store.work?.isPending) this.#store.work.step();
@@ -415,11 +408,7 @@ export class SqliteWriter<Rules extends StateRules> {
   async detach(): Promise<void> {
     await this.flush();
     this.#closed = true;
-    this.#cancelCommit?.();
-    this.#cancelSync?.();
-    this.#cancelWork?.();
-    this.#bulkCache.close();
-    this.#checkpointer.close();
+    this.#cancelTimers();
     closeWithoutCheckpoint(this.#connection, this.#options.path);
   }
 
@@ -438,11 +427,7 @@ export class SqliteWriter<Rules extends StateRules> {
       if (this.#connection.inTransaction) this.#connection.exec("ROLLBACK");
       isCheckpointed = this.#checkpointer.runFinal(options.discard === true);
     } finally {
-      this.#cancelCommit?.();
-      this.#cancelSync?.();
-      this.#cancelWork?.();
-      this.#bulkCache.close();
-      this.#checkpointer.close();
+      this.#cancelTimers();
       await this.#syncing?.catch(() => {});
       if (isCheckpointed) this.#connection.close();
       else closeWithoutCheckpoint(this.#connection, this.#options.path);
@@ -459,6 +444,14 @@ export class SqliteWriter<Rules extends StateRules> {
         "[storage] The disk is full: the remaining entries are applied at the next start";
       this.#options.logger.log("warn", "storage_behind", text, { reason: error.message });
     }
+  }
+
+  #cancelTimers(): void {
+    this.#cancelCommit?.();
+    this.#cancelSync?.();
+    this.#cancelWork?.();
+    this.#bulkCache.close();
+    this.#checkpointer.close();
   }
 
   #ensureTransaction(): void {
@@ -554,9 +547,10 @@ export class SqliteWriter<Rules extends StateRules> {
     throw failure;
   }
 
-  /** Runs `body`. On failure, rolls back everything since the last commit. */
-  #guard<T>(body: () => T): T {
+  /** On failure, rolls back everything since the last commit. */
+  #inTransaction<T>(body: () => T): T {
     try {
+      this.#ensureTransaction();
       return body();
     } catch (error) {
       const failure = toStateMachineError(error, this.#options.path);
@@ -612,17 +606,13 @@ export class SqliteWriter<Rules extends StateRules> {
   #limitSize(): void {
     const sizeBytesMax = this.#options.sizeBytesMax;
     if (sizeBytesMax === undefined) return;
-    const pageSize = this.#connection.pragma("page_size", { simple: true }) as number;
+    const pageSize = this.#pragma("page_size");
     this.#connection.pragma(`max_page_count = ${Math.floor(sizeBytesMax / pageSize)}`);
   }
 }
 
 function freeGarbage(commandBytes: number): void {
   if (collectIfTight(COMMAND_COPIES * commandBytes)) trimAllocator();
-}
-
-function isCorruptionError(error: unknown): error is StateMachineError {
-  return error instanceof StateMachineError && error.code === "STORAGE_DAMAGED";
 }
 
 async function syncWal(path: string): Promise<void> {

@@ -70,25 +70,19 @@ export class StoreMachine<Rules extends StateRules, Reader> implements StateMach
     const { model, path, clock, timers } = options;
     const view = new ContentView(model, path, timers?.soon.bind(timers));
     this.#view = view;
-    const scrubView = new ContentView(
-      model,
-      path,
-      timers && scrubPace({ clock, timers, isUrgent: () => isWalNearLimit(path) }),
-    );
-    this.#scrubView = scrubView;
+    const pace = timers && scrubPace({ clock, timers, isUrgent: () => isWalNearLimit(path) });
+    this.#scrubView = new ContentView(model, path, pace);
     this.content = {
       fix: () => {
-        this.#assertOpen();
-        this.#writer.commit();
+        this.#commit();
         return view.fix();
       },
       inspect: view.inspect.bind(view),
       release: () => view.close(),
       repair: (records, proof) => this.#writer.repair(records, proof),
       check: () => {
-        this.#assertOpen();
-        this.#writer.commit();
-        return scrubView.check();
+        this.#commit();
+        return this.#scrubView.check();
       },
       mend: (found) => this.#writer.mend(found),
     };
@@ -155,8 +149,7 @@ export class StoreMachine<Rules extends StateRules, Reader> implements StateMach
   }
 
   async snapshot(): Promise<SnapshotReader> {
-    this.#assertOpen();
-    this.#writer.commit();
+    this.#commit();
     this.#snapshots += 1;
     const file = snapshotPath(this.path, this.#snapshots);
     try {
@@ -193,8 +186,7 @@ export class StoreMachine<Rules extends StateRules, Reader> implements StateMach
    * @throws ReplicationError `COMPACTED` if those changes are no longer retained
    */
   async readChanges<E>(after: LogIndex | Position, limit: number): Promise<readonly Change<E>[]> {
-    this.#assertOpen();
-    this.#writer.commit();
+    this.#commit();
     const { rememberedRequestsMax } = this.#options.identity;
     return readChanges<E>(this.#readConnection, rememberedRequestsMax, after, limit);
   }
@@ -212,9 +204,7 @@ export class StoreMachine<Rules extends StateRules, Reader> implements StateMach
 
   /** Commits first, so that the reader sees all applied entries. */
   latest(): { readonly reader: Reader; readonly position: Position } {
-    this.#assertOpen();
-    const position = this.#writer.commit();
-    return { reader: this.#reader, position };
+    return { position: this.#commit(), reader: this.#reader };
   }
 
   /** Returns a reader that sees at least log position `atLeast`, committing first if necessary. */
@@ -255,6 +245,11 @@ export class StoreMachine<Rules extends StateRules, Reader> implements StateMach
     } finally {
       this.#options.lock.release();
     }
+  }
+
+  #commit(): Position {
+    this.#assertOpen();
+    return this.#writer.commit();
   }
 
   #reopen(): void {

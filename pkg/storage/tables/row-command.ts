@@ -1,7 +1,9 @@
+import { isSafeCount } from "../../base/ids.js";
 import { CommandType } from "../../replication/command.js";
 import { invalid, toObject } from "../../replication/command-envelope.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { isFeatureEnabled, LEVEL_NEWEST } from "../apply/format-level.js";
+import type { EncodedCommand } from "../graph/commands.js";
 import type { Precondition } from "../graph/graph.js";
 import { STORAGE_LIMITS } from "../limits.js";
 import { isKeyspaceName } from "./row.js";
@@ -43,10 +45,7 @@ export interface RowCommand {
  * Encodes table row changes as one command for the log.
  * @throws ReplicationError `TOO_LARGE`
  */
-export function encodeRows(command: RowCommand): {
-  readonly type: number;
-  readonly data: Uint8Array;
-} {
+export function encodeRows(command: RowCommand): EncodedCommand {
   const data = Buffer.from(JSON.stringify(command));
   const { commandBytesMax, rowStepsMax } = STORAGE_LIMITS;
   if (data.length > commandBytesMax || command.rows.length > rowStepsMax) {
@@ -83,7 +82,7 @@ function checkStep(input: unknown, at: number, changed: Set<string>, level: numb
   if (!isKeyspaceName(step.space))
     throw invalid(`rows[${at}].space must be a name of small letters`);
   if (step.prefix !== undefined) {
-    const areNumbers = [step.count, step.version].every(isCount);
+    const areNumbers = [step.count, step.version].every(isSafeCount);
     if (typeof step.prefix === "string" && areNumbers) return;
     throw invalid(`rows[${at}] needs a text as prefix, and numbers as count and version`);
   }
@@ -129,7 +128,5 @@ function isIndexDeclaration(key: string, data: string | null, level: number): bo
 
 function isPrecondition(value: unknown): value is Precondition {
   const { version, exists } = Object(value) as { readonly [name: string]: unknown };
-  return isCount(version) || typeof exists === "boolean";
+  return isSafeCount(version) || typeof exists === "boolean";
 }
-
-const isCount = (value: unknown) => Number.isSafeInteger(value) && Number(value) >= 0;

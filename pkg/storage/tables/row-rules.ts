@@ -1,7 +1,11 @@
 import type { Refusal } from "../../replication/command-envelope.js";
-import { ReplicationError } from "../../replication/errors.js";
 import { estimateRowsCost } from "../apply/command-cost.js";
-import { type ParsedCommand, type Prepared, refusedCommand } from "../apply/state-engine.js";
+import {
+  type ParsedCommand,
+  type Prepared,
+  refusedBy,
+  refusedCommand,
+} from "../apply/state-engine.js";
 import type { DigestSums } from "../integrity/digest-sums.js";
 import { rowId, rowRecord } from "./row.js";
 import { decodeRows, type RowCommand, type RowStep } from "./row-command.js";
@@ -14,8 +18,7 @@ export function readRows(store: RowStore, data: Buffer, level: number): ParsedCo
   try {
     command = decodeRows(data, level);
   } catch (error) {
-    if (!(error instanceof ReplicationError)) throw error;
-    const refused = refusedCommand({ code: error.code, message: error.message });
+    const refused = refusedBy(error);
     return { cost: () => 0, prepare: () => refused };
   }
   return {

@@ -159,10 +159,6 @@ export class LocalWriter implements StorageWriter {
     return this.#opened().applyIfShort(entries);
   }
 
-  get applied(): Position {
-    return this.#opened().applied;
-  }
-
   commit(): Position {
     return this.#opened().commit();
   }
@@ -227,7 +223,7 @@ export class LocalWriter implements StorageWriter {
     } finally {
       rmSync(file, { force: true });
     }
-    return this.applied;
+    return this.#opened().applied;
   }
 
   /** All other connections must close first, or the -wal file cannot be removed. */
@@ -241,7 +237,7 @@ export class LocalWriter implements StorageWriter {
       try {
         this.open();
       } finally {
-        await owner.call("resume", [this.applied]);
+        await owner.call("resume", [this.#opened().applied]);
       }
     }
   }

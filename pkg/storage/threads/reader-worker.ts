@@ -5,16 +5,17 @@ import { collectOnRequest } from "../../runtime/node/garbage-collection.js";
 import { systemClock, systemTimers } from "../../runtime/node/time.js";
 import { serveCalls } from "../../threads/thread-calls.js";
 import type { EngineState } from "../apply/state-engine.js";
+import { RegionFileReader } from "../crdt/store/region-reader.js";
 import type { EdgeQuery, NodeQuery } from "../graph/graph.js";
 import { type Connection, openConnection } from "../sqlite/connection.js";
-import type { SqliteReader } from "../sqlite/graph/sqlite-reader.js";
+import { SqliteReader } from "../sqlite/graph/sqlite-reader.js";
 import { shardsOf } from "../sqlite/integrity/check-store.js";
 import { ContentView } from "../sqlite/integrity/content-view.js";
 import { isWalNearLimit, scrubPace } from "../sqlite/integrity/scrub-pace.js";
 import { readState } from "../sqlite/schema.js";
 import { copyDatabase } from "../sqlite/snapshot-file.js";
 import { toStateMachineError } from "../sqlite/sqlite-error.js";
-import { threadModel, threadReader, threadRegionReader } from "./thread-models.js";
+import { REGIONAL, threadModel } from "./thread-models.js";
 import type { ReaderWorkerData } from "./worker-messages.js";
 
 collectOnRequest();
@@ -45,11 +46,10 @@ function opened(): Connection {
   return connection;
 }
 
-function reader(): SqliteReader {
-  return threadReader(settings, opened());
-}
-
-const regionReader = () => threadRegionReader(settings, opened());
+const { model, rememberedRequestsMax } = settings.identity;
+const regionReader = () => new RegionFileReader(opened(), rememberedRequestsMax, REGIONAL);
+const reader = (): SqliteReader =>
+  model === "region" ? regionReader() : new SqliteReader(opened(), rememberedRequestsMax);
 
 const handlers = {
   findNodes: (query: NodeQuery) => reader().findNodes(query),

@@ -1,10 +1,7 @@
 import { invariant } from "../../base/index.js";
 import { REGION_RULES } from "../crdt/merge/rules.js";
 import { regionModel } from "../crdt/store/region-model.js";
-import { RegionFileReader } from "../crdt/store/region-reader.js";
-import type { Connection } from "../sqlite/connection.js";
 import { graphModel } from "../sqlite/graph/graph-model.js";
-import { SqliteReader } from "../sqlite/graph/sqlite-reader.js";
 import type { SqliteModel } from "../sqlite/model.js";
 import type { GraphCommandRules } from "../sqlite/single-storage.js";
 import type { StoreSettings } from "./worker-messages.js";
@@ -17,17 +14,4 @@ export function threadModel({ identity }: StoreSettings): SqliteModel<GraphComma
   return model;
 }
 
-export function threadReader({ identity }: StoreSettings, connection: Connection): SqliteReader {
-  const { model, rememberedRequestsMax } = identity;
-  if (model === graphModel.name) return new SqliteReader(connection, rememberedRequestsMax);
-  return threadRegionReader({ identity }, connection);
-}
-
-export function threadRegionReader(
-  { identity }: Pick<StoreSettings, "identity">,
-  connection: Connection,
-): RegionFileReader {
-  return new RegionFileReader(connection, identity.rememberedRequestsMax, REGIONAL);
-}
-
-const REGIONAL = { rules: REGION_RULES, resolver: undefined };
+export const REGIONAL = { rules: REGION_RULES, resolver: undefined };

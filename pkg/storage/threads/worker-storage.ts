@@ -21,7 +21,7 @@ import {
   type StateMachine,
   StateMachineError,
 } from "../../replication/ports/index.js";
-import type { Cancel, FileLock, Logger, Timers } from "../../runtime/index.js";
+import type { Cancel, FileLock, Logger } from "../../runtime/index.js";
 import {
   MERGE_THREAD_LIMITS,
   THREAD_LIMITS,
@@ -34,7 +34,6 @@ import {
   type WriterPortSource,
 } from "../../state-machine/state-machine-port.js";
 import { connectCalls, type Remote, serveCalls } from "../../threads/thread-calls.js";
-import { OfflineWrites } from "../apply/offline-writes.js";
 import type { CachedRequest } from "../apply/state-engine.js";
 import type { DecodedCommand } from "../graph/commands.js";
 import type {
@@ -49,7 +48,8 @@ import type {
 import { checkApplied, toLaggingError } from "../graph/queries.js";
 import { type Connection, openConnection } from "../sqlite/connection.js";
 import { SqliteReader } from "../sqlite/graph/sqlite-reader.js";
-import type { SqliteStorage } from "../sqlite/sqlite-storage.js";
+import { PointReads } from "../sqlite/point-reads.js";
+import type { SqliteStorage, SqliteStorageOptions } from "../sqlite/sqlite-storage.js";
 import type { OwnerCalls } from "./local-writer.js";
 import type { ReaderCalls } from "./reader-worker.js";
 import type { WriterCalls } from "./serve-writer.js";
@@ -72,15 +72,12 @@ export function checkStorageThreads(): void {
   for (const name of ["writer-worker", "reader-worker"]) threadProgram(name, import.meta.url);
 }
 
-export interface WorkerStorageOptions {
+export interface WorkerStorageOptions
+  extends Pick<SqliteStorageOptions, "writerProgram" | "timers" | "onFailure"> {
   readonly settings: StoreSettings;
-  /** See `SqliteStorageOptions.writerProgram`. */
-  readonly writerProgram?: URL | undefined;
   /** Held by this thread, because a terminated worker could not release it. */
   readonly lock: FileLock;
   readonly logger: Logger;
-  readonly timers: Timers | undefined;
-  readonly onFailure: ((error: Error) => void) | undefined;
 }
 
 export interface WorkerStorage extends StateMachineMethods {}
@@ -91,7 +88,7 @@ export interface WorkerStorage extends StateMachineMethods {}
  * read-only connection.
  */
 // biome-ignore lint/suspicious/noUnsafeDeclarationMerging: forwardMethods defines the methods
-export class WorkerStorage extends OfflineWrites implements SqliteStorage, WriterPortSource {
+export class WorkerStorage extends PointReads implements SqliteStorage, WriterPortSource {
   static {
     forwardMethods(WorkerStorage.prototype, async (method, args, self) =>
       callMethod(self.live(), method, args),
@@ -125,7 +122,7 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
   /** Set while the threads open the file. */
   #cancelTimeout: Cancel | undefined;
 
-  protected constructor(options: WorkerStorageOptions) {
+  constructor(options: WorkerStorageOptions) {
     super();
     this.#options = options;
     this.path = options.settings.path;
@@ -160,11 +157,7 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
     this.#machine = connectStateMachine(this.writerPort(), APPLY_AHEAD_MAX);
   }
 
-  static open(options: WorkerStorageOptions): Promise<WorkerStorage> {
-    return new WorkerStorage(options).opened();
-  }
-
-  protected async opened(): Promise<this> {
+  async open(): Promise<this> {
     this.#startTimeout();
     try {
       // Confirm that the maintenance thread has started before the writer opens the file.
@@ -208,8 +201,7 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
   }
 
   async setWALPosition(position: Position): Promise<void> {
-    this.live();
-    await this.#control.call("setPosition", [position]);
+    await this.callWriter("setPosition", position);
     this.#dirty = true;
   }
 
@@ -221,48 +213,16 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
     return this.scan("recompute", read);
   }
 
-  async getNode(id: string, atLeast: Position) {
-    return (await this.#readerAt(atLeast)).getNode(id);
-  }
-
-  async getEdge(id: string, atLeast: Position) {
-    return (await this.#readerAt(atLeast)).getEdge(id);
-  }
-
   async findNodes(query: NodeQuery, atLeast: Position): Promise<Page<GraphNode>> {
-    const reader = await this.#readerAt(atLeast);
-    if (reader.isScan(query)) return this.#scanner().call("findNodes", [query]);
-    return reader.findNodes(query);
+    return await this.withReader(atLeast, (reader) =>
+      reader.isScan(query) ? this.#scanner().call("findNodes", [query]) : reader.findNodes(query),
+    );
   }
 
   async findEdges(query: EdgeQuery, atLeast: Position): Promise<Page<GraphEdge>> {
-    const reader = await this.#readerAt(atLeast);
-    if (reader.isHub(query)) return this.#scanner().call("findEdges", [query]);
-    return reader.findEdges(query);
-  }
-
-  async storedBytes(keys: readonly string[], atLeast: Position) {
-    return (await this.#readerAt(atLeast)).storedBytes(keys);
-  }
-
-  async counts(atLeast: Position) {
-    return (await this.#readerAt(atLeast)).counts();
-  }
-
-  async indexes(atLeast: Position) {
-    return (await this.#readerAt(atLeast)).indexes();
-  }
-
-  async users(atLeast: Position) {
-    return (await this.#readerAt(atLeast)).users();
-  }
-
-  async forks(atLeast: Position) {
-    return (await this.#readerAt(atLeast)).forks();
-  }
-
-  async histories(atLeast: Position) {
-    return (await this.#readerAt(atLeast)).histories();
+    return await this.withReader(atLeast, (reader) =>
+      reader.isHub(query) ? this.#scanner().call("findEdges", [query]) : reader.findEdges(query),
+    );
   }
 
   changes(after: LogIndex | Position, limit: number): Promise<readonly Change[]> {
@@ -327,14 +287,14 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
     return () => void this.#releaseCallbacks.delete(release);
   }
 
-  async #readerAt(atLeast: Position): Promise<SqliteReader> {
+  protected async withReader<T>(atLeast: Position, read: (reader: SqliteReader) => T): Promise<T> {
     await this.committed(atLeast);
     this.#readConnection ??= openConnection(this.path, "read");
     this.#reader ??= new SqliteReader(
       this.#readConnection,
       this.#options.settings.identity.rememberedRequestsMax,
     );
-    return this.#reader;
+    return read(this.#reader);
   }
 
   /** Commits all entries applied before this call. Concurrent calls share one commit. */

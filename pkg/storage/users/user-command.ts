@@ -1,6 +1,7 @@
 import { USER_ROLES, type User, type UserRole } from "../../base/user-roles.js";
 import { CommandType } from "../../replication/command.js";
 import { type Fields, invalid, toObject } from "../../replication/command-envelope.js";
+import type { EncodedCommand } from "../graph/commands.js";
 
 /** One step of a user command. The field names are the stored format. */
 export type UserOperation =
@@ -26,10 +27,7 @@ export type UserOperation =
 export const USER_OPERATIONS_MAX = 10_000;
 const TEXT_CHARS_MAX = 1_024;
 
-export function encodeUserCommand(operations: readonly UserOperation[]): {
-  readonly type: number;
-  readonly data: Uint8Array;
-} {
+export function encodeUserCommand(operations: readonly UserOperation[]): EncodedCommand {
   return { type: CommandType.users, data: Buffer.from(JSON.stringify({ users: operations })) };
 }
 

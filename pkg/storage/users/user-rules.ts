@@ -2,9 +2,8 @@ import type { JsonValue } from "../../base/index.js";
 import type { User } from "../../base/user-roles.js";
 import { CommandType } from "../../replication/command.js";
 import type { Envelope } from "../../replication/command-envelope.js";
-import { ReplicationError } from "../../replication/errors.js";
 import { isFeatureEnabled } from "../apply/format-level.js";
-import { type ParsedCommand, type Prepared, refusedCommand } from "../apply/state-engine.js";
+import { type ParsedCommand, type Prepared, refusedBy } from "../apply/state-engine.js";
 import type { DigestSums } from "../integrity/digest-sums.js";
 import { writeRows } from "../tables/row-rules.js";
 import type { RowStore } from "../tables/row-store.js";
@@ -39,8 +38,7 @@ function prepare(rows: RowStore, data: Buffer, version: number, level: number): 
       commit: (digest) => writeUsers(rows, users, version, digest),
     };
   } catch (error) {
-    if (!(error instanceof ReplicationError)) throw error;
-    return refusedCommand({ code: error.code, message: error.message });
+    return refusedBy(error);
   }
 }
 

@@ -3,7 +3,7 @@ import { latestBookmark, parseBookmark } from "../../../pkg/database/service/ind
 import type { Queries } from "../../../pkg/database/session/index.js";
 import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
 import type { ModeName } from "../../../pkg/simulation/topology.js";
-import type { RegionStorage } from "../../../pkg/storage/index.js";
+import type { RegionStorage } from "../../../pkg/storage/open-region-storage.js";
 import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
 import { allRows } from "../../support/query-fixture.js";
 import type { Machine } from "./machine.js";

@@ -9,18 +9,14 @@ import {
 import { derivedIds, mergeIdentityOf } from "../../../pkg/database/session/cypher/entity-ids.js";
 import type { WriteMode } from "../../../pkg/database/session/cypher/protocol.js";
 import { toOperations } from "../../../pkg/database/session/cypher/write-set-operations.js";
+import { isFeatureEnabled } from "../../../pkg/storage/apply/format-level.js";
 import {
   type Prepared,
   type StateRules,
   toPosition,
 } from "../../../pkg/storage/apply/state-engine.js";
 import { ReadCache } from "../../../pkg/storage/cache/read-cache.js";
-import {
-  encodeOperations,
-  isFeatureEnabled,
-  LEVEL_NEWEST,
-  type Operation,
-} from "../../../pkg/storage/index.js";
+import { encodeOperations, LEVEL_NEWEST, type Operation } from "../../../pkg/storage/index.js";
 import { DigestSums } from "../../../pkg/storage/integrity/digest-sums.js";
 import { SqliteSource } from "../../../pkg/storage/sqlite/graph/sqlite-source.js";
 import { definePropertiesText } from "../../../pkg/storage/sqlite/graph/stored-properties.js";

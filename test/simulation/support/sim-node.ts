@@ -7,11 +7,11 @@ import {
 } from "../../../pkg/replication/index.js";
 import type { StateMachine } from "../../../pkg/replication/ports/index.js";
 import { noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
+import { onlyDeletes } from "../../../pkg/storage/apply/only-deletes.js";
 import {
   createMemoryStorage,
   encodeOperations,
   type Operation,
-  onlyDeletes,
 } from "../../../pkg/storage/index.js";
 import { openSegmentedLog } from "../../../pkg/wal/index.js";
 import { deleteRuleOf } from "../../../pkg/wiring/kinds/command-rules.js";

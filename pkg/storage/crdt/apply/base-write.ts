@@ -1,9 +1,9 @@
 import type { JsonValue } from "../../../base/index.js";
-import type { EdgeRecord, NodeRecord } from "../../graph/records.js";
 import type { GraphView } from "../../graph/write-set.js";
 import { type Entity, emptyEntity, isEdgeKey, isNodeKey } from "../merge/entity.js";
 import type { HlcTimestamp } from "../merge/hlc.js";
 import type { Register, Version } from "../merge/register.js";
+import { edgeImage, nodeImage } from "./images.js";
 
 /**
  * A synthetic write that stands for all data that existed before the region was bootstrapped for
@@ -26,39 +26,19 @@ export function baseEntity(
 ): Entity | undefined {
   if (base === undefined) return undefined;
   const id = key.slice(2);
-  if (isEdgeKey(key)) {
-    const edge = view.edge(id);
-    return edge === undefined ? undefined : edgeEntity(key, edge, base);
-  }
-  const node = isNodeKey(key) ? view.node(id) : undefined;
-  return node === undefined ? undefined : nodeEntity(key, node, base);
-}
-
-function nodeEntity(key: string, node: NodeRecord, base: BaseWrite): Entity {
-  const labels = JSON.parse(node.labels) as readonly string[];
+  const image = isEdgeKey(key)
+    ? edgeImage(view.edge(id))
+    : isNodeKey(key) && nodeImage(view.node(id));
+  if (!image) return undefined;
+  const empty = emptyEntity(key);
+  const properties = Object.entries(image.properties) as [string, JsonValue][];
   return {
-    ...emptyEntity(key),
+    ...empty,
     existence: baseRegister(base, true),
-    labels: new Map(labels.map((label) => [label, baseRegister(base, true)])),
-    properties: propertiesOf(node, base),
+    shape: image.shape === undefined ? empty.shape : baseRegister(base, image.shape),
+    labels: new Map(image.labels.map((label) => [label, baseRegister(base, true)])),
+    properties: new Map(properties.map(([name, value]) => [name, baseRegister(base, value)])),
   };
-}
-
-function edgeEntity(key: string, edge: EdgeRecord, base: BaseWrite): Entity {
-  const { from, to, type } = edge;
-  return {
-    ...emptyEntity(key),
-    existence: baseRegister(base, true),
-    shape: baseRegister(base, { from, to, type }),
-    properties: propertiesOf(edge, base),
-  };
-}
-
-function propertiesOf(record: { readonly properties: string }, base: BaseWrite) {
-  const properties = JSON.parse(record.properties) as Record<string, JsonValue>;
-  return new Map(
-    Object.entries(properties).map(([name, value]) => [name, baseRegister(base, value)]),
-  );
 }
 
 function baseRegister({ origin, seq, ms, counter }: BaseWrite, value: JsonValue): Register {

@@ -9,7 +9,7 @@ import { REGION_LIMITS } from "../limits.js";
 import { type Entity, endpointsOf, isDetached, isEdgeKey, isNodeKey } from "../merge/entity.js";
 import type { EntityWrite } from "../merge/write-change.js";
 import { toUpdate } from "./entity-update.js";
-import { edgeImage, nodeImage } from "./entity-writes.js";
+import { edgeImage, hasEnd, nodeImage } from "./images.js";
 import type { Session } from "./materialize.js";
 import { writtenFields } from "./written-fields.js";
 
@@ -98,11 +98,6 @@ export function detach(edge: Entity): EntityWrite {
     ends.every((id) => hasEnd(value, id)),
   );
   return { key: edge.key, existence: false, detached: isUndisputed || undefined };
-}
-
-export function hasEnd(shape: unknown, id: string): boolean {
-  const { from, to } = (shape ?? {}) as { readonly from?: string; readonly to?: string };
-  return from === id || to === id;
 }
 
 /** An edge that its other endpoint hides is in conflict, which under `manual` must stay open. */

@@ -1,9 +1,8 @@
-import type { JsonObject } from "../../../base/index.js";
 import type { Operation } from "../../graph/graph.js";
-import type { EdgeRecord, NodeRecord } from "../../graph/records.js";
 import type { WriteSet } from "../../graph/write-set.js";
 import type { Image } from "../conflicts/conflict-resolver.js";
 import { diffImages, type EntityWrite } from "../merge/write-change.js";
+import { edgeImage, hasEnd, nodeImage } from "./images.js";
 import type { Session } from "./materialize.js";
 
 /**
@@ -28,11 +27,7 @@ export function toEntityWrites(writeSet: WriteSet, session: Session): EntityWrit
     if (after !== undefined) continue;
     for (const { key } of session.entities.edgesAt(id)) {
       if (writeSet.edges.has(key.slice(2)) || session.state.image(key) !== undefined) continue;
-      const { from, to } = (hiddenImage(session, key)?.shape ?? {}) as {
-        from?: string;
-        to?: string;
-      };
-      if (from === id || to === id) hidden.add(key);
+      if (hasEnd(hiddenImage(session, key)?.shape, id)) hidden.add(key);
     }
   }
   for (const key of hidden) writes.push({ key, existence: false });
@@ -88,19 +83,4 @@ function hiddenImage({ state, entities }: Session, key: string): Image | undefin
   const entity = entities.get(key);
   const isAlive = entity !== undefined && state.conflictResolver.isAlive(entity);
   return isAlive ? state.conflictResolver.image(entity) : undefined;
-}
-
-export function nodeImage(node: NodeRecord | undefined): Image | undefined {
-  if (node === undefined) return undefined;
-  return { labels: JSON.parse(node.labels), properties: parsed(node) };
-}
-
-export function edgeImage(edge: EdgeRecord | undefined): Image | undefined {
-  if (edge === undefined) return undefined;
-  const { from, to, type } = edge;
-  return { labels: [], properties: parsed(edge), shape: { from, to, type } };
-}
-
-function parsed(record: { readonly properties: string }): JsonObject {
-  return JSON.parse(record.properties);
 }

@@ -223,18 +223,15 @@ function withCollected(region: Region): Region {
 
 function giveUp(region: RegionId, context: BootstrappedContext): CommandResult {
   const session = context.open(context.region);
-  if (!context.region.meta.known.has(region))
-    throw refuse("NOT_FOUND", unknownRegionMessage(region));
+  checkKnown(region, context);
   session.state.giveUp(region);
   return { ...session, changes: [], value: { op: "give_up", region } };
 }
 
 /** The highest epoch wins and the greater region name breaks ties, so all regions converge. */
 function promote({ region, epoch }: Step<"promote">, context: BootstrappedContext): CommandResult {
-  const { settings, promotion: before, meta } = context.region;
-  if (region !== settings.self && !meta.known.has(region)) {
-    throw refuse("NOT_FOUND", unknownRegionMessage(region));
-  }
+  const { settings, promotion: before } = context.region;
+  if (region !== settings.self) checkKnown(region, context);
   const isNewer =
     before === undefined ||
     epoch > before.epoch ||
@@ -250,8 +247,7 @@ function readmit(
   context: BootstrappedContext,
 ): CommandResult {
   const session = context.open(context.region);
-  if (!context.region.meta.known.has(region))
-    throw refuse("NOT_FOUND", unknownRegionMessage(region));
+  checkKnown(region, context);
   session.state.readmit(region);
   if (!includes(contains, context.region.floor)) {
     throw refuse("CONFLICT", `region "${region}" needs a full copy: what it lacks is not kept`);
@@ -261,8 +257,9 @@ function readmit(
 
 const LOST = { outcome: "lost" } as const;
 
-function unknownRegionMessage(region: RegionId): string {
-  return `region "${region}" is none of the others`;
+function checkKnown(region: RegionId, { region: { meta } }: BootstrappedContext): void {
+  if (!meta.known.has(region))
+    throw refuse("NOT_FOUND", `region "${region}" is none of the others`);
 }
 
 function refuse(code: ReplicationError["code"], message: string): ReplicationError {

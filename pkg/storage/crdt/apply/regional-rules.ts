@@ -7,6 +7,7 @@ import { runToCompletion } from "../../apply/slices.js";
 import {
   type Counts,
   type Prepared,
+  refusedBy,
   refusedCommand,
   type StateRules,
 } from "../../apply/state-engine.js";
@@ -228,11 +229,7 @@ export class RegionalRules implements StateRules {
       const published = this.#publishSchema(session, command.timestampMs);
       const writes = this.#writesOf(command, writeSet, session);
       if (isFeatureEnabled("regionSchema", this.level)) writes.push(...schemaWrites(writeSet));
-      const changes = [...published];
-      if (writes.length > 0)
-        changes.push(
-          encodeLocalChange(session.state.write(writes, command.timestampMs), this.level),
-        );
+      const changes = [...published, ...this.#localChange(session, writes, command.timestampMs)];
       const value = applied as unknown as JsonValue;
       return this.#prepared({ ...session, changes, published, value, writeSet }, version);
     });
@@ -280,11 +277,7 @@ export class RegionalRules implements StateRules {
       const session = this.#open(region);
       const published = this.#publishSchema(session, envelope.timestampMs);
       const writes = userWrites(writeSet);
-      const changes = [...published];
-      if (writes.length > 0)
-        changes.push(
-          encodeLocalChange(session.state.write(writes, envelope.timestampMs), this.level),
-        );
+      const changes = [...published, ...this.#localChange(session, writes, envelope.timestampMs)];
       return this.#prepared({ ...session, changes, published, value: resultOf(writeSet) }, version);
     });
   }
@@ -301,18 +294,25 @@ export class RegionalRules implements StateRules {
    * Returns one change per index, constraint or user that is not replicated to other regions yet. A
    * single change for all of them could exceed the size limit.
    */
-  #publishSchema({ state }: Session, wallMs: number): readonly EncodedChange[] {
-    return this.#unpublishedSchema().map((write) =>
-      encodeLocalChange(state.write([write], wallMs), this.level),
+  #publishSchema(session: Session, wallMs: number): readonly EncodedChange[] {
+    return this.#unpublishedSchema().flatMap((write) =>
+      this.#localChange(session, [write], wallMs),
     );
+  }
+
+  #localChange(
+    { state }: Session,
+    writes: readonly EntityWrite[],
+    wallMs: number,
+  ): EncodedChange[] {
+    return writes.length === 0 ? [] : [encodeLocalChange(state.write(writes, wallMs), this.level)];
   }
 
   #orRefused(body: () => Prepared): Prepared {
     try {
       return body();
     } catch (error) {
-      if (!(error instanceof ReplicationError)) throw error;
-      return refusedCommand({ code: error.code, message: error.message });
+      return refusedBy(error);
     }
   }
 

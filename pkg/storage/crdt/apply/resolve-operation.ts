@@ -9,8 +9,9 @@ import { missingRuns } from "../merge/register.js";
 import { isSameDot } from "../merge/version-vector.js";
 import type { EntityWrite } from "../merge/write-change.js";
 import { type CommandResult, encodeLocalChange } from "./command-result.js";
-import { detach, hasEnd, withEndpointConflicts } from "./command-writes.js";
+import { detach, withEndpointConflicts } from "./command-writes.js";
 import { keepsExistence } from "./entity-update.js";
+import { hasEnd } from "./images.js";
 import type { Session } from "./materialize.js";
 
 /**

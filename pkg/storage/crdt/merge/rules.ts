@@ -1,6 +1,6 @@
 import type { RegionId } from "../../../base/index.js";
 import { type ClockReading, compareHlc, type HlcTimestamp, tick } from "./hlc.js";
-import { covers, type Dot, type VersionVector } from "./version-vector.js";
+import { covers, type Dot, includes, type VersionVector } from "./version-vector.js";
 
 /**
  * The CRDT merge rules that make regions converge. Each rule is a separate function, so that tests
@@ -31,9 +31,6 @@ export const REGION_RULES: RegionRules = {
     other.origin === writer.origin ? other.seq < writer.seq : covers(seen, other),
   isEcho: (origin, self) => origin === self,
   order: (have, seq) => (seq <= have ? "known" : seq === have + 1 ? "next" : "gap"),
-  isReady: (have, seen) => {
-    for (const [origin, seq] of seen) if (!covers(have, { origin, seq })) return false;
-    return true;
-  },
+  isReady: includes,
   mayForget: covers,
 };

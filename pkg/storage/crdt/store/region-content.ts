@@ -2,7 +2,6 @@ import type { JsonValue } from "../../../base/index.js";
 import type { ContentRecord } from "../../../replication/ports/index.js";
 import type { AppliedRow } from "../../apply/state-engine.js";
 import type { IndexCheck } from "../../integrity/check-records.js";
-import { corruptionError } from "../../integrity/corruption.js";
 import {
   type ContentShape,
   type ContentSource,
@@ -13,9 +12,10 @@ import {
   keyOf as graphKeyOf,
   graphShape,
 } from "../../integrity/stored-record.js";
-import type { Connection, Statement } from "../../sqlite/connection.js";
+import type { Connection } from "../../sqlite/connection.js";
 import { repairStore } from "../../sqlite/integrity/repair.js";
 import { SqliteContent } from "../../sqlite/integrity/sqlite-content.js";
+import { idSlices, rowSlices } from "../../sqlite/integrity/table-slices.js";
 import type { Repaired } from "../../sqlite/model.js";
 import {
   entityDigestKey,
@@ -36,8 +36,6 @@ const DIGEST_KEY = { entity: entityDigestKey, note: noteDigestKey } as const;
 const TABLES = { entity: "region_things", note: "region_notes" } as const;
 const COLUMNS = { entity: ENTITY_COLUMNS, note: NOTE_COLUMNS } as const;
 const ID = { entity: "key", note: "id" } as const;
-const SLICE_ROWS_MAX = 256;
-const SLICE_KEYS_MAX = 1_024;
 
 type TextKind = "entity" | "note";
 
@@ -89,35 +87,15 @@ export class RegionContent implements ContentSource<RegionRecord> {
   }
 
   *texts(kind: TextKind): Iterable<readonly (RegionRecord & { readonly kind: TextKind })[]> {
-    const slice: Statement = this.#connection.prepare(
-      `SELECT rowid AS "rowid", ${COLUMNS[kind]} FROM ${TABLES[kind]} WHERE rowid > ?
-       ORDER BY rowid LIMIT ${SLICE_ROWS_MAX}`,
-    );
-    let after = Number.MIN_SAFE_INTEGER;
-    for (;;) {
-      const rows = slice.all(after) as (TextRecord & { readonly rowid: number })[];
-      const last = rows.at(-1);
-      if (last === undefined) return;
-      if (last.rowid <= after) throw corruptionError(`the key order of ${TABLES[kind]}`);
-      after = last.rowid;
-      yield rows.map(({ rowid: _, ...row }) => ({ kind, row }));
-    }
+    for (const rows of rowSlices<TextRecord>(this.#connection, TABLES[kind], COLUMNS[kind]))
+      yield rows.map((row) => ({ kind, row }));
   }
 
   *keys(): Iterable<readonly string[]> {
     yield* this.#graph.keys();
     for (const kind of ["entity", "note"] as const) {
-      const next = this.#connection
-        .prepare(
-          `SELECT ${ID[kind]} FROM ${TABLES[kind]} WHERE ${ID[kind]} > ? ORDER BY 1
-           LIMIT ${SLICE_KEYS_MAX}`,
-        )
-        .pluck();
-      let ids = next.all("") as string[];
-      while (ids.length > 0) {
-        yield ids.map((id) => DIGEST_KEY[kind](id));
-        ids = next.all(ids.at(-1)) as string[];
-      }
+      for (const ids of idSlices(this.#connection, TABLES[kind], ID[kind]))
+        yield ids.map(DIGEST_KEY[kind]);
     }
   }
 
@@ -161,7 +139,7 @@ export function repairRegion(
   }
   const repaired = repairStore(connection, store, graph);
   const content = new RegionContent(connection);
-  const totals = new ContentTotals();
+  const totals = new ContentTotals(repaired.content);
   for (const kind of ["entity", "note"] as const) {
     const set = connection.prepare(`UPDATE ${TABLES[kind]} SET hash = ? WHERE ${ID[kind]} = ?`);
     for (const slice of content.texts(kind)) {
@@ -172,7 +150,7 @@ export function repairRegion(
       }
     }
   }
-  return { content: addTotals(repaired.content, totals.result()), counts: repaired.counts };
+  return { content: totals.result(), counts: repaired.counts };
 }
 
 const NO_TEXT: TextRecord = { id: "", text: "", version: 0, hash: 0 };
@@ -184,12 +162,4 @@ function toRecord(make: typeof entityRecord, id: string, value: JsonValue): Text
     throw new Error(`the repair record for ${id} is malformed`);
   }
   return make(id, text, version);
-}
-
-function addTotals(a: Repaired["content"], b: Repaired["content"]): Repaired["content"] {
-  const modulus = 2 ** 48;
-  return {
-    sums: a.sums.map((sum, shard) => (sum + (b.sums[shard] as number)) % modulus),
-    counts: a.counts.map((count, shard) => count + (b.counts[shard] as number)),
-  };
 }

@@ -76,13 +76,12 @@ const RECORD: Readonly<Record<EntityKind, string>> = {
 
 /**
  * Reads the next covered entities in key order, and verifies each against its hash.
- * @param onCorrupt - if it returns, the entity is skipped
  */
 export function scanDocuments(
   prepare: Prepare,
   index: FulltextDefinition,
   page: { readonly after: number; readonly limit: number },
-  onCorrupt: (error: unknown) => void,
+  onCorrupt: "skip" | "throw",
 ): DocumentPage {
   const { keys, last } = nextKeys(prepare, index, page.after, page.limit);
   const documents: DocumentTexts[] = [];
@@ -95,8 +94,7 @@ export function scanDocuments(
       if (texts !== undefined) documents.push({ key, texts });
       chars += verified?.properties.length ?? 0;
     } catch (error) {
-      if (!isCorruption(error)) throw error;
-      onCorrupt(error);
+      if (onCorrupt === "throw" || !isCorruption(error)) throw error;
     }
     if (chars >= PAGE_CHARS) return { documents, last: key };
   }

@@ -68,7 +68,7 @@ export class FulltextWriter {
     const state = this.#state as FulltextState;
     if (state.indexedTo === null) return;
     const page = { after: state.indexedTo, limit };
-    const { documents, last } = scanDocuments(this.#prepare, this.definition, page, () => {});
+    const { documents, last } = scanDocuments(this.#prepare, this.definition, page, "skip");
     for (const { key, texts } of documents)
       for (const [field, strings] of texts.entries()) this.#changeField(key, field, NONE, strings);
     this.#writeBuffer();

@@ -102,13 +102,10 @@ export class StoredPostings implements PostingsSource {
   }
 
   *unindexed(): Iterable<readonly DocumentTexts[]> {
-    const rethrow = (error: unknown): never => {
-      throw error;
-    };
     for (let after = this.#state.indexedTo; after !== null; ) {
       const page = { after, limit: PAGE_DOCUMENTS };
       const { documents, last } = guardRead(() =>
-        scanDocuments(this.#prepare, this.#definition, page, rethrow),
+        scanDocuments(this.#prepare, this.#definition, page, "throw"),
       );
       yield documents;
       after = last;

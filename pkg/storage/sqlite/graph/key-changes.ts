@@ -1,16 +1,12 @@
 import { crc32 } from "node:zlib";
+import type { ChangedKeys, ChangePosition } from "../../keyed-graph.js";
 import type { Connection, Statement } from "../connection.js";
 
 /**
  * The local keys that commits have changed. The read cache follows this table, whose rows are
  * numbered without gaps. It is no part of the replicated state.
  */
-export interface KeyChanges {
-  readonly sequence: number;
-  /** Nodes that were created, changed or deleted. */
-  readonly nodes: ArrayLike<number>;
-  /** Relationships that were created, changed or deleted. */
-  readonly edges: ArrayLike<number>;
+export interface KeyChanges extends ChangePosition, ChangedKeys {
   /** `LINK_FIELDS` numbers per change: relationship (negative if removed), source, type, target. */
   readonly links: ArrayLike<number>;
 }

@@ -24,13 +24,7 @@ import type {
   VectorIndex,
 } from "../../keyed-graph.js";
 import { plainName } from "../../values/index.js";
-import {
-  type Connection,
-  limitedBy,
-  type Prepare,
-  type Statement,
-  statementCache,
-} from "../connection.js";
+import { type Connection, limitedBy, type Prepare, statementCache } from "../connection.js";
 import { FulltextReader } from "../fulltext/fulltext-reader.js";
 import { GraphStatistics } from "./graph-statistics.js";
 import { KeyChangeReader, type KeyChanges, LINK_FIELDS } from "./key-changes.js";
@@ -45,6 +39,8 @@ import { type TokenKind, TokenReader } from "./tokens.js";
 const EDGE_WINDOW = 32_768;
 const NO_LABELS: readonly string[] = [];
 const END: KeyPage<never> = { keys: [], after: undefined };
+
+type EdgeRow = [edge: Key, source: Key, target: Key, type: number, checksum: number];
 
 type Owner = Pick<GraphSource, "countNodes" | "countEdges" | "definitions"> & {
   readonly state: { readonly position: { readonly index: number } } | undefined;
@@ -86,9 +82,8 @@ export class SqliteKeyedGraph implements KeyedGraph {
     };
     this.#outgoing = new CachedLinks(cache, cache.outgoing, linksOf(true));
     this.#incoming = new CachedLinks(cache, cache.incoming, linksOf(false));
-    const prepare = (sql: string): Statement => this.#prepared(sql);
-    const labeled = labelMembers(prepare, (label) => this.#tokenKey("label", label));
-    const typed = typeMembers(prepare, (type) => this.typeKey(type));
+    const labeled = labelMembers(this.#prepared, (label) => this.#tokenKey("label", label));
+    const typed = typeMembers(this.#prepared, (type) => this.typeKey(type));
     this.#vectors = {
       node: new CachedVectors(cache, cache.vectors.node, this.nodes, labeled),
       edge: new CachedVectors(cache, cache.vectors.edge, this.edges, typed),
@@ -184,13 +179,7 @@ export class SqliteKeyedGraph implements KeyedGraph {
       if (first === null) return END;
       const token = type === undefined ? null : this.typeKey(type);
       const last = this.#advanced(first, after) + EDGE_WINDOW;
-      const rows = this.#prepared(EDGES).raw().all({ first, last, token, limit }) as [
-        Key,
-        Key,
-        Key,
-        number,
-        number,
-      ][];
+      const rows = this.#prepared(EDGES).raw().all({ first, last, token, limit }) as EdgeRow[];
       const keys: Key[] = [];
       for (const [edge, source, target, own, link] of rows) {
         if (linkChecksum(edge, source, own, target) !== link)
@@ -335,12 +324,10 @@ export class SqliteKeyedGraph implements KeyedGraph {
     this.#vectors.node.refresh(nodes);
     this.#vectors.edge.refresh(edges);
     for (let at = 0; at < links.length; at += LINK_FIELDS) {
-      const [edge, source, type, target] = [
-        links[at],
-        links[at + 1],
-        links[at + 2],
-        links[at + 3],
-      ] as [Key, Key, number, Key];
+      const edge = links[at] as Key;
+      const source = links[at + 1] as Key;
+      const type = links[at + 2] as number;
+      const target = links[at + 3] as Key;
       this.#outgoing.refresh(source, edge, type, target);
       this.#incoming.refresh(target, edge, type, source);
     }

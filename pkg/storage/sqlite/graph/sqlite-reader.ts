@@ -198,7 +198,7 @@ export class SqliteReader {
   /** No statement is opened until the first node is requested. */
   *#candidates(query: NodeQuery): Iterable<NodeRecord> {
     if (query.ids !== undefined) {
-      yield* this.#nodesOf(remainingIds(query));
+      yield* this.#nodesBy("id", remainingIds(query));
       return;
     }
     const after = needsFullScan(query) ? "" : decodeCursor(query.cursor);
@@ -210,11 +210,7 @@ export class SqliteReader {
       const keys = this.#prepared(entries)
         .pluck()
         .iterate(...index.parameters, after);
-      const read = this.#prepared(`SELECT ${NODE} FROM nodes WHERE key = ?`);
-      for (const key of keys) {
-        const found = read.get(key) as NodeRecord | undefined;
-        if (found !== undefined) yield found;
-      }
+      yield* this.#nodesBy("key", keys);
     } else if (query.label !== undefined) {
       yield* this.#prepared(
         `SELECT ${node} FROM node_labels l JOIN nodes n ON n.key = l.node
@@ -226,10 +222,10 @@ export class SqliteReader {
     }
   }
 
-  *#nodesOf(ids: readonly string[]): Iterable<NodeRecord> {
-    const read = this.#prepared(`SELECT ${NODE} FROM nodes WHERE id = ?`);
-    for (const id of ids) {
-      const found = read.get(id) as NodeRecord | undefined;
+  *#nodesBy(column: "id" | "key", values: Iterable<unknown>): Iterable<NodeRecord> {
+    const read = this.#prepared(`SELECT ${NODE} FROM nodes WHERE ${column} = ?`);
+    for (const value of values) {
+      const found = read.get(value) as NodeRecord | undefined;
       if (found !== undefined) yield found;
     }
   }

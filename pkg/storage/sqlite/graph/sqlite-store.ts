@@ -437,15 +437,9 @@ export class SqliteStore implements GraphStore {
       this.entries.drop(known, isGradual);
     }
     if (after !== undefined) {
-      const { label, property, version, hash } = after;
       const index = { ...after, id: this.entries.newId() };
-      this.#prepared("INSERT INTO indexes VALUES (?, ?, ?, ?, ?)").run(
-        index.id,
-        label,
-        property,
-        version,
-        hash,
-      );
+      const sql = "INSERT INTO indexes VALUES (@id, @label, @property, @version, @hash)";
+      this.#prepared(sql).run(index);
       this.#indexes.set(indexId(after), index);
       // A constraint's index decides which commands are rejected, so the index is built
       // synchronously.
@@ -459,14 +453,10 @@ export class SqliteStore implements GraphStore {
    * index becomes the index of a constraint.
    */
   #renameIndex(known: StoredIndex, after: IndexRecord): void {
-    const { property, version, hash } = after;
     const index = { ...after, id: known.id };
-    this.#prepared("UPDATE indexes SET property = ?, version = ?, hash = ? WHERE id = ?").run(
-      property,
-      version,
-      hash,
-      known.id,
-    );
+    this.#prepared(
+      "UPDATE indexes SET property = @property, version = @version, hash = @hash WHERE id = @id",
+    ).run(index);
     this.#indexes.delete(indexId(known));
     this.#indexes.set(indexId(after), index);
     this.entries.rename(known, index);

@@ -1,8 +1,6 @@
 import { hash } from "node:crypto";
-import type { JsonValue } from "../../../base/index.js";
 import { canonicalText } from "../../canonical.js";
 import type { GraphEdge, GraphNode } from "../../graph/graph.js";
-import { edgeRecord, nodeRecord } from "../../graph/records.js";
 import { BIT_SEARCH_BYTES_MAX, correctBitFlip, differsInOneBit } from "../../integrity/bit-flip.js";
 import { isValidRow, nextRow } from "../applied-rows.js";
 import type { Connection } from "../connection.js";
@@ -150,8 +148,8 @@ function recoverFromEffects(
   const applied = nextRow(connection, row.version - 1);
   if (applied === undefined || !isValidRow(applied)) return undefined;
   const commands: readonly (readonly EffectLike[])[] = JSON.parse(applied.effects);
-  for (const { node, edge } of commands.flat()) {
-    const parts = node === undefined ? edgeParts(edge) : nodeParts(node);
+  for (const effect of commands.flat()) {
+    const parts = columnsOf(effect);
     if (parts === undefined || parts.length !== layout.columns.length) continue;
     const candidate = { ...row, parts: parts.map((part) => Buffer.from(part)) };
     if (hashOf(layout, candidate) === row.hash) return candidate;
@@ -164,15 +162,7 @@ interface EffectLike {
   readonly edge?: GraphEdge;
 }
 
-function nodeParts({ id, labels, properties, version }: GraphNode): readonly string[] {
-  const text = canonicalText(properties as JsonValue);
-  const record = nodeRecord(id, JSON.stringify(labels), text, version);
-  return [record.id, record.labels, record.properties];
-}
-
-function edgeParts(edge: GraphEdge | undefined): readonly string[] | undefined {
-  if (edge === undefined) return undefined;
-  const properties = canonicalText(edge.properties as JsonValue);
-  const { id, from, to, type } = edgeRecord({ ...edge, properties });
-  return [id, from, to, type, properties];
+function columnsOf({ node, edge }: EffectLike): readonly string[] | undefined {
+  if (node) return [node.id, JSON.stringify(node.labels), canonicalText(node.properties)];
+  return edge && [edge.id, edge.from, edge.to, edge.type, canonicalText(edge.properties)];
 }

@@ -7,7 +7,7 @@ import { isCorruption } from "../../integrity/corruption.js";
 import { hashOf, keyOf } from "../../integrity/stored-record.js";
 import { isValidRow, matchesChecksums, nextRow } from "../applied-rows.js";
 import { expandText } from "../compressed-text.js";
-import { type Connection, openConnection } from "../connection.js";
+import { type Connection, withWriteConnection } from "../connection.js";
 import { KeyChangeWriter } from "../graph/key-changes.js";
 import { SqliteStore } from "../graph/sqlite-store.js";
 import { isValidToken, storedTokens } from "../graph/tokens.js";
@@ -89,20 +89,12 @@ export function repairIndexes(connection: Connection): readonly string[] {
  * @returns descriptions of the repaired items; empty if no repair was possible
  */
 export function selfRepairFile(path: string): readonly string[] {
-  const connection = openConnection(path, "write");
-  try {
+  return withWriteConnection(path, (connection) => {
     const keys = connection.prepare(`SELECT label || char(0) || property FROM indexes`).pluck();
     const damaged = (keys.all() as string[]).map((id) => `i:${id}`);
     const other = ["it cannot be opened"];
-    return selfRepairStore(connection, {
-      ...NO_FINDINGS,
-      damaged,
-      damagedCount: damaged.length,
-      other,
-    });
-  } finally {
-    connection.close();
-  }
+    return selfRepairStore(connection, { ...NO_FINDINGS, damaged, other });
+  });
 }
 
 /**
@@ -110,17 +102,14 @@ export function selfRepairFile(path: string): readonly string[] {
  * @returns descriptions of the repaired items
  */
 export function selfRepairRecords(path: string): readonly string[] {
-  const connection = openConnection(path, "write");
-  try {
+  return withWriteConnection(path, (connection) => {
     const damaged: string[] = [];
     for (const slice of new SqliteContent(connection).records())
       for (const record of slice)
         if (hashOf(record) !== record.row.hash && damaged.length < CORRUPT_KEYS_MAX)
           damaged.push(keyOf(record));
-    return selfRepairStore(connection, { ...NO_FINDINGS, damaged, damagedCount: damaged.length });
-  } finally {
-    connection.close();
-  }
+    return selfRepairStore(connection, { ...NO_FINDINGS, damaged });
+  });
 }
 
 export function logRepaired(logger: Logger, repaired: readonly string[]): void {

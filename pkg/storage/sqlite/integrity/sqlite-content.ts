@@ -1,4 +1,3 @@
-import { compareUtf8 } from "../../../base/index.js";
 import type { AppliedRow } from "../../apply/state-engine.js";
 import type { EdgeRecord, IndexRecord, NodeRecord } from "../../graph/records.js";
 import type { IndexCheck } from "../../integrity/check-records.js";
@@ -24,6 +23,7 @@ import {
   type IndexSums,
 } from "./check-indexes.js";
 import { KeyCheck } from "./check-keys.js";
+import { idSlices, rowSlices, SLICE_ROWS_MAX } from "./table-slices.js";
 
 const COLUMNS = {
   n: `rowid, ${PROPERTIES}, id, version, hash, labels`,
@@ -35,12 +35,7 @@ const HASH_BY_ID = {
   e: "SELECT hash FROM edges WHERE id = ?",
 } as const;
 
-/**
- * Maximum rows in one batch of a scan. The next two constants limit a batch's keys and the total
- * length of its properties, in characters.
- */
-const SLICE_ROWS_MAX = 256;
-const SLICE_KEYS_MAX = 1_024;
+/** Limits the total length of the properties in one slice, in characters. */
 const SLICE_CHARS_MAX = 256 * 1024;
 
 /** The binding builds an array much faster than an object. A node's row ends with its labels. */
@@ -55,7 +50,6 @@ type Row = readonly [
   to: string,
 ];
 type LocalRecord = StoredRecord & { readonly rowid?: number };
-type TableRow = RowRecord & { readonly rowid: number };
 
 /** Scans the records visible to a connection. No statement stays open between batches. */
 export class SqliteContent implements ContentSource<StoredRecord> {
@@ -84,18 +78,17 @@ export class SqliteContent implements ContentSource<StoredRecord> {
   }
 
   *keys(): Iterable<readonly string[]> {
-    yield* this.#ids("n");
-    yield* this.#ids("e");
-    yield this.#indexes().map(({ row }) => `i:${row.label}\0${row.property}`);
+    for (const kind of ["n", "e"] as const)
+      for (const ids of idSlices(this.#connection, TABLE[kind], "id"))
+        yield ids.map((id) => `${kind}:${id}`);
+    yield this.#indexes().map(graphShape.keyOf);
     for (const space of listKeyspaces(this.#connection))
-      for (const rows of this.#tableRows(space)) yield rows.map(({ row }) => `t:${rowId(row)}`);
+      for (const rows of this.#tableRows(space)) yield rows.map(graphShape.keyOf);
   }
 
   record(key: string): StoredRecord | undefined {
     const { kind, id } = parseKey(key);
-    if (kind === "i") {
-      return this.#indexes().find(({ row }) => `${row.label}\0${row.property}` === id);
-    }
+    if (kind === "i") return this.#indexes().find((index) => graphShape.keyOf(index) === key);
     if (kind === "t") return this.#tableRow(id);
     const row = this.#prepared(`SELECT ${COLUMNS[kind]} FROM ${TABLE[kind]} WHERE id = ?`)
       .raw()
@@ -191,19 +184,8 @@ export class SqliteContent implements ContentSource<StoredRecord> {
 
   *#tableRows(space: string): Iterable<readonly (StoredRecord & { readonly kind: "t" })[]> {
     const table = keyspaceTable(space);
-    const slice = this.#prepared(
-      `SELECT rowid AS "rowid", key, data, version, hash FROM ${table} WHERE rowid > ?
-       ORDER BY rowid LIMIT ${SLICE_ROWS_MAX}`,
-    );
-    let after = Number.MIN_SAFE_INTEGER;
-    for (;;) {
-      const rows = slice.all(after) as TableRow[];
-      const last = rows.at(-1);
-      if (last === undefined) return;
-      if (last.rowid <= after) throw corruptionError(`the key order of ${table}`);
-      after = last.rowid;
-      yield rows.map(({ rowid: _, ...row }) => ({ kind: "t", row: { ...row, space } }));
-    }
+    for (const rows of rowSlices<RowRecord>(this.#connection, table, "key, data, version, hash"))
+      yield rows.map((row) => ({ kind: "t", row: { ...row, space } }));
   }
 
   *#rows(kind: "n" | "e"): Iterable<readonly StoredRecord[]> {
@@ -226,24 +208,6 @@ export class SqliteContent implements ContentSource<StoredRecord> {
       // If corruption has swapped pages, rowids go backwards and the scan could loop forever.
       if (after <= before) throw corruptionError(`the key order of ${TABLE[kind]}`);
       yield records;
-    }
-  }
-
-  *#ids(kind: "n" | "e"): Iterable<readonly string[]> {
-    const first = this.#prepared(
-      `SELECT id FROM ${TABLE[kind]} ORDER BY id LIMIT ${SLICE_KEYS_MAX}`,
-    ).pluck();
-    const next = this.#prepared(
-      `SELECT id FROM ${TABLE[kind]} WHERE id > ? ORDER BY id LIMIT ${SLICE_KEYS_MAX}`,
-    ).pluck();
-    let ids = first.all() as string[];
-    while (ids.length > 0) {
-      yield ids.map((id) => `${kind}:${id}`);
-      const last = ids.at(-1) as string;
-      ids = next.all(last) as string[];
-      if (ids.length > 0 && compareUtf8(ids.at(-1) as string, last) <= 0) {
-        throw corruptionError(`the key order of ${TABLE[kind]}`);
-      }
     }
   }
 

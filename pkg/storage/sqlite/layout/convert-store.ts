@@ -2,7 +2,7 @@ import { rmSync } from "node:fs";
 import { StateMachineError } from "../../../replication/ports/index.js";
 import type { Logger } from "../../../runtime/index.js";
 import type { StateRules } from "../../apply/state-engine.js";
-import { type Connection, openConnection } from "../connection.js";
+import { type Connection, openConnection, withWriteConnection } from "../connection.js";
 import { logRepaired, selfRepairRecords } from "../integrity/self-repair.js";
 import type { SqliteModel } from "../model.js";
 import { isEmptyFile, openProblem, type StoreIdentity, storedFormat } from "../schema.js";
@@ -81,13 +81,10 @@ export function convertInPlace(
 
 /** The -wal file is removed before the rename, so the old file must be complete without it. */
 function emptyWal(path: string): void {
-  const connection = openConnection(path, "write");
-  try {
+  withWriteConnection(path, (connection) => {
     const [result] = connection.pragma("wal_checkpoint(TRUNCATE)") as [{ busy: number }];
     if (result.busy === 0) return;
     const message = `${path} cannot be converted: another program is reading it; close that program`;
     throw new StateMachineError("STORAGE_FAILED", message);
-  } finally {
-    connection.close();
-  }
+  });
 }

@@ -218,30 +218,21 @@ export class SqlReader {
   }
 
   #defineVerifiers(watch: SqlExtensions["watch"]): void {
-    const texts = (args: readonly unknown[]) => args as readonly string[];
-    this.#connection.function("_sound_row", { varargs: true }, (...row: readonly unknown[]) => {
-      const [space, key, data] = texts(row) as [string, string, string];
+    // The columns are untyped until their hash is verified.
+    const define = (name: string, verify: (...columns: never[]) => 1) =>
+      this.#connection.function(name, { varargs: true }, verify as never);
+    define("_sound_row", (space, key, data: string, version, hash) => {
       watch(data?.length);
-      const [version, hash] = row.slice(3) as [number, number];
       if (rowHash({ space, key, data, version }) === hash) return 1;
       throw corruptionError(`table row "${space}.${key}"`);
     });
-    this.#connection.function("_sound_node", { varargs: true }, (...row: readonly unknown[]) => {
+    define("_sound_node", (id, labels, properties, version, hash) => {
       watch();
-      const [id, labels, properties] = texts(row) as [string, string, string];
-      verifyNode({ id, labels, properties, version: row[3] as number, hash: row[4] as number });
+      verifyNode({ id, labels, properties, version, hash });
       return 1;
     });
-    this.#connection.function("_sound_edge", { varargs: true }, (...row: readonly unknown[]) => {
+    define("_sound_edge", (id, from, to, type, properties, version, hash) => {
       watch();
-      const [id, from, to, type, properties] = texts(row) as [
-        string,
-        string,
-        string,
-        string,
-        string,
-      ];
-      const [version, hash] = row.slice(5) as [number, number];
       verifyEdge({ id, from, to, type, properties, version, hash });
       return 1;
     });

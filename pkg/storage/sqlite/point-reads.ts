@@ -1,0 +1,45 @@
+import type { Position } from "../../base/index.js";
+import type { User } from "../../base/user-roles.js";
+import { OfflineWrites } from "../apply/offline-writes.js";
+import type { GraphCounts, GraphEdge, GraphNode } from "../graph/graph.js";
+import type { SqliteReader } from "./graph/sqlite-reader.js";
+
+/** The reads that run in the calling thread, wherever the writer runs. */
+export abstract class PointReads extends OfflineWrites {
+  protected abstract withReader<T>(
+    atLeast: Position,
+    read: (reader: SqliteReader) => T,
+  ): Promise<T>;
+
+  getNode(id: string, atLeast: Position): Promise<GraphNode | undefined> {
+    return this.withReader(atLeast, (reader) => reader.getNode(id));
+  }
+
+  getEdge(id: string, atLeast: Position): Promise<GraphEdge | undefined> {
+    return this.withReader(atLeast, (reader) => reader.getEdge(id));
+  }
+
+  storedBytes(keys: readonly string[], atLeast: Position): Promise<number> {
+    return this.withReader(atLeast, (reader) => reader.storedBytes(keys));
+  }
+
+  counts(atLeast: Position): Promise<GraphCounts> {
+    return this.withReader(atLeast, (reader) => reader.counts());
+  }
+
+  indexes(atLeast: Position): Promise<ReturnType<SqliteReader["indexes"]>> {
+    return this.withReader(atLeast, (reader) => reader.indexes());
+  }
+
+  users(atLeast: Position): Promise<readonly User[]> {
+    return this.withReader(atLeast, (reader) => reader.users());
+  }
+
+  forks(atLeast: Position): Promise<ReturnType<SqliteReader["forks"]>> {
+    return this.withReader(atLeast, (reader) => reader.forks());
+  }
+
+  histories(atLeast: Position): Promise<ReturnType<SqliteReader["histories"]>> {
+    return this.withReader(atLeast, (reader) => reader.histories());
+  }
+}
