@@ -108,8 +108,7 @@ export class NodeMemory {
   measure(): void {
     const { metrics } = this.#deps;
     const { requests, budgets } = this;
-    const gauge = (name: string, help: string, labels?: readonly string[]) =>
-      metrics.gauge(name, help, labels);
+    const gauge = metrics.gauge.bind(metrics);
     gauge("nornicdb_memory_used_bytes", "Anonymous resident memory of the process").set(
       anonymousBytes(),
     );

@@ -84,7 +84,7 @@ export async function startServer(
     const tls = servesClients(config) ? clientTlsOf(config) : undefined;
     const bolt = await startBolt(config, { ...components, tls }, logger, options);
     if (bolt !== null) opened.push(() => bolt.close());
-    const sql = await startSql(config, components, logger, tls);
+    const sql = config.sql.enabled ? await listenSql(config, { ...components, logger, tls }) : null;
     if (sql !== null) opened.push(() => sql.close());
     const urls = { boltUrl: bolt?.url ?? null, sqlUrl: sql?.url ?? null };
     const served = { ...components, ...urls };
@@ -180,7 +180,9 @@ async function openComponents(
     storage,
     memberCalls: replicator.memberCalls,
     ...ports,
-    ...txnSettings(config),
+    nodeId: config.nodeId ?? "",
+    statementTimeoutMs: config.query.timeoutMs ?? 0,
+    slowQueryMs: config.query.slowThresholdMs ?? 0,
   });
   const memory = new NodeMemory({ config, ...budget, ...ports });
   opened.push(() => memory.close());
@@ -239,27 +241,6 @@ function failureOf(replicator: PreparedNode["replicator"]): Promise<string> {
       if (event.kind === "state" && event.state === "failed") resolve(event.reason ?? "unknown");
     });
   });
-}
-
-function txnSettings({ nodeId, query }: Config) {
-  return {
-    nodeId: nodeId ?? "",
-    statementTimeoutMs: query.timeoutMs ?? 0,
-    slowQueryMs: query.slowThresholdMs ?? 0,
-  };
-}
-
-async function startSql(
-  config: Config,
-  components: Components,
-  logger: Logger,
-  tls: ClientTls | undefined,
-) {
-  if (!config.sql.enabled) return null;
-  const { replicator, service, localSql } = components;
-  const ports = { clock: systemClock, timers: systemTimers, logger };
-  const sql = await localSql.engine();
-  return listenSql(config, { replicator, service, sql, tls, ...ports });
 }
 
 /** Opens the HTTP server and the admin listener, each if it is enabled. */

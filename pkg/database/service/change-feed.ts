@@ -1,7 +1,9 @@
+import type { ServiceLimits } from "../../admin/limits.js";
 import { deferred, type LogIndex, type Position } from "../../base/index.js";
 import { ReplicationError } from "../../replication/index.js";
 import type { Cancel, Timers } from "../../runtime/index.js";
 import type { Change, GraphReader } from "../../storage/index.js";
+import type { ChangesRequest } from "./service.js";
 
 type Batch = readonly Change[];
 
@@ -22,19 +24,10 @@ export interface ChangeSource extends Pick<GraphReader, "changes"> {
   getWALPosition(): Position | PromiseLike<Position>;
 }
 
-export interface ChangeFeedLimits {
-  readonly changeStreamsMax: number;
-  readonly changesPerRead: number;
-  readonly changesPollMs: number;
-}
-
-export interface ChangesOptions {
-  /** Start after this position; 0 for all retained changes. */
-  readonly after: LogIndex | Position;
-  /** Wait for new changes at the end of the log instead of ending the stream. */
-  readonly follow: boolean;
-  readonly signal: AbortSignal;
-}
+type ChangeFeedLimits = Pick<
+  ServiceLimits,
+  "changeStreamsMax" | "changesPerRead" | "changesPollMs"
+>;
 
 /**
  * The change streams of one node. Streams are pull-based and buffer at most one batch. Waiting
@@ -67,7 +60,7 @@ export class ChangeFeed {
    * response starts. The stream ends when `signal` aborts or the feed closes.
    * @throws ReplicationError `COMPACTED`, `OVERLOADED`
    */
-  async open(options: ChangesOptions): Promise<AsyncIterable<Batch>> {
+  async open(options: ChangesRequest): Promise<AsyncIterable<Batch>> {
     if (this.#streams >= this.#limits.changeStreamsMax) {
       throw new ReplicationError(
         "OVERLOADED",
@@ -98,7 +91,7 @@ export class ChangeFeed {
     for (const waiter of this.#waiters) waiter.wake();
   }
 
-  #stream(options: ChangesOptions, first: ChangeRead): AsyncIterable<Batch> {
+  #stream(options: ChangesRequest, first: ChangeRead): AsyncIterable<Batch> {
     const batches = this.#batches(options, first);
     let open = true;
     const release = () => {
@@ -125,7 +118,7 @@ export class ChangeFeed {
     };
   }
 
-  async *#batches(options: ChangesOptions, first: ChangeRead): AsyncGenerator<Batch, undefined> {
+  async *#batches(options: ChangesRequest, first: ChangeRead): AsyncGenerator<Batch, undefined> {
     const ended = () => options.signal.aborted || this.#closed;
     let { after } = options;
     let { batch, applied } = first;

@@ -2,7 +2,7 @@ import { MEMORY_LIMITS, type RequestMemory } from "../../admin/memory/request-me
 import { NO_POSITION } from "../../base/index.js";
 import { ReplicationError } from "../../replication/index.js";
 import type { Timers } from "../../runtime/index.js";
-import { edgeKey, nodeKey } from "../../storage/graph/command-keys.js";
+import { writtenKey } from "../../storage/graph/command-keys.js";
 import { isCreation } from "../../storage/graph/creations.js";
 import type { Operation } from "../../storage/index.js";
 import { STORAGE_LIMITS } from "../../storage/limits.js";
@@ -94,28 +94,15 @@ async function* runningTotals(
 }
 
 /** Returns the key of the node or edge that the operation replaces or deletes, if any. */
-function discardedKey(operation: Operation): string[] {
-  if (isCreation(operation)) return [];
-  if (operation.op === "put_node" || operation.op === "delete_node") return [nodeKey(operation.id)];
-  if (operation.op === "put_edge" || operation.op === "delete_edge") return [edgeKey(operation.id)];
-  return [];
+function discardedKey(operation: Operation): string | [] {
+  const discards = !isCreation(operation) && /^(put|delete)_/.test(operation.op);
+  return (discards && writtenKey(operation)) || [];
 }
 
 /**
  * Returns the key of the node or edge that the operation partially updates, if any. Only such an
  * operation can rewrite more data than it contains, so only these keys need a size lookup.
  */
-function changedKey(operation: Operation): string[] {
-  switch (operation.op) {
-    case "patch_node":
-    case "increment_node":
-    case "touch_node":
-      return [nodeKey(operation.id)];
-    case "patch_edge":
-    case "increment_edge":
-    case "touch_edge":
-      return [edgeKey(operation.id)];
-    default:
-      return [];
-  }
+function changedKey(operation: Operation): string | [] {
+  return (/^(patch|increment|touch)_/.test(operation.op) && writtenKey(operation)) || [];
 }

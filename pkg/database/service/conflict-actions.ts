@@ -1,6 +1,7 @@
 import type { JsonValue } from "../../base/index.js";
 import { ReplicationError, type Replicator } from "../../replication/index.js";
 import { encodeRegionOperation } from "../../storage/crdt/codec/region-commands.js";
+import { invalid } from "../../storage/graph/validate.js";
 import type { Choice, ConflictReads } from "../../storage/index.js";
 import { toRequestId } from "./request-id.js";
 import type { AdminActions } from "./service.js";
@@ -83,10 +84,6 @@ function toChoice({ keep, origin, seq, value }: Args): Choice {
     "keep",
     'must be "winner", or "loser" with origin and seq; or pass a value instead',
   );
-}
-
-function invalid(field: string, problem: string): ReplicationError {
-  return new ReplicationError("INVALID", `${field} ${problem}`, { field });
 }
 
 function toJson(value: unknown): JsonValue {

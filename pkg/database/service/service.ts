@@ -75,10 +75,11 @@ export interface ReadResult<T> {
 
 export interface ChangesRequest {
   /**
-   * The log position after which the change stream resumes. A log index without a term is accepted
-   * only if the store was never restored from a backup, because indexes can repeat after a restore.
+   * The log position after which the change stream resumes; 0 for all retained changes. An index
+   * without a term is accepted only if the store was never restored, because indexes can then repeat.
    */
   readonly after: LogIndex | Bookmark;
+  /** Wait for new changes at the end of the log instead of ending the stream. */
   readonly follow: boolean;
   readonly signal: AbortSignal;
 }

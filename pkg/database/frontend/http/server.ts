@@ -58,13 +58,9 @@ export function createHttpServer(deps: HttpServerDeps): Promise<HttpServer> {
       query: `${protocol}://${host}/db/{databaseName}/query/v2`,
       bolt,
       sql,
-      ...boltUrls(bolt),
+      ...(bolt !== null && { bolt_direct: bolt, bolt_routing: bolt.replace(/^bolt/, "neo4j") }),
     }),
   });
-}
-
-function boltUrls(bolt: string | null) {
-  return bolt === null ? {} : { bolt_direct: bolt, bolt_routing: bolt.replace(/^bolt/, "neo4j") };
 }
 
 function addRoutes(app: FastifyInstance, context: HttpContext, queries?: Queries): void {

@@ -146,35 +146,28 @@ export function toHttpError(error: unknown): unknown {
 
 export async function allRows(source: QueryResult, { limits, service: { memory } }: HttpContext) {
   const reservation = memory && new Reservation(memory);
-  try {
-    return await bufferRows(source, limits.bodyBytesMax, reservation);
-  } finally {
-    reservation?.release();
-  }
-}
-
-async function bufferRows(
-  source: QueryResult,
-  bytesMax: number,
-  reservation: Reservation | undefined,
-) {
+  const bytesMax = limits.bodyBytesMax;
   const rows: string[] = [];
   let size = 0;
-  for (;;) {
-    const batch = await source.fetch(-1);
-    rows.push(...rowTexts(batch));
-    size += batch.rows.length;
-    if (batch.summary !== undefined) return { rows, summary: batch.summary };
-    if (size > bytesMax) {
-      await source.discard();
-      const message = `the result is larger than ${bytesMax} bytes`;
-      const hint = "stream it with Accept: application/x-ndjson, or return fewer rows";
-      throw new ReplicationError("TOO_LARGE", message, { hint });
+  try {
+    for (;;) {
+      const batch = await source.fetch(-1);
+      rows.push(...rowTexts(batch));
+      size += batch.rows.length;
+      if (batch.summary !== undefined) return { rows, summary: batch.summary };
+      if (size > bytesMax) {
+        await source.discard();
+        const message = `the result is larger than ${bytesMax} bytes`;
+        const hint = "stream it with Accept: application/x-ndjson, or return fewer rows";
+        throw new ReplicationError("TOO_LARGE", message, { hint });
+      }
+      await reservation?.respond(size, bytesMax)?.catch(async (error: unknown) => {
+        await source.discard();
+        throw error;
+      });
     }
-    await reservation?.respond(size, bytesMax)?.catch(async (error: unknown) => {
-      await source.discard();
-      throw error;
-    });
+  } finally {
+    reservation?.release();
   }
 }
 

@@ -279,13 +279,13 @@ export class PostgresConnection {
     }
   }
 
-  async #write({ statement, given, settings }: Extract<Effect, { readonly kind: "write" }>) {
+  async #write({ statement, given, settings }: Effect & { readonly kind: "open" | "write" }) {
     const { result, rows } = await this.#session.write(statement, given, settings);
     const { columns, tag, settingChanges = [] } = result;
     return { result: this.#register(rows), columns, tag, settingChanges };
   }
 
-  async #open({ statement, given, settings }: Extract<Effect, { readonly kind: "open" }>) {
+  async #open({ statement, given, settings }: Effect & { readonly kind: "open" | "write" }) {
     const { result, rows } = await this.#session.open(statement, given, settings);
     const { columns, head, settingChanges } = result;
     return { result: this.#register(rows), columns, head, settingChanges };

@@ -54,7 +54,7 @@ export type Effect =
       readonly settings: StatementSettings;
     }
   | {
-      readonly kind: "open";
+      readonly kind: "open" | "write";
       readonly statement: SqlStatement;
       readonly given: SqlArguments;
       readonly settings: StatementSettings;
@@ -85,13 +85,7 @@ export type Effect =
   | { readonly kind: "savepoint" }
   | { readonly kind: "release" | "roll-back-to"; readonly savepoint: number }
   /** Checks before a write whether this node is the leader. */
-  | { readonly kind: "is-leader" }
-  | {
-      readonly kind: "write";
-      readonly statement: SqlStatement;
-      readonly given: SqlArguments;
-      readonly settings: StatementSettings;
-    };
+  | { readonly kind: "is-leader" };
 
 export interface AuthenticatedClient {
   readonly principal: Principal;

@@ -107,30 +107,19 @@ export const copyIn = () => textCopy("G", 0);
 type Severity = "ERROR" | "FATAL" | "WARNING";
 
 function fields(severity: Severity, failure: Failure, encoding: Encoding) {
-  const {
-    code,
-    message: text,
-    hint,
-    detail,
-    position,
-    schema,
-    table,
-    column,
-    constraint,
-  } = failure;
   const all: readonly (readonly [string, string | undefined])[] = [
     ["S", severity],
     ["V", severity],
-    ["C", code],
-    ["M", text],
-    ["D", detail],
-    ["H", hint],
-    ["P", position === undefined ? undefined : String(position)],
+    ["C", failure.code],
+    ["M", failure.message],
+    ["D", failure.detail],
+    ["H", failure.hint],
+    ["P", failure.position?.toString()],
     ["W", failure.context],
-    ["s", schema],
-    ["t", table],
-    ["c", column],
-    ["n", constraint],
+    ["s", failure.schema],
+    ["t", failure.table],
+    ["c", failure.column],
+    ["n", failure.constraint],
   ];
   const given = all.filter(([, value]) => value !== undefined);
   return [

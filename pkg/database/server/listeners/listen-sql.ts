@@ -1,14 +1,14 @@
 import type { ClientTls } from "../../../admin/listeners/client-tls.js";
 import { type Config, formatHostPort } from "../../../config/index.js";
 import { explainAddressError } from "../../../replication/listen-error.js";
-import { systemRandom } from "../../../runtime/node/random.js";
+import { systemClock, systemRandom, systemTimers } from "../../../runtime/node/index.js";
 import type { PostgresServer } from "../../frontend/postgres/index.js";
 import type { Service } from "../../service/index.js";
-import type { OpenSqlParts, Sql } from "../../session/sql/index.js";
+import type { OpenSqlParts } from "../../session/sql/index.js";
+import type { LocalSql } from "../local-sql.js";
 
-export interface SqlListenerDeps
-  extends Pick<OpenSqlParts, "replicator" | "clock" | "timers" | "logger"> {
-  readonly sql: Sql;
+export interface SqlListenerDeps extends Pick<OpenSqlParts, "replicator" | "logger"> {
+  readonly localSql: LocalSql;
   readonly service: Service;
   readonly tls: ClientTls | undefined;
 }
@@ -28,17 +28,17 @@ export async function listenSql(config: Config, deps: SqlListenerDeps): Promise<
     import("../../frontend/postgres/index.js"),
     import("../../sql/index.js"),
   ]);
-  const { sql, service, tls, clock, timers, logger } = deps;
+  const { localSql, service, tls, logger } = deps;
   const server = new PostgresServer({
-    sql,
+    sql: await localSql.engine(),
     authenticator: service.authenticator,
     memory: service.memory,
     isReplica: async () => !(await service.health()).isLeader,
     isLeader: () => deps.replicator.isLeader(),
     version: POSTGRES_VERSION,
     address: config.sql.address,
-    clock,
-    timers,
+    clock: systemClock,
+    timers: systemTimers,
     random: systemRandom,
     logger,
     tls,

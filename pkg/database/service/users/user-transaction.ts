@@ -1,11 +1,6 @@
 import type { Origin } from "../../../admin/auth/audit-log.js";
 import type { Authenticator } from "../../../admin/auth/authentication.js";
-import {
-  accessError,
-  type Principal,
-  type Role,
-  USER_LIMITS,
-} from "../../../admin/auth/principal.js";
+import { accessError, type Principal, USER_LIMITS } from "../../../admin/auth/principal.js";
 import { createVerifier } from "../../../admin/auth/scram.js";
 import { type Command, type Receipt, ReplicationError } from "../../../replication/index.js";
 import type { WriteOptions } from "../../../replication/replicator.js";
@@ -22,12 +17,7 @@ import type { UserDirectory } from "./user-directory.js";
 import { checkName, checkPassword, toRole, type UserRequest } from "./user-request.js";
 
 /** A user without its secrets. */
-export interface UserInfo {
-  readonly name: string;
-  readonly roles: readonly Role[];
-  readonly changeRequired: boolean;
-  readonly suspended: boolean;
-}
+export type UserInfo = Pick<User, "name" | "roles" | "changeRequired" | "suspended">;
 
 export interface UserTransactionOptions extends Pick<WriteOptions, "durability" | "term"> {
   /** Idempotency key: the changes take effect once, however often they are requested. */

@@ -42,6 +42,7 @@ import type {
   TransactionStart,
 } from "./protocol.js";
 import { ReadRecorder } from "./read-recorder.js";
+import { NO_ROWS } from "./row-batches.js";
 import { seededNumbers } from "./seeded.js";
 import { type Statement, StatementRun, terminated } from "./statement-run.js";
 import { StatementWait } from "./statement-wait.js";
@@ -416,7 +417,6 @@ function hasStaleWrite({ readSet }: WriteSet, { nodes, edges }: Entries): boolea
   return false;
 }
 
-const NO_ROWS: Batch = { rows: "", ends: [] };
 const DIFFERENT: Replayed = { changes: undefined };
 const NOT_SERIALIZABLE: Notice = {
   kind: "NotSerializable",

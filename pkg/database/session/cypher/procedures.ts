@@ -19,13 +19,12 @@ function procedure(
   columns: Readonly<Record<string, string>>,
   call: (context: QueryContext, values: readonly Value[]) => Rows,
   given: readonly ProcedureField[] = [],
-  mode: Procedure["mode"] = "read",
 ): Procedure {
   return {
     name,
     arguments: given,
     columns: Object.entries(columns).map(([column, type]) => ({ name: column, type })),
-    mode,
+    mode: "read",
     call: (values, context) => call(context, values),
   };
 }
@@ -43,14 +42,12 @@ function* whileFilling(
 /** The procedures that clients call when they connect, or to learn what a graph holds. */
 export const PROCEDURES: readonly Procedure[] = [
   ...SERVER_PROCEDURES,
-  procedure("db.labels", { label: "STRING" }, ({ writeSet: draft }) =>
-    eachOf(draft.source.labels()),
+  procedure("db.labels", { label: "STRING" }, ({ writeSet }) => eachOf(writeSet.source.labels())),
+  procedure("db.relationshipTypes", { relationshipType: "STRING" }, ({ writeSet }) =>
+    eachOf(writeSet.source.edgeTypes()),
   ),
-  procedure("db.relationshipTypes", { relationshipType: "STRING" }, ({ writeSet: draft }) =>
-    eachOf(draft.source.edgeTypes()),
-  ),
-  procedure("db.propertyKeys", { propertyKey: "STRING" }, ({ writeSet: draft }) =>
-    eachOf(draft.source.propertyKeys()),
+  procedure("db.propertyKeys", { propertyKey: "STRING" }, ({ writeSet }) =>
+    eachOf(writeSet.source.propertyKeys()),
   ),
   procedure(
     "db.awaitIndexes",
@@ -76,10 +73,10 @@ export const PROCEDURES: readonly Procedure[] = [
       propertyTypes: "LIST<STRING>?",
       mandatory: "BOOLEAN",
     },
-    function* ({ writeSet: draft }) {
+    function* ({ writeSet }) {
       const kinds = new Kinds();
       yield* paged<SourceNode>(
-        (after) => draft.source.nodes({ after: after?.id, limit: PAGE }),
+        (after) => writeSet.source.nodes({ after: after?.id, limit: PAGE }),
         ({ labels, properties }) =>
           kinds.add(labels.map((one) => `:\`${one}\``).join(""), labels, properties),
       );
@@ -94,10 +91,10 @@ export const PROCEDURES: readonly Procedure[] = [
       propertyTypes: "LIST<STRING>?",
       mandatory: "BOOLEAN",
     },
-    function* ({ writeSet: draft }) {
+    function* ({ writeSet }) {
       const kinds = new Kinds();
       yield* paged<SourceEdge>(
-        (after) => draft.source.edges(undefined, { after: after?.id, limit: PAGE }),
+        (after) => writeSet.source.edges(undefined, { after: after?.id, limit: PAGE }),
         ({ type, properties }) => kinds.add(`:\`${type}\``, [type], properties),
       );
       yield* kinds.rows((kind) => [kind]);
@@ -106,20 +103,20 @@ export const PROCEDURES: readonly Procedure[] = [
   procedure(
     "db.schema.visualization",
     { nodes: "LIST<NODE>", relationships: "LIST<RELATIONSHIP>" },
-    ({ writeSet: draft }) => schemaGraph(draft.source),
+    ({ writeSet }) => schemaGraph(writeSet.source),
   ),
 ];
 
-/** @param look - at each thing; a pause after every page */
+/** Visits every entity, and pauses after each page. */
 function* paged<T>(
   page: (after: T | undefined) => readonly T[],
-  look: (thing: T) => void,
+  visit: (entity: T) => void,
 ): Iterable<null> {
   let after: T | undefined;
   do {
-    const things = page(after);
-    for (const thing of things) look(thing);
-    after = things.length < PAGE ? undefined : things.at(-1);
+    const entities = page(after);
+    for (const entity of entities) visit(entity);
+    after = entities.length < PAGE ? undefined : entities.at(-1);
     yield null;
   } while (after !== undefined);
 }
@@ -173,7 +170,7 @@ interface Kind {
   readonly properties: Map<string, { readonly types: Set<string>; count: number }>;
 }
 
-/** Things with the same labels or type, and what their properties hold. */
+/** The property types of the entities, grouped by their labels or type. */
 class Kinds {
   readonly #kinds = new Map<string, Kind>();
 

@@ -27,7 +27,7 @@ export function showMore(shown: Shown, { rows, ends, summary }: Batch): Shown {
   };
 }
 
-const NO_ROWS: Batch = { rows: "", ends: [] };
+export const NO_ROWS: Batch = { rows: "", ends: [] };
 
 function joinBatches(first: Batch, second: Batch): Batch {
   if (first.ends.length === 0) return second;

@@ -33,7 +33,7 @@ class PackedRows implements RowWriter {
   take() {
     const ends = this.#ends;
     this.#ends = [];
-    // Only memory of its own goes to another thread alone.
+    // Sending a view to another thread would copy its whole buffer.
     const rows = new Uint8Array(this.#packer.bytes);
     this.#packer.clear();
     return { rows, ends };
@@ -41,13 +41,13 @@ class PackedRows implements RowWriter {
 }
 
 class JsonRows implements RowWriter {
-  readonly #face: (RowFormat & { readonly kind: "json" })["jsonFormat"];
+  readonly #jsonFormat: (RowFormat & { readonly kind: "json" })["jsonFormat"];
   #texts: string[] = [];
   #ends: number[] = [];
   #size = 0;
 
-  constructor(face: (RowFormat & { readonly kind: "json" })["jsonFormat"]) {
-    this.#face = face;
+  constructor(jsonFormat: (RowFormat & { readonly kind: "json" })["jsonFormat"]) {
+    this.#jsonFormat = jsonFormat;
   }
 
   get size(): number {
@@ -55,7 +55,7 @@ class JsonRows implements RowWriter {
   }
 
   add(row: readonly Value[]): void {
-    const text = JSON.stringify(row.map((value) => toJson(value, this.#face)));
+    const text = JSON.stringify(row.map((value) => toJson(value, this.#jsonFormat)));
     this.#texts.push(text);
     this.#size += text.length;
     this.#ends.push(this.#size);

@@ -12,7 +12,8 @@ import {
   type SearchIndexType,
 } from "../../../storage/index/index-config.js";
 import { hasEntries, type SchemaDefinition } from "../../../storage/index/schema-definition.js";
-import { Float, isList, isMap, kindOf, type Value } from "../../../storage/values/index.js";
+import { Float, isList, isMap, type Value } from "../../../storage/values/index.js";
+import { isNumeric } from "../../../storage/values/numbers.js";
 import { CypherError } from "../../cypher/errors.js";
 
 /** By index type, with the current provider first. Neo4j 4's BTREE indexes are range indexes. */
@@ -71,13 +72,12 @@ function checkConfig(config: Value, type: IndexType): void {
   if (!isMap(config)) throw invalid("The option indexConfig must be a map");
   if (isSearchIndexType(type)) return;
   const isSpatial = type === "point" || type === "range";
-  const isNumber = (value: Value): boolean => ["integer", "float"].includes(kindOf(value));
   for (const [name, value] of config) {
     if (!isSpatial || !SPATIAL_BOUND.test(name)) {
       const known = isSpatial ? "only bounds such as spatial.cartesian.min" : "no settings";
       throw invalid(`Unknown indexConfig setting ${name}: a ${type} index has ${known}`);
     }
-    if (!isList(value) || !value.every(isNumber))
+    if (!isList(value) || !value.every(isNumeric))
       throw invalid(`The indexConfig setting ${name} must be a list of numbers`);
   }
 }

@@ -1,15 +1,11 @@
 import type { Position } from "../../../base/index.js";
+import type { NotificationEffect } from "../../../storage/graph/graph.js";
 import type { Change } from "../../../storage/index.js";
 import type { Health, Service } from "../../service/index.js";
 import { SQL_LIMITS } from "./limits.js";
 
 /** What NOTIFY has sent, through any node. */
-export interface SqlNotice {
-  readonly channel: string;
-  readonly payload: string;
-  /** Of the connection that sent it. */
-  readonly processId: number;
-}
+export type SqlNotice = Omit<NotificationEffect, "kind">;
 
 export interface NoticeSource extends Pick<Service, "changes" | "walPosition"> {
   health(): Promise<Pick<Health, "catchingUp" | "appliedIndex" | "lagEntries">>;

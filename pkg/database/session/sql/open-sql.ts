@@ -13,7 +13,7 @@ import { NumberSupply } from "./numbers.js";
 import { NumericConversion } from "./numeric-conversion.js";
 import type { SqlClient, SqlSessionDeps } from "./session-context.js";
 import { SqlSession } from "./sql-session.js";
-import { SqlThreads } from "./sql-threads.js";
+import type { SqlThreads } from "./sql-threads.js";
 import { StatementCache } from "./statements.js";
 
 export interface OpenSqlParts extends RuntimeDeps {
@@ -36,7 +36,7 @@ export interface Sql {
 
 export function openSql(parts: OpenSqlParts): Sql {
   const { replicator, service, storage } = parts;
-  const threads = new SqlThreads(parts.workers);
+  const threads: SqlThreads = { pick: (cancelFlag) => parts.workers.lease("sql", cancelFlag) };
   const inline = new InlineHost({
     path: storage.path,
     clock: parts.clock,
@@ -54,7 +54,7 @@ export function openSql(parts: OpenSqlParts): Sql {
   storage.onRelease(async () => {
     inline.suspend();
     for (const session of sessions) session.onRestore();
-    await threads.release();
+    await parts.workers.broadcast("sql", "release");
     supply.forget();
     inline.resumeAfterRestore(storage);
   });

@@ -1,3 +1,4 @@
+import { asBuffer } from "../../../base/bytes.js";
 import {
   type Cell,
   type Column,
@@ -171,7 +172,7 @@ function parametersOf(
   const named: Record<string, Cell> = {};
   for (const [at, type] of types.entries()) {
     const value = values[at] as Uint8Array | null;
-    const bytes = value && Buffer.from(value.buffer, value.byteOffset, value.byteLength);
+    const bytes = value && asBuffer(value);
     const read =
       all[at] === 1
         ? fromBinary

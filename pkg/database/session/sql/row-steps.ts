@@ -6,6 +6,7 @@ import type {
   UncommittedRow,
   UncommittedSteps,
 } from "../../../storage/index.js";
+import { rowId } from "../../../storage/tables/row.js";
 import type { WriteSet } from "../../sql/index.js";
 import type { BufferedWrites } from "./protocol.js";
 
@@ -45,11 +46,9 @@ export function withChosen(
   rows: Pick<RowOverlay, "row">,
 ): WriteSet {
   if (chosen.length === 0) return changes;
-  const changed = new Set(changes.rows.map(nameOfRow));
+  const changed = new Set(changes.rows.map(rowId));
   const versionGuards = chosen
-    .filter((row) => !changed.has(nameOfRow(row)))
+    .filter((row) => !changed.has(rowId(row)))
     .map(({ space, key }) => ({ space, key, version: rows.row(space, key).version }));
   return { ...changes, versionGuards: [...changes.versionGuards, ...versionGuards] };
 }
-
-const nameOfRow = ({ space, key }: Pick<UncommittedRow, "space" | "key">) => `${space}\0${key}`;

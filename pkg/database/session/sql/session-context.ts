@@ -28,7 +28,7 @@ export interface ParsedText {
 }
 
 export interface SqlSessionDeps {
-  readonly threads: Pick<SqlThreads, "pick">;
+  readonly threads: SqlThreads;
   readonly inline: InlineHost;
   /** Absent if the node has no memory budget. */
   readonly connections?: Pick<ConnectionBudgets, "admitsTransaction"> | undefined;

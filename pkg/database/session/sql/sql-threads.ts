@@ -1,28 +1,14 @@
 import type { Lease } from "../../../threads/index.js";
-import type { QueryPool } from "../query-pool.js";
 import type { SqlHost } from "./sql-host.js";
 
 /** The `SqlHost` of one worker, for one statement or transaction. */
 export type SqlPlace = Lease<SqlHost>;
 
 /** Runs SQL in the worker pool. */
-export class SqlThreads {
-  readonly #pool: QueryPool;
-
-  constructor(pool: QueryPool) {
-    this.#pool = pool;
-  }
-
+export interface SqlThreads {
   /**
    * @param cancelFlag - the session's flag. With it, the pool ends a canceled call that does not
    * end by itself, so the session needs no timer for that.
    */
-  pick(cancelFlag?: Int32Array): SqlPlace {
-    return this.#pool.lease("sql", cancelFlag);
-  }
-
-  /** Closes the connections to the database file, which a restore replaces. */
-  release(): Promise<void> {
-    return this.#pool.broadcast("sql", "release");
-  }
+  pick(cancelFlag?: Int32Array): SqlPlace;
 }

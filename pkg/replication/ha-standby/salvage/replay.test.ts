@@ -3,12 +3,12 @@ import { Entries } from "../../../../test/contract/entries.js";
 import { SimDisk, seededRandom, VirtualTime } from "../../../../test/support/index.js";
 import { createUser } from "../../../../test/support/user-operations.js";
 import { toLogIndex, toTerm } from "../../../base/index.js";
+import { VERSION_GUARDS } from "../../../storage/apply/version-guards.js";
 import {
   createMemoryStorage,
   encodeUserCommand,
   type Operation,
   type UserOperation,
-  VERSION_GUARDS,
 } from "../../../storage/index.js";
 import type { WriteResult } from "../../driver/tickets.js";
 import type { Entry } from "../../ports/index.js";

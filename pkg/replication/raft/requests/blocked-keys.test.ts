@@ -2,12 +2,8 @@ import { describe, expect, it } from "vitest";
 import { SimDisk, seededRandom, VirtualTime } from "../../../../test/support/index.js";
 import type { LogIndex, RequestId, Term } from "../../../base/index.js";
 import { noMetrics, silentLogger } from "../../../runtime/index.js";
-import {
-  encodeOperations,
-  keysOfCommand,
-  type Operation,
-  validateOperations,
-} from "../../../storage/index.js";
+import { validateOperations } from "../../../storage/graph/validate.js";
+import { encodeOperations, keysOfCommand, type Operation } from "../../../storage/index.js";
 import { openSegmentedLog } from "../../../wal/index.js";
 import { PayloadPacker, unpackPayloads } from "../../payload.js";
 import type { Entry } from "../../ports/index.js";

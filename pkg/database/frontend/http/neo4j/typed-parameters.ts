@@ -12,6 +12,7 @@ import {
   type Value,
   type ValueMap,
 } from "../../../../storage/values/index.js";
+import { isNumeric } from "../../../../storage/values/numbers.js";
 
 /** Returns undefined if `_value` does not have the form that the type requires. */
 type Decoder = (value: Value) => Value | undefined;
@@ -76,10 +77,7 @@ function toInteger(value: Value): Value | undefined {
 }
 
 function toFloat(value: Value): Value | undefined {
-  if (typeof value !== "string") {
-    const isNumber = kindOf(value) === "integer" || kindOf(value) === "float";
-    return isNumber ? float(toNumber(value as number)) : undefined;
-  }
+  if (typeof value !== "string") return isNumeric(value) ? float(toNumber(value)) : undefined;
   const number = Number(value);
   return (Number.isFinite(number) ? DECIMAL : NON_FINITE).test(value) ? float(number) : undefined;
 }

@@ -66,10 +66,9 @@ const PATCH_DESCRIPTION =
 const PUT_DESCRIPTION =
   "The ETag identifies the stored entity as a GET returns it: with id and version, and with its keys " +
   "possibly reordered.";
-const graph = { tag: "graph" } as const;
-const READ_ROUTE = { ...graph, method: "GET", role: "read", problems: [410] } as const;
+const READ_ROUTE = { tag: "graph", method: "GET", role: "read", problems: [410] } as const;
 const WRITE_ROUTE = {
-  ...graph,
+  tag: "graph",
   role: "write",
   query: WRITE_QUERY,
   headers: { ...WRITE_HEADERS, ...PRECONDITION_HEADERS },
