@@ -74,10 +74,7 @@ export function valueKey(value: JsonValue): string {
 /** Begins a tagged value. It cannot occur inside a JSON string, where quotes are escaped. */
 const TAG = '{"$';
 
-/**
- * Like `valueKey`, for a value that is already serialized.
- * @param stored - canonical JSON
- */
+/** Like `valueKey`, for canonical JSON. */
 export function valueKeyOfText(stored: string): string {
   const text = stored.includes(TAG)
     ? canonicalText(normalizeNumbers(JSON.parse(stored) as JsonValue))
@@ -93,11 +90,7 @@ export function contentHash(content: string): number {
   return sum;
 }
 
-/**
- * The shard of the digest that a record belongs to.
- * @param key - record key: the id prefixed with `n:` for a node, `e:` for an edge or `i:` for an
- * index
- */
+/** @param key - the id with the prefix of its kind, such as `n:` */
 export function shardOf(key: string): number {
   return crc32(key) % STORAGE_LIMITS.digestShards;
 }

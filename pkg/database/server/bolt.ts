@@ -12,17 +12,11 @@ export interface BoltOptions {
    * explicitly, so a listener that cannot start is an error.
    */
   readonly isEmbedded?: boolean | undefined;
-  /**
-   * If false, the routing table sent to client drivers lists only this node, which forwards their
-   * writes to the leader.
-   */
+  /** If false, the routing table lists only this node, which forwards writes to the leader. */
   readonly routesDrivers?: boolean | undefined;
 }
 
-/**
- * Whether startup must fail if the Bolt port is in use: true if Bolt is enabled and the node is
- * embedded or uses a non-default port.
- */
+/** Whether startup must fail if the Bolt port is in use. */
 export function isBoltRequired({ bolt }: Config, { isEmbedded = false }: BoltOptions): boolean {
   return bolt.enabled && (isEmbedded || bolt.address.port !== DEFAULT_PORT);
 }

@@ -121,10 +121,7 @@ export async function startServer(
   }
 }
 
-/**
- * Whether any client listener is enabled. If none is, the files for authentication and client TLS
- * are not read.
- */
+/** Without a client listener, the files for authentication and client TLS are not read. */
 function servesClients({ bolt, sql, http, admin }: Config): boolean {
   return bolt.enabled || sql.enabled || http.enabled || admin !== undefined;
 }

@@ -8,17 +8,11 @@ import type { Operation } from "../../storage/index.js";
 import { STORAGE_LIMITS } from "../../storage/limits.js";
 import type { ServiceStorage } from "./service-storage.js";
 
-/**
- * A command that changes fewer graph nodes and edges than this cannot exceed the write set size
- * limit (`changedCharsMax`), even if each has its maximum size before and after the change.
- */
+/** Fewer entities cannot exceed `changedCharsMax`, even with images of the maximum size. */
 const ENTITIES_MIN = Math.floor(
   STORAGE_LIMITS.changedCharsMax / STORAGE_LIMITS.commandBytesMax / 2,
 );
-/**
- * V8's maximum string length. It is the only bound on the size of a write set until the cluster is
- * upgraded to a version that enforces the write set size limit (`changedCharsMax`).
- */
+/** V8's maximum string length: the only bound on a write set without `changesBound`. */
 const STRING_LENGTH_MAX = 536_870_888;
 /** Entities looked up before yielding to the event loop. */
 const BATCH_SIZE = 500;

@@ -1,8 +1,6 @@
 type Fields = Readonly<Record<string, unknown>>;
 
-/**
- * Optional fields that may be null. Go, Java and C# clients serialize unset lists and maps as null.
- */
+/** Go, Java and C# clients serialize unset lists and maps as null. */
 const MAY_BE_NULL = ["labels", "properties", "detach", "if"] as const;
 
 /**

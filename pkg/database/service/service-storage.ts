@@ -16,10 +16,7 @@ export type ServiceStorage = GraphReader &
     recomputeDigest?(read?: Int32Array): Awaitable<Digest>;
     /** Both digests at one position, from a store that is written while it recomputes. */
     digestsOfSnapshot?(read: Int32Array): Promise<readonly [recomputed: Digest, stored: Digest]>;
-    /**
-     * Total size in bytes of the properties of these graph nodes and edges. A key is `n:` for a
-     * node or `e:` for an edge, followed by the id.
-     */
+    /** Total bytes of the properties of the entities with these keys, such as `n:ID`. */
     storedBytes?(keys: readonly string[], atLeast: Position): Promise<number>;
     /** Looks a request id up in the idempotency cache. */
     findRequest?(requestId: string): Promise<CachedRequest | undefined>;

@@ -57,10 +57,7 @@ export interface WriteResult {
 export interface ReadOptions {
   /** The read consistency level, such as `ONE` or `QUORUM`. Defaults to the configured level. */
   readonly level?: ReadLevel | undefined;
-  /**
-   * A bookmark: an opaque token for a log position, returned by an earlier read or write. The read
-   * is served at or after that position.
-   */
+  /** A bookmark. The read is served at or after its position. */
   readonly after?: string | undefined;
   readonly maxLagEntries?: number | undefined;
   readonly timeoutMs?: number | undefined;
@@ -128,10 +125,7 @@ export interface Service extends AdminService {
   /** Starts to apply user changes from other nodes to open connections. Call once. */
   watchUsers(): void;
 
-  /**
-   * Whether the current format level allows the feature. `nornicctl upgrade finish` raises the
-   * level.
-   */
+  /** Whether the current format level allows the feature. */
   allows(feature: LevelFeature): Promise<boolean>;
   /**
    * In a new cluster, waits for the automatic upgrade of the format level.

@@ -1,12 +1,12 @@
 /** The bounds of queries and their transactions. */
 export const QUERY_LIMITS = {
-  /** Longest that a query holds its thread before others have their turn, in milliseconds. */
+  /** The time slice of a query, in milliseconds. */
   sliceMs: 5,
-  /** Rows leave in parts of about this size. */
+  /** Approximate size of a batch of rows. */
   batchBytes: 64 * 1024,
-  /** Rows that a statement may keep ready: all of one that writes, the rest of a forgotten one. */
+  /** Buffered rows of a statement: all rows of a write, or the unfetched rows of a read. */
   keptBytesMax: 64 * 1024 * 1024,
-  /** Changed things in one transaction. */
+  /** Changed entities in one transaction. */
   operationsMax: 100_000,
   /** The lock timeout in milliseconds. */
   lockWaitMs: 30_000,
@@ -18,6 +18,6 @@ export const QUERY_LIMITS = {
   readKeysMax: 20_000,
   /** Transactions open at once. */
   transactionsMax: 1_000,
-  /** A record of a CSV file; a quote that nobody closes would else take the rest of it into memory. */
+  /** One CSV record. An unclosed quote would otherwise buffer the rest of the file. */
   csvRecordCharsMax: 4 * 1024 * 1024,
 } as const;

@@ -7,11 +7,7 @@ import type { Outcome } from "./state-engine.js";
 
 /** The methods of `Storage` that bypass the log, to load a store before replication starts. */
 export abstract class OfflineWrites {
-  /**
-   * Applies one command directly to the store and returns its result.
-   * @throws ReplicationError if the command is refused, or the store has already applied log
-   * entries
-   */
+  /** @throws ReplicationError if the command is refused, or log entries have been applied */
   protected abstract writeOffline(command: DecodedCommand): Awaitable<OperationResult>;
 
   createNode(id: string, labels: readonly string[], properties: Properties) {
@@ -44,10 +40,7 @@ function command(operation: Operation, expect?: DecodedCommand["expect"]): Decod
   return { requestId: "", timestampMs: 0, operations: validateOperations([operation]), expect };
 }
 
-/**
- * Extracts the result of a single-operation command from the command's outcome.
- * @throws ReplicationError if the command was refused
- */
+/** @throws ReplicationError if the command was refused */
 export function toOperationResult(outcome: Outcome): OperationResult {
   if (!outcome.ok) throw new ReplicationError(outcome.code, outcome.message);
   return (outcome.value as unknown as readonly OperationResult[])[0] as OperationResult;

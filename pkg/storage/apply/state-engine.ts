@@ -58,10 +58,7 @@ export interface EngineState {
   readonly counts: Counts;
   readonly horizonMs: number;
   readonly digest: Uint8Array;
-  /**
-   * The change stream cannot serve entries at or below this log index, even if their rows of the
-   * `applied` table are still retained.
-   */
+  /** The change stream serves nothing up to this log index, even from retained rows. */
   readonly changesFrom: number;
   /** The format level. Default: `LEVEL_FIRST`. */
   readonly level?: number | undefined;
@@ -73,10 +70,7 @@ export interface EngineState {
    * refers to a lost entry. Omitted if empty.
    */
   readonly forks?: readonly ForkedTerm[] | undefined;
-  /**
-   * The last log index stored in the `applied` table, used to detect that rows of that table were
-   * lost. Older releases omit it.
-   */
+  /** The last log index in the `applied` table, which reveals lost rows. Older releases omit it. */
   readonly lastRow?: number | undefined;
 }
 
@@ -92,9 +86,7 @@ type StoredOutcome = Outcome & {
   readonly request?: number;
 };
 
-/**
- * An evaluated command that has not modified the store yet. It can be discarded without rollback.
- */
+/** An evaluated command that has not modified the store, and so needs no rollback. */
 export interface Prepared {
   readonly outcome: Outcome;
   /** JSON array of the changed records, for the change stream; `[]` if the command was rejected. */
@@ -136,10 +128,7 @@ export interface StateRules {
   counts: Counts;
   /** The current format level, set by the engine. Omitted if the rules are not versioned. */
   level?: number;
-  /**
-   * Decodes and evaluates a command without modifying the store.
-   * @param index - the command's log index, used as the version of the records it writes
-   */
+  /** Decodes a command and evaluates it like `ParsedCommand.prepare`. */
   prepare(envelope: Envelope, index: number): Prepared;
   /**
    * Decodes a command so that its cost can be estimated. Without this method the cost is unknown,
@@ -178,15 +167,9 @@ export function refusedBy(error: unknown): Prepared {
  * older, evicted timeline is accepted without validation.
  */
 const HISTORIES_MAX = 16;
-/**
- * Results of small batches are buffered and written as one row of the `applied` table once there
- * are this many commands, or at the next commit.
- */
+/** Small batches share one applied row, up to this many commands or the next commit. */
 const ROW_COMMANDS_MIN = 16;
-/**
- * Size of the buffered effects, in characters, above which they are written to the `applied` table
- * in the middle of a batch.
- */
+/** Buffered effects of more characters are written in the middle of a batch. */
 const ROW_CHARS_MAX = 4 * 1024 * 1024;
 const LARGE_COMMAND_BYTES = 4 * 1024 * 1024;
 
@@ -276,9 +259,8 @@ export class StateEngine<Rules extends StateRules = StateRules> {
 
   /**
    * Variant of `apply` for a thread that also runs replication and must not block for long.
-   * @returns the results if the batch touches at most `SHORT_COST_MAX` records. Otherwise nothing
-   * has been applied: the result is a generator that applies the batch in slices (short steps
-   * between which it yields the thread), or undefined if the batch cannot be split that way.
+   * @returns the results if the batch costs at most `SHORT_COST_MAX`. Otherwise nothing has been
+   * applied, and the result is the batch's slices, or undefined if it cannot be sliced.
    */
   applyIfShort(entries: readonly Entry[]): ApplyResult[] | Slices<ApplyResult[]> | undefined {
     const parsed = this.#readAhead(entries);
@@ -356,9 +338,7 @@ export class StateEngine<Rules extends StateRules = StateRules> {
     return results;
   }
 
-  /**
-   * Performs a write that bypasses the log. Records get the current applied index as their version.
-   */
+  /** A write that bypasses the log. Its records get the applied index as their version. */
   write(prepare: (rules: Rules, version: number) => Prepared): Outcome {
     const prepared = prepare(this.#rules, this.#position.index);
     if (prepared.outcome.ok) prepared.commit(this.#digest);
@@ -454,10 +434,7 @@ export class StateEngine<Rules extends StateRules = StateRules> {
     return found.outcome();
   }
 
-  /**
-   * Loads the request id and stored result of the command at a log index; undefined if the entry is
-   * not a command or its result is no longer retained.
-   */
+  /** @returns undefined if the entry is not a command, or its result is no longer retained */
   #findApplied(
     index: number,
   ): { readonly requestId: string; outcome(): StoredOutcome } | undefined {
@@ -481,11 +458,7 @@ export class StateEngine<Rules extends StateRules = StateRules> {
   }
 }
 
-/**
- * Converts a batch's commands to variants that yield the thread periodically.
- * @returns undefined if a command cannot yield, or the batch exceeds `SLICED_COST_MAX` or
- * `SLICED_BYTES_MAX`
- */
+/** @returns undefined if a command cannot yield, or the batch is too large for slices */
 function toSliced(
   parsed: readonly ParsedEntry<ParsedCommand>[],
 ): ParsedEntry<SlicedCommand>[] | undefined {
@@ -577,7 +550,6 @@ function* requestsOf(rows: Iterable<AppliedRow>) {
   }
 }
 
-/** Validates a stored log index and term, and returns them as a `Position`. */
 export function toPosition(index: number, term: number): Position {
   return { index: toLogIndex(index), term: toTerm(term) };
 }

@@ -98,10 +98,7 @@ export class GraphRules implements StateRules {
     };
   }
 
-  /**
-   * Evaluates a command into a write set, without committing it.
-   * @param version - the version number given to the records that the command writes
-   */
+  /** Evaluates a command into a write set, whose records get `version`. Commits nothing. */
   prepareCommand(command: DecodedCommand, version: number): Prepared {
     if (command.refusal !== undefined) return refusedCommand(command.refusal);
     const writeSet = new WriteSet(this.#store);

@@ -16,10 +16,7 @@ import { STORAGE_LIMITS } from "../limits.js";
 import type { Change, EdgeQuery, Effect, GraphReader, NodeQuery, Page } from "./graph.js";
 import type { EdgeRecord, NodeRecord } from "./records.js";
 
-/**
- * Validates a page size.
- * @throws ReplicationError `INVALID` unless `limit` is an integer from 1 to `pageMax`
- */
+/** @throws ReplicationError `INVALID` unless `limit` is an integer from 1 to `pageMax` */
 export function checkLimit(limit: number): void {
   if (Number.isInteger(limit) && limit >= 1 && limit <= STORAGE_LIMITS.pageMax) return;
   throw new ReplicationError("INVALID", `limit must be from 1 to ${STORAGE_LIMITS.pageMax}`, {
@@ -70,10 +67,7 @@ function encodeCursor(id: string): string {
   return Buffer.from(id).toString("base64url");
 }
 
-/**
- * Builds a page of results, with a cursor if another page follows.
- * @param found - up to `limit + 1` items in order; the extra item indicates another page
- */
+/** @param found - up to `limit + 1` items in order; the extra item indicates another page */
 export function toPage<T>(found: readonly Identified<T>[], limit: number): Page<T> {
   const items = found.slice(0, limit).map(({ item }) => item);
   const last = found.length > limit ? found[limit - 1] : undefined;
@@ -257,10 +251,7 @@ function checkRetained(after: LogIndex, floor: number): void {
   );
 }
 
-/**
- * Converts the stored changes of applied commands to a page of at most `limit` change stream items.
- * @param rows - stored rows with changes above log index `after`, oldest first
- */
+/** @param rows - stored rows with changes above log index `after`, oldest first */
 export function toChanges<E = Effect>(
   rows: Iterable<AppliedRow>,
   after: number,

@@ -46,28 +46,19 @@ export function indexHash(index: Unhashed<IndexRecord>): number {
   return contentHash(`i\0${index.label}\0${index.property}\0${index.version}`);
 }
 
-/**
- * Verifies the node's checksum and returns the node.
- * @throws StateMachineError `STORAGE_DAMAGED` on a mismatch
- */
+/** @throws StateMachineError `STORAGE_DAMAGED` on a mismatch */
 export function verifyNode(node: NodeRecord): NodeRecord {
   if (nodeHash(node) !== node.hash) throw corruptionError(nameOfKey(`n:${node.id}`));
   return node;
 }
 
-/**
- * Verifies the edge's checksum and returns the edge.
- * @throws StateMachineError `STORAGE_DAMAGED` on a mismatch
- */
+/** @throws StateMachineError `STORAGE_DAMAGED` on a mismatch */
 export function verifyEdge(edge: EdgeRecord): EdgeRecord {
   if (edgeHash(edge) !== edge.hash) throw corruptionError(nameOfKey(`e:${edge.id}`));
   return edge;
 }
 
-/**
- * Verifies the index record's checksum and returns the record.
- * @throws StateMachineError `STORAGE_DAMAGED` on a mismatch
- */
+/** @throws StateMachineError `STORAGE_DAMAGED` on a mismatch */
 export function verifyIndex<I extends IndexRecord>(index: I): I {
   if (indexHash(index) !== index.hash) throw corruptionError(nameOfKey(`i:${indexId(index)}`));
   return index;

@@ -89,10 +89,7 @@ function storedValue(properties: JsonObject, property: string): Value {
 
 const TEMPORAL: readonly string[] = ["date", "time", "localtime", "datetime", "localdatetime"];
 
-/**
- * Converts a filter's string operand to the type of the stored value that it is compared with,
- * because JSON has no temporal types.
- */
+/** A string takes the type of the stored value, because JSON has no temporal types. */
 function coerceBound(bound: Value, value: Value, isUntyped = false): Value {
   if (typeof bound !== "string") return bound;
   const kind = kindOf(value);

@@ -66,11 +66,7 @@ export function inspectOperations(input: unknown): {
   return { operations, level: budget.needs };
 }
 
-/**
- * Records that the command uses a feature.
- * @returns false if the format level being validated against lacks the feature; the caller must
- * then reject the command
- */
+/** Records the use of a feature. On false, the caller must reject the command. */
 function allows(budget: Budget, feature: LevelFeature): boolean {
   if (!isFeatureEnabled(feature, budget.level)) return false;
   budget.needs = Math.max(budget.needs, FEATURE_LEVELS[feature]);
@@ -192,10 +188,7 @@ function checkString(
   if (budget.chars < 0) throw overBudget(at(field));
 }
 
-/**
- * Validates a name or an id.
- * @throws ReplicationError `INVALID` | `TOO_LARGE` naming the field
- */
+/** @throws ReplicationError `INVALID` | `TOO_LARGE` naming the field */
 export function checkIdentifier(
   value: unknown,
   at: At,

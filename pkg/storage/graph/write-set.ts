@@ -48,10 +48,7 @@ const NONE: ReadonlyMap<string, never> = new Map<string, never>();
  * write set and needs no rollback.
  */
 export class WriteSet implements Pick<GraphView, "node" | "edge" | "edgesOf" | "index"> {
-  /**
-   * The underlying store, in its state before the command. Reads through it bypass the before
-   * images cached in the write set.
-   */
+  /** The store before the command. Reads through it bypass the cached before images. */
   readonly base: GraphView;
   readonly nodes = new Map<string, Change<NodeRecord>>();
   // Allocated lazily, because most commands change only one node.
@@ -141,10 +138,7 @@ export class WriteSet implements Pick<GraphView, "node" | "edge" | "edgesOf" | "
     return found.slice(0, limit);
   }
 
-  /**
-   * Records a write of a node, or its deletion if `after` is undefined.
-   * @param known - the result of `node(id)` just before this call
-   */
+  /** @param known - the result of `node(id)` just before this call */
   setNode(id: string, known: NodeRecord | undefined, after: NodeRecord | undefined): void {
     this.chars += set(this.nodes, id, known, after, nodeChars);
     if (after === undefined) this.#increments?.delete(nodeKey(id));
@@ -180,10 +174,7 @@ export class WriteSet implements Pick<GraphView, "node" | "edge" | "edgesOf" | "
   }
 }
 
-/**
- * Records the change of one record in `changes`.
- * @returns the growth of the write set, in characters
- */
+/** @returns the growth of the write set, in characters */
 function set<R>(
   changes: Map<string, Change<R>>,
   id: string,

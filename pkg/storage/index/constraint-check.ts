@@ -78,10 +78,7 @@ class ConstraintCheck {
   readonly changes: ReadonlyMap<string, Change<EntityRecord>>;
   readonly #definition: SchemaDefinition;
   readonly #index: IndexRecord;
-  /**
-   * The store in which duplicate keys are looked up; undefined for a new constraint, whose index
-   * does not exist yet.
-   */
+  /** Undefined for a new constraint, whose index does not exist yet. */
   readonly #indexedStore: GraphView | undefined;
   readonly #keepsViolations: boolean;
   readonly #matchesWholeLabels: boolean;

@@ -1,7 +1,4 @@
-/**
- * Size limit of values in which a flipped bit is searched for, because testing each bit costs a
- * hash of the whole value.
- */
+/** Larger values are not searched, because testing each bit costs a hash of the whole value. */
 export const BIT_SEARCH_BYTES_MAX = 4_096;
 
 /**

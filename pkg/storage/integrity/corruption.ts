@@ -61,10 +61,7 @@ export function assertNoCorruption(found: ContentCheck): void {
   throw new StateMachineError("STORAGE_DAMAGED", damageText(found));
 }
 
-/**
- * Rethrows any error except corruption. Used when closing a store that is about to be replaced,
- * where corruption no longer matters.
- */
+/** For closing a store that is about to be replaced, where corruption no longer matters. */
 export function ignoreCorruption(error: unknown): void {
   if (!isCorruption(error)) throw error;
 }

@@ -55,10 +55,7 @@ const MODULUS = 2 ** 48;
 /** Between two yields. Kept small because each record may be very large. */
 const POINT_READS_MAX = 16;
 
-/**
- * Returns the hashes, keys or records of a part of the store, so that they can be compared with
- * another replica's.
- */
+/** Returns the hashes, keys or records of a part of the store, for a comparison of replicas. */
 export async function inspectContent<R>(
   source: ContentSource<R>,
   query: ContentQuery,
@@ -199,10 +196,7 @@ function firstOf(ranked: readonly Ranked[], keysMax: number): Ranked[] {
   return inOrder.slice(0, keysMax);
 }
 
-/**
- * Builds a sample of one shard for comparison with another replica: hashes of each record's key and
- * content. An unreadable record is omitted, so the comparison reports it as missing.
- */
+/** An unreadable record is omitted, so the comparison reports it as missing. */
 function toSample<R>(
   { keyOf, hashOf }: ContentShape<R>,
   shard: number,

@@ -62,10 +62,7 @@ export function encodeObjectOperation(operation: ObjectOperation): EncodedComman
   return { type: TYPES[op], data: Buffer.from(JSON.stringify(fields)) };
 }
 
-/**
- * Decodes and validates the operation in a catalogue command.
- * @throws ReplicationError if the command is not a valid catalogue command
- */
+/** @throws ReplicationError if the command is not a valid catalogue command */
 export function readOperation(envelope: Envelope): ObjectOperation {
   const op = OPS.get(envelope.type);
   if (op === undefined) throw invalid(`unknown command type ${String(envelope.type).slice(0, 20)}`);

@@ -1,7 +1,6 @@
 import type { Change } from "../graph/write-set.js";
 import type { MountOf, ObjectRecord, SegmentRecord } from "./records.js";
 
-/** The read access to object and storage segment metadata that is needed to apply a command. */
 export interface CatalogueView {
   object(key: string): ObjectRecord | undefined;
   segment(name: string): SegmentRecord | undefined;

@@ -29,10 +29,7 @@ export class SqliteRows implements AppliedRows {
   readonly #covering: Statement;
   readonly #drop: Statement;
   readonly #newest: Statement;
-  /**
-   * Last log index of the newest row in the `applied` table. Tracked outside the table, so that
-   * lost trailing rows are detected.
-   */
+  /** Tracked outside the table, so that lost trailing rows are detected. */
   #lastRow = 0;
 
   /** @param compresses - whether long results and effects are written compressed */
@@ -51,10 +48,7 @@ export class SqliteRows implements AppliedRows {
     return this.#lastRow;
   }
 
-  /**
-   * @param lastRow - the last log index of the newest row, from the committed metadata; undefined
-   * if an older release wrote that metadata
-   */
+  /** @param lastRow - see `EngineState.lastRow` */
   reload(lastRow: number | undefined): void {
     this.#lastRow = lastRow ?? (this.#newest.get() as number | null) ?? 0;
   }
@@ -77,10 +71,7 @@ export class SqliteRows implements AppliedRows {
     return row && verifyAppliedRow(expanded(row));
   }
 
-  /**
-   * Yields the rows that end after log index `above`, oldest first, without their results and
-   * effects.
-   */
+  /** The rows that end after log index `above`, oldest first, without results and effects. */
   *requestRows(above: number): Iterable<AppliedRow> {
     const rows = this.#connection
       .prepare(

@@ -30,20 +30,13 @@ export interface SqliteModel<Rules extends StateRules> {
   /** Set if most commands hold hundreds of changes. The writer then gets a larger heap. */
   readonly hasLargeCommands?: true;
   open(connection: Connection): ModelStore<Rules>;
-  /**
-   * Returns the hashes, keys or records requested for a comparison of replicas. Reads the
-   * connection's snapshot in batches.
-   */
+  /** Runs `inspectContent` on the connection's snapshot. */
   inspect(
     connection: Connection,
     query: ContentQuery,
     pause: Pause,
   ): Promise<ContentResults[keyof ContentResults]>;
-  /**
-   * Verifies all records and adds any corruption to `found`.
-   * @returns the recomputed digest: the sums of record hashes, one per hash partition, that
-   * replicas compare
-   */
+  /** Runs `checkRecords` on the connection's snapshot. */
   check(
     connection: Connection,
     found: Findings,

@@ -89,9 +89,8 @@ export function writeFormat(connection: Connection, format: StoreFormat): void {
 }
 
 /**
- * Checks whether an existing file can be opened with the given settings.
- * @param growsFrom - the name of a model whose files are converted to `identity.model` on open
- * @returns a description of the problem, or undefined if there is none
+ * @param growsFrom - the name of `SqliteModel.growsFrom`
+ * @returns the reason why an existing file cannot be opened, if any
  */
 export function openProblem(
   connection: Connection,
@@ -105,10 +104,7 @@ export function openProblem(
   );
 }
 
-/**
- * Checks whether a graph store can be converted for multi-region mode.
- * @returns the reason why it cannot, if any
- */
+/** @returns the reason why a graph store cannot be converted for multi-region mode, if any */
 function conversionProblem(connection: Connection): string | undefined {
   const hasRows = (space: string) =>
     connection.prepare(`SELECT 1 FROM ${keyspaceTable(space)} LIMIT 1`).get() !== undefined;

@@ -23,9 +23,7 @@ export interface SingleThreadStorage<Rules, Reader>
     StateMachineMethod & keyof StoreMachine<never, never>
   > {}
 
-/**
- * Graph storage that runs entirely in the calling thread, for simulation, tests and small machines.
- */
+/** Graph storage that runs in the calling thread, for simulation, tests and small machines. */
 // biome-ignore lint/suspicious/noUnsafeDeclarationMerging: forwardMethods defines the methods
 export class SingleThreadStorage<
     Rules extends GraphCommandRules = GraphCommandRules,

@@ -210,10 +210,7 @@ export class SqliteWriter<Rules extends StateRules> {
     return { position: this.applied, shards: this.#engine.shards() };
   }
 
-  /**
-   * Applies entries in the open transaction, and returns one result per command.
-   * @throws StateMachineError as specified by `StateMachine.applyBatch`
-   */
+  /** Implements `StateMachine.applyBatch` in the open transaction. */
   applyBatch(entries: readonly Entry[]): ApplyResult[] {
     this.#begin(entries);
     return this.#end(
@@ -369,10 +366,7 @@ export class SqliteWriter<Rules extends StateRules> {
     return this.applied;
   }
 
-  /**
-   * Empties the `applied` table (the results of recent commands) if any of its rows is corrupt.
-   * Retries of earlier requests, and change stream reads from earlier positions, are then refused.
-   */
+  /** Afterwards, retries of earlier requests and change stream reads from before are refused. */
   #discardCorruptRows(): void {
     const { changesFrom, position } = this.#engine.state();
     const window = this.#options.identity.rememberedRequestsMax;

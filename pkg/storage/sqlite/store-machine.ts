@@ -39,10 +39,7 @@ export interface MachineOptions<Rules extends StateRules, Reader> extends Writer
   readonly lock: FileLock;
   /** The clock of `timers`, by which scrubs are throttled. */
   readonly clock?: Clock | undefined;
-  /**
-   * Creates the object that serves reads.
-   * @param connection - a read-only connection, which sees committed data
-   */
+  /** @param connection - a read-only connection, which sees committed data */
   readonly newReader: (connection: Connection) => Reader;
 }
 
@@ -181,10 +178,7 @@ export class StoreMachine<Rules extends StateRules, Reader> implements StateMach
     return this.#writer.applied;
   }
 
-  /**
-   * Up to `limit` changes with an index above `after`, oldest first.
-   * @throws ReplicationError `COMPACTED` if those changes are no longer retained
-   */
+  /** See `GraphReader.changes`. */
   async readChanges<E>(after: LogIndex | Position, limit: number): Promise<readonly Change<E>[]> {
     this.#commit();
     const { rememberedRequestsMax } = this.#options.identity;
@@ -213,10 +207,7 @@ export class StoreMachine<Rules extends StateRules, Reader> implements StateMach
     return this.#reader;
   }
 
-  /**
-   * Registers a callback that closes the caller's connections before a restore replaces the file.
-   * @returns a function that unregisters the callback
-   */
+  /** See `SqliteStorage.onRelease`. */
   onRelease(release: () => Awaitable<void>): () => void {
     this.#releaseCallbacks.add(release);
     return () => void this.#releaseCallbacks.delete(release);

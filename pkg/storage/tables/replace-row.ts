@@ -1,10 +1,7 @@
 import type { StoredRecord } from "../integrity/stored-record.js";
 import type { RowStore } from "./row-store.js";
 
-/**
- * Overwrites or deletes a row without checking preconditions, to repair it.
- * @param id - the row's keyspace (table) name and its key, separated by a NUL character
- */
+/** Overwrites or deletes the row with this `rowId` unconditionally, for repair. */
 export function replaceRow(rows: RowStore, id: string, record: StoredRecord | undefined): void {
   const [space = "", key = ""] = id.split("\0");
   rows.deleteRow(space, key);

@@ -58,10 +58,7 @@ export function encodeRows(command: RowCommand): EncodedCommand {
   return { type: CommandType.rows, data };
 }
 
-/**
- * Decodes and validates the data of a row command.
- * @throws ReplicationError `INVALID` | `TOO_LARGE`
- */
+/** @throws ReplicationError `INVALID` | `TOO_LARGE` */
 export function decodeRows(data: Buffer, level = LEVEL_NEWEST): RowCommand {
   const { rows, drop = [] } = toObject(data);
   if (!Array.isArray(rows)) throw invalid("rows must be a list");

@@ -27,11 +27,7 @@ export function readRows(store: RowStore, data: Buffer, level: number): ParsedCo
   };
 }
 
-/**
- * Checks the preconditions of a command that changes table rows, without modifying the store.
- * Returns a refusal, or an object whose `commit` function writes the changes.
- * @param version - the log index of the command
- */
+/** @param version - the log index of the command */
 function prepare(store: RowStore, command: RowCommand, version: number): Prepared {
   const refusal = firstFailedPrecondition(store, command.rows);
   if (refusal !== undefined) return refusedCommand(refusal);

@@ -12,10 +12,7 @@ export interface RowStore {
   prefixStats(space: string, prefix: string): { readonly count: number; readonly newest: number };
   /** Key, version and hash of every row in a keyspace, in any order. */
   heads(space: string): Iterable<RowHead & Pick<RowRecord, "key">>;
-  /**
-   * Inserts or updates a row.
-   * @param exists - whether a row with that key is already stored
-   */
+  /** @param exists - whether a row with that key is already stored */
   putRow(row: RowRecord, exists: boolean): void;
   deleteRow(space: string, key: string): void;
   dropKeyspace(space: string): void;

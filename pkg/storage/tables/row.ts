@@ -5,7 +5,7 @@ import { contentHash } from "../canonical.js";
  * not interpret `data`.
  */
 export interface RowRecord {
-  /** The row's keyspace: the named set of rows, such as one SQL table, to which it belongs. */
+  /** The keyspace; see `RowStore`. */
   readonly space: string;
   /** Unique within the keyspace. */
   readonly key: string;

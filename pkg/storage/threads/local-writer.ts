@@ -55,10 +55,7 @@ export type OwnerCalls = { suspend(): Promise<void>; resume(position: Position):
 
 export interface WriterDeps {
   readonly settings: StoreSettings;
-  /**
-   * The thread that opened the storage. It closes all other connections while a snapshot is
-   * installed.
-   */
+  /** The thread that opened the storage. It closes the other connections during a restore. */
   readonly owner: Remote<OwnerCalls>;
   /** The maintenance thread, which runs snapshots, scrubs and checkpoints. */
   readonly maintenance: Remote<ReaderCalls>;
@@ -150,11 +147,7 @@ export class LocalWriter implements StorageWriter {
     this.#writer = openWriter({ model: threadModel(settings), ...settings, ...ports });
   }
 
-  /**
-   * Applies a batch of log entries only if that cannot block the thread for long.
-   * @returns the results, a generator that applies the batch in steps, or undefined if the batch
-   * was not applied
-   */
+  /** See `SqliteWriter.applyIfShort`. */
   applyIfShort(entries: readonly Entry[]) {
     return this.#opened().applyIfShort(entries);
   }

@@ -36,7 +36,6 @@ export interface WriterFactory {
   local(): InlineWriter;
   worker(): DetachableWriter;
   /**
-   * Creates the reader for snapshots and integrity scans.
    * @param commit - commits the active writer's transaction, in whichever thread that writer runs
    */
   reader(commit: () => Awaitable<Position>): Pick<BackgroundReader, "content" | "snapshot">;
@@ -200,9 +199,7 @@ export class MigratingWriter implements StorageWriter {
     }
   }
 
-  /**
-   * Runs `task` with all other calls blocked. The result settles before the blocked calls resume.
-   */
+  /** Blocks all other calls. The result settles before they resume. */
   #exclusively<T>(task: () => Promise<T>): Promise<T> {
     const done = this.#whenIdle().then(task);
     const end = () => {

@@ -26,11 +26,7 @@ export function toWriterDeps({ settings, owner, keeper }: WriterWorkerData): Wri
   return { settings, owner: connectCalls(owner), maintenance: connectCalls(keeper), logger };
 }
 
-/**
- * Serves, in the writer thread, the RPC calls of the thread that opened the storage. Other threads
- * get their own message ports, so that they can call the writer directly.
- * @param extraHandlers - additional methods to serve
- */
+/** Serves the thread that opened the storage. Others get their own ports through `connect`. */
 export function serveWriter(
   control: MessagePort,
   writer: StorageWriter,

@@ -76,10 +76,7 @@ const FIELDS: Readonly<Record<UserOperation["op"], Readonly<Record<string, Check
   revoke: ROLE_CHANGE,
 };
 
-/**
- * Decodes and validates the data of a user command.
- * @throws ReplicationError `INVALID`; the message never contains a value
- */
+/** @throws ReplicationError `INVALID`; the message never contains a value */
 export function decodeUserCommand(data: Buffer): readonly UserOperation[] {
   const { users } = toObject(data);
   if (!Array.isArray(users) || users.length > USER_OPERATIONS_MAX)

@@ -37,10 +37,7 @@ export interface BoltRequest {
   readonly fields: readonly Value[];
 }
 
-/**
- * Decodes one message into a request.
- * @throws BoltError or ValueError if the message is malformed
- */
+/** @throws BoltError or ValueError if the message is malformed */
 export function readRequest(message: Buffer): BoltRequest {
   const unpacker = new Unpacker(message);
   const { tag, fields: count } = unpacker.structure();
@@ -67,10 +64,7 @@ export function stringField({ name, fields }: BoltRequest, at: number): string {
   throw invalidRequest(`${name}: field ${at + 1} must be a string`);
 }
 
-/**
- * Returns the database that a request selects.
- * @throws for an unknown database or an impersonation request
- */
+/** @throws for an unknown database or an impersonation request */
 export function targetDatabase(extra: ValueMap): DatabaseName {
   const database = databaseNamed(extra.get("db"));
   checkImpersonation(extra);
@@ -85,10 +79,7 @@ function checkImpersonation(extra: ValueMap): void {
     );
 }
 
-/**
- * Returns the requested access mode; the default is write.
- * @throws BoltError for an unknown mode, which must not be taken for write access
- */
+/** @throws BoltError for an unknown mode, which must not be taken for write access */
 function modeOf(extra: ValueMap): TransactionOptions["mode"] {
   const mode = extra.get("mode") ?? "w";
   if (typeof mode === "string" && /^(r|read)$/i.test(mode)) return "read";
@@ -96,9 +87,7 @@ function modeOf(extra: ValueMap): TransactionOptions["mode"] {
   throw invalidRequest('mode must be "r" or "w"');
 }
 
-/**
- * @throws BoltError if a RUN requests impersonation, or read-only access inside a write transaction
- */
+/** @throws BoltError for impersonation, or for read-only access inside a write transaction */
 export function checkRunInTransaction(
   { fields: [, , extra] }: BoltRequest,
   mode: TransactionOptions["mode"],

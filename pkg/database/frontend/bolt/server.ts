@@ -39,10 +39,7 @@ export class BoltServer {
   readonly #http: HttpServer;
   readonly #webSockets: WebSocketServer;
   readonly #connections = new Set<BoltConnection>();
-  /**
-   * For each socket in its handshake, the function that cancels the handshake timeout. Keyed by
-   * remote address and port.
-   */
+  /** The timeouts of the sockets in their handshake, by `socketKey`. */
   readonly #handshakeTimeouts = new Map<string, Cancel>();
   #opened = 0;
 

@@ -32,17 +32,11 @@ function isSupported({ major, minor }: BoltVersion): boolean {
 
 export type Negotiation =
   | { readonly kind: "version"; readonly version: BoltVersion; readonly response: Buffer }
-  /**
-   * Manifest negotiation: the server's response lists the supported versions, and the client then
-   * picks one.
-   */
+  /** The response lists the supported versions, and the client then picks one. */
   | { readonly kind: "manifest"; readonly response: Buffer }
   | { readonly kind: "none"; readonly response: Buffer };
 
-/**
- * Chooses the protocol version and returns the handshake response.
- * @param proposals the 16 bytes after the magic number
- */
+/** @param proposals the 16 bytes after the magic number */
 export function negotiateVersion(proposals: Buffer): Negotiation {
   const words = [0, 4, 8, 12].map((at) => proposals.readUInt32BE(at));
   if (words.includes(MANIFEST)) return { kind: "manifest", response: manifest() };
@@ -70,10 +64,7 @@ function manifest(): Buffer {
 /** A 4-byte version and a capability varint of up to 10 bytes. */
 const CHOICE_BYTES_MAX = 14;
 
-/**
- * Parses the client's response to the manifest.
- * @returns undefined if it is incomplete, null if it selects a version that was not offered
- */
+/** @returns undefined if it is incomplete, null if it selects a version that was not offered */
 export function readManifestChoice(
   bytes: Buffer,
 ): { readonly version: BoltVersion; readonly size: number } | null | undefined {
@@ -85,10 +76,7 @@ export function readManifestChoice(
   return bytes[0] === 0 && bytes[1] === 0 && isSupported(version) ? { version, size } : null;
 }
 
-/**
- * Returns the PackStream format for a protocol version.
- * @param patches the `patch_bolt` list that a Bolt 4.4 client sent in HELLO
- */
+/** @param patches the `patch_bolt` list that a Bolt 4.4 client sent in HELLO */
 export function formatOf(version: BoltVersion, patches: readonly unknown[]): PackStreamFormat {
   const isFive = isAtLeast(version, 5, 0);
   return { elementIds: isFive, utc: isFive || patches.includes("utc") };

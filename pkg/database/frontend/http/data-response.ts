@@ -28,10 +28,7 @@ export function sendRead<T>(
   sendJsonText(reply, 200, text);
 }
 
-/**
- * Serializes a write's acknowledgement: its log index and term, its durability level, and whether
- * it came from the idempotency cache. The operation results are sent separately.
- */
+/** A receipt without the operations' results, which are sent separately. */
 export function receiptText(receipt: Receipt): string {
   return `{"index":${receipt.index},"term":${receipt.term},"durability":"${receipt.durability}","replayed":${receipt.replayed}}`;
 }

@@ -4,10 +4,7 @@ import { findRoundedInteger } from "../../../base/index.js";
 import { storedName } from "../../../storage/values/stored.js";
 import type { NodeQuery, PropertyRange, PropertyValue } from "../../service/index.js";
 
-/**
- * One `where.KEY=VALUE` filter. `value` is the parsed VALUE. The optional field `or` is the same
- * VALUE as a string; a property matches if it equals either field.
- */
+/** One `where.KEY=VALUE` filter. A property matches the parsed `value`, or its text `or`. */
 export interface Condition {
   readonly property: string;
   readonly value: PropertyValue;

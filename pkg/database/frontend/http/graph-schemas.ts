@@ -60,10 +60,7 @@ const INTERNAL_OPERATIONS: readonly string[] = [
   "note",
 ] satisfies Op[];
 
-/**
- * Returns the JSON Schema of an operation.
- * @param without - fields to omit because they come from the path or a header
- */
+/** @param without - fields to omit because they come from the path or a header */
 function schemaOf(op: Op, own: Schema, without: readonly string[] = []): Schema {
   const { needs, may } = OPERATION_FIELDS[op];
   const schemas = [...needs, ...may]
@@ -77,10 +74,7 @@ const operationSchemas = (Object.keys(OPERATION_FIELDS) as Op[])
   .filter((op) => !INTERNAL_OPERATIONS.includes(op))
   .map((op) => schemaOf(op, { op: { const: op } }));
 
-/**
- * The body of a single-entity route, which takes the id from the path and the precondition from a
- * header.
- */
+/** A single-entity route takes the id from the path and the precondition from a header. */
 const bodyOf = (op: Op) => schemaOf(op, {}, ["id", "if"]);
 
 /** Schemas shared by several routes, listed under `components/schemas`. */

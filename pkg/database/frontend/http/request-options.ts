@@ -96,16 +96,9 @@ function etags(request: FastifyRequest, name: "if-match" | "if-none-match"): ETa
   );
 }
 
-/**
- * Stands in for an ETag that is not a number. Entity versions are log indexes, and no log index
- * reaches this value.
- */
+/** Stands in for an ETag that is not a number. No log index reaches it. */
 const NO_VERSION = Number.MAX_SAFE_INTEGER;
 
-/**
- * Parses `?types=`, which selects how values that JSON lacks, such as dates, are encoded: as plain
- * JSON (`readable`, the default) or with type tags (`exact`).
- */
 export function jsonFormatParam(query: Query): JsonFormat {
   return enumParam(query, "types", ["readable", "exact"] as const) ?? "readable";
 }

@@ -76,10 +76,7 @@ export function parseStatementRequest(
   };
 }
 
-/**
- * Builds the transaction options. A principal without the role `write` always gets a read-only
- * transaction.
- */
+/** A principal without the role `write` always gets a read-only transaction. */
 export function transactionOptions(
   context: HttpContext,
   { request, query }: RouteCall,

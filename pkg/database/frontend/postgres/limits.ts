@@ -9,15 +9,9 @@ export const POSTGRES_LIMITS = {
   /** For an authenticated client; see `preAuthBytesMax`. */
   messageBytesMax: 16_777_216,
   preAuthBytesMax: 10_000,
-  /**
-   * The socket is paused when this many input bytes are buffered. This is also the maximum size of
-   * COPY data.
-   */
+  /** Buffered input at which the socket is paused, and the maximum size of COPY data. */
   waitingBytesMax: 33_554_432,
-  /**
-   * Maximum number of prepared statements per connection. The same limit applies separately to
-   * portals and to savepoints.
-   */
+  /** Prepared statements per connection; separately, also portals and savepoints. */
   statementsMax: 10_000,
   /** Output is flushed to the socket when this many bytes are buffered. */
   sendBytes: 65_536,

@@ -5,10 +5,7 @@ import type { Failure } from "./failures.js";
 /** All connections can share it, because each message is encoded in one synchronous call. */
 const writer = new Writer(64);
 
-/**
- * Encodes one backend message.
- * @param parts - raw bytes, null-terminated UTF-8 strings, and 32-bit integers
- */
+/** @param parts - raw bytes, null-terminated UTF-8 strings, and 32-bit integers */
 function message(type: string, ...parts: readonly (Buffer | string | number)[]): Buffer {
   writer.clear();
   for (const part of parts) {

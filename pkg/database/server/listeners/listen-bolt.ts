@@ -30,10 +30,7 @@ export interface ListeningBolt extends Pick<BoltServer, "reloadTls" | "close"> {
 
 const NO_ROUTES: Omit<RoutingTable, "ttlSeconds"> = { writer: null, readers: [] };
 
-/**
- * @throws ReplicationError `INVALID` if the address cannot be bound, with the system error as its
- * cause
- */
+/** @throws ReplicationError `INVALID`, caused by the system error, if the bind fails */
 export async function listenBolt(
   config: Config,
   { service, queries, routes = async () => NO_ROUTES, tls }: BoltDeps,

@@ -18,10 +18,7 @@ export interface ListeningSql extends Pick<PostgresServer, "reloadTls" | "close"
   readonly url: string;
 }
 
-/**
- * @throws ReplicationError `INVALID` if the address cannot be bound, with the system error as its
- * cause
- */
+/** @throws ReplicationError `INVALID`, caused by the system error, if the bind fails */
 export async function listenSql(config: Config, deps: SqlListenerDeps): Promise<ListeningSql> {
   // Loaded on demand: most nodes do not serve SQL.
   const [{ PostgresServer }, { POSTGRES_VERSION }] = await Promise.all([

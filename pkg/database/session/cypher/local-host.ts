@@ -40,9 +40,9 @@ export interface LocalHostParts {
   readonly memory: QueryMemory;
   readonly clock: Clock;
   readonly timers: Timers;
-  /** Whose files LOAD CSV reads. */
+  /** The directory that LOAD CSV reads, if any. */
   readonly importDir: string | null;
-  /** Beside those that there are. */
+  /** In addition to the built-in procedures. */
   readonly procedures?: readonly Procedure[] | undefined;
   /** Called regularly by a running statement. It may call this host for other transactions. */
   readonly checkpoint?: (() => void) | undefined;

@@ -1,2 +1,2 @@
-/** Drivers, browsers and object mappers choose their queries by it: what we answer like. */
+/** The Neo4j version that is reported to clients, which choose their queries by it. */
 export const NEO4J_VERSION = "5.26.0";

@@ -8,7 +8,7 @@ export interface Notification {
   readonly severity: "WARNING" | "INFORMATION";
   readonly category: "UNRECOGNIZED" | "PERFORMANCE" | "UNSUPPORTED" | "DEPRECATION" | "SECURITY";
   readonly position: Notice["place"];
-  /** GQL's code for it, and what that one says. */
+  /** The GQL status code and its description. */
   readonly status: string;
   readonly statusText: string;
 }

@@ -26,7 +26,7 @@ export interface OpenQueriesParts extends RuntimeDeps {
   readonly storage: SqliteStorage;
   readonly transactions: TransactionManager;
   readonly service: Pick<Service, "writeCreations" | "write" | "allows" | "beginUsers">;
-  /** How fresh reads are that do not say it. */
+  /** The default read consistency level. */
   readonly readLevel: ReadLevel;
   /**
    * An open transaction is rolled back after this many milliseconds without a request; 0 for never.

@@ -121,7 +121,7 @@ function* paged<T>(
   } while (after !== undefined);
 }
 
-/** Labels as nodes, and between them the types of relationships that lead from the one to the other. */
+/** A node per label, and a relationship per type that connects two labels. */
 function* schemaGraph(source: QuerySource): Rows {
   const labels = source.labels();
   const idOf = new Map(labels.map((label, at) => [label, String(-1 - at)]));

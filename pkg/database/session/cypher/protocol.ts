@@ -9,7 +9,7 @@ import type { DatabaseName, ServerInfo } from "./server-info.js";
 import type { SavedHolders } from "./unique-values.js";
 import type { SavedLocks } from "./write-locks.js";
 
-/** How far a constraint is that is made ready as an index. */
+/** The progress of a constraint whose index is built first. */
 export type Survey = "few-nodes" | "not-begun" | "filling" | "holds" | { readonly broken: string };
 
 /**
@@ -66,7 +66,7 @@ export interface TransactionStart {
   readonly startedMs: number;
   /** The default is `neo4j`. */
   readonly database?: DatabaseName | undefined;
-  /** One shared number; anything but 0 ends what runs. */
+  /** The cancel flag: any value but 0 stops the running statement. */
   readonly cancel: Int32Array;
   /** Present if its first statements have run elsewhere. */
   readonly resumed?: Resumed | undefined;
@@ -129,7 +129,7 @@ export interface Intent {
   readonly locks: LockSet;
 }
 
-/** Rows one after the other. `ends` says where each one ends: in bytes, or in characters of JSON. */
+/** Concatenated rows, with the end offset of each: in bytes, or in characters of JSON. */
 export interface Batch {
   readonly rows: Uint8Array | string;
   readonly ends: readonly number[];
@@ -228,7 +228,7 @@ export interface QueryHost {
   ): Awaitable<Answer<Begun>>;
   /** The next rows of the statement with this number in the transaction, from 0. */
   fetch(transaction: number, statement: number): Awaitable<Answer<Batch>>;
-  /** Forgets rows that were not fetched. */
+  /** Discards the rows that were not fetched. */
   discard(transaction: number, statement: number): Awaitable<Answer<Batch>>;
   /**
    * Continues a statement that commits in batches.
@@ -249,7 +249,7 @@ export interface QueryHost {
   ): Awaitable<Answer<Replayed>>;
   /** See `ConstraintBuilds`; of no transaction. */
   survey(constraint: SchemaDefinition): Awaitable<Answer<Survey>>;
-  /** Once it is said, nothing of the transaction is left. */
+  /** Frees everything that the transaction holds. */
   end(transaction: number): void;
   close(): Promise<void>;
 }

@@ -1,7 +1,7 @@
 import { crc32 } from "node:zlib";
 import type { Batch, Shown, Summary } from "./protocol.js";
 
-/** @returns so many rows, and the others if there are any; the summary stays with the last row */
+/** @returns up to `rowsMax` rows, and the rest if any; the summary stays with the last row */
 export function splitBatch(batch: Batch, rowsMax: number): readonly [Batch, Batch | undefined] {
   const { rows, ends, summary } = batch;
   if (rowsMax < 0 || ends.length <= rowsMax) return [batch, undefined];
@@ -59,7 +59,7 @@ export class ClientRows {
     return this.#kept;
   }
 
-  /** What comes next, without showing it. */
+  /** The next batch, without consuming it. */
   async ready(): Promise<Batch> {
     this.#ready ??= await this.#next();
     return this.#ready;
@@ -98,12 +98,11 @@ export class ClientRows {
     return part;
   }
 
-  /** The statement was run again: what was not shown may be something else now. */
+  /** Call after a replay, which may have changed the unfetched rows. */
   forget(): void {
     this.#ready = undefined;
   }
 
-  /** Others are shown in their place. */
   replaceBy(all: Batch): void {
     this.#ready = all;
   }

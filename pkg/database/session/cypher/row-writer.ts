@@ -1,7 +1,7 @@
 import { Packer, toJson, type Value } from "../../../storage/values/index.js";
 import type { RowFormat } from "./protocol.js";
 
-/** Encodes rows one behind the other, and says where each one ends. */
+/** Encodes rows into a `Batch`. */
 export interface RowWriter {
   /** Bytes, or characters of JSON, since the last `take`. */
   readonly size: number;

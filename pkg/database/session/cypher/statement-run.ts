@@ -44,7 +44,7 @@ interface StatementRunDeps {
   readonly pendingSchema: readonly Operation[];
 }
 
-/** One statement under way. What writes runs to its end at once; what reads, as far as it is asked. */
+/** A running statement. A write runs to its end at once, and a read as its rows are fetched. */
 export class StatementRun {
   readonly statement: Statement;
   readonly #deps: StatementRunDeps;
@@ -139,7 +139,7 @@ export class StatementRun {
     return { rows: "", ends: [], summary: this.#summary };
   }
 
-  /** Passes over what a client has seen of an earlier run. @returns whether it is the same here */
+  /** Skips the rows that the client has already received. @returns whether they are equal */
   *repeats(shown: Shown): Steps<boolean> {
     let same = NOTHING_SHOWN;
     while (same.rows < shown.rows || (shown.isWhole && !same.isWhole)) {

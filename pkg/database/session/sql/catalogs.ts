@@ -19,14 +19,14 @@ export interface KnownCatalog {
   readonly tables: readonly VersionedTable[];
   /** Beside `public`. */
   readonly schemas: readonly VersionedTable[];
-  /** Statements that were prepared under the same one are still right. */
+  /** A plan stays valid while this is unchanged. */
   readonly stamp: string;
 }
 
-/** Of transactions that look at different states at the same time. */
+/** Concurrent transactions may see different catalogs. */
 const KEPT_MAX = 16;
 
-/** What there is to be read: tables, which have definitions, and the graph, whose columns are found. */
+/** Caches the catalogs of tables and of the graph, whose columns are inferred. */
 export class Catalogs {
   readonly columns: ColumnsOfGraph;
   readonly #known = new Map<string, KnownCatalog>();

@@ -14,7 +14,7 @@ export class ColumnsOfGraph {
   readonly #clock: Clock;
   #shapes = new Map<string, LabelSchema>();
   #foundMs: number | undefined;
-  /** Names and types that were found are the same as long as this is. */
+  /** Changes whenever an inferred name or type does. */
   generation = 0;
 
   constructor(clock: Clock) {
@@ -54,7 +54,7 @@ export class ColumnsOfGraph {
     return isFound;
   }
 
-  /** For labels that are new, and for properties that are new on known ones. */
+  /** Samples the graph for new labels and properties. */
   look(reader: GraphSamples): void {
     const before = this.#shapes;
     // Sampling can be canceled, or run other statements, so the result is published at the end.

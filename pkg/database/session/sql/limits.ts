@@ -13,14 +13,14 @@ export const SQL_LIMITS = {
   readKeysMax: 10_000,
   /** Longer query strings are not cached. */
   cachedCharsMax: 20_000,
-  /** Nodes of each label whose properties are looked at to find its columns: first, and each time after. */
+  /** Nodes of each label that are sampled to infer its columns: initially, and per refresh. */
   nodesSampled: 1_000,
   nodesSampledAgain: 200,
-  /** Notices that wait for the end of a listener's transaction; beyond it its connection ends. */
+  /** Notifications queued during a listener's transaction. Beyond this it is disconnected. */
   noticeBytesMax: 16 * 1024 * 1024,
-  /** So long a session that has sent notices waits to hear its own before its statement ends, in milliseconds. */
+  /** How long a session waits to receive its own notifications. */
   ownNoticesMs: 1_000,
-  /** After so long labels and columns are looked for again, in milliseconds. */
+  /** Interval at which labels and columns are sampled again. */
   columnsKeptMs: 10_000,
   /** Parsed or compiled statements that each thread caches. */
   statementsKept: 500,

@@ -37,7 +37,7 @@ export class NoticeFeed {
     return catchingUp ? Math.max(here.index, appliedIndex + lagEntries) : here.index;
   }
 
-  /** Notices above `after` are told to the listener. */
+  /** The listener receives the notifications after the position. */
   async join(listener: NoticeListener, after: Position): Promise<void> {
     this.#listeners.add(listener);
     this.#opening ??= this.#open(after);
@@ -84,7 +84,7 @@ export class NoticeFeed {
     for (const listener of this.#listeners) listener.reach(batch.at(-1)?.index ?? 0);
   }
 
-  /** A copy of newer data has taken the place of changes, or the node stops. */
+  /** Called when a snapshot has replaced unread changes, or the node stops. */
   #lose(ending: AbortController, error: unknown): void {
     if (this.#ending !== ending) return;
     const reason = error instanceof Error ? error.message : "the node stops";
@@ -95,7 +95,7 @@ export class NoticeFeed {
   }
 }
 
-/** What one session hears. Nothing is missed without a word: `lost` says so. */
+/** One session's notifications. If any is missed, `lost` is set. */
 export class NoticeListener {
   readonly #feed: NoticeFeed;
   readonly #wake: () => void;
@@ -125,7 +125,7 @@ export class NoticeListener {
     return this.#reached;
   }
 
-  /** From now on it hears these channels, and no others. */
+  /** Replaces the set of channels. */
   async listen(channels: ReadonlySet<string>): Promise<void> {
     for (const channel of [...this.#channels.keys()])
       if (!channels.has(channel)) this.#channels.delete(channel);
@@ -176,5 +176,5 @@ export class NoticeListener {
   }
 }
 
-/** What one takes beside its payload. */
+/** The memory of a notification, besides its payload. */
 const NOTICE_BYTES = 200;

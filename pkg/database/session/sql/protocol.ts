@@ -25,7 +25,7 @@ export interface SqlEnvironment {
   readonly isReplica: boolean;
   readonly role?: FunctionContext["role"];
   readonly socket?: FunctionContext["socket"];
-  /** What its session listens to; missing: nothing. */
+  /** The channels that the session listens on. */
   readonly channels?: readonly string[];
   readonly startedMs: number;
   /** What `now()` gives. */
@@ -36,11 +36,11 @@ export interface SqlEnvironment {
   readonly settings: string;
 }
 
-/** A column as clients are told of it. */
+/** A column of a RowDescription. */
 export interface SqlColumn {
   readonly name: string;
   readonly typeOid: number;
-  /** Bytes; -1: any number. */
+  /** In bytes; -1 for a variable size. */
   readonly typeSize: number;
   /** `varchar(20)`, packed as PostgreSQL does; -1: nothing. */
   readonly typeModifier: number;
@@ -71,7 +71,7 @@ export type SqlAction =
 
 export interface SqlStatement {
   readonly action: SqlAction;
-  /** The text that it is in, which statement of it this is, and what its client said of parameters. */
+  /** The query string, the statement's position in it, and the declared parameter types. */
   readonly text: string;
   readonly place: number;
   readonly types: readonly number[];
@@ -90,7 +90,7 @@ export interface SqlArguments {
 }
 
 export interface SqlBatch {
-  /** Messages that a client gets as they are. */
+  /** Encoded protocol messages. */
   readonly bytes: Uint8Array;
   readonly rows: number;
   readonly isLast: boolean;

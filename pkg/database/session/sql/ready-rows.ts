@@ -19,7 +19,7 @@ export function readyRows(whole: SqlBatch): { next(rowsMax: number): SqlBatch; c
   };
 }
 
-/** Where so many messages end. */
+/** The offset after this number of messages. */
 function endOf(bytes: Uint8Array, messages: number): number {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   let end = 0;

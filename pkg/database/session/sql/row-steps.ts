@@ -10,7 +10,7 @@ import { rowId } from "../../../storage/tables/row.js";
 import type { WriteSet } from "../../sql/index.js";
 import type { BufferedWrites } from "./protocol.js";
 
-/** What must hold beside the rows that a statement changes, and what goes as a whole. */
+/** The preconditions and dropped keyspaces of a write set. */
 export function stepsOf({
   versionGuards,
   existenceGuards,
@@ -39,7 +39,7 @@ export function commandOf({ rows, guards, drop }: BufferedWrites): RowCommand | 
   return { rows: [...guards, ...steps], drop };
 }
 
-/** Rows that are read for the transaction alone must stay as they are until its end. */
+/** Adds version preconditions for the rows of `FOR UPDATE` and `FOR SHARE`. */
 export function withChosen(
   changes: WriteSet,
   chosen: readonly Pick<UncommittedRow, "space" | "key">[],

@@ -23,9 +23,9 @@ import {
 import type { SettingChange } from "./protocol.js";
 import type { View } from "./view.js";
 
-/** What a statement comes to, before anything of it has happened. */
+/** The uncommitted outcome of a statement. */
 export interface Writing {
-  /** What the client is told in the end, such as `INSERT 0 2`. */
+  /** The command tag, such as `INSERT 0 2`. */
   readonly tag: string;
   readonly changes: WriteSet;
   /** Of `RETURNING`. */
@@ -36,7 +36,7 @@ export interface Writing {
   readonly conversion?: ConversionStep | undefined;
 }
 
-/** Makes names that nothing has or had. */
+/** Generates a unique name. */
 export type NewName = (kind: "t" | "u" | "") => string;
 
 export const NO_CHANGES: WriteSet = {
@@ -105,7 +105,7 @@ export function runCopying(
   }
 }
 
-/** Reads all rows, for what the functions in them do. */
+/** Reads all rows, for the side effects of their functions. */
 export function runCalling(view: View, { sql }: PreparedQuery, given: Given): Writing {
   return view.withSettingChanges((settingChanges) => {
     const rows = Array.from(sourceOf(view).query(sql, given), (row) => {

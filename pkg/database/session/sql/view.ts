@@ -173,7 +173,7 @@ export class View {
     });
   }
 
-  /** As it is now. Functions inside of a statement use what it began with: the connection is busy then. */
+  /** The current catalog. Functions use the last result, because the connection is busy then. */
   look(): KnownCatalog {
     const known = this.#catalogs.of(this.reader);
     const { user } = this.#now();

@@ -75,10 +75,7 @@ function withIncrements(
   return { ...write, properties, increments: added };
 }
 
-/**
- * Returns the merged value of an edge even if a deleted endpoint hides it from the graph; undefined
- * if the edge itself is deleted.
- */
+/** An edge's merged value, even if a deleted endpoint hides it; undefined if it is deleted. */
 function hiddenImage({ state, entities }: Session, key: string): Image | undefined {
   const entity = entities.get(key);
   const isAlive = entity !== undefined && state.conflictResolver.isAlive(entity);

@@ -33,11 +33,7 @@ export function openSession(
   return { state, entities, view: store };
 }
 
-/**
- * Returns the conflict resolution strategy that the region's settings select.
- * @throws StateMachineError `STORAGE_FAILED` if the strategy needs a resolver function and none was
- * given
- */
+/** @throws StateMachineError `STORAGE_FAILED` if the strategy needs a missing resolver */
 export function strategyOf({ strategy }: RegionSettings, resolver: Resolver | undefined): Strategy {
   if (strategy !== "resolver") return strategy;
   if (resolver !== undefined) return { resolve: resolver };
@@ -47,10 +43,7 @@ export function strategyOf({ strategy }: RegionSettings, resolver: Resolver | un
   );
 }
 
-/**
- * Decodes the region's metadata from the rows of the SQLite table `region_notes`.
- * @returns undefined before the region is bootstrapped
- */
+/** @returns undefined before the region is bootstrapped */
 export function regionOfNotes(
   notes: ReadonlyMap<string, TextRecord>,
   rules: RegionRules,

@@ -213,10 +213,7 @@ export class RegionalRules implements StateRules {
     });
   }
 
-  /**
-   * Executes a client command in memory and returns its uncommitted result.
-   * @param version - the record version (log index) given to the records that the command writes
-   */
+  /** See `GraphRules.prepareCommand`. */
   prepareCommand(command: DecodedCommand, version: number): Prepared {
     const region = this.#region;
     if (region === undefined) return this.#graph.prepareCommand(command, version);

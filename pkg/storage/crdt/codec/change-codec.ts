@@ -20,10 +20,7 @@ const NO_FIELDS: Fields = {};
 const GRAPH_KEY = /^[ne]:./s;
 const GRAPH_OR_SCHEMA_KEY = /^[nedi]:./s;
 
-/**
- * Encodes a change as JSON. User-supplied names are stored in arrays, never as object keys.
- * @param level - the format level in effect
- */
+/** Encodes a change as JSON. User-supplied names are in arrays, never object keys. */
 export function encodeChange(change: Change, level: number = LEVEL_FIRST): string {
   const putData = isFeatureEnabled("packedVectors", level) ? packedPropertyData : propertyData;
   const { origin, seq, ms, counter, seen, entities, closed } = change;
@@ -89,11 +86,7 @@ function runWithResultData(run: CounterRun) {
   return run.result === undefined ? runData(run) : [...runData(run), run.result, run.createdAt];
 }
 
-/**
- * Decodes and validates a change from another region.
- * @param level - the format level in effect
- * @throws ReplicationError `INVALID` naming the bad field
- */
+/** @throws ReplicationError `INVALID` naming the bad field */
 export function parseChange(data: unknown, level: number = LEVEL_NEWEST): Change {
   const keys = isFeatureEnabled("regionSchema", level) ? GRAPH_OR_SCHEMA_KEY : GRAPH_KEY;
   const fields = toFields(data, "change");
@@ -164,7 +157,6 @@ function toEntityChange(data: unknown, keys: RegExp, level: number): EntityChang
   return change;
 }
 
-/** Parses each element of the optional array `data`, appends it to `items` and returns `items`. */
 function addAll<T>(items: T[], data: unknown, field: string, parse: (item: unknown) => T): T[] {
   if (data === undefined || data === null) return items;
   for (const item of toList(data, field)) items.push(parse(item));
@@ -270,10 +262,7 @@ function toConflictVersion(data: unknown): ConflictVersion {
   return value === undefined ? side : { ...side, value: value as JsonValue };
 }
 
-/**
- * Parses the JSON form of a version vector.
- * @throws ReplicationError `INVALID` if it is malformed
- */
+/** @throws ReplicationError `INVALID` if it is malformed */
 export function toVector(data: unknown): VersionVector {
   const vector = new Map<RegionId, number>();
   for (const pair of toList(data, "seen")) {

@@ -50,10 +50,6 @@ export function encodeEntity({ existence, shape, labels, properties, intents }: 
   return writer.close(intents === undefined ? fields : `${fields},${writer.named(intents)}`);
 }
 
-/**
- * Decodes an entity's stored CRDT metadata.
- * @param text - the output of `encodeEntity`
- */
 export function decodeEntity(key: string, text: string): Entity {
   const [writes, existence, shape, labels, properties, intents] = JSON.parse(text) as EntityData;
   return {

@@ -40,16 +40,11 @@ import { type EntityWrite, makeChange } from "./write-change.js";
 export interface EntityStore {
   get(key: string): Entity | undefined;
   set(key: string, entity: Entity | undefined): void;
-  /**
-   * Returns the edges, including deleted ones, that have the node as an endpoint in any concurrent
-   * version. No duplicates.
-   */
+  /** The edges, also deleted ones, that end at the node in any version. No duplicates. */
   edgesAt(nodeId: string): Iterable<Entity>;
   /** A superset of the entities that contain tombstones. No duplicates. */
   withTombstones(): Iterable<Entity>;
-  /**
-   * A superset of the entities in conflict and the edges with a deleted endpoint. No duplicates.
-   */
+  /** A superset of the entities in conflict and the edges with a deleted end. No duplicates. */
   conflicted(): Iterable<Entity>;
 }
 
@@ -73,10 +68,7 @@ export type Received =
    * come from the same region (`gap`) or from a third region (`early`).
    */
   | { readonly outcome: "gap" | "early"; readonly missing: VersionVector }
-  /**
-   * The change is not applied, because it was made in this region (`echo`) or in an unknown region
-   * (`stranger`).
-   */
+  /** Not applied: it was made in this region (`echo`) or in an unknown one (`stranger`). */
   | { readonly outcome: "echo" | "stranger" };
 
 const NO_REGIONS: ReadonlySet<RegionId> = new Set();
@@ -104,9 +96,7 @@ export class RegionState {
   readonly conflictResolver: ConflictResolver;
   #clock: ClockReading = CLOCK_START;
   #have: VersionVector = new Map();
-  /**
-   * Version vectors not yet exposed to a caller, which can therefore be updated without copying.
-   */
+  /** Version vectors that no caller has seen, and so can be updated without copying. */
   readonly #unshared = new Set<VersionVector>();
   #known = new Map<RegionId, VersionVector>();
   #lost: ReadonlySet<RegionId> = new Set();
@@ -219,9 +209,7 @@ export class RegionState {
     if (this.#known.has(region)) this.#lost = new Set([...this.#lost, region]);
   }
 
-  /**
-   * Reverses `giveUp`. The caller must check that the region needs no change that has been dropped.
-   */
+  /** Reverses `giveUp`. The caller must check that the region needs no dropped change. */
   readmit(region: RegionId): void {
     this.#lost = new Set([...this.#lost].filter((other) => other !== region));
   }

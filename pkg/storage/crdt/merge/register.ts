@@ -62,9 +62,8 @@ export function addVersion(
 }
 
 /**
- * Returns a copy of the version, marked as already including `runs`: the per-region increment
- * totals that its writer had observed. A version received from another region may omit some of
- * them, because that region may have garbage-collected a total that still exists here.
+ * Marks the version as including the runs that its writer had observed. A remote version may omit
+ * some, because its region may have collected a run that still exists here.
  */
 function containing(version: Version, runs: readonly CounterRun[]): Version {
   if (runs.length === 0) return version;
@@ -99,10 +98,7 @@ export function isContained(run: CounterRun, version: Version): boolean {
 
 const NO_RUNS: readonly CounterRun[] = [];
 
-/**
- * Returns, per region, the total of the register's increments that the version's value does not
- * include.
- */
+/** Per region, the increments that the version's value does not include. */
 export function missingRuns(
   register: Register,
   version: Version | undefined,

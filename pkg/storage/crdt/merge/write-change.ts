@@ -36,10 +36,7 @@ export interface Increment {
   readonly wasAbsent: boolean;
 }
 
-/**
- * Returns the write that turns `before` into `after`. Either argument is undefined if the entity
- * does not exist at that point.
- */
+/** The write that turns `before` into `after`. Undefined stands for an absent entity. */
 export function diffImages(
   key: string,
   before: Image | undefined,
@@ -142,10 +139,7 @@ function toEntityChange(write: EntityWrite, entity: Entity, context: WriteContex
   };
 }
 
-/**
- * Returns property removals that cancel the increments made before the entity was deleted, so that
- * they do not reappear in the recreated entity.
- */
+/** Removals that keep increments from before a deletion out of the recreated entity. */
 function cancelEarlierRuns(entity: Entity, write: EntityWrite): PropertyWrite[] {
   return [...entity.properties]
     .filter(([name, { runs }]) => runs !== undefined && !write.properties?.has(name))

@@ -59,22 +59,14 @@ export interface RegionStore extends GraphStore {
     place: EntityIndexing,
   ): void;
   markEntity(key: string, marks: number): void;
-  /**
-   * Returns the keys of all edges that have the node as an endpoint in any of their versions,
-   * including deleted and hidden edges.
-   */
+  /** The edges, also deleted and hidden ones, that end at the node in any version. */
   edgeKeysAt(nodeId: string): readonly string[];
-  /**
-   * Returns the keys greater than `after` that have any of the `Mark` flags in `marks`, ascending.
-   */
+  /** The keys greater than `after` that have any of these `Mark` flags, ascending. */
   markedKeys(marks: number, after: string, limit: number): readonly string[];
   notes(): Iterable<TextRecord>;
   changeNote(before: TextRecord | undefined, after: TextRecord | undefined): void;
   appendChanges(run: ChangeRun): void;
-  /**
-   * Deletes retained changes of region `origin` up to sequence number `upTo`. A row that also holds
-   * later changes is kept.
-   */
+  /** A row that also holds changes after `upTo` is kept. */
   dropChanges(origin: string, upTo: number): void;
 }
 

@@ -421,9 +421,7 @@ class IndexedImage {
   }
 }
 
-/**
- * `meta` key of the backfill progress: a checksum, then JSON. If absent, all indexes are complete.
- */
+/** `meta` key of the backfill progress: a checksum, then JSON. Absent if all are complete. */
 const KEY = "index_fills";
 
 function encodeCursors(cursors: BackfillCursors): string {
@@ -431,10 +429,7 @@ function encodeCursors(cursors: BackfillCursors): string {
   return `${crc32(text)} ${text}`;
 }
 
-/**
- * Decodes the stored backfill progress.
- * @returns undefined if the record is corrupt; the progress of every index is then unknown
- */
+/** @returns undefined if the record is corrupt; the progress of every index is then unknown */
 function decodeCursors(stored: unknown): BackfillCursors | undefined {
   if (stored === undefined) return new Map();
   const [sum, text = ""] = String(stored).split(/ (.*)/s);
@@ -487,10 +482,7 @@ export class IndexList {
     return decodeCursors(this.#cursors.get(KEY));
   }
 
-  /**
-   * Returns the entry sets for equality lookups, then those for range scans, each sorted by label
-   * and property.
-   */
+  /** The sets for equality lookups, then those for range scans, each by label and property. */
   all(): readonly ReadableEntries[] {
     const indexes = this.#indexes.all() as EntrySet[];
     if (indexes.length === 0) return [];

@@ -340,10 +340,7 @@ export class SqliteStore implements GraphStore {
     this.#addNode.batch(() => this.#insertEdge.batch(withIndexes));
   }
 
-  /**
-   * Inserts, updates or deletes a node.
-   * @param before - the old record as this store returned it, because an update needs its key
-   */
+  /** @param before - the old record as this store returned it, because an update needs its key */
   changeNode(id: string, before: NodeRecord | undefined, after: NodeRecord | undefined): void {
     const key =
       (before as StoredNode | undefined)?.key ?? this.#nodeKeys.get(id) ?? this.#newKey(id);
@@ -448,10 +445,7 @@ export class SqliteStore implements GraphStore {
     this.#listDefinitions();
   }
 
-  /**
-   * Changes an index's definition without rebuilding its entries, for example when an existing
-   * index becomes the index of a constraint.
-   */
+  /** Keeps the entries, for example when an index becomes that of a constraint. */
   #renameIndex(known: StoredIndex, after: IndexRecord): void {
     const index = { ...after, id: known.id };
     this.#prepared(

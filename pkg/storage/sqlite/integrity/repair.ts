@@ -42,10 +42,7 @@ export function repairStore(
   return { content: totals.result(), counts: { nodes: counts.n, edges: counts.e } };
 }
 
-/**
- * @throws StateMachineError `STORAGE_DAMAGED` if the recomputed digest differs from the expected
- * one
- */
+/** @throws StateMachineError `STORAGE_DAMAGED` if the digests differ */
 export function checkExpectedDigest(sums: readonly number[], proof: readonly number[]): void {
   const differing = sums.filter((sum, shard) => sum !== proof[shard]).length;
   if (differing === 0) return;

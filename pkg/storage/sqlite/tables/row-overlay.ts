@@ -23,9 +23,7 @@ export interface UncommittedSteps {
   readonly drop: readonly string[];
 }
 
-/**
- * Name of the temporary table with a transaction's uncommitted rows. Generated SQL refers to it.
- */
+/** The temporary table of a transaction's uncommitted rows. Generated SQL refers to it. */
 const overlayTable = (space: string) => `own_${space}`;
 
 interface RowBefore extends Pick<UncommittedRow, "space" | "key"> {
@@ -64,9 +62,7 @@ export class RowOverlay {
   readonly #created = new Set<string>();
   /** Keyspaces that the snapshot lacks. An empty temporary table stands in for each. */
   readonly #missing = new Set<string>();
-  /**
-   * Fingerprint of the index definitions that were current when the temporary tables were created.
-   */
+  /** Of the index definitions with which the temporary tables were created. */
   #indexFingerprint = "";
   #savepoints: Savepoint[] = [];
   /** Whether the temporary `steps` table holds preconditions or keyspace drops. */

@@ -112,9 +112,7 @@ export class TableRows implements RowStore {
     if (this.#keyspaces.delete(space)) this.#connection.exec(`DROP TABLE ${keyspaceTable(space)}`);
   }
 
-  /**
-   * Creates a rowid table with a separate key index, so rows keep insertion order as in PostgreSQL.
-   */
+  /** A rowid table with a separate key index, so rows keep insertion order as in PostgreSQL. */
   #createKeyspace(space: string): void {
     if (this.#keyspaces.has(space)) return;
     this.#connection.exec(
@@ -137,7 +135,7 @@ export class TableRows implements RowStore {
     );
   }
 
-  /** Returns a keyspace's prepared statements, or undefined if the keyspace does not exist. */
+  /** Undefined if the keyspace does not exist. */
   #statements(space: string): KeyspaceStatements | undefined {
     const known = this.#keyspaces.get(space);
     if (known !== undefined || !this.#keyspaces.has(space)) return known;

@@ -21,10 +21,7 @@ const TYPE_OF_TAG: Readonly<Record<string, string>> = {
   $bytes: "Base64",
 };
 
-/**
- * Converts a value to Neo4j's typed JSON.
- * @param value in this project's tagged JSON, in which a key such as `$node` names the type
- */
+/** @param value in this project's tagged JSON, in which a key such as `$node` names the type */
 export function toTyped(value: JsonValue): JsonObject {
   if (value === null) return typed("Null", null);
   if (typeof value === "boolean") return typed("Boolean", value);

@@ -41,9 +41,8 @@ function serializeChange(change: Change, bookmark: string, jsonFormat: JsonForma
 }
 
 /**
- * Returns the server-sent event id of a change. Normally this is its log index, because clients may
- * parse the id as a number. After a restore from a snapshot, log indexes can repeat, so the id is
- * then a bookmark: a token that encodes both index and term.
+ * Normally the log index, because clients may parse the id as a number. After a restore, log
+ * indexes can repeat, so the id is then the bookmark.
  */
 function toEventId(change: Change, bookmark: string): string {
   return isTermOfNewHistory(change.term) ? bookmark : String(change.index);

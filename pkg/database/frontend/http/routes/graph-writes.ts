@@ -88,10 +88,7 @@ function wantsNoResults({ request }: RouteCall): boolean {
   });
 }
 
-/**
- * Submits the operations to the service.
- * @returns the write's result; undefined if the client was redirected to the leader
- */
+/** @returns the write's result; undefined if the client was redirected to the leader */
 async function write(
   context: HttpContext,
   call: RouteCall,
