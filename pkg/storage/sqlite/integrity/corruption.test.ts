@@ -295,11 +295,11 @@ test("DR-10 detects corruption soon after startup, and reports it until it is re
   });
   scrubbing.start();
   await time.advance(3_000);
-  expect(scrubbing.damage).toContain('node "long"');
+  expect(scrubbing.corruption).toContain('node "long"');
   expect(lines).toEqual(["storage_damaged"]);
   change(`UPDATE nodes SET properties = '{"v":"${LONG}"}' WHERE id = 'long'`);
   await time.advance(10_000);
-  expect(scrubbing.damage).toBeUndefined();
+  expect(scrubbing.corruption).toBeUndefined();
   expect(lines).toEqual(["storage_damaged", "storage_sound"]);
   expect(reported.at(0)?.damaged).toEqual(["n:long"]);
   expect(reported.at(-1)).toBeUndefined();
