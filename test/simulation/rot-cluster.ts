@@ -176,7 +176,7 @@ export class BitRotCluster {
       ...ports,
       stateMachine: state,
       intervalMs: SCRUB_MS,
-      onDamage: (found) => {
+      onCorruption: (found) => {
         if (mistake !== "corruption unreported") verification.setCorruption(found);
       },
     });
@@ -369,7 +369,8 @@ export class BitRotCluster {
     const isChanged = seen !== "none" && !isOfOld && !known.some(({ value }) => value === seen);
     if (isChanged) this.violations.push(`changed: ${what}`);
     else if (corruptedMs === undefined) this.violations.push(`spread: ${what}`);
-    const looksHealthy = scrubbing.damage === undefined && verification.quarantine() === undefined;
+    const looksHealthy =
+      scrubbing.corruption === undefined && verification.quarantine() === undefined;
     if (looksHealthy && corruptedMs !== undefined && nowMs > corruptedMs + SCRUBBED_MS) {
       this.violations.push(`unnoticed since ${corruptedMs} ms, now ${nowMs}: ${what}`);
     }
@@ -470,7 +471,7 @@ export class BitRotCluster {
       const found = await storage.content?.check?.();
       const corruption =
         found === undefined || isValidContent(found) ? undefined : damageText(found);
-      const problem = corruption ?? scrubbing.damage ?? verification.quarantine()?.message;
+      const problem = corruption ?? scrubbing.corruption ?? verification.quarantine()?.message;
       if (problem !== undefined) return `${id}: ${problem}`;
       const [kept, stored] = [await storage.digest(), await storage.recomputeDigest()];
       if (kept.position.index !== expected.position.index)

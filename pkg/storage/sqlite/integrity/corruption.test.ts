@@ -291,7 +291,7 @@ test("DR-10 detects corruption soon after startup, and reports it until it is re
     logger,
     metrics: noMetrics,
     intervalMs: 900_000,
-    onDamage: (found) => void reported.push(found),
+    onCorruption: (found) => void reported.push(found),
   });
   scrubbing.start();
   await time.advance(3_000);
@@ -324,7 +324,7 @@ test("a scrub is postponed when its snapshot lets the -wal file grow past the li
     logger,
     metrics: { ...noMetrics, counter },
     intervalMs: 900_000,
-    onDamage: () => lines.push("damage"),
+    onCorruption: () => lines.push("damage"),
   });
   scrubbing.start();
   await time.advance(2_001);
