@@ -1,4 +1,5 @@
 import { stringifyJson } from "../../pkg/base/index.js";
+import { messageOf } from "../../pkg/base/message-of.js";
 import { readText } from "../../pkg/config/read-text.js";
 import {
   ADMIN_COMMANDS,
@@ -8,7 +9,7 @@ import {
 } from "../../pkg/replication/admin/commands.js";
 import { connectionReason } from "../../pkg/runtime/node/system-error.js";
 import { EXIT } from "../exit-codes.js";
-import { causeText, Failure } from "./failure.js";
+import { Failure, usageError } from "./failure.js";
 import { type RequestOptions, request } from "./http-request.js";
 import { printable } from "./printable.js";
 
@@ -84,7 +85,7 @@ export class Client {
   async json(path: string, options: CallOptions = {}): Promise<Json> {
     return this.#requestAny(path, options, async (response, endpoint) => {
       const body = await bodyOf(response, endpoint);
-      if (body === undefined) throw notNornicd(endpoint, path);
+      if (body === undefined) throw notNornicd(endpoint, `response to ${path}`);
       return body;
     });
   }
@@ -108,7 +109,7 @@ export class Client {
   async bytes(path: string): Promise<AsyncIterable<Uint8Array>> {
     const options = { timeoutMs: SLOW_REQUEST_TIMEOUT_MS };
     return this.#requestAny(path, options, async ({ body }, endpoint) => {
-      if (body === null) throw notNornicd(endpoint, path);
+      if (body === null) throw notNornicd(endpoint, `response to ${path}`);
       return bytesOf(body, endpoint);
     });
   }
@@ -149,8 +150,7 @@ export class Client {
       }
     }
     const last = failures.findLast(({ exit }) => exit === EXIT.tryAgain) ?? failures.at(-1)!;
-    const message = failures.map((failure) => failure.message).join("\n");
-    throw new Failure(last.exit, last.code, message, last.next, { cause: last });
+    throw last.withMessage(failures.map((failure) => failure.message).join("\n"));
   }
 
   /**
@@ -210,9 +210,7 @@ function parseEndpoints(list: string): URL[] {
 }
 
 function badEndpoint(text: string, reason: string): Failure {
-  return new Failure(
-    EXIT.usage,
-    "USAGE",
+  return usageError(
     `endpoint ${JSON.stringify(text)}: ${reason}`,
     "set --endpoint or NORNICDB_ENDPOINT to http://host:port; separate several with commas",
   );
@@ -235,11 +233,7 @@ async function bodyOf(response: Response, endpoint: string): Promise<Json | unde
   } catch (error) {
     if (error instanceof SyntaxError) return undefined;
     if (error instanceof Failure) throw error;
-    throw unreachable(
-      endpoint,
-      `the connection was lost during the response: ${networkReason(error)}`,
-      error,
-    );
+    throw connectionLost(endpoint, error);
   }
 }
 
@@ -270,17 +264,18 @@ async function* bytesOf(
   try {
     yield* body;
   } catch (error) {
-    throw unreachable(
-      endpoint,
-      `the connection was lost during the response: ${networkReason(error)}`,
-      error,
-    );
+    throw connectionLost(endpoint, error);
   }
+}
+
+function connectionLost(endpoint: string, cause: unknown): Failure {
+  const reason = `the connection was lost during the response: ${networkReason(cause)}`;
+  return unreachable(endpoint, reason, cause);
 }
 
 function networkReason(error: unknown): string {
   const cause = error instanceof Error && error.cause !== undefined ? error.cause : error;
-  return (cause instanceof Error ? connectionReason(cause) : causeText(cause)) || "no connection";
+  return (cause instanceof Error ? connectionReason(cause) : messageOf(cause)) || "no connection";
 }
 
 function unreachable(endpoint: string, reason: string, cause: unknown): Failure {
@@ -302,11 +297,11 @@ const TLS_HINTS: Readonly<Record<string, string>> = {
   EPROTO: "the node may not use TLS: try --endpoint with http://",
 };
 
-function notNornicd(endpoint: string, path: string): Failure {
+function notNornicd(endpoint: string, unexpected: string): Failure {
   return new Failure(
     EXIT.failed,
     "NOT_OURS",
-    `${endpoint} is not a nornicd node: unexpected response to ${path}`,
+    `${endpoint} is not a nornicd node: unexpected ${unexpected}`,
     "set --endpoint to the HTTP address of a node",
   );
 }
@@ -314,14 +309,7 @@ function notNornicd(endpoint: string, path: string): Failure {
 function problemFailure(at: string, path: string, status: number, body: Json | undefined): Failure {
   const { code, detail, hint, retryAfterMs, leader } = body ?? {};
   if (typeof code !== "string") {
-    return status === 404
-      ? notNornicd(at, path)
-      : new Failure(
-          EXIT.failed,
-          "NOT_OURS",
-          `${at} is not a nornicd node: unexpected status ${status}`,
-          "set --endpoint to the HTTP address of a node",
-        );
+    return notNornicd(at, status === 404 ? `response to ${path}` : `status ${status}`);
   }
   const isRetryable = RETRY_CODES.includes(code) || retryAfterMs !== undefined;
   const { http } = Object(leader) as { readonly http?: unknown };

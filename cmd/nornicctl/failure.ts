@@ -17,18 +17,22 @@ export class Failure extends Error {
   ) {
     super(message, options);
   }
+
+  withMessage(message: string): Failure {
+    return new Failure(this.exit, this.code, message, this.next, { cause: this });
+  }
 }
 
-export function causeText(error: unknown): string {
-  return messageOf(error);
+export function usageError(message: string, next: string, options?: ErrorOptions): Failure {
+  return new Failure(EXIT.usage, "USAGE", message, next, options);
 }
 
 /** Strips the error code and the system call name from a Node.js error message. */
 function systemText(error: unknown): string {
   const { path } = Object(error) as { readonly path?: unknown };
-  const description = /^E[A-Z]+: ([^,]+), \w+/.exec(causeText(error))?.[1];
+  const description = /^E[A-Z]+: ([^,]+), \w+/.exec(messageOf(error))?.[1];
   return description === undefined || typeof path !== "string"
-    ? causeText(error)
+    ? messageOf(error)
     : `${path}: ${description}`;
 }
 

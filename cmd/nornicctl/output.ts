@@ -13,6 +13,8 @@ export interface CommandResult {
   readonly toStderr?: boolean;
 }
 
+export type Print = (result: CommandResult) => void;
+
 /** Aligns rows in columns separated by two spaces. */
 export function table(rows: readonly (readonly string[])[]): string {
   const widths: number[] = [];

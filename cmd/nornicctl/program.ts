@@ -12,13 +12,7 @@ import { VERSION } from "../../pkg/base/version.js";
 import { EXIT, type ExitCode } from "../exit-codes.js";
 import { Client, type ClientOptions } from "./client.js";
 import { addBackupCommands } from "./commands/backup/commands.js";
-import {
-  conflictList,
-  conflictResolve,
-  conflictShow,
-  type ListOptions,
-  type ResolveOptions,
-} from "./commands/conflicts.js";
+import { conflictList, conflictResolve, conflictShow } from "./commands/conflicts.js";
 import { TOPICS, type Topic } from "./commands/explain/explanation.js";
 import {
   keepReplica,
@@ -37,15 +31,9 @@ import {
   regionReadmit,
   regionStatus,
 } from "./commands/region.js";
-import { regionRejoin, regionRepair, type SourceOptions } from "./commands/region-recovery.js";
+import { regionRejoin, regionRepair } from "./commands/region-recovery.js";
 import type { RejoinOptions } from "./commands/rejoin/rejoin.js";
-import {
-  type PageOptions,
-  salvageDiscard,
-  salvageList,
-  salvageReplay,
-  salvageShow,
-} from "./commands/salvage.js";
+import { salvageDiscard, salvageList, salvageReplay, salvageShow } from "./commands/salvage.js";
 import type { SkipEntryOptions } from "./commands/skip-entry.js";
 import { failoverPause, failoverResume, promote, switchOver } from "./commands/standby.js";
 import { history, lag, status, verify } from "./commands/status.js";
@@ -54,9 +42,9 @@ import { signalTransaction, transactionList } from "./commands/transactions.js";
 import { addTransferCommands } from "./commands/transfer/options.js";
 import { upgradeFinish, upgradeStatus } from "./commands/upgrade.js";
 import { addUserCommands } from "./commands/user/commands.js";
-import { Failure, toFailure } from "./failure.js";
+import { type Failure, toFailure, usageError } from "./failure.js";
 import type { Io } from "./io.js";
-import type { CommandResult } from "./output.js";
+import type { CommandResult, Print } from "./output.js";
 import { printableLines } from "./printable.js";
 import type { SettingsOptions } from "./settings.js";
 import type { CypherOptions } from "./shell/cypher/command.js";
@@ -64,7 +52,15 @@ import { FORMATS } from "./shell/printers.js";
 import type { SqlOptions } from "./shell/sql/command.js";
 
 type Globals = ClientOptions & { readonly json?: boolean };
-type Print = (result: CommandResult) => void;
+
+interface Actions {
+  readonly io: Io;
+  readonly print: Print;
+  /** Makes an action of a handler, which receives a client, the arguments and then the options. */
+  readonly online: <Args extends unknown[]>(
+    handler: (client: Client, ...args: Args) => Promise<CommandResult>,
+  ) => (this: Command, ...args: Args) => Promise<void>;
+}
 
 /**
  * Runs one command line.
@@ -107,7 +103,7 @@ function usage(error: CommanderError, program: Command, args: readonly string[])
     : error.message.replace(/^error: /, "");
   const path = commandsOf(program, args).map((one) => one.name());
   const next = ["nornicctl", ...path, "--help"].join(" ");
-  return new Failure(EXIT.usage, "USAGE", message, next, { cause: error });
+  return usageError(message, next, { cause: error });
 }
 
 /** The subcommand path named by the arguments, outermost first. */
@@ -141,23 +137,28 @@ function buildProgram(io: Io, print: Print): Command {
       outputError: () => {},
     })
     .exitOverride();
-  addNodeCommands(program, io, print);
+  const online: Actions["online"] = (handler) =>
+    async function (...args) {
+      print(await handler(clientOf(this, io), ...args));
+    };
+  const actions = { io, print, online };
+  addNodeCommands(program, actions);
   addCypher(program, io);
   addSql(program, io);
   addTransferCommands(program, io, print);
   addUserCommands(program, io, print);
-  addMemberCommands(program, io, print);
-  addStandbyCommands(program, io, print);
-  addTransactionCommands(program, io, print);
-  addUpgradeCommands(program, io, print);
-  addRegionCommands(program, io, print);
-  addConflictCommands(program, io, print);
-  addWalCommands(program, io, print);
-  addDamageCommands(program, io, print);
-  addSetAsideCommands(program, io, print);
-  addSnapshotCommands(program, io, print);
+  addMemberCommands(program, actions);
+  addStandbyCommands(program, actions);
+  addTransactionCommands(program, actions);
+  addUpgradeCommands(program, actions);
+  addRegionCommands(program, actions);
+  addConflictCommands(program, actions);
+  addWalCommands(program, actions);
+  addDamageCommands(program, actions);
+  addSetAsideCommands(program, actions);
+  addSnapshotCommands(program, actions);
   addBackupCommands(program, { io, print, withSettings, count });
-  addConfigCommands(program, io, print);
+  addConfigCommands(program, actions);
   return program;
 }
 
@@ -181,25 +182,21 @@ function durationMs(text: string): number {
   throw new InvalidArgumentError("Expected a duration like 30m or 2h.");
 }
 
-function addNodeCommands(program: Command, io: Io, print: Print): void {
+function addNodeCommands(program: Command, { io, print, online }: Actions): void {
   program
     .command("status")
     .description("shows role, log and members of the node; exit 2 if it is unhealthy")
-    .action(async (_options, command: Command) => print(await status(clientOf(command, io))));
+    .action(online(status));
   program
     .command("lag")
     .description("shows the replication lag of the node and its peers")
     .option("--max <entries>", "exit 2 if any node lags by more entries", count)
-    .action(async (options: { max?: number }, command: Command) =>
-      print(await lag(clientOf(command, io), options.max)),
-    );
+    .action(online((client, options: { max?: number }) => lag(client, options.max)));
   program
     .command("history")
     .description("lists past role changes, and all events since the node started")
     .option("--limit <events>", "show only the latest events", count)
-    .action(async (options: { limit?: number }, command: Command) =>
-      print(await history(clientOf(command, io), options.limit)),
-    );
+    .action(online((client, options: { limit?: number }) => history(client, options.limit)));
   program
     .command("explain")
     .description("explains why the leader changed, a node lags or writes are slow")
@@ -259,55 +256,49 @@ function addSql(program: Command, io: Io): void {
     });
 }
 
-function addMemberCommands(program: Command, io: Io, print: Print): void {
+function addMemberCommands(program: Command, { io, print, online }: Actions): void {
   const member = program
     .command("member")
     .description("lists and changes the members of the cluster");
   member
     .command("list")
     .description("lists the members as the leader sees them")
-    .action(async (_options, command: Command) => print(await memberList(clientOf(command, io))));
+    .action(online(memberList));
   member
     .command("add")
     .description("adds a node, which becomes a voter once it has caught up")
     .argument("<id>")
     .argument("<host:port>", "the node's advertised cluster address")
     .option("--learner", "add it as a non-voting member")
-    .action(async (id: string, address: string, options: { learner?: boolean }, command: Command) =>
-      print(await memberAdd(clientOf(command, io), id, address, options.learner === true)),
+    .action(
+      online((client, id: string, address: string, options: { learner?: boolean }) =>
+        memberAdd(client, id, address, options.learner === true),
+      ),
     );
   member
     .command("remove")
     .description("removes a node; refused if the remaining reachable voters are not a quorum")
     .argument("<id>")
-    .action(async (id: string, _options, command: Command) =>
-      print(await memberRemove(clientOf(command, io), id)),
-    );
+    .action(online(memberRemove));
   member
     .command("promote")
     .description("promotes a learner to voter once it has caught up")
     .argument("<id>")
-    .action(async (id: string, _options, command: Command) =>
-      print(await memberPromote(clientOf(command, io), id)),
-    );
+    .action(online(memberPromote));
   program
     .command("reseed")
     .description("replaces the data of a running node with a snapshot from another node")
     .argument("<id>")
-    .action(async (id: string, _options, command: Command) =>
-      print(await reseed(clientOf(command, io), id)),
-    );
+    .action(online(reseed));
   program
     .command("transfer-leader")
     .description("transfers leadership to the given node, or to the most up-to-date member")
     .argument("[id]")
-    .action(async (id: string | undefined, _options, command: Command) =>
-      print(await transferLeader(clientOf(command, io), id)),
-    );
+    .action(online(transferLeader));
   program
     .command("step-down")
     .description("transfers leadership to the most up-to-date member")
-    .action(async (_options, command: Command) => print(await stepDown(clientOf(command, io))));
+    .action(online(stepDown));
   withSettings(program.command("recover"))
     .description("after a permanent loss of quorum: makes this stopped node the only voter")
     .option("--yes", "apply the change; without it, this is a dry run")
@@ -317,7 +308,7 @@ function addMemberCommands(program: Command, io: Io, print: Print): void {
     });
 }
 
-function addTransactionCommands(program: Command, io: Io, print: Print): void {
+function addTransactionCommands(program: Command, { online }: Actions): void {
   const transactions = program
     .command("transactions")
     .description("lists and stops the transactions of a node");
@@ -325,9 +316,7 @@ function addTransactionCommands(program: Command, io: Io, print: Print): void {
     .command("list")
     .description("shows running statements and open transactions, and which locks they wait for")
     .option("--all", "include idle SQL connections")
-    .action(async ({ all }: { all?: boolean }, command: Command) =>
-      print(await transactionList(clientOf(command, io), all === true)),
-    );
+    .action(online((client, { all }: { all?: boolean }) => transactionList(client, all === true)));
   const descriptions = {
     cancel: "cancels the running statement of a transaction",
     terminate: "rolls back a transaction, and closes its SQL connection",
@@ -336,28 +325,22 @@ function addTransactionCommands(program: Command, io: Io, print: Print): void {
     transactions
       .command(`${action} <id>`)
       .description(descriptions[action])
-      .action(async (id: string, _options: object, command: Command) =>
-        print(await signalTransaction(clientOf(command, io), id, action)),
-      );
+      .action(online((client, id: string) => signalTransaction(client, id, action)));
   }
 }
 
-function addUpgradeCommands(program: Command, io: Io, print: Print): void {
+function addUpgradeCommands(program: Command, { io, print, online }: Actions): void {
   const upgrade = program
     .command("upgrade")
     .description("shows, finishes and reverts a rolling upgrade");
   upgrade
     .command("status")
     .description("shows the format level and what each member supports; exit 2 if one is too old")
-    .action(async (_options, command: Command) =>
-      print(await upgradeStatus(clientOf(command, io))),
-    );
+    .action(online(upgradeStatus));
   upgrade
     .command("finish")
     .description("raises the format level; members cannot be downgraded afterwards")
-    .action(async (_options, command: Command) =>
-      print(await upgradeFinish(clientOf(command, io))),
-    );
+    .action(online(upgradeFinish));
   withSettings(upgrade.command("revert"))
     .description("converts the store of a stopped node back to the layout of older versions")
     .action(async (options: SettingsOptions) => {
@@ -366,22 +349,18 @@ function addUpgradeCommands(program: Command, io: Io, print: Print): void {
     });
 }
 
-function addStandbyCommands(program: Command, io: Io, print: Print): void {
+function addStandbyCommands(program: Command, { online }: Actions): void {
   program
     .command("promote")
     .description("promotes this standby to primary; refused if writes would be lost")
     .option("--force", "promote even if acknowledged writes may be lost")
     .option("--others-stopped", "confirm that all other nodes of the pair are stopped")
-    .action(async (options: { force?: boolean; othersStopped?: boolean }, command: Command) =>
-      print(await promote(clientOf(command, io), options)),
-    );
+    .action(online(promote));
   program
     .command("switchover")
     .description("moves the primary role to a standby without losing a write")
     .argument("[id]", "default: the most up-to-date standby")
-    .action(async (id: string | undefined, _options, command: Command) =>
-      print(await switchOver(clientOf(command, io), id)),
-    );
+    .action(online(switchOver));
   const failover = program
     .command("failover")
     .description("pauses or resumes the automatic failover of a pair");
@@ -389,105 +368,71 @@ function addStandbyCommands(program: Command, io: Io, print: Print): void {
     .command("pause")
     .description("suspends automatic failover for a duration; the pause survives restarts")
     .option("--for <duration>", "for example 30m or 2h; at most 168h", durationMs, 3_600_000)
-    .action(async (options: { for: number }, command: Command) =>
-      print(await failoverPause(clientOf(command, io), options.for)),
-    );
+    .action(online((client, options: { for: number }) => failoverPause(client, options.for)));
   failover
     .command("resume")
     .description("resumes automatic failover")
-    .action(async (_options, command: Command) =>
-      print(await failoverResume(clientOf(command, io))),
-    );
+    .action(online(failoverResume));
   const salvage = program
     .command("salvage")
     .description("recovers writes that a failed primary had not replicated");
   salvage
     .command("list")
     .description("lists the salvage files on the node")
-    .action(async (_options, command: Command) => print(await salvageList(clientOf(command, io))));
-  const one = (name: string, description: string, handler: typeof salvageReplay) =>
-    salvage
-      .command(name)
-      .description(description)
-      .argument("<id>")
-      .action(async (id: string, _options, command: Command) =>
-        print(await handler(clientOf(command, io), id)),
-      );
+    .action(online(salvageList));
   salvage
     .command("show")
     .description("shows the writes in a salvage file, one page at a time")
     .argument("<id>")
     .option("--after <index>", "start after this log index", count)
     .option("--limit <writes>", "page size, up to 1000 (default 1000)", count)
-    .action(async (id: string, page: PageOptions, command: Command) =>
-      print(await salvageShow(clientOf(command, io), id, page)),
-    );
-  one(
-    "replay",
-    "replays the writes on the primary, once each; they overwrite newer values",
-    salvageReplay,
-  );
-  one("discard", "deletes a salvage file", salvageDiscard);
+    .action(online(salvageShow));
+  salvage
+    .command("replay")
+    .description("replays the writes on the primary, once each; they overwrite newer values")
+    .argument("<id>")
+    .action(online(salvageReplay));
+  salvage
+    .command("discard")
+    .description("deletes a salvage file")
+    .argument("<id>")
+    .action(online(salvageDiscard));
 }
 
-function addRegionCommands(program: Command, io: Io, print: Print): void {
+function addRegionCommands(program: Command, { io, print, online }: Actions): void {
   const region = program.command("region").description("shows and manages the regions");
-  const plain = (
-    name: string,
-    description: string,
-    run: (client: Client) => Promise<CommandResult>,
-  ): void => {
-    region
-      .command(name)
-      .description(description)
-      .action(async (_options, command: Command) => print(await run(clientOf(command, io))));
-  };
-  const other = (
-    name: string,
-    description: string,
-    run: (client: Client, region: string) => Promise<CommandResult>,
-  ): void => {
-    region
-      .command(name)
-      .description(description)
-      .argument("<region>")
-      .action(async (named: string, _options, command: Command) =>
-        print(await run(clientOf(command, io), named)),
-      );
-  };
-  plain(
-    "status",
-    "shows replication to the other regions; exit 2 if a stream is broken",
-    regionStatus,
-  );
-  plain(
-    "promote",
-    "marks the node's region as the promoted one; all regions still accept writes",
-    regionPromote,
-  );
-  plain(
-    "adopt",
-    "turns a node restored from another region's snapshot into its own region",
-    regionAdopt,
-  );
-  other("give-up", "stops retaining changes for a lost region", regionGiveUp);
-  other("readmit", "resumes replication to a region that was given up", regionReadmit);
+  region
+    .command("status")
+    .description("shows replication to the other regions; exit 2 if a stream is broken")
+    .action(online(regionStatus));
+  region
+    .command("promote")
+    .description("marks the node's region as the promoted one; all regions still accept writes")
+    .action(online(regionPromote));
+  region
+    .command("adopt")
+    .description("turns a node restored from another region's snapshot into its own region")
+    .action(online(regionAdopt));
+  region
+    .command("give-up <region>")
+    .description("stops retaining changes for a lost region")
+    .action(online(regionGiveUp));
+  region
+    .command("readmit <region>")
+    .description("resumes replication to a region that was given up")
+    .action(online(regionReadmit));
   region
     .command("rejoin")
     .description("shows what each side of a fork between regions would lose, and resolves it")
     .option("--from <region>", "the region whose data replaces this region's")
     .option("--yes", "replace the data; without it nothing is changed")
-    .action(async (options: SourceOptions, command: Command) =>
-      print(await regionRejoin(clientOf(command, io), options)),
-    );
+    .action(online(regionRejoin));
   region
     .command("repair")
     .description("lists the entities that differ from another region's, and takes its copies")
     .requiredOption("--from <region>", "the region whose copies are right")
     .option("--yes", "replace the entities; without it nothing is changed")
-    .action(async (options: SourceOptions, command: Command) =>
-      print(await regionRepair(clientOf(command, io), options)),
-    );
+    .action(online(regionRepair));
   withSettings(region.command("revert"))
     .description("converts a stopped node's data from the region format back to a plain graph")
     .option("--force", "convert even if the node has run in mode multi_region, as the only region")
@@ -497,7 +442,7 @@ function addRegionCommands(program: Command, io: Io, print: Print): void {
     });
 }
 
-function addConflictCommands(program: Command, io: Io, print: Print): void {
+function addConflictCommands(program: Command, { online }: Actions): void {
   const conflicts = program
     .command("conflicts")
     .description("shows and resolves write conflicts between regions");
@@ -507,16 +452,12 @@ function addConflictCommands(program: Command, io: Io, print: Print): void {
     .option("--ended", "list recently resolved conflicts instead")
     .option("--limit <entities>", "maximum number of entities to list", count)
     .option("--after <key>", "continue after this key, the last of the previous page")
-    .action(async (options: ListOptions, command: Command) =>
-      print(await conflictList(clientOf(command, io), options)),
-    );
+    .action(online(conflictList));
   conflicts
     .command("show")
     .description("shows every version of a conflict with its region and timestamp")
     .argument("<id>")
-    .action(async (id: string, _options, command: Command) =>
-      print(await conflictShow(clientOf(command, io), id)),
-    );
+    .action(online(conflictShow));
   conflicts
     .command("resolve")
     .description("resolves a conflict for all regions")
@@ -524,9 +465,7 @@ function addConflictCommands(program: Command, io: Io, print: Print): void {
     .option("--keep <winner>", "keep the current winner")
     .option("--loser <region:number>", "choose this losing version instead")
     .option("--value <json>", "set this value instead; property conflicts only")
-    .action(async (id: string, options: ResolveOptions, command: Command) =>
-      print(await conflictResolve(clientOf(command, io), id, options)),
-    );
+    .action(online(conflictResolve));
 }
 
 /** Adds the options of the subcommands that load the node's settings. */
@@ -536,7 +475,7 @@ function withSettings(command: Command): Command {
     .option("--data-dir <folder>", "the node's data directory (NORNICDB_DATA_DIR)");
 }
 
-function addWalCommands(program: Command, io: Io, print: Print): void {
+function addWalCommands(program: Command, { io, print }: Actions): void {
   const wal = program
     .command("wal")
     .description("inspects and verifies the write-ahead log of a stopped node");
@@ -570,7 +509,7 @@ function withStateKind(command: Command): Command {
   return withSettings(command).option("--state-kind <module>", help);
 }
 
-function addDamageCommands(program: Command, io: Io, print: Print): void {
+function addDamageCommands(program: Command, { io, print }: Actions): void {
   const damage = program
     .command("damage")
     .description("finds and repairs corrupt data on a stopped node");
@@ -589,14 +528,14 @@ function addDamageCommands(program: Command, io: Io, print: Print): void {
     });
 }
 
-function addSetAsideCommands(program: Command, io: Io, print: Print): void {
+function addSetAsideCommands(program: Command, { io, print }: Actions): void {
   const local = async (command: Command) => {
     const options = command.optsWithGlobals<SettingsOptions & Globals>();
     // Ignoring the flag would act on another node than the operator named.
     if (options.endpoint !== undefined) {
       const cause = "nothing was changed: this command uses the node's files, not --endpoint";
       const next = "run it on the node, with its --config FILE or --data-dir FOLDER";
-      throw new Failure(EXIT.usage, "USAGE", cause, next);
+      throw usageError(cause, next);
     }
     const commands = await offlineCommands();
     return { ...commands, loaded: commands.settingsFrom(options, io) };
@@ -648,7 +587,7 @@ function addSetAsideCommands(program: Command, io: Io, print: Print): void {
     });
 }
 
-function addSnapshotCommands(program: Command, io: Io, print: Print): void {
+function addSnapshotCommands(program: Command, { io, print }: Actions): void {
   const snapshot = program.command("snapshot").description("saves, verifies and restores backups");
   withStateKind(snapshot.command("save"))
     .description("saves a snapshot of the running node")
@@ -656,12 +595,7 @@ function addSnapshotCommands(program: Command, io: Io, print: Print): void {
     .option("--offline", "read the local data directory of a stopped node instead")
     .action(async (file: string, options: StateFlags & { offline?: boolean }, command) => {
       if (options.stateKind !== undefined && !options.offline)
-        throw new Failure(
-          EXIT.usage,
-          "USAGE",
-          "--state-kind needs --offline",
-          "add it, or omit --state-kind",
-        );
+        throw usageError("--state-kind needs --offline", "add it, or omit --state-kind");
       const { settingsFrom, snapshotSave, snapshotSaveOffline } = await offlineCommands();
       print(
         options.offline
@@ -695,7 +629,7 @@ interface RestoreFlags extends SettingsOptions {
   readonly newCluster?: string;
 }
 
-function addConfigCommands(program: Command, io: Io, print: Print): void {
+function addConfigCommands(program: Command, { io, print }: Actions): void {
   const config = program
     .command("config")
     .description("shows and checks the settings that nornicd would use");

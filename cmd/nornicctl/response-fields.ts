@@ -2,6 +2,7 @@ import { numberLiteral, stringifyJson } from "../../pkg/base/index.js";
 import { EXIT } from "../exit-codes.js";
 import type { Client, Json } from "./client.js";
 import { Failure } from "./failure.js";
+import type { CommandResult } from "./output.js";
 import { printable } from "./printable.js";
 
 export const object = (value: unknown): Json => Object(value) as Json;
@@ -23,4 +24,15 @@ export function unexpected(client: Client, path: string): Failure {
     `${client.endpoint} is not a nornicd node: unexpected response to ${path}`,
     "set --endpoint to the HTTP address of a node of this version",
   );
+}
+
+/** The result of an online subcommand. Its JSON is the response, with the endpoint that sent it. */
+export function responseResult(
+  client: Client,
+  body: Json,
+  text: string,
+  isOk = true,
+): CommandResult {
+  const exit = isOk ? EXIT.ok : EXIT.problemFound;
+  return { exit, json: { endpoint: client.endpoint, ...body }, text };
 }

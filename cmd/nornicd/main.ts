@@ -24,9 +24,9 @@ function buildProgram(): Command {
       "run only a witness, which holds the leases of standby pairs (NORNICDB_WITNESS)",
     )
     .exitOverride()
-    .action(async (_options, command: Command) => {
-      process.exitCode = await serve(() => withFilesChecked(configFromCommand(command)));
-    });
+    .action((_options, command: Command) =>
+      serve(() => withFilesChecked(configFromCommand(command))),
+    );
   const config = program.command("config").description("shows and checks the settings");
   config
     .command("show")

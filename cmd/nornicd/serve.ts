@@ -9,7 +9,7 @@ import { ReplicationError } from "../../pkg/replication/errors.js";
 import type { Logger } from "../../pkg/runtime/index.js";
 import { pinoLogger, prettyFormat } from "../../pkg/runtime/node/logger.js";
 import { tuneV8 } from "../../pkg/runtime/node/thread-limits.js";
-import { EXIT, type ExitCode } from "../exit-codes.js";
+import { EXIT } from "../exit-codes.js";
 import { ConfigReloader } from "./config-reloader.js";
 import { describeError } from "./describe-error.js";
 
@@ -17,11 +17,11 @@ import { describeError } from "./describe-error.js";
 const SHUTDOWN_TIMEOUT_MS = 10_000;
 
 /**
- * Runs the server until a signal or a fatal error.
+ * Runs the server until a signal or a fatal error. It then exits explicitly, so that a handle leaked
+ * by a dependency cannot keep the process alive.
  * @param load reads the current settings; called again on SIGHUP
- * @returns the exit code
  */
-export async function serve(load: () => LoadedConfig): Promise<ExitCode> {
+export async function serve(load: () => LoadedConfig): Promise<never> {
   const started = load();
   const { config, origins, warnings } = started;
   const { level } = config.log;
@@ -45,7 +45,7 @@ export async function serve(load: () => LoadedConfig): Promise<ExitCode> {
     const mayRecover = !config.witness && error.details.field === "NORNICDB_CLUSTER_BIND_ADDR";
     return mayRecover ? EXIT.failed : EXIT.configuration;
   });
-  if (typeof server === "number") return exitWith(server);
+  if (typeof server === "number") process.exit(server);
   tuneV8(config.mode === "multi_region");
   const reloader = new ConfigReloader({
     load,
@@ -83,12 +83,12 @@ export async function serve(load: () => LoadedConfig): Promise<ExitCode> {
     await server.close();
   } catch (error) {
     logger.log("error", "stop_failed", describeError(error));
-    return exitWith(failure === undefined ? EXIT.failed : EXIT.internal);
+    process.exit(failure === undefined ? EXIT.failed : EXIT.internal);
   } finally {
     clearTimeout(forced);
   }
   logger.log("info", "stopped", "Stopped; all writes are on disk");
-  return exitWith(failure === undefined ? EXIT.ok : EXIT.internal);
+  process.exit(failure === undefined ? EXIT.ok : EXIT.internal);
 }
 
 /** The machine-readable readiness line for launchers. */
@@ -135,11 +135,6 @@ async function start(config: Config, logger: Logger): Promise<RunningServer> {
   return (await import("../../pkg/database/server/server.js")).startServer(config, logger, {
     ownsProcess: true,
   });
-}
-
-/** Exits explicitly, so that a handle leaked by a dependency cannot keep the process alive. */
-function exitWith(code: ExitCode): never {
-  process.exit(code);
 }
 
 /**

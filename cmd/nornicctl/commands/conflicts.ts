@@ -1,9 +1,8 @@
 import { findRoundedInteger, stringifyJson } from "../../../pkg/base/index.js";
-import { EXIT } from "../../exit-codes.js";
 import type { Client, Json } from "../client.js";
-import { Failure } from "../failure.js";
+import { type Failure, usageError } from "../failure.js";
 import { type CommandResult, table } from "../output.js";
-import { list, object, show, unexpected } from "../response-fields.js";
+import { list, object, responseResult, show, unexpected } from "../response-fields.js";
 
 const HEAD = ["id", "entity", "field", "kind", "winner", "losers"];
 
@@ -22,11 +21,8 @@ export async function conflictList(client: Client, options: ListOptions): Promis
   const conflicts = list(body.conflicts);
   const more = body.after === undefined ? "" : `next page: --after ${quoted(body.after)}\n`;
   const nothing = ended ? "no recently resolved conflicts\n" : "no conflicts\n";
-  return {
-    exit: EXIT.ok,
-    json: { endpoint: client.endpoint, ...body },
-    text: (conflicts.length === 0 ? nothing : table([HEAD, ...conflicts.map(row)])) + more,
-  };
+  const text = (conflicts.length === 0 ? nothing : table([HEAD, ...conflicts.map(row)])) + more;
+  return responseResult(client, body, text);
 }
 
 function row(conflict: Json): readonly string[] {
@@ -67,11 +63,7 @@ export async function conflictShow(client: Client, id: string): Promise<CommandR
     ["winner", ...version(object(body.winner))],
     ...list(body.losers).map((loser) => ["loser", ...version(loser)]),
   ];
-  return {
-    exit: EXIT.ok,
-    json: { endpoint: client.endpoint, ...body },
-    text: `${table(fields)}\n${table(versions)}`,
-  };
+  return responseResult(client, body, `${table(fields)}\n${table(versions)}`);
 }
 
 function version(one: Json): readonly string[] {
@@ -100,43 +92,41 @@ export async function conflictResolve(
   options: ResolveOptions,
 ): Promise<CommandResult> {
   const body = await client.admin("resolve conflict", { id, ...choiceOf(options) });
-  return {
-    exit: EXIT.ok,
-    json: { endpoint: client.endpoint, ...body },
-    text: `resolved at index ${show(object(body.receipt).index)}\n`,
-  };
+  return responseResult(client, body, `resolved at index ${show(object(body.receipt).index)}\n`);
 }
 
 function choiceOf({ keep, loser, value }: ResolveOptions): Json {
   const given = [keep, loser, value].filter((one) => one !== undefined).length;
   if (given !== 1)
-    throw usageError("specify exactly one of --keep winner, --loser REGION:NUMBER or --value JSON");
+    throw invalidChoice(
+      "specify exactly one of --keep winner, --loser REGION:NUMBER or --value JSON",
+    );
   if (loser !== undefined) {
     const [, origin, seq] = /^(.+):(\d{1,15})$/.exec(loser) ?? [];
     if (origin === undefined)
-      throw usageError(`--loser ${loser}: expected REGION:NUMBER, such as eu:2`);
+      throw invalidChoice(`--loser ${loser}: expected REGION:NUMBER, such as eu:2`);
     return { keep: "loser", origin, seq: Number(seq) };
   }
   if (keep !== undefined) {
     if (keep !== "winner")
-      throw usageError(
+      throw invalidChoice(
         `--keep ${keep}: only "winner" is allowed; to choose another version use --loser REGION:NUMBER`,
       );
     return { keep };
   }
   const rounded = findRoundedInteger(value as string);
   if (rounded !== undefined)
-    throw usageError(`--value: the number ${rounded} would be rounded; write it as a string`);
+    throw invalidChoice(`--value: the number ${rounded} would be rounded; write it as a string`);
   try {
     return { value: JSON.parse(value as string) as unknown };
   } catch (cause) {
-    throw usageError(`--value ${value}: not JSON; write 12 or '"text"'`, cause);
+    throw invalidChoice(`--value ${value}: not JSON; write 12 or '"text"'`, cause);
   }
 }
 
-function usageError(message: string, cause?: unknown): Failure {
+function invalidChoice(message: string, cause?: unknown): Failure {
   const next = "nornicctl conflicts show ID lists the conflicting versions";
-  return new Failure(EXIT.usage, "USAGE", message, next, { cause });
+  return usageError(message, next, { cause });
 }
 
 const quoted = (value: unknown) => `'${show(value)}'`;

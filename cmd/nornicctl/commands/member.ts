@@ -1,10 +1,9 @@
 import { setTimeout as pause } from "node:timers/promises";
 import type { AdminArgs, RoutedAction } from "../../../pkg/replication/admin/commands.js";
-import { EXIT } from "../../exit-codes.js";
 import type { Client, Json } from "../client.js";
 import { Failure } from "../failure.js";
 import { type CommandResult, table } from "../output.js";
-import { list, object, show, unexpected } from "../response-fields.js";
+import { list, object, responseResult, show, unexpected } from "../response-fields.js";
 import { conflictsText } from "./history-status.js";
 
 const MEMBERS_HEAD = ["member", "address", "role", "healthy", "match", "lag"];
@@ -24,11 +23,8 @@ export async function memberList(client: Client): Promise<CommandResult> {
   if (!Array.isArray(cluster.members)) throw unexpected(client, "/cluster/status");
   const members = list(cluster.members);
   const outage = cluster.leader === null ? "no leader: writes are blocked\n" : "";
-  return {
-    exit: EXIT.ok,
-    json: { endpoint: client.endpoint, ...cluster },
-    text: `${membersText(members)}${outage}${conflictsText(cluster)}`,
-  };
+  const text = `${membersText(members)}${outage}${conflictsText(cluster)}`;
+  return responseResult(client, cluster, text);
 }
 
 /**
@@ -60,11 +56,8 @@ export function memberPromote(client: Client, id: string): Promise<CommandResult
 /** Replaces a running node's data with another node's snapshot. Its log and vote are kept. */
 export async function reseed(client: Client, id: string): Promise<CommandResult> {
   const result = await client.admin("reseed", { node_id: id });
-  return {
-    exit: EXIT.ok,
-    json: { endpoint: client.endpoint, ...result },
-    text: `${id} was reseeded from a snapshot at index ${show(result.index)}\n`,
-  };
+  const text = `${id} was reseeded from a snapshot at index ${show(result.index)}\n`;
+  return responseResult(client, result, text);
 }
 
 const AFTER_KEEP: Json = {
@@ -82,11 +75,8 @@ export async function keepReplica(client: Client, id: string): Promise<CommandRe
     body.replaced.length === 0
       ? "nothing"
       : `${body.replaced.join(", ")} (old data: nornicctl set-aside list)`;
-  return {
-    exit: body.result === "equal" ? EXIT.ok : EXIT.problemFound,
-    json: { endpoint: client.endpoint, ...body },
-    text: `kept ${id}, replaced ${replaced}\n${AFTER_KEEP[String(body.result)]}\n`,
-  };
+  const text = `kept ${id}, replaced ${replaced}\n${AFTER_KEEP[String(body.result)]}\n`;
+  return responseResult(client, body, text, body.result === "equal");
 }
 
 /**
@@ -97,8 +87,7 @@ export async function transferLeader(
   client: Client,
   target: string | undefined,
 ): Promise<CommandResult> {
-  const body = target === undefined ? {} : { target };
-  const response = post(client, "transfer leadership", body);
+  const response = post(client, "transfer leadership", { target });
   const result = await response.catch(async (error: unknown) => {
     if (!(error instanceof Failure) || error.code !== "CONFLICT") throw error;
     const { leader } = await client.json("/cluster/status");
@@ -119,11 +108,8 @@ async function runAdminCommand<Action extends RoutedAction>(
   done: string,
 ): Promise<CommandResult> {
   const result = await post(client, action, args);
-  return {
-    exit: EXIT.ok,
-    json: { endpoint: client.endpoint, ...result },
-    text: `${done} (index ${show(result.index)}, term ${show(result.term)})\n`,
-  };
+  const text = `${done} (index ${show(result.index)}, term ${show(result.term)})\n`;
+  return responseResult(client, result, text);
 }
 
 /** Maximum number of polls for the new leader, which is normally elected within about 1 s. */
@@ -136,11 +122,7 @@ async function withLeader(client: Client, result: Json): Promise<CommandResult> 
     leader === undefined
       ? "the leader stepped down, and no successor is known yet: nornicctl status"
       : `${show(leader.id)} is leader now`;
-  return {
-    exit: EXIT.ok,
-    json: { endpoint: client.endpoint, ...result, leader: leader ?? null },
-    text: `${text}\n`,
-  };
+  return responseResult(client, { ...result, leader: leader ?? null }, `${text}\n`);
 }
 
 /**

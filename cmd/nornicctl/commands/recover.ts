@@ -15,10 +15,10 @@ import { systemRandom } from "../../../pkg/runtime/node/random.js";
 import { systemClock } from "../../../pkg/runtime/node/time.js";
 import { openSegmentedLog } from "../../../pkg/wal/index.js";
 import { EXIT } from "../../exit-codes.js";
-import { Failure } from "../failure.js";
+import { Failure, usageError } from "../failure.js";
 import { type CommandResult, rangeText, table } from "../output.js";
 import { directoriesOf } from "../settings.js";
-import { requireLog } from "./wal.js";
+import { DIRECTORY_HINT, requireLog } from "./wal.js";
 
 /**
  * Recovers from permanent quorum loss by making the stopped node the only voter, with its whole
@@ -31,7 +31,10 @@ export async function recover(loaded: LoadedConfig, yes: boolean): Promise<Comma
   if (config.mode !== "raft" && config.mode !== "multi_region") throw notRaft(config.mode);
   const directories = directoriesOf(loaded);
   requireLog(walDirectory(directories));
-  if (!existsSync(join(directories.replicationDir, "node.json"))) throw noIdentity(directories);
+  if (!existsSync(join(directories.replicationDir, "node.json"))) {
+    const cause = `there is no node.json in ${directories.replicationDir}`;
+    throw new Failure(EXIT.failed, "NO_DATA", cause, DIRECTORY_HINT);
+  }
   const fileSystem = nodeFileSystem();
   const lock = await new RestoreTarget(directories, fileSystem).lock();
   try {
@@ -106,19 +109,8 @@ function done(nodeId: string, { index, term }: NonNullable<Written>, lost: reado
 }
 
 function notRaft(mode: string): Failure {
-  return new Failure(
-    EXIT.usage,
-    "USAGE",
+  return usageError(
     `recover requires mode raft or multi_region; the configured mode is ${mode}`,
     "pass the node's own settings: --config FILE, or its environment with NORNICDB_CLUSTER_MODE=raft",
-  );
-}
-
-function noIdentity({ replicationDir }: { readonly replicationDir: string }): Failure {
-  return new Failure(
-    EXIT.failed,
-    "NO_DATA",
-    `there is no node.json in ${replicationDir}`,
-    "pass the node's data directory with --data-dir, or its configuration file with --config",
   );
 }

@@ -1,7 +1,6 @@
-import { EXIT } from "../../exit-codes.js";
 import type { Client, Json } from "../client.js";
 import { type CommandResult, table } from "../output.js";
-import { list, object, show } from "../response-fields.js";
+import { list, object, responseResult, show } from "../response-fields.js";
 
 export interface SourceOptions {
   readonly from?: string;
@@ -23,7 +22,7 @@ export async function regionRejoin(client: Client, options: SourceOptions): Prom
     : "nothing was changed\n" +
       `next: to discard what only ${region} has: nornicctl region rejoin --from ${from} --yes\n` +
       `  to discard what only ${from} has, in ${from}: nornicctl region rejoin --from ${region} --yes\n`;
-  return { exit: EXIT.ok, json: { endpoint: client.endpoint, ...result }, text: sides + next };
+  return responseResult(client, result, sides + next);
 }
 
 /** Lists the entities that differ from another region's. With `yes`, takes that region's copies. */
@@ -34,11 +33,9 @@ export async function regionRepair(client: Client, options: SourceOptions): Prom
   const next = options.yes
     ? `some entities are being written, or are corrupt in ${from}; next: repeat the command\n`
     : `nothing was changed; next: to take the copies of ${from}, repeat with --yes\n`;
-  return {
-    exit: remain ? EXIT.problemFound : EXIT.ok,
-    json: { endpoint: client.endpoint, ...result },
-    text: differencesText(result) + (remain ? next : `no entity differs from region ${from}\n`),
-  };
+  const text =
+    differencesText(result) + (remain ? next : `no entity differs from region ${from}\n`);
+  return responseResult(client, result, text, !remain);
 }
 
 /** Formats the part of a verification report that compares regions. */

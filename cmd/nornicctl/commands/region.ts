@@ -1,7 +1,6 @@
-import { EXIT } from "../../exit-codes.js";
-import type { Client, Json } from "../client.js";
+import type { Client } from "../client.js";
 import { bytesText, type CommandResult, table } from "../output.js";
-import { list, show, unexpected } from "../response-fields.js";
+import { list, responseResult, show, unexpected } from "../response-fields.js";
 
 /**
  * States of a remote region that need no action: it receives this region's writes, or replication
@@ -40,11 +39,8 @@ export async function regionStatus(client: Client): Promise<CommandResult> {
   const isHealthy =
     body.obstacle === null &&
     regions.every(({ state, differences }) => HEALTHY_STATES.has(state) && !differences);
-  return {
-    exit: isHealthy ? EXIT.ok : EXIT.problemFound,
-    json: { endpoint: client.endpoint, ...body },
-    text: `${table(summary)}\n${table(rows)}${reasons.join("")}`,
-  };
+  const text = `${table(summary)}\n${table(rows)}${reasons.join("")}`;
+  return responseResult(client, body, text, isHealthy);
 }
 
 /**
@@ -58,7 +54,7 @@ export async function regionPromote(client: Client): Promise<CommandResult> {
     ({ region, missing: count }) => `${show(region)}: ${show(count)} changes are missing here\n`,
   );
   const text = `region ${show(result.promoted)} is promoted, in epoch ${show(result.epoch)}\n`;
-  return done(client, result, `${text}${missing.join("")}`);
+  return responseResult(client, result, `${text}${missing.join("")}`);
 }
 
 /**
@@ -67,7 +63,7 @@ export async function regionPromote(client: Client): Promise<CommandResult> {
  */
 export async function regionGiveUp(client: Client, region: string): Promise<CommandResult> {
   const result = await client.admin("give up region", { region });
-  return done(client, result, `region ${region} was given up\n`);
+  return responseResult(client, result, `region ${region} was given up\n`);
 }
 
 /**
@@ -76,7 +72,7 @@ export async function regionGiveUp(client: Client, region: string): Promise<Comm
  */
 export async function regionReadmit(client: Client, region: string): Promise<CommandResult> {
   const result = await client.admin("readmit region", { region });
-  return done(
+  return responseResult(
     client,
     result,
     `region ${region} is readmitted and will receive the changes it missed\n`,
@@ -90,9 +86,5 @@ export async function regionReadmit(client: Client, region: string): Promise<Com
 export async function regionAdopt(client: Client): Promise<CommandResult> {
   const result = await client.admin("adopt region");
   const text = `this copy of region ${show(result.was)} is region ${show(result.region)} now\n`;
-  return done(client, result, text);
-}
-
-function done(client: Client, result: Json, text: string): CommandResult {
-  return { exit: EXIT.ok, json: { endpoint: client.endpoint, ...result }, text };
+  return responseResult(client, result, text);
 }

@@ -1,5 +1,6 @@
 import { writeFileSync } from "node:fs";
 import os from "node:os";
+import { buffer } from "node:stream/consumers";
 import { VERSION } from "../../../pkg/base/version.js";
 import { EXIT } from "../../exit-codes.js";
 import type { Client, Json } from "../client.js";
@@ -82,9 +83,7 @@ async function orUnavailable<T>(get: () => T | Promise<T>): Promise<T | Json> {
 }
 
 async function metricsOf(client: Client): Promise<readonly string[]> {
-  const chunks: Uint8Array[] = [];
-  for await (const chunk of await client.bytes("/metrics")) chunks.push(chunk);
-  const lines = Buffer.concat(chunks).toString("utf8").split("\n");
+  const lines = (await buffer(await client.bytes("/metrics"))).toString("utf8").split("\n");
   return lines.filter((line) => /^[a-z_]+[{ ]/.test(line));
 }
 

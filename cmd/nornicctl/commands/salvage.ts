@@ -1,8 +1,7 @@
 import { stringifyJson } from "../../../pkg/base/index.js";
-import { EXIT } from "../../exit-codes.js";
 import type { Client, Json } from "../client.js";
 import { bytesText, type CommandResult, rangeText, table, timeText } from "../output.js";
-import { list, object, show, unexpected } from "../response-fields.js";
+import { list, responseResult, show, unexpected } from "../response-fields.js";
 
 const HEAD = ["id", "entries", "writes", "size", "salvaged", "new primary", "replayed"];
 
@@ -15,14 +14,11 @@ export async function salvageList(client: Client): Promise<CommandResult> {
   if (!Array.isArray(body.files)) throw unexpected(client, "/admin/salvage");
   const files = list(body.files);
   const open = files.some(({ replayed_at }) => replayed_at === null);
-  return {
-    exit: open ? EXIT.problemFound : EXIT.ok,
-    json: { endpoint: client.endpoint, files: body.files },
-    text:
-      files.length === 0
-        ? "no salvage files\n"
-        : table([HEAD, ...files.map(row)]) + files.map(stateText).join(""),
-  };
+  const text =
+    files.length === 0
+      ? "no salvage files\n"
+      : table([HEAD, ...files.map(row)]) + files.map(stateText).join("");
+  return responseResult(client, { files: body.files }, text, !open);
 }
 
 /**
@@ -67,11 +63,9 @@ export async function salvageShow(
     show(at),
     operations === undefined ? "-" : stringifyJson(operations),
   ]);
-  return {
-    exit: EXIT.ok,
-    json: { endpoint: client.endpoint, ...body },
-    text: table([["index", "term", "request", "at", "operations"], ...rows]) + moreText(id, body),
-  };
+  const text =
+    table([["index", "term", "request", "at", "operations"], ...rows]) + moreText(id, body);
+  return responseResult(client, body, text);
 }
 
 /**
@@ -94,18 +88,10 @@ export async function salvageReplay(client: Client, id: string): Promise<Command
   const refused = list(body.refused);
   const counts = `${show(body.applied)} applied, ${show(body.known)} already there, ${refused.length} refused`;
   const rows = refused.map(({ index, code, message }) => [index, code, message].map(show));
-  return {
-    exit: refused.length === 0 ? EXIT.ok : EXIT.problemFound,
-    json: { endpoint: client.endpoint, ...body },
-    text: `${counts}\n${table(rows)}`,
-  };
+  return responseResult(client, body, `${counts}\n${table(rows)}`, refused.length === 0);
 }
 
 export async function salvageDiscard(client: Client, id: string): Promise<CommandResult> {
   const body = await client.admin("discard salvage", { id });
-  return {
-    exit: EXIT.ok,
-    json: { endpoint: client.endpoint, ...object(body) },
-    text: `${id} is deleted\n`,
-  };
+  return responseResult(client, body, `${id} is deleted\n`);
 }

@@ -15,7 +15,7 @@ import { decodeSnapshot } from "../../../pkg/replication/snapshot/container.js";
 import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
 import { decodeImage } from "../../../pkg/state-machine/snapshot-codec.js";
 import { EXIT } from "../../exit-codes.js";
-import { Failure } from "../failure.js";
+import { Failure, usageError } from "../failure.js";
 import { bytesText, type CommandResult, table, timeText } from "../output.js";
 import { directoriesOf } from "../settings.js";
 
@@ -101,7 +101,7 @@ export async function setAsideExtract(
     name,
   ).paths;
   if (!path.endsWith(".snapshot"))
-    throw new Failure(EXIT.usage, "USAGE", `${name} is not a snapshot`, `open ${path} directly`);
+    throw usageError(`${name} is not a snapshot`, `open ${path} directly`);
   const { format, chunks } = await stateOf(path);
   const fd = openSync(file, "wx", 0o600);
   await pipeline(chunks, createWriteStream(file, { fd })).catch((error: unknown) => {

@@ -1,7 +1,6 @@
-import { EXIT } from "../../exit-codes.js";
 import type { Client, Json } from "../client.js";
 import { type CommandResult, timeText } from "../output.js";
-import { list, object, show } from "../response-fields.js";
+import { list, object, responseResult, show } from "../response-fields.js";
 import { leaderOf } from "./member.js";
 
 export interface PromoteOptions {
@@ -13,14 +12,11 @@ export interface PromoteOptions {
 
 /** Promotes the contacted node to primary. */
 export async function promote(client: Client, options: PromoteOptions): Promise<CommandResult> {
-  const body = {
-    ...(options.force === true ? { force: true } : {}),
-    ...(options.othersStopped === true ? { others_stopped: true } : {}),
-  };
+  const body = { force: options.force, others_stopped: options.othersStopped };
   const result = await client.admin("promote", body);
   const already = result.already === true ? "already " : "";
   const text = `this node is ${already}primary, in epoch ${show(result.term)}`;
-  return done(client, result, `${text}${await syncModeNote(client)}`);
+  return responseResult(client, result, `${text}${await syncModeNote(client)}\n`);
 }
 
 /** A promotion succeeds without a standby, but `sync` accepts no write then. */
@@ -45,11 +41,7 @@ export async function switchOver(
     primary === undefined
       ? "the role was handed over, and no primary is known yet: nornicctl status"
       : `${show(primary.id)} is primary now`;
-  return done(client, { ...result, primary: primary?.id ?? null }, text);
-}
-
-function done(client: Client, result: Json, text: string): CommandResult {
-  return { exit: EXIT.ok, json: { endpoint: client.endpoint, ...result }, text: `${text}\n` };
+  return responseResult(client, { ...result, primary: primary?.id ?? null }, `${text}\n`);
 }
 
 /** Pauses automatic failover for a duration; exit 2 unless every node acknowledged it. */
@@ -75,9 +67,5 @@ function broadcastResult(
     ({ node, reason }) =>
       `failed on ${show(node)}: ${show(reason)}\nnext: nornicctl failover ${subcommand}, once it is reachable\n`,
   );
-  return {
-    exit: failed.length === 0 ? EXIT.ok : EXIT.problemFound,
-    json: { endpoint: client.endpoint, ...result },
-    text: `${text}\n${lines.join("")}`,
-  };
+  return responseResult(client, result, `${text}\n${lines.join("")}`, failed.length === 0);
 }

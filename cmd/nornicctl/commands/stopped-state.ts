@@ -20,7 +20,7 @@ import type {
   StoppedNode,
 } from "../../../pkg/wiring/kinds/state-kind.js";
 import { EXIT } from "../../exit-codes.js";
-import { Failure } from "../failure.js";
+import { Failure, usageError } from "../failure.js";
 import { directoriesOf } from "../settings.js";
 
 const BUILT_IN: readonly StateKind[] = [GRAPH_KIND, SQLITE_KIND, DEFINED_KIND];
@@ -87,7 +87,7 @@ function kindIn(directories: DataDirectories, declared?: StateKind): StateKind {
   if (declared !== undefined) {
     if (state === undefined ? hasFiles(declared) : state === declared.name) return declared;
     const cause = `${dataDir} holds ${kindIn(directories).description}, not ${declared.description}`;
-    throw new Failure(EXIT.usage, "USAGE", cause, "correct --state-kind or --data-dir");
+    throw usageError(cause, "correct --state-kind or --data-dir");
   }
   // An application's own state machine may wrap the graph's store.
   if (existsSync(databaseFile(directories))) return GRAPH_KIND;
@@ -102,12 +102,7 @@ function kindIn(directories: DataDirectories, declared?: StateKind): StateKind {
 
 async function importKind(path: string): Promise<StateKind> {
   const unusable = (problem: string) =>
-    new Failure(
-      EXIT.usage,
-      "USAGE",
-      `--state-kind: ${problem}`,
-      "name a module that exports stateKind",
-    );
+    usageError(`--state-kind: ${problem}`, "name a module that exports stateKind");
   const module = await import(pathToFileURL(resolve(path)).href).catch((error: unknown) => {
     throw unusable(messageOf(error));
   });

@@ -1,8 +1,7 @@
-import { EXIT } from "../../exit-codes.js";
 import type { Client, Json } from "../client.js";
 import { type CommandResult, table } from "../output.js";
 import { printable } from "../printable.js";
-import { list, show, unexpected } from "../response-fields.js";
+import { list, responseResult, show, unexpected } from "../response-fields.js";
 
 const PATH = "/admin/transactions";
 const HEAD = ["id", "protocol", "user", "state", "since", "waits for", "statement"];
@@ -19,11 +18,7 @@ export async function transactionList(client: Client, withIdle: boolean): Promis
   const warnings = unavailable.map(
     ({ node, reason }) => `${printable(`not listed: ${show(node)} (${show(reason)})`)}\n`,
   );
-  return {
-    exit: EXIT.ok,
-    json: { endpoint: client.endpoint, transactions, unavailable },
-    text: rows + warnings.join(""),
-  };
+  return responseResult(client, { transactions, unavailable }, rows + warnings.join(""));
 }
 
 function row(one: Json): readonly string[] {
@@ -47,9 +42,6 @@ export async function signalTransaction(
 ): Promise<CommandResult> {
   const path = `${PATH}/${encodeURIComponent(id)}/${action}`;
   const body = await client.json(path, { method: "POST", body: {} });
-  return {
-    exit: EXIT.ok,
-    json: { endpoint: client.endpoint, ...body },
-    text: `${action === "cancel" ? "canceled" : "terminated"} ${id}\n`,
-  };
+  const text = `${action === "cancel" ? "canceled" : "terminated"} ${id}\n`;
+  return responseResult(client, body, text);
 }

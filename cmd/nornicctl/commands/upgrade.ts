@@ -1,7 +1,6 @@
-import { EXIT } from "../../exit-codes.js";
 import type { Client, Json } from "../client.js";
 import { type CommandResult, table } from "../output.js";
-import { list, object, show, unexpected } from "../response-fields.js";
+import { list, object, responseResult, show, unexpected } from "../response-fields.js";
 import { inactiveRows } from "./history-status.js";
 
 /**
@@ -74,9 +73,6 @@ function toResult(client: Client, result: Json): CommandResult {
       : isReady
         ? "next: nornicctl upgrade finish; members cannot be downgraded afterwards\n"
         : "next: start the new version on every member; a downgrade is possible until the upgrade is finished\n";
-  return {
-    exit: isReady ? EXIT.ok : EXIT.problemFound,
-    json: { endpoint: client.endpoint, ...result },
-    text: `${table([["format level", show(level)], ...versionRows(result), ...inactiveRows(result)])}\n${table([["member", "applies up to", "state"], ...rows])}${reasons.join("")}${next}`,
-  };
+  const text = `${table([["format level", show(level)], ...versionRows(result), ...inactiveRows(result)])}\n${table([["member", "applies up to", "state"], ...rows])}${reasons.join("")}${next}`;
+  return responseResult(client, result, text, isReady);
 }

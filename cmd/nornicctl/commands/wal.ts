@@ -2,10 +2,12 @@ import { type DataDirectories, walDirectory } from "../../../pkg/data-dir/layout
 import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
 import { cutLog, type LogInfo, verifyLog } from "../../../pkg/wal/index.js";
 import { EXIT } from "../../exit-codes.js";
-import { Failure } from "../failure.js";
+import { Failure, usageError } from "../failure.js";
 import type { Io } from "../io.js";
 import { bytesText, type CommandResult, rangeText, table } from "../output.js";
 
+export const DIRECTORY_HINT =
+  "pass the node's data directory with --data-dir, or its configuration file with --config";
 const AFTER_CUT = `next: start the node; if it reports that its storage is ahead of its log:\nnornicctl snapshot save --offline FILE && nornicctl snapshot restore --force FILE\n`;
 
 /** Shows the state and segments of a stopped node's WAL. Read-only. */
@@ -53,9 +55,7 @@ export async function walCut(
 ): Promise<CommandResult> {
   const [, segment, digits] = /^([^:/\\]+):(\d{1,15})$/.exec(location) ?? [];
   if (segment === undefined || digits === undefined) {
-    throw new Failure(
-      EXIT.usage,
-      "USAGE",
+    throw usageError(
       `--cut ${JSON.stringify(location)}: expected SEGMENT:BYTE`,
       "nornicctl wal verify shows the segment and offset",
     );
@@ -88,12 +88,7 @@ export function requireLog(directory: string): void {
   const fileSystem = nodeFileSystem();
   const names = fileSystem.exists(directory) ? fileSystem.list(directory) : [];
   if (names.some((name) => name.endsWith(".log"))) return;
-  throw new Failure(
-    EXIT.failed,
-    "NO_LOG",
-    `there is no log in ${directory}`,
-    "pass the node's data directory with --data-dir, or its configuration file with --config",
-  );
+  throw new Failure(EXIT.failed, "NO_LOG", `there is no log in ${directory}`, DIRECTORY_HINT);
 }
 
 function summaryRows(directories: DataDirectories, info: LogInfo): string[][] {

@@ -1,5 +1,4 @@
-import { accessSync, constants, existsSync } from "node:fs";
-import { dirname } from "node:path";
+import { accessSync, constants } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { BackupError } from "../../../pkg/backup/errors.js";
 import { planRecovery } from "../../../pkg/backup/recovery/plan.js";
@@ -18,8 +17,9 @@ import { backupStatus } from "../commands/backup-status.js";
 import type { Io } from "../io.js";
 import { object } from "../response-fields.js";
 import { ownEndpoint } from "./clocks.js";
+import { nearestExistingDirectory } from "./data.js";
 import type { Finding } from "./finding.js";
-import { nodeAt } from "./ports.js";
+import { runningNodeId } from "./ports.js";
 
 const name = "backup";
 
@@ -38,8 +38,7 @@ export async function checkBackup(config: Config, io: Io): Promise<readonly Find
 }
 
 async function askNode(config: Config, io: Io): Promise<readonly Finding[]> {
-  const { http, clientTls } = config;
-  if (!http.enabled || (await nodeAt(http.address, clientTls.enabled)) === undefined) return [];
+  if ((await runningNodeId(config)) === undefined) return [];
   const client = new Client({ endpoint: ownEndpoint(config) }, io.env);
   const { backup } = object((await client.json("/health", { alsoOk: [503] })).replication);
   if (backup === undefined)
@@ -57,7 +56,8 @@ async function checkStore(config: Config, url: string): Promise<readonly Finding
   try {
     const repository = new Repository(store, encryptionKey, systemRandom);
     const catalog = await repository.catalog();
-    if (s3 === undefined) requireWritable(fileURLToPath(url));
+    // The node creates the directories that are missing.
+    if (s3 === undefined) accessSync(nearestExistingDirectory(fileURLToPath(url)), constants.W_OK);
     if (catalog.histories.length === 0) return [warn(`${url} has no backup yet`)];
     const history = chooseHistory(catalog, url, {});
     const { index, timeMs } = history.end;
@@ -72,10 +72,4 @@ async function checkStore(config: Config, url: string): Promise<readonly Finding
   } finally {
     store.close();
   }
-}
-
-/** The node creates the directories that are missing. */
-function requireWritable(path: string): void {
-  if (existsSync(path) || dirname(path) === path) accessSync(path, constants.W_OK);
-  else requireWritable(dirname(path));
 }

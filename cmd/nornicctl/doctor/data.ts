@@ -1,5 +1,6 @@
 import { accessSync, constants, existsSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
+import { messageOf } from "../../../pkg/base/message-of.js";
 import { ConfigError, type LoadedConfig, renderProblems } from "../../../pkg/config/index.js";
 import { type DataDirectories, walDirectory } from "../../../pkg/data-dir/layout.js";
 import { LogError } from "../../../pkg/replication/ports/index.js";
@@ -7,7 +8,6 @@ import type { FileSystem } from "../../../pkg/runtime/index.js";
 import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
 import { systemClock } from "../../../pkg/runtime/node/time.js";
 import { verifyLog } from "../../../pkg/wal/index.js";
-import { causeText } from "../failure.js";
 import { bytesText } from "../output.js";
 import type { Finding } from "./finding.js";
 
@@ -42,7 +42,7 @@ export function checkConfiguration(load: () => LoadedConfig): {
 }
 
 /** The directory itself, or its nearest existing ancestor. */
-function nearestExistingDirectory(directory: string): string {
+export function nearestExistingDirectory(directory: string): string {
   let path = resolve(directory);
   while (!existsSync(path) && path !== dirname(path)) path = dirname(path);
   return path;
@@ -64,7 +64,7 @@ function checkDirectory(directory: string, reserveBytes: number): Finding {
     accessSync(directory, constants.R_OK | constants.W_OK | constants.X_OK);
   } catch (error) {
     const next = "grant the node's user read and write permission on the directory";
-    return { name, status: "fail", detail: causeText(error), next };
+    return { name, status: "fail", detail: messageOf(error), next };
   }
   const free = nodeFileSystem().freeBytes(directory);
   const detail = `${directory} is writable, ${bytesText(free)} free`;
@@ -85,7 +85,7 @@ export async function checkSync({ replicationDir }: DataDirectories): Promise<Fi
     times = await measureSyncs(nodeFileSystem(), directory);
   } catch (error) {
     const next = "grant the node's user write permission on the directory";
-    return { name, status: "fail", detail: `${directory}: ${causeText(error)}`, next };
+    return { name, status: "fail", detail: `${directory}: ${messageOf(error)}`, next };
   }
   const at = (share: number) =>
     times[Math.min(times.length - 1, Math.floor(times.length * share))]!;
@@ -143,6 +143,6 @@ export function checkLog(directories: DataDirectories): Finding {
       return { name, status: "ok", detail: "in use by a running node" };
     }
     const next = (error instanceof LogError && error.details.hint) || "nornicctl wal verify";
-    return { name, status: "fail", detail: causeText(error), next };
+    return { name, status: "fail", detail: messageOf(error), next };
   }
 }

@@ -1,8 +1,8 @@
+import { messageOf } from "../../../pkg/base/message-of.js";
 import type { LoadedConfig } from "../../../pkg/config/index.js";
 import { withFilesChecked } from "../../check-files.js";
 import { EXIT } from "../../exit-codes.js";
 import { Client } from "../client.js";
-import { causeText } from "../failure.js";
 import type { Io } from "../io.js";
 import { type CommandResult, table } from "../output.js";
 import { directoriesOf, type SettingsOptions, settingsFrom } from "../settings.js";
@@ -18,7 +18,7 @@ import {
   checkOpenFiles,
   checkSqlite,
 } from "./machine.js";
-import { checkPorts, nodeAt } from "./ports.js";
+import { checkPorts, runningNodeId } from "./ports.js";
 
 type Check = () => Finding | readonly Finding[] | Promise<Finding | readonly Finding[]>;
 
@@ -74,8 +74,8 @@ async function viaOwnNode(
   io: Io,
   check: (own: Client) => Promise<readonly Finding[]>,
 ): Promise<readonly Finding[]> {
-  if (config.mode === "standalone" || config.witness || !config.http.enabled) return [];
-  if ((await nodeAt(config.http.address, config.clientTls.enabled)) === undefined) return [];
+  if (config.mode === "standalone" || config.witness) return [];
+  if ((await runningNodeId(config)) === undefined) return [];
   return check(new Client({ endpoint: ownEndpoint(config) }, io.env));
 }
 
@@ -84,7 +84,7 @@ async function run(name: string, check: Check): Promise<readonly Finding[]> {
   try {
     return [await check()].flat();
   } catch (error) {
-    const detail = `could not be checked: ${causeText(error)}`;
+    const detail = `could not be checked: ${messageOf(error)}`;
     return [
       {
         name,

@@ -1,9 +1,9 @@
 import { readFileSync, statSync } from "node:fs";
 import { totalmem } from "node:os";
+import { messageOf } from "../../../pkg/base/message-of.js";
 import { type DataDirectories, databaseFile } from "../../../pkg/data-dir/layout.js";
 import { systemClock } from "../../../pkg/runtime/node/time.js";
 import { sqliteVersion } from "../../../pkg/storage/sqlite/connection.js";
-import { causeText } from "../failure.js";
 import { bytesText, timeText } from "../output.js";
 import type { Finding } from "./finding.js";
 
@@ -30,7 +30,7 @@ export function checkSqlite(): Finding {
     return { name: "sqlite", status: "ok", detail: sqliteVersion() };
   } catch (error) {
     const next = "run npm ci with the Node version that will run nornicd";
-    return { name: "sqlite", status: "fail", detail: causeText(error), next };
+    return { name: "sqlite", status: "fail", detail: messageOf(error), next };
   }
 }
 
@@ -38,17 +38,12 @@ export function checkSqlite(): Finding {
 export function checkMemory(): Finding {
   const limit = process.constrainedMemory() ?? 0;
   const total = limit > 0 && limit < totalmem() ? limit : totalmem();
-  const available = Math.min(total, availableBytes());
+  const available = Math.min(total, process.availableMemory?.() ?? total);
   const detail = `${bytesText(available)} of ${bytesText(total)} available`;
   const next = "give the node more memory, or stop other processes";
   if (available < MEMORY_FAIL_BYTES) return { name: "memory", status: "fail", detail, next };
   if (available < MEMORY_WARN_BYTES) return { name: "memory", status: "warn", detail, next };
   return { name: "memory", status: "ok", detail };
-}
-
-function availableBytes(): number {
-  const { availableMemory } = process as { readonly availableMemory?: () => number };
-  return availableMemory?.() ?? totalmem();
 }
 
 export function checkOpenFiles(limits: string | undefined = processLimits()): Finding {

@@ -1,26 +1,22 @@
 import { once } from "node:events";
 import { createServer } from "node:net";
-import {
-  type Config,
-  formatHostPort,
-  type HostPort,
-  isWildcard,
-} from "../../../pkg/config/index.js";
+import { type Config, formatHostPort, type HostPort } from "../../../pkg/config/index.js";
 import { request } from "../http-request.js";
+import { ownEndpoint } from "./clocks.js";
 import type { Finding } from "./finding.js";
 
 const PROBE_TIMEOUT_MS = 2_000;
 
 /** Checks that each configured port is free, or is held by a running node. */
 export async function checkPorts(config: Config): Promise<Finding[]> {
-  const { http, bolt, sql, cluster, mode, clientTls } = config;
+  const { http, bolt, sql, cluster, mode } = config;
   const wanted: readonly (readonly [string, HostPort])[] = [
     ...(http.enabled ? [["http port", http.address] as const] : []),
     ...(bolt.enabled ? [["bolt port", bolt.address] as const] : []),
     ...(sql.enabled ? [["sql port", sql.address] as const] : []),
     ...(mode === "standalone" ? [] : [["cluster port", cluster.bind] as const]),
   ];
-  const running = http.enabled ? await nodeAt(http.address, clientTls.enabled) : undefined;
+  const running = await runningNodeId(config);
   const findings: Finding[] = [];
   for (const [name, address] of wanted) findings.push(await checkPort(name, address, running));
   return findings;
@@ -63,13 +59,11 @@ async function listenError({ host, port }: HostPort): Promise<string | undefined
   }
 }
 
-/** @returns the id of the nornicd node at this address, if one responds */
-export async function nodeAt({ host, port }: HostPort, tls: boolean): Promise<string | undefined> {
-  if (port === 0) return undefined;
-  const reached = isWildcard(host) ? "127.0.0.1" : host;
+/** @returns the id of the nornicd node at the configured HTTP address, if one responds */
+export async function runningNodeId(config: Config): Promise<string | undefined> {
+  if (!config.http.enabled || config.http.address.port === 0) return undefined;
   try {
-    const at = formatHostPort({ host: reached, port });
-    const url = new URL(`http${tls ? "s" : ""}://${at}/health`);
+    const url = new URL(`${ownEndpoint(config)}/health`);
     const signal = AbortSignal.timeout(PROBE_TIMEOUT_MS);
     const response = await request(url, { signal, trust: "anyone" });
     const { replication } = Object(await response.json());

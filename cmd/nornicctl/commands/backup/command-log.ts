@@ -4,7 +4,7 @@ import type { History, Repository } from "../../../../pkg/backup/index.js";
 import { readSegments, requireSegments } from "../../../../pkg/backup/recovery/plan.js";
 import { decodeEnvelope } from "../../../../pkg/replication/command-envelope.js";
 import { EXIT } from "../../../exit-codes.js";
-import { Failure } from "../../failure.js";
+import { usageError } from "../../failure.js";
 import { type CommandResult, table, timeText } from "../../output.js";
 import { printable } from "../../printable.js";
 
@@ -40,7 +40,7 @@ export async function commandLog(
   if (query.minDeleted !== undefined) {
     const cause =
       "--min-deleted needs a graph: only the application knows what its commands delete";
-    throw new Failure(EXIT.usage, "USAGE", cause, "select commands with --since and --until");
+    throw usageError(cause, "select commands with --since and --until");
   }
   let found: LoggedCommand[] = [];
   let end = upTo;

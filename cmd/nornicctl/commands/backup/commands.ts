@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import type { Io } from "../../io.js";
-import type { CommandResult } from "../../output.js";
+import type { Print } from "../../output.js";
 import type { LogOptions } from "./log.js";
 import type { BackupOptions } from "./open-backup.js";
 import type { ReplaceOptions } from "./replace.js";
@@ -10,7 +10,7 @@ import type { VerifyOptions } from "./verify.js";
 
 export interface CommandHelpers {
   readonly io: Io;
-  readonly print: (result: CommandResult) => void;
+  readonly print: Print;
   readonly withSettings: (command: Command) => Command;
   readonly count: (text: string) => number;
 }

@@ -16,7 +16,7 @@ import { systemTimers } from "../../../../pkg/runtime/node/time.js";
 import type { SqliteStorage } from "../../../../pkg/storage/index.js";
 import { backupUrlOf, toBackupAccess } from "../../../../pkg/wiring/backup/backup-setup.js";
 import { EXIT } from "../../../exit-codes.js";
-import { Failure } from "../../failure.js";
+import { Failure, usageError } from "../../failure.js";
 import type { Io } from "../../io.js";
 import { type SettingsOptions, settingsFrom } from "../../settings.js";
 
@@ -63,7 +63,7 @@ function urlOf({ from }: BackupOptions, { config }: LoadedConfig): string {
   const url = isPath ? pathToFileURL(resolve(from)).href : from;
   if (url !== undefined && backupUrl.parse(url) !== undefined) return url;
   const cause = from === undefined ? "no backup is named" : "--from is not a backup location";
-  throw new Failure(EXIT.usage, "USAGE", cause, `pass --from with ${backupUrl.allowed}`);
+  throw usageError(cause, `pass --from with ${backupUrl.allowed}`);
 }
 
 /** Whether `nornicctl` has the code to apply the backup's entries. */

@@ -4,8 +4,7 @@ import { chooseHistory, resolvePosition } from "../../../../pkg/backup/recovery/
 import { storedKind } from "../../../../pkg/data-dir/stored-kinds.js";
 import type { Entry } from "../../../../pkg/replication/ports/index.js";
 import { backupContent } from "../../../../pkg/wiring/restore/stage-application.js";
-import { EXIT } from "../../../exit-codes.js";
-import { Failure } from "../../failure.js";
+import { usageError } from "../../failure.js";
 import type { Io } from "../../io.js";
 import type { CommandResult } from "../../output.js";
 import { restoreNode } from "../snapshot/restore.js";
@@ -58,13 +57,7 @@ export function restore(options: RestoreOptions, io: Io): Promise<CommandResult>
         newCluster,
       });
     }
-    if (ignoreDigests)
-      throw new Failure(
-        EXIT.usage,
-        "USAGE",
-        "--ignore-digests does not apply to a graph",
-        "omit it",
-      );
+    if (ignoreDigests) throw usageError("--ignore-digests does not apply to a graph", "omit it");
     const load = async (storage: Parameters<typeof replay>[2]) => {
       let lastApplied: Entry | undefined;
       const onApplied = (entry: Entry) => {

@@ -12,7 +12,7 @@ import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
 import { systemRandom } from "../../../../pkg/runtime/node/random.js";
 import { systemClock } from "../../../../pkg/runtime/node/time.js";
 import { EXIT } from "../../../exit-codes.js";
-import { Failure } from "../../failure.js";
+import { Failure, usageError } from "../../failure.js";
 import type { CommandResult } from "../../output.js";
 import { nodeDirectories } from "../set-aside.js";
 import { choicesText, readSides, sidesText } from "./sides.js";
@@ -50,7 +50,7 @@ export async function rejoinNode(
   if (sides.isStandalone && loaded.config.mode === "standalone") {
     const cause = `nothing was changed: ${node} is standalone, so no other node has its data`;
     const next = "to replace its data: nornicctl snapshot restore --force FILE";
-    throw new Failure(EXIT.usage, "USAGE", cause, next);
+    throw usageError(cause, next);
   }
   const { json, text } = yes
     ? await execute(directories)

@@ -3,7 +3,7 @@ import { pipeline, Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
 import { StateMachineError } from "../../../../pkg/replication/ports/index.js";
 import { EXIT } from "../../../exit-codes.js";
-import { Failure } from "../../failure.js";
+import { Failure, usageError } from "../../failure.js";
 import type { Io } from "../../io.js";
 
 const READ_BYTES = 1024 * 1024;
@@ -22,7 +22,7 @@ function openInput(file: string, io: Io): AsyncIterable<Uint8Array> {
   if (file !== "-") return createReadStream(file, { highWaterMark: READ_BYTES });
   if (io.input !== undefined && !Object(io.input).isTTY) return io.input as AsyncIterable<Buffer>;
   const next = "specify a file, or pipe a snapshot into the command";
-  throw new Failure(EXIT.usage, "USAGE", "refusing to read a snapshot from a terminal", next);
+  throw usageError("refusing to read a snapshot from a terminal", next);
 }
 
 /**

@@ -28,7 +28,7 @@ import {
 } from "../../../../pkg/wiring/restore/stage-application.js";
 import type { NewCluster, StagedNode } from "../../../../pkg/wiring/restore/stage-replication.js";
 import { EXIT } from "../../../exit-codes.js";
-import { Failure } from "../../failure.js";
+import { Failure, usageError } from "../../failure.js";
 import type { Io } from "../../io.js";
 import { type CommandResult, table } from "../../output.js";
 import { directoriesOf } from "../../settings.js";
@@ -152,13 +152,13 @@ function checkNewCluster(name: string, { config }: LoadedConfig): void {
   if (parseNodeId(name) === undefined) {
     const cause = `${JSON.stringify(name)} is not a valid cluster name`;
     const next = "--new-cluster takes 1 to 128 letters, digits, dots, dashes or underscores";
-    throw new Failure(EXIT.usage, "USAGE", cause, next);
+    throw usageError(cause, next);
   }
   if (config.mode !== "multi_region") return;
   const cause = "a region cannot be renamed: its replication state is stored under its name";
   const next =
     "restore without --new-cluster; to create a new region, then run nornicctl region adopt";
-  throw new Failure(EXIT.usage, "USAGE", cause, next);
+  throw usageError(cause, next);
 }
 
 function joinsOthers({ config }: LoadedConfig): boolean {

@@ -9,7 +9,7 @@ import { systemClock } from "../../../../pkg/runtime/node/time.js";
 import { storedHistoryAt } from "../../../../pkg/wiring/restore/snapshot-history.js";
 import { EXIT } from "../../../exit-codes.js";
 import type { Client } from "../../client.js";
-import { Failure } from "../../failure.js";
+import { Failure, usageError } from "../../failure.js";
 import type { Io } from "../../io.js";
 import { bytesText, type CommandResult } from "../../output.js";
 import { type LockedNode, type StateOptions, withStoppedNode } from "../stopped-state.js";
@@ -95,7 +95,7 @@ async function writeToStdout(
   const { outBytes } = io;
   if (outBytes === undefined) {
     const next = "specify a file, or pipe the output into a program";
-    throw new Failure(EXIT.usage, "USAGE", "refusing to write a snapshot to a terminal", next);
+    throw usageError("refusing to write a snapshot to a terminal", next);
   }
   let fileBytes = 0;
   const source = await open();

@@ -9,7 +9,7 @@ import { fromPlain } from "../../../../pkg/storage/values/plain.js";
 import { storedName, toStored } from "../../../../pkg/storage/values/stored.js";
 import { EXIT } from "../../../exit-codes.js";
 import type { ClientOptions } from "../../client.js";
-import { Failure } from "../../failure.js";
+import { usageError } from "../../failure.js";
 import type { Io } from "../../io.js";
 import { type CommandResult, table } from "../../output.js";
 import { printableLines } from "../../printable.js";
@@ -66,7 +66,7 @@ function targetOf(file: string | undefined, { nodes, relationships }: Flags): Ex
   )
     return { nodes, relationships };
   const message = "name one file, or two with --nodes and --relationships";
-  throw new Failure(EXIT.usage, "USAGE", message, "nornicctl export graph.jsonl");
+  throw usageError(message, "nornicctl export graph.jsonl");
 }
 
 /** @returns the parameters in the stored form; undefined if there are none */

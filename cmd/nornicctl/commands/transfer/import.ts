@@ -14,7 +14,7 @@ import type {
 } from "../../../../pkg/database/transfer/index.js";
 import { EXIT } from "../../../exit-codes.js";
 import type { ClientOptions } from "../../client.js";
-import { Failure } from "../../failure.js";
+import { usageError } from "../../failure.js";
 import type { Io } from "../../io.js";
 import { type CommandResult, table } from "../../output.js";
 import { printableLines } from "../../printable.js";
@@ -77,8 +77,7 @@ function sourceOf(
   groups: readonly FileGroup[],
   resolve: (path: string) => string,
 ): ImportSource {
-  const usage = (message: string) =>
-    new Failure(EXIT.usage, "USAGE", message, "nornicctl import --help");
+  const usage = (message: string) => usageError(message, "nornicctl import --help");
   const [first, second] = groups;
   if (first === undefined && file === undefined)
     throw usage("name a file, or pass --nodes, --relationships or --table");

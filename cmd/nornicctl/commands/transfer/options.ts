@@ -1,12 +1,11 @@
 /** The command lines of `import` and `export`. Their implementation is loaded on demand. */
+
 import { existsSync } from "node:fs";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { EXISTING_POLICIES, FORMATS } from "../../../../pkg/database/transfer/options.js";
 import type { Io } from "../../io.js";
-import type { CommandResult } from "../../output.js";
+import type { Print } from "../../output.js";
 import type { FileGroup } from "./file-group.js";
-
-type Print = (result: CommandResult) => void;
 
 const choice = (flags: string, text: string, choices: readonly string[]) =>
   new Option(flags, text).choices(choices);

@@ -1,4 +1,5 @@
 import type { JsonObject, JsonValue } from "../../../../pkg/base/index.js";
+import { messageOf } from "../../../../pkg/base/message-of.js";
 import { toTyped } from "../../../../pkg/database/frontend/http/neo4j/typed-json.js";
 import type {
   CypherTransaction,
@@ -17,7 +18,7 @@ import {
 import { systemClock, systemTimers } from "../../../../pkg/runtime/node/time.js";
 import { plainName } from "../../../../pkg/storage/values/stored.js";
 import { Client, type ClientOptions, hintFor, type SendOptions } from "../../client.js";
-import { causeText, Failure } from "../../failure.js";
+import { Failure } from "../../failure.js";
 import type { Io } from "../../io.js";
 
 const QUERY_API = "/db/neo4j/query/v2";
@@ -157,7 +158,7 @@ class RemoteDatabase implements Database {
     const response = await this.#send(path, { method: "POST", headers, body });
     const parsed = await response
       .json()
-      .catch((error) => Promise.reject(this.#lost(causeText(error))));
+      .catch((error) => Promise.reject(this.#lost(messageOf(error))));
     return parsed as {
       readonly counters?: Counters;
       readonly transaction?: { readonly id: string };
@@ -210,7 +211,7 @@ class RemoteDatabase implements Database {
     try {
       yield* (body ?? []) as AsyncIterable<Uint8Array>;
     } catch (error) {
-      throw this.#lost(causeText(error));
+      throw this.#lost(messageOf(error));
     }
   }
 

@@ -1,10 +1,9 @@
 import type { Command } from "commander";
-import { EXIT } from "../../../exit-codes.js";
 import { type CallOptions, Client, type ClientOptions, type Json } from "../../client.js";
-import { Failure } from "../../failure.js";
+import { usageError } from "../../failure.js";
 import type { Io } from "../../io.js";
-import { type CommandResult, table } from "../../output.js";
-import { list, object, show, unexpected } from "../../response-fields.js";
+import { type CommandResult, type Print, table } from "../../output.js";
+import { list, object, responseResult, show, unexpected } from "../../response-fields.js";
 import { readPassword } from "./read-password.js";
 
 const PATH = "/admin/users";
@@ -32,11 +31,7 @@ const withPassword = (command: Command): Command =>
     .option("--password-file <file>", "read the password from this file, not from standard input")
     .option("--change-required", "the user must change the password before doing anything else");
 
-export function addUserCommands(
-  program: Command,
-  io: Io,
-  print: (result: CommandResult) => void,
-): void {
+export function addUserCommands(program: Command, io: Io, print: Print): void {
   const user = program.command("user").description("manages the users stored in the cluster");
   const action = (command: Command, run: (call: Call, args: string[]) => Promise<CommandResult>) =>
     command.action(async () => {
@@ -90,11 +85,8 @@ async function listUsers({ client, io }: Call): Promise<CommandResult> {
   ]);
   const rows = [...stored, ...configured];
   warn(body, io);
-  return {
-    exit: EXIT.ok,
-    json: { endpoint: client.endpoint, ...body },
-    text: rows.length === 0 ? "no users\n" : table([["name", "roles", "status"], ...rows]),
-  };
+  const text = rows.length === 0 ? "no users\n" : table([["name", "roles", "status"], ...rows]);
+  return responseResult(client, body, text);
 }
 
 async function addUser(call: Call, [name]: string[]): Promise<CommandResult> {
@@ -113,7 +105,7 @@ async function setPassword(call: Call, [name]: string[]): Promise<CommandResult>
   }
   if (changeRequired || !token?.includes(":")) {
     const next = "name the user, or set NORNICDB_TOKEN to user:password to change your own";
-    throw new Failure(EXIT.usage, "USAGE", "missing argument: name", next);
+    throw usageError("missing argument: name", next);
   }
   const password = await readPassword(passwordFile, call.io);
   const body = { old_password: token.slice(token.indexOf(":") + 1), password };
@@ -126,7 +118,7 @@ async function setRoles(call: Call, [name = "", ...given]: string[]): Promise<Co
   if ((roles ?? grant ?? revoke) !== undefined)
     return alter(call, name, { roles, grant, revoke }, "changed");
   const next = `name the roles (${ROLES}), or pass --grant or --revoke`;
-  throw new Failure(EXIT.usage, "USAGE", "missing argument: roles", next);
+  throw usageError("missing argument: roles", next);
 }
 
 const alter = (call: Call, name: string, body: Json, done: string): Promise<CommandResult> =>
@@ -141,7 +133,7 @@ async function change(
   const body = await client.json(path, request);
   warn(body, io);
   const roles = body.user === undefined ? "" : `; roles: ${rolesOf(object(body.user))}`;
-  return { exit: EXIT.ok, json: { endpoint: client.endpoint, ...body }, text: `${done}${roles}\n` };
+  return responseResult(client, body, `${done}${roles}\n`);
 }
 
 const pathOf = (name: string): string => `${PATH}/${encodeURIComponent(name)}`;

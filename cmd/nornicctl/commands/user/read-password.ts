@@ -1,8 +1,8 @@
 import { isUtf8 } from "node:buffer";
 import { createReadStream } from "node:fs";
 import { createInterface } from "node:readline";
-import { EXIT } from "../../../exit-codes.js";
-import { causeText, Failure } from "../../failure.js";
+import { messageOf } from "../../../../pkg/base/message-of.js";
+import { type Failure, usageError } from "../../failure.js";
 import type { Io } from "../../io.js";
 
 /** Far above the longest password, so that a wrong file is not read to its end. */
@@ -28,7 +28,7 @@ async function readLine(input: NodeJS.ReadableStream, source: string): Promise<s
       if (bytes.length > INPUT_BYTES_MAX) break;
     }
   } catch (error) {
-    throw usage(`${source} cannot be read: ${causeText(error)}`);
+    throw usage(`${source} cannot be read: ${messageOf(error)}`);
   }
   if (bytes.length > INPUT_BYTES_MAX) throw usage(`${source} is too long for a password`);
   if (!isUtf8(bytes)) throw usage(`${source} is not UTF-8`);
@@ -58,5 +58,4 @@ async function prompt(input: NodeJS.ReadableStream, io: Io): Promise<string> {
   }
 }
 
-const usage = (problem: string): Failure =>
-  new Failure(EXIT.usage, "USAGE", `${problem}; nothing was changed`, SOURCES);
+const usage = (problem: string): Failure => usageError(`${problem}; nothing was changed`, SOURCES);

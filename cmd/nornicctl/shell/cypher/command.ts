@@ -4,9 +4,9 @@ import { EXIT } from "../../../exit-codes.js";
 import { Client, type ClientOptions } from "../../client.js";
 import { Failure } from "../../failure.js";
 import type { Io } from "../../io.js";
-import { checkOneSource, standardInput } from "../commands.js";
+import { checkOneSource, openTransactionError, standardInput } from "../commands.js";
 import { History } from "../history.js";
-import { checkArguments, scriptLines } from "../input-encoding.js";
+import { checkArguments } from "../input-encoding.js";
 import type { Format } from "../printers.js";
 import { BoltConnection } from "./bolt-connection.js";
 import { CypherSession } from "./cypher-session.js";
@@ -35,25 +35,19 @@ export async function cypher(
     token: options.token ?? io.env.NORNICDB_TOKEN,
     caFile: options.caFile ?? io.env.NORNICDB_CA_FILE,
   });
-  const session = new CypherSession({
-    connection,
-    format: options.format,
-    out: (output) => io.out(output),
-    err: (output) => io.err(output),
-    width: () => io.columns?.(),
-  });
+  const session = new CypherSession(connection, options.format, io);
   try {
     for (const given of options.param) await session.setParameter(given);
     if (text !== undefined) await session.runLines(text.split("\n"));
     else if (options.file !== undefined) await session.runFile(options.file);
     else if (io.terminal === undefined)
-      await session.runLines(scriptLines(standardInput(io, `nornicctl cypher "RETURN 1"`)));
+      await session.runStream(standardInput(io, `nornicctl cypher "RETURN 1"`));
     else {
       const { terminal, env } = io;
       const history = new History(path.join(env.HOME ?? homedir(), ".nornicctl_history"));
       await runShell({ session, connection, terminal, history, onError });
     }
-    if (session.isInTransaction) throw openTransactionError();
+    if (session.isInTransaction) throw openTransactionError(":commit");
   } catch (error) {
     throw connection.toFailure(error);
   } finally {
@@ -80,9 +74,4 @@ async function boltAddress(options: ClientOptions, io: Io): Promise<string> {
     `${client.endpoint} has no Bolt listener, which this command needs`,
     "start the node with NORNICDB_BOLT_ENABLED=true and a free NORNICDB_BOLT_ADDR, or use another node: --endpoint bolt://HOST:PORT",
   );
-}
-
-function openTransactionError(): Failure {
-  const message = "the input ended in an open transaction: it is rolled back";
-  return new Failure(EXIT.failed, "ROLLED_BACK", message, "end the input with :commit");
 }

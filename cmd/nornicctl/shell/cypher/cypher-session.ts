@@ -9,11 +9,11 @@ import {
   splitCommand,
   withAliases,
 } from "../../../../pkg/database/transfer/script/shell-commands.js";
-import { EXIT } from "../../../exit-codes.js";
-import { Failure } from "../../failure.js";
+import { usageError } from "../../failure.js";
+import type { Io } from "../../io.js";
 import { table } from "../../output.js";
 import { printableLines } from "../../printable.js";
-import { ScriptFiles, unknownCommand } from "../commands.js";
+import { ShellSession, unknownCommand } from "../commands.js";
 import { scriptLines } from "../input-encoding.js";
 import { FORMATS, type Format, printerOf } from "../printers.js";
 import { TableRenderer } from "../table.js";
@@ -25,15 +25,6 @@ import { parseParameter } from "./parameters.js";
 /** Output is buffered up to this size. */
 const OUTPUT_BUFFER_CHARS = 65_536;
 
-export interface CypherSessionDeps {
-  readonly connection: BoltConnection;
-  readonly format: Format;
-  readonly out: (text: string) => void;
-  readonly err: (text: string) => void;
-  /** The terminal's current width; undefined if the output is not a terminal. */
-  readonly width: () => number | undefined;
-}
-
 interface ShellCommand {
   readonly usage: string;
   readonly help: string;
@@ -41,29 +32,29 @@ interface ShellCommand {
   readonly run: (argument: string) => Promise<string> | string;
 }
 
-export const split = (splitter: CypherStatementSplitter, line: string): readonly ShellInput[] =>
-  splitter.push(splitter.isOpen ? line : withAliases(line));
-
-/** Executes statements and shell commands in order and prints their results. */
-export class CypherSession {
-  readonly #deps: CypherSessionDeps;
+export class CypherSession extends ShellSession<ShellInput, CypherStatementSplitter> {
+  readonly #connection: BoltConnection;
+  readonly #io: Io;
   readonly #parameters = new Map<string, unknown>();
-  readonly #files = new ScriptFiles();
   #format: Format;
-  #hasExited = false;
 
-  constructor(deps: CypherSessionDeps) {
-    this.#deps = deps;
-    this.#format = deps.format;
+  constructor(connection: BoltConnection, format: Format, io: Io) {
+    super();
+    this.#connection = connection;
+    this.#format = format;
+    this.#io = io;
   }
 
-  /** True after `:exit`. */
-  get hasExited(): boolean {
-    return this.#hasExited;
+  protected newSplitter(): CypherStatementSplitter {
+    return new CypherStatementSplitter();
+  }
+
+  split(splitter: CypherStatementSplitter, line: string): readonly ShellInput[] {
+    return splitter.push(splitter.isOpen ? line : withAliases(line));
   }
 
   get isInTransaction(): boolean {
-    return this.#deps.connection.isInTransaction;
+    return this.#connection.isInTransaction;
   }
 
   /** @throws Failure; a failed statement also rolls back the open transaction */
@@ -71,37 +62,16 @@ export class CypherSession {
     const wasOpen = this.isInTransaction;
     try {
       if (kind === "statement") await this.#runStatement(text);
-      else this.#deps.out(await this.#runCommand(text));
+      else this.#io.out(await this.#runCommand(text));
     } catch (error) {
-      const failure = this.#deps.connection.toFailure(error);
+      const failure = this.#connection.toFailure(error);
       if (!wasOpen || this.isInTransaction) throw failure;
-      const message = `${failure.message}\nthe transaction is rolled back`;
-      throw new Failure(failure.exit, failure.code, message, failure.next, { cause: failure });
+      throw failure.withMessage(`${failure.message}\nthe transaction is rolled back`);
     }
   }
 
-  runFile(path: string): Promise<void> {
-    return this.#files.run(path, (input) => this.runLines(scriptLines(input)));
-  }
-
-  /** @throws Failure of the first failing statement; later statements are not run */
-  async runLines(lines: Iterable<string> | AsyncIterable<string>): Promise<void> {
-    const splitter = new CypherStatementSplitter();
-    for await (const line of lines) {
-      for (const input of split(splitter, line)) await this.#runAt(input);
-      if (this.#hasExited) return;
-    }
-    for (const input of splitter.end()) await this.#runAt(input);
-  }
-
-  async #runAt(input: ShellInput): Promise<void> {
-    try {
-      await this.run(input);
-    } catch (error) {
-      if (!(error instanceof Failure) || input.line === 1) throw error;
-      const message = `${error.message}\nin the statement that begins on line ${input.line}`;
-      throw new Failure(error.exit, error.code, message, error.next, { cause: error });
-    }
+  runStream(input: NodeJS.ReadableStream): Promise<void> {
+    return this.runLines(scriptLines(input));
   }
 
   /**
@@ -111,10 +81,7 @@ export class CypherSession {
   async setParameter(given: string): Promise<void> {
     const map = given.includes("=>") && !given.startsWith("{") ? undefined : parameterMap(given);
     if (map !== undefined) {
-      const { records } = await this.#deps.connection.run(
-        `RETURN ${map}\nAS value`,
-        this.#values(),
-      );
+      const { records } = await this.#connection.run(`RETURN ${map}\nAS value`, this.#values());
       for (const [name, value] of Object.entries(records[0]?.get("value")))
         this.#parameters.set(name, value);
       return;
@@ -125,10 +92,7 @@ export class CypherSession {
       return;
     }
     const { name, expression } = parameter;
-    const { records } = await this.#deps.connection.run(
-      `RETURN ${expression} AS value`,
-      this.#values(),
-    );
+    const { records } = await this.#connection.run(`RETURN ${expression} AS value`, this.#values());
     this.#parameters.set(name, records[0]?.get("value"));
   }
 
@@ -136,10 +100,10 @@ export class CypherSession {
    * Fetches the labels, relationship types, property keys and parameter names for tab completion.
    */
   async names(): Promise<Names> {
-    const { connection } = this.#deps;
     const [labels, types, properties] = await Promise.all(
       ["labels", "relationshipTypes", "propertyKeys"].map(
-        async (name) => (await connection.readColumn(`CALL db.${name}()`)) as readonly string[],
+        async (name) =>
+          (await this.#connection.readColumn(`CALL db.${name}()`)) as readonly string[],
       ),
     );
     const parameters = [...this.#parameters.keys()];
@@ -155,19 +119,18 @@ export class CypherSession {
   }
 
   async #runStatement(text: string): Promise<void> {
-    const { connection, width } = this.#deps;
-    const result = connection.run(text, this.#values());
+    const result = this.#connection.run(text, this.#values());
     const columns = await result.keys();
     let buffered = "";
     const flush = () => {
-      this.#deps.out(buffered);
+      this.#io.out(buffered);
       buffered = "";
     };
     const out = (more: string) => {
       buffered += more;
       if (buffered.length > OUTPUT_BUFFER_CHARS) flush();
     };
-    const printer = printerOf(this.#format, { columns, out, width: width() });
+    const printer = printerOf(this.#format, { columns, out, width: this.#io.columns?.() });
     let rows = 0;
     try {
       for await (const record of result) {
@@ -179,11 +142,11 @@ export class CypherSession {
       flush();
     }
     const summary = await result.summary();
-    if (this.#format === "table") this.#deps.out(footer(summary, columns, rows, width()));
+    if (this.#format === "table")
+      this.#io.out(footer(summary, columns, rows, this.#io.columns?.()));
     // These warnings mean that data was not loaded or is not protected, which a script would not otherwise show.
     for (const { code, description } of summary.notifications)
-      if (/Csv|\.Security\./.test(code))
-        this.#deps.err(printableLines(`warning: ${description}\n`));
+      if (/Csv|\.Security\./.test(code)) this.#io.err(printableLines(`warning: ${description}\n`));
   }
 
   async #runCommand(text: string): Promise<string> {
@@ -201,7 +164,7 @@ export class CypherSession {
       run: async () => {
         if (this.isInTransaction)
           throw usageError("a transaction is already open", ":commit or :rollback");
-        await this.#deps.connection.begin();
+        await this.#connection.begin();
         return "";
       },
     },
@@ -210,7 +173,7 @@ export class CypherSession {
       help: "commits the open transaction",
       run: async () => {
         this.#requireTransaction();
-        await this.#deps.connection.commit();
+        await this.#connection.commit();
         return "";
       },
     },
@@ -219,7 +182,7 @@ export class CypherSession {
       help: "rolls back the open transaction",
       run: async () => {
         this.#requireTransaction();
-        await this.#deps.connection.rollback();
+        await this.#connection.rollback();
         return "";
       },
     },
@@ -277,7 +240,7 @@ export class CypherSession {
       usage: "",
       help: "exits the shell, like Ctrl-D",
       run: () => {
-        this.#hasExited = true;
+        this.hasExited = true;
         return "";
       },
     },
@@ -286,10 +249,6 @@ export class CypherSession {
   #requireTransaction(): void {
     if (!this.isInTransaction) throw usageError("no transaction is open", "start one with :begin");
   }
-}
-
-function usageError(message: string, next: string): Failure {
-  return new Failure(EXIT.usage, "USAGE", message, next);
 }
 
 /** The footer of a result table: query plan, row count and update counters. */

@@ -1,6 +1,5 @@
 import { PARAMETER_ASSIGNMENT } from "../../../../pkg/database/transfer/script/shell-commands.js";
-import { EXIT } from "../../../exit-codes.js";
-import { Failure } from "../../failure.js";
+import { type Failure, usageError } from "../../failure.js";
 
 /** A parsed parameter: a literal value, or an expression that the server evaluates. */
 export type ParsedParameter =
@@ -16,10 +15,10 @@ const INT64_MAX = 2n ** 63n - 1n;
  */
 export function parseParameter(text: string): ParsedParameter {
   const [, quoted, sign, rest = ""] = PARAMETER_ASSIGNMENT.exec(text) ?? [];
-  if (quoted === undefined) throw usageError(text, "the name is missing");
+  if (quoted === undefined) throw invalidParameter(text, "the name is missing");
   const name = quoted.replaceAll("`", "");
   if (sign === "=") return { name, value: toValue(rest.trim(), text) };
-  if (rest.trim() === "") throw usageError(text, "nothing follows =>");
+  if (rest.trim() === "") throw invalidParameter(text, "nothing follows =>");
   return { name, expression: rest };
 }
 
@@ -27,14 +26,14 @@ function toValue(text: string, given: string): unknown {
   if (/^-?(0|[1-9]\d*)$/.test(text)) {
     const integer = BigInt(text);
     if (integer > INT64_MAX || integer < -INT64_MAX - 1n)
-      throw usageError(given, "the integer exceeds 64 bits");
+      throw invalidParameter(given, "the integer exceeds 64 bits");
     return integer;
   }
   if (/^-?\d+\.\d+$/.test(text)) return Number(text);
   try {
     return withIntegers(JSON.parse(text));
   } catch (error) {
-    if (error instanceof RangeError) throw usageError(given, error.message);
+    if (error instanceof RangeError) throw invalidParameter(given, error.message);
     return text;
   }
 }
@@ -53,7 +52,7 @@ function withIntegers(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([key, one]) => [key, withIntegers(one)]));
 }
 
-function usageError(text: string, reason: string): Failure {
+function invalidParameter(text: string, reason: string): Failure {
   const next = `write name=value, or name => expression: 'since => date("2026-01-31")'`;
-  return new Failure(EXIT.usage, "USAGE", `parameter ${JSON.stringify(text)}: ${reason}`, next);
+  return usageError(`parameter ${JSON.stringify(text)}: ${reason}`, next);
 }

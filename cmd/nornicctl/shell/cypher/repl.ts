@@ -10,7 +10,7 @@ import { HISTORY_LINES_MAX, type History } from "../history.js";
 import { watchEncoding } from "../input-encoding.js";
 import type { BoltConnection } from "./bolt-connection.js";
 import { complete } from "./completion.js";
-import { type CypherSession, split } from "./cypher-session.js";
+import type { CypherSession } from "./cypher-session.js";
 
 export interface ShellDeps {
   readonly session: CypherSession;
@@ -37,7 +37,7 @@ export async function runShell(deps: ShellDeps): Promise<void> {
   terminal.output.write(greeting("openCypher"));
   shell.prompt(lines);
   for await (const line of lines) {
-    for (const statement of split(splitter, line)) await shell.run(statement);
+    for (const statement of session.split(splitter, line)) await shell.run(statement);
     if (session.hasExited) break;
     shell.prompt(lines);
   }

@@ -2,11 +2,10 @@ import { homedir } from "node:os";
 import path from "node:path";
 import { createInterface } from "node:readline";
 import { SqlStatementSplitter } from "../../../../pkg/database/transfer/script/sql-splitter.js";
-import { EXIT } from "../../../exit-codes.js";
 import type { ClientOptions } from "../../client.js";
 import { Failure } from "../../failure.js";
 import type { Io, Terminal } from "../../io.js";
-import { checkOneSource, greeting, standardInput } from "../commands.js";
+import { checkOneSource, greeting, openTransactionError, standardInput } from "../commands.js";
 import { History } from "../history.js";
 import { checkArguments, watchEncoding } from "../input-encoding.js";
 import type { Format } from "../printers.js";
@@ -46,7 +45,7 @@ export async function sql(
       const history = new History(path.join(io.env.HOME ?? homedir(), ".nornicctl_sql_history"));
       await runShell({ connection, session, history, onError, terminal: io.terminal });
     }
-    if (connection.isInTransaction) throw openTransactionError();
+    if (connection.isInTransaction) throw openTransactionError("COMMIT");
   } finally {
     await connection.close();
   }
@@ -91,7 +90,7 @@ async function runShell({
       isRunning = true;
       try {
         checkEncoding(statement.text);
-        await session.run(statement.text);
+        await session.run(statement);
       } catch (error) {
         if (!(error instanceof Failure)) throw error;
         onError(error);
@@ -103,9 +102,4 @@ async function runShell({
   }
   lines.close();
   terminal.output.write("\n");
-}
-
-function openTransactionError(): Failure {
-  const message = "the input ended in an open transaction: it is rolled back";
-  return new Failure(EXIT.failed, "ROLLED_BACK", message, "end the input with COMMIT");
 }

@@ -1,7 +1,7 @@
 import { readText } from "../../../../pkg/config/read-text.js";
 import { EXIT } from "../../../exit-codes.js";
 import { Client, type ClientOptions } from "../../client.js";
-import { Failure } from "../../failure.js";
+import { Failure, usageError } from "../../failure.js";
 import type { Io } from "../../io.js";
 import type { SqlAddress, SqlConnectionOptions } from "./sql-connection.js";
 
@@ -52,9 +52,7 @@ function parsePostgresUrl(given: string) {
   const addresses = list.split(",").map((text) => {
     const url = `http://${text}`;
     if (text === "" || text.includes("@") || !URL.canParse(url))
-      throw new Failure(
-        EXIT.usage,
-        "USAGE",
+      throw usageError(
         `endpoint ${JSON.stringify(text)}: not an address`,
         "set --endpoint to postgresql://HOST:PORT[,HOST:PORT], and pass the user with --token",
       );

@@ -1,40 +1,37 @@
 import { findRoundedInteger } from "../../../../pkg/base/index.js";
+import type { Io } from "../../io.js";
 import { type Format, type Printer, printerOf } from "../printers.js";
 import type { Column, ResultSink } from "./sql-connection.js";
-
-export interface ResultOptions {
-  readonly format: Format;
-  readonly out: (text: string) => void;
-  readonly width: number | undefined;
-}
 
 /** Output is buffered up to this size. */
 const OUTPUT_BUFFER_CHARS = 65_536;
 
 export class ResultPrinter implements ResultSink {
-  readonly #options: ResultOptions;
+  readonly #format: Format;
+  readonly #io: Io;
   #printer: Printer | undefined;
   #types: readonly number[] = [];
   #rows = 0;
   #buffered = "";
 
-  constructor(options: ResultOptions) {
-    this.#options = options;
+  constructor(format: Format, io: Io) {
+    this.#format = format;
+    this.#io = io;
   }
 
   columns(columns: readonly Column[]): void {
     this.#types = columns.map(({ dataTypeID }) => dataTypeID);
-    this.#printer = printerOf(this.#options.format, {
+    this.#printer = printerOf(this.#format, {
       columns: columns.map(({ name }) => name),
       out: (text) => this.#out(text),
-      width: this.#options.width,
+      width: this.#io.columns?.(),
       cell: (value) => (value === null ? "NULL" : String(value)),
     });
   }
 
   row(values: readonly (string | null)[]): void {
     this.#rows += 1;
-    const isJson = this.#options.format === "json";
+    const isJson = this.#format === "json";
     this.#printer?.row(isJson ? values.map((one, at) => toJson(one, this.#types[at])) : values);
   }
 
@@ -45,7 +42,7 @@ export class ResultPrinter implements ResultSink {
   /** @param tag - the CommandComplete tag, shown in table format */
   end(tag: string): void {
     this.#printer?.end();
-    if (this.#options.format === "table" && !tag.startsWith("COPY")) {
+    if (this.#format === "table" && !tag.startsWith("COPY")) {
       const isRead = this.#printer !== undefined && /^(SELECT|SHOW|FETCH)/.test(tag);
       this.#out(isRead ? `${this.#rows} ${this.#rows === 1 ? "row" : "rows"}\n` : `${tag}\n`);
     }
@@ -53,7 +50,7 @@ export class ResultPrinter implements ResultSink {
   }
 
   flush(): void {
-    this.#options.out(this.#buffered);
+    this.#io.out(this.#buffered);
     this.#buffered = "";
   }
 

@@ -96,8 +96,7 @@ export class SqlConnection {
       }
     }
     const last = failures.at(-1) as Failure;
-    const message = failures.map((one) => one.message).join("\n");
-    throw new Failure(last.exit, last.code, message, last.next, { cause: last });
+    throw last.withMessage(failures.map((one) => one.message).join("\n"));
   }
 
   get isInTransaction(): boolean {

@@ -7,10 +7,9 @@ import {
   type SqlStatement,
   SqlStatementSplitter,
 } from "../../../../pkg/database/transfer/script/sql-splitter.js";
-import { Failure } from "../../failure.js";
 import type { Io } from "../../io.js";
 import { table } from "../../output.js";
-import { ScriptFiles, unknownCommand } from "../commands.js";
+import { ShellSession, unknownCommand } from "../commands.js";
 import { scriptLines } from "../input-encoding.js";
 import type { Format } from "../printers.js";
 import { ResultPrinter } from "./result-printer.js";
@@ -30,22 +29,22 @@ const columnsOf = (name: string) =>
   `SELECT attname AS name, format_type(atttypid, atttypmod) AS type, NOT attnotnull AS nullable
    FROM pg_attribute WHERE attrelid = ${sqlString(name)}::regclass AND NOT attisdropped ORDER BY attnum`;
 
-/** Executes statements and shell commands in order and prints their results. */
-export class SqlSession {
-  /** True after `:exit`. */
-  hasExited = false;
+export class SqlSession extends ShellSession<SqlStatement, SqlStatementSplitter> {
   readonly #connection: SqlConnection;
   readonly #format: Format;
   readonly #io: Io;
-  readonly #files = new ScriptFiles();
 
   constructor(connection: SqlConnection, format: Format, io: Io) {
+    super();
     this.#connection = connection;
     this.#format = format;
     this.#io = io;
   }
 
-  /** @returns the statements and the command that the line completes */
+  protected newSplitter(): SqlStatementSplitter {
+    return new SqlStatementSplitter();
+  }
+
   split(splitter: SqlStatementSplitter, line: string): readonly SqlStatement[] {
     const command = splitter.isOpen ? "" : withAliases(line).trim();
     return command.startsWith(":")
@@ -53,7 +52,7 @@ export class SqlSession {
       : splitter.push(line);
   }
 
-  async run(text: string): Promise<void> {
+  async run({ text }: SqlStatement): Promise<void> {
     if (!text.startsWith(":")) return this.#query(text);
     const [name, argument] = splitCommand(text);
     if (name === ":exit") this.hasExited = true;
@@ -64,40 +63,12 @@ export class SqlSession {
     else throw unknownCommand(name);
   }
 
-  runFile(path: string): Promise<void> {
-    return this.#files.run(path, (input) => this.runStream(input));
-  }
-
   runStream(input: NodeJS.ReadableStream): Promise<void> {
     return this.runLines(scriptLines(input, { keepsCarriageReturns: true }));
   }
 
-  async runLines(lines: Iterable<string> | AsyncIterable<string>): Promise<void> {
-    const splitter = new SqlStatementSplitter();
-    for await (const line of lines) {
-      for (const statement of this.split(splitter, line)) await this.#runAt(statement);
-      if (this.hasExited) return;
-    }
-    for (const statement of splitter.end()) await this.#runAt(statement);
-  }
-
-  async #runAt({ text, line }: SqlStatement): Promise<void> {
-    try {
-      await this.run(text);
-    } catch (error) {
-      if (!(error instanceof Failure) || line === 1) throw error;
-      const message = `${error.message}\nin the statement that begins on line ${line}`;
-      throw new Failure(error.exit, error.code, message, error.next, { cause: error });
-    }
-  }
-
   async #query(text: string): Promise<void> {
-    const io = this.#io;
-    const printer = new ResultPrinter({
-      format: this.#format,
-      out: (output) => io.out(output),
-      width: io.columns?.(),
-    });
+    const printer = new ResultPrinter(this.#format, this.#io);
     try {
       printer.end(await this.#connection.run(text, printer));
     } catch (error) {
