@@ -1,4 +1,4 @@
-import { environmentName, type SettingName } from "./settings.js";
+import type { SettingName } from "./settings.js";
 
 /** Environment variable names accepted as aliases. They come from later releases of NornicDB. */
 export const VARIABLE_ALIASES: Readonly<Record<string, SettingName>> = {
@@ -18,8 +18,4 @@ const VALUE_ALIASES: { readonly [Name in SettingName]?: Readonly<Record<string, 
 export function canonicalValue(setting: SettingName, text: string): string | undefined {
   const words = VALUE_ALIASES[setting];
   return words !== undefined && Object.hasOwn(words, text) ? words[text] : undefined;
-}
-
-export function aliasNotice(setting: SettingName): string {
-  return `is an alias of ${environmentName(setting)}`;
 }

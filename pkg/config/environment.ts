@@ -1,4 +1,5 @@
 import type { Problem } from "./problem.js";
+import { problemOf } from "./problem.js";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -36,7 +37,7 @@ export function readEnvironment(env: Environment): {
     if (name === given) continue;
     const effect = isShadowed ? "that one is ignored" : "it is read anyway";
     const sentence = `is ${isShadowed ? "also " : ""}set with whitespace or a comment in its name; ${effect}. In an env file, remove the whitespace on the lines above it`;
-    warnings.push({ setting: name, given: null, allowed: null, nearest: null, sentence });
+    warnings.push(problemOf(name, sentence));
   }
   return { variables, warnings };
 }

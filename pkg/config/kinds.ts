@@ -149,53 +149,51 @@ export const name: Kind<string> = {
   format: String,
 };
 
+const hostPort = (portMin: 0 | 1): Kind<HostPort> => ({
+  name: "address",
+  allowed: `host:port (IPv6 in brackets, port ${portMin} to 65535)`,
+  schema: { type: "string" },
+  parse: (given) => parseHostPort(given, portMin),
+  format: formatHostPort,
+});
+
 /** Port 0 selects a free port. */
-export const listenAddress: Kind<HostPort> = {
-  name: "address",
-  allowed: "host:port (IPv6 in brackets, port 0 to 65535)",
-  schema: { type: "string" },
-  parse: (given) => parseHostPort(given, 0),
-  format: formatHostPort,
-};
+export const listenAddress = hostPort(0);
+export const remoteAddress = hostPort(1);
 
-export const remoteAddress: Kind<HostPort> = {
-  name: "address",
-  allowed: "host:port (IPv6 in brackets, port 1 to 65535)",
-  schema: { type: "string" },
-  parse: (given) => parseHostPort(given, 1),
-  format: formatHostPort,
-};
+/** A string that is kept as it was given. */
+function validated(
+  name: string,
+  allowed: string,
+  isValid: (given: string) => boolean,
+): Kind<string> {
+  const parse = (given: string) => (isValid(given) ? given : undefined);
+  return { name, allowed, schema: { type: "string" }, parse, format: String };
+}
 
-export const origin: Kind<string> = {
-  name: "origin",
-  allowed: "an origin (like https://app.example), or *",
-  schema: { type: "string" },
-  parse: (given) =>
-    given === "*" || (URL.canParse(given) && new URL(given).origin === given) ? given : undefined,
-  format: String,
-};
+export const origin = validated(
+  "origin",
+  "an origin (like https://app.example), or *",
+  (given) => given === "*" || (URL.canParse(given) && new URL(given).origin === given),
+);
 
-export const hostName: Kind<string> = {
-  name: "host",
-  allowed: "a host name without a port (like db.example), or *",
-  schema: { type: "string" },
-  parse: (given) => (given === "*" || isHost(given) ? given : undefined),
-  format: String,
-};
+export const hostName = validated(
+  "host",
+  "a host name without a port (like db.example), or *",
+  (given) => given === "*" || isHost(given),
+);
 
 /** An IP address or a CIDR block. */
-export const network: Kind<string> = {
-  name: "network",
-  allowed: "an IP address or a CIDR block (like 10.0.0.1, 10.0.0.0/8 or fd00::/8)",
-  schema: { type: "string" },
-  parse(given) {
+export const network = validated(
+  "network",
+  "an IP address or a CIDR block (like 10.0.0.1, 10.0.0.0/8 or fd00::/8)",
+  (given) => {
     const [address = "", bits = "0", ...rest] = given.split("/");
     const bitsMax = isIP(address) === 6 ? 128 : 32;
     const isValid = isIP(address) !== 0 && /^\d{1,3}$/.test(bits) && Number(bits) <= bitsMax;
-    return isValid && rest.length === 0 ? given : undefined;
+    return isValid && rest.length === 0;
   },
-  format: String,
-};
+);
 
 const LIST_ITEMS_MAX = 64;
 
@@ -252,13 +250,7 @@ export const encryptionKey: Kind<Secret> = {
 function url(name: string, allowed: string, pattern: RegExp): Kind<string> {
   const isValid = (given: string) =>
     pattern.test(given) && !/[?#]|^[^/]*\/\/[^/]*@/.test(given) && URL.canParse(given);
-  return {
-    name,
-    allowed,
-    schema: { type: "string" },
-    parse: (given) => (isValid(given) ? text.parse(given) : undefined),
-    format: String,
-  };
+  return validated(name, allowed, (given) => isValid(given) && text.parse(given) !== undefined);
 }
 
 export const backupUrl = url(

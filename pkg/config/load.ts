@@ -1,10 +1,10 @@
 import envVar from "env-var";
 import { isMisspelling, nearestName } from "../base/nearest.js";
-import { aliasNotice, canonicalValue, VARIABLE_ALIASES } from "./aliases.js";
+import { canonicalValue, VARIABLE_ALIASES } from "./aliases.js";
 import { buildConfig, type Config } from "./config.js";
 import { OTHER_VARIABLES, readEnvironment } from "./environment.js";
 import { whyNoEffect } from "./no-effect.js";
-import { ConfigError, type Problem } from "./problem.js";
+import { ConfigError, type Problem, problemOf } from "./problem.js";
 import { readYaml } from "./read-yaml.js";
 import { advertisedAddress, checkRules } from "./rules.js";
 import {
@@ -85,33 +85,29 @@ export function loadConfig(options: LoadOptions = {}): LoadedConfig {
   collectOverrides(options, sources);
   resolveValueAliases(sources);
   const { values, origins, invalid } = parseAll(sources);
-  const spelling = (setting: SettingName) => environmentName(setting);
-  const sourceName = (setting: SettingName) => {
-    const origin = origins.get(setting)!;
-    return origin.source === "default" ? environmentName(setting) : origin.detail;
+  const about = (setting: SettingName, sentence: string): Problem => {
+    const raw = sources.given.get(setting);
+    return problemOf(raw?.origin.detail ?? environmentName(setting), sentence, {
+      given: redact(setting, raw?.text ?? null),
+      allowed: settingOf(setting).kind.allowed,
+    });
   };
-  for (const violation of checkRules(values, spelling)) {
+  for (const violation of checkRules(values)) {
     if (invalid.has(violation.setting)) continue;
-    const problem = about(
-      violation.setting,
-      sourceName(violation.setting),
-      sources,
-      violation.sentence,
-    );
+    const problem = about(violation.setting, violation.sentence);
     (violation.warning ? sources.warnings : sources.problems).push(problem);
   }
   for (const setting of sources.given.keys()) {
     const sentence = invalid.has(setting) ? undefined : whyNoEffect(setting, values);
     if (sentence === undefined) continue;
-    sources.warnings.push(about(setting, sourceName(setting), sources, sentence));
+    sources.warnings.push(about(setting, sentence));
   }
   const advertise = advertisedAddress(values, options.interfaces ?? []);
   if (!advertise && values["cluster.mode"] !== "standalone") {
     const sentence =
       "is a wildcard, which peers cannot connect to; set it to this node's host:port";
-    sources.problems.push(
-      about("cluster.advertise_addr", environmentName("cluster.advertise_addr"), sources, sentence),
-    );
+    const setting = environmentName("cluster.advertise_addr");
+    sources.problems.push({ ...about("cluster.advertise_addr", sentence), setting });
   }
   if (sources.problems.length > 0) throw new ConfigError(sources.problems);
   const logDir =
@@ -131,17 +127,6 @@ export function loadConfig(options: LoadOptions = {}): LoadedConfig {
     overrides: { ...overrides },
   });
   return { config, values, origins, warnings: sources.warnings };
-}
-
-function about(
-  setting: SettingName,
-  displayName: string,
-  sources: Sources,
-  sentence: string,
-): Problem {
-  const given = sources.given.get(setting)?.text ?? null;
-  const allowed = settingOf(setting).kind.allowed;
-  return { setting: displayName, given: redact(setting, given), allowed, nearest: null, sentence };
 }
 
 function redact(setting: SettingName, given: string | null): string | null {
@@ -167,17 +152,11 @@ function collectFile(options: LoadOptions, { given, problems, warnings }: Source
   const { text, path: file } = options.file;
   if (text.trim() === "") {
     const sentence = "is empty and sets nothing; check that it was copied completely";
-    warnings.push({ setting: file, given: null, allowed: null, nearest: null, sentence });
+    warnings.push(problemOf(file, sentence));
   }
   const { values, faults } = readYaml(text, isSection);
   for (const { path, sentence } of faults) {
-    problems.push({
-      setting: `${file}: ${path}`,
-      given: null,
-      allowed: null,
-      nearest: null,
-      sentence,
-    });
+    problems.push(problemOf(`${file}: ${path}`, sentence));
   }
   for (const value of values) {
     if (value.path === "$schema") continue;
@@ -221,15 +200,14 @@ function collectEnvironment(options: LoadOptions, sources: Sources): void {
 function collectAlias(variable: string, text: string, sources: Sources): void {
   const setting = VARIABLE_ALIASES[variable]!;
   const own = sources.given.get(setting);
-  const note = (sentence: string): Problem => {
-    return { setting: variable, given: null, allowed: null, nearest: null, sentence };
-  };
   if (own?.origin.source === "environment" && own.text !== text) {
-    sources.problems.push(note(`differs from ${own.origin.detail}; set only one of them`));
+    sources.problems.push(
+      problemOf(variable, `differs from ${own.origin.detail}; set only one of them`),
+    );
     return;
   }
   sources.given.set(setting, { text, origin: { source: "environment", detail: variable } });
-  sources.warnings.push(note(aliasNotice(setting)));
+  sources.warnings.push(problemOf(variable, `is an alias of ${environmentName(setting)}`));
 }
 
 function resolveValueAliases({ given, warnings }: Sources): void {

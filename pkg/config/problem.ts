@@ -10,6 +10,10 @@ export interface Problem {
   readonly sentence: string;
 }
 
+export function problemOf(setting: string, sentence: string, more?: Partial<Problem>): Problem {
+  return { setting, given: null, allowed: null, nearest: null, sentence, ...more };
+}
+
 /** Reports all problems of a configuration at once, and aborts startup. */
 export class ConfigError extends Error {
   override readonly name = "ConfigError";

@@ -23,12 +23,8 @@ export function renderConfig(loaded: LoadedConfig, options: { readonly origins: 
     const origin = loaded.origins.get(name)!;
     const comment = options.origins ? ` # ${origin.source}${detailOf(origin)}` : "";
     const shown = shownValue(loaded, name);
-    if (shown === null) {
-      lines.push(`${"  ".repeat(sections.length)}# ${path.at(-1)}:${comment}`);
-      continue;
-    }
-    const value = scalar(shown);
-    lines.push(`${"  ".repeat(sections.length)}${path.at(-1)}: ${value}${comment}`);
+    const line = shown === null ? `# ${path.at(-1)}:` : `${path.at(-1)}: ${scalar(shown)}`;
+    lines.push(`${"  ".repeat(sections.length)}${line}${comment}`);
   }
   return `${lines.join("\n")}\n`;
 }

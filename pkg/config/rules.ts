@@ -1,5 +1,6 @@
 import { formatHostPort, type HostPort, isLoopback, isWildcard } from "./address.js";
 import type { SettingName, Values } from "./settings.js";
+import { environmentName as name } from "./settings.js";
 
 /** A violated constraint between settings, attributed to the setting that is easiest to change. */
 export interface Violation {
@@ -17,29 +18,29 @@ const HA_NODES_MAX = 15;
 
 type Report = (setting: SettingName, sentence: string, warning?: true) => void;
 
-/** Checks the constraints between settings. `name` formats a setting's name for messages. */
-export function checkRules(v: Values, name: (setting: SettingName) => string): Violation[] {
+/** Checks the constraints between settings. */
+export function checkRules(v: Values): Violation[] {
   const violations: Violation[] = [];
   const report: Report = (setting, sentence, warning) =>
     violations.push({ setting, sentence, ...(warning ? { warning } : {}) });
   const mode = v["cluster.mode"];
-  checkFrontends(v, report, name);
-  checkAdmin(v, report, name);
-  checkSecrets(v, report, name);
-  checkBackup(v, report, name);
+  checkFrontends(v, report);
+  checkAdmin(v, report);
+  checkSecrets(v, report);
+  checkBackup(v, report);
   if (v.witness) {
-    checkWitness(v, report, name);
+    checkWitness(v, report);
     return violations;
   }
   if (mode === "standalone") return violations;
-  checkReachability(v, report, name);
-  if (mode === "raft" || mode === "multi_region") checkRaft(v, report, name);
-  if (mode === "ha_standby") checkHa(v, report, name);
-  if (mode === "multi_region") checkRegions(v, report, name);
+  checkReachability(v, report);
+  if (mode === "raft" || mode === "multi_region") checkRaft(v, report);
+  if (mode === "ha_standby") checkHa(v, report);
+  if (mode === "multi_region") checkRegions(v, report);
   return violations;
 }
 
-function checkBackup(v: Values, report: Report, name: (s: SettingName) => string): void {
+function checkBackup(v: Values, report: Report): void {
   for (const secret of ["backup.encryption_key", "backup.s3.secret_access_key"] as const) {
     if (v[secret] !== null && v[`${secret}_file`] !== null)
       report(`${secret}_file`, `is set together with ${name(secret)}; keep one`);
@@ -52,10 +53,10 @@ function checkBackup(v: Values, report: Report, name: (s: SettingName) => string
       report("backup.restore_if_empty", `needs ${name("backup.url")}`);
     }
   }
-  if (!v.witness && v["backup.url"]?.startsWith("s3:")) checkBucket(v, report, name);
+  if (!v.witness && v["backup.url"]?.startsWith("s3:")) checkBucket(v, report);
 }
 
-function checkBucket(v: Values, report: Report, name: (s: SettingName) => string): void {
+function checkBucket(v: Values, report: Report): void {
   const endpoint = v["backup.s3.endpoint"];
   if (endpoint === null) {
     report("backup.s3.endpoint", `is missing; an s3:// URL in ${name("backup.url")} needs it`);
@@ -76,7 +77,7 @@ function checkBucket(v: Values, report: Report, name: (s: SettingName) => string
     report("backup.s3.kms_key_id", `needs ${name(encryption)}=aws:kms`);
 }
 
-function checkWitness(v: Values, report: Report, name: (s: SettingName) => string): void {
+function checkWitness(v: Values, report: Report): void {
   if (v["cluster.mode"] !== "standalone") {
     const other = `${name("cluster.mode")}=${v["cluster.mode"]}`;
     report(
@@ -84,10 +85,10 @@ function checkWitness(v: Values, report: Report, name: (s: SettingName) => strin
       `cannot be combined with ${other}: a witness is a separate process without data`,
     );
   }
-  checkReachability(v, report, name);
+  checkReachability(v, report);
 }
 
-function checkFrontends(v: Values, report: Report, name: (s: SettingName) => string): void {
+function checkFrontends(v: Values, report: Report): void {
   const seen = new Map<SettingName, HostPort>();
   if (v.witness || v["cluster.mode"] !== "standalone") {
     seen.set("cluster.bind_addr", v["cluster.bind_addr"]);
@@ -115,7 +116,7 @@ function checkFrontends(v: Values, report: Report, name: (s: SettingName) => str
   }
 }
 
-function checkAdmin(v: Values, report: Report, name: (s: SettingName) => string): void {
+function checkAdmin(v: Values, report: Report): void {
   const address = v["admin.addr"];
   const advertise = v["admin.advertise_addr"];
   if (advertise && isWildcard(advertise.host))
@@ -150,7 +151,7 @@ function addressKey({ host, port }: HostPort): string {
   return formatHostPort({ host: known === "localhost" ? "127.0.0.1" : known, port });
 }
 
-function checkSecrets(v: Values, report: Report, name: (s: SettingName) => string): void {
+function checkSecrets(v: Values, report: Report): void {
   if (v.auth.kind !== "none" && v.auth_tokens_file !== null) {
     const other = name("auth_tokens_file");
     report(
@@ -169,8 +170,8 @@ function checkSecrets(v: Values, report: Report, name: (s: SettingName) => strin
     const sentence = `has ${secretBytes} bytes; at least ${SECRET_BYTES_MIN} are needed`;
     report("cluster.secret", sentence, isUsed ? undefined : true);
   }
-  checkPreviousSecret(v, report, name);
-  checkClientTls(v, report, name);
+  checkPreviousSecret(v, report);
+  checkClientTls(v, report);
   const tls = v["cluster.tls.enabled"];
   const files = ["cluster.tls.cert_file", "cluster.tls.key_file", "cluster.tls.ca_file"] as const;
   for (const file of files) {
@@ -184,7 +185,7 @@ function checkSecrets(v: Values, report: Report, name: (s: SettingName) => strin
   }
 }
 
-function checkPreviousSecret(v: Values, report: Report, name: (s: SettingName) => string): void {
+function checkPreviousSecret(v: Values, report: Report): void {
   const previous = v["cluster.previous_secret"];
   const file = v["cluster.previous_secret_file"];
   const given = previous === null ? "cluster.previous_secret_file" : "cluster.previous_secret";
@@ -203,7 +204,7 @@ function checkPreviousSecret(v: Values, report: Report, name: (s: SettingName) =
   }
 }
 
-function checkClientTls(v: Values, report: Report, name: (s: SettingName) => string): void {
+function checkClientTls(v: Values, report: Report): void {
   const tls = v["tls.enabled"];
   for (const file of ["tls.cert_file", "tls.key_file"] as const) {
     if (tls && v[file] === null) {
@@ -218,7 +219,7 @@ function checkClientTls(v: Values, report: Report, name: (s: SettingName) => str
   }
 }
 
-function checkReachability(v: Values, report: Report, name: (s: SettingName) => string): void {
+function checkReachability(v: Values, report: Report): void {
   if (isLoopback(v["cluster.bind_addr"].host)) return;
   const tls =
     v["cluster.tls.enabled"] &&
@@ -271,7 +272,7 @@ function ownAddressOf(v: Values): string {
   return addressKey(v["cluster.advertise_addr"] ?? v["cluster.bind_addr"]);
 }
 
-function checkJoin(v: Values, report: Report, name: (s: SettingName) => string): void {
+function checkJoin(v: Values, report: Report): void {
   const setting = "cluster.raft.join";
   if (v[setting].length === 0) return;
   if (v["cluster.raft.bootstrap"]) {
@@ -288,7 +289,7 @@ function checkJoin(v: Values, report: Report, name: (s: SettingName) => string):
   }
 }
 
-function checkRaft(v: Values, report: Report, name: (s: SettingName) => string): void {
+function checkRaft(v: Values, report: Report): void {
   const election = v["cluster.raft.election_timeout"];
   if (election <= v["cluster.raft.heartbeat_timeout"]) {
     report(
@@ -303,7 +304,7 @@ function checkRaft(v: Values, report: Report, name: (s: SettingName) => string):
     );
   }
   checkPeerList(v, "cluster.raft.peers", report);
-  checkJoin(v, report, name);
+  checkJoin(v, report);
   const peers = v["cluster.raft.peers"];
   if (v["cluster.raft.bootstrap"] && peers.length > 0 && v["cluster.node_id"] === null) {
     report(
@@ -325,7 +326,7 @@ function checkRaft(v: Values, report: Report, name: (s: SettingName) => string):
   }
 }
 
-function checkHa(v: Values, report: Report, name: (s: SettingName) => string): void {
+function checkHa(v: Values, report: Report): void {
   if (v["cluster.ha.role"] === null) {
     report("cluster.ha.role", "is missing; ha_standby needs primary or standby");
   }
@@ -381,7 +382,7 @@ function checkHa(v: Values, report: Report, name: (s: SettingName) => string): v
   }
 }
 
-function checkRegions(v: Values, report: Report, name: (s: SettingName) => string): void {
+function checkRegions(v: Values, report: Report): void {
   const own = v["cluster.region_id"];
   if (own === null) report("cluster.region_id", "is missing; multi_region needs it");
   const remotes = v["cluster.remote_regions"];
