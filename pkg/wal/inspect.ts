@@ -6,6 +6,7 @@ import type { FileSystem } from "../runtime/index.js";
 import { parseSegmentName, type SegmentHeader } from "./format.js";
 import { LOG_LIMITS } from "./limits.js";
 import { type LogScan, listSegments, type Segment, scanLog } from "./log-scan.js";
+import { truncateFile } from "./recover.js";
 
 export interface LogLocation {
   readonly directory: string;
@@ -64,7 +65,8 @@ export function verifyLog(
   location: LogLocation,
   onSegment: (segment: string, sizeBytes: number) => void = () => {},
 ): LogInfo {
-  return withLock(location, () => {
+  const lock = takeLock(location);
+  try {
     const all = listSegments(location.fileSystem, location.directory);
     const headers: [Segment, SegmentHeader][] = [];
     const note = (segment: Segment, header: SegmentHeader | undefined) => {
@@ -72,7 +74,9 @@ export function verifyLog(
       if (header !== undefined) headers.push([segment, header]);
     };
     return describe(scanLog(location.fileSystem, all, undefined, note, true), headers);
-  });
+  } finally {
+    lock.release();
+  }
 }
 
 function describe(scan: LogScan, headers: readonly [Segment, SegmentHeader][]): LogInfo {
@@ -129,8 +133,7 @@ export async function cutLog(location: LogLocation, cutAt: CutAt): Promise<reado
   try {
     const segments = listSegments(fileSystem, directory);
     const at = segments.findIndex(({ name }) => name === cutAt.segment);
-    const isFirstSegment = at === 0 && parseSegmentName(cutAt.segment) !== undefined;
-    if (at < 0 || (isFirstSegment && cutAt.offset === 0)) {
+    if (at < 0 || (at === 0 && cutAt.offset === 0)) {
       throw new LogError(
         "LOG_DAMAGED",
         at < 0
@@ -144,7 +147,7 @@ export async function cutLog(location: LogLocation, cutAt: CutAt): Promise<reado
       saved.push(await saveTail(fileSystem, segment.path, from));
       await fileSystem.syncDirectory(directory);
       if (from === 0) fileSystem.remove(segment.path);
-      else await truncate(fileSystem, segment.path, from);
+      else await truncateFile(fileSystem, segment.path, from);
       await fileSystem.syncDirectory(directory);
     }
     return saved;
@@ -172,31 +175,12 @@ async function saveTail(fileSystem: FileSystem, path: string, from: number): Pro
   return cutPath;
 }
 
-async function truncate(fileSystem: FileSystem, path: string, sizeBytes: number): Promise<void> {
-  const file = fileSystem.open(path, "write");
-  try {
-    file.truncate(sizeBytes);
-    await file.sync();
-  } finally {
-    file.close();
-  }
-}
-
-function takeLock({ fileSystem, directory }: LogLocation) {
+export function takeLock({ fileSystem, directory }: LogLocation) {
   try {
     return fileSystem.lock(join(directory, "LOCK"));
   } catch (cause) {
     const reason = messageOf(cause);
     const message = `the log in ${directory} cannot be locked: ${reason}`;
     throw new LogError("LOG_LOCKED", message, {}, { cause });
-  }
-}
-
-function withLock<T>(location: LogLocation, body: () => T): T {
-  const lock = takeLock(location);
-  try {
-    return body();
-  } finally {
-    lock.release();
   }
 }

@@ -182,15 +182,13 @@ class LogScanner {
    * verified, not the order of entries.
    */
   #findLaterProblems(first: number, offset: number): void {
-    const { segments, laterProblems } = this.#result;
+    const { segments } = this.#result;
     for (let at = first; at < segments.length; at += 1) {
       const segment = segments[at] as Segment;
       let from = offset;
       if (at > first) {
         this.#onSegment(segment, this.#headers[at]);
-        if (this.#headers[at] === undefined) {
-          laterProblems.push({ at, offset: 0, reason: BAD_HEADER, proof: this.#findProof(at, 0) });
-        }
+        if (this.#headers[at] === undefined) this.#addLaterProblem(at, 0, BAD_HEADER);
         from = this.#scanFrom(at, HEADER_BYTES);
         if (from < segment.sizeBytes) this.#addLaterProblem(at, from);
       }
@@ -207,13 +205,8 @@ class LogScanner {
     return scanRecords(this.#files[at] as File, this.#buffer, offset, () => true);
   }
 
-  #addLaterProblem(at: number, offset: number): void {
-    this.#result.laterProblems.push({
-      at,
-      offset,
-      reason: BAD_RECORD,
-      proof: this.#findProof(at, offset),
-    });
+  #addLaterProblem(at: number, offset: number, reason = BAD_RECORD): void {
+    this.#result.laterProblems.push({ at, offset, reason, proof: this.#findProof(at, offset) });
   }
 
   #checkHead(at: number): { offset: number; reason: string } | undefined {
@@ -322,26 +315,20 @@ class LogScanner {
 }
 
 function refuseForeign(name: string, header: SegmentHeader, identity: Identity | undefined): void {
+  const foreign = (problem: string) =>
+    new LogError("LOG_FOREIGN", `segment ${name} ${problem}`, { segment: name });
   if (header.version > FORMAT_VERSION) {
-    throw new LogError(
-      "LOG_FOREIGN",
-      `segment ${name} has format version ${header.version}, this program supports ${FORMAT_VERSION}; start the newer version`,
-      { segment: name },
+    throw foreign(
+      `has format version ${header.version}, this program supports ${FORMAT_VERSION}; start the newer version`,
     );
   }
   if (identity === undefined) return;
   if (header.clusterId !== identity.clusterId) {
-    throw new LogError(
-      "LOG_FOREIGN",
-      `segment ${name} belongs to cluster "${header.clusterId}", this node to cluster "${identity.clusterId}"; check the data directory and the cluster id`,
-      { segment: name },
+    throw foreign(
+      `belongs to cluster "${header.clusterId}", this node to cluster "${identity.clusterId}"; check the data directory and the cluster id`,
     );
   }
   if (header.group !== identity.group) {
-    throw new LogError(
-      "LOG_FOREIGN",
-      `segment ${name} belongs to group ${header.group}, not to group ${identity.group}`,
-      { segment: name },
-    );
+    throw foreign(`belongs to group ${header.group}, not to group ${identity.group}`);
   }
 }

@@ -1,10 +1,9 @@
 import { join } from "node:path";
 import { NO_POSITION } from "../base/index.js";
-import { messageOf } from "../base/message-of.js";
 import { LogError } from "../replication/ports/index.js";
-import type { FileLock, FileSystem } from "../runtime/index.js";
 import { type ActiveSegment, createInitialSegment } from "./active-segment.js";
 import { toLogError } from "./errors.js";
+import { takeLock } from "./inspect.js";
 import { type Identity, NO_HARD_STATE } from "./log-scan.js";
 import { recoverLog } from "./recover.js";
 import { SegmentedLog, type SegmentedLogOptions } from "./segmented-log.js";
@@ -18,7 +17,7 @@ export async function openSegmentedLog(options: SegmentedLogOptions): Promise<Se
   const { directory, fileSystem, clusterId, logger } = options;
   const identity: Identity = { clusterId, group: options.group ?? 0 };
   await fileSystem.makeDirectory(directory);
-  const lock = takeLock(fileSystem, directory);
+  const lock = takeLock(options);
   try {
     const scan = await recoverLog(fileSystem, directory, identity, logger);
     for (const name of fileSystem.list(directory)) {
@@ -48,19 +47,5 @@ export async function openSegmentedLog(options: SegmentedLogOptions): Promise<Se
     lock.release();
     if (error instanceof LogError) throw error;
     throw toLogError("the log could not be opened", error);
-  }
-}
-
-function takeLock(fileSystem: FileSystem, directory: string): FileLock {
-  try {
-    return fileSystem.lock(join(directory, "LOCK"));
-  } catch (cause) {
-    const reason = messageOf(cause);
-    throw new LogError(
-      "LOG_LOCKED",
-      `the log in ${directory} cannot be locked: ${reason}`,
-      {},
-      { cause },
-    );
   }
 }

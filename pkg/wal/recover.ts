@@ -69,14 +69,22 @@ async function truncateTornTail(
     await fileSystem.syncDirectory(directory);
   }
   if (removeFrom === problem.at) return;
-  const file = fileSystem.open(bad.path, "write");
+  await truncateFile(fileSystem, bad.path, problem.offset);
+  bad.sizeBytes = problem.offset;
+}
+
+export async function truncateFile(
+  fileSystem: FileSystem,
+  path: string,
+  to: number,
+): Promise<void> {
+  const file = fileSystem.open(path, "write");
   try {
-    file.truncate(problem.offset);
+    file.truncate(to);
     await file.sync();
   } finally {
     file.close();
   }
-  bad.sizeBytes = problem.offset;
 }
 
 /**

@@ -21,6 +21,10 @@ export class ScanBuffer {
     this.view = new DataView(this.bytes.buffer);
   }
 
+  fill(file: File, from: number, to: number): number {
+    return file.read(this.bytes.subarray(0, to - from), from);
+  }
+
   ensure(sizeBytes: number): void {
     if (this.bytes.length < sizeBytes) this.resize(sizeBytes);
   }
@@ -53,10 +57,7 @@ export function scanRecords(
   const { record } = buffer;
   let position = from;
   while (position < size) {
-    const filled = file.read(
-      buffer.bytes.subarray(0, Math.min(buffer.bytes.length, size - position)),
-      position,
-    );
+    const filled = buffer.fill(file, position, size);
     let at = 0;
     for (;;) {
       const length = decodeRecord(buffer.bytes, buffer.view, at, filled, record);
@@ -94,10 +95,7 @@ export function findDurabilityProof(
   buffer.ensure(LOG_LIMITS.scanBytes);
   let position = from;
   while (position < size) {
-    const filled = file.read(
-      buffer.bytes.subarray(0, Math.min(buffer.bytes.length, size - position)),
-      position,
-    );
+    const filled = buffer.fill(file, position, size);
     const atEnd = position + filled >= size;
     let at = 0;
     let grow = false;
