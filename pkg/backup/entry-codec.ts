@@ -4,6 +4,7 @@
  */
 
 import { createHash } from "node:crypto";
+import { asBuffer } from "../base/bytes.js";
 import { type JsonObject, toLogIndex, toTerm } from "../base/index.js";
 import { type AcknowledgedEntry, UNKNOWN_OUTCOME } from "../replication/outcomes/outcome-files.js";
 import {
@@ -40,7 +41,7 @@ export function unpackEntries(
   packed: Uint8Array,
   range: Pick<Range, "first" | "index" | "term">,
 ): Entry[] | undefined {
-  const bytes = Buffer.from(packed.buffer, packed.byteOffset, packed.byteLength);
+  const bytes = asBuffer(packed);
   const term = toTerm(range.term);
   const entries: Entry[] = [];
   let at = 0;

@@ -111,9 +111,7 @@ export class Repository {
   }
 
   async readPlain(name: string): Promise<JsonObject> {
-    const { metadata, body } = await decodeObject(name, this.store.get(name), undefined);
-    for await (const _ of body);
-    return metadata;
+    return (await this.withoutKey().read(name)).metadata;
   }
 
   /** Reads the metadata of a snapshot, which also checks the key. */

@@ -23,10 +23,7 @@ export interface Lease<Engine> {
   tell<Name extends Method<Engine>>(method: Name, ...args: Arguments<Engine, Name>): void;
 }
 
-export interface LeaseOptions {
-  readonly engine: string;
-  readonly owner: number;
-  readonly cancelFlag: Int32Array | undefined;
+export interface LeaseOptions extends Pick<Caller, "engine" | "owner" | "cancelFlag"> {
   /** @throws if the pool is closed or a worker cannot start */
   readonly chooseThread: (engine: string) => PoolThread;
 }

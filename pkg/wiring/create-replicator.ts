@@ -32,7 +32,7 @@ import { toNodeSetup } from "./modes/node-setup.js";
 import { toWritePolicy } from "./modes/write-policy.js";
 import { NodeStartup } from "./node-startup.js";
 import type { NodeSystem } from "./node-system.js";
-import { openWorkerChannel } from "./worker-channel.js";
+import { WorkerChannel } from "./worker-channel.js";
 
 export interface CreateReplicatorOptions {
   /** Without one, errors and warnings about options and settings become process warnings. */
@@ -233,13 +233,9 @@ async function openOn(
   // An application-supplied network object cannot be passed to another thread.
   const needsThisThread = options.network !== undefined && config.mode !== "standalone";
   if (config.cluster.isReplicationApart && !needsThisThread) {
-    return openWorkerChannel({
-      node: { setup, limits, kind: traitsOf(kind), rulesUrl: kind.commandRules?.url().href },
-      stateMachine,
-      logger,
-      metrics: options.metrics,
-      timers: system.timers,
-    });
+    const node = { setup, limits, kind: traitsOf(kind), rulesUrl: kind.commandRules?.url().href };
+    const deps = { node, stateMachine, logger, metrics: options.metrics, timers: system.timers };
+    return (deliver) => new WorkerChannel(deps, deliver);
   }
   // Loaded on demand: replication usually runs in a worker, and this thread does not need the code.
   const { openHost } = await loadHost();

@@ -1,6 +1,7 @@
 /** The steps by which every entry point, and `nornicd`, opens a node. */
 
 import { closeAllInOrder } from "../base/index.js";
+import { once } from "../base/once.js";
 import type { Config } from "../config/index.js";
 import { openDirectories } from "../data-dir/layout.js";
 import { rejoinIfPending } from "../data-dir/rejoin.js";
@@ -62,16 +63,14 @@ export async function withReplica<Node>(
 ): Promise<Node> {
   let built: AnyReplicator | undefined;
   let isHandedOver = false;
-  let closing: Promise<void> | undefined;
-  const close = (): Promise<void> => {
-    // Once started, the replicator owns the state machine and closes it on shutdown.
-    closing ??= closeAllInOrder([
+  // Once started, the replicator owns the state machine and closes it on shutdown.
+  const close = once(() =>
+    closeAllInOrder([
       () => built?.shutdown(),
       () => (isHandedOver ? undefined : machine.close()),
       () => options.onClosed?.(),
-    ]);
-    return closing;
-  };
+    ]),
+  );
   try {
     const replicator = createReplicatorOn(system, config, machine, options);
     built = replicator;

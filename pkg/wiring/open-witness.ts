@@ -1,4 +1,6 @@
+import { deferred } from "../base/deferred.js";
 import { closeAllInOrder, type NodeId, parseNodeId } from "../base/index.js";
+import { once } from "../base/once.js";
 import type { Config } from "../config/index.js";
 import { openDirectories } from "../data-dir/layout.js";
 import { ARBITER_LIMITS, LeaseRegister, witnessHandler } from "../replication/arbiter/index.js";
@@ -42,10 +44,8 @@ export async function openWitness(
   const fileSystem = nodeFileSystem();
   const lock = await openDirectories({ dataDir: config.dataDir }, fileSystem, logger);
   const opened: (() => void | PromiseLike<void>)[] = [() => lock.release()];
-  let fail: (reason: string) => void = () => {};
-  const failed = new Promise<string>((resolve) => {
-    fail = resolve;
-  });
+  const close = once(() => closeAllInOrder(opened.toReversed()));
+  const { promise: failed, resolve: fail } = deferred<string>();
   try {
     const ports = { clock: systemClock, timers: systemTimers, metrics };
     const register = await LeaseRegister.open({
@@ -73,11 +73,10 @@ export async function openWitness(
     const address = await transport
       .listen(witnessHandler(register))
       .catch(explainAddressError("witness"));
-    const close = onceOnly(() => closeAllInOrder([...opened].reverse()));
     const renew = (next: Config) => transport.updateCredentials(toPeerCredentials(next));
     return { nodeId, address, clusters: () => register.clusters, renew, failed, close };
   } catch (error) {
-    await closeAllInOrder([...opened].reverse()).catch(() => {});
+    await close().catch(() => {});
     throw error;
   }
 }
@@ -87,11 +86,3 @@ export async function openWitness(
  * some headroom.
  */
 const CONNECTIONS_MAX = 8 * ARBITER_LIMITS.clustersMax;
-
-function onceOnly(run: () => Promise<void>): () => Promise<void> {
-  let running: Promise<void> | undefined;
-  return () => {
-    running ??= run();
-    return running;
-  };
-}

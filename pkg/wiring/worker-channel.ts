@@ -1,5 +1,5 @@
 import type { MessagePort } from "node:worker_threads";
-import type { FromNode, NodeChannel, OpenChannel } from "../replication/index.js";
+import type { FromNode, NodeChannel } from "../replication/index.js";
 import type { StateMachine } from "../replication/ports/index.js";
 import type { Cancel, Logger, Timers } from "../runtime/index.js";
 import { type Metrics, noMetrics } from "../runtime/metrics.js";
@@ -31,15 +31,11 @@ interface NodeThread {
 }
 
 /**
- * Opens the channel to a replication node that runs in a worker thread. The node runs in the state
+ * The channel to a replication node that runs in a worker thread. The node runs in the state
  * machine's writer thread if that thread can host it. Otherwise it gets its own worker, and calls
  * the state machine, in the writer thread or the calling thread, through a message port.
  */
-export function openWorkerChannel(deps: WorkerChannelDeps): OpenChannel {
-  return (deliver) => new WorkerChannel(deps, deliver);
-}
-
-class WorkerChannel implements NodeChannel {
+export class WorkerChannel implements NodeChannel {
   readonly #thread: NodeThread;
   readonly #deliver: (message: FromNode) => void;
   readonly #logger: Logger;

@@ -3,7 +3,6 @@ import type { Logger, Random, Timers } from "../../runtime/index.js";
 import type { AdminService } from "../admin-api.js";
 import type { ClientAddressOf } from "./client-address.js";
 import type { ConnectionSignals } from "./connection-signals.js";
-import type { Cors } from "./cors.js";
 import type { HttpLimits } from "./limits.js";
 import type { OriginGuard } from "./origin-guard.js";
 import type { PathTable } from "./path-table.js";
@@ -20,7 +19,6 @@ export interface AdminContext {
   readonly closing: AbortSignal;
   readonly paths: PathTable;
   readonly guard: OriginGuard;
-  readonly cors: Cors;
   /** Resolves the client address, for rate limiting of failed authentication. */
   readonly addressOf: ClientAddressOf;
   /** Renders the body of `/metrics`. */

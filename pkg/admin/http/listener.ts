@@ -3,6 +3,7 @@ import { createServer as createTlsServer, type Server as TlsServer } from "node:
 import type { Duplex } from "node:stream";
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
 import { deferred } from "../../base/index.js";
+import { once } from "../../base/once.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { Address, Timers } from "../../runtime/index.js";
 import { invalid } from "../invalid-field.js";
@@ -13,7 +14,7 @@ import { clientAddresses } from "./client-address.js";
 import { ConnectionSignals } from "./connection-signals.js";
 import { ConsoleFiles } from "./console-files.js";
 import type { AdminContext } from "./context.js";
-import { Cors } from "./cors.js";
+import { addCorsHeaders, addPreflightHeaders } from "./cors.js";
 import { dialectOf } from "./dialect.js";
 import { readJsonBody } from "./json-body.js";
 import { HTTP_LIMITS, type HttpLimits } from "./limits.js";
@@ -83,7 +84,6 @@ class FastifyHttpServer implements HttpServer {
   readonly #sockets: OpenSockets;
   readonly #app: FastifyInstance;
   readonly #events: EventSockets;
-  #closed: Promise<void> | undefined;
 
   constructor(deps: ListenerDeps) {
     const { service, timers, random, logger, metricsText } = deps;
@@ -101,7 +101,6 @@ class FastifyHttpServer implements HttpServer {
       closing: this.#closing.signal,
       paths: new PathTable(),
       guard,
-      cors: new Cors(guard),
       addressOf: clientAddresses(deps.trustedProxies ?? []),
       httpOf: deps.httpOf ?? (() => undefined),
       findHttp: deps.findHttp ?? deps.httpOf ?? (() => undefined),
@@ -157,7 +156,7 @@ class FastifyHttpServer implements HttpServer {
     }
     declarePrincipal(app);
     app.addHook("onRequest", (request, reply, done) => {
-      if (context.guard.hasOrigins) context.cors.addHeaders(request, reply);
+      if (context.guard.hasOrigins) addCorsHeaders(context.guard, reply);
       const rejection = context.guard.check(request.raw.headers);
       if (rejection === undefined) done();
       else sendProblem(context, request, reply, rejection, false);
@@ -212,10 +211,7 @@ class FastifyHttpServer implements HttpServer {
     if ("setSecureContext" in this.#server) this.#server.setSecureContext(tlsOptions(tls));
   }
 
-  close(): Promise<void> {
-    this.#closed ??= this.#close();
-    return this.#closed;
-  }
+  readonly close = once(() => this.#close());
 
   async #close(): Promise<void> {
     const { limits, signals, timers } = this.#context;
@@ -339,7 +335,7 @@ function handleUnmatched(
   const methods = isRoot ? ["GET", "HEAD", "OPTIONS"] : context.paths.methodsOf(path);
   const allow = methods.join(", ");
   if (request.method === "OPTIONS" && methods.length > 0) {
-    context.cors.addPreflightHeaders(request, reply, methods);
+    addPreflightHeaders(context.guard, reply, allow);
     reply.code(204).header("allow", allow).send();
     return;
   }

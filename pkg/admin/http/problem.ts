@@ -175,13 +175,7 @@ function fromFramework(error: unknown): ReplicationError | undefined {
 }
 
 function unexpected(error: unknown, wrote: boolean): ReplicationError {
-  const options = { cause: error };
-  return wrote
-    ? new ReplicationError("COMMIT_UNKNOWN", "internal error during the write", {}, options)
-    : new ReplicationError(
-        "STORAGE_FAILED",
-        "internal error while handling the request",
-        {},
-        options,
-      );
+  const message = `internal error ${wrote ? "during the write" : "while handling the request"}`;
+  const code = wrote ? "COMMIT_UNKNOWN" : "STORAGE_FAILED";
+  return new ReplicationError(code, message, {}, { cause: error });
 }

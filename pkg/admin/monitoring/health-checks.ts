@@ -38,12 +38,7 @@ export async function runChecks(
   health.catch(() => {});
   return Promise.all(
     names.map(async (name) => {
-      let reason: string | null;
-      try {
-        reason = await check(name, health, sources);
-      } catch (error) {
-        reason = messageOf(error);
-      }
+      const reason = await check(name, health, sources).catch(messageOf);
       return { name, ok: reason === null, reason };
     }),
   );

@@ -1,7 +1,7 @@
 import type { Awaitable, Position } from "../../base/index.js";
 import type { History } from "../../replication/history/index.js";
 import type { SnapshotReader } from "../../replication/ports/index.js";
-import type { Point } from "../names.js";
+import type { Point, Range } from "../names.js";
 
 export interface SourceStatus {
   /** The last term in which this node was the leader; undefined if it has not led since its start. */
@@ -24,11 +24,7 @@ export interface SourceStatus {
 }
 
 /** Consecutive entries of one term, in the encoding of a segment. */
-export interface PackedRange {
-  readonly first: number;
-  readonly index: number;
-  readonly term: number;
-  readonly commands: number;
+export interface PackedRange extends Omit<Range, "timeMs"> {
   readonly bytes: Uint8Array;
   /** One per entry, if the state machine records outcomes. */
   readonly outcomes?: readonly number[] | undefined;

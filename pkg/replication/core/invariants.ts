@@ -1,5 +1,5 @@
 import { invariant } from "../../base/index.js";
-import type { LogState } from "./state.js";
+import type { LogState, PendingBatch } from "./state.js";
 
 /** @throws InvariantViolation if the log state or its pending writes are inconsistent */
 export function assertLogInvariants(s: LogState): void {
@@ -10,7 +10,7 @@ export function assertLogInvariants(s: LogState): void {
   invariant(s.hard.commit <= s.log.last, "the commit index must be within the log");
   invariant(s.log.base.index <= s.applied, "only applied entries may be compacted");
   assertTerms(s);
-  assertWaiting(s);
+  assertWaiting(s, s.log.last);
 }
 
 function assertTerms({ log, hard }: LogState): void {
@@ -31,7 +31,10 @@ function assertTerms({ log, hard }: LogState): void {
   invariant(term <= hard.term, "no entry may have a term above the current term");
 }
 
-function assertWaiting(s: LogState): void {
+export function assertWaiting(
+  s: { readonly answered: number; readonly waiting: readonly Omit<PendingBatch, "term">[] },
+  last: number,
+): void {
   let previous: number = s.answered;
   for (const batch of s.waiting) {
     invariant(batch.tickets.length > 0, "a pending batch must not be empty");
@@ -41,5 +44,5 @@ function assertWaiting(s: LogState): void {
     );
     previous = batch.first + batch.tickets.length - 1;
   }
-  invariant(previous <= Math.max(s.log.last, s.answered), "pending writes must be within the log");
+  invariant(previous <= Math.max(last, s.answered), "pending writes must be within the log");
 }

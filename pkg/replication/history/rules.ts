@@ -23,9 +23,7 @@ export const HISTORY_RULES = {
   },
 
   /** HI-6: an index and a term must denote the same entry on both nodes, committed or not. */
-  reusesPosition(own: History, peer: History): boolean {
-    return reusesPosition(own, peer);
-  },
+  reusesPosition,
 
   /** HI-7: whether a promotion in `winner` accepted the loss of what `loser` has after `common`. */
   isFailoverFork(winner: History, loser: History, common: number): boolean {

@@ -6,13 +6,13 @@ import type { RegionInfo, Vector } from "../ports/index.js";
 import type { RegionHealth } from "../replicator.js";
 import type { Leadership } from "./leadership.js";
 import type { RegionOperation, RegionSettings } from "./operations.js";
-import type { OperationOutcome } from "./region-proposals.js";
+import type { OperationOutcome, Propose } from "./region-proposals.js";
 
 export interface RegionAdminDeps {
   readonly settings: RegionSettings;
   leads(): boolean;
   leadership(): Leadership | undefined;
-  propose(operation: RegionOperation, done: (outcome: OperationOutcome) => void): void;
+  readonly propose: Propose;
   info(): RegionInfo | undefined;
   regions(): readonly RegionHealth[];
   /**
@@ -26,6 +26,9 @@ export interface RegionAdminDeps {
   probe(region: RegionId): Promise<Vector>;
   invalidate(): void;
 }
+
+const noLeader = (message: string): ReplicationError =>
+  new ReplicationError("NO_LEADER", message, { retryAfterMs: 1_000 });
 
 type Work = (args: AdminCommand["args"]) => Promise<JsonValue>;
 
@@ -59,21 +62,14 @@ export class RegionAdminCommands {
     if (work === undefined) return undefined;
     return async () => {
       if (this.#deps.leads()) return work(args);
-      throw new ReplicationError("NO_LEADER", "this region has no leader now", {
-        retryAfterMs: 1_000,
-      });
+      throw noLeader("this region has no leader now");
     };
   }
 
   #leadership(): Leadership {
     const leadership = this.#deps.leadership();
     if (leadership !== undefined) return leadership;
-    throw (
-      this.#deps.refusal() ??
-      new ReplicationError("NO_LEADER", "the region's leader is not ready yet", {
-        retryAfterMs: 1_000,
-      })
-    );
+    throw this.#deps.refusal() ?? noLeader("the region's leader is not ready yet");
   }
 
   #other(from: JsonValue | undefined): RegionId {
@@ -88,7 +84,7 @@ export class RegionAdminCommands {
   }
 
   #status(): JsonValue {
-    const { settings, regions, reportedSeq: heard, refusal } = this.#deps;
+    const { settings, regions, reportedSeq, refusal } = this.#deps;
     const info = this.#deps.info();
     const have: Vector = info?.have ?? new Map();
     return {
@@ -115,7 +111,7 @@ export class RegionAdminCommands {
           history: region.history ?? null,
           differences: region.differences ?? 0,
           contains: known === undefined ? null : Object.fromEntries(known),
-          ...(info === undefined ? {} : progressOf(id, info, heard(id))),
+          ...(info === undefined ? {} : progressOf(id, info, reportedSeq(id))),
         };
       }),
     };
@@ -127,7 +123,7 @@ export class RegionAdminCommands {
    * since they may never arrive.
    */
   async #promote(args: AdminCommand["args"]): Promise<JsonValue> {
-    const { settings, reportedSeq: heard, refusal } = this.#deps;
+    const { settings, reportedSeq, refusal } = this.#deps;
     const { self } = settings;
     const info = this.#deps.info();
     const stopped = refusal();
@@ -149,7 +145,7 @@ export class RegionAdminCommands {
       epoch,
       was: info.promotion?.region ?? null,
       missing: info.others.flatMap((region): JsonValue[] => {
-        const progress = progressOf(region, info, heard(region));
+        const progress = progressOf(region, info, reportedSeq(region));
         return progress.missing > 0 ? [{ region, ...progress }] : [];
       }),
     };
@@ -168,7 +164,7 @@ export class RegionAdminCommands {
    */
   async #readmit(args: AdminCommand["args"]): Promise<JsonValue> {
     const region = toRegion(args.region);
-    const { info, probe: ask } = this.#deps;
+    const { info, probe } = this.#deps;
     if (info()?.lost.has(region) !== true) {
       throw new ReplicationError("CONFLICT", `region "${region}" was not given up`, {
         hint: "nothing needs to be done; nornicctl region status shows its state",
@@ -176,7 +172,7 @@ export class RegionAdminCommands {
     }
     let contains: Vector;
     try {
-      contains = await ask(region);
+      contains = await probe(region);
     } catch (error) {
       const reason = messageOf(error);
       const text = `region "${region}" did not report its version vector: ${reason}`;
@@ -218,11 +214,11 @@ export class RegionAdminCommands {
 function progressOf(
   region: RegionId,
   { have, known }: RegionInfo,
-  heard: number | undefined,
+  reported: number | undefined,
 ): { readonly received: number; readonly told: number; readonly missing: number } {
   const received = have.get(region) ?? 0;
   const counts = [...known.values()].map((vector) => vector.get(region) ?? 0);
-  const told = Math.max(received, heard ?? 0, ...counts);
+  const told = Math.max(received, reported ?? 0, ...counts);
   return { received, told, missing: told - received };
 }
 

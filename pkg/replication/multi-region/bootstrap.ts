@@ -2,8 +2,8 @@ import type { LogIndex } from "../../base/index.js";
 import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import type { RegionInfo } from "../ports/index.js";
-import type { RegionOperation, RegionSettings } from "./operations.js";
-import type { OperationOutcome } from "./region-proposals.js";
+import type { RegionSettings } from "./operations.js";
+import type { Propose } from "./region-proposals.js";
 
 export interface RegionBootstrapDeps {
   readonly settings: RegionSettings;
@@ -11,7 +11,7 @@ export interface RegionBootstrapDeps {
   objection(): Promise<string | undefined>;
   /** Passes writes to the Raft core. */
   append(writes: readonly Write[]): void;
-  propose(operation: RegionOperation, done: (outcome: OperationOutcome) => void): void;
+  readonly propose: Propose;
   applied(): LogIndex;
   /** Requests that the region's stored settings be read again from the state machine. */
   invalidate(): void;

@@ -1,6 +1,7 @@
 import type { RegionId } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
 import type { Clock, Timers } from "../../runtime/index.js";
+import { delay } from "../../runtime/index.js";
 import {
   type FormatInfo,
   kindConflictOf,
@@ -186,7 +187,7 @@ export class RegionLinks {
       if (answer?.kind === "refused") throw new Error(`it refuses this region: ${answer.reason}`);
       if (answer !== undefined) reason = `it answered ${answer.kind}`;
       this.retarget(region, answer?.kind === "not_leader" ? answer.leader : null);
-      await new Promise<void>((next) => void timers.after(PROBE_RETRY_MS, next));
+      await delay(timers, PROBE_RETRY_MS);
     }
     throw new Error(reason);
   }

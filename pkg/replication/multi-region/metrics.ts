@@ -1,16 +1,9 @@
-import type { Counter, Gauge, Metrics } from "../../runtime/index.js";
+import type { Counter, Metrics } from "../../runtime/index.js";
 import type { RegionHealth } from "../replicator.js";
 
 /** Per-region gauges. Only the leader exports them. */
 export class RegionMetrics {
-  readonly #gauges: {
-    readonly entries: Gauge;
-    readonly bytes: Gauge;
-    readonly seconds: Gauge;
-    readonly clock: Gauge;
-    readonly streaming: Gauge;
-    readonly differences: Gauge;
-  };
+  readonly #gauges;
   readonly #rounds: Counter;
   readonly #repairs: Counter;
   readonly #exported = new Set<string>();

@@ -29,7 +29,7 @@ import { allRegions, type MultiRegionDeps } from "./mode-deps.js";
 import { REGION_EVENTS, type RegionEvent } from "./notes.js";
 import { Promotions } from "./promotions.js";
 import { RegionFormats } from "./region-formats.js";
-import { type OperationOutcome, RegionProposals } from "./region-proposals.js";
+import { type Propose, regionProposer } from "./region-proposals.js";
 import { RegionStreamer } from "./region-streamer.js";
 import { RegionWaits } from "./region-waits.js";
 import { RequestHandler } from "./request-handler.js";
@@ -44,7 +44,7 @@ const MAINTENANCE_MS = 1_000;
 export class MultiRegionMode extends RaftMode {
   override readonly events = { ...RAFT_EVENTS, ...REGION_EVENTS };
   readonly #deps: MultiRegionDeps;
-  readonly #proposals: RegionProposals;
+  readonly #propose: Propose;
   readonly #bootstrap: RegionBootstrap;
   readonly #links: RegionLinks;
   readonly #formats: RegionFormats;
@@ -84,12 +84,12 @@ export class MultiRegionMode extends RaftMode {
     this.#metrics = new RegionMetrics(metrics);
     const note = this.#note.bind(this);
     this.#alarms = new ClockAlarms({ clock, note });
-    const propose = this.#propose.bind(this);
-    this.#proposals = new RegionProposals({
+    const propose = regionProposer({
       clock,
       encode: deps.encode,
       append: (write) => this.host.append([write]),
     });
+    this.#propose = propose;
     this.#bootstrap = new RegionBootstrap({
       settings,
       objection: () => checkMemberModes(this.admin),
@@ -143,7 +143,7 @@ export class MultiRegionMode extends RaftMode {
   #openAdminCommands(): RegionAdminCommands {
     return new RegionAdminCommands({
       settings: this.#deps.settings,
-      propose: this.#propose.bind(this),
+      propose: this.#propose,
       leads: () => this.#leads(),
       info: () => this.#info,
       regions: () => this.#regions(),
@@ -194,7 +194,7 @@ export class MultiRegionMode extends RaftMode {
       isFirstLeader: this.#isFirstLeader,
       info: () => this.#info as RegionInfo,
       applied: () => this.host.applied().index,
-      propose: this.#propose.bind(this),
+      propose: this.#propose,
       append: (writes) => this.#append(writes),
       note: this.#note.bind(this),
     });
@@ -309,13 +309,6 @@ export class MultiRegionMode extends RaftMode {
     return this.host.state().lead !== null;
   }
 
-  #propose(
-    operation: Parameters<RegionProposals["propose"]>[0],
-    done: (outcome: OperationOutcome) => void,
-  ): void {
-    this.#proposals.propose(operation, done);
-  }
-
   /**
    * Returns the minimum interval between reads of the region's replication metadata from the state
    * machine, in milliseconds. The leader reads it once per timer tick, or immediately if a write or
@@ -332,7 +325,7 @@ export class MultiRegionMode extends RaftMode {
    * another region, or the decision to stop replicating to a region.
    */
   #receive(operation: RegionProposal, done: (outcome: Proposed) => void): void {
-    this.#proposals.propose(operation, (outcome) => {
+    this.#propose(operation, (outcome) => {
       const proposed = toProposed(outcome);
       if (operation.op === "receive" && operation.texts.length > 0 && proposed.ok) {
         this.#alarms.observe(operation.from, proposed.clockAheadMs);

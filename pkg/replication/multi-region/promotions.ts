@@ -1,11 +1,10 @@
 import type { RegionId } from "../../base/index.js";
 import type { Promotion, RegionInfo } from "../ports/index.js";
-import type { RegionOperation } from "./operations.js";
-import type { OperationOutcome } from "./region-proposals.js";
+import type { Propose } from "./region-proposals.js";
 
 export interface PromotionsDeps {
   info(): RegionInfo | undefined;
-  propose(operation: RegionOperation, done: (outcome: OperationOutcome) => void): void;
+  readonly propose: Propose;
   /**
    * Notifies the region of the latest promotion, the operator's choice of the region that clients
    * should use. Rejects if there is no response.

@@ -5,7 +5,7 @@ import type { RegionInfo, RegionLog, RegionQuery, RegionResults } from "../ports
 import type { HistoryReport } from "./history/report.js";
 import type { RegionLinks } from "./links.js";
 import type { RegionOperation } from "./operations.js";
-import type { OperationOutcome } from "./region-proposals.js";
+import type { OperationOutcome, Propose } from "./region-proposals.js";
 import type { PeerQuery } from "./wire/index.js";
 
 export interface RegionAccessDeps {
@@ -15,7 +15,7 @@ export interface RegionAccessDeps {
   readonly timers: Timers;
   readonly random: Random;
   lostState(): string | undefined;
-  propose(operation: RegionOperation, done: (outcome: OperationOutcome) => void): void;
+  readonly propose: Propose;
 }
 
 /**

@@ -22,33 +22,28 @@ export type OperationOutcome =
  */
 const NO_ID = "" as RequestId;
 
-/** Encodes a region operation, appends it to the local log and reports the outcome. */
-export class RegionProposals {
-  readonly #deps: RegionProposalsDeps;
-  readonly #packer = new PayloadPacker();
+/** `done` is called once, synchronously only if the operation cannot be appended. */
+export type Propose = (
+  operation: RegionOperation,
+  done: (outcome: OperationOutcome) => void,
+) => void;
 
-  constructor(deps: RegionProposalsDeps) {
-    this.#deps = deps;
-  }
-
-  /**
-   * Appends the operation to the Raft log. `done` is called once with the outcome, synchronously
-   * only if the operation cannot be appended.
-   */
-  propose(operation: RegionOperation, done: (outcome: OperationOutcome) => void): void {
-    const { clock, encode, append } = this.#deps;
+/** Encodes region operations, appends them to the local log and reports their outcomes. */
+export function regionProposer({ clock, encode, append }: RegionProposalsDeps): Propose {
+  const packer = new PayloadPacker();
+  return (operation, done) => {
     let payload: Uint8Array;
     try {
       const { type, data } = encode(operation);
-      this.#packer.add(type, data, toTimestamp(clock.wallMs()), NO_ID);
-      payload = this.#packer.take().bytes;
+      packer.add(type, data, toTimestamp(clock.wallMs()), NO_ID);
+      payload = packer.take().bytes;
     } catch (error) {
       if (!(error instanceof ReplicationError)) throw error;
       done({ ok: false, error });
       return;
     }
     append({ payload, onResult: (answer) => done(outcomeOf(answer)) });
-  }
+  };
 }
 
 function outcomeOf(answer: WriteResult): OperationOutcome {

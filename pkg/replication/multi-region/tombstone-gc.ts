@@ -1,13 +1,12 @@
 import type { JsonValue } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
-import type { RegionOperation } from "./operations.js";
-import type { OperationOutcome } from "./region-proposals.js";
+import type { OperationOutcome, Propose } from "./region-proposals.js";
 
 export interface TombstoneGcDeps {
   readonly clock: Clock;
   /** How long a tombstone is retained before it may be garbage-collected, in milliseconds. */
   readonly retentionMs: number;
-  propose(operation: RegionOperation, done: (outcome: OperationOutcome) => void): void;
+  readonly propose: Propose;
 }
 
 /** Minimum and maximum interval between full garbage collection passes, in milliseconds. */

@@ -41,6 +41,7 @@ export interface IncomingSnapshot {
 export interface ReplicaHost {
   readonly self: NodeId;
   members(): Members;
+  /** This node is the leader and is serving clients. */
   leads(): boolean;
   applied(): LogIndex;
   ask<Kind extends keyof VerifyAnswers>(
@@ -49,7 +50,10 @@ export interface ReplicaHost {
     query: VerifyQuery & { readonly kind: Kind },
     timeoutMs: number,
   ): Promise<VerifyReply<Kind>>;
-  /** Sends and closes the snapshot. Resolves when the transfer has succeeded or failed. */
+  /**
+   * Sends a snapshot that overwrites the receiver's state regardless of its applied index, then
+   * closes the snapshot. Resolves when the transfer has succeeded or failed.
+   */
   sendSnapshot(to: NodeId, snapshot: SnapshotReader): Promise<void>;
   fail(error: unknown): void;
 }

@@ -205,31 +205,21 @@ export class Rounds {
   async reseed(node: NodeId, { nodes }: RoundReport): Promise<LogIndex> {
     const { self } = this.#host;
     const found = nodes.find(({ id }) => id === node);
-    if (found === undefined) {
-      const hint = "name a member: nornicctl member list";
-      throw new ReplicationError("NOT_FOUND", `${node} is not a member`, {
-        field: "node_id",
-        hint,
-      });
-    }
+    if (found === undefined) throw notMember(node);
     if (node === self) {
       const hint = "transfer leadership first: nornicctl step-down";
-      throw new ReplicationError("CONFLICT", `${node} is the leader and cannot be reseeded`, {
-        hint,
-      });
+      throw conflict(`${node} is the leader and cannot be reseeded`, hint);
     }
     if (found.status === "unknown") {
       const hint = `start ${node}, then run the command again`;
-      throw new ReplicationError("CONFLICT", `${node} does not answer: ${found.reason}`, { hint });
+      throw conflict(`${node} does not answer: ${found.reason}`, hint);
     }
     const correct = nodes.filter(({ id, status }) => id !== node && status === "equal");
     const source = (correct.find(({ id }) => id !== self) ?? correct[0])?.id;
     if (source === undefined) {
       const hint =
         "inspect the differences with nornicctl verify, then name the replica to keep: nornicctl verify --keep ID";
-      throw new ReplicationError("CONFLICT", "no other node is known to have correct data", {
-        hint,
-      });
+      throw conflict("no other node is known to have correct data", hint);
     }
     const index = await this.#host.mark({ action: "sync", node, source });
     const isDone = await this.#awaitRepair(node, index);
@@ -251,19 +241,14 @@ export class Rounds {
     const digests = await this.#queryDigests(members, index, null);
     const stored = await this.#querySums(digests, index);
     const kept = stored.find(([id]) => id === source)?.[1];
-    if (kept === undefined) {
-      const details = { field: "node_id", hint: "name a member: nornicctl member list" };
-      throw new ReplicationError("NOT_FOUND", `${source} is not a member`, details);
-    }
+    if (kept === undefined) throw notMember(source);
     if (kept.status === "unknown" || kept.quarantined) {
       const cause =
         kept.status === "unknown"
           ? `does not answer: ${kept.reason}`
           : "has data that is corrupt or being repaired";
       const hint = "name another replica, or repeat the command when this one is back";
-      throw new ReplicationError("CONFLICT", `${nameOf(source)} ${cause}; nothing was replaced`, {
-        hint,
-      });
+      throw conflict(`${nameOf(source)} ${cause}; nothing was replaced`, hint);
     }
     // A majority that was not replaced would overrule the choice when it returns.
     const reached = stored.filter(
@@ -271,11 +256,7 @@ export class Rounds {
     );
     if (2 * reached.length <= members.voters.length) {
       const hint = "find the cause: nornicctl verify";
-      throw new ReplicationError(
-        "CONFLICT",
-        "no majority of the voters can be compared; nothing was replaced",
-        { hint },
-      );
+      throw conflict("no majority of the voters can be compared; nothing was replaced", hint);
     }
     const differing = stored.flatMap(([id, reply]) =>
       reply.status === "ready" && review.statesDiffer(reply.result.sums, kept.result.sums)
@@ -492,7 +473,14 @@ function isQuarantined([, reply]: Reply<"digest">): boolean {
 
 function notInstalled(node: string): ReplicationError {
   const hint = "check its log for the cause, then run the command again";
-  return new ReplicationError("CONFLICT", `${node} did not install a snapshot and keeps its data`, {
-    hint,
-  });
+  return conflict(`${node} did not install a snapshot and keeps its data`, hint);
+}
+
+function conflict(message: string, hint: string): ReplicationError {
+  return new ReplicationError("CONFLICT", message, { hint });
+}
+
+function notMember(node: NodeId): ReplicationError {
+  const details = { field: "node_id", hint: "name a member: nornicctl member list" };
+  return new ReplicationError("NOT_FOUND", `${node} is not a member`, details);
 }

@@ -6,46 +6,27 @@ import {
   type NodeId,
 } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
-import { delay, type FileSystem, type Metrics, type RuntimeDeps } from "../../runtime/index.js";
+import { delay, type FileSystem, type Metrics } from "../../runtime/index.js";
 import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
-import type {
-  ContentCheck,
-  Entry,
-  PeerConnection,
-  PeerMessage,
-  SnapshotReader,
-  StateMachine,
-} from "../ports/index.js";
+import type { ContentCheck, Entry, PeerConnection, PeerMessage } from "../ports/index.js";
 import type { Divergence } from "../replicator.js";
-import type { SetAside } from "../set-aside/index.js";
 import { VERIFY_LIMITS } from "./core/limits.js";
 import type { VerifyAnswers, VerifyQuery, VerifyReply } from "./core/messages.js";
 import { NOT_DETERMINISTIC_HINT } from "./divergence-diagnosis.js";
 import { writeDump } from "./dump.js";
-import type { EvidenceDeps } from "./evidence.js";
 import { Markers } from "./markers.js";
 import { OutcomeReview } from "./outcome-review.js";
-import { type IncomingSnapshot, type Members, Replica } from "./replica.js";
+import { type IncomingSnapshot, Replica, type ReplicaDeps, type ReplicaHost } from "./replica.js";
 import type { KeepReplicaResult, RoundReport } from "./report.js";
 import { Rounds } from "./rounds.js";
 import { replyFromPeer, replyToPeer, requestFromPeer, requestToPeer } from "./wire.js";
 
 /** Callbacks from replica verification into the replication mode. */
-export interface VerificationHost {
-  readonly self: NodeId;
-  members(): Members;
-  /** This node is the leader and is serving clients. */
-  leads(): boolean;
+export interface VerificationHost extends Omit<ReplicaHost, "ask"> {
   leader(): NodeId | null;
-  applied(): LogIndex;
   append(write: Write): void;
   connection(id: NodeId): PeerConnection | undefined;
-  /**
-   * Sends a snapshot that overwrites the receiver's state regardless of its applied index, then
-   * closes the snapshot. Resolves when the transfer has succeeded or failed.
-   */
-  sendSnapshot(to: NodeId, snapshot: SnapshotReader): Promise<void>;
   handOver(): void;
   /** Asks the leader to run a full verification. */
   verifyAtLeader(leader: NodeId): Promise<JsonValue>;
@@ -53,13 +34,9 @@ export interface VerificationHost {
   keepAtLeader(leader: NodeId, source: NodeId): Promise<JsonValue>;
   /** The name by which operators know a member. Defaults to its id. */
   nameOf?(id: NodeId): string;
-  fail(error: unknown): void;
 }
 
-export interface VerificationDeps extends RuntimeDeps {
-  readonly stateMachine: StateMachine;
-  readonly setAside: SetAside;
-  readonly evidence?: EvidenceDeps | undefined;
+export interface VerificationDeps extends Omit<ReplicaDeps, "host" | "onRepaired"> {
   readonly fileSystem: FileSystem;
   /** A dedicated directory for report files. */
   readonly directory: string;
@@ -115,29 +92,13 @@ export class Verification {
     const ask = this.#query.bind(this);
     this.#replica = new Replica({
       ...deps,
-      host: {
-        self: host.self,
-        members: () => host.members(),
-        leads: () => host.leads(),
-        applied: () => host.applied(),
-        ask,
-        sendSnapshot: (to, snapshot) => host.sendSnapshot(to, snapshot),
-        fail: (error) => host.fail(error),
-      },
+      host: { ...host, ask },
       onRepaired: (how) => this.#metrics.repairs.add(1, { how }),
     });
-    this.#markers = new Markers({
-      self: host.self,
-      clock,
-      timers: deps.timers,
-      leads: () => host.leads(),
-      leader: () => host.leader(),
-      append: (write) => host.append(write),
-    });
+    this.#markers = new Markers({ ...host, clock, timers: deps.timers });
     this.#replica.onMarker = (id, index) => this.#markers.applied(id, index);
     this.#rounds = new Rounds({
-      self: host.self,
-      members: () => host.members(),
+      ...host,
       ask,
       nameOf: (id) => this.#nameOf(id),
       review: new OutcomeReview({

@@ -2,28 +2,20 @@ import { type NodeId, parseNodeId } from "../../base/index.js";
 import { formatHostPort } from "../../config/address.js";
 import type { Config } from "../../config/index.js";
 import type { StoredIdentity } from "../../data-dir/identity.js";
-import { walDirectory } from "../../data-dir/layout.js";
 import { ReplicationError } from "../../replication/errors.js";
-import type { HaSettings, PeerAddress } from "../../replication/ha-standby/index.js";
-import { toBackupSetup } from "../backup/backup-setup.js";
+import type { HaSettings } from "../../replication/ha-standby/index.js";
 import { arbiterSettings } from "./arbiter-settings.js";
-import { type NodeSetup, toPort } from "./node-setup.js";
+import { commonSetup, type NodeSetup, toPeer, toPort } from "./node-setup.js";
 
 /** @throws ReplicationError `INVALID` for unreadable files or invalid node names */
 export function toHaSetup(config: Config, identity: StoredIdentity): NodeSetup {
-  const directory = config.cluster.dataDir;
   const { reconnectIntervalMs: minMs, maxReconnectBackoffMs: maxMs } = config.ha;
   const port = toPort(config);
   // Peers that run NornicDB, the original implementation, neither authenticate nor send a node id,
   // so they are allowed only if the port requires no authentication.
   const isOpen = port.secret === undefined && port.tls === undefined;
   return {
-    identity,
-    directory,
-    logDirectory: walDirectory({ replicationDir: directory }),
-    dataDirectory: config.dataDir,
-    setAsideBytesMax: config.setAsideMaxBytes,
-    backup: toBackupSetup(config, identity),
+    ...commonSetup(config, identity),
     ha: {
       settings: { ...haSettings(config, identity), open: isOpen && config.ha.peer !== null },
       port,
@@ -70,13 +62,7 @@ function pairMembers({ ha, cluster }: Config, nodeId: NodeId) {
   }
   const peers = ha.peers
     .filter((peer) => peer.id !== nodeId)
-    .map((peer): PeerAddress => {
-      const id = parseNodeId(peer.id);
-      if (id !== undefined) return { id, address: formatHostPort(peer) };
-      throw new ReplicationError("INVALID", `${peer.id} is not a valid node id`, {
-        field: "NORNICDB_CLUSTER_HA_PEERS",
-      });
-    });
+    .map((peer) => toPeer(peer, "NORNICDB_CLUSTER_HA_PEERS"));
   return { own: { id: nodeId, address }, peers, named: true };
 }
 

@@ -65,8 +65,18 @@ export interface NodeSetup {
  * @throws ReplicationError `INVALID` if a configured file is unreadable
  */
 export function toNodeSetup(config: Config, identity: StoredIdentity, resolves = false): NodeSetup {
+  const common = commonSetup(config, identity);
+  if (config.mode === "standalone") return common;
+  const raft = { settings: raftSettings(config, identity), port: toPort(config) };
+  if (config.mode !== "multi_region") return { ...common, raft };
+  const region = regionSettings(config);
+  if (!resolves) return { ...common, raft: { ...raft, region } };
+  return { ...common, raft: { ...raft, region: { ...region, strategy: "resolver" } } };
+}
+
+export function commonSetup(config: Config, identity: StoredIdentity): NodeSetup {
   const directory = config.cluster.dataDir;
-  const common = {
+  return {
     identity,
     directory,
     logDirectory: walDirectory({ replicationDir: directory }),
@@ -74,12 +84,12 @@ export function toNodeSetup(config: Config, identity: StoredIdentity, resolves =
     setAsideBytesMax: config.setAsideMaxBytes,
     backup: toBackupSetup(config, identity),
   };
-  if (config.mode === "standalone") return common;
-  const raft = { settings: raftSettings(config, identity), port: toPort(config) };
-  if (config.mode !== "multi_region") return { ...common, raft };
-  const region = regionSettings(config);
-  if (!resolves) return { ...common, raft: { ...raft, region } };
-  return { ...common, raft: { ...raft, region: { ...region, strategy: "resolver" } } };
+}
+
+export function toPeer(peer: Config["raft"]["peers"][number], field: string) {
+  const id = parseNodeId(peer.id);
+  if (id !== undefined) return { id, address: formatHostPort(peer) };
+  throw new ReplicationError("INVALID", `${peer.id} is not a valid node id`, { field });
 }
 
 function regionSettings({ region }: Config): MultiRegionSettings {
@@ -129,13 +139,7 @@ function raftSettings({ raft, cluster, logKeeping }: Config, identity: StoredIde
   const others = raft.peers.filter((peer) => peer.id !== identity.nodeId);
   const initialVoters = [
     { id: identity.nodeId, address },
-    ...others.map((peer) => {
-      const id = parseNodeId(peer.id);
-      if (id !== undefined) return { id, address: formatHostPort(peer) };
-      throw new ReplicationError("INVALID", `${peer.id} is not a valid node id`, {
-        field: "NORNICDB_CLUSTER_RAFT_PEERS",
-      });
-    }),
+    ...others.map((peer) => toPeer(peer, "NORNICDB_CLUSTER_RAFT_PEERS")),
   ];
   return {
     bootstrap: raft.bootstrap,
@@ -156,8 +160,9 @@ function raftSettings({ raft, cluster, logKeeping }: Config, identity: StoredIde
 }
 
 /** @throws ReplicationError `INVALID` if a configured file is unreadable */
-export function toPort({ cluster, tls }: Config): ClusterPort {
-  const credentials = toPeerCredentials({ cluster, tls });
+export function toPort(config: Config): ClusterPort {
+  const { cluster, tls } = config;
+  const credentials = toPeerCredentials(config);
   const isAuthenticated = credentials.secret !== undefined || tls.enabled;
   // Validation has already rejected an unauthenticated port on a non-loopback address.
   return { ...credentials, listen: cluster.bind, insecure: cluster.insecure || !isAuthenticated };
@@ -167,10 +172,7 @@ export function toPort({ cluster, tls }: Config): ClusterPort {
  * Reads the current cluster secrets and certificates.
  * @throws ReplicationError `INVALID` if a configured file is unreadable
  */
-export function toPeerCredentials({
-  cluster,
-  tls,
-}: Pick<Config, "cluster" | "tls">): PeerCredentials {
+export function toPeerCredentials({ cluster, tls }: Config): PeerCredentials {
   const { secret, secretFile, previousSecret, previousSecretFile } = cluster;
   return {
     secret: toSecret(secret, secretFile, "NORNICDB_CLUSTER_SECRET_FILE"),

@@ -8,6 +8,7 @@ import {
   type LoadedConfig,
   type LoadOptions,
   nodeVariables,
+  problemOf,
   renderProblems,
 } from "../../config/index.js";
 import { reloadConfig } from "../../config/load.js";
@@ -147,7 +148,7 @@ function withoutUndefined<T extends object>(object: T): T {
 }
 
 function optionError(setting: string, sentence: string): ConfigError {
-  return new ConfigError([{ setting, given: null, allowed: null, nearest: null, sentence }]);
+  return new ConfigError([problemOf(setting, sentence)]);
 }
 
 function overridesOf({ dataDir, settings }: ConfigSources): NonNullable<LoadOptions["overrides"]> {

@@ -52,7 +52,7 @@ export function toChangesFrame(
 ): PeerMessage {
   const payload = {
     from,
-    contains: pairs(contains),
+    contains: [...contains],
     runs: runs.map(({ origin, firstSeq, texts }) => [origin, firstSeq, texts]),
     ...(agreement === undefined ? {} : { agreement: { ...agreement } }),
     ...(promotion === undefined ? {} : { promotion: { ...promotion } }),
@@ -145,13 +145,13 @@ export function toResponseFrame(
 function responsePayload(answer: ChangesResponse): { readonly [field: string]: PeerPayload } {
   switch (answer.kind) {
     case "accepted":
-      return { kind: "taken", have: pairs(answer.have), learned: answer.learned };
+      return { kind: "taken", have: [...answer.have], learned: answer.learned };
     case "gap":
-      return { kind: "gap", have: pairs(answer.have), missing: pairs(answer.missing) };
+      return { kind: "gap", have: [...answer.have], missing: [...answer.missing] };
     case "missing_dependency":
-      return { kind: "early", have: pairs(answer.have), missing: pairs(answer.missing) };
+      return { kind: "early", have: [...answer.have], missing: [...answer.missing] };
     case "busy":
-      return { kind: answer.kind, have: pairs(answer.have) };
+      return { kind: answer.kind, have: [...answer.have] };
     case "failed":
       return { kind: answer.kind };
     case "not_leader":
@@ -199,10 +199,6 @@ export function readResponseFrame(payload: PeerPayload): ChangesResponse {
     default:
       return unreachable(kind);
   }
-}
-
-function pairs(vector: Vector): readonly (readonly [RegionId, number])[] {
-  return [...vector];
 }
 
 function readVector(fields: PayloadFields, name: string): Vector {

@@ -1,5 +1,7 @@
 import { invariant, type LogIndex, type Term } from "../../../base/index.js";
+import { assertWaiting } from "../../core/invariants.js";
 import { DISK_OK, type DiskConditions } from "../../driver/disk-conditions.js";
+import type { StandaloneInput } from "./inputs.js";
 
 /**
  * A batch of pending writes. `tickets[i]` is the id of the request that waits for the entry at log
@@ -14,7 +16,7 @@ export interface PendingBatch {
  * The replication state of a single node. Invariants: the log indexes satisfy `applied <= applying
  * <= durable <= last`, and the batches in `waiting` ascend by index, all above `applied`.
  */
-export interface StandaloneState {
+export interface StandaloneState extends Pick<StandaloneInput, "newest" | "commands"> {
   readonly phase: "starting" | "ready" | "stopping";
   readonly term: Term;
   readonly last: LogIndex;
@@ -32,13 +34,6 @@ export interface StandaloneState {
   readonly answered: LogIndex;
   readonly waiting: readonly PendingBatch[];
   readonly space: DiskConditions;
-  /**
-   * The format level that a newly created log starts with. Undefined if the state machine does not
-   * version those rules.
-   */
-  readonly newest?: number | undefined;
-  /** The names of the commands that a newly created log accepts. */
-  readonly commands?: readonly string[] | undefined;
 }
 
 const ZERO = 0 as LogIndex;
@@ -63,17 +58,5 @@ export function assertStandaloneInvariants(state: StandaloneState): void {
     state.applied <= state.answered,
     "the applied index must not exceed the acknowledged one",
   );
-  let previous: number = state.answered;
-  for (const batch of state.waiting) {
-    invariant(batch.tickets.length > 0, "a pending batch must not be empty");
-    invariant(
-      batch.first > previous,
-      "pending writes must be in order and above the acknowledged index",
-    );
-    previous = batch.first + batch.tickets.length - 1;
-  }
-  invariant(
-    previous <= Math.max(state.last, state.answered),
-    "pending writes must be within the log",
-  );
+  assertWaiting(state, state.last);
 }
