@@ -50,10 +50,7 @@ export interface CallOptions {
   readonly method?: "GET" | "POST" | "PATCH" | "DELETE";
   /** Sent as JSON. */
   readonly body?: Json;
-  /**
-   * HTTP statuses other than 2xx for which the response body is returned instead of thrown as an
-   * error.
-   */
+  /** Statuses besides 2xx whose body is returned instead of thrown. */
   readonly alsoOk?: readonly number[];
   readonly timeoutMs?: number;
 }
@@ -153,10 +150,7 @@ export class Client {
     throw last.withMessage(failures.map((failure) => failure.message).join("\n"));
   }
 
-  /**
-   * Sends one request to one endpoint. The timeout covers both the request and `read`, which
-   * consumes the response.
-   */
+  /** The timeout also covers `read`, which consumes the response. */
   async #requestOne<T>(
     endpoint: URL,
     path: string,
@@ -216,10 +210,7 @@ function badEndpoint(text: string, reason: string): Failure {
   );
 }
 
-/**
- * Builds the `Authorization` header. A bearer token cannot contain a colon, so a value with a colon
- * is treated as user:password.
- */
+/** A bearer token cannot contain a colon, so a value with one is user:password. */
 function authorization(token: string): string {
   return token.includes(":")
     ? `Basic ${Buffer.from(token, "utf8").toString("base64")}`

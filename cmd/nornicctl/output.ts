@@ -6,10 +6,7 @@ export interface CommandResult {
   readonly json: object;
   /** Ends in a newline. */
   readonly text: string;
-  /**
-   * If true, the result is printed to standard error, because the command streams a snapshot to
-   * standard output.
-   */
+  /** Set if standard output carries the command's data. */
   readonly toStderr?: boolean;
 }
 

@@ -7,10 +7,7 @@ import { EXIT } from "../exit-codes.js";
 import { configFromCommand } from "./read-config.js";
 import { serve } from "./serve.js";
 
-/**
- * Defines the command line. Only a few settings have flags; the others come from the environment
- * and the configuration file.
- */
+/** Only a few settings have flags; the others come from the environment and the file. */
 function buildProgram(): Command {
   const program = new Command("nornicd")
     .description("The replicated graph database server.")

@@ -51,10 +51,7 @@ export interface VerifyReport {
   readonly result: "equal" | "different" | "unknown";
   readonly position: Position;
   readonly shards: number;
-  /**
-   * The digest shards (hash partitions of the data) whose local rows do not match the incremental
-   * digest.
-   */
+  /** The shards whose local rows do not match the incremental digest. */
   readonly differing: readonly number[];
   /** Absent on a standalone node. */
   readonly replicas?: ReplicasReport;

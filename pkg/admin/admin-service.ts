@@ -55,10 +55,7 @@ export interface AdminServiceDeps
   readonly verifyRegions?: (() => Promise<ReplicasReport>) | undefined;
   /** Compares the replicas of all members. Absent on a standalone node. */
   readonly verifyReplicas?: (() => Promise<ReplicasReport>) | undefined;
-  /**
-   * Role changes of this node, oldest first, persisted across restarts. Absent if none are
-   * persisted.
-   */
+  /** The persisted role changes of this node, oldest first. */
   readonly failovers?: (() => Promise<JsonValue>) | undefined;
   /** Fetches the leader's health report, which covers all members. */
   readonly leaderHealth?: (() => Promise<Health>) | undefined;

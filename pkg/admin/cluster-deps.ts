@@ -3,10 +3,7 @@ import { sendAdminCommand } from "../replication/admin/send.js";
 import type { Health, ReplicatorClient } from "../replication/index.js";
 import type { ReplicasReport } from "./admin-api.js";
 
-/**
- * Timeout for fetching the leader's health report. Short, so that a failing leader does not delay
- * health requests.
- */
+/** Short, so that a failing leader does not delay health requests. */
 const LEADER_TIMEOUT_MS = 1_000;
 
 async function verifyRegions(replicator: ReplicatorClient): Promise<ReplicasReport> {

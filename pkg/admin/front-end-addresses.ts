@@ -2,10 +2,7 @@ import { deferred, type JsonValue } from "../base/index.js";
 import type { ReplicatorClient } from "../replication/index.js";
 import type { Cancel, Timers } from "../runtime/index.js";
 
-/**
- * Interval for refreshing the cached client addresses of the members, which may join, leave or
- * restart on other ports.
- */
+/** Members may join, leave or restart on other ports. */
 const REFRESH_MS = 5_000;
 /**
  * Initial retry delay, with exponential backoff: a starting member does not know its own addresses
@@ -136,10 +133,7 @@ export class FrontEndAddresses {
   }
 }
 
-/**
- * Returns the updated address cache. A member that did not respond keeps its cached addresses for a
- * few refreshes.
- */
+/** A member that did not respond keeps its cached addresses for a few refreshes. */
 function toAddresses(
   response: JsonValue,
   before: ReadonlyMap<string, CachedAddresses>,

@@ -1,10 +1,7 @@
 import type { Clock } from "../runtime/index.js";
 import type { VerificationState, VerifyReport } from "./admin-api.js";
 
-/**
- * Runs one verification (a consistency check of the stored graph) at a time. Concurrent callers
- * share its result.
- */
+/** Runs one verification at a time. Concurrent callers share its result. */
 export class VerificationRunner {
   readonly #clock: Clock;
   readonly #run: (read: Int32Array) => Promise<VerifyReport>;

@@ -27,10 +27,7 @@ export function changedSettings(
   };
 }
 
-/**
- * Serializes a setting's value for comparison. Never print the result: it contains secrets in
- * cleartext.
- */
+/** For comparison only. Never print the result: it contains secrets in cleartext. */
 function plain(value: unknown): string {
   return JSON.stringify([value], function (this: Record<string, unknown>, key, shown) {
     const held = this[key];

@@ -11,10 +11,7 @@ export const OTHER_VARIABLES = [
   "NORNICDB_TOKEN",
 ];
 
-/**
- * Service link variables, which Kubernetes injects for a service named nornicdb or
- * nornicdb-cluster.
- */
+/** Kubernetes injects these for a service named nornicdb or nornicdb-cluster. */
 const SERVICE_LINK = /_SERVICE_HOST$|_SERVICE_PORT(_[A-Z0-9_]+)?$|_PORT_\d+_(TCP|UDP)(_\w+)?$/;
 
 /**

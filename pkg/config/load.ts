@@ -193,10 +193,7 @@ function collectEnvironment(options: LoadOptions, sources: Sources): void {
   for (const variable of others) collectAlias(variable, variables.get(variable) ?? "", sources);
 }
 
-/**
- * Reads a setting from an environment variable that is an alias of its canonical variable. Both
- * variables may be set if their values are equal.
- */
+/** An alias and its canonical variable may both be set if their values are equal. */
 function collectAlias(variable: string, text: string, sources: Sources): void {
   const setting = VARIABLE_ALIASES[variable]!;
   const own = sources.given.get(setting);

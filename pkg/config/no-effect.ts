@@ -34,10 +34,7 @@ function whyNoBackup(name: SettingName, v: Values): string | undefined {
   return isUnused ? "has no effect: the backup is in a directory" : undefined;
 }
 
-/**
- * Returns a warning if the configured write consistency is weaker than the mode already guarantees,
- * and so has no effect.
- */
+/** A write consistency that is weaker than the mode's guarantee has no effect. */
 function whyWeaker(v: Values): string | undefined {
   const level = v["cluster.write_consistency"];
   if (level !== "ONE" && level !== "LOCAL_ONE") return undefined;

@@ -26,18 +26,12 @@ import {
   text,
 } from "./kinds.js";
 
-/**
- * The definition of a setting. Its name is its YAML key path, from which the variable name derives.
- */
+/** A setting's name is its YAML key path, from which the variable name derives. */
 export interface Setting<T> {
   readonly kind: Kind<T>;
-  /**
-   * The default value as an unparsed string; null if the setting is optional and has no default.
-   */
+  /** Unparsed; null if the setting is optional. */
   readonly default: string | null;
-  /**
-   * Text that the reference page shows as the default when the default depends on other settings.
-   */
+  /** Shown on the reference page if the default depends on other settings. */
   readonly defaultNote?: string;
   readonly doc: string;
   readonly flag?: string;
@@ -708,10 +702,7 @@ export function settingOf(setting: SettingName): Setting<unknown> {
   return SETTINGS[setting] as Setting<unknown>;
 }
 
-/**
- * Returns a setting's environment variable name, such as `NORNICDB_CLUSTER_RAFT_PEERS` for
- * `cluster.raft.peers`.
- */
+/** For example, `NORNICDB_CLUSTER_RAFT_PEERS` for `cluster.raft.peers`. */
 export function environmentName(setting: SettingName): string {
   return `NORNICDB_${setting.toUpperCase().replaceAll(".", "_")}`;
 }

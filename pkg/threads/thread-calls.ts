@@ -11,10 +11,7 @@ import {
 import { StateMachineError } from "../replication/ports/index.js";
 
 interface Call {
-  /**
-   * Correlation id that matches the reply to this call; undefined for a one-way call, which gets no
-   * reply.
-   */
+  /** Matches the reply to the call; undefined for a one-way call. */
   readonly id: number | undefined;
   readonly method: string;
   readonly args: readonly unknown[];

@@ -31,10 +31,6 @@ export interface ActiveSegment {
   durableBytes: number;
 }
 
-/**
- * Converts the active segment to the `Segment` descriptor used for segments that no longer receive
- * appends.
- */
 export function toSegment({ sequence, name, path, sizeBytes }: ActiveSegment): Segment {
   return { sequence, name, path, sizeBytes, provenBytes: 0 };
 }

@@ -66,9 +66,7 @@ export class SegmentedLog implements LogStore {
   readonly #identity: Identity;
   readonly #segmentBytesMax: number;
   readonly #segmentEntriesMax: number;
-  /**
-   * The last log index and the monotonic time, both taken when this process last rotated a segment.
-   */
+  /** The last index and the monotonic time at this process's last rotation. */
   #lastRotation = { index: 0, atMs: Number.NEGATIVE_INFINITY };
   #rotationRequested = false;
   readonly #lock: FileLock;

@@ -81,8 +81,5 @@ export async function openWitness(
   }
 }
 
-/**
- * Maximum connections to the witness: 8 per cluster, which allows two for each database node and
- * some headroom.
- */
+/** Allows two connections for each node of a cluster, and some headroom. */
 const CONNECTIONS_MAX = 8 * ARBITER_LIMITS.clustersMax;

@@ -25,10 +25,7 @@ export interface ReplicationWorkerData extends ReplicationSetup {
   readonly members: OptionalMembers;
 }
 
-/**
- * Messages from the replication worker thread: messages from the node that runs in it, and log
- * lines, which the receiving thread writes to its logger.
- */
+/** The node's messages, and the metrics and log lines of its thread. */
 export type FromWorker =
   | FromNode
   | { readonly kind: "metric_updates"; readonly updates: readonly MetricUpdate[] }

@@ -82,10 +82,7 @@ export interface ResolveOptions {
   readonly value?: string | undefined;
 }
 
-/**
- * Resolves a conflict with the chosen version. The resolution is a write that causally follows all
- * conflicting writes, so it wins in every region.
- */
+/** The resolution causally follows all conflicting writes, so it wins in every region. */
 export async function conflictResolve(
   client: Client,
   id: string,

@@ -24,10 +24,7 @@ import { restoreLocked, snapshotSource } from "./snapshot/restore.js";
 import { saveState } from "./snapshot/save.js";
 import { requireGraph } from "./stopped-state.js";
 
-/**
- * The temporary directory for the copy of the store that is converted from the multi-region format
- * to the single-region (graph) format.
- */
+/** Holds the copy of the store while it is converted. */
 const workDirectory = ({ dataDir }: DataDirectories) => join(dataDir, FILES.revertStage);
 const snapshotFile = (directories: DataDirectories) =>
   join(workDirectory(directories), "graph.snapshot");
@@ -147,10 +144,7 @@ async function install(
   );
 }
 
-/**
- * Throws if the region has other members, because this node's log may then lack committed entries
- * or hold uncommitted ones.
- */
+/** With other members, this log may lack committed entries or hold uncommitted ones. */
 function assertOnlyMember(
   directories: DataDirectories,
   log: LogView,

@@ -2,10 +2,7 @@ import type { Client } from "../client.js";
 import { bytesText, type CommandResult, table } from "../output.js";
 import { list, responseResult, show, unexpected } from "../response-fields.js";
 
-/**
- * States of a remote region that need no action: it receives this region's writes, or replication
- * to it was deliberately stopped (`given_up`).
- */
+/** The states that need no action. Giving a region up is deliberate. */
 const HEALTHY_STATES: ReadonlySet<unknown> = new Set(["streaming", "waiting", "given_up"]);
 
 /** Shows replication to each remote region; exit 2 if one does not receive this region's writes. */
@@ -57,19 +54,13 @@ export async function regionPromote(client: Client): Promise<CommandResult> {
   return responseResult(client, result, `${text}${missing.join("")}`);
 }
 
-/**
- * Abandons replication with a remote region: stops retaining changes for it and rejects the changes
- * that it sends.
- */
+/** Stops retaining changes for a region, and rejects those that it sends. */
 export async function regionGiveUp(client: Client, region: string): Promise<CommandResult> {
   const result = await client.admin("give up region", { region });
   return responseResult(client, result, `region ${region} was given up\n`);
 }
 
-/**
- * Resumes replication to a region after `region give-up`, provided the changes that it missed are
- * still retained.
- */
+/** Reverses `region give-up`, provided that the missed changes are still retained. */
 export async function regionReadmit(client: Client, region: string): Promise<CommandResult> {
   const result = await client.admin("readmit region", { region });
   return responseResult(

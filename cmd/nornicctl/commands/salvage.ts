@@ -79,10 +79,7 @@ function moreText(id: string, { more, after }: Json): string {
   return `next page: nornicctl salvage show ${id} --after ${after}\n`;
 }
 
-/**
- * Replays the unreplicated writes saved in a salvage file; exit 2 if the state machine rejects any
- * of them.
- */
+/** Exit 2 if the state machine rejects any of the replayed writes. */
 export async function salvageReplay(client: Client, id: string): Promise<CommandResult> {
   const body = await client.admin("replay salvage", { id });
   const refused = list(body.refused);

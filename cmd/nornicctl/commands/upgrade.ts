@@ -3,10 +3,7 @@ import { type CommandResult, table } from "../output.js";
 import { list, object, responseResult, show, unexpected } from "../response-fields.js";
 import { inactiveRows } from "./history-status.js";
 
-/**
- * Shows the cluster's format level and the newest level that each member supports; exit 2 if a
- * member is not ready to upgrade.
- */
+/** Exit 2 if a member is not ready to upgrade. */
 export async function upgradeStatus(client: Client): Promise<CommandResult> {
   const result = await client.admin("upgrade status");
   if (result.level === result.newest) return toResult(client, result);

@@ -44,10 +44,7 @@ export function walVerify(directories: DataDirectories, io: Io): CommandResult {
   };
 }
 
-/**
- * Truncates the WAL at a location given as `SEGMENT:BYTE` (segment file and byte offset), then
- * verifies the WAL.
- */
+/** Truncates the WAL at `SEGMENT:BYTE`, then verifies it. */
 export async function walCut(
   directories: DataDirectories,
   location: string,

@@ -6,10 +6,7 @@ import { TextDecoder } from "node:util";
 import { EXIT } from "../../exit-codes.js";
 import { Failure } from "../failure.js";
 
-/**
- * The Unicode replacement character. Node.js decodes invalid bytes to it, but valid input may also
- * contain it.
- */
+/** Node.js decodes invalid bytes to this character, but valid input may also contain it. */
 const REPLACEMENT = "\ufffd";
 
 const invalidEncoding = (message: string, next: string): Failure =>

@@ -13,10 +13,7 @@ export class ClientDisconnected extends Error {
 }
 
 interface Connection {
-  /**
-   * One abort controller per principal, because a proxy may send the requests of several principals
-   * over one connection.
-   */
+  /** A proxy may send the requests of several principals over one connection. */
   readonly controllers: Map<Principal | undefined, AbortController>;
   readonly unsubscribes: (() => void)[];
 }

@@ -2,10 +2,7 @@
 export const HTTP_LIMITS = {
   /** Maximum size of a request body. */
   bodyBytesMax: 16 * 1024 * 1024,
-  /**
-   * A request body above this size counts against the node's memory limit for requests (admission
-   * control) while it is read.
-   */
+  /** A larger body counts against the memory limit for requests while it is read. */
   largeBodyBytes: 64 * 1024,
   /** Maximum nesting depth of arrays and objects in a body. */
   jsonDepthMax: 64,

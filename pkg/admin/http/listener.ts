@@ -44,9 +44,7 @@ export interface ListenerDeps
 export interface HttpServer {
   /** @throws the operating system's error, such as `EADDRINUSE` */
   listen(): Promise<Address>;
-  /**
-   * Replaces the TLS certificate and key for new connections. Open connections are not affected.
-   */
+  /** Affects only new connections. */
   reloadTls(tls: ClientTls): void;
   /**
    * Shuts down gracefully: stops accepting connections, refuses new requests with `SHUTTING_DOWN`,
@@ -267,10 +265,7 @@ function makeServer(listener: RequestListener, limits: HttpLimits, tls?: ClientT
   return server;
 }
 
-/**
- * Parses a request body and passes the result to `done`: synchronously, unless the body is
- * compressed or waits for memory.
- */
+/** Calls `done` synchronously, unless the body is compressed or waits for memory. */
 function readBody(
   { limits }: AdminContext,
   request: FastifyRequest,

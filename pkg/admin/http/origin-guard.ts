@@ -100,10 +100,7 @@ export class OriginGuard {
  */
 const BROWSER_AGENT = /^Mozilla\/(?!.*(?:PowerShell\/|\(compatible; (?!MSIE)))/;
 
-/**
- * Whether the request appears to come from a browser. `Sec-Fetch-Mode` is not used as evidence,
- * because Node's `fetch` also sends that header.
- */
+/** `Sec-Fetch-Mode` is no evidence, because Node's `fetch` also sends it. */
 function isBrowser(headers: IncomingHttpHeaders): boolean {
   if (headers.origin !== undefined || headers.referer !== undefined) return true;
   return BROWSER_AGENT.test(headers["user-agent"] ?? "");

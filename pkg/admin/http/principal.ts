@@ -6,10 +6,7 @@ import type { Principal } from "../auth/principal.js";
 type Context = { readonly service: Pick<AdminService, "authenticator"> };
 type AdmittedRequest = FastifyRequest & { principal: Principal | null };
 
-/**
- * Declares `request.principal` in advance, so that all request objects keep the same V8 hidden
- * class.
- */
+/** Declared in advance, so that all requests keep the same V8 hidden class. */
 export function declarePrincipal(app: FastifyInstance): void {
   app.decorateRequest("principal", null);
 }
@@ -18,16 +15,11 @@ export function setPrincipal(request: FastifyRequest, principal: Principal): voi
   (request as AdmittedRequest).principal = principal;
 }
 
-/**
- * Returns the authenticated principal of a request; undefined on routes that need no credentials.
- */
+/** Undefined on routes that need no credentials. */
 export function principalOf(request: FastifyRequest): Principal | undefined {
   return (request as AdmittedRequest).principal ?? undefined;
 }
 
-/**
- * Returns the error to report if the credentials of this request have been revoked.
- */
 function revocationOf({ service }: Context, request: FastifyRequest): ReplicationError | undefined {
   const principal = principalOf(request);
   return principal && service.authenticator.grantOf(principal).revocation;

@@ -127,10 +127,7 @@ export function toProblem(
   };
 }
 
-/**
- * Returns the value of the `Retry-After` header in seconds, or undefined to omit the header. Every
- * 503 response has one.
- */
+/** The value of `Retry-After`, which every 503 response has. */
 export function retryAfterSeconds(problem: Problem): number | undefined {
   if (problem.retryAfterMs !== undefined)
     return Math.max(1, Math.ceil(problem.retryAfterMs / 1000));

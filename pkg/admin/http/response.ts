@@ -8,10 +8,7 @@ import { HttpError, retryAfterSeconds, toProblem, toReplicationError } from "./p
 
 const JSON_TYPE = "application/json; charset=utf-8";
 
-/**
- * The `Cache-Control` header of responses: caches may store a response but must revalidate it.
- * Without the header they may serve stale data.
- */
+/** Requires caches to revalidate. Without the header they may serve stale data. */
 export const CACHE_CONTROL = "no-cache";
 
 /** Sends a body that is already serialized as JSON. */

@@ -47,10 +47,7 @@ export interface Route {
   /** Error statuses in addition to those common to all routes. */
   readonly problems?: readonly number[];
   readonly dialect?: Dialect;
-  /**
-   * Handles the request. Thrown errors and rejections are sent as `application/problem+json`
-   * responses.
-   */
+  /** Errors and rejections are sent as `application/problem+json`. */
   readonly handle: (call: RouteCall) => void | Promise<void>;
 }
 

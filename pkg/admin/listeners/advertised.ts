@@ -12,9 +12,7 @@ export function publicUrl(
   return `${protocol}//${advertised(config, endpoint, Number(port))}`;
 }
 
-/**
- * The address advertised to clients. A wildcard host is replaced by the advertised cluster host.
- */
+/** A wildcard host is replaced by the advertised cluster host. */
 export function advertised(
   { cluster }: Config,
   endpoint: EndpointConfig,

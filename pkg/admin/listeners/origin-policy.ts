@@ -1,10 +1,7 @@
 import type { Config } from "../../config/index.js";
 import type { OriginPolicy } from "../http/origin-guard.js";
 
-/**
- * Builds the policy for allowed `Origin` and `Host` headers. It is shared by HTTP, Bolt over
- * WebSocket and the witness.
- */
+/** Shared by HTTP, Bolt over WebSocket and the witness. */
 export function originPolicyOf({ http, admin, bolt, cluster }: Config): OriginPolicy {
   const advertised = [http.advertise, admin?.advertise, bolt.advertise, cluster.advertise];
   return {

@@ -5,10 +5,7 @@ import type { Gauge, Metrics } from "../../runtime/index.js";
 import { expiryOf, toCertificates } from "../../runtime/node/certificates.js";
 import { freeBytes, volumeBytes } from "../../runtime/node/volume.js";
 
-/**
- * Process-level gauges: identity, disk space and certificate expiry. Used by database nodes and by
- * witnesses (failover arbiters that store no data).
- */
+/** The identity, disk space and certificate expiry of a node or a witness. */
 export class ProcessGauges {
   readonly #directories: Readonly<Record<string, string>>;
   readonly #free: Gauge;

@@ -7,9 +7,7 @@ import type { LogTerms } from "../progress/index.js";
 /** How far a write has been replicated when it is acknowledged. */
 export type Durability = Extract<Effect, { kind: "answer" }>["durability"];
 
-/**
- * A request to write log entries or hard state (term, vote, commit index) that is not yet durable.
- */
+/** A write of entries or hard state that is not yet durable. */
 export interface PendingPersist {
   readonly seq: number;
   /** The last log index at the time of the request, lowered by later truncations. */
@@ -29,10 +27,7 @@ export interface HeldMessage<Message> {
   readonly body: Message;
 }
 
-/**
- * A batch of pending writes in one term. `tickets[i]` is the number that identifies the client
- * request waiting for log entry `first + i`.
- */
+/** Pending writes of one term. The request `tickets[i]` waits for entry `first + i`. */
 export interface PendingBatch {
   readonly first: LogIndex;
   readonly term: Term;

@@ -33,10 +33,7 @@ export interface CoreOptions {
 }
 
 export interface CoreRules {
-  /**
-   * Whether outgoing messages must be held back, given whether a change of term or vote is still
-   * waiting to become durable.
-   */
+  /** Whether outgoing messages must wait for a change of term or vote to become durable. */
   mustHold(isHardStatePending: boolean): boolean;
 }
 
@@ -63,10 +60,7 @@ interface Note<Name extends string> {
   readonly reason: string;
 }
 
-/**
- * A list type that allows only `push`, so that an array with a wider element type is assignable to
- * it.
- */
+/** Allows only `push`, so that an array with a wider element type is assignable to it. */
 interface Sink<Item> {
   push(item: Item): unknown;
 }
@@ -147,10 +141,7 @@ export function inSeconds({ options }: { readonly options: CoreOptions }, ticks:
   return `${Number(seconds.toFixed(seconds < 10 ? 1 : 0))} s`;
 }
 
-/**
- * The part of a `Turn` that holds the leader-only state, `s.lead`. That field is null on a node
- * that is not the leader.
- */
+/** The part of a `Turn` that is null except on the leader. */
 interface Leading<Leadership> {
   readonly s: { lead: Leadership | null };
 }

@@ -15,10 +15,7 @@ export interface RegionAdminDeps {
   readonly propose: Propose;
   info(): RegionInfo | undefined;
   regions(): readonly RegionHealth[];
-  /**
-   * The sequence number of the latest change made in another region, as last reported by that
-   * region.
-   */
+  /** The sequence number of a region's latest change, as that region last reported it. */
   reportedSeq(region: RegionId): number | undefined;
   /** The error that explains why this region does not accept writes yet, if known. */
   refusal(): ReplicationError | undefined;
@@ -53,10 +50,7 @@ export class RegionAdminCommands {
     };
   }
 
-  /**
-   * Returns the function that executes the command; undefined if the action is not a region
-   * command.
-   */
+  /** @returns undefined if the action is not a region command */
   work({ action, args }: AdminCommand): (() => Promise<JsonValue>) | undefined {
     const work = Object.hasOwn(this.#handlers, action) ? this.#handlers[action] : undefined;
     if (work === undefined) return undefined;

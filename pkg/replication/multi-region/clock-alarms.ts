@@ -29,10 +29,7 @@ export class ClockAlarms {
     return this.#ahead.get(region)?.ms ?? 0;
   }
 
-  /**
-   * Records how far the region's clock was ahead in the changes just applied, raising or clearing
-   * its alarm.
-   */
+  /** Raises or clears the region's alarm after its changes have been applied. */
   observe(region: RegionId, aheadMs: number): void {
     const before = this.#ahead.get(region);
     const nowMs = this.#deps.clock.monotonicMs();

@@ -6,20 +6,14 @@ import type { RegionLinks } from "./links.js";
 
 export interface RegionHealthInput {
   readonly lag: ReadonlyMap<RegionId, RegionLag>;
-  /**
-   * Whether this node is its region's leader. Only the leader streams changes to other regions, so
-   * only it knows the state of each stream.
-   */
+  /** Only the leader streams changes, so only it knows the state of each stream. */
   readonly isLeading: boolean;
   readonly tickMs: number;
   /**
    * Mean size of an encoded change in bytes; undefined until a change has been read for sending.
    */
   readonly changeBytes: number | undefined;
-  /**
-   * The connections to other regions. On an idle stream, only the connection state shows that a
-   * region is down.
-   */
+  /** On an idle stream, only the connection state shows that a region is down. */
   readonly links: Pick<RegionLinks, "isConnected" | "addressOf" | "kindConflict">;
   clockAheadMs(region: RegionId): number;
   problemWith(region: RegionId): HistoryProblem | undefined;

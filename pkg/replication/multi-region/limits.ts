@@ -15,10 +15,7 @@ export const REGION_STREAM_LIMITS = {
   callMsMax: 10_000,
   backoffMs: 100,
   backoffMsMax: 500,
-  /**
-   * If a receiver lacks a change from a third region that later changes depend on, this region
-   * waits this long for it to arrive directly, then relays it.
-   */
+  /** See `RegionCoreOptions.relayTicks`. */
   relayMs: 5_000,
   /** Minimum interval between messages that carry a version vector but no changes. */
   reportMs: 1_000,

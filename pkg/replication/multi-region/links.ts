@@ -74,10 +74,7 @@ export class RegionLinks {
     }
   }
 
-  /**
-   * Sends changes to the region and returns its response. Rejects if no response arrives; the
-   * message may still have been applied.
-   */
+  /** Rejects if no response arrives; the message may still have been applied. */
   async call(region: RegionId, message: ChangesMessage, query?: PeerQuery): Promise<RegionReply> {
     const link = this.#links.get(region);
     if (link === undefined) throw new Error(`no address of region ${region} is known`);

@@ -17,9 +17,7 @@ export interface MultiRegionDeps extends Omit<RegionLinksDeps, "metadata" | "for
   readonly encode: EncodeRegionOperation;
   /** Interval between timer ticks of the streaming protocol, in milliseconds. */
   readonly tickMs: number;
-  /**
-   * If true, the response to every write is delayed until another region acknowledges the write.
-   */
+  /** Whether every write waits for another region's acknowledgement. */
   readonly semiSync: boolean;
   /** How long a write waits for another region's acknowledgement, in milliseconds. */
   readonly waitMs: number;

@@ -15,10 +15,7 @@ export interface RegionSettings {
   readonly driftMsMax: number;
 }
 
-/**
- * Internal commands that a region's leader appends to its Raft log, for example to apply another
- * region's changes or to garbage-collect tombstones.
- */
+/** The internal commands that a region's leader appends to its Raft log. */
 export type RegionOperation =
   | RegionProposal
   | HistoryOperation

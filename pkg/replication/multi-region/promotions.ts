@@ -5,10 +5,7 @@ import type { Propose } from "./region-proposals.js";
 export interface PromotionsDeps {
   info(): RegionInfo | undefined;
   readonly propose: Propose;
-  /**
-   * Notifies the region of the latest promotion, the operator's choice of the region that clients
-   * should use. Rejects if there is no response.
-   */
+  /** Sends the latest promotion to the region. Rejects if there is no response. */
   notify(region: RegionId): Promise<void>;
   /** Called when the periodic check finds that the latest promotion has changed. */
   changed(promotion: Promotion): void;

@@ -16,10 +16,7 @@ export type OperationOutcome =
   | { readonly ok: true; readonly value: JsonValue }
   | { readonly ok: false; readonly error: ReplicationError };
 
-/**
- * The empty request id. Region operations (internal commands, such as applying another region's
- * changes) are idempotent, so they need no deduplication.
- */
+/** Region operations are idempotent, so they need no deduplication. */
 const NO_ID = "" as RequestId;
 
 /** `done` is called once, synchronously only if the operation cannot be appended. */

@@ -57,10 +57,7 @@ export class RegionStreamer {
     return this.#deps.core.lag(this.#state);
   }
 
-  /**
-   * Runs one step of the streaming protocol. Its effects have been performed or started when the
-   * call returns.
-   */
+  /** The effects of the step have been performed or started when the call returns. */
   input(input: RegionInput): void {
     if (this.#closed) return;
     this.#inbox.push(input);

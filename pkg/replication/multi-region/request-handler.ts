@@ -23,10 +23,7 @@ export interface RequestHandlerDeps {
   leadership(): Leadership | undefined;
   /** Passes another region's changes to the streaming protocol and returns its response. */
   take(message: ChangesMessage): Promise<ChangesResponse>;
-  /**
-   * Called with the sender's latest known region promotion: an operator's choice of the region that
-   * clients should use, numbered by an epoch.
-   */
+  /** Called with the latest promotion that the sender knows. */
   promoted(promotion: Promotion | undefined): void;
   /** This node's format level. */
   format(): FormatInfo | undefined;
@@ -38,10 +35,7 @@ export interface RequestHandlerDeps {
   note(region: RegionId, reason: string): void;
 }
 
-/**
- * Authenticates and validates requests from other regions before they reach the cross-region
- * streaming protocol.
- */
+/** Authenticates and validates the requests of other regions. */
 export class RequestHandler {
   readonly #deps: RequestHandlerDeps;
   readonly #reported = new Map<RegionId, number>();
@@ -51,10 +45,7 @@ export class RequestHandler {
     this.#deps = deps;
   }
 
-  /**
-   * The sequence number of the given region's newest change, as that region last reported it to
-   * this node; undefined if it has not.
-   */
+  /** The sequence number of a region's latest change, as it last reported it to this node. */
   reportedSeq(region: RegionId): number | undefined {
     return this.#reported.get(region);
   }

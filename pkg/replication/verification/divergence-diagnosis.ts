@@ -2,10 +2,7 @@ import type { LogIndex } from "../../base/index.js";
 import type { Logger } from "../../runtime/index.js";
 import { differences } from "./core/judge.js";
 
-/**
- * One replica's checksums, one per hash partition of its keys: before a repair, after it, and the
- * correct ones, all at the same log index.
- */
+/** A replica's shard checksums around a repair, and the correct ones, at one log index. */
 export interface RepairDigests {
   /** The checksums before the repair. Undefined if the replica had no usable state. */
   readonly before: readonly number[] | undefined;
@@ -30,10 +27,7 @@ export class DivergenceDiagnosis {
     this.#logger = logger;
   }
 
-  /**
-   * Describes the diagnosed bug, if any. It stays set until the process restarts, because only a
-   * code change fixes it.
-   */
+  /** Stays set until the process restarts, because only a code change fixes it. */
   get defect(): string | undefined {
     return this.#defect;
   }

@@ -2,9 +2,7 @@ import { replaceFile } from "../../runtime/files.js";
 import type { FileSystem } from "../../runtime/index.js";
 import type { RoundReport } from "./report.js";
 
-/**
- * Maximum number of report files retained from replica comparisons. The oldest is deleted first.
- */
+/** The number of report files retained. The oldest is deleted first. */
 const DUMPS_MAX = 16;
 const PREFIX = "difference-";
 

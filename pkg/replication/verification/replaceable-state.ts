@@ -67,10 +67,7 @@ export class ReplaceableState extends ForwardingStateMachine {
     return this.#lost?.reason;
   }
 
-  /**
-   * Returns the state machine's current and newest supported format level, or the last known values
-   * while its data is lost.
-   */
+  /** Returns the last known format while the data is lost. */
   override async format(): Promise<FormatInfo | undefined> {
     if (this.#lost === undefined) this.#format = await this.inner.format?.();
     return this.#format;

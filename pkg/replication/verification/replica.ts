@@ -156,10 +156,7 @@ export class Replica {
     if (shards.length + lookUps + other.length > 0) this.#quarantined = true;
   }
 
-  /**
-   * True if this replica's data cannot be repaired record by record and must be replaced by a
-   * snapshot.
-   */
+  /** True if the data cannot be repaired record by record. */
   get #needsSnapshot(): boolean {
     const { lookUps = 0, other = [] } = this.#corruption ?? {};
     return this.#deps.stateMachine.lost !== undefined || lookUps > 0 || other.length > 0;
@@ -258,10 +255,7 @@ export class Replica {
     }
   }
 
-  /**
-   * Responds to a verification query about this replica's data at the marker `index`. Never
-   * rejects: a failure is returned as the status `unknown`.
-   */
+  /** Never rejects: a failure is returned as the status `unknown`. */
   async answer<Kind extends keyof VerifyAnswers>(
     index: LogIndex,
     query: VerifyQuery & { readonly kind: Kind },
@@ -476,10 +470,7 @@ export class Replica {
     return ((await this.#unlessClosing(Promise.all(nodes.map(ask)))) ?? []).flat();
   }
 
-  /**
-   * Takes a snapshot at the marker and starts sending it. Apply is paused only while the snapshot
-   * is taken.
-   */
+  /** Apply is paused only while the snapshot is taken, not while it is sent. */
   async #sendSnapshot(to: NodeId, index: LogIndex): Promise<void> {
     const { host, stateMachine } = this.#deps;
     if (this.#outgoing !== undefined) return;

@@ -363,10 +363,7 @@ export class Verification {
     return published;
   }
 
-  /**
-   * Logs a warning for each replica that cannot be compared: the first time, and whenever the cause
-   * changes.
-   */
+  /** Warns of a replica that cannot be compared, and again whenever the cause changes. */
   #logUnresponsive(report: RoundReport): void {
     for (const { id, reason } of report.nodes) {
       if (reason === null) this.#unresponsive.delete(id);

@@ -17,10 +17,7 @@ import type {
 import { type Evidence, RANGES_MAX } from "./core/review.js";
 
 const { shards, sampleKeysMax, keysMax, narrowMax } = VERIFY_LIMITS;
-/**
- * Maximum length of a record's key. A key is the record type followed by an id, or by a label and a
- * property name.
- */
+/** A key is the record type followed by an id, or by a label and a property name. */
 const KEY_CHARS_MAX = 1_024;
 const COMMANDS_MAX = 4 * keysMax;
 

@@ -41,9 +41,7 @@ export interface NodeSetup {
   readonly identity: StoredIdentity;
   /** The kind of state that this node announces to its peers. Defaults to `identity.state`. */
   readonly stateName?: string | undefined;
-  /**
-   * The replication directory, which holds the WAL directory and the replication metadata files.
-   */
+  /** The replication directory. */
   readonly directory: string;
   readonly logDirectory: string;
   /** Directory of the state machine's files. */

@@ -9,10 +9,7 @@ import { type OpenModeDeps, openTransport, peerDepsOf } from "./peer-mode-deps.j
 
 const HANDSHAKE_MS_MIN = 1_000;
 
-/**
- * Opens replication for a primary or standby. The result takes ownership of the transport and of
- * the client for the arbiter.
- */
+/** The result takes ownership of the transport and of the arbiter's client. */
 export function openHaMode(
   deps: OpenModeDeps,
   { settings, port, arbiter, dial }: HaSetup,

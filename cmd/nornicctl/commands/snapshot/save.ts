@@ -85,9 +85,7 @@ async function save(
   }
 }
 
-/**
- * Streams to standard output. Verification finishes last, so only the exit code reports its result.
- */
+/** Verification finishes last, so only the exit code reports its result. */
 async function writeToStdout(
   open: () => Promise<AsyncIterable<Uint8Array>>,
   io: Io,

@@ -96,9 +96,7 @@ export class CypherSession extends ShellSession<ShellInput, CypherStatementSplit
     this.#parameters.set(name, records[0]?.get("value"));
   }
 
-  /**
-   * Fetches the labels, relationship types, property keys and parameter names for tab completion.
-   */
+  /** Fetches the names for tab completion. */
   async names(): Promise<Names> {
     const [labels, types, properties] = await Promise.all(
       ["labels", "relationshipTypes", "propertyKeys"].map(

@@ -38,10 +38,7 @@ function toValue(text: string, given: string): unknown {
   }
 }
 
-/**
- * Converts the integers in a JSON value to bigint, because the Neo4j driver would send a JavaScript
- * number as a Cypher FLOAT.
- */
+/** Converts integers to bigint, because the driver sends a number as a Cypher FLOAT. */
 function withIntegers(value: unknown): unknown {
   if (typeof value === "number" && Number.isInteger(value)) {
     if (Number.isSafeInteger(value)) return BigInt(value);

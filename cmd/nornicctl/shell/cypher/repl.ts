@@ -70,9 +70,7 @@ class Shell {
     lines.prompt();
   }
 
-  /**
-   * Installs the history and Ctrl-C handlers. Ctrl-C cancels the running query or clears the input.
-   */
+  /** Ctrl-C cancels the running query or clears the input. */
   attach(lines: Interface): void {
     const { connection } = this.#deps;
     lines.on("history", (entries) => {

@@ -64,10 +64,7 @@ const BOOL = 16;
 const JSON_TYPES = [114, 3802];
 const NUMBERS = [20, 21, 23, 26, 700, 701, 1700];
 
-/**
- * Converts a value from PostgreSQL text format to JSON. Numbers that a double cannot represent
- * exactly stay strings.
- */
+/** Numbers that a double cannot represent exactly stay strings. */
 function toJson(text: string | null, type = 0): unknown {
   if (text === null) return null;
   if (type === BOOL) return text === "t";

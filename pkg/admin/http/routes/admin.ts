@@ -16,10 +16,6 @@ import { clusterStatus, members, raftState, replicationLag } from "./health-body
 
 const READ_ROUTE = { method: "GET", role: "monitor", responses: { 200: ANY } } as const;
 
-/**
- * Registers the operator routes: cluster status, WAL position, verification, snapshots and admin
- * commands.
- */
 export function addAdminRoutes(
   app: FastifyInstance,
   context: AdminContext,

@@ -1,9 +1,6 @@
 import type { Health } from "../../../replication/index.js";
 
-/**
- * Builds the `replication` object of the `/health` response. Its field names are compatible with
- * the original NornicDB.
- */
+/** The `replication` object of `/health`, with the field names of the original NornicDB. */
 export function replicationHealth(health: Health) {
   return {
     mode: health.mode,

@@ -23,9 +23,7 @@ const open = {
 } as const;
 const verbose: Readonly<Record<string, Schema>> = { verbose: { type: "boolean" } };
 
-/**
- * Registers the health probes for orchestrators and load balancers. None requires authentication.
- */
+/** The probes for orchestrators and load balancers. None requires authentication. */
 export function addHealthRoutes(app: FastifyInstance, context: AdminContext): void {
   addRoute(app, context, {
     ...open,

@@ -2,10 +2,7 @@ import type { RegionId, RequestId } from "../../../base/index.js";
 import type { ChangesMessage, ChangesResponse, ChangesRun, Vector } from "./messages.js";
 import type { RegionView } from "./state.js";
 
-/**
- * The outcome of a command that the cross-region replication protocol proposed to this region's
- * Raft log.
- */
+/** The outcome of a `propose` effect. */
 export type Proposed =
   | {
       readonly ok: true;
@@ -41,9 +38,7 @@ export type RegionInput =
       readonly run: ChangesRun;
     }
   | { readonly kind: "not_kept"; readonly region: RegionId; readonly ticket: number }
-  /**
-   * A request from another region. `call` is the request number, which the response must repeat.
-   */
+  /** A request from another region. The response must repeat `call`. */
   | { readonly kind: "request"; readonly call: number; readonly message: ChangesMessage }
   | {
       readonly kind: "reply";
@@ -53,10 +48,7 @@ export type RegionInput =
     }
   | { readonly kind: "unreachable"; readonly region: RegionId; readonly ticket: number }
   | { readonly kind: "proposed"; readonly ticket: number; readonly outcome: Proposed }
-  /**
-   * Delays a client's response until another region has acknowledged the local change with sequence
-   * number `seq`.
-   */
+  /** Delays a client's response until another region has acknowledged the change `seq`. */
   | { readonly kind: "wait"; readonly request: RequestId; readonly seq: number }
   /** Cancels the wait for another region's acknowledgement of a write. */
   | { readonly kind: "cancel_wait"; readonly request: RequestId };
@@ -96,9 +88,7 @@ export type RegionEffect =
       readonly countMax: number;
       readonly charsMax: number;
     }
-  /**
-   * Sends a message to `region`. The protocol then receives a `reply` or an `unreachable` event.
-   */
+  /** Results in a `reply` or an `unreachable` input. */
   | {
       readonly kind: "send";
       readonly region: RegionId;

@@ -33,10 +33,7 @@ export interface ChangesMessage {
  */
 export type Refusal = "stranger" | "lost" | "settings" | "history";
 
-/**
- * The response to a `ChangesMessage`. `have` is the version vector of the receiver's committed
- * state.
- */
+/** `have` is the version vector of the receiver's committed state. */
 export type ChangesResponse =
   | {
       readonly kind: "accepted";

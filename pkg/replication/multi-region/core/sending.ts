@@ -277,10 +277,7 @@ function onAccepted(
   releaseWaits(turn, own);
 }
 
-/**
- * Moves the send position back to the last change that the receiver has, so that all later changes
- * are sent again.
- */
+/** Resends all changes after the last one that the receiver has. */
 function rewind(turn: Turn, region: RegionId, have: Vector): void {
   const { next } = senderOf(turn, region);
   setSender(turn, region, {

@@ -6,10 +6,7 @@ import { NEW_RECEIVER, NEW_SENDER, type Receiver, type RegionState, type Sender 
 
 type MutableState = { -readonly [Key in keyof RegionState]: RegionState[Key] };
 
-/**
- * The working context while the cross-region streaming state machine handles one input: a private
- * copy of its state, and the effects emitted so far.
- */
+/** One step of the core: a private copy of its state, and the effects emitted so far. */
 export interface Turn {
   readonly options: RegionCoreOptions;
   readonly rules: StreamRules;

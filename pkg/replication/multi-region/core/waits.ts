@@ -33,10 +33,7 @@ export function releaseWaits(turn: Turn, acknowledged: number): void {
   for (const { request } of over) turn.effects.push({ kind: "release", request, reached: true });
 }
 
-/**
- * Releases all delayed client responses, reporting that it is unknown whether another region has
- * the writes.
- */
+/** Releases all delayed responses with an unknown outcome. */
 export function endWaits(turn: Turn): void {
   for (const { request } of turn.s.waits) {
     turn.effects.push({ kind: "release", request, reached: false });

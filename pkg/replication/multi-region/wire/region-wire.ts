@@ -42,10 +42,7 @@ export interface ResponseExtras {
   readonly result?: unknown;
 }
 
-/**
- * Encodes a request that carries replicated changes to another region. Each change is sent
- * verbatim, as encoded by the region that wrote it.
- */
+/** Each change is sent verbatim, as encoded by the region that wrote it. */
 export function toChangesFrame(
   { from, contains, runs }: ChangesMessage,
   { agreement, promotion, format, survey, history, query }: MessageMetadata = {},
@@ -225,10 +222,7 @@ function readRun(fields: PayloadFields, run: PeerPayload): ChangesRun {
   return { origin, firstSeq, texts: texts as readonly string[] };
 }
 
-/**
- * Whether the value can be an encoded change: a non-empty, single-line string. A newline would
- * split the change in two in the receiver's log entry.
- */
+/** A newline would split the change in two in the receiver's log entry. */
 function isChange(text: unknown): boolean {
   return typeof text === "string" && text !== "" && !text.includes("\n");
 }

@@ -7,10 +7,7 @@ export interface StandaloneInput {
   readonly hard: HardState;
   readonly last: Position;
   readonly applied: Position;
-  /**
-   * The format level that a newly created log starts with. Undefined if the state machine does not
-   * version those rules.
-   */
+  /** The format level of a new log. Undefined if the state machine has no levels. */
   readonly newest?: number | undefined;
   /** The names of the commands that a newly created log accepts. */
   readonly commands?: readonly string[] | undefined;

@@ -3,10 +3,7 @@ import { assertWaiting } from "../../core/invariants.js";
 import { DISK_OK, type DiskConditions } from "../../driver/disk-conditions.js";
 import type { StandaloneInput } from "./inputs.js";
 
-/**
- * A batch of pending writes. `tickets[i]` is the id of the request that waits for the entry at log
- * index `first + i`.
- */
+/** Pending writes. The request `tickets[i]` waits for entry `first + i`. */
 export interface PendingBatch {
   readonly first: LogIndex;
   readonly tickets: readonly number[];

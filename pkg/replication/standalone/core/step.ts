@@ -91,9 +91,7 @@ function toEntries(state: StandaloneState, proposals: readonly Proposal[]): Entr
   });
 }
 
-/**
- * SA-5: handles a completed fsync. Commits and applies, in order, the entries that it made durable.
- */
+/** SA-5: commits and applies, in order, the entries that an fsync has made durable. */
 function onPersisted(state: StandaloneState, input: Of<"persisted">): StandaloneStep {
   // A sync may cover entries that were rolled back because the disk was full.
   const durable = Math.min(state.last, Math.max(state.durable, input.upTo)) as LogIndex;

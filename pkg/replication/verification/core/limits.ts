@@ -1,7 +1,3 @@
-/**
- * Limits of replica verification, which compares the replicas' data in periodic rounds and repairs
- * differences.
- */
 export const VERIFY_LIMITS = {
   shards: 1_024,
   /** By default, sampling covers every shard once in this many verification rounds. */
