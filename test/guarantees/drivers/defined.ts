@@ -1,4 +1,4 @@
-import { type ApplicationNode, defineStateMachine, reject } from "../../../pkg/api/index.js";
+import { type ApplicationHandle, defineStateMachine, reject } from "../../../pkg/api/index.js";
 import { DefinedStateMachine } from "../../../pkg/state-machine/defined-state-machine.js";
 import { DEFINED_KIND } from "../../../pkg/wiring/kinds/defined.js";
 import { type Driver, stallApply } from "./driver.js";
@@ -18,7 +18,7 @@ const definition = defineStateMachine({
   },
 });
 
-export const defined: Driver<ApplicationNode<State, Command, number>> = {
+export const defined: Driver<ApplicationHandle<State, Command, number>> = {
   name: "defined",
   kind: DEFINED_KIND,
   duplicateCode: "CONFLICT",

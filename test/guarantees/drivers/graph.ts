@@ -1,5 +1,5 @@
 import path from "node:path";
-import type { Graph, PlainNode, ReplicatorNode } from "../../../pkg/api/index.js";
+import type { Graph, PlainNode, ReplicatorHandle } from "../../../pkg/api/index.js";
 import { encodeCanonicalOperations as encode } from "../../../pkg/api/storage.js";
 import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
 import { SingleThreadStorage } from "../../../pkg/storage/sqlite/single-storage.js";
@@ -28,7 +28,7 @@ export const graph: Driver<Graph> = {
 };
 
 /** The graph without its front ends. */
-export const replicator: Driver<ReplicatorNode> = {
+export const replicator: Driver<ReplicatorHandle> = {
   name: "replicator",
   kind: GRAPH_KIND,
   duplicateCode: "VERSION_MISMATCH",
