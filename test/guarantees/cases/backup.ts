@@ -46,7 +46,7 @@ export const backup: readonly Guarantee[] = [
     async run(cluster) {
       const { leader, follower } = cluster;
       for (const save of [
-        (file: string) => follower.replicator.saveSnapshot(file),
+        (file: string) => follower.saveSnapshot(file),
         (file: string) => leader.admin("snapshot", "save", file),
       ]) {
         const file = cluster.newPath();
@@ -92,7 +92,7 @@ export const backup: readonly Guarantee[] = [
         await writeAndArchive(cluster);
         const retry = await writeOnce(cluster, cluster.follower);
         const saved = { ...cluster.model };
-        await cluster.leader.replicator.saveSnapshot(file);
+        await cluster.leader.saveSnapshot(file);
         const options = { requestId: cluster.unique("lost") };
         const lost = await cluster.put(cluster.leader, options.requestId, "1", options);
         await writeAndArchive(cluster);

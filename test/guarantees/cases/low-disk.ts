@@ -18,7 +18,9 @@ async function onLowDisk(
   await cluster.converge();
   const ballast = cluster.newPath();
   writeFileSync(ballast, new Uint8Array(freeBytes(cluster.home) - FREE_BYTES));
-  await expect.poll(() => leader.handle.health()).toMatchObject({ state: "read_only" });
+  // A leader hands over to any member that has not noticed yet.
+  for (const { handle } of members)
+    await expect.poll(() => handle.health()).toMatchObject({ state: "read_only" });
   for (const node of members) {
     await expectRefusal(node.put("refused", "1"), "OVERLOADED", "disk");
     expect(await node.read()).toEqual(model);
