@@ -24,7 +24,13 @@ import { orderedBy } from "../../index/range-key.js";
 import type { SchemaDefinition } from "../../index/schema-definition.js";
 import { guardRead } from "../../integrity/corruption.js";
 import { isUnescaped, plainName, storedName } from "../../values/index.js";
-import { type Connection, limitedBy, type Prepare, statementCache } from "../connection.js";
+import {
+  type Connection,
+  limitedBy,
+  type Prepare,
+  type Statement,
+  statementCache,
+} from "../connection.js";
 import { fulltextPercent } from "../fulltext/fulltext-reader.js";
 import { readState } from "../schema.js";
 import { IndexList, type ReadableEntries } from "./index-entries.js";
@@ -34,6 +40,7 @@ import { labelKey, type TokenKind, TokenReader, typeKey } from "./tokens.js";
 
 const NODE = `id, labels, ${PROPERTIES}, version, hash`;
 const EDGE = `id, from_id AS "from", to_id AS "to", type, ${PROPERTIES}, version, hash`;
+const FIRST: EdgePageRequest = { limit: 1 };
 /** Size limit of the cache of parsed label lists. A graph has few distinct ones. */
 const LABEL_CACHE_MAX = 1_000;
 
@@ -50,6 +57,7 @@ function onlyProperty(index: SourceIndex): string | undefined {
 export class SqliteSource implements GraphSource {
   readonly #connection: Connection;
   readonly #prepared: Prepare;
+  readonly #sides: Statement[] = [];
   readonly #labels = new Map<string, readonly string[]>();
   readonly #list: IndexList;
   readonly #tokens: TokenReader;
@@ -190,8 +198,7 @@ export class SqliteSource implements GraphSource {
   propertyKeys(): readonly string[] {
     const keys = (table: string) =>
       `SELECT k.key FROM ${table} t, json_each(${propertiesSql("t.properties")}) k`;
-    const sql = `${keys("nodes")} UNION ${keys("edges")} ORDER BY 1`;
-    return (this.#prepared(sql).pluck().all() as string[]).map(plainName);
+    return this.#strings(`${keys("nodes")} UNION ${keys("edges")} ORDER BY 1`).map(plainName);
   }
 
   usesProperty(key: string): boolean {
@@ -333,20 +340,33 @@ export class SqliteSource implements GraphSource {
     nodeId: string,
     { type, other }: EdgeFilter,
     direction: "out" | "in",
-    { after, limit }: EdgePageRequest,
+    { after, limit } = FIRST,
     extraCondition = "",
   ): readonly SourceEdge[] {
-    const [own, far] = direction === "out" ? ["source", "to_id"] : ["target", "from_id"];
-    const isOrderedByEnd = type !== undefined && other === undefined;
-    const page = isOrderedByEnd ? `(${far}, id) > (@end, @id)` : "id > @id";
-    const end = (direction === "out" ? after?.to : after?.from) ?? "";
-    const rows = this.#prepared(
-      `SELECT ${EDGE} FROM edges WHERE ${own} = (SELECT key FROM nodes WHERE id = @node)
-       ${type === undefined ? "" : `AND token = ${typeKey("@type")}`}
-       ${other === undefined ? "" : `AND ${far} = @other`} AND ${page} ${extraCondition}
-       ORDER BY ${isOrderedByEnd ? `${far}, id` : "id"} ${limitedBy("@limit")}`,
-    ).all({ node: nodeId, id: after?.id ?? "", limit, type, other, end }) as EdgeRecord[];
+    const isTyped = type !== undefined;
+    const isOrderedByEnd = isTyped && other === undefined;
+    const shape = { direction, isTyped, hasOther: other !== undefined, extraCondition };
+    const rows = this.#sideOf(shape).all({
+      node: nodeId,
+      id: after?.id ?? "",
+      limit,
+      ...(isTyped ? { type } : {}),
+      ...(other === undefined ? {} : { other }),
+      ...(isOrderedByEnd ? { end: (direction === "out" ? after?.to : after?.from) ?? "" } : {}),
+    }) as EdgeRecord[];
     return rows.map(toEdge);
+  }
+
+  /** Cached, because building and hashing the SQL took a third of a lookup's time. */
+  #sideOf(shape: Side): Statement {
+    const { direction, isTyped, hasOther, extraCondition } = shape;
+    const at =
+      (direction === "out" ? 8 : 0) +
+      (isTyped ? 4 : 0) +
+      (hasOther ? 2 : 0) +
+      (extraCondition === "" ? 1 : 0);
+    this.#sides[at] ??= this.#connection.prepare(sideSql(shape));
+    return this.#sides[at];
   }
 
   #nodes(sql: string, ...values: readonly unknown[]): readonly SourceNode[] {
@@ -376,6 +396,32 @@ export class SqliteSource implements GraphSource {
       count > 0 ? name : [],
     );
   }
+
+  #strings(sql: string): readonly string[] {
+    return this.#prepared(sql).pluck().all() as string[];
+  }
+}
+
+interface Side {
+  readonly direction: "out" | "in";
+  readonly isTyped: boolean;
+  readonly hasOther: boolean;
+  /**
+   * An additional SQL condition, or empty. Only one such condition is ever used (it excludes
+   * self-loops), so the statement cache key records only whether it is present.
+   */
+  readonly extraCondition: string;
+}
+
+/** SQL for a node's edges in one direction, ordered as `GraphSource.edgesOf` specifies. */
+function sideSql({ direction, isTyped, hasOther, extraCondition }: Side): string {
+  const [own, end] = direction === "out" ? ["source", "to_id"] : ["target", "from_id"];
+  const isOrderedByEnd = isTyped && !hasOther;
+  const page = isOrderedByEnd ? `(${end}, id) > (@end, @id)` : "id > @id";
+  return `SELECT ${EDGE} FROM edges WHERE ${own} = (SELECT key FROM nodes WHERE id = @node)
+    ${isTyped ? `AND token = ${typeKey("@type")}` : ""}
+    ${hasOther ? `AND ${end} = @other` : ""} AND ${page} ${extraCondition}
+    ORDER BY ${isOrderedByEnd ? `${end}, id` : "id"} ${limitedBy("@limit")}`;
 }
 
 function toEdge(row: EdgeRecord): SourceEdge {
