@@ -69,7 +69,7 @@ export const loadRaftMode = once(() => import("./modes/open-raft-mode.js"));
  */
 export async function openHost(deps: OpenHostDeps): Promise<Host> {
   const { kind, rules, logger } = deps;
-  const { fileSystem, clock } = deps.system;
+  const { fileSystem } = deps.system;
   const log = await openLog(deps);
   let skipping: Skipping | undefined;
   try {
@@ -84,7 +84,6 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
     const level = await openLevel(deps, stateMachine);
     const links = new ClusterTransports(skipping?.member);
     const histories = openHistory(deps, log, level);
-    const openGate = rules?.openGate;
     const levelled = {
       ...deps,
       ...histories,
@@ -106,9 +105,7 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
       dataDirectory: fileSystem.exists(setup.dataDirectory) ? setup.dataDirectory : undefined,
       onlyDeletes: rules && deleteRuleOf(rules),
       mayRefuseDeletes: kind.unsupported.lowDiskDeletes !== undefined,
-      openGate:
-        (await prepareLeaderClock(levelled)) ??
-        (openGate && ((host: GateHost) => openGate(host, clock))),
+      openGate: await prepareGate(levelled),
       openArchive: setup.backup && (await (await loadBackup()).prepareArchive(levelled, log)),
       renew: (proof: PeerCredentials) => links.renew(proof),
     };
@@ -139,12 +136,13 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
   }
 }
 
-/** @returns undefined unless the state machine takes its time from the leader */
-async function prepareLeaderClock({ stateMachine, system, logger }: OpenHostDeps) {
+/** The leader's clock if the state machine takes its time from it; otherwise the gate of the rules. */
+async function prepareGate({ stateMachine, rules, system, logger }: OpenHostDeps) {
   const lastTimestampMs = () => stateMachine.lastTimestampMs?.();
   const startMs = await lastTimestampMs();
-  if (startMs === undefined) return undefined;
   const { clock } = system;
+  const openGate = rules?.openGate;
+  if (startMs === undefined) return openGate && ((host: GateHost) => openGate(host, clock));
   return (host: GateHost) => new LeaderClock(host, { clock, logger, startMs, lastTimestampMs });
 }
 
