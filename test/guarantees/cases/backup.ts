@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { expect } from "vitest";
+import { systemClock } from "../../../pkg/runtime/node/time.js";
 import { otherKinds } from "../drivers/index.js";
 import type { Cluster } from "../harness/cluster.js";
 import { type Guarantee, RAFT_MODES, type Setup, THREADED } from "../harness/guarantee.js";
@@ -67,7 +68,7 @@ export const backup: readonly Guarantee[] = [
       for (const node of [leader, follower]) {
         if (node !== leader) await leader.replicator.transferLeadership({ target: node.id });
         const { receipt } = await cluster.put(node, "point");
-        const time = new Date().toISOString();
+        const time = new Date(systemClock.wallMs()).toISOString();
         points.push({ index: receipt.index, time, content: { ...cluster.model } });
         // The next write needs a later timestamp.
         await sleep(3);

@@ -69,7 +69,10 @@ export const errors: readonly Guarantee[] = [
         outcome: "not_applied",
       });
       await expectRefusal(follower.handle.ready({ timeoutMs: 50 }), "NO_LEADER");
-      await expectRefusal(follower.handle.ready({ signal: AbortSignal.timeout(10) }), "NO_LEADER");
+      const abort = new AbortController();
+      const waiting = follower.handle.ready({ signal: abort.signal });
+      abort.abort();
+      await expectRefusal(waiting, "NO_LEADER");
       const health = await follower.handle.health();
       expect(health).toMatchObject({ healthy: false, reason: expect.any(String) });
       expect(await follower.httpStatus("/readyz")).toBe(503);
