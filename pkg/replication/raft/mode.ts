@@ -392,7 +392,7 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
 
   protected override onSlowTick(nowMs: number): void {
     this.#peers.sweep();
-    if (this.#leader === null) this.#peers.tryAlternateAddresses();
+    this.#peers.tryAlternateAddresses(this.#leader !== null);
     this.#announcer.tick(nowMs);
     this.#discovery.tick(nowMs);
     this.#diskRenewal.tick(this.host.state());

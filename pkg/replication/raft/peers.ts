@@ -89,17 +89,17 @@ export class RaftPeers {
   }
 
   /**
-   * Called while no leader is known. For each unreachable member, alternates between the address in
+   * Chooses the address of each unreachable member. Without a leader, alternates between the one in
    * the log and the one in the settings, so that a cluster can reconnect after all its members have
-   * moved.
+   * moved. With a leader, returns to the one in the log, which a moved member can then update.
    */
-  tryAlternateAddresses(): void {
+  tryAlternateAddresses(hasLeader: boolean): void {
     if (this.#deps.clock.monotonicMs() < this.#nextAlternateMs) return;
     this.#nextAlternateMs = this.#untilMs();
     for (const { id, address } of this.#deps.configured) {
       const connection = this.#connections.get(id);
       if (connection === undefined || connection.isConnected()) continue;
-      const next = connection.address === address ? this.#addresses.get(id) : address;
+      const next = hasLeader || connection.address === address ? this.#addresses.get(id) : address;
       if (next === undefined || next === connection.address) continue;
       void connection.close();
       this.#connections.set(id, this.#deps.transport.connect({ id, address: next }));

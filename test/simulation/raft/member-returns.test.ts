@@ -79,7 +79,7 @@ it("a moved member is reached at its configured address, and keeps that connecti
   peers.setMembers([before]);
   for (let look = 0; look < 4 && !peers.isConnected(n2.id); look += 1) {
     await time.advance(CALL_TIMEOUT_MS);
-    peers.tryAlternateAddresses();
+    peers.tryAlternateAddresses(false);
     await time.advance(100);
   }
   expect(peers.isConnected(n2.id)).toBe(true);
