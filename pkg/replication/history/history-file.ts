@@ -94,6 +94,15 @@ export function readStoredHistory(location: HistoryLocation & { readonly log: Lo
   return { history: historyOfLog(location.log, stored), conflicts: stored.conflicts };
 }
 
+/**
+ * Whether a stopped node's last entry belongs to the leader that it followed. A node forgets that
+ * leader when it begins a timeline of its own, so this is false after any standalone start.
+ */
+export function endsInLeaderEntry(location: HistoryLocation, last: LogShape["last"]): boolean {
+  const timelines = readHistoryFile(location)?.followed?.timelines;
+  return timelines?.findLast(({ first }) => first <= last.index)?.term === last.term;
+}
+
 /** Records the history of the data that was restored into a directory. */
 export function writeStoredHistory(location: HistoryLocation, history: History): Promise<void> {
   return writeHistoryFile(location, { ...NO_HISTORY_FILE, own: history });

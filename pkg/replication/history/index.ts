@@ -19,7 +19,12 @@ export {
   type TimelineCause,
   timelineAt,
 } from "./history.js";
-export { HISTORY_FILE, readStoredHistory, writeStoredHistory } from "./history-file.js";
+export {
+  endsInLeaderEntry,
+  HISTORY_FILE,
+  readStoredHistory,
+  writeStoredHistory,
+} from "./history-file.js";
 export { NodeHistory } from "./node-history.js";
 export { HISTORY_RULES } from "./rules.js";
 

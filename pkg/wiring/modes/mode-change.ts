@@ -1,5 +1,6 @@
 import type { StoredIdentity } from "../../data-dir/identity.js";
 import { ReplicationError } from "../../replication/errors.js";
+import { endsInLeaderEntry } from "../../replication/history/index.js";
 import { MembersFile } from "../../replication/raft/membership/members-file.js";
 import type { FileSystem } from "../../runtime/index.js";
 import type { LogView } from "../../wal/index.js";
@@ -36,7 +37,8 @@ export function checkModeChange(
     }
     return;
   }
-  if (!isMember && log.last.index > 0) checkNonMember(raft, { directory, identity }, log);
+  if (!isMember && log.last.index > 0)
+    checkNonMember(raft, { directory, identity }, log, fileSystem);
 }
 
 /** Checks that a Raft node may bootstrap or join with entries that contain no membership. */
@@ -44,15 +46,18 @@ function checkNonMember(
   raft: RaftSetup,
   { directory, identity }: Pick<NodeSetup, "directory" | "identity">,
   log: LogSummary,
+  fileSystem: FileSystem,
 ): void {
   const { bootstrapOnce, initialVoters } = raft.settings;
   const { last, base, hardState } = log;
   // A unanimous bootstrap needs empty disks, so with peers this node can only join.
   const bootstrap = raft.settings.bootstrap && !(bootstrapOnce && initialVoters.length > 1);
-  // A node that has adopted a leader's term was interrupted while it received the entries that
-  // precede a converted cluster's first membership.
+  // A joining node has no membership while it receives the standalone entries of a converted
+  // cluster, or the entries after its restored snapshot. The latter may be of the leader's own term.
   const isCatchingUp =
-    hardState.epoch === 0 && hardState.term > last.term && last.index > base.index;
+    hardState.epoch === 0 &&
+    last.index > base.index &&
+    (hardState.term > last.term || endsInLeaderEntry({ fileSystem, directory }, last));
   if (isCatchingUp && !(bootstrap && initialVoters.length === 1)) return;
   const what = `${directory} has data up to entry ${last.index} that belongs to no cluster`;
   if (bootstrap && initialVoters.length > 1) {
