@@ -1,6 +1,7 @@
 import { connect, isIP, type Socket } from "node:net";
 import * as tls from "node:tls";
 import type { Address, ConnectOptions, Stream, TlsOptions } from "../network.js";
+import { sharedLookup } from "./shared-lookup.js";
 import { BUFFER_BYTES, SocketStream } from "./stream.js";
 import { codeOf, connectionReason, systemError } from "./system-error.js";
 import { credentials } from "./tls-credentials.js";
@@ -80,8 +81,8 @@ class Dialer {
   }
 
   /**
-   * Starts another parallel connection attempt, unless a DNS lookup is pending: lookups cannot be
-   * cancelled and would pile up.
+   * Starts another parallel connection attempt, unless a DNS lookup is pending: all attempts would
+   * wait for it and then connect at once.
    */
   #repeat(): void {
     if (!this.#isDone && !this.#isResolving && this.#open.size < DIALS_MAX) this.#begin();
@@ -115,13 +116,17 @@ class Dialer {
 }
 
 function openSocket({ host, port }: Address, options: TlsOptions | undefined): Socket {
-  const sizes = { highWaterMark: BUFFER_BYTES, writableHighWaterMark: BUFFER_BYTES };
-  if (!options) return connect({ host, port, ...sizes });
-  const expected = options.serverName ?? host;
-  return tls.connect({
+  const common = {
     host,
     port,
-    ...sizes,
+    lookup: sharedLookup,
+    highWaterMark: BUFFER_BYTES,
+    writableHighWaterMark: BUFFER_BYTES,
+  };
+  if (!options) return connect(common);
+  const expected = options.serverName ?? host;
+  return tls.connect({
+    ...common,
     ...credentials(options),
     rejectUnauthorized: options.verifyPeer,
     // SNI must not carry an IP address, but the certificate is still verified against it.

@@ -1,6 +1,7 @@
 import * as http from "node:http";
 import * as https from "node:https";
 import type { HttpClient, HttpRequest, HttpResponse } from "../http-client.js";
+import { sharedLookup } from "./shared-lookup.js";
 import { credentials } from "./tls-credentials.js";
 
 const IDLE_SOCKETS_MAX = 8;
@@ -62,6 +63,7 @@ class NodeHttpClient implements HttpClient {
         ...request.headers,
       },
       signal: AbortSignal.any(signals),
+      lookup: sharedLookup,
       agent: secure ? this.#secure : this.#plain,
       ...(secure && tls ? credentials(tls) : {}),
     };

@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import dns from "node:dns";
 import { once } from "node:events";
-import { connect } from "node:net";
+import { connect, type LookupFunction } from "node:net";
 import { generate } from "selfsigned";
 import { afterEach, beforeAll, describe, expect, test, vi } from "vitest";
 import { deferred } from "../../base/index.js";
@@ -181,6 +181,37 @@ describe("a lost SYN", () => {
       code: "ETIMEDOUT",
     });
     expect(lookUp).toHaveBeenCalledTimes(1);
+  });
+
+  test("dials share the pending lookup of a name, and its result is not cached", async () => {
+    const listener = await network.listen(local, { handshakeTimeoutMs: 5_000 }, (stream) => {
+      opened.push(stream);
+    });
+    listeners.push(listener);
+    const lookups: { name: string; respond(error: Error | null): void }[] = [];
+    const resolver: LookupFunction = (name, _options, callback) => {
+      const respond = (error: Error | null) =>
+        callback(error, [{ address: local.host, family: 4 }]);
+      lookups.push({ name, respond });
+    };
+    const lookUp = vi.spyOn(dns, "lookup").mockImplementation(resolver as never);
+    ended.push(() => lookUp.mockRestore());
+    const dial = (host: string, timeoutMs = 30_000) =>
+      network.connect({ host, port: listener.address.port }, { timeoutMs });
+
+    for (let attempt = 0; attempt < 3; attempt += 1)
+      await expect(dial("a.localhost", 1)).rejects.toMatchObject({ code: "ETIMEDOUT" });
+    expect(lookups).toHaveLength(1);
+    const dials = [dial("a.localhost"), dial("a.localhost"), dial("b.localhost")];
+    expect(lookups.map(({ name }) => name)).toEqual(["a.localhost", "b.localhost"]);
+    for (const { respond } of lookups.splice(0)) respond(null);
+    opened.push(...(await Promise.all(dials)));
+
+    for (const code of ["EAI_AGAIN", "ENOTFOUND"]) {
+      const failed = dial("a.localhost");
+      lookups.pop()?.respond(Object.assign(new Error(code), { code }));
+      await expect(failed).rejects.toMatchObject({ code });
+    }
   });
 });
 
