@@ -77,6 +77,7 @@ export abstract class SnapshotTransfers {
   readonly #catchUp = new CatchUpRetention(CATCH_UP_TICKS);
   #pending: ReceivedSnapshot | undefined;
   #term: Term;
+  #closed = false;
 
   protected constructor(deps: SnapshotTransfersDeps, host: SnapshotTransfersHost<Installed>) {
     this.#deps = deps;
@@ -127,8 +128,8 @@ export abstract class SnapshotTransfers {
   }
 
   /**
-   * Overwrites the peer's state with this snapshot, regardless of its applied index. Closes the
-   * snapshot.
+   * Overwrites the peer's state with this snapshot, regardless of its applied index. Waits for an
+   * earlier transfer to that peer to end. Closes the snapshot.
    */
   async sendForced(to: NodeId, reader: SnapshotReader): Promise<void> {
     let taken = false;
@@ -137,7 +138,9 @@ export abstract class SnapshotTransfers {
       taken = true;
       return reader;
     };
-    await this.transfer(to, this.forced(), { snapshot });
+    const offer = this.forced();
+    while (this.#senders.has(to)) await this.#senders.get(to)?.sender.ended;
+    if (!this.#closed) await this.transfer(to, offer, { snapshot });
     if (!taken) await reader.close();
   }
 
@@ -243,6 +246,7 @@ export abstract class SnapshotTransfers {
   }
 
   async close(): Promise<void> {
+    this.#closed = true;
     const senders = [...this.#senders.values()].map(({ sender }) => sender);
     for (const sender of senders) sender.abort();
     await Promise.all(senders.map((sender) => sender.ended));

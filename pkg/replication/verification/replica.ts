@@ -20,6 +20,9 @@ import { DivergenceDiagnosis } from "./divergence-diagnosis.js";
 import { type EvidenceDeps, readEvidence } from "./evidence.js";
 import { decodeMarker, FULL_SUFFIX } from "./wire.js";
 
+/** A reseed ends on its receiver, so the next may begin while earlier snapshots are still open. */
+const OUTGOING_SNAPSHOTS_MAX = 4;
+
 /** The membership used to compute majorities. */
 export interface Members {
   readonly voters: readonly NodeId[];
@@ -100,8 +103,8 @@ export class Replica {
   #barrier: Promise<void> = Promise.resolve();
   /** The status of this replica's latest repair. */
   #progress: { readonly index: LogIndex; state: VerifyAnswers["progress"] } | undefined;
-  /** The log index at which the snapshot being sent was taken; undefined if none is being sent. */
-  #outgoing: LogIndex | undefined;
+  /** The marker indexes of the snapshots that are being sent or wait to be sent. */
+  readonly #outgoing = new Set<LogIndex>();
   #incoming: IncomingSnapshot | undefined;
   #arrival: Deferred<void> | undefined;
   /** VF-21: the unresolved difference that the leader last reported. */
@@ -279,7 +282,7 @@ export class Replica {
     index: LogIndex,
     query: VerifyQuery,
   ): Promise<VerifyAnswers[keyof VerifyAnswers]> {
-    if (query.kind === "snapshot") return this.#outgoing === index;
+    if (query.kind === "snapshot") return this.#outgoing.has(index);
     if (query.kind === "progress") {
       return this.#progress?.index === index ? this.#progress.state : "failed";
     }
@@ -473,17 +476,15 @@ export class Replica {
   /** Apply is paused only while the snapshot is taken, not while it is sent. */
   async #sendSnapshot(to: NodeId, index: LogIndex): Promise<void> {
     const { host, stateMachine } = this.#deps;
-    if (this.#outgoing !== undefined) return;
+    if (this.#outgoing.size >= OUTGOING_SNAPSHOTS_MAX) return;
     try {
       const snapshot = await stateMachine.snapshot();
       if (snapshot.position.index !== index) {
         await snapshot.close();
         return;
       }
-      this.#outgoing = index;
-      void host.sendSnapshot(to, snapshot).finally(() => {
-        this.#outgoing = undefined;
-      });
+      this.#outgoing.add(index);
+      void host.sendSnapshot(to, snapshot).finally(() => this.#outgoing.delete(index));
     } catch (error) {
       this.#logFailure("copy_failed", error);
     }
