@@ -40,6 +40,7 @@ export class SimNetwork {
   readonly #random: SeededRandom;
   readonly #links = new Map<string, StreamLink>();
   readonly #listeners = new Map<string, (stream: Stream) => void>();
+  readonly #sentBytes = new Map<string, number>();
   #connections: Connection[] = [];
   #defaults: StreamLink;
   #port = 40_000;
@@ -72,6 +73,11 @@ export class SimNetwork {
     this.#defaults = { ...this.#defaults, ...settings };
     for (const [key, link] of this.#links) this.#links.set(key, { ...link, ...settings });
     if (settings.cut === false) this.#wakeAll();
+  }
+
+  /** The bytes written so far in one direction, on all connections between two hosts. */
+  sentBytes(from: string, to: string): number {
+    return this.#sentBytes.get(keyOf(from, to)) ?? 0;
   }
 
   /** Resets every open connection between the two hosts. */
@@ -144,7 +150,13 @@ export class SimNetwork {
     const random = this.#random.fork(`stream-${this.#port}`);
     const end = (own: string, other: string) =>
       new SimStream(
-        { time: this.#time, random, link: () => this.#link(own, other) },
+        {
+          time: this.#time,
+          random,
+          link: () => this.#link(own, other),
+          onWrite: (bytes) =>
+            this.#sentBytes.set(keyOf(own, other), this.sentBytes(own, other) + bytes),
+        },
         { remote: `${other}:${this.#port}`, peerNames: named ? [other] : [] },
       );
     const ends = [end(from, to), end(to, from)] as const;

@@ -9,6 +9,8 @@ export interface StreamLink {
   readonly delayMsMax: number;
   /** Bandwidth in bytes per millisecond; 0 is unlimited. */
   readonly bytesPerMs: number;
+  /** Bytes that the kernel and the path queue per connection, unseen by the sender. Default 0. */
+  readonly queueBytes?: number;
   /**
    * True while the link is partitioned. Data and a connection close are delayed until it heals, as
    * with TCP retransmission.
@@ -25,6 +27,7 @@ interface Ports {
   readonly random: SeededRandom;
   /** Returns the current settings of the link from this end to the peer. */
   readonly link: () => StreamLink;
+  onWrite(bytes: number): void;
 }
 
 /** One end of a simulated connection. Data reaches the peer in random chunks. */
@@ -59,7 +62,8 @@ export class SimStream implements Stream {
   }
 
   get pendingBytes(): number {
-    return this.#closed ? 0 : this.#pendingBytes;
+    const { queueBytes = 0 } = this.#ports.link();
+    return this.#closed ? 0 : Math.max(0, this.#pendingBytes - queueBytes);
   }
 
   get closed(): boolean {
@@ -84,8 +88,9 @@ export class SimStream implements Stream {
     this.#lastArrivalUs = atUs;
     this.#inFlight.push({ atUs, bytes: bytes.slice() });
     this.#pendingBytes += bytes.length;
+    this.#ports.onWrite(bytes.length);
     time.at(atUs, () => this.wake());
-    this.#draining ||= this.#pendingBytes >= WINDOW_BYTES;
+    this.#draining ||= this.pendingBytes >= WINDOW_BYTES;
     return !this.#draining;
   }
 
@@ -148,7 +153,7 @@ export class SimStream implements Stream {
   }
 
   #emitDrain(): void {
-    if (!this.#draining || this.#pendingBytes > 0 || this.#closed) return;
+    if (!this.#draining || this.pendingBytes > 0 || this.#closed) return;
     this.#draining = false;
     this.#ports.time.soon(() => {
       if (!this.#closed) this.#handlers?.onDrain();
