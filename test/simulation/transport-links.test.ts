@@ -153,6 +153,33 @@ describe("mixed versions", () => {
 });
 
 describe("limits", () => {
+  it.each([
+    { fault: "none", code: "answered", withinMs: 8_500 },
+    { fault: "fixed timeout", code: "TIMEOUT", withinMs: 1_000 },
+    { fault: "black hole", code: "TIMEOUT", withinMs: 6_100 },
+    { fault: "hung handler", code: "TIMEOUT", withinMs: 9_500 },
+  ])(
+    "TR-56 a request of 8 s with a timeout of 1 s and fault $fault ends as $code",
+    async ({ fault, code, withinMs }) => {
+      await sim.run(
+        sim
+          .node("b")
+          .listen((from) =>
+            fault === "hung handler" ? new Promise(() => {}) : echo(from, request(1)),
+          ),
+      );
+      sim.network.setLink("a", "b", { bytesPerMs: 500, queueBytes: 8_000_000 });
+      if (fault === "black hole")
+        sim.time.after(5_000, () => sim.network.setLink("a", "b", { cut: true }));
+      const peer = sim.node("a").connect({ address: "b:7688" });
+      const options = { timeoutMs: 1_000, extendsOnProgress: fault !== "fixed timeout" };
+      const startMs = sim.time.monotonicMs();
+      expect(await sim.run(codeOf(peer.call(request("x".repeat(4_000_000)), options)))).toBe(code);
+      expect(sim.time.monotonicMs() - startMs).toBeLessThanOrEqual(withinMs);
+      await sim.time.advance(8_000);
+    },
+  );
+
   it("rejects a request or response larger than a frame, with the reason (FC-178)", async () => {
     const b = sim.node("b");
     const huge = "x".repeat(FRAME_BYTES_MAX);

@@ -133,7 +133,7 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
       ...this.#deps.timing,
       commitsOnReceipt: this.#deps.syncMode === "semi_sync",
       state: () => this.host.state(),
-      hasCapacity: (to) => this.#peers.hasCapacity(to),
+      inFlight: this.#peers.inFlight,
       send: (to, batch) => this.#metrics.sending(batch, () => this.#peers.send(to, batch)),
       sent: (input) => this.host.input(input),
       sentLater: (input) => this.input(input),

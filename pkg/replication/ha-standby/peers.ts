@@ -1,6 +1,6 @@
 import type { NodeId, Term } from "../../base/index.js";
 import type { Clock, Timers } from "../../runtime/index.js";
-import { InFlightBytes } from "../driver/peers/in-flight-bytes.js";
+import { InFlightAppends } from "../driver/peers/in-flight-appends.js";
 import { EMPTY_ACK, PendingPeerRequests } from "../driver/peers/pending-requests.js";
 import { ReplicationError } from "../errors.js";
 import type { PeerConnection, PeerMessage, Transport } from "../ports/index.js";
@@ -79,7 +79,7 @@ export class HaPeers {
   readonly #pending: PendingPeerRequests;
   readonly #legacy: LegacyAdapter;
   readonly #acks: DelayedAcks;
-  readonly #unanswered = new InFlightBytes();
+  readonly inFlight = new InFlightAppends();
   /** Peers known to support the protocol extensions. */
   readonly #extendedPeers = new Set<NodeId>();
   readonly #lastHeartbeatIndex = new Map<NodeId, number>();
@@ -157,13 +157,9 @@ export class HaPeers {
   #sendAsCall(to: NodeId, body: HaMessage, message = this.#encode(to, body)): void {
     const connection = this.#connections.get(to);
     if (connection === undefined) return;
-    const settled = body.kind === "wal_batch" ? this.#unanswered.sent(to, body.entries) : undefined;
+    const settled =
+      body.kind === "wal_batch" ? this.inFlight.sent(to, body.epoch, body.entries) : undefined;
     void this.#call(to, connection, message, body, settled);
-  }
-
-  /** HB-51: flow control. False while the bytes in flight to the peer are at their limit. */
-  hasCapacity(to: NodeId): boolean {
-    return this.#unanswered.hasCapacity(to);
   }
 
   /**
@@ -242,7 +238,11 @@ export class HaPeers {
     const priority = body.kind === "wal_batch" ? ("normal" as const) : ("urgent" as const);
     let response: PeerMessage;
     try {
-      response = await connection.call(message, { timeoutMs: this.#deps.callTimeoutMs, priority });
+      response = await connection.call(message, {
+        timeoutMs: this.#deps.callTimeoutMs,
+        priority,
+        extendsOnProgress: priority === "normal",
+      });
     } catch (error) {
       onSettled?.();
       this.#onLost(to, error);
@@ -256,10 +256,16 @@ export class HaPeers {
       const decoded = isExtended
         ? toHaMessage(to, response, this.#authenticatedName(to, senderOf(response)))
         : this.#legacy.responseOf(to, body, response);
-      if (decoded !== undefined) this.#deps.onMessage(to, decoded);
+      if (decoded !== undefined) this.#deliver(to, decoded);
     } catch (error) {
       if (!(error instanceof ReplicationError)) throw error;
     }
+  }
+
+  #deliver(from: NodeId, body: HaMessage): void {
+    if (body.kind === "wal_ack" || body.kind === "heartbeat_response")
+      this.inFlight.reported(from, body.epoch, body.received);
+    this.#deps.onMessage(from, body);
   }
 
   #onLost(peer: NodeId, error: unknown): void {
@@ -308,11 +314,11 @@ export class HaPeers {
     if (body.kind === "wal_batch") this.#acks.onBatch(from, body);
     const kind = RESPONSE_KIND[body.kind];
     if (kind === undefined) {
-      this.#deps.onMessage(from, body);
+      this.#deliver(from, body);
       return EMPTY_ACK;
     }
     const pending = this.#pending.add(from, kind, lastEntry(body));
-    this.#deps.onMessage(from, body);
+    this.#deliver(from, body);
     if (isExtended) return pending;
     const fallback = () => this.#legacyResponse(message);
     return pending.then((response) => (response === EMPTY_ACK ? fallback() : response), fallback);

@@ -2,6 +2,7 @@ import { describe, expect, it } from "vitest";
 import { VirtualTime } from "../../../test/support/index.js";
 import type { LogIndex, NodeId, Term } from "../../base/index.js";
 import type { SendEntries } from "../core/sending.js";
+import { InFlightAppends } from "../driver/peers/in-flight-appends.js";
 import type { LogStore } from "../ports/index.js";
 import type { HaInput } from "./core/effects.js";
 import type { HaState } from "./core/state.js";
@@ -40,7 +41,7 @@ function open(batchDelayMs = BATCH_DELAY_MS, commitsOnReceipt = false) {
     batchDelayMs,
     commitsOnReceipt,
     state: () => state as unknown as HaState,
-    hasCapacity: () => true,
+    inFlight: new InFlightAppends(),
     send: (_, batch) => void batches.push(batch),
     sent: (input) => void inputs.push(input),
     sentLater: (input) => void inputs.push(input),

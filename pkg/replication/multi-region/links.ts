@@ -86,7 +86,11 @@ export class RegionLinks {
     link.isTried = true;
     link.connection ??= transport.connect({ address: link.address });
     const frame = toChangesFrame(message, { ...metadata(region), query });
-    const options = { timeoutMs: callTimeoutMs, priority: "normal" } as const;
+    const options = {
+      timeoutMs: callTimeoutMs,
+      priority: "normal",
+      extendsOnProgress: message.runs.length > 0,
+    } as const;
     try {
       const { payload } = await link.connection.call(frame, options);
       link.kindConflict = undefined;

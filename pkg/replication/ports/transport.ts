@@ -22,6 +22,8 @@ export interface PeerMessage {
 export interface CallOptions {
   /** Response timeout in milliseconds. */
   readonly timeoutMs: number;
+  /** Restart the timeout whenever the peer receives more of this request or of an earlier one. */
+  readonly extendsOnProgress?: boolean | undefined;
   /**
    * The call's priority. `bulk` messages are sent in chunks, so that other traffic can overtake
    * them. Heartbeats and votes are `urgent`.

@@ -1,6 +1,6 @@
 import type { NodeId } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
-import { InFlightBytes } from "../driver/peers/in-flight-bytes.js";
+import { InFlightAppends } from "../driver/peers/in-flight-appends.js";
 import { EMPTY_ACK, PendingPeerRequests } from "../driver/peers/pending-requests.js";
 import { ReplicationError } from "../errors.js";
 import type { PeerConnection, PeerMessage, Transport } from "../ports/index.js";
@@ -52,7 +52,7 @@ export class RaftPeers {
   readonly #connections = new Map<NodeId, PeerConnection>();
   readonly #addresses = new Map<NodeId, string>();
   readonly #pendingRequests: PendingPeerRequests;
-  readonly #inFlightBytes = new InFlightBytes();
+  readonly inFlight = new InFlightAppends();
   /** Connections to removed and prospective members, closed after a grace period. */
   #draining: DrainingConnection[] = [];
   #nextAlternateMs: number;
@@ -149,14 +149,6 @@ export class RaftPeers {
     return made;
   }
 
-  /**
-   * True if more entries may be sent to the peer; false while the limit on bytes in flight is
-   * reached.
-   */
-  hasCapacity(to: NodeId): boolean {
-    return this.#inFlightBytes.hasCapacity(to);
-  }
-
   send(to: NodeId, body: RaftMessage): void {
     const message = toPeerMessage(body, this.#deps.own);
     const isResponse = RESPONSE_KINDS.has(body.kind);
@@ -171,7 +163,7 @@ export class RaftPeers {
       void this.#call(to, connection, message, "urgent");
       return;
     }
-    const completed = this.#inFlightBytes.sent(to, body.entries);
+    const completed = this.inFlight.sent(to, body.term, body.entries);
     void this.#call(to, connection, message, "normal", completed);
   }
 
@@ -198,7 +190,11 @@ export class RaftPeers {
     priority: "urgent" | "normal",
     onSettled?: () => void,
   ): Promise<void> {
-    const options = { timeoutMs: this.#deps.callTimeoutMs, priority };
+    const options = {
+      timeoutMs: this.#deps.callTimeoutMs,
+      priority,
+      extendsOnProgress: priority === "normal",
+    };
     let response: PeerMessage;
     try {
       response = await connection.call(message, options);
@@ -214,12 +210,17 @@ export class RaftPeers {
   #receive(from: NodeId, message: PeerMessage): RaftMessage | ReplicationError {
     try {
       const body = toRaftMessage(from, message);
-      this.#deps.onMessage(from, body);
+      this.#deliver(from, body);
       return body;
     } catch (error) {
       if (error instanceof ReplicationError) return error;
       throw error;
     }
+  }
+
+  #deliver(from: NodeId, body: RaftMessage): void {
+    if (body.kind === "heartbeat_response") this.inFlight.reported(from, body.term, body.verified);
+    this.#deps.onMessage(from, body);
   }
 
   #onRequest(from: NodeId, message: PeerMessage): Promise<PeerMessage> {
@@ -238,7 +239,7 @@ export class RaftPeers {
       kind === undefined
         ? Promise.resolve(EMPTY_ACK)
         : this.#pendingRequests.add(from, kind, lastEntry(body));
-    this.#deps.onMessage(from, body);
+    this.#deliver(from, body);
     return completed;
   }
 }

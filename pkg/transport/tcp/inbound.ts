@@ -8,6 +8,8 @@ import { HISTORY_REFUSED, HistoryExchange } from "./history-exchange.js";
 import { encodeForLink, isSmallEnough, type Link, type RecordMacs } from "./link.js";
 
 const LEGACY_PEER = parseNodeId("legacy-peer") as NodeId;
+/** A quarter of the shortest timeout of an append. */
+const PROGRESS_INTERVAL_MS = 250;
 
 interface Call {
   readonly request: Envelope;
@@ -25,6 +27,8 @@ export class Inbound {
   readonly #histories: HistoryExchange | undefined;
   #running = 0;
   #runningBytes = 0;
+  /** When to report progress on the frame that is arriving; undefined between frames. */
+  #progressDueMs: number | undefined;
   /**
    * Resolves when the previous response has been sent. A peer that runs NornicDB, a separate
    * database with the same wire protocol, needs responses in request order.
@@ -51,10 +55,27 @@ export class Inbound {
 
   serve(macs: RecordMacs | undefined, first?: Uint8Array): void {
     if (first !== undefined) this.#onBody(first);
-    this.#link.open({ onBody: (json) => this.#onBody(json) }, macs);
+    this.#link.open(
+      { onBody: (json) => this.#onBody(json), onPartialFrame: () => this.#reportProgress() },
+      macs,
+    );
+  }
+
+  /**
+   * TR-56: pings a peer whose request is arriving slowly. Its own pings queue behind that request,
+   * and buffers on the path hide the progress from it.
+   */
+  #reportProgress(): void {
+    if (this.#peer === undefined) return;
+    const nowMs = this.#context.options.clock.monotonicMs();
+    this.#progressDueMs ??= nowMs + PROGRESS_INTERVAL_MS;
+    if (nowMs < this.#progressDueMs) return;
+    this.#progressDueMs = nowMs + PROGRESS_INTERVAL_MS;
+    this.#link.send(encodeForLink({ type: MessageType.ping, payload: null }));
   }
 
   #onBody(json: Uint8Array): void {
+    this.#progressDueMs = undefined;
     let request: Envelope;
     try {
       request = decodeEnvelope(json);

@@ -19,7 +19,9 @@ import { isTlsFailure } from "./tls-failure.js";
 interface PendingCall {
   readonly id: number;
   readonly frame: Buffer;
-  readonly deadlineMs: number;
+  deadlineMs: number;
+  /** The time that the call gets after each sign of progress; 0 if its deadline is fixed. */
+  readonly extensionMs: number;
   readonly type: number;
   readonly resolve: (message: PeerMessage) => void;
   readonly reject: (error: TransportError) => void;
@@ -67,6 +69,10 @@ export class Lane {
   #unsent: PendingCall[] = [];
   #unsentBytes = 0;
   #inFlight = 0;
+  /** The newest call with a response. The peer has received all earlier requests too. */
+  #deliveredId = 0;
+  /** When the peer last showed that it had received more of the requests. */
+  #progressMs = Number.NEGATIVE_INFINITY;
   #sweep: { readonly atMs: number; readonly cancel: Cancel } | undefined;
 
   constructor(context: TransportContext, target: LaneTarget) {
@@ -254,7 +260,19 @@ export class Lane {
       const { signal } = options;
       const onAbort = () => this.#abandon(id, aborted(signal));
       const { type } = message;
-      const call = { id, frame, deadlineMs, type, resolve, reject, signal, onAbort, sent: false };
+      const extensionMs = options.extendsOnProgress ? options.timeoutMs : 0;
+      const call = {
+        id,
+        frame,
+        deadlineMs,
+        extensionMs,
+        type,
+        resolve,
+        reject,
+        signal,
+        onAbort,
+        sent: false,
+      };
       this.#calls.set(id, call);
       signal?.addEventListener("abort", onAbort, { once: true });
       this.#unsent.push(call);
@@ -320,6 +338,10 @@ export class Lane {
       return;
     }
     const id = response.id ?? (this.#legacy ? this.#oldestInFlight() : undefined);
+    if (response.type === MessageType.ping || (id ?? 0) > this.#deliveredId) {
+      this.#deliveredId = id ?? this.#deliveredId;
+      this.#progressMs = this.#context.options.clock.monotonicMs();
+    }
     const call = id === undefined ? undefined : this.#calls.get(id);
     if (call === undefined) return;
     if (response.type === MessageType.error) this.#settle(call, remoteError(call, response));
@@ -373,6 +395,8 @@ export class Lane {
     const nowMs = this.#context.options.clock.monotonicMs();
     let nextMs = Number.POSITIVE_INFINITY;
     for (const call of this.#calls.values()) {
+      if (call.id > this.#deliveredId)
+        call.deadlineMs = Math.max(call.deadlineMs, this.#progressMs + call.extensionMs);
       if (call.deadlineMs > nowMs) nextMs = Math.min(nextMs, call.deadlineMs);
       else
         this.#abandon(

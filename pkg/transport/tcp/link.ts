@@ -55,6 +55,8 @@ function wireBytes(frame: Buffer): number {
 
 export interface LinkHandlers {
   onBody(json: Uint8Array): void;
+  /** Called when the received bytes end inside a frame. */
+  onPartialFrame?(): void;
   /** Called once per ping interval; `quiet` is true if either direction had no traffic. */
   onInterval?(quiet: boolean): void;
 }
@@ -212,6 +214,7 @@ export class Link {
   #onData(bytes: Uint8Array): void {
     this.#hasReceived = true;
     this.#checked(() => this.#parser.push(bytes, (body) => this.#deliver(body)));
+    if (this.#parser.heldBytes > 0) this.#handlers?.onPartialFrame?.();
   }
 
   #checked(parse: () => void): void {

@@ -1,13 +1,16 @@
 import { connect, createServer, type Server, type Socket } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
 
 const HOST = "127.0.0.1";
 
 /**
- * A TCP proxy through which other regions reach a node. It delays traffic in both directions.
+ * A TCP proxy through which peers reach a node. It delays or throttles both directions.
  * During a partition it buffers the bytes, as TCP retransmission would.
  */
 export class RegionProxy {
   delayMs = 0;
+  /** Bandwidth of each connection, behind an unbounded queue; 0 is unlimited. Set it before use. */
+  bytesPerMs = 0;
   /** Total bytes forwarded, in both directions. */
   bytes = 0;
   #isPartitioned = false;
@@ -78,6 +81,7 @@ class Pipe {
   readonly #proxy: RegionProxy;
   readonly #target: Socket;
   #buffered: Buffer[] = [];
+  #throttled: Promise<void> = Promise.resolve();
 
   constructor(proxy: RegionProxy, source: Socket, target: Socket) {
     this.#proxy = proxy;
@@ -86,7 +90,13 @@ class Pipe {
   }
 
   #push(bytes: Buffer): void {
-    if (this.#proxy.delayMs === 0) this.#pass(bytes);
+    const { bytesPerMs } = this.#proxy;
+    if (bytesPerMs > 0) {
+      this.#throttled = this.#throttled.then(async () => {
+        if (!this.#target.destroyed) await sleep(bytes.length / bytesPerMs);
+        this.#pass(bytes);
+      });
+    } else if (this.#proxy.delayMs === 0) this.#pass(bytes);
     else setTimeout(() => this.#pass(bytes), this.#proxy.delayMs);
   }
 
