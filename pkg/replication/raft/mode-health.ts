@@ -96,13 +96,17 @@ function roleOf({ committedVoters, leaderId }: RaftView, id: NodeId): string {
   return committedVoters.includes(id) ? "follower" : "learner";
 }
 
-export function replicaPosition(state: RaftState, view: RaftView): ReplicaPosition {
+export function replicaPosition(
+  state: RaftState,
+  view: RaftView,
+  forwardingFailure: string | null,
+): ReplicaPosition {
   return {
     term: view.term,
     leads: state.lead !== null,
     applied: view.appliedIndex,
     leaderCommit: view.leaderCommit,
-    notReadyReason: notReadyReason(state),
+    notReadyReason: notReadyReason(state) ?? forwardingFailure,
   };
 }
 

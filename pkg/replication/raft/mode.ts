@@ -74,6 +74,8 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
   #announced: LogIndex | undefined;
   readonly #membershipCheckpoint: MembershipCheckpoint;
   #leader: NodeId | null = null;
+  /** Since when this node has had no connection of its own to the current leader. */
+  #leaderUnreachableMs: number | undefined;
 
   constructor(deps: RaftModeDeps) {
     super(deps);
@@ -299,7 +301,17 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
 
   protected override position() {
     const state = this.host.state();
-    return replicaPosition(state, this.core.view(state));
+    return replicaPosition(state, this.core.view(state), this.#forwardingFailure());
+  }
+
+  /** RB-15: heartbeats arrive on the leader's connection, but writes are forwarded on this node's. */
+  #forwardingFailure(): string | null {
+    const { clock, timing } = this.#deps;
+    const leader = this.#leader;
+    const sinceMs = this.#leaderUnreachableMs;
+    if (leader === null || sinceMs === undefined) return null;
+    if (clock.monotonicMs() - sinceMs < timing.callTimeoutMs) return null;
+    return `cannot connect to the leader ${leader} at ${this.#peers.addressOf(leader)}, so writes cannot be forwarded; check that address and the firewall`;
   }
 
   override async beforeCompaction(upTo: LogIndex): Promise<LogIndex> {
@@ -367,6 +379,7 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
     this.#announceMembers(state);
     if (state.leader === this.#leader) return;
     this.#leader = state.leader;
+    this.#leaderUnreachableMs = undefined;
     this.writes.retry();
     this.#reads.retry();
   }
@@ -393,6 +406,8 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
   protected override onSlowTick(nowMs: number): void {
     this.#peers.sweep();
     this.#peers.tryAlternateAddresses(this.#leader !== null);
+    const isCutOff = this.#leader !== null && this.#peers.isUnreachable(this.#leader);
+    this.#leaderUnreachableMs = isCutOff ? (this.#leaderUnreachableMs ?? nowMs) : undefined;
     this.#announcer.tick(nowMs);
     this.#discovery.tick(nowMs);
     this.#diskRenewal.tick(this.host.state());

@@ -139,6 +139,11 @@ export class RaftPeers {
     return this.#connections.get(id)?.isConnected() ?? false;
   }
 
+  /** True for a member that this node dials without success. */
+  isUnreachable(id: NodeId): boolean {
+    return this.#connections.get(id)?.isConnected() === false;
+  }
+
   connection(id: NodeId): PeerConnection | undefined {
     const known = this.#connections.get(id);
     const address = this.#addresses.get(id);
