@@ -17,7 +17,7 @@ interface SimContext {
 
 /**
  * A simulated witness: the lease arbiter of a primary/standby pair. It runs on its own host,
- * without authentication.
+ * without authentication unless it is given a secret.
  */
 export class SimWitness {
   readonly #name: string;
@@ -28,7 +28,7 @@ export class SimWitness {
     this.#context = world;
   }
 
-  async start(): Promise<void> {
+  async start(secret?: Uint8Array): Promise<void> {
     const { time, random, network } = this.#context;
     const ports = { clock: time, timers: time, metrics: noMetrics };
     const register = await LeaseRegister.open({
@@ -44,7 +44,7 @@ export class SimWitness {
       clusterId: "witness",
       everyCluster: true,
       listen: { host: this.#name, port: PORT },
-      insecure: true,
+      ...(secret === undefined ? { insecure: true } : { secret }),
       network: network.host(this.#name),
       random: random.fork("witness-links"),
       logger: silentLogger,

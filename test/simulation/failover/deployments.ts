@@ -1,0 +1,62 @@
+import type { RaftReplicator } from "../../../pkg/replication/client/index.js";
+import type { ReplicationError } from "../../../pkg/replication/index.js";
+import { SimWitness } from "../../../pkg/simulation/sim-witness.js";
+import { encodeOperations } from "../../../pkg/storage/index.js";
+import { ConfiguredNodes, type Program, type Settings } from "../raft/configured-nodes.js";
+
+const SECRET = "a secret of the pair and its witness";
+
+/** Starts the primary `a`, the standby `b` and the witness `w`, with default timings. */
+export async function startPair(
+  settings: Settings = {},
+  primary: Program = {},
+): Promise<ConfiguredNodes> {
+  const nodes = new ConfiguredNodes();
+  await nodes.run(new SimWitness("w", nodes).start(Buffer.from(SECRET)));
+  const common = {
+    MODE: "ha_standby",
+    SECRET,
+    HA_PEERS: "a:a:7688,b:b:7688",
+    ...(settings.HA_ARBITER !== "peer" && { HA_ARBITER: "witness", HA_ARBITER_ADDR: "w:7688" }),
+    ...settings,
+  };
+  await nodes.start(["a"], { ...common, HA_ROLE: "primary" }, primary);
+  await nodes.start(["b"], { ...common, HA_ROLE: "standby" });
+  await nodes.leader();
+  await nodes.time.advance(6_000);
+  return nodes;
+}
+
+/** Starts the voters `a`, `b` and `c`, with default timings, and makes `a` the leader. */
+export async function startRaft(leader: Program = {}): Promise<ConfiguredNodes> {
+  const nodes = new ConfiguredNodes();
+  const settings = { RAFT_BOOTSTRAP: "once", RAFT_PEERS: "a:a:7688,b:b:7688,c:c:7688" };
+  await nodes.start(["a"], settings, leader);
+  await nodes.start(["b", "c"], settings);
+  const first = await nodes.leader();
+  await nodes.time.advance(1_000);
+  if (first !== "a")
+    await nodes.run(
+      (nodes.node(first).replicator as RaftReplicator).transferLeadership({ target: "a" }),
+    );
+  await nodes.time.advance(2_000);
+  return nodes;
+}
+
+export async function startStandalone(): Promise<ConfiguredNodes> {
+  const nodes = new ConfiguredNodes();
+  await nodes.start(["a"], { MODE: "standalone" });
+  return nodes;
+}
+
+/** Creates a node, which fails if it is applied twice. Resolves to `ok` or the error code. */
+export function create(nodes: ConfiguredNodes, host: string, id: string): Promise<string> {
+  const command = encodeOperations([{ op: "put_node", id, if: { exists: false } }]);
+  return nodes
+    .node(host)
+    .replicator.apply(command)
+    .then(
+      () => "ok",
+      (error: ReplicationError) => error.code,
+    );
+}
