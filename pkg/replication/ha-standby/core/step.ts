@@ -18,6 +18,7 @@ import {
   onPromote,
   onPromoteCommand,
   onSwitchover,
+  resumeTakeover,
 } from "./failover/admin-commands.js";
 import { holdsLease } from "./failover/authority.js";
 import { onFence, onPositionQuery } from "./failover/fencing.js";
@@ -246,4 +247,5 @@ function onLeaseSeen(turn: Turn, { record }: Extract<HaInput, { kind: "lease_see
   if (s.follow === null || s.lead !== null || record.held) return;
   const silent = s.now - s.follow.lastContactAt >= options.ticks.contactTicks;
   if (silent && record.holder === s.follow.primary) s.follow = { ...s.follow, gone: true };
+  resumeTakeover(turn, record.epoch);
 }

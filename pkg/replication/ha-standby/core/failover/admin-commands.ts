@@ -1,4 +1,4 @@
-import { formatList, type NodeId } from "../../../../base/index.js";
+import { formatList, type NodeId, type Term } from "../../../../base/index.js";
 import { leadershipOf, note, refuse, send, setLead } from "../../../core/turn.js";
 import { diskPressureReason } from "../../../driver/disk-conditions.js";
 import { lastPosition } from "../../../progress/index.js";
@@ -257,4 +257,15 @@ export function onPromote(turn: Turn, from: NodeId, message: Promote): void {
   if (!ready || s.follow === null) return;
   s.follow = { ...s.follow, yielded: true };
   startPromotion(turn, s.claim ?? AUTOMATIC);
+}
+
+/**
+ * HA-25: restarts the promotion of a switchover's target once the lease of `epoch` is free. The
+ * primary's request can overtake its release of the lease, and an attempt that found the lease held
+ * would back off.
+ */
+export function resumeTakeover(turn: Turn, epoch: Term): void {
+  const { follow, hard, phase, claim } = turn.s;
+  if (follow?.yielded !== true || follow.epoch !== epoch || hard.term !== epoch) return;
+  if (phase === "ready") startPromotion(turn, claim ?? AUTOMATIC);
 }
