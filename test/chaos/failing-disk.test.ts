@@ -1,3 +1,5 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
@@ -7,6 +9,9 @@ import { loopVolume, memoryVolume } from "../harness/faults/volumes.js";
 import { startNornicd } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
 import { checkPairs, PairWriters, verifyDigest } from "../harness/workloads/pair-writers.js";
+import { HaPair } from "./support/ha-pair.js";
+import { sendWrite } from "./support/http-calls.js";
+import type { RaftNode } from "./support/raft-cluster.js";
 
 const MIB = 1024 * 1024;
 
@@ -141,5 +146,35 @@ describe("a failed fsync", requires("strace"), () => {
     } finally {
       rmSync(dataDir, { recursive: true, force: true });
     }
+  });
+});
+
+describe("a hung fsync", requires("strace"), () => {
+  it("HA-43 makes a primary unready and replaces it, and it rejoins afterwards", async () => {
+    await using pair = await HaPair.open({ arbiter: "witness", syncMode: "semi_sync" });
+    const primary = await pair.waitUntilInSync();
+    const standby = pair.other(primary);
+    const put = ({ pool }: RaftNode, id: string) =>
+      sendWrite(pool, { method: "PUT", id, requestId: id, body: {} });
+    const calls = "fsync,fdatasync";
+    const delay = ["-e", `trace=${calls}`, "-e", `inject=${calls}:delay_enter=600s`];
+    const pid = String(primary.server?.process.pid);
+    const tracer = spawn("strace", ["-f", "-o", "/dev/null", ...delay, "-p", pid]);
+    try {
+      expect(String(await once(tracer.stderr, "data"))).toContain("attached");
+      await put(primary, "pending");
+      await until(
+        "the standby is primary",
+        async () => (await standby.health())?.role === "primary",
+      );
+      expect(await put(standby, "during")).toMatchObject({ kind: "done" });
+      const ready = await fetch(`${primary.url}/readyz?verbose`);
+      expect(ready.status).toBe(503);
+      expect(await ready.text()).toContain("has not finished a sync");
+    } finally {
+      tracer.kill("SIGKILL");
+    }
+    await pair.streams(primary);
+    await until("it is ready again", async () => (await fetch(`${primary.url}/readyz`)).ok);
   });
 });

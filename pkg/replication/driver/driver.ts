@@ -69,7 +69,7 @@ export class Driver<
   readonly #inputs: (Input | I)[] = [];
   #running = false;
   #paused = false;
-  #syncing = false;
+  #syncBeganMs: number | undefined;
   /** Sequence number of the newest `persist` effect (a request to write to the log). */
   #persistSeq = 0;
   #syncWanted = false;
@@ -104,7 +104,12 @@ export class Driver<
 
   /** True when no sync or apply is in flight. */
   get idle(): boolean {
-    return !this.#syncing && !this.applier.isBusy;
+    return this.#syncBeganMs === undefined && !this.applier.isBusy;
+  }
+
+  /** When the sync in flight began; undefined if there is none. */
+  get syncBeganMs(): number | undefined {
+    return this.#syncBeganMs;
   }
 
   get state(): State {
@@ -219,24 +224,23 @@ export class Driver<
   }
 
   async #sync(): Promise<void> {
-    if (this.#syncing) return;
-    this.#syncing = true;
+    if (this.#syncBeganMs !== undefined) return;
     const { log, history, clock, listener } = this.#deps;
     try {
       while (this.#syncWanted && this.#failure === undefined && !this.#ended) {
         this.#syncWanted = false;
         const seq = this.#persistSeq;
-        const beganMs = clock.monotonicMs();
+        this.#syncBeganMs = clock.monotonicMs();
         const saving = history?.sync();
         const upTo = saving ? (await Promise.all([log.sync(), saving]))[0] : await log.sync();
-        listener.onSync(clock.monotonicMs() - beganMs);
+        listener.onSync(clock.monotonicMs() - this.#syncBeganMs);
         this.input({ kind: "persisted", seq, upTo });
       }
     } catch (error) {
       this.#fail(error);
       this.#report();
     } finally {
-      this.#syncing = false;
+      this.#syncBeganMs = undefined;
     }
   }
 

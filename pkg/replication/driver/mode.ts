@@ -160,6 +160,9 @@ export abstract class Mode<State, I, E> {
   /** Requests a leadership transfer because this leader's state machine is stalled. */
   stepDown(): void {}
 
+  /** DR-20: the sync in flight is overdue. The core's next `persisted` input ends that. */
+  syncOverdue(): void {}
+
   /**
    * Sends a request to the write gate of the leader.
    * @returns undefined if this node is the leader, or no leader is known

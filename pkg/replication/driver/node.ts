@@ -37,6 +37,7 @@ import { ReadLeaseGrantor } from "./read-lease.js";
 import { checkLogMatchesState } from "./recovery-check.js";
 import { Scrubber } from "./scrubber.js";
 import { statusOf } from "./status.js";
+import { SyncWatchdog } from "./sync-watchdog.js";
 import { admitByTerm, isFenced } from "./term-fence.js";
 import { TicketBook, type WaitingCalls, type Write, type WriteResult } from "./tickets.js";
 import type { ReadRequest } from "./waiting-reads.js";
@@ -122,6 +123,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   readonly #reads: NodeReads;
   readonly #compactor: Compactor;
   readonly #disk: DiskMonitor;
+  readonly #syncs: SyncWatchdog;
   readonly #scrubber: Scrubber;
   readonly #gate: WriteGate | undefined;
   readonly #archive: LogArchive | undefined;
@@ -142,7 +144,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   #lastView: CoreView;
   #housekeeping: Cancel | undefined;
   #retry: Cancel | undefined;
-  /** The last reason why the state machine could not serve, as reported to event listeners. */
+  /** The last reason why the node could not serve, as reported to event listeners. */
   #lastOutage: string | undefined;
   #nextStepDownMs = Number.NEGATIVE_INFINITY;
   #closing: Promise<void> | undefined;
@@ -150,6 +152,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   private constructor(deps: NodeDeps<State, I, E>, applied: Position) {
     this.#deps = deps;
     const { mode } = deps;
+    this.#syncs = new SyncWatchdog(deps);
     this.#latency = new LatencyHistory(deps.clock);
     this.#largeEntries = new LargeEntries({
       clock: deps.clock,
@@ -173,7 +176,10 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       onStep: () => this.#onStep(),
       onNewTerm: (first: Entry) => this.#history?.onNewTerm(first),
       onAppend: (entries: readonly Entry[]) => this.#largeEntries.onAppend(entries),
-      onSync: (ms: number) => this.#latency.sync(ms),
+      onSync: (ms: number) => {
+        this.#latency.sync(ms);
+        this.#syncs.onSync(ms);
+      },
       onFailure: (error: Error) => this.#onFailure(error),
     };
     const execute = (effect: E) => mode.execute(effect);
@@ -574,23 +580,30 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       this.#reads.expire();
       this.#gate?.tick();
       this.#deps.historyGate?.tick();
+      if (this.#syncs.check(this.#driver.syncBeganMs)) this.#deps.mode.syncOverdue();
       this.#watchStateMachine();
       if (this.#driver.failure === undefined) void this.#reclaimSpace();
       if (this.#closing === undefined) this.#scheduleHousekeeping();
     });
   }
 
-  /** Returns why the state machine of a running node cannot serve, or undefined if it can. */
+  /** Returns why a running node cannot serve, or undefined if it can. */
   #outage(): string | undefined {
     const { watchdog, stateMachine, mode } = this.#deps;
     const { state } = this.#driver.view();
     if (this.#driver.failure !== undefined || state === "stopping") return undefined;
-    return this.#history?.isolation() ?? watchdog?.stall ?? stateMachine.lost ?? mode.defect();
+    return (
+      this.#history?.isolation() ??
+      this.#syncs.overdue ??
+      watchdog?.stall ??
+      stateMachine.lost ??
+      mode.defect()
+    );
   }
 
   /**
-   * DR-15: emits a state event when the state machine becomes unavailable or recovers, and
-   * transfers leadership while it is stalled.
+   * DR-15: emits a state event when the node becomes unavailable or recovers, and transfers
+   * leadership while its state machine is stalled.
    */
   #watchStateMachine(): void {
     const { watchdog, mode, clock, listener, identity } = this.#deps;

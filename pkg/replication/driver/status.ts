@@ -14,7 +14,7 @@ export interface StatusSources {
   readonly view: CoreView;
   readonly hasLeader: boolean;
   readonly failure: Error | undefined;
-  /** Why the state machine cannot serve. */
+  /** Why the log or the state machine cannot serve. */
   readonly outage: string | undefined;
   readonly corruption: string | undefined;
   readonly divergence: Divergence | undefined;

@@ -82,7 +82,7 @@ function peerHealth(
     return {
       ...common,
       role: seen.inSync ? "sync_standby" : "standby",
-      healthy: seen.inContact && seen.aligned,
+      healthy: seen.inContact && seen.aligned && !seen.isSyncOverdue,
       lag: seen.hasResponded ? seen.lagEntries : null,
       lagMs: seen.hasResponded ? seen.lagTicks * tickMs : null,
       lagBytes: seen.hasResponded ? lagBytes(log, seen.durable) : null,

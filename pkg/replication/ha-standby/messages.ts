@@ -85,6 +85,8 @@ export interface HaHeartbeatResponse {
   readonly leasePromise: boolean;
   /** The standby is out of disk space, so it is a poor switchover target. */
   readonly diskFull?: true;
+  /** A sync of the standby's log is overdue, so writes should not wait for it. */
+  readonly syncOverdue?: true;
 }
 
 /**

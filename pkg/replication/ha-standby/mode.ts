@@ -245,6 +245,10 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
     this.input({ kind: "superseded", peer });
   }
 
+  override syncOverdue(): void {
+    this.input({ kind: "sync_overdue" });
+  }
+
   override stepDown(): void {
     this.submitRequest({ kind: "switchover", target: null, isApplyStalled: true }, () => {});
   }

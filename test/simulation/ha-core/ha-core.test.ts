@@ -75,6 +75,8 @@ describe("simulated primaries and standbys", () => {
   it.each([
     [229, "no arbiter, consistency", "a standby ignored writes of a later primary"],
     [198, "no arbiter, availability", "a stale heartbeat truncated acknowledged entries"],
+    [542, "overdue syncs", "the only standby with a committed entry left the in-sync set"],
+    [696, "overdue syncs", "a standby that had just joined left only a lagging one in the set"],
   ] as const)("HA-27 seed %i, %s: %s", (seed, corner, _) => {
     expect(runSeed(seed, 4000, RULES, cornerOf(seed, corner)).steps).toBeGreaterThan(0);
   });

@@ -136,6 +136,17 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
     if (node === undefined || node.state.phase === "starting") return;
     if (world.random.chance(3, 4)) this.writeTo(node);
     else world.external(node, { kind: "read", ticket: this.openTicket(node, "read", null) });
+    this.#reportOverdueSyncs();
+  }
+
+  #reportOverdueSyncs(): void {
+    const { world } = this;
+    const { overdue } = world.swarm;
+    if (overdue === undefined) return;
+    for (const node of world.nodes.values()) {
+      if (node.up && world.random.chance(...overdue))
+        world.external(node, { kind: "sync_overdue" });
+    }
   }
 
   protected override writeTo(node: SimNode): void {

@@ -16,6 +16,8 @@ export interface Swarm extends WorldSwarm {
   /** Probability that a process starts with a random configured role. */
   readonly misconfigured: Ratio;
   readonly wants: Ratio;
+  /** Probability that a node reports its pending sync as overdue, however recent it is. */
+  readonly overdue?: Ratio;
   readonly inSyncLagMax: number;
   readonly arbiterLoss: Ratio;
   readonly arbiterSpike: Ratio;
@@ -54,6 +56,7 @@ export const CORNERS = {
   "no arbiter, consistency": { arbiter: "peer", policy: "consistency" },
   "no arbiter, availability": { arbiter: "peer", policy: "availability", syncMode: "sync" },
   "a witness, semi_sync": { arbiter: "lease", syncMode: "semi_sync" },
+  "overdue syncs": { overdue: [1, 2] },
 } as const satisfies Record<string, Partial<Swarm>>;
 
 export function cornerOf(seed: number, corner: keyof typeof CORNERS): Swarm {

@@ -42,6 +42,7 @@ export function onPersisted(turn: Turn, input: Of<"persisted">): void {
   const { s } = turn;
   const before = s.durable;
   if (!markPersisted(turn, input.seq)) return;
+  s.isSyncOverdue = false;
   s.logged = Math.max(s.logged, s.durable) as LogIndex;
   if (s.phase === "starting") s.phase = "ready";
   if (s.lead === null && s.aligned && s.follow !== null) {

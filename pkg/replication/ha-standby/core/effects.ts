@@ -101,6 +101,8 @@ export type HaInput =
       readonly force: boolean;
       readonly othersStopped: boolean;
     }
+  /** The sync in flight has not returned in time (DR-20). */
+  | { readonly kind: "sync_overdue" }
   /** An operator pauses or resumes automatic failover. */
   | { readonly kind: "pause"; readonly on: boolean }
   /** An operator requests a switchover to `target`, or to the best standby if it is null. */

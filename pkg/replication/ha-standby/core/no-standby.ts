@@ -18,7 +18,9 @@ export function noStandbyRefusal(
     return { code: "NO_STANDBY", reason: "no standby in sync is in contact" };
   }
   if (peers.length > 0) {
-    if (inContact.length > 0) return undefined;
+    if (inContact.some(({ overdueSince }) => overdueSince === null)) return undefined;
+    if (inContact.length > 0)
+      return { code: "NO_STANDBY", reason: "the standby's disk has not finished a sync in time" };
     return { code: "NO_STANDBY", reason: "no standby in sync is in contact" };
   }
   const { fallbackTicks } = ticks;

@@ -13,5 +13,6 @@ export function newStandbyProgress(now: number, disk: string | null): StandbyPro
     applied: 0 as LogIndex,
     evenAt: now,
     full: false,
+    overdueSince: null,
   };
 }

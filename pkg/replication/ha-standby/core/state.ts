@@ -35,6 +35,8 @@ export interface StandbyProgress {
   readonly evenAt: number;
   /** The standby is out of disk space. */
   readonly full: boolean;
+  /** Tick since which the standby reports an overdue sync; null if it reports none. */
+  readonly overdueSince: number | null;
 }
 
 export interface PendingInSyncUpdate {
@@ -222,6 +224,7 @@ export interface HaState extends LogState<HaMessage> {
   readonly seen: Term;
   /** An operator has paused automatic failover. */
   readonly paused: boolean;
+  readonly isSyncOverdue: boolean;
   readonly nextId: number;
   readonly lead: PrimaryState | null;
 }
@@ -247,6 +250,7 @@ export const INITIAL_HA_STATE: HaState = {
   floor: 0,
   seen: 0 as Term,
   paused: false,
+  isSyncOverdue: false,
   nextId: 1,
   lead: null,
 };
@@ -292,6 +296,7 @@ export function copyState(s: HaState): HaState {
     floor: s.floor,
     seen: s.seen,
     paused: s.paused,
+    isSyncOverdue: s.isSyncOverdue,
     nextId: s.nextId,
     lead: s.lead,
   };

@@ -144,6 +144,9 @@ const HANDLERS: {
   read: onRead,
   promote: onPromoteCommand,
   switchover: onSwitchover,
+  sync_overdue: ({ s }) => {
+    s.isSyncOverdue = s.persists.length > 0;
+  },
   pause: ({ s }, { on }) => {
     s.paused = on;
   },

@@ -1,6 +1,10 @@
 import { leadershipOf, note, refuse, setLead } from "../../core/turn.js";
 import { advanceCommit, releaseDeferredAcks, releaseReadyReads } from "./commit.js";
-import { advanceSwitchover, switchOverIfDiskFull } from "./failover/admin-commands.js";
+import {
+  advanceSwitchover,
+  switchOverIfDiskFull,
+  switchOverIfSyncOverdue,
+} from "./failover/admin-commands.js";
 import { noteAuthority } from "./failover/authority.js";
 import { updateInSyncSet } from "./failover/in-sync.js";
 import { maintainLease, renewLease } from "./failover/lease.js";
@@ -38,6 +42,7 @@ function primaryTick(turn: Turn): void {
     releaseReadyReads(turn);
   } else failPendingReads(turn);
   switchOverIfDiskFull(turn);
+  switchOverIfSyncOverdue(turn);
   advanceSwitchover(turn);
   updateInSyncSet(turn);
   if (s.lead !== null && s.backoffCount > 0 && s.now - s.lead.since > options.ticks.dampingTicks) {

@@ -20,6 +20,7 @@ export interface StandbyView {
   readonly silentTicks: number;
   readonly aligned: boolean;
   readonly inSync: boolean;
+  readonly isSyncOverdue: boolean;
   readonly received: LogIndex;
   readonly durable: LogIndex;
   readonly applied: LogIndex;
@@ -138,6 +139,7 @@ function standbysOf({ options }: CoreDeps, s: HaState): StandbyView[] {
     silentTicks: s.now - peer.lastContactAt,
     aligned: peer.aligned,
     inSync: s.lead?.inSync.includes(id) ?? false,
+    isSyncOverdue: peer.overdueSince !== null,
     received: peer.received,
     durable: peer.progress.match,
     applied: peer.applied,

@@ -126,12 +126,13 @@ function heartbeatResponse(body: HaHeartbeatResponse, sender: HaSender): PeerPay
     leasePromise: promise,
   } = body;
   const full = body.diskFull === true ? { full: true } : {};
+  const overdue = body.syncOverdue === true ? { overdue: true } : {};
   return {
     NodeID: sender.id,
     Role: sender.role,
     WALPosition: durable,
     Lag: Math.max(0, sender.primaryLastIndex - durable),
-    x: { epoch, at, round, disk, aligned, received, applied, promise, ...full },
+    x: { epoch, at, round, disk, aligned, received, applied, promise, ...full, ...overdue },
   };
 }
 
@@ -271,6 +272,7 @@ function toHeartbeatResponse(payload: PeerPayload, authenticated: NodeId | null)
     applied: x.index("applied"),
     leasePromise: x.flag("promise"),
     ...(x.value("full") !== undefined && x.flag("full") ? { diskFull: true as const } : {}),
+    ...(x.value("overdue") !== undefined && x.flag("overdue") && { syncOverdue: true as const }),
   };
 }
 

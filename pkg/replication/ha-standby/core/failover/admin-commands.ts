@@ -13,8 +13,9 @@ import {
   isArbiterUnreachable,
   possiblyInSync,
 } from "./authority.js";
+import { isReplicating } from "./in-sync.js";
 import { AUTOMATIC, startPromotion } from "./promotion.js";
-import { ARBITER_UNREACHABLE, isReady } from "./promotion-reason.js";
+import { ARBITER_UNREACHABLE, isAutomatic, isReady } from "./promotion-reason.js";
 import { releaseLease, stepDown } from "./roles.js";
 
 type Of<Kind extends HaInput["kind"]> = Extract<HaInput, { kind: Kind }>;
@@ -167,7 +168,7 @@ function bestStandby(turn: Turn): NodeId | null {
   return ids.sort((a, b) => isFull(a) - isFull(b) || match(b) - match(a))[0] ?? null;
 }
 
-/** Starts a switchover that no admin command waits for, on shutdown or low disk space. */
+/** Starts a switchover that no admin command waits for, on shutdown or a disk problem. */
 export function startAutomaticSwitchover(turn: Turn): void {
   const { s, options } = turn;
   if (s.lead === null || s.lead.switchover !== null) return;
@@ -193,17 +194,35 @@ export function switchOverIfDiskFull(turn: Turn): void {
   startAutomaticSwitchover(turn);
 }
 
+/**
+ * HA-43: a primary whose sync is overdue switches over to an in-sync standby. This replaces a failed
+ * primary, so the settings of automatic failover apply.
+ */
+export function switchOverIfSyncOverdue(turn: Turn): void {
+  const { s, options } = turn;
+  if (!s.isSyncOverdue || s.lead?.switchover !== null || !isAutomatic(turn)) return;
+  if (s.now - (s.persists[0]?.at ?? s.now) < options.ticks.failoverTicks) return;
+  const target = bestStandby(turn);
+  if (target === null || !isReplicating(turn, target) || !hasArbiter(turn)) return;
+  note(turn, "switchover_started", `to ${target}, as ${OWN_SYNC_PENDING}`);
+  startAutomaticSwitchover(turn);
+}
+
+const OWN_SYNC_PENDING = "this node's disk has not finished a sync";
+
 export function advanceSwitchover(turn: Turn): void {
   const { s } = turn;
   if (s.lead === null || s.lead.switchover === null) return;
   const { target, ticket, deadline, isApplyStalled } = s.lead.switchover;
   const peer = s.lead.peers.get(target);
   const { last } = s.log;
-  const isCaughtUp = peer?.aligned === true && peer.progress.match === last && s.durable === last;
+  const hasWholeLog = peer?.aligned === true && peer.progress.match === last;
+  // HA-43: the target has synced every entry, so none depends on this node's overdue sync.
+  const isCaughtUp = hasWholeLog && (s.durable === last || s.isSyncOverdue);
   const isDrained = s.waiting.length === 0 && s.owed.length === 0 && s.applied === last;
   const isQuiesced = s.hard.commit === last && (isDrained || isApplyStalled === true);
   const canTakeOver = definitelyInSync(turn).includes(target) && hasArbiter(turn);
-  if (isCaughtUp && isQuiesced && canTakeOver) {
+  if (isCaughtUp && (isQuiesced || s.isSyncOverdue) && canTakeOver) {
     const epoch = s.hard.term;
     setLead(turn, { switchover: null });
     if (ticket !== null) {
@@ -221,8 +240,10 @@ export function advanceSwitchover(turn: Turn): void {
     note(turn, "switchover_failed", NO_SUCCESSOR);
   } else if (s.now >= deadline) {
     setLead(turn, { switchover: null });
-    const reason = `${target} did not catch up in time; this node stays primary`;
-    const hint = "wait until the standby has caught up: nornicctl lag";
+    const isOwnDisk = hasWholeLog && !isCaughtUp;
+    const cause = isOwnDisk ? OWN_SYNC_PENDING : `${target} did not catch up in time`;
+    const reason = `${cause}; this node stays primary`;
+    const hint = isOwnDisk ? RETRY_HINT : "wait until the standby has caught up: nornicctl lag";
     if (ticket !== null) refuse(turn, [ticket], "NO_STANDBY", reason, hint);
     note(turn, "switchover_failed", reason);
   }

@@ -4,6 +4,7 @@ import { advanceCommit } from "../commit.js";
 import { sendHeartbeat } from "../heartbeats.js";
 import type { StandbyProgress } from "../state.js";
 import { requestArbiter, type Turn } from "../turn.js";
+import { peersOf } from "./authority.js";
 import { stepDown } from "./roles.js";
 
 /**
@@ -31,7 +32,7 @@ export function updateInSyncSet(turn: Turn): void {
     startNewEpoch(turn);
     return;
   }
-  const removed = inSync.filter((id) => mayDrop(turn, id));
+  const removed = removableStandbys(turn);
   const rejoined = [...s.lead.peers.keys()].filter(
     (id) => isEpochCommitted && !inSync.includes(id) && mayAdd(turn, id),
   );
@@ -46,6 +47,19 @@ export function updateInSyncSet(turn: Turn): void {
     const id = requestArbiter(turn, { op: "record", epoch: s.hard.term, inSync: named });
     setLead(turn, { pending: { id, sentAt: s.now, inSync: next } });
   }
+}
+
+/**
+ * HA-11: in `semi_sync`, a standby that is to be removed may be the only one with a committed entry.
+ * It stays until a remaining standby has that entry, or a failover could lose it.
+ */
+function removableStandbys(turn: Turn): readonly NodeId[] {
+  const { inSync } = leadershipOf(turn);
+  const lost = inSync.filter((id) => mayDrop(turn, id));
+  if (lost.length === 0 || turn.options.syncMode !== "semi_sync") return lost;
+  const remaining = inSync.filter((id) => !lost.includes(id));
+  const hasAll = peersOf(turn, remaining).some(({ received }) => received >= turn.s.hard.commit);
+  return hasAll || remaining.length === 0 ? lost : [];
 }
 
 /**
@@ -67,7 +81,7 @@ interface Contact {
   readonly silent: number;
   /**
    * Timer ticks since the standby last replicated from this primary. This includes time in which
-   * the standby responded but its log was not known to match the primary's.
+   * the standby responded but its log was not known to match the primary's, or its sync was overdue.
    */
   readonly missing: number;
 }
@@ -78,18 +92,17 @@ function contactOf(turn: Turn, id: NodeId): Contact | undefined {
   return peer && { peer, silent: now - peer.lastContactAt, missing: now - lastReplicatedAt(peer) };
 }
 
-const lastReplicatedAt = ({ aligned, lastContactAt, evenAt }: StandbyProgress) =>
-  aligned ? lastContactAt : Math.min(lastContactAt, evenAt);
+const lastReplicatedAt = ({ aligned, lastContactAt, evenAt, overdueSince }: StandbyProgress) =>
+  aligned ? (overdueSince ?? lastContactAt) : Math.min(lastContactAt, evenAt);
 
 /**
  * HA-10: a standby may join the in-sync set if it is in contact and has all acknowledged writes.
  */
 function mayAdd(turn: Turn, id: NodeId): boolean {
   const { s, options, rules } = turn;
-  const contact = contactOf(turn, id);
-  if (contact === undefined || !contact.peer.aligned) return false;
-  if (contact.silent >= options.ticks.contactTicks) return false;
-  const { received, progress } = contact.peer;
+  const peer = s.lead?.peers.get(id);
+  if (peer === undefined || !isReplicating(turn, id)) return false;
+  const { received, progress } = peer;
   if (options.syncMode === "async") {
     return s.log.last - progress.match <= options.limits.inSyncLagMax;
   }
@@ -104,7 +117,10 @@ function mayDrop(turn: Turn, id: NodeId): boolean {
   if (contact === undefined) return true;
   const { ticks, syncMode, arbiter, policy, limits } = options;
   const { peer, silent, missing } = contact;
-  const lost = missing >= ticks.lostTicks || (!peer.aligned && silent >= ticks.contactTicks);
+  const lost =
+    peer.overdueSince !== null ||
+    missing >= ticks.lostTicks ||
+    (!peer.aligned && silent >= ticks.contactTicks);
   if (syncMode === "async") {
     const lags = s.log.last - peer.progress.match > 2 * limits.inSyncLagMax;
     return (lost || lags) && (arbiter === "lease" || policy === "availability");
@@ -118,11 +134,14 @@ function mayDrop(turn: Turn, id: NodeId): boolean {
 }
 
 function othersRemain(turn: Turn, id: NodeId): boolean {
-  return (turn.s.lead?.inSync ?? []).some((other) => {
-    const contact = contactOf(turn, other);
-    if (other === id || contact === undefined || !contact.peer.aligned) return false;
-    return contact.silent < turn.options.ticks.contactTicks;
-  });
+  return (turn.s.lead?.inSync ?? []).some((other) => other !== id && isReplicating(turn, other));
+}
+
+/** HA-44: whether the standby is in contact, follows the log, and reports no overdue sync. */
+export function isReplicating(turn: Turn, id: NodeId): boolean {
+  const contact = contactOf(turn, id);
+  if (contact === undefined || contact.silent >= turn.options.ticks.contactTicks) return false;
+  return contact.peer.aligned && contact.peer.overdueSince === null;
 }
 
 export function adoptInSyncSet(turn: Turn, next: readonly NodeId[]): void {

@@ -223,7 +223,7 @@ export function isReady(turn: Turn, attempt?: PromotionAttempt): boolean {
 }
 
 /** HA-38: whether automatic failover is enabled and not paused. */
-function isAutomatic({ options, s }: Turn): boolean {
+export function isAutomatic({ options, s }: Turn): boolean {
   return options.autoFailover && !s.paused;
 }
 

@@ -83,6 +83,7 @@ export function onHeartbeat(turn: Turn, from: NodeId, message: HaHeartbeat): voi
     applied: s.applied,
     leasePromise: promise,
     ...(diskPressureReason(s.space) === null ? {} : { diskFull: true as const }),
+    ...(s.isSyncOverdue && { syncOverdue: true as const }),
   });
 }
 
