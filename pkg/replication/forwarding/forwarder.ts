@@ -42,6 +42,12 @@ interface PendingWrite extends Write {
   isRetry: boolean;
 }
 
+/** Forwarded writes that wait for the response of `leader`. */
+interface InFlightCall {
+  readonly leader: NodeId;
+  readonly writes: readonly Write[];
+}
+
 /** Errors that concern routing, not the write itself, and are therefore retried. */
 const ROUTING_ERRORS: ReadonlySet<string> = new Set(["NOT_LEADER", "NO_LEADER"]);
 
@@ -51,6 +57,7 @@ const ROUTING_ERRORS: ReadonlySet<string> = new Set(["NOT_LEADER", "NO_LEADER"])
  */
 export class Forwarder {
   readonly #deps: ForwarderDeps;
+  readonly #inFlight = new Set<InFlightCall>();
   #parked: PendingWrite[] = [];
 
   constructor(deps: ForwarderDeps) {
@@ -84,9 +91,24 @@ export class Forwarder {
 
   /** Retries the writes that wait for a leader. Called on every tick and on leader change. */
   retry(): void {
+    const leader = this.#deps.leader();
+    if (leader !== null) this.#abandonCalls(leader);
     if (this.#parked.length === 0) return;
-    if (this.#deps.leader() !== null) this.#send(this.#parked.splice(0));
+    if (leader !== null) this.#send(this.#parked.splice(0).sort((a, b) => a.sinceMs - b.sinceMs));
     else this.#expire();
+  }
+
+  /**
+   * Stops waiting for former leaders. One that is suspended, cut off or unable to apply entries
+   * would hold its writes until they time out.
+   */
+  #abandonCalls(successor: NodeId): void {
+    for (const call of this.#inFlight) {
+      if (call.leader === successor) continue;
+      this.#inFlight.delete(call);
+      const refused = toLeaderCallError(call.leader, new Error("it is no longer the leader"));
+      for (const write of call.writes) write.onResult({ refused });
+    }
   }
 
   /** Refuses the writes that still wait for a leader. */
@@ -125,6 +147,8 @@ export class Forwarder {
   }
 
   async #forward(leader: NodeId, writes: readonly Write[]): Promise<void> {
+    const call: InFlightCall = { leader, writes };
+    this.#inFlight.add(call);
     let results: readonly WriteResult[];
     try {
       results = await this.#deps.forward(leader, writes);
@@ -132,6 +156,7 @@ export class Forwarder {
       const refused = toLeaderCallError(leader, error);
       results = writes.map(() => ({ refused }));
     }
+    if (!this.#inFlight.delete(call)) return;
     for (const [at, write] of writes.entries()) write.onResult(fromLeader(results[at]));
   }
 

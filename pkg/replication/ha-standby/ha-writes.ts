@@ -19,6 +19,7 @@ export interface HaWritesDeps extends Omit<WriteRouterDeps, "leader" | "noLeader
 /** HB-21: routes client writes to the primary, forwarding them if this node is a standby. */
 export class HaWrites extends WriteRouter {
   readonly #deps: HaWritesDeps;
+  #leader: NodeId | null = null;
 
   constructor(deps: HaWritesDeps) {
     super({ ...deps, leader: () => writablePrimary(deps), noLeader: () => refusalOf(deps) });
@@ -34,6 +35,16 @@ export class HaWrites extends WriteRouter {
     const { leaderId } = view();
     if (leaderId === null || leaderId === self || isExtended(leaderId)) super.submit(writes);
     else append(writes);
+  }
+
+  /** Retries the waiting writes as soon as another primary serves. Call after each step. */
+  followPrimary(): void {
+    const { role, isLeader, leaderId } = this.#deps.view();
+    const leader = role === "primary" && !isLeader ? null : leaderId;
+    if (leader === this.#leader) return;
+    this.#leader = leader;
+    // The node has not finished reporting this step, and a retry would begin the next one.
+    void Promise.resolve().then(() => this.retry());
   }
 }
 

@@ -255,6 +255,7 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
 
   override stepped(): void {
     this.#reads.release();
+    this.writes.followPrimary();
   }
 
   protected override protocolHealth(): ModeHealth {

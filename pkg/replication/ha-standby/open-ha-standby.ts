@@ -80,6 +80,8 @@ const CONTACT_HEARTBEATS = 3;
 const DRIFT_DIVISOR = 6;
 const FENCE_MS_MAX = 500;
 const DAMPING_MS = 60_000;
+/** Below 1, so that a write without a primary is refused before it times out as unknown. */
+const LEADER_WAIT_SHARE = 0.9;
 
 function toTiming(settings: HaSettings): HaTiming {
   const { heartbeatMs, failoverTimeoutMs, leaseTtlMs, retryMs } = settings;
@@ -93,7 +95,8 @@ function toTiming(settings: HaSettings): HaTiming {
     leaseTtlMs,
     // Batch for only half of the configured timeout, so that a late timer does not exceed it.
     batchDelayMs: settings.syncMode === "async" ? Math.floor(settings.batchTimeoutMs / 2) : 0,
-    leaderWaitMs: Math.min(handOverMs, retryMs / 2),
+    // A promotion only begins at the failover timeout.
+    leaderWaitMs: Math.min(2 * handOverMs, LEADER_WAIT_SHARE * retryMs),
     retryMs,
     handOverMs,
   };

@@ -32,7 +32,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: "a lease is trusted for twice its TTL",
-    seed: 477,
+    seed: 118,
     steps: 7000,
     rules: {
       isUnexpired: (request) => RULES.isUnexpired({ ...request, ttlTicks: 2 * request.ttlTicks }),

@@ -220,7 +220,8 @@ export function advanceSwitchover(turn: Turn): void {
   // HA-43: the target has synced every entry, so none depends on this node's overdue sync.
   const isCaughtUp = hasWholeLog && (s.durable === last || s.isSyncOverdue);
   const isDrained = s.waiting.length === 0 && s.owed.length === 0 && s.applied === last;
-  const isQuiesced = s.hard.commit === last && (isDrained || isApplyStalled === true);
+  const cannotApply = isApplyStalled === true || s.space.storageFull;
+  const isQuiesced = s.hard.commit === last && (isDrained || cannotApply);
   const canTakeOver = definitelyInSync(turn).includes(target) && hasArbiter(turn);
   if (isCaughtUp && (isQuiesced || s.isSyncOverdue) && canTakeOver) {
     const epoch = s.hard.term;
