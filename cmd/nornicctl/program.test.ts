@@ -51,6 +51,15 @@ const HEALTHY = {
   "/admin/wal/position": [200, { applied: { index: 9 }, storage_durable: { index: 4 } }],
 } as const;
 
+it("status shows the fault tolerance, and a missing setting as a warning", async () => {
+  const tolerance = { survives: "no loss of a node", remedy: "set cluster.ha.arbiter" };
+  const replication = { ...HEALTH.replication, fault_tolerance: tolerance };
+  const url = await serve(node({ ...HEALTHY, "/health": [200, { ...HEALTH, replication }] }));
+  const { exit, out } = await run(["status", "--endpoint", url]);
+  expect(out).toMatch(/^survives +no loss of a node\nwarning +set cluster.ha.arbiter$/m);
+  expect(exit).toBe(0);
+});
+
 describe("untrusted responses", () => {
   it("escapes terminal control sequences and line breaks", async () => {
     const evil = "n1\u001b[2J\nhealthy yes\u202e\u009b";

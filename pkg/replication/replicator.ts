@@ -270,6 +270,15 @@ export interface Health {
    * node that forwards writes here, is ahead of this node's clock. 0 below one second.
    */
   readonly clockSkewMs?: number | undefined;
+  /** What the settings and the membership allow while all nodes are healthy. The texts may change. */
+  readonly faultTolerance?:
+    | {
+        /** The failures after which writes continue without an operator. */
+        readonly survives: string;
+        /** Names the missing setting if the deployment can never elect a leader or fail over. */
+        readonly remedy?: string | undefined;
+      }
+    | undefined;
   /** Absent unless continuous backup is configured. */
   readonly backup?: BackupHealth | undefined;
   /** Present while replicas differ and verification cannot tell which is right; see `keepReplica`. */

@@ -36,6 +36,7 @@ export async function status(client: Client): Promise<CommandResult> {
     ["stored", show(object(storage.storage_durable).index)],
     ["pending", show(log.pending_proposals)],
     ["lag", `${show(own.lag_entries)} entries, ${show(own.lag_ms)} ms`],
+    ...faultToleranceRows(object(own.fault_tolerance)),
     ...(backup === undefined ? [] : [["backup", backup.text]]),
     ...(backup?.warnings ?? []).map((text) => ["warning", `backup: ${text}`]),
     ...historyRows(own),
@@ -63,6 +64,13 @@ export async function status(client: Client): Promise<CommandResult> {
 
 function pauseRow(until: unknown): readonly (readonly string[])[] {
   return typeof until === "number" ? [["failover", `paused until ${timeText(until)}`]] : [];
+}
+
+function faultToleranceRows({ survives, remedy }: Json): readonly (readonly string[])[] {
+  return [
+    ...(survives === undefined ? [] : [["survives", show(survives)]]),
+    ...(remedy === undefined ? [] : [["warning", show(remedy)]]),
+  ];
 }
 
 function leaderText({ id, address }: Json): string {

@@ -54,7 +54,9 @@ export interface ModeHost<State, I> {
 
 /** The mode-specific part of the health report. */
 export type ModeHealth = Pick<Health, "address" | "leaderAddr" | "peers" | "lagMs"> &
-  Partial<Pick<Health, "region" | "regions" | "catchingUp">> & { readonly condition?: Condition };
+  Partial<Pick<Health, "region" | "regions" | "catchingUp" | "faultTolerance">> & {
+    readonly condition?: Condition;
+  };
 
 /** A request about state that is not replicated, from another member. */
 export type MemberRequest = { readonly topic: string; readonly body: string };

@@ -146,6 +146,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   #retry: Cancel | undefined;
   /** The last reason why the node could not serve, as reported to event listeners. */
   #lastOutage: string | undefined;
+  #hasLoggedTolerance = false;
   #nextStepDownMs = Number.NEGATIVE_INFINITY;
   #closing: Promise<void> | undefined;
 
@@ -289,6 +290,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     });
     await node.#ready.promise;
     await mode.started();
+    node.#logFaultTolerance();
     node.#scheduleHousekeeping();
     node.#scrubber.start();
     node.#archive?.start();
@@ -563,6 +565,17 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     this.#deps.listener.onFailure(error);
   }
 
+  /** DR-21: logs once, at startup or as soon as the node has found its cluster. */
+  #logFaultTolerance(): void {
+    const { mode, logger } = this.#deps;
+    const tolerance = this.#hasLoggedTolerance ? undefined : mode.health().faultTolerance;
+    if (tolerance === undefined) return;
+    this.#hasLoggedTolerance = true;
+    const text = `This deployment survives ${tolerance.survives}`;
+    if (tolerance.remedy === undefined) logger.log("info", "fault_tolerance", text);
+    else logger.log("warn", "fault_tolerance_limited", `${text}; ${tolerance.remedy}`);
+  }
+
   #scheduleRetry(): void {
     this.#retry?.();
     this.#retry = undefined;
@@ -576,6 +589,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   #scheduleHousekeeping(): void {
     const { timers, limits } = this.#deps;
     this.#housekeeping = timers.after(limits.housekeepingIntervalMs, () => {
+      this.#logFaultTolerance();
       this.#disk.check();
       this.#reads.expire();
       this.#gate?.tick();

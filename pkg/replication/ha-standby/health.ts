@@ -6,11 +6,14 @@ import type { Health, PeerHealth } from "../replicator.js";
 import type { HaState } from "./core/state.js";
 import type { HaCore } from "./core/step.js";
 import type { HaView, StandbyView } from "./core/view.js";
+import { pairFaultTolerance } from "./fault-tolerance.js";
+import type { HaSettings } from "./mode-deps.js";
 import type { PeerAddress } from "./peers.js";
 
 export interface HealthDeps {
   readonly own: PeerAddress;
   readonly peers: readonly PeerAddress[];
+  readonly settings: HaSettings;
   readonly core: HaCore;
   readonly state: HaState;
   readonly log: LogStore;
@@ -40,6 +43,7 @@ export function haHealth(deps: HealthDeps): HaHealth {
     stage: view.stage,
     inSync: view.stage === "streaming" && state.follow?.reportedInSync === true,
     splitBrainPossible: view.splitBrainPossible,
+    faultTolerance: pairFaultTolerance(deps.settings),
     failoverPausedUntilMs: deps.pausedUntilMs,
     peers: peers.map((peer) => peerHealth(deps, view, peer, primary)),
   };

@@ -39,7 +39,23 @@ export function modeHealth(deps: ModeHealthDeps): ModeHealth {
     address: own.address,
     leaderAddr: leaderAddr ?? null,
     peers: peerHealth(deps),
+    faultTolerance: faultTolerance(deps),
     lagMs: Math.max(deps.behindMs(view.appliedIndex), deps.leaderSilentMs),
+  };
+}
+
+/** DR-21: undefined while the node is finding or joining its cluster. */
+function faultTolerance({ view, waitingFor }: ModeHealthDeps): ModeHealth["faultTolerance"] {
+  const voters = view.membership.voters.length;
+  const spare = Math.floor((voters - 1) / 2);
+  if (spare > 0) return { survives: `the loss of ${spare} of ${voters} voters` };
+  if (voters > 0)
+    return { survives: `no loss of a node that votes: it has ${voters} of the 3 voters needed` };
+  if (waitingFor !== undefined || view.term > 0 || view.state !== "ready") return undefined;
+  return {
+    survives: "no loss of a node: this node is in no cluster, and cannot elect a leader",
+    remedy:
+      "set cluster.raft.bootstrap=once to create a cluster, or cluster.raft.join to join one; or run nornicctl member add at an existing cluster",
   };
 }
 

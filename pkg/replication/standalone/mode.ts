@@ -104,6 +104,7 @@ export class StandaloneMode extends Mode<StandaloneState, StandaloneInput, never
   }
 
   override health(): ModeHealth {
-    return { address: null, leaderAddr: null, peers: [], lagMs: 0 };
+    const faultTolerance = { survives: "no loss of a node: this is the only one" };
+    return { address: null, leaderAddr: null, peers: [], lagMs: 0, faultTolerance };
   }
 }

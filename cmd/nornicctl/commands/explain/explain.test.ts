@@ -80,6 +80,12 @@ describe("nornicctl explain", () => {
     ]);
   });
 
+  it("names the setting without which a node can never elect a leader", async () => {
+    const faultTolerance = { remedy: "set cluster.raft.join" };
+    const n1 = { ...DIAGNOSTICS.n1, health: health("n1", { faultTolerance }) };
+    expect(await explained({ n1 }, "leader")).toContain("next: set cluster.raft.join\n");
+  });
+
   it("does not confuse an unreachable leader with its predecessor", async () => {
     const seen = [event(-12 * MINUTE, "leader_changed", 3, "following n1")];
     const n2 = {

@@ -1,5 +1,6 @@
 import { formatList } from "../../../../pkg/base/index.js";
 import { timeText } from "../../output.js";
+import { object } from "../../response-fields.js";
 import { type ClusterDiagnostics, commandAt, type HistoryEvent, leaderOf } from "./diagnostics.js";
 import { durationText, type Explanation } from "./explanation.js";
 
@@ -85,6 +86,8 @@ function explainNoLeader({
   const lines = ["There is no leader: writes are blocked."];
   if (silent.length > 0) lines.push(`${names} ${silent.length > 1 ? "do" : "does"} not answer.`);
   const [here] = members.filter(({ health }) => health.mode !== undefined);
+  const { remedy } = object(here?.health.faultTolerance);
+  if (mode !== "ha_standby" && typeof remedy === "string") return { lines, next: remedy };
   if (silent.length === 0) return { lines, next: "run nornicctl explain again in a moment" };
   if (mode === "ha_standby" && here !== undefined) {
     return {

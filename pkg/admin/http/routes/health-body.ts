@@ -21,6 +21,7 @@ export function replicationHealth(health: Health) {
     lag_ms: health.lagMs,
     ...regionHealth(health),
     ...(health.stage === undefined ? {} : pairHealth(health)),
+    ...(health.faultTolerance && { fault_tolerance: health.faultTolerance }),
     ...(health.backup && { backup: backupHealth(health.backup) }),
     ...(health.history && { history: historyHealth(health.history) }),
     ...(health.divergence && { divergence: health.divergence }),
