@@ -7,8 +7,8 @@
  * workloads belong to the callers.
  */
 
-export { freePorts, loopback, loopbackAddresses } from "./free-ports.js";
-export { type LaunchOptions, LocalCluster } from "./local-cluster.js";
+export { freePorts, isFree, loopback, loopbackAddresses } from "./free-ports.js";
+export { type ClusterOptions, type LaunchOptions, LocalCluster } from "./local-cluster.js";
 export {
   type Exit,
   type ProcessOptions,
