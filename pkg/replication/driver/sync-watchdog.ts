@@ -4,7 +4,7 @@ const SYNC_OVERDUE_MS = 5_000;
 /** A check that is later than this shows that the process was stalled or suspended. */
 const LATE_CHECK_MS = 500;
 
-const OVERDUE = `the disk has not finished a sync of the log within ${SYNC_OVERDUE_MS / 1_000} s; check the device of the data directory`;
+const OVERDUE = `the disk is stalled: it has not finished a sync of the log within ${SYNC_OVERDUE_MS / 1_000} s; check the device of the data directory`;
 
 export interface SyncWatchdogDeps {
   readonly clock: Clock;
