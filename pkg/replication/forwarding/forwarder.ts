@@ -40,6 +40,8 @@ interface PendingWrite extends Write {
    * prove that the write had no effect.
    */
   isRetry: boolean;
+  /** The write has waited for a leader. */
+  hasWaited: boolean;
 }
 
 /** Forwarded writes that wait for the response of `leader`. */
@@ -77,6 +79,7 @@ export class Forwarder {
         onFinalResult,
         sinceMs,
         isRetry: false,
+        hasWaited: false,
       };
       return write;
     });
@@ -94,6 +97,7 @@ export class Forwarder {
     const leader = this.#deps.leader();
     if (leader !== null) this.#abandonCalls(leader);
     if (this.#parked.length === 0) return;
+    for (const write of this.#parked) write.hasWaited = true;
     if (leader !== null) this.#send(this.#parked.splice(0).sort((a, b) => a.sinceMs - b.sinceMs));
     else this.#expire();
   }
@@ -124,7 +128,9 @@ export class Forwarder {
     // `KEY_BLOCKED` means that an uncommitted write holds the key. That may be this write's own
     // earlier attempt, so retry until that attempt is committed or truncated.
     const blockedByItself = write.isRetry && error.code === "KEY_BLOCKED";
-    if (!unknown && !blockedByItself && !ROUTING_ERRORS.has(error.code)) return false;
+    // A new primary serves a moment before its standby is in sync.
+    const isEarly = write.hasWaited && error.code === "NO_STANDBY";
+    if (!unknown && !blockedByItself && !isEarly && !ROUTING_ERRORS.has(error.code)) return false;
     return !this.#hasTimedOut(write);
   }
 
