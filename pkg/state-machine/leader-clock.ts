@@ -16,6 +16,7 @@ export interface LeaderClockDeps {
 
 /** While the log's time is ahead of the wall clock, it advances at this rate until they meet. */
 const SLEW_RATE = 0.99;
+const READ_BYTES_MAX = 65_536;
 const SKEW_REPORTED_MS = 1_000;
 const REPORT_INTERVAL_MS = 60_000;
 
@@ -114,18 +115,9 @@ export class LeaderClock implements WriteGate {
     const from = log.last.term === this.#scanned.term ? this.#scanned.index + 1 : 1;
     this.#scanned = log.last;
     try {
-      for (
-        let index: number = log.last.index;
-        index >= Math.max(from, log.firstIndex);
-        index -= 1
-      ) {
-        const [entry] = log.read(index as LogIndex, index as LogIndex, 1);
-        const command = entry && decodeLoggedCommand(entry);
-        if (command === undefined) continue;
-        this.#observe(command.timestampMs);
-        return;
-      }
-      if (from >= log.firstIndex) return;
+      const timeMs = lastTimestampFrom(log, Math.max(from, log.firstIndex));
+      if (timeMs !== undefined) this.#observe(timeMs);
+      if (timeMs !== undefined || from >= log.firstIndex) return;
     } catch {
       // The scrubber reports a corrupt entry. The state has the time of those that were applied.
     }
@@ -141,4 +133,25 @@ export class LeaderClock implements WriteGate {
     }
     this.#isLoading = false;
   }
+}
+
+/**
+ * Searches backwards in growing ranges. Each read scans part of a segment, and a failover in a pair
+ * can end the log with 10,000 entries that have no command.
+ */
+function lastTimestampFrom(log: GateHost["log"], first: number): number | undefined {
+  let count = 1;
+  for (let end: number = log.last.index; end >= first; ) {
+    const start = Math.max(first, end - count + 1);
+    const entries = log.read(start as LogIndex, end as LogIndex, READ_BYTES_MAX);
+    if (count > 1 && entries.at(-1)?.index !== end) {
+      count /= 2;
+      continue;
+    }
+    const last = entries.findLast((entry) => decodeLoggedCommand(entry) !== undefined);
+    if (last !== undefined) return decodeLoggedCommand(last)?.timestampMs;
+    end = start - 1;
+    count *= 2;
+  }
+  return undefined;
 }
