@@ -51,7 +51,7 @@ const PLANTED: Readonly<Record<(typeof PLANTED_BUGS)[number], readonly (number |
   // On a standalone node, locks alone exclude every writer of this simulation.
   "versions not validated": [null, 2, 2, 3],
   "versions read at commit": [null, 14, 19, 10],
-  "touches dropped": [null, 66, 20, 11],
+  "touches dropped": [null, 17, 20, 11],
   "patch overwrites from a stale read": [1, 6, 2, 3],
   "cached results dropped": [22, 58, 19, 15],
   "request ids dropped": [22, 13, 15, 11],
