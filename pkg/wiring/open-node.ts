@@ -3,7 +3,7 @@
 import { closeAllInOrder } from "../base/index.js";
 import { once } from "../base/once.js";
 import type { Config } from "../config/index.js";
-import { openDirectories } from "../data-dir/layout.js";
+import { directoriesIn, openDirectories } from "../data-dir/layout.js";
 import { rejoinIfPending } from "../data-dir/rejoin.js";
 import type { AnyReplicator } from "../replication/client/index.js";
 import { ReplicationError } from "../replication/errors.js";
@@ -29,7 +29,7 @@ export async function openNode<Node>(
     });
   }
   const system = { ...nodeSystem(), ...(network && { network }) };
-  const directories = { dataDir: config.dataDir, replicationDir: config.cluster.dataDir };
+  const directories = directoriesIn(config);
   const lock = await openDirectories(directories, system.fileSystem, logger);
   let isLocked = true;
   const unlock = (): void => {

@@ -54,7 +54,7 @@ describe("TR-55 a node of another kind of state", () => {
     },
   );
 
-  it("is told its kind, and not to upgrade, if the format levels differ too", async () => {
+  it("reports the kind instead of advising an upgrade if the format levels differ too", async () => {
     const nodes = await running();
     const storage = Object.assign(createMemoryStorage(), {
       format: () => ({ level: 1, newest: 1 }),

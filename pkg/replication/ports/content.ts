@@ -75,10 +75,10 @@ export interface ContentCheck {
 /** The result of a check that finds corrupt files, and cannot name single records. */
 export function fileCheck(
   position: Position,
-  things: number,
+  count: number,
   other: readonly string[],
 ): ContentCheck {
-  return { position, things, damaged: [], damagedCount: 0, shards: [], lookUps: 0, other };
+  return { position, things: count, damaged: [], damagedCount: 0, shards: [], lookUps: 0, other };
 }
 
 export type ContentQuery =

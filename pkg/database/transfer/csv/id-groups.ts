@@ -206,8 +206,8 @@ function storedKey(label: string, nodes: readonly SampledNode[], idPrefix = ""):
     names.filter((_, at) => (agreeing[at] ?? 0) >= count).map(plainName);
   const best = agreeingIn(most);
   const usual = namedLikeId(label, best);
-  const rival = namedLikeId(label, agreeingIn(imported.length / 2));
-  if (usual === undefined && rival !== undefined) return { possibleKey: rival };
+  const possibleKey = namedLikeId(label, agreeingIn(imported.length / 2));
+  if (usual === undefined && possibleKey !== undefined) return { possibleKey };
   const property = usual ?? (most > 0 && best.length === 1 ? best[0] : undefined);
   if (property === undefined) return {};
   // Keys can change after an import, and another property can equal a few ids by chance.
