@@ -26,7 +26,7 @@ export interface FormatInfo {
 /** The first format level at which a `level` entry can carry an application's version. */
 export const VERSIONS_LEVEL = 8;
 
-/** The first format level with stricter checks of an application's code. The graph has none. */
+/** The first format level with stricter checks of an application's code. */
 export const APPLY_CHECKS_LEVEL = 9;
 
 /** The admin action that makes the leader negotiate the application's version at once. */

@@ -78,6 +78,8 @@ export const FEATURE_LEVELS = {
   writeIntents: 8,
   /** A command that only creates entities may have a compact form, without results. */
   creationBatches: 8,
+  /** A deletion on which other writes of its transaction depend conflicts with a concurrent one. */
+  guardedDeletes: 9,
 } as const;
 
 export type LevelFeature = keyof typeof FEATURE_LEVELS;
