@@ -10,6 +10,7 @@ export { type Ratio, type SeededRandom, seededRandom } from "./seeded-random.js"
 export { settle } from "./settle.js";
 export { type DiskHits, SimDisk, type SimDiskOptions } from "./sim-disk.js";
 export { type CrashChances, SECTOR_BYTES } from "./sim-inode.js";
+export { type Crash, SimMachine, type SimWorld } from "./sim-machine.js";
 export { HEALTHY_STREAM_LINK, SimNetwork, type StreamHits } from "./sim-network.js";
 export type { StreamLink } from "./sim-stream.js";
 export { TraceHash } from "./trace-hash.js";

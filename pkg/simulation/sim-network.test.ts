@@ -14,7 +14,7 @@ async function pair(seed = 1) {
   const dial = (timeoutMs = 100) =>
     network.host("a").connect({ host: "b", port: 7000 }, { timeoutMs });
   const client = await time.run(dial(), { ticksMax: 10 });
-  return { time, network, dial, client, server: accepted[0] as Stream };
+  return { time, network, dial, accepted, client, server: accepted[0] as Stream };
 }
 
 function record(stream: Stream) {
@@ -88,6 +88,39 @@ describe("SimNetwork", () => {
     expect(seen.text).toBe("");
     await time.advance(1);
     expect(seen.text).toHaveLength(5000);
+  });
+
+  test("connections share a link's bandwidth, and neither waits for the other to finish", async () => {
+    const { time, network, dial, accepted, client } = await pair();
+    const second = await time.run(dial(), { ticksMax: 10 });
+    const seen = accepted.map(record);
+    network.setLink("a", "b", { bytesPerMs: 100 });
+    for (const stream of [client, second]) stream.write(new Uint8Array(100_000));
+    await time.advance(1_001);
+    expect(seen.map(({ text }) => text.length)).toEqual([50_000, 50_000]);
+  });
+
+  test("a rejected host appears dead until the fault ends", async () => {
+    const { time, network, dial, client } = await pair();
+    const atClient = record(client);
+    const heal = network.reject("b", ["a"]);
+    await expect(time.run(dial(), { ticksMax: 10 })).rejects.toThrow("ECONNREFUSED");
+    expect(atClient.closes).toMatchObject([{ code: "ECONNRESET" }]);
+    heal();
+    await time.run(dial(), { ticksMax: 10 });
+  });
+
+  test("a host without power ignores dials, and resets old connections after a reboot", async () => {
+    const { time, network, dial, client } = await pair();
+    const atClient = record(client);
+    network.vanishHost("b");
+    await expect(time.run(dial(), { ticksMax: 10 })).rejects.toThrow("ETIMEDOUT");
+    await network.host("b").listen({ host: "b", port: 7000 }, { handshakeTimeoutMs: 1 }, () => {});
+    await time.advance(10);
+    expect(atClient.closes).toEqual([]);
+    client.write(Buffer.from("x"));
+    await time.advance(10);
+    expect(atClient.closes).toMatchObject([{ code: "ECONNRESET" }]);
   });
 
   test("each end gets one close event after a close, a reset or a host kill (FC-182)", async () => {

@@ -41,6 +41,8 @@ export class SimNetwork {
   readonly #links = new Map<string, StreamLink>();
   readonly #listeners = new Map<string, (stream: Stream) => void>();
   readonly #sentBytes = new Map<string, number>();
+  readonly #busyUntilUs = new Map<string, number>();
+  readonly #poweredOff = new Set<string>();
   #connections: Connection[] = [];
   #defaults: StreamLink;
   #port = 40_000;
@@ -90,14 +92,32 @@ export class SimNetwork {
   }
 
   /**
+   * Resets and refuses the connections between a live host and these peers, as a firewall or a
+   * failed proxy does. To each side, the other's process appears to have died.
+   * @returns a function that ends the fault
+   */
+  reject(name: string, peers: readonly string[]): () => void {
+    const setRefuse = (refuse: boolean): void => {
+      for (const peer of peers) {
+        this.setLink(name, peer, { refuse });
+        this.setLink(peer, name, { refuse });
+      }
+    };
+    setRefuse(true);
+    for (const peer of peers) this.reset(name, peer);
+    return () => setRefuse(false);
+  }
+
+  /**
    * Simulates a process kill on the host: its listeners are closed and its connections are reset.
    */
   killHost(name: string): void {
     this.#leave(name, (own) => own.reset());
   }
 
-  /** Simulates a power failure of the host. Its peers are not notified. */
+  /** Simulates a power failure of the host. It is silent, also to dials, until it listens again. */
   vanishHost(name: string): void {
+    this.#poweredOff.add(name);
     this.#leave(name, (own) => {
       this.hits.vanished += 1;
       own.vanish();
@@ -129,7 +149,7 @@ export class SimNetwork {
       const out = this.#link(from, to);
       const delayUs = this.#random.between(out.delayMsMin * 2000, out.delayMsMax * 2000);
       this.#time.at(this.#time.nowUs + delayUs, () => {
-        if (over || this.#link(from, to).cut || this.#link(to, from).cut) return;
+        if (over || this.#link(from, to).cut || !this.#canSend(to, from)) return;
         cancel();
         const onStream = this.#listeners.get(target);
         if (!onStream || this.#link(from, to).refuse) {
@@ -156,6 +176,8 @@ export class SimNetwork {
           link: () => this.#link(own, other),
           onWrite: (bytes) =>
             this.#sentBytes.set(keyOf(own, other), this.sentBytes(own, other) + bytes),
+          enqueue: (bytes) => this.#enqueue(own, other, bytes),
+          canPeerRespond: () => this.#canSend(other, own),
         },
         { remote: `${other}:${this.#port}`, peerNames: named ? [other] : [] },
       );
@@ -163,6 +185,17 @@ export class SimNetwork {
     SimStream.join(...ends);
     this.#connections = [...this.#open(), { from, to, ends }];
     return ends;
+  }
+
+  #canSend(from: string, to: string): boolean {
+    return !this.#poweredOff.has(from) && !this.#link(from, to).cut;
+  }
+
+  #enqueue(from: string, to: string, bytes: number): number {
+    const startUs = Math.max(this.#time.nowUs, this.#busyUntilUs.get(keyOf(from, to)) ?? 0);
+    const endUs = startUs + Math.ceil((bytes * 1000) / this.#link(from, to).bytesPerMs);
+    this.#busyUntilUs.set(keyOf(from, to), endUs);
+    return endUs;
   }
 
   async #listen(
@@ -178,6 +211,7 @@ export class SimNetwork {
       throw Object.assign(new Error(`EADDRINUSE: ${key}`), { code: "EADDRINUSE" });
     }
     this.#listeners.set(key, onStream);
+    this.#poweredOff.delete(name);
     return {
       address: { host: name, port },
       close: async () => {

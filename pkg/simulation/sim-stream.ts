@@ -7,7 +7,7 @@ import type { VirtualTime } from "./virtual-time.js";
 export interface StreamLink {
   readonly delayMsMin: number;
   readonly delayMsMax: number;
-  /** Bandwidth in bytes per millisecond; 0 is unlimited. */
+  /** Bandwidth in bytes per millisecond, which all connections share; 0 is unlimited. */
   readonly bytesPerMs: number;
   /** Bytes that the kernel and the path queue per connection, unseen by the sender. Default 0. */
   readonly queueBytes?: number;
@@ -16,11 +16,14 @@ export interface StreamLink {
    * with TCP retransmission.
    */
   readonly cut: boolean;
+  /** True while dials in this direction are refused. Open connections are not affected. */
   readonly refuse: boolean;
 }
 
 /** `write` returns false once this many bytes are in flight. */
 const WINDOW_BYTES = 256 * 1024;
+/** A connection has one burst at a time in the link's queue, as under TCP's congestion control. */
+const BURST_MS = 50;
 
 interface Ports {
   readonly time: VirtualTime;
@@ -28,6 +31,10 @@ interface Ports {
   /** Returns the current settings of the link from this end to the peer. */
   readonly link: () => StreamLink;
   onWrite(bytes: number): void;
+  /** Appends bytes to the link's queue. Returns the time at which the last of them is sent. */
+  enqueue(bytes: number): number;
+  /** Whether a packet from the peer's machine can arrive. */
+  canPeerRespond(): boolean;
 }
 
 /** One end of a simulated connection. Data reaches the peer in random chunks. */
@@ -40,7 +47,11 @@ export class SimStream implements Stream {
   #paused = true;
   #closed = false;
   #draining = false;
+  #vanished = false;
   #lastArrivalUs = 0;
+  /** Chunks that wait for bandwidth, oldest first. */
+  #unsent: Uint8Array[] = [];
+  #isSending = false;
   /** Chunks not yet delivered to the peer's handler, oldest first. */
   #inFlight: { atUs: number; bytes: Uint8Array }[] = [];
   #pendingBytes = 0;
@@ -80,18 +91,44 @@ export class SimStream implements Stream {
 
   write(bytes: Uint8Array): boolean {
     if (this.#closed) return false;
-    const { time, random, link } = this.#ports;
-    const { delayMsMin, delayMsMax, bytesPerMs } = link();
-    const delayUs = random.between(delayMsMin * 1000, delayMsMax * 1000);
-    const busyUs = bytesPerMs === 0 ? 0 : Math.ceil((bytes.length * 1000) / bytesPerMs);
-    const atUs = Math.max(time.nowUs + delayUs, this.#lastArrivalUs) + busyUs;
-    this.#lastArrivalUs = atUs;
-    this.#inFlight.push({ atUs, bytes: bytes.slice() });
+    this.#unsent.push(bytes.slice());
     this.#pendingBytes += bytes.length;
     this.#ports.onWrite(bytes.length);
-    time.at(atUs, () => this.wake());
+    this.#send();
     this.#draining ||= this.pendingBytes >= WINDOW_BYTES;
     return !this.#draining;
+  }
+
+  #send(): void {
+    if (this.#isSending || this.#closed || this.#unsent.length === 0) return;
+    const { time, random, link } = this.#ports;
+    const { delayMsMin, delayMsMax, bytesPerMs, cut } = link();
+    const isLimited = bytesPerMs > 0;
+    if (isLimited && cut) return;
+    const bytes = this.#takeUnsent(isLimited ? Math.ceil(bytesPerMs * BURST_MS) : Infinity);
+    const sentUs = isLimited ? this.#ports.enqueue(bytes.length) : time.nowUs;
+    const delayUs = random.between(delayMsMin * 1000, delayMsMax * 1000);
+    const atUs = Math.max(sentUs + delayUs, this.#lastArrivalUs);
+    this.#lastArrivalUs = atUs;
+    this.#inFlight.push({ atUs, bytes });
+    time.at(atUs, () => this.wake());
+    if (!isLimited) return;
+    this.#isSending = true;
+    time.at(sentUs, () => {
+      this.#isSending = false;
+      this.#send();
+    });
+  }
+
+  #takeUnsent(bytesMax: number): Uint8Array {
+    const parts: Uint8Array[] = [];
+    for (let left = bytesMax; left > 0 && this.#unsent.length > 0; ) {
+      const chunk = this.#unsent.shift() as Uint8Array;
+      if (chunk.length > left) this.#unsent.unshift(chunk.subarray(left));
+      parts.push(chunk.length > left ? chunk.subarray(0, left) : chunk);
+      left -= chunk.length;
+    }
+    return parts.length === 1 ? (parts[0] as Uint8Array) : Buffer.concat(parts);
   }
 
   pause(): void {
@@ -115,6 +152,7 @@ export class SimStream implements Stream {
 
   /** Simulates a power failure: no handler runs again, and the peer is not notified. */
   vanish(): void {
+    this.#vanished = true;
     this.#closed = true;
     this.#handlers = undefined;
     this.#inFlight = [];
@@ -127,7 +165,14 @@ export class SimStream implements Stream {
   wake(): void {
     const { time, random, link } = this.#ports;
     const peer = this.#peer;
-    if (!peer || peer.#closed || link().cut) return;
+    if (!peer || link().cut) return;
+    this.#send();
+    if (peer.#closed) {
+      // A rebooted machine responds with a reset to data on a connection that it does not know.
+      const hasArrived = (this.#inFlight[0]?.atUs ?? Infinity) <= time.nowUs;
+      if (peer.#vanished && hasArrived && this.#ports.canPeerRespond()) this.#finish(resetError());
+      return;
+    }
     const ready: Uint8Array[] = [];
     while (this.#canTake(peer) && (this.#inFlight[0]?.atUs ?? Infinity) <= time.nowUs) {
       ready.push(this.#inFlight.shift()?.bytes ?? new Uint8Array(0));

@@ -1,13 +1,13 @@
 import { posix } from "node:path";
 import { kindOf } from "../../../pkg/api/kind-of.js";
-import { type Config, loadConfig } from "../../../pkg/config/index.js";
+import type { Config } from "../../../pkg/config/index.js";
 import { PENDING_RESTORE, walDirectory } from "../../../pkg/data-dir/layout.js";
 import type { AnyReplicator } from "../../../pkg/replication/client/index.js";
 import type { Logger } from "../../../pkg/runtime/index.js";
 import { readLog } from "../../../pkg/wal/index.js";
-import { createReplicatorOn } from "../../../pkg/wiring/create-replicator.js";
 import type { NodeSystem } from "../../../pkg/wiring/node-system.js";
-import { type NodeTime, ProcessNetwork, SimDisk, type SimNetwork } from "../../support/index.js";
+import type { NodeTime, SimNetwork } from "../../support/index.js";
+import { configOf, SimNode } from "../../support/sim-node.js";
 import { DIRECTORIES, limitsOf, type Settings, settingsOf } from "./layout.js";
 import { union, type Writes, writesInBytes } from "./ledger.js";
 import { type Files, openMemoryStore, openRegionStore, type Store } from "./stores.js";
@@ -42,7 +42,6 @@ export interface MachineDeps {
 
 interface NodeProcess {
   readonly clock: NodeTime;
-  readonly network: ProcessNetwork;
   readonly store: Store;
   readonly replicator: AnyReplicator;
   readonly startedAtMs: number;
@@ -51,13 +50,9 @@ interface NodeProcess {
 /** The next start loads it into an application's state machine. */
 const STAGED_SNAPSHOT = posix.join(DIRECTORIES.replicationDir, PENDING_RESTORE.snapshot);
 
-const configs = new Map<string, Config>();
-
 /** A simulated machine that runs one production node, and whose disk can be copied and replaced. */
-export class Machine {
-  readonly name: string;
+export class Machine extends SimNode {
   settings: Settings;
-  disk: SimDisk;
   process: NodeProcess | undefined;
   /** The error with which the node refused to start, or failed. */
   failure: string | undefined;
@@ -66,21 +61,13 @@ export class Machine {
   #storeFiles: Files = new Map();
 
   constructor(name: string, deps: MachineDeps) {
-    this.name = name;
+    super(name, { time: deps.world.time, random: deps.world.random, network: deps.network });
     this.#deps = deps;
     this.settings = settingsOf(deps.world.layout, name);
-    this.disk = this.#newDisk();
-  }
-
-  #newDisk(): SimDisk {
-    const { time, random } = this.#deps.world;
-    return new SimDisk({ time, random: random.fork(`disk-${this.name}`) });
   }
 
   get config(): Config {
-    const key = JSON.stringify(this.settings);
-    if (!configs.has(key)) configs.set(key, loadConfig({ env: this.settings }).config);
-    return configs.get(key) as Config;
+    return configOf(this.settings);
   }
 
   get isLeader(): boolean {
@@ -108,22 +95,15 @@ export class Machine {
     const random = world.random.fork(`process-${world.stores.length}`);
     this.disk.syncDelayMs = random.pick([0, 0, 2]);
     const clock = world.time.clock({ skewMs: random.between(-50, 50) });
-    const network = new ProcessNetwork(this.#deps.network.host(this.name), clock);
     const store = await this.openStore(this.#storeFiles, clock);
-    const system = {
-      clock,
-      timers: clock,
-      random,
-      network,
-      fileSystem: this.disk,
-      ...connect(clock),
-    };
-    const options = { logger: this.#logger(), limits: limitsOf(world.layout) };
-    const replicator = createReplicatorOn(system, this.config, store.storage, {
-      ...options,
+    this.spawn({ clock, random });
+    const replicator = this.open(this.config, store.storage, {
+      services: connect(clock),
+      log: this.#log,
+      limits: limitsOf(world.layout),
       kind: kindOf(store.storage),
     });
-    this.process = { clock, network, store, replicator, startedAtMs: world.time.monotonicMs() };
+    this.process = { clock, store, replicator, startedAtMs: world.time.monotonicMs() };
     this.#watch(replicator);
     await replicator
       .start()
@@ -147,20 +127,14 @@ export class Machine {
     return this.stop("kill");
   }
 
-  #logger(): Logger {
+  readonly #log: Logger["log"] = (level, event, message, fields) => {
     const { world } = this.#deps;
-    const logger: Logger = {
-      log: (level, event, message, fields) => {
-        if (level === "debug") return;
-        world.tags.add(`event: ${event}`);
-        // Nothing corrupts data here, so replicas differ only if they applied different entries.
-        if (event === "replica_differs") world.violate("mixture", `${this.name}: ${message}`);
-        if (world.trace) this.trace(`${event}: ${message} ${JSON.stringify(fields ?? {})}`);
-      },
-      child: () => logger,
-    };
-    return logger;
-  }
+    if (level === "debug") return;
+    world.tags.add(`event: ${event}`);
+    // Nothing corrupts data here, so replicas differ only if they applied different entries.
+    if (event === "replica_differs") world.violate("mixture", `${this.name}: ${message}`);
+    if (world.trace) this.trace(`${event}: ${message} ${JSON.stringify(fields ?? {})}`);
+  };
 
   async stop(how: Stop): Promise<void> {
     const { process } = this;
@@ -169,15 +143,7 @@ export class Machine {
     this.process = undefined;
     if (how === "shutdown") await process.replicator.shutdown();
     this.stoppedAtMs = this.#deps.world.time.monotonicMs();
-    process.clock.halt();
-    process.network.end();
-    if (how === "power failure") {
-      this.disk.crash();
-      this.#deps.network.vanishHost(this.name);
-    } else {
-      this.disk.kill();
-      this.#deps.network.killHost(this.name);
-    }
+    this.crash(how === "shutdown" ? "kill" : how);
     this.#storeFiles = await process.store.files(how === "power failure");
   }
 
@@ -189,16 +155,8 @@ export class Machine {
 
   /** Replaces the disk of the stopped node. */
   async mount({ replication, store }: Image): Promise<void> {
-    this.disk = this.#newDisk();
     this.#storeFiles = store;
-    for (const [path, bytes] of replication) {
-      await this.disk.makeDirectory(posix.dirname(path));
-      const file = this.disk.open(path, "create");
-      file.write(bytes, 0);
-      await file.sync();
-      file.close();
-      await this.disk.syncDirectory(posix.dirname(path));
-    }
+    await this.replaceDisk(replication);
   }
 
   /** The writes in the store, which a local read returns. */

@@ -1,27 +1,23 @@
-import { posix } from "node:path";
 import { NO_POSITION } from "../../../pkg/base/index.js";
-import { loadConfig } from "../../../pkg/config/index.js";
 import { resolveIdentity } from "../../../pkg/data-dir/identity.js";
-import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
 import type { Health, ReplicatorClient } from "../../../pkg/replication/index.js";
 import { forceSingleVoter } from "../../../pkg/replication/raft/index.js";
-import { type Logger, noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
+import { noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
 import {
   createMemoryStorage,
   encodeOperations,
   type MemoryStorage,
 } from "../../../pkg/storage/index.js";
 import { openSegmentedLog } from "../../../pkg/wal/index.js";
-import { createReplicatorOn, preloadModes } from "../../../pkg/wiring/create-replicator.js";
 import type { StateKind } from "../../../pkg/wiring/kinds/state-kind.js";
 import {
-  ProcessNetwork,
   type SeededRandom,
-  SimDisk,
+  type SimDisk,
   SimNetwork,
   seededRandom,
   VirtualTime,
 } from "../../support/index.js";
+import { clusterConfigOf, SimNode } from "../../support/sim-node.js";
 
 /** Settings, without the prefix `NORNICDB_CLUSTER_`. */
 export type Settings = Readonly<Record<string, string>>;
@@ -38,7 +34,6 @@ export interface Program {
 interface Process {
   readonly replicator: ReplicatorClient;
   readonly storage: MemoryStorage;
-  halt(): void;
 }
 
 /** Nodes that the production wiring builds from their settings. Each start replays the whole log. */
@@ -48,7 +43,7 @@ export class ConfiguredNodes {
   readonly network: SimNetwork;
   /** Log lines, as `host event`. */
   readonly events: string[] = [];
-  readonly #disks = new Map<string, SimDisk>();
+  readonly #machines = new Map<string, SimNode>();
   readonly #processes = new Map<string, Process>();
   #starts = 0;
 
@@ -63,74 +58,62 @@ export class ConfiguredNodes {
   }
 
   async start(hosts: readonly string[], settings: Settings, program: Program = {}): Promise<void> {
-    // Virtual time does not wait for an import.
-    await preloadModes(GRAPH_KIND);
     for (const host of hosts) await this.run(this.#open(host, settings, program).start());
   }
 
   #open(host: string, settings: Settings, program: Program): ReplicatorClient {
-    const all = {
+    const config = clusterConfigOf({
       MODE: "raft",
       NODE_ID: host,
       BIND_ADDR: `${host}:7688`,
       SECRET: "a secret of the whole simulated cluster",
       DATA_DIR: DIRECTORY,
-      THREADS: "single",
       ...settings,
-    };
-    const env = Object.fromEntries(
-      Object.entries(all).map(([name, value]) => [`NORNICDB_CLUSTER_${name}`, value]),
-    );
-    const clock = this.time.clock({});
-    const network = new ProcessNetwork(this.network.host(host), clock);
-    const random = this.random.fork(`start-${++this.#starts}`);
-    const system = { clock, timers: clock, random, network, fileSystem: this.disk(host) };
-    const logger: Logger = {
-      log: (_level, event) => void this.events.push(`${host} ${event}`),
-      child: () => logger,
-    };
-    const storage = program.storage ?? createMemoryStorage();
-    const replicator = createReplicatorOn(system, loadConfig({ env }).config, storage, {
-      logger,
-      kind: program.kind ?? GRAPH_KIND,
     });
-    const halt = (): void => {
-      clock.halt();
-      network.end();
-    };
-    this.#processes.set(host, { replicator, storage, halt });
+    const machine = this.machine(host);
+    // Ends a process that has shut down or failed to start.
+    if (machine.system !== undefined) machine.crash("kill");
+    machine.spawn({ random: this.random.fork(`start-${++this.#starts}`) });
+    const storage = program.storage ?? createMemoryStorage();
+    const replicator = machine.open(config, storage, {
+      kind: program.kind,
+      log: (_level, event) => void this.events.push(`${host} ${event}`),
+    });
+    this.#processes.set(host, { replicator, storage });
     return replicator;
   }
 
+  machine(host: string): SimNode {
+    const machine = this.#machines.get(host) ?? new SimNode(host, this);
+    this.#machines.set(host, machine);
+    return machine;
+  }
+
   disk(host: string): SimDisk {
-    const disk = this.#disks.get(host) ?? new SimDisk(this);
-    this.#disks.set(host, disk);
-    return disk;
+    return this.machine(host).disk;
   }
 
   kill(...hosts: readonly string[]): void {
     for (const host of hosts) {
-      this.#processes.get(host)?.halt();
       this.#processes.delete(host);
-      this.disk(host).kill();
-      this.network.killHost(host);
+      this.machine(host).crash("kill");
     }
+  }
+
+  powerOff(host: string): void {
+    this.#processes.delete(host);
+    this.machine(host).crash("power failure");
   }
 
   wipe(...hosts: readonly string[]): void {
     this.kill(...hosts);
-    for (const host of hosts) this.#disks.delete(host);
+    for (const host of hosts) this.#machines.delete(host);
   }
 
   /** Kills the node and replaces its disk with an image. */
-  async mount(host: string, image: ReadonlyMap<string, Uint8Array>): Promise<void> {
-    this.wipe(host);
-    for (const [path, bytes] of image) {
-      await this.run(this.disk(host).makeDirectory(posix.dirname(path)));
-      const file = this.disk(host).open(path, "create");
-      file.write(bytes, 0);
-      file.close();
-    }
+  mount(host: string, image: ReadonlyMap<string, Uint8Array>): Promise<void> {
+    this.kill(host);
+    return this.machine(host).replaceDisk(image);
   }
 
   identity(host: string): ReturnType<typeof resolveIdentity> {
