@@ -1,0 +1,48 @@
+import type { StateReadOptions } from "../../replication/replicator.js";
+import type { CommandOptions } from "../../state-machine/replicated-state-machine.js";
+import type { SqlParams, SqlValue } from "../values.js";
+
+export interface Column {
+  readonly name: string;
+  /** Null for an expression. */
+  readonly declaredType: string | null;
+}
+
+export interface ConnectionResult {
+  readonly columns: readonly Column[];
+  /** Every INTEGER is a `bigint`, and every REAL a `number`. */
+  readonly rows: SqlValue[][];
+  /** 0 unless the statement is an INSERT, UPDATE or DELETE. */
+  readonly changes: number;
+  readonly lastInsertRowid: bigint;
+}
+
+export interface Description {
+  readonly columns: readonly Column[];
+  readonly isReadOnly: boolean;
+}
+
+export interface ConnectionOptions {
+  /** Writes fail with `SQLITE_READONLY`, and no transaction takes the write lock. */
+  readonly isReadOnly?: boolean | undefined;
+  readonly read?: StateReadOptions | undefined;
+  readonly write?: CommandOptions | undefined;
+}
+
+/** The equivalent of one SQLite connection. Calls run in call order. */
+export interface SqlConnection {
+  /** False inside a transaction, as of the last call that has settled. */
+  readonly isAutocommit: boolean;
+  /**
+   * Runs one statement, which may be transaction control or a pragma.
+   * @throws SqliteError with SQLite's extended result code; otherwise ReplicationError
+   */
+  execute(sql: string, params?: SqlParams): Promise<ConnectionResult>;
+  describe(sql: string): Promise<Description>;
+  /** Rolls back an open transaction. Never rejects. */
+  close(): Promise<void>;
+}
+
+export interface ConnectionSource {
+  connect(options?: ConnectionOptions): SqlConnection;
+}
