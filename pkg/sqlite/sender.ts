@@ -1,3 +1,4 @@
+import { COMMAND_DATA_BYTES_MAX } from "../replication/command-envelope.js";
 import { ReplicationError } from "../replication/errors.js";
 import type { Replicator } from "../replication/index.js";
 import { KEY_REUSED } from "../state-machine/idempotency-cache.js";
@@ -18,7 +19,12 @@ export class Sender {
   }
 
   encode(body: CommandBody, chunk?: Uint8Array): Buffer {
-    return encodeCommand(this.#header, body, chunk);
+    const data = encodeCommand(this.#header, body, chunk);
+    if (data.length <= COMMAND_DATA_BYTES_MAX) return data;
+    throw new ReplicationError(
+      "TOO_LARGE",
+      `the write has ${data.length} bytes and was not applied; the limit is ${COMMAND_DATA_BYTES_MAX / 2 ** 20} MiB, and a blob counts 4/3 of its size: split the write`,
+    );
   }
 
   async send<T>(

@@ -9,6 +9,7 @@ import {
   TIME_FUNCTIONS,
   timeZoneError,
 } from "../sql/local-state.js";
+import { timeFunction } from "./stored-times.js";
 
 export interface EntryContext {
   readonly index: number;
@@ -49,8 +50,9 @@ export class EntryFunctions {
     const exact = { safeIntegers: true };
     const pure = { ...exact, deterministic: true };
     for (const name of TIME_FUNCTIONS) {
-      if (name === "timediff") connection.function(name, pure, (a, b) => this.#time(name, [a, b]));
-      else connection.function(name, { ...pure, varargs: true }, (...all) => this.#time(name, all));
+      const call = timeFunction(name, this.#builtIn, (args) => this.#time(name, args));
+      if (name === "timediff") connection.function(name, pure, (a, b) => call(a, b));
+      else connection.function(name, { ...pure, varargs: true }, call);
     }
     connection.function("current_date", () => this.#time("date", []));
     connection.function("current_time", () => this.#time("time", []));
