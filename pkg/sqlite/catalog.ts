@@ -2,7 +2,7 @@
 
 import { type Connection, selectAll, selectColumn } from "./connection.js";
 import { INTERNAL_PREFIX } from "./sql/local-state.js";
-import { quoteName } from "./sql/tokens.js";
+import { quoteName, tokenize } from "./sql/tokens.js";
 
 export const ROWID_MAX = "9223372036854775807";
 
@@ -79,19 +79,9 @@ export function findCorruption(connection: Connection): string | undefined {
   }
 }
 
-/** Compares every index with its table. An index that calls an unknown function cannot be checked. */
-export function findCorruptIndex(connection: Connection): string | undefined {
-  for (const { name } of storedTables(connection)) {
-    try {
-      const findings = selectColumn<string>(
-        connection,
-        `PRAGMA integrity_check(${quoteName(name)})`,
-      );
-      const finding = findings.find((one) => / (in|from) index /.test(one));
-      if (finding !== undefined) return finding;
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== "SQLITE_ERROR") throw error;
-    }
-  }
-  return undefined;
+/** The module of a virtual table, in lower case. Empty for any other object. */
+export function moduleOf({ sql }: SchemaObject): string {
+  if (!sql.startsWith("CREATE VIRTUAL")) return "";
+  const tokens = tokenize(sql);
+  return tokens[tokens.findIndex(({ word }) => word === "using") + 1]?.name ?? "";
 }

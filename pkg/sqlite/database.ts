@@ -210,7 +210,8 @@ export class SqliteNode extends BaseNode<SqliteWrites> implements SqliteDatabase
     await this.#starting;
     const health = await this.replicator.health();
     const pending = this.#waiting && (this.#setupError ?? this.#notReady()).message;
-    const reason = health.reason ?? pending ?? this.#deps.machine.defect ?? null;
+    const reason =
+      health.reason ?? pending ?? this.#deps.machine.defect ?? this.#setup.adoption.defect ?? null;
     return { ...health, healthy: health.healthy && pending === undefined, reason };
   }
 

@@ -8,13 +8,14 @@ import type { SqliteDefinition } from "./types.js";
 export interface CheckedDefinition {
   readonly migrations: readonly string[];
   readonly from: string | undefined;
+  readonly baseline: number | undefined;
   readonly transactions: TransactionFunctions;
   readonly version: number;
 }
 
 /** @throws ReplicationError `INVALID` */
 export function checkDefinition(definition: SqliteDefinition): CheckedDefinition {
-  const { migrations = [], from, transactions = {}, version = 1 } = definition;
+  const { migrations = [], from, baseline, transactions = {}, version = 1 } = definition;
   if (!isSafeCount(version) || version === 0) throw invalid("version must be a positive integer");
   if (from !== undefined && (typeof from !== "string" || from === "")) {
     throw invalid("from must be the path of a SQLite file");
@@ -28,14 +29,26 @@ export function checkDefinition(definition: SqliteDefinition): CheckedDefinition
     }
   }
   if (!Array.isArray(migrations)) throw invalid("migrations must be an array of SQL scripts");
+  if (baseline !== undefined && (!isSafeCount(baseline) || baseline > migrations.length)) {
+    throw invalid(`baseline must be a number of migrations, from 0 to ${migrations.length}`);
+  }
+  if (baseline && from === undefined) throw invalid('baseline needs the option "from"');
   for (const [at, script] of migrations.entries()) {
+    // A script of the baseline never runs, so it may contain any statement.
+    if (at < (baseline ?? 0) && typeof script === "string") continue;
     try {
       parseMigration(script);
     } catch (error) {
       throw migrationError(at + 1, error);
     }
   }
-  return { migrations: [...migrations], from, transactions: { ...transactions }, version };
+  return {
+    migrations: [...migrations],
+    from,
+    baseline,
+    transactions: { ...transactions },
+    version,
+  };
 }
 
 export function migrationError(number: number, error: unknown): unknown {

@@ -11,7 +11,8 @@ import { sendProgress } from "../threads/thread-calls.js";
 import type { BlockingPort } from "./blocking-port.js";
 import { SQLITE_LIMITS } from "./limits.js";
 import type { Slice } from "./scan/checksums.js";
-import { copySource } from "./scan/copy-source.js";
+import { copySource, identifySource } from "./scan/copy-source.js";
+import { dryRun, recordBaseline } from "./scan/dry-run.js";
 import { Scanner } from "./scan/scanner.js";
 import { callbacksOver } from "./writer/callbacks.js";
 import { Writer } from "./writer/writer.js";
@@ -64,5 +65,8 @@ export function scanHandlers() {
     findCorruption: () => scanner.findCorruption(),
     copy: (target: string) => scanner.copy(target),
     copySource,
+    identifySource,
+    recordBaseline,
+    dryRun,
   };
 }

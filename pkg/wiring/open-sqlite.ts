@@ -30,6 +30,7 @@ type Inferred<Functions extends TransactionFunctions> = SqliteOptions<Functions>
 const RULES = {
   migrations: { ...ANY, resembles: /^migrat|^schema/ },
   from: { ...ANY, resembles: /^from|^source/ },
+  baseline: { ...ANY, resembles: /^baseline/ },
   transactions: { ...ANY, resembles: /^functions$/ },
   version: { ...ANY, resembles: /version$/ },
 };

@@ -123,6 +123,8 @@ export interface ContentResults {
 export interface ContentSums {
   readonly sums: readonly number[];
   readonly counts: readonly number[];
+  /** Describes corruption that the checksums do not cover. The replica is then replaced. */
+  readonly corruption?: string;
 }
 
 /**

@@ -312,9 +312,21 @@ export class Replica {
     if (content === undefined || !pinned.content) {
       throw new Error("this replica's content cannot be inspected");
     }
+    if (query.kind === "sums") return this.#storedChecksums(content, index);
     if (query.kind !== "digest") return content.inspect(query);
     const sample = query.sample === null ? null : await content.inspect(query.sample);
     return { shards: pinned.shards, sample };
+  }
+
+  async #storedChecksums(
+    content: ComparableContent,
+    index: LogIndex,
+  ): Promise<VerifyAnswers[keyof VerifyAnswers]> {
+    const sums = await content.inspect({ kind: "sums" });
+    if (sums.corruption === undefined) return sums;
+    const text = "[storage] Data on this node's disk is damaged";
+    this.#deps.logger.log("error", "storage_damaged", text, { what: sums.corruption, index });
+    return placeholderContent(this.#deps.host.self, { kind: "sums" });
   }
 
   #evidence(index: LogIndex): VerifyAnswers["outcomes"] {

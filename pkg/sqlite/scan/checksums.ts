@@ -7,12 +7,18 @@ import { createHash } from "node:crypto";
 import { crc32 } from "node:zlib";
 import type { ContentSums } from "../../replication/ports/index.js";
 import { VERIFY_LIMITS } from "../../replication/verification/core/limits.js";
-import { describeObject, type SchemaObject, schemaObjects, storedTables } from "../catalog.js";
+import {
+  describeObject,
+  moduleOf,
+  type SchemaObject,
+  schemaObjects,
+  storedTables,
+} from "../catalog.js";
 import { type Connection, selectColumn } from "../connection.js";
 import { sqliteCodeOf } from "../errors.js";
 import { ENTRY_LIMITS } from "../limits.js";
 import { appliedMigrations, readMetadata } from "../metadata.js";
-import { quoteName, tokenize } from "../sql/tokens.js";
+import { quoteName } from "../sql/tokens.js";
 
 const SHARDS = VERIFY_LIMITS.shards;
 const BUFFER_BYTES = 256 * 1024;
@@ -103,9 +109,9 @@ function* rowSources(
   objects: readonly SchemaObject[],
 ): Iterable<RowSource> {
   const encoded = new Set<string>();
-  for (const { name, sql } of objects.filter((one) => one.sql.startsWith("CREATE VIRTUAL"))) {
-    const tokens = tokenize(sql);
-    const module = tokens[tokens.findIndex(({ word }) => word === "using") + 1]?.name ?? "";
+  for (const object of objects) {
+    const { name } = object;
+    const module = moduleOf(object);
     if (/^(rtree|rtree_i32|geopoly)$/.test(module)) {
       for (const suffix of ["node", "parent", "rowid"]) encoded.add(`${name}_${suffix}`);
       yield { name, table: quoteName(name), columns: "rowid, *", order: "rowid" };

@@ -1,19 +1,22 @@
 import { createHash } from "node:crypto";
 import * as fs from "node:fs";
-import { storedTables } from "../catalog.js";
+import { describeObject, schemaObjects, storedTables } from "../catalog.js";
 import { type Connection, selectColumn, withConnection } from "../connection.js";
 import { invalid } from "../errors.js";
 import { findLocalTable } from "../sql/local-state.js";
+import { quoteName, tokenize } from "../sql/tokens.js";
 import { createClockGuards } from "../writer/clock-guards.js";
 import { SchemaInfo } from "../writer/schema-info.js";
 
 const PARTS = ["", "-wal", "-journal"];
 /** The header names the SQLite version that last wrote the file, so it is not hashed. */
 const HEADER_BYTES = 100;
+const SMALL_BYTES = 1024 * 1024;
 
-export interface SourceCopy {
+export interface SourceIdentity {
   readonly checksum: string;
-  readonly sizeBytes: number;
+  /** True if it has no schema, like the file that SQLite creates for a path that does not exist. */
+  readonly isEmpty: boolean;
 }
 
 /**
@@ -21,17 +24,40 @@ export interface SourceCopy {
  * because even a read-only connection creates files beside it.
  * @throws ReplicationError `INVALID`
  */
-export async function copySource(source: string, target: string): Promise<SourceCopy> {
+export async function copySource(source: string, target: string): Promise<SourceIdentity> {
   try {
-    copyParts(fs.realpathSync(source), target);
+    const identity = await copyAndIdentify(fs.realpathSync(source), target);
     withConnection(target, checkSource);
+    return identity;
   } catch (error) {
     throw invalid(`${source} cannot be adopted: ${(error as Error).message}`);
   }
+}
+
+/** Like `copySource` without the checks. A large file is copied only if it has a journal. */
+export async function identifySource(source: string, scratch: string): Promise<SourceIdentity> {
+  const file = fs.realpathSync(source);
+  const [size = 0, ...journals] = PARTS.map(
+    (part) => fs.statSync(file + part, { throwIfNoEntry: false })?.size,
+  );
+  if (size <= SMALL_BYTES || journals.some(Boolean)) return copyAndIdentify(file, scratch);
+  return { checksum: await fileChecksum(file), isEmpty: false };
+}
+
+export async function fileChecksum(file: string): Promise<string> {
   const hash = createHash("sha256");
-  for await (const chunk of fs.createReadStream(target, { start: HEADER_BYTES }))
-    hash.update(chunk);
-  return { checksum: hash.digest("hex"), sizeBytes: fs.statSync(target).size };
+  for await (const chunk of fs.createReadStream(file, { start: HEADER_BYTES })) hash.update(chunk);
+  return hash.digest("hex");
+}
+
+async function copyAndIdentify(source: string, target: string): Promise<SourceIdentity> {
+  copyParts(source, target);
+  const isEmpty = withConnection(target, (connection) => {
+    // The first pragma gives an empty file its header.
+    connection.exec("PRAGMA journal_mode = WAL; PRAGMA journal_mode = DELETE");
+    return schemaObjects(connection).length === 0;
+  });
+  return { checksum: await fileChecksum(target), isEmpty };
 }
 
 function copyParts(source: string, target: string): void {
@@ -48,18 +74,32 @@ function copyParts(source: string, target: string): void {
     throw new Error("it changed during the copy; stop the program that writes it");
 }
 
+/** Lists the objects that cannot be verified or replicated, such as those that need an extension. */
+function findUnusable(connection: Connection): string[] {
+  return schemaObjects(connection).flatMap(({ type, name, sql }) => {
+    try {
+      const error = findLocalTable(tokenize(sql));
+      if (error !== undefined) throw error;
+      if (type !== "table") return [];
+      describeObject(connection, "table_info", name);
+      connection.prepare(`PRAGMA integrity_check(${quoteName(name)})`);
+      return [];
+    } catch (error) {
+      return `${type} ${name}: ${(error as Error).message}`;
+    }
+  });
+}
+
 function checkSource(connection: Connection): void {
-  // The first pragma gives an empty file its header.
-  connection.exec("PRAGMA journal_mode = WAL; PRAGMA journal_mode = DELETE");
+  const unusable = findUnusable(connection);
+  if (unusable.length > 0) {
+    throw new Error(
+      `${unusable.join("; ")}. Change or drop these with the program that created them`,
+    );
+  }
   const [finding] = selectColumn<string>(connection, "PRAGMA integrity_check(1)");
   if (finding !== "ok") throw new Error(`PRAGMA integrity_check reports: ${finding}`);
   const schema = new SchemaInfo(connection);
-  for (const { type, name, tokens } of schema.objects) {
-    const error = findLocalTable(tokens);
-    if (error !== undefined) throw new Error(`${type} ${name}: ${error.message}`);
-    // Fails for a virtual table whose module is an extension.
-    if (type === "table") connection.prepare("SELECT * FROM pragma_table_info(?)").all(name);
-  }
   createClockGuards(connection, schema.objects);
   schema.rowidCheck(storedTables(connection).map(({ name }) => name))();
 }

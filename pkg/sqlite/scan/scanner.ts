@@ -1,11 +1,11 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Position } from "../../base/index.js";
 import { type ContentSums, StateMachineError } from "../../replication/ports/index.js";
-import { findCorruption } from "../catalog.js";
 import { type Connection, connect, withConnection } from "../connection.js";
 import { toStorageError } from "../files.js";
 import { readMetadata } from "../metadata.js";
 import { checksums, type Slice } from "./checksums.js";
+import { checkIntegrity } from "./integrity.js";
 
 const CACHE_KIB = 2_000;
 const COPY_STEP_PAGES = 2_000;
@@ -34,9 +34,17 @@ export class Scanner {
   }
 
   checksums(slices: readonly Slice[] | undefined): Promise<ContentSums> {
+    return this.#run((connection) => checksums(connection, slices));
+  }
+
+  findCorruption(): Promise<string | undefined> {
+    return this.#run(checkIntegrity);
+  }
+
+  #run<T>(start: (connection: Connection) => Generator<void, T>): Promise<T> {
     const connection = this.pinned();
     const result = this.#queue.then(async () => {
-      const scan = checksums(connection, slices);
+      const scan = start(connection);
       this.#scan = scan;
       while (connection.open) {
         const step = scan.next();
@@ -49,19 +57,14 @@ export class Scanner {
     return result;
   }
 
-  findCorruption(): string | undefined {
-    return findCorruption(this.pinned());
-  }
-
   /** Copies page by page: `VACUUM INTO` may renumber rowids. */
   async copy(target: string): Promise<void> {
     try {
       await this.pinned().backup(target, { progress: () => COPY_STEP_PAGES });
       this.release();
-      const corruption = withConnection(target, (copy) => {
-        copy.exec(`PRAGMA cache_size = -${CACHE_KIB}; PRAGMA journal_mode = DELETE`);
-        return findCorruption(copy);
-      });
+      withConnection(target, (copy) => copy.exec("PRAGMA journal_mode = DELETE"));
+      this.pin(target);
+      const corruption = await this.findCorruption().finally(() => this.release());
       if (corruption !== undefined) throw new StateMachineError("STORAGE_DAMAGED", corruption);
     } catch (error) {
       throw toStorageError(error, target);

@@ -1,5 +1,5 @@
 import { createReadStream, statSync } from "node:fs";
-import type { Position } from "../../base/index.js";
+import { deferred, type Position } from "../../base/index.js";
 import { fileCheck } from "../../replication/ports/content.js";
 import type {
   ComparableContent,
@@ -9,12 +9,15 @@ import type {
   Digest,
   SnapshotReader,
 } from "../../replication/ports/index.js";
+import { VERIFY_LIMITS } from "../../replication/verification/core/limits.js";
 import { systemRandom } from "../../runtime/node/random.js";
+import { systemTimers } from "../../runtime/node/time.js";
 import { removeDatabase, temporaryFile } from "../files.js";
 import { closedError, startSqliteThread, type Thread } from "../thread.js";
 import type { Slice } from "./checksums.js";
 
 const CHUNK_BYTES = 1024 * 1024;
+const CHECK_WAIT_MS = 0.75 * VERIFY_LIMITS.responseMsMax;
 
 type Calls = Thread<"scan">["calls"];
 
@@ -34,6 +37,10 @@ export class Scans implements ComparableContent {
   isSuspect = false;
   readonly #deps: ScansDeps;
   readonly #threads = new Set<Thread<"scan">>();
+  readonly #otherThreads = new Set<Thread<"scan">>();
+  /** The finding of the last check of the current file. */
+  #corruption: string | undefined;
+  #checking: Promise<unknown> | undefined;
   #verifier: Calls | undefined;
   #wasSuspectAtPin = false;
   #isClosed = false;
@@ -43,7 +50,7 @@ export class Scans implements ComparableContent {
   }
 
   async fix(): Promise<Position> {
-    this.#verifier ??= this.#start().calls;
+    this.#verifier ??= this.#start(this.#threads).calls;
     this.#wasSuspectAtPin = this.isSuspect;
     return this.#pin(this.#verifier);
   }
@@ -63,16 +70,17 @@ export class Scans implements ComparableContent {
   }
 
   check(): Promise<ContentCheck> {
-    return this.inThread(async (calls) => {
+    return this.#inThread(async (calls) => {
       const position = await this.#pin(calls);
       const corruption = await calls.call("findCorruption", []);
       const other = corruption === undefined ? [] : [`${this.#deps.file}: ${corruption}`];
+      this.#corruption = other[0];
       return fileCheck(position, 0, other);
     });
   }
 
   digest(): Promise<Digest> {
-    return this.inThread(async (calls) => {
+    return this.#inThread(async (calls) => {
       const position = await this.#pin(calls);
       return { position, shards: (await calls.call("checksums", [undefined])).sums };
     });
@@ -80,7 +88,7 @@ export class Scans implements ComparableContent {
 
   snapshot(): Promise<SnapshotReader> {
     return snapshotOfCopy(this.#deps.file, (copy) =>
-      this.inThread(async (calls) => {
+      this.#inThread(async (calls) => {
         const position = await this.#pin(calls);
         await calls.call("copy", [copy]);
         return position;
@@ -88,49 +96,69 @@ export class Scans implements ComparableContent {
     );
   }
 
-  async inThread<T>(job: (calls: Calls) => Promise<T>): Promise<T> {
-    const thread = this.#start();
+  /** Runs a job that does not open the replica's file, and so continues while that is replaced. */
+  onOtherFile<T>(job: (calls: Calls) => Promise<T>): Promise<T> {
+    return this.#inThread(job, this.#otherThreads);
+  }
+
+  async #inThread<T>(job: (calls: Calls) => Promise<T>, threads = this.#threads): Promise<T> {
+    const thread = this.#start(threads);
     try {
       return await job(thread.calls);
     } finally {
       await thread.stop();
-      this.#threads.delete(thread);
+      threads.delete(thread);
     }
   }
 
   /** Fails the running scans and closes their connections. */
   async interrupt(): Promise<void> {
     this.#verifier = undefined;
+    this.#corruption = undefined;
     const threads = [...this.#threads];
     await Promise.all(threads.map((thread) => thread.stop()));
     for (const thread of threads) this.#threads.delete(thread);
   }
 
-  close(): Promise<void> {
+  async close(): Promise<void> {
     this.#isClosed = true;
-    return this.interrupt();
+    await Promise.all([this.interrupt(), ...[...this.#otherThreads].map((one) => one.stop())]);
+  }
+
+  /** A check that would outlast the comparison continues, and the next round reports its finding. */
+  async #checkInTime(): Promise<void> {
+    this.#checking ??= this.check().finally(() => {
+      this.#checking = undefined;
+    });
+    const timeout = deferred();
+    const cancel = systemTimers.after(CHECK_WAIT_MS, () => timeout.resolve());
+    await Promise.race([this.#checking, timeout.promise]).finally(cancel);
   }
 
   async #inspect(query: ContentQuery): Promise<ContentResults["sums" | "sample"]> {
     if (this.#verifier === undefined) throw new Error("no content is pinned");
     if (query.kind === "sums") {
-      const sums = await this.#verifier.call("checksums", [undefined]);
+      const [sums] = await Promise.all([
+        this.#verifier.call("checksums", [undefined]),
+        this.#checkInTime(),
+      ]);
       this.isSuspect &&= !this.#wasSuspectAtPin;
-      return sums;
+      return this.#corruption === undefined ? sums : { ...sums, corruption: this.#corruption };
     }
     if (query.kind !== "sample")
       throw new Error("a SQLite replica is compared by table, not by key");
     const { sums } = await this.#verifier.call("checksums", [toSlices(query.shards)]);
     const checksum = sums.reduce((total, sum) => (total + sum) % 2 ** 48);
     // A sample that matches no other makes the leader compare everything.
-    const count = this.isSuspect ? 1 + Buffer.from(systemRandom.bytes(4)).readUInt32BE() : 0;
+    const isSuspect = this.isSuspect || this.#corruption !== undefined;
+    const count = isSuspect ? 1 + Buffer.from(systemRandom.bytes(4)).readUInt32BE() : 0;
     return [{ shard: 0, count, keys: [0], prefixHashes: [0], checksums: [checksum] }];
   }
 
-  #start(): Thread<"scan"> {
+  #start(threads: Set<Thread<"scan">>): Thread<"scan"> {
     if (this.#isClosed) throw closedError();
     const thread = startSqliteThread(this.#deps.program, "scan");
-    this.#threads.add(thread);
+    threads.add(thread);
     return thread;
   }
 

@@ -3,7 +3,7 @@ import type { Awaitable, Position } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { fileCheck } from "../../replication/ports/content.js";
 import type { OfflineState } from "../../replication/ports/state-kind.js";
-import { findCorruptIndex, findCorruption, storedTables } from "../catalog.js";
+import { storedTables } from "../catalog.js";
 import { toStorageError } from "../files.js";
 import { Scanner } from "./scanner.js";
 import { snapshotOfCopy } from "./scans.js";
@@ -24,9 +24,9 @@ export function stoppedReplica(database: string): OfflineState {
     }
   };
   const check = () =>
-    scan((scanner, position) => {
+    scan(async (scanner, position) => {
       const connection = scanner.pinned();
-      const problem = findCorruption(connection) ?? findCorruptIndex(connection);
+      const problem = await scanner.findCorruption();
       return fileCheck(
         position,
         storedTables(connection).length,
