@@ -30,6 +30,9 @@ export async function killLoop(options: {
     const server = await startNornicd({ dataDir: options.dataDir });
     const writers = new PairWriters(next);
     const writing = writers.run(server.url, options.writers);
+    // A new process can take longer for its first write than the delay below.
+    while (writers.acknowledged.length + writers.unknown.length + writers.refused === 0)
+      await sleep(5);
     await sleep(40 + Math.random() * 260);
     await server.kill("SIGKILL");
     await writing;
