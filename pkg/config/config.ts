@@ -87,6 +87,7 @@ export interface RaftConfig {
   readonly electionTimeoutMs: number;
   readonly heartbeatMs: number;
   readonly leaderLeaseMs: number;
+  readonly earlyElection?: boolean | undefined;
   /** Maximum entries per append request to a follower; Infinity if not configured. */
   readonly maxAppendEntries: number;
   readonly maxInflight: number;
@@ -110,6 +111,7 @@ export interface HaConfig {
   readonly syncFallback: SyncFallback;
   readonly heartbeatMs: number;
   readonly failoverTimeoutMs: number;
+  readonly contactTimeoutMs?: number | undefined;
   readonly autoFailover: boolean;
   readonly walBatchEntries: number;
   readonly walBatchTimeoutMs: number;
@@ -380,6 +382,7 @@ function buildRaft(v: Values): RaftConfig {
     peers: v["cluster.raft.peers"],
     electionTimeoutMs: v["cluster.raft.election_timeout"],
     heartbeatMs: v["cluster.raft.heartbeat_timeout"],
+    earlyElection: v["cluster.raft.early_election"],
     leaderLeaseMs: v["cluster.raft.leader_lease_timeout"],
     maxAppendEntries: v["cluster.raft.max_append_entries"] ?? Number.POSITIVE_INFINITY,
     maxInflight: v["cluster.raft.max_inflight_logs"],
@@ -394,6 +397,7 @@ function buildHa(v: Values): HaConfig {
     syncMode: v["cluster.ha.sync_mode"],
     syncFallback: v["cluster.ha.sync_fallback"],
     heartbeatMs: v["cluster.ha.heartbeat_ms"],
+    contactTimeoutMs: v["cluster.ha.contact_timeout"] ?? undefined,
     failoverTimeoutMs: v["cluster.ha.failover_timeout"],
     autoFailover: v["cluster.ha.auto_failover"],
     walBatchEntries: v["cluster.ha.wal_batch_size"],

@@ -14,6 +14,7 @@ import {
   settingOf,
   type Values,
 } from "./settings.js";
+import { tunedDefaults } from "./tuned-defaults.js";
 
 export type OptionValue = string | number | boolean | readonly string[];
 
@@ -272,7 +273,9 @@ function parseAll({ given, problems }: Sources): Parsed {
       problems.push(badValue(name, source));
     }
   }
-  return { values: values as unknown as Values, origins, invalid };
+  const parsed = values as unknown as Values;
+  const tuned = tunedDefaults(parsed, (name) => given.has(name));
+  return { values: { ...parsed, ...tuned }, origins, invalid };
 }
 
 function parseText(text: string, name: SettingName): unknown {

@@ -347,6 +347,14 @@ function checkHa(v: Values, report: Report): void {
   if (v["cluster.ha.failover_timeout"] <= v["cluster.ha.heartbeat_ms"]) {
     report("cluster.ha.failover_timeout", `must be longer than ${name("cluster.ha.heartbeat_ms")}`);
   }
+  const contact = v["cluster.ha.contact_timeout"];
+  if (
+    contact !== null &&
+    (contact < 3 * v["cluster.ha.heartbeat_ms"] || contact > v["cluster.ha.failover_timeout"])
+  ) {
+    const range = `three times ${name("cluster.ha.heartbeat_ms")} and ${name("cluster.ha.failover_timeout")}`;
+    report("cluster.ha.contact_timeout", `must be between ${range}`);
+  }
   // The primary's lease must last for two heartbeat intervals, plus a margin for clock drift.
   if (v["cluster.ha.lease_ttl"] < 3 * v["cluster.ha.heartbeat_ms"]) {
     const other = name("cluster.ha.heartbeat_ms");

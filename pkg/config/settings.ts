@@ -422,13 +422,18 @@ export const SETTINGS = {
     duration({ minMs: 10, maxMs: MINUTE, bare: "ms" }),
     "1000",
     "Interval between heartbeats.",
-    HA,
+    { ...HA, defaultNote: "250 with an arbiter and no other timing set, else 1000" },
+  ),
+  "cluster.ha.contact_timeout": optional(
+    duration({ minMs: 30, maxMs: 10 * MINUTE }),
+    "Time without a response after which a peer counts as disconnected.",
+    { ...HA, defaultNote: "3s with no other timing set, else three heartbeats" },
   ),
   "cluster.ha.failover_timeout": setting(
     duration({ minMs: 100, maxMs: 10 * MINUTE }),
-    "5s",
+    "3s",
     "Time without contact after which the primary is considered failed.",
-    HA,
+    { ...HA, defaultNote: "3s with no other timing set, else 5s" },
   ),
   "cluster.ha.auto_failover": setting(
     bool,
@@ -485,7 +490,7 @@ export const SETTINGS = {
     duration({ minMs: 100, maxMs: MINUTE }),
     "3s",
     "Duration of the primary's lease. The primary stops writing when it expires.",
-    HA,
+    { ...HA, defaultNote: "1.2s with an arbiter and no other timing set, else 3s" },
   ),
   "cluster.ha.partition_policy": setting(
     choice("consistency", "availability"),
@@ -537,9 +542,15 @@ export const SETTINGS = {
   ),
   "cluster.raft.leader_lease_timeout": setting(
     timing(10 * MINUTE),
-    "500ms",
+    "250ms",
     "Time for which a leader may serve reads after a successful heartbeat round.",
-    RAFT,
+    { ...RAFT, defaultNote: "250ms with no other timing set, else 500ms" },
+  ),
+  "cluster.raft.early_election": setting(
+    bool,
+    "true",
+    "Replace a leader that refuses connections as soon as its lease has ended, before the election timeout.",
+    { ...RAFT, defaultNote: "true unless the election timeout is set" },
   ),
   "cluster.raft.snapshot_interval": setting(
     duration({ minMs: 1_000, maxMs: 7 * DAY, bare: "s" }),

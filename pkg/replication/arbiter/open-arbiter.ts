@@ -16,6 +16,8 @@ export interface ArbiterSettings {
   readonly addresses: readonly string[];
   /** The lease TTL. An arbiter operation times out after a third of it. */
   readonly leaseTtlMs: number;
+  /** Takes the place of a shorter TTL in that timeout. */
+  readonly contactTimeoutMs?: number | undefined;
   /** User and password, if etcd requires authentication. */
   readonly login?: EtcdLogin | undefined;
   /** TLS options, if etcd is reached over HTTPS. */
@@ -41,8 +43,11 @@ const OPERATIONS_PER_TTL = 3;
  * calls, not here.
  */
 export function openArbiter(settings: ArbiterSettings, deps: ArbiterDeps): Arbiter {
-  const { kind, addresses, leaseTtlMs, clusterId, login, tls } = settings;
-  const timeoutMs = Math.max(1, Math.floor(leaseTtlMs / OPERATIONS_PER_TTL));
+  const { kind, addresses, leaseTtlMs, clusterId, login, tls, contactTimeoutMs = 0 } = settings;
+  const timeoutMs = Math.max(
+    1,
+    Math.floor(Math.max(leaseTtlMs, contactTimeoutMs) / OPERATIONS_PER_TTL),
+  );
   const common = { timeoutMs, retryMs: timeoutMs, timers: deps.timers };
   if (kind === "witness") {
     const [address, ...others] = addresses;

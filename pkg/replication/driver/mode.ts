@@ -165,6 +165,9 @@ export abstract class Mode<State, I, E> {
   /** DR-20: the sync in flight is overdue. The core's next `persisted` input ends that. */
   syncOverdue(): void {}
 
+  /** A sync of the log has completed after this many milliseconds. */
+  synced(_ms: number): void {}
+
   /**
    * Sends a request to the write gate of the leader.
    * @returns undefined if this node is the leader, or no leader is known

@@ -180,6 +180,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       onSync: (ms: number) => {
         this.#latency.sync(ms);
         this.#syncs.onSync(ms);
+        mode.synced(ms);
       },
       onFailure: (error: Error) => this.#onFailure(error),
     };

@@ -61,6 +61,8 @@ export interface HaHeartbeat {
    * prefix of the primary's.
    */
   readonly table: EpochTable | null;
+  /** The primary's lease TTL, which the promise must cover. Releases up to 0.4.0 do not send it. */
+  readonly promiseMs?: number;
 }
 
 /**

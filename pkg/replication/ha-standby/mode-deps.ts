@@ -34,6 +34,8 @@ export interface HaSettings extends PeerSettings {
   readonly fallbackMs: number | null;
   readonly autoFailover: boolean;
   readonly failoverTimeoutMs: number;
+  /** Silence after which a peer counts as disconnected, if longer than three heartbeats. */
+  readonly contactTimeoutMs?: number | undefined;
   readonly leaseTtlMs: number;
   readonly batchEntriesMax: number;
   /**

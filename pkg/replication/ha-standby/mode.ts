@@ -294,6 +294,13 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
     await this.#lease.close();
   }
 
+  /** In `sync`, a write waits for the slow disk whichever node is primary. */
+  protected override successors(): readonly NodeId[] {
+    const { lead, paused } = this.host.state();
+    const { autoFailover, syncMode } = this.#deps.settings;
+    return autoFailover && !paused && syncMode !== "sync" ? (lead?.inSync ?? []) : [];
+  }
+
   protected override verifiedMembers() {
     return comparedMembers(this.#deps.own.id, this.#deps.peers, this.leader());
   }

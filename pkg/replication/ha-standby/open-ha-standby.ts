@@ -84,12 +84,15 @@ const DAMPING_MS = 60_000;
 const LEADER_WAIT_SHARE = 0.9;
 
 function toTiming(settings: HaSettings): HaTiming {
-  const { heartbeatMs, failoverTimeoutMs, leaseTtlMs, retryMs } = settings;
+  const { heartbeatMs, failoverTimeoutMs, leaseTtlMs, retryMs, contactTimeoutMs = 0 } = settings;
   const tickMs = Math.max(1, Math.min(TICK_MS_MAX, Math.floor(heartbeatMs / TICKS_PER_HEARTBEAT)));
   const handOverMs = Math.max(1_000, failoverTimeoutMs);
   return {
     tickMs,
-    stallMs: Math.max(5 * tickMs, Math.floor(leaseTtlMs / DRIFT_DIVISOR)),
+    stallMs: Math.max(
+      5 * tickMs,
+      Math.floor(Math.max(leaseTtlMs, contactTimeoutMs) / DRIFT_DIVISOR),
+    ),
     callTimeoutMs: Math.max(1_000, failoverTimeoutMs),
     probeMs: Math.max(tickMs, Math.floor(heartbeatMs / 4)),
     leaseTtlMs,
@@ -103,10 +106,10 @@ function toTiming(settings: HaSettings): HaTiming {
 }
 
 function toTicks(settings: HaSettings, tickMs: number): HaTicks {
-  const { heartbeatMs, failoverTimeoutMs, leaseTtlMs, fallbackMs } = settings;
+  const { heartbeatMs, failoverTimeoutMs, leaseTtlMs, fallbackMs, contactTimeoutMs = 0 } = settings;
   const ticks = (ms: number) => Math.max(1, Math.round(ms / tickMs));
   const heartbeatTicks = ticks(heartbeatMs);
-  const contactTicks = CONTACT_HEARTBEATS * heartbeatTicks;
+  const contactTicks = Math.max(CONTACT_HEARTBEATS * heartbeatTicks, ticks(contactTimeoutMs));
   const ttlTicks = Math.floor(leaseTtlMs / tickMs);
   return {
     heartbeatTicks,
@@ -117,7 +120,7 @@ function toTicks(settings: HaSettings, tickMs: number): HaTicks {
     renewTicks: Math.max(1, Math.min(heartbeatTicks, Math.floor(ttlTicks / 3))),
     driftTicks: Math.max(2, Math.ceil(ttlTicks / DRIFT_DIVISOR)),
     fenceTicks: ticks(Math.min(FENCE_MS_MAX, failoverTimeoutMs / 4)),
-    requestTicks: Math.max(1, Math.ceil(ttlTicks / 3)),
+    requestTicks: Math.ceil(Math.max(ttlTicks, ticks(contactTimeoutMs)) / 3),
     switchoverTicks: ticks(failoverTimeoutMs),
     dampingTicks: ticks(DAMPING_MS),
     fallbackTicks: fallbackMs === null ? null : ticks(fallbackMs),

@@ -4,7 +4,7 @@ import { InFlightAppends } from "../driver/peers/in-flight-appends.js";
 import { EMPTY_ACK, PendingPeerRequests } from "../driver/peers/pending-requests.js";
 import { ReplicationError } from "../errors.js";
 import type { PeerConnection, PeerMessage, Transport } from "../ports/index.js";
-import { MessageType, TransportError } from "../ports/index.js";
+import { isConnectionRefused, MessageType } from "../ports/index.js";
 import { DelayedAcks } from "./delayed-acks.js";
 import { LegacyAdapter, type LegacyAdapterDeps } from "./legacy-adapter.js";
 import type { HaMessage, PositionQuery } from "./messages.js";
@@ -360,7 +360,5 @@ function lastEntry(body: HaMessage): number {
  * because a connection in dial backoff repeats its last error, which may be stale.
  */
 function isRefusedSince(sinceMs: number, error: unknown): boolean {
-  if (!(error instanceof TransportError) || error.code !== "DISCONNECTED") return false;
-  const cause = error.cause as { readonly code?: unknown } | undefined;
-  return cause?.code === "ECONNREFUSED" && (error.details.dialFailedMs ?? 0) >= sinceMs;
+  return isConnectionRefused(error) && (error.details.dialFailedMs ?? 0) >= sinceMs;
 }

@@ -94,5 +94,10 @@ export type {
   RequestHandler,
   Transport,
 } from "./transport.js";
-export { kindConflictOf, TransportError, WRONG_KIND_HINT } from "./transport-error.js";
+export {
+  isConnectionRefused,
+  kindConflictOf,
+  TransportError,
+  WRONG_KIND_HINT,
+} from "./transport-error.js";
 export type { VersionGuard, VersionGuards } from "./version-guards.js";

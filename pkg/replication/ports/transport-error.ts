@@ -55,3 +55,9 @@ export function kindConflictOf(error: unknown): string | undefined {
   const isRefusal = error instanceof TransportError && error.details.reason === "wrong_kind";
   return isRefusal ? error.message : undefined;
 }
+
+/** Whether a dial failed because nothing listens at the peer's address. */
+export function isConnectionRefused(error: unknown): error is TransportError {
+  if (!(error instanceof TransportError) || error.code !== "DISCONNECTED") return false;
+  return (error.cause as { readonly code?: unknown } | undefined)?.code === "ECONNREFUSED";
+}

@@ -94,6 +94,8 @@ export interface PeerConnection {
   /** The kind of state that the peer last announced. Witnesses and releases to 0.4.0 have none. */
   readonly peerKind?: string | undefined;
   isConnected(): boolean;
+  /** True if the connection is closed and the peer's host refused the last attempt to open it. */
+  isRefused?(): boolean;
   /**
    * Sends a request to the peer and resolves with the response.
    * @throws TransportError `DISCONNECTED` | `TIMEOUT` | `BACKPRESSURE` | `REMOTE` (the peer's

@@ -120,6 +120,8 @@ export interface Heartbeat {
   readonly round: number;
   readonly at: number;
   readonly disk: string | null;
+  /** How long the lease needs the follower to refuse votes. Releases up to 0.4.0 do not send it. */
+  readonly promiseMs?: number;
 }
 
 /**

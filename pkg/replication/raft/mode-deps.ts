@@ -27,6 +27,8 @@ export interface RaftSettings extends PeerSettings {
   readonly address: string;
   readonly electionTimeoutMs: number;
   readonly leaderLeaseMs: number;
+  /** RA-48: whether a leader that refuses connections is replaced as soon as its lease has ended. */
+  readonly earlyElection?: boolean | undefined;
   readonly inflightMessagesMax: number;
   /** Maximum entries per append request. By default only the byte limit applies. */
   readonly appendEntriesMax?: number | undefined;

@@ -350,6 +350,10 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
     return memberIds(this.#membership()).filter((id) => id !== this.#deps.own.id);
   }
 
+  protected override successors(): readonly NodeId[] {
+    return this.verifiedMembers().voters.filter((id) => id !== this.#deps.own.id);
+  }
+
   protected override verifiedMembers() {
     const membership = this.#membership();
     return {
@@ -395,6 +399,9 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
   }
 
   protected override onTick(nowMs: number): void {
+    const peer = this.#leader;
+    if (peer !== null && this.#deps.settings.earlyElection && this.#peers.isRefused(peer))
+      this.input({ kind: "refused", peer });
     this.writes.retry();
     this.#leaderWrites.tick();
     this.#commands.tick();

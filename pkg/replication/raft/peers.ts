@@ -144,6 +144,10 @@ export class RaftPeers {
     return this.#connections.get(id)?.isConnected() === false;
   }
 
+  isRefused(id: NodeId): boolean {
+    return this.#connections.get(id)?.isRefused?.() === true;
+  }
+
   connection(id: NodeId): PeerConnection | undefined {
     const known = this.#connections.get(id);
     const address = this.#addresses.get(id);

@@ -1,6 +1,7 @@
 import { InFlightMap, type NodeId } from "../../base/index.js";
 import {
   type CallOptions,
+  isConnectionRefused,
   kindConflictOf,
   type PeerMessage,
   TransportError,
@@ -82,6 +83,10 @@ export class Lane {
 
   get ready(): boolean {
     return this.#state === "ready";
+  }
+
+  get refused(): boolean {
+    return !this.ready && isConnectionRefused(this.#lastError);
   }
 
   get kindConflict(): string | undefined {

@@ -212,6 +212,10 @@ class Peer implements PeerConnection {
     return this.#lanes.urgent.ready && this.#lanes.normal.ready;
   }
 
+  isRefused(): boolean {
+    return this.#lanes.urgent.refused && !this.#lanes.normal.ready;
+  }
+
   pendingCalls(): number {
     return LANES.reduce((sum, lane) => sum + this.#lanes[lane].pendingCalls, 0);
   }

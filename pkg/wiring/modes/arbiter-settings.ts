@@ -19,6 +19,7 @@ export function arbiterSettings(config: Config, clusterId: string): ArbiterSetti
     clusterId,
     addresses: arbiterAddresses.map(formatHostPort),
     leaseTtlMs,
+    contactTimeoutMs: config.ha.contactTimeoutMs,
     login,
     tls: toPort(config).tls,
   };

@@ -37,6 +37,7 @@ function haSettings(config: Config, identity: StoredIdentity): HaSettings {
     autoFailover: ha.autoFailover,
     heartbeatMs: ha.heartbeatMs,
     failoverTimeoutMs: ha.failoverTimeoutMs,
+    contactTimeoutMs: ha.contactTimeoutMs,
     leaseTtlMs: ha.leaseTtlMs,
     batchEntriesMax: ha.walBatchEntries,
     batchTimeoutMs: ha.walBatchTimeoutMs,

@@ -147,6 +147,7 @@ function raftSettings({ raft, cluster, logKeeping }: Config, identity: StoredIde
     address,
     electionTimeoutMs: raft.electionTimeoutMs,
     heartbeatMs: raft.heartbeatMs,
+    earlyElection: raft.earlyElection,
     leaderLeaseMs: raft.leaderLeaseMs,
     inflightMessagesMax: raft.maxInflight,
     appendEntriesMax: Number.isFinite(raft.maxAppendEntries) ? raft.maxAppendEntries : undefined,

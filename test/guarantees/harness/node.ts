@@ -1,6 +1,5 @@
 import { existsSync, readdirSync } from "node:fs";
 import path from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { expect } from "vitest";
 import { GatedNetwork } from "../../../cmd/testing/gated-network.js";
 import * as sources from "../../../pkg/api/index.js";
@@ -12,24 +11,6 @@ import type { Content, Driver, Handle, Library, Written } from "../drivers/drive
 
 /** Small segments, so that `compact` can drop entries. */
 const LIMITS = { segmentEntries: 4 };
-
-const LEASE_POLLS_MAX = 100;
-
-/**
- * HA-4: an event loop pause of 500 ms, which is common on a loaded machine, ends a primary's lease.
- * It refuses linearizable reads until the renewal. No other failure is retried.
- */
-async function onceLeased<T>(read: () => Promise<T>): Promise<T> {
-  for (let polls = 0; polls < LEASE_POLLS_MAX; polls += 1) {
-    try {
-      return await read();
-    } catch (error) {
-      if (!String(error).includes("cannot confirm that it is still primary")) throw error;
-      await sleep(20);
-    }
-  }
-  return read();
-}
 
 /** One node in this process, across its restarts. */
 export class TestNode {
@@ -101,11 +82,11 @@ export class TestNode {
   }
 
   read(options?: object): Promise<Content> {
-    return onceLeased(() => this.driver.read(this.handle, options));
+    return this.driver.read(this.handle, options);
   }
 
   saveSnapshot(file: string): Promise<unknown> {
-    return onceLeased(() => this.replicator.saveSnapshot(file));
+    return this.replicator.saveSnapshot(file);
   }
 
   logged(event: string): readonly string[] {

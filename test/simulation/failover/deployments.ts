@@ -28,9 +28,12 @@ export async function startPair(
 }
 
 /** Starts the voters `a`, `b` and `c`, with default timings, and makes `a` the leader. */
-export async function startRaft(leader: Program = {}): Promise<ConfiguredNodes> {
+export async function startRaft(
+  leader: Program = {},
+  more: Settings = {},
+): Promise<ConfiguredNodes> {
   const nodes = new ConfiguredNodes();
-  const settings = { RAFT_BOOTSTRAP: "once", RAFT_PEERS: "a:a:7688,b:b:7688,c:c:7688" };
+  const settings = { RAFT_BOOTSTRAP: "once", RAFT_PEERS: "a:a:7688,b:b:7688,c:c:7688", ...more };
   await nodes.start(["a"], settings, leader);
   await nodes.start(["b", "c"], settings);
   const first = await nodes.leader();

@@ -42,7 +42,11 @@ describe("HB-21 waiting writes follow the new leader at once, and are applied on
 
   it.each([
     ["a pair with short timeouts", () => startPair(FAST)],
-    ["a pair with a longer write timeout", () => startPair({ RAFT_COMMIT_TIMEOUT: "8s" })],
+    ["a pair", () => startPair()],
+    [
+      "a pair without an arbiter",
+      () => startPair({ HA_ARBITER: "peer", HA_PARTITION_POLICY: "availability" }),
+    ],
     ["a Raft cluster", () => startRaft()],
   ])("when the leader of %s becomes silent", async (_name, start) => {
     const nodes = await start();

@@ -38,6 +38,7 @@ import { AdminRouter } from "./admin-router.js";
 import { callLeaderCommand, handleAdminCommand } from "./admin-rpc.js";
 import { CALL_MEMBERS, callMembers, MEMBER_REQUEST, type MemberCall } from "./member-requests.js";
 import { type PeerDeps, type PeerTiming, VERIFY_INTERVAL_MS } from "./peer-deps.js";
+import { SlowLeader, SYNC_LATENCY_ACTION } from "./slow-leader.js";
 import { TickClock } from "./tick-clock.js";
 
 /** Interval of periodic housekeeping, such as expiring peer requests, in milliseconds. */
@@ -70,6 +71,7 @@ type TickInput = { readonly kind: "tick" } | { readonly kind: "stalled" };
 export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State, I, E> {
   readonly #deps: PeerModeDeps;
   readonly #ticks: TickClock;
+  readonly #slowLeader: SlowLeader;
   readonly #catchUp = new CatchUp();
   /** The addresses at which this node serves clients, as its application last gave them. */
   #frontEnds: AdminCommand["args"] = {};
@@ -103,6 +105,18 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
       taskOf: (command) => this.taskOf(command),
       submit: (command, settle) => this.submitCommand(command, settle),
     });
+    this.#slowLeader = new SlowLeader({
+      clock,
+      logger: deps.logger,
+      successors: () => (this.host.view().isLeader ? this.successors() : []),
+      nameOf: (id) => this.nameOf(id),
+      requestReport: (from) => this.admin.at(from, { action: SYNC_LATENCY_ACTION, args: {} }),
+      handOver: (to) =>
+        this.admin.at(deps.own.id, {
+          action: this.transferAction,
+          args: { target: this.nameOf(to) },
+        }),
+    });
     const verificationDeps = {
       ...deps,
       directory: join(deps.directory, "verification"),
@@ -124,6 +138,8 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
   protected abstract leader(): NodeId | null;
   protected abstract connection(id: NodeId): PeerConnection | undefined;
   protected abstract otherMembers(): readonly NodeId[];
+  /** The members to which this leader may hand over on its own initiative. */
+  protected abstract successors(): readonly NodeId[];
   /** The name by which operators know a member. */
   protected abstract nameOf(id: NodeId): NodeId;
   /** @throws ReplicationError if the argument `field` of an admin command names no node */
@@ -244,6 +260,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
         this.snapshots?.tick();
         this.onSlowTick(nowMs);
         this.verification.tick();
+        this.#slowLeader.tick(nowMs);
         this.upgrade.tick(this.host.state().lead?.readyIndex ?? null, nowMs);
       }
       if (this.#closing === undefined) this.#scheduleTick();
@@ -317,6 +334,8 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
         return async () => host.health() as never;
       case "failovers":
         return async () => this.failovers.list() as never;
+      case SYNC_LATENCY_ACTION:
+        return async () => (host.health().reason === null ? this.#slowLeader.report() : {});
       case FRONT_ENDS:
         return async () => this.#frontEnds;
       case DIAGNOSTICS_ACTION:
@@ -358,6 +377,10 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
   override onEvent(event: string, cause: string): void {
     if (this.events[event]?.isRecorded !== true) return;
     this.failovers.record({ event, epoch: this.host.state().hard.term, cause });
+  }
+
+  override synced(ms: number): void {
+    this.#slowLeader.onSync(ms);
   }
 
   override compacted(base: Position): void {

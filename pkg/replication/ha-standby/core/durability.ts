@@ -6,6 +6,7 @@ import { advanceCommit, applyCommitted } from "./commit.js";
 import type { HaInput } from "./effects.js";
 import { advancePromotion } from "./failover/promotion.js";
 import { stepDown } from "./failover/roles.js";
+import { promiseTicks } from "./options.js";
 import { acknowledge, followCommit } from "./standby/reported-positions.js";
 import type { Turn } from "./turn.js";
 
@@ -27,7 +28,7 @@ export function onRecovered(turn: Turn, input: Of<"recovered">): void {
   s.seen = epoch;
   s.logged = s.applied;
   s.fenced = epoch > 0 && votedFor !== options.id && options.startsAsPrimary;
-  s.promiseUntil = s.now + options.ticks.ttlTicks + 1;
+  s.promiseUntil = s.now + promiseTicks(options);
   const ownsEpoch = votedFor === options.id;
   if (ownsEpoch || rules.startsAsPrimary(options.startsAsPrimary, epoch)) {
     s.quietSince = Number.NEGATIVE_INFINITY;

@@ -46,6 +46,7 @@ export function sendHeartbeat(turn: Turn, to: NodeId): void {
     inSync: ready && definitelyInSync(turn).includes(to),
     disk: peer.disk,
     table: peer.aligned ? null : epochTableOf(s.log, options.limits.tableRunsMax, s.applied),
+    promiseMs: options.ticks.ttlTicks * (options.tickMs ?? 10),
   });
 }
 

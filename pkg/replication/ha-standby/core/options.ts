@@ -86,7 +86,7 @@ export interface HaOptions {
   readonly limits: HaLimits;
 }
 
-/** The documented defaults, for a tick of 10 ms. */
+/** A heartbeat of 1 s, a lease of 3 s and a failover timeout of 5 s, in ticks of 10 ms. */
 export const DEFAULT_HA_TICKS: HaTicks = {
   heartbeatTicks: 100,
   contactTicks: 300,
@@ -116,6 +116,16 @@ export const DEFAULT_HA_LIMITS: HaLimits = {
   skippedEntries: 10_000,
   tableRunsMax: 256,
 };
+
+/**
+ * HA-45: how long a promise to a primary with the lease TTL `requestedMs` lasts. If that is unknown,
+ * the primary may be of a release whose default TTL was as long as the default contact timeout.
+ */
+export function promiseTicks({ ticks, tickMs = 10 }: HaOptions, requestedMs?: number): number {
+  const requested = requestedMs === undefined ? ticks.contactTicks : requestedMs / tickMs;
+  // The first tick may follow the promise at once.
+  return Math.max(ticks.ttlTicks, Math.ceil(requested)) + 1;
+}
 
 export const PEERS_MAX = 15;
 

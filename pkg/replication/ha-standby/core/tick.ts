@@ -5,7 +5,7 @@ import {
   switchOverIfDiskFull,
   switchOverIfSyncOverdue,
 } from "./failover/admin-commands.js";
-import { noteAuthority } from "./failover/authority.js";
+import { isRenewingAfterStall, noteAuthority } from "./failover/authority.js";
 import { updateInSyncSet } from "./failover/in-sync.js";
 import { maintainLease, renewLease } from "./failover/lease.js";
 import {
@@ -40,7 +40,7 @@ function primaryTick(turn: Turn): void {
     advanceCommit(turn);
     releaseDeferredAcks(turn);
     releaseReadyReads(turn);
-  } else failPendingReads(turn);
+  } else if (!isRenewingAfterStall(turn)) failPendingReads(turn);
   switchOverIfDiskFull(turn);
   switchOverIfSyncOverdue(turn);
   advanceSwitchover(turn);

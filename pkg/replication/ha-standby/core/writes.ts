@@ -6,7 +6,7 @@ import type { Proposal } from "../../driver/effects.js";
 import { advanceCommit, releaseReadyReads } from "./commit.js";
 import type { HaEffect, HaInput } from "./effects.js";
 import { startAutomaticSwitchover } from "./failover/admin-commands.js";
-import { hasAuthority } from "./failover/authority.js";
+import { hasAuthority, isRenewingAfterStall } from "./failover/authority.js";
 import { abortPromotion } from "./failover/roles.js";
 import { noStandbyRefusal } from "./no-standby.js";
 import { replicateAll } from "./replication.js";
@@ -68,6 +68,8 @@ export function refusalOf(turn: Turn): Refusal | undefined {
     };
   }
   if (!hasAuthority(turn)) {
+    if (isRenewingAfterStall(turn))
+      return { code: "NO_LEADER", reason: "the lease is being renewed" };
     return options.arbiter === "lease"
       ? { code: "NO_LEADER", reason: "the lease expired and could not be renewed" }
       : { code: "NO_STANDBY", reason: "a standby does not answer, and could become primary" };
@@ -98,7 +100,10 @@ export function onRead(turn: Turn, input: Of<"read">): void {
   if (s.lead === null) {
     const { code, reason } = notPrimaryRefusal(turn);
     refuse(turn, [input.ticket], code, reason);
-  } else if (s.hard.commit < s.lead.readyIndex || !hasAuthority(turn)) {
+  } else if (
+    s.hard.commit < s.lead.readyIndex ||
+    !(hasAuthority(turn) || isRenewingAfterStall(turn))
+  ) {
     refuse(
       turn,
       [input.ticket],

@@ -94,7 +94,11 @@ function heartbeat(body: HaHeartbeat, sender: HaSender): PeerPayload {
     Role: "primary",
     WALPosition: last.index,
     Timestamp: nanoseconds(sender),
-    x: { ...x, table: table === null ? null : tableToWire(table) },
+    x: {
+      ...x,
+      table: table === null ? null : tableToWire(table),
+      ...(body.promiseMs !== undefined && { promise_ms: body.promiseMs }),
+    },
   };
 }
 
@@ -237,6 +241,7 @@ function toHeartbeat(payload: PeerPayload, authenticated: NodeId | null): HaMess
     inSync: x.flag("in_sync"),
     disk: x.value("disk") === null ? null : disk(x),
     table: x.value("table") === null ? null : toTable(x.fields("table")),
+    ...(x.value("promise_ms") !== undefined && { promiseMs: x.count("promise_ms") }),
   };
 }
 

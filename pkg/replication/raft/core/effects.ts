@@ -63,6 +63,8 @@ export type RaftInput =
   | EntriesSent
   /** A send to the peer failed, or its connection broke. */
   | { readonly kind: "unreachable"; readonly peer: NodeId }
+  /** The connection to the peer is closed, and its host refused a new one. */
+  | { readonly kind: "refused"; readonly peer: NodeId }
   /** The transfer started by `send_snapshot` ended. `position` is null if it failed. */
   | {
       readonly kind: "snapshot_sent";

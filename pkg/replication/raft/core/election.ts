@@ -4,6 +4,7 @@ import { lastPosition } from "../../progress/index.js";
 import { countVotes } from "../../quorum/index.js";
 import type { TimeoutNow, VoteRefusal, VoteRequest, VoteResponse } from "../messages.js";
 import { holdsNoData } from "./bootstrap.js";
+import { stickinessTicks } from "./early-election.js";
 import { becomeLeader } from "./leadership.js";
 import { findVoter, includes, isVoter, type Member, memberIds } from "./membership.js";
 import {
@@ -52,6 +53,17 @@ export function onElectionTimeout(turn: Turn): void {
   if (mayCampaign(turn)) startPreVote(turn);
   else if (s.role === "precandidate")
     becomeFollower(turn, s.hard.term, null, "not eligible to campaign");
+}
+
+/** RA-48: starts or repeats a pre-vote. If it fails, the election timer is still running. */
+export function campaignEarly(turn: Turn): void {
+  const { s } = turn;
+  if (!mayCampaign(turn)) return;
+  if (s.role === "precandidate") requestVotes(turn, true);
+  else {
+    becomeFollower(turn, s.hard.term, null, "the leader refuses connections");
+    startPreVote(turn);
+  }
 }
 
 /** RA-5: the pre-vote checks that this node could win, without changing any node's term. */
@@ -139,6 +151,8 @@ export function onVoteRequest(turn: Turn, from: NodeId, request: VoteRequest): v
   }
   if (refusal === null && yieldsTo(turn, from, request))
     becomeFollower(turn, s.hard.term, null, `${from} campaigns`);
+  if (refusal === null && s.role === "follower" && s.suspicion !== null)
+    s.suspicion = { ...s.suspicion, hasYielded: true };
   sendVoteResponse(turn, from, request, refusal);
 }
 
@@ -158,7 +172,7 @@ function yieldsTo({ s, options }: Turn, from: NodeId, request: VoteRequest): boo
  * After such a rejection this node does not adopt the candidate's term.
  */
 function rejectionBeforeTerm(turn: Turn, from: NodeId, request: VoteRequest): VoteRefusal | null {
-  const { s, options, rules } = turn;
+  const { s, rules } = turn;
   const committed = committedConfig(s);
   if (
     committed !== undefined &&
@@ -173,7 +187,7 @@ function rejectionBeforeTerm(turn: Turn, from: NodeId, request: VoteRequest): Vo
     return "already_bootstrapped";
   if (request.transfer) return null;
   const leads = s.role === "leader";
-  return leads || rules.hasLiveLeader(s.sinceLeader, options.ticks.electionTicks)
+  return leads || rules.hasLiveLeader(s.sinceLeader, stickinessTicks(turn))
     ? "leader_active"
     : null;
 }

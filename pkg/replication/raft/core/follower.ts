@@ -157,6 +157,7 @@ export function onHeartbeat(turn: Turn, from: NodeId, message: Heartbeat): void 
       return;
     }
     recordLeaderContact(turn, from, message.term, message.commit);
+    s.promiseMs = message.promiseMs ?? null;
     detectLostEntries(turn, message);
     if (!s.lost && s.installing === null) followCommit(turn, message.commit);
   }

@@ -4,6 +4,7 @@ import { inSeconds, leadershipOf, note, send, setLead, setPeer } from "../../cor
 import { onAcknowledged, onHeartbeatAcknowledged, termAt } from "../../progress/index.js";
 import type { HeartbeatResponse } from "../messages.js";
 import { advanceCommit } from "./commit.js";
+import { requestedPromiseMs } from "./early-election.js";
 import type { Membership } from "./membership.js";
 import { recordPeerContact, syncPeers } from "./peers.js";
 import { replicateTo } from "./replication.js";
@@ -97,6 +98,7 @@ function sendHeartbeat(turn: Turn, to: NodeId): void {
     round: s.round,
     at: s.now,
     disk: peer.disk,
+    promiseMs: requestedPromiseMs(turn),
   });
 }
 

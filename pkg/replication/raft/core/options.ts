@@ -47,7 +47,7 @@ export interface RaftOptions {
   readonly initialVoters: readonly { readonly id: NodeId; readonly address: string }[];
   readonly ticks: RaftTicks;
   /**
-   * Tick length in milliseconds, used only to format durations in log and error messages. Defaults
+   * Tick length in milliseconds, for durations in heartbeats and in log messages. Defaults
    * to the tick length that `DEFAULT_TICKS` assumes.
    */
   readonly tickMs?: number;

@@ -126,6 +126,7 @@ export function recordLeaderContact(turn: Turn, from: NodeId, term: Term, commit
   s.leaderCommit = Math.max(s.leaderCommit, commit) as LogIndex;
   s.electionElapsed = 0;
   s.sinceLeader = 0;
+  s.suspicion = null;
   s.lastLeader = from;
   s.lastLeaderAt = s.now;
   s.quiet = false;

@@ -24,6 +24,8 @@ export interface Rules {
    * the restart.
    */
   leaderSilenceAtRestart(electionTicks: number): number;
+  /** RA-48: a refused connection is no proof, so the promised lease runs out before an election. */
+  silenceAfterHint(promisedTicks: number, minimumTicks: number): number;
   /**
    * RA-2: true if outgoing messages must wait because a change of term or vote is not yet durable.
    */
@@ -129,6 +131,7 @@ export const RULES: Rules = {
   voteAfter: (votedFor, termIncreased) => (termIncreased ? null : votedFor),
   hasLiveLeader: (sinceLeader, electionTicks) => sinceLeader < electionTicks,
   leaderSilenceAtRestart: () => 0,
+  silenceAfterHint: (promisedTicks, minimumTicks) => Math.max(promisedTicks, minimumTicks),
   mustHold: (isHardStatePending) => isHardStatePending,
   acknowledged: (verified, durable) => Math.min(verified, durable),
   ownMatch: (durable) => durable,

@@ -1,4 +1,4 @@
-import type { LogIndex, NodeId, Position } from "../../../base/index.js";
+import type { LogIndex, NodeId, Position, Term } from "../../../base/index.js";
 import { EMPTY_LOG_STATE, type LogState } from "../../core/state.js";
 import type { Progress } from "../../progress/index.js";
 import type { RaftMessage, VoteRefusal } from "../messages.js";
@@ -127,6 +127,13 @@ export interface RaftState extends LogState<RaftMessage> {
   readonly electionElapsed: number;
   readonly electionTimeout: number;
   readonly sinceLeader: number;
+  /** The promise that the last heartbeat requested; null if that is unknown. */
+  readonly promiseMs: number | null;
+  /**
+   * Set if the leader of `term` has refused a connection and has not been heard since. `hasYielded`
+   * means that this node supports another candidate.
+   */
+  readonly suspicion: { readonly term: Term; readonly hasYielded: boolean } | null;
   /**
    * The last leader that made contact, and the tick at which it did; null if none since startup.
    */
@@ -180,6 +187,8 @@ export const INITIAL_RAFT_STATE: RaftState = {
   electionElapsed: 0,
   electionTimeout: 0,
   sinceLeader: 0,
+  promiseMs: null,
+  suspicion: null,
   lastLeader: null,
   lastLeaderAt: 0,
   votes: new Map(),
@@ -232,6 +241,8 @@ export function copyState(s: RaftState): RaftState {
     electionElapsed: s.electionElapsed,
     electionTimeout: s.electionTimeout,
     sinceLeader: s.sinceLeader,
+    promiseMs: s.promiseMs,
+    suspicion: s.suspicion,
     lastLeader: s.lastLeader,
     lastLeaderAt: s.lastLeaderAt,
     votes: s.votes,

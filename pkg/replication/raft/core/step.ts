@@ -5,6 +5,7 @@ import type { RaftMessage } from "../messages.js";
 import { onBootstrap } from "./bootstrap.js";
 import { onApplied, onApplyRetry } from "./commit.js";
 import { onPersisted, onPersistRefused, onRecovered } from "./durability.js";
+import { onRefused } from "./early-election.js";
 import type { RaftInput, RaftStep } from "./effects.js";
 import { onTimeoutNow, onVoteRequest, onVoteResponse } from "./election.js";
 import { onAppend, onDiskRenewed, onHeartbeat } from "./follower.js";
@@ -140,6 +141,9 @@ function handle(turn: Turn, input: RaftInput): void {
       break;
     case "unreachable":
       onUnreachable(turn, input.peer);
+      break;
+    case "refused":
+      onRefused(turn, input.peer);
       break;
     case "snapshot_sent":
       onSnapshotSent(turn, input);

@@ -1,6 +1,7 @@
 import { formatList } from "../../../base/index.js";
 import { inSeconds, leadershipOf, setLead } from "../../core/turn.js";
-import { onElectionTimeout } from "./election.js";
+import { isEarlyElectionDue } from "./early-election.js";
+import { campaignEarly, onElectionTimeout } from "./election.js";
 import { hearsQuorum } from "./leader-quorum.js";
 import { broadcastHeartbeat } from "./leadership.js";
 import { reconcileMembership } from "./membership-changes.js";
@@ -69,6 +70,7 @@ function followerTick(turn: Turn): void {
   if (s.backoffCount > 0 && s.leader !== null && s.now % (4 * electionTicks) === 0)
     s.backoffCount -= 1;
   if (s.electionElapsed >= s.electionTimeout) onElectionTimeout(turn);
+  else if (isEarlyElectionDue(turn)) campaignEarly(turn);
 }
 
 /**

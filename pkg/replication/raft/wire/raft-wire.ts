@@ -58,8 +58,8 @@ export function toPeerMessage(body: RaftMessage, sender: WireSender): PeerMessag
       return appendEntries(sender, { term, prevIndex, prevTerm, commit, entries });
     }
     case "heartbeat": {
-      const { prevIndex, prevTerm, commit, round, at, disk } = body;
-      const x = { round, at, disk };
+      const { prevIndex, prevTerm, commit, round, at, disk, promiseMs } = body;
+      const x = { round, at, disk, ...(promiseMs !== undefined && { promise_ms: promiseMs }) };
       return appendEntries(sender, { term, prevIndex, prevTerm, commit, entries: null, x });
     }
     case "append_response":
@@ -286,7 +286,8 @@ function toAppend(from: NodeId, payload: PeerPayload): RaftMessage {
   if (entries.length > 0) throw fields.bad("entries", "null in a heartbeat");
   const disk = x.value("disk") === null ? null : diskId(x);
   const [round, at] = [x.count("round"), x.count("at")];
-  return { kind: "heartbeat", term, prevIndex, prevTerm, commit, round, at, disk };
+  const promise = x.value("promise_ms") !== undefined && { promiseMs: x.count("promise_ms") };
+  return { kind: "heartbeat", term, prevIndex, prevTerm, commit, round, at, disk, ...promise };
 }
 
 function toResponse(from: NodeId, payload: PeerPayload): AppendResponse | HeartbeatResponse {

@@ -282,12 +282,17 @@ export function onPromote(turn: Turn, from: NodeId, message: Promote): void {
 }
 
 /**
- * HA-25: restarts the promotion of a switchover's target once the lease of `epoch` is free. The
- * primary's request can overtake its release of the lease, and an attempt that found the lease held
- * would back off.
+ * HA-20, HA-25: ends the backoff of attempts that found the lease of `epoch` held, now that it is
+ * free. A dead primary's lease outlives it, and the request to take over in a switchover can
+ * overtake the release of the lease.
  */
 export function resumeTakeover(turn: Turn, epoch: Term): void {
-  const { follow, hard, phase, claim } = turn.s;
-  if (follow?.yielded !== true || follow.epoch !== epoch || hard.term !== epoch) return;
-  if (phase === "ready") startPromotion(turn, claim ?? AUTOMATIC);
+  const { s, options } = turn;
+  const { follow } = s;
+  if (follow?.epoch !== epoch || s.hard.term !== epoch || s.phase !== "ready") return;
+  if (follow.yielded) startPromotion(turn, s.claim ?? AUTOMATIC);
+  else if (follow.gone && s.claimAfter > s.now) {
+    const earlier = options.peers.filter((id) => id !== follow.primary && id < options.id);
+    s.claimAfter = s.now + earlier.length * options.ticks.heartbeatTicks;
+  }
 }

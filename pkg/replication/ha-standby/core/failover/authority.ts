@@ -42,6 +42,11 @@ export function isArbiterUnreachable(turn: Turn): boolean {
   return !hasArbiter(turn) && s.now - s.floor >= options.ticks.requestTicks;
 }
 
+/** HA-4: whether the renewal after an event loop stall can still arrive. Requests wait for it. */
+export function isRenewingAfterStall({ s, options }: Turn): boolean {
+  return s.floor > 0 && s.now - s.floor < options.ticks.requestTicks;
+}
+
 function isUnexpired(turn: Turn, requestedAt: number): boolean {
   const { s, rules, options } = turn;
   const { ttlTicks, driftTicks } = options.ticks;

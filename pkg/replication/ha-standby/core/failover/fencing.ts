@@ -2,6 +2,7 @@ import { formatList, NO_POSITION, type NodeId } from "../../../../base/index.js"
 import { note, send } from "../../../core/turn.js";
 import { lastPosition } from "../../../progress/index.js";
 import type { Fence, PositionQuery } from "../../messages.js";
+import { promiseTicks } from "../options.js";
 import type { PromotionAttempt, PromotionReason } from "../state.js";
 import { durablePosition, setEpoch, type Turn } from "../turn.js";
 import { holdsLease, possiblyInSync } from "./authority.js";
@@ -203,5 +204,5 @@ function decideForced(turn: Turn, attempt: PromotionAttempt, settled: boolean): 
     );
   }
   const since = Math.min(...withdrawn.map(({ at }) => at));
-  return s.now - since > options.ticks.ttlTicks ? proceed("order") : WAIT;
+  return s.now - since >= promiseTicks(options) ? proceed("order") : WAIT;
 }

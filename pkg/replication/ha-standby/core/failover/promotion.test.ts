@@ -218,6 +218,21 @@ describe("the old primary", () => {
     expect(ticksUntil(true)).toBeLessThan(ticksUntil(false));
   });
 
+  it.each([
+    ["states a longer lease", 900, 90],
+    ["states a shorter lease", 10, TICKS.ttlTicks],
+    ["does not state its lease", undefined, 60],
+  ])("HA-45 gets a sufficient promise if it %s", (_name, promiseMs, expected) => {
+    const ticks = { ...TICKS, contactTicks: 60, lostTicks: 60, failoverTicks: 60 };
+    const cluster = new TestCluster(["a", "b"], { ticks }).bootstrap();
+    cluster.input("a", { kind: "stalled" });
+    const heartbeat = cluster.messages.find(({ body }) => body.kind === "heartbeat")?.body;
+    const body = { ...heartbeat, promiseMs } as HaMessage;
+    cluster.input("b", { kind: "message", from: name("a"), body });
+    const { now, promiseUntil } = cluster.state("b");
+    expect(promiseUntil - now).toBe(expected + 1);
+  });
+
   it("HA-20 is protected by a full promise period after a standby restarts", () => {
     const cluster = new TestCluster(["a", "b"]).bootstrap();
     const { now, promiseUntil } = cluster.restart(cluster.crash("b")).state;

@@ -240,7 +240,11 @@ function acquire(turn: Turn, attempt: PromotionAttempt): void {
     const alone =
       promotionReason === "order" ||
       (promotionReason === "follow" && options.policy === "consistency");
-    const inSync = alone ? [] : options.peers;
+    // Writes would otherwise wait a second failover timeout for the primary that has just failed.
+    const mayOmit = promotionReason === "follow" && options.syncMode === "semi_sync";
+    const hasFailed = (id: NodeId): boolean =>
+      mayOmit && id === s.follow?.primary && !s.follow.yielded && !attempt.fenced.has(id);
+    const inSync = alone ? [] : options.peers.filter((id) => !hasFailed(id));
     becomePrimary(turn, { epoch, leaseAt: s.now, inSync }, attempt);
     return;
   }

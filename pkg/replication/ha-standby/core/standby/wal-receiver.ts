@@ -6,6 +6,7 @@ import type { Entry } from "../../../ports/index.js";
 import { termAt } from "../../../progress/index.js";
 import type { HaHeartbeat, WalBatch } from "../../messages.js";
 import { abortPromotion, followPrimary } from "../failover/roles.js";
+import { promiseTicks } from "../options.js";
 import type { FollowedPrimary } from "../state.js";
 import { setEpoch, type Turn } from "../turn.js";
 import { onEpochTable } from "./rejoin.js";
@@ -69,7 +70,7 @@ export function onHeartbeat(turn: Turn, from: NodeId, message: HaHeartbeat): voi
       last: message.last.index,
       gone: false,
     });
-    if (promise) s.promiseUntil = s.now + options.ticks.ttlTicks + 1;
+    if (promise) s.promiseUntil = s.now + promiseTicks(options, message.promiseMs);
     if (message.table !== null) onEpochTable(turn, message.table);
     if (s.aligned) followCommit(turn);
   }

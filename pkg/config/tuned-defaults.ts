@@ -1,0 +1,43 @@
+import type { SettingName, Values } from "./settings.js";
+
+/**
+ * The defaults that depend on other settings. The short default timings suit only each other. If
+ * one is set, the others keep their defaults of 0.4.0, against which that value may have been chosen.
+ */
+export function tunedDefaults(
+  values: Values,
+  isSet: (setting: SettingName) => boolean,
+): Partial<Values> {
+  const hasPairTiming = PAIR_TIMINGS.some(isSet);
+  // Without an arbiter, a shorter lease would only make the primary refuse writes sooner.
+  const hasArbiter = values["cluster.ha.arbiter"] !== "peer";
+  const defaults: Partial<Values> = {
+    ...(hasPairTiming && { "cluster.ha.failover_timeout": 5_000 }),
+    ...(!hasPairTiming && hasArbiter && SHORT_PAIR_LEASE),
+    ...(RAFT_TIMINGS.some(isSet) && { "cluster.raft.leader_lease_timeout": 500 }),
+    ...(isSet("cluster.raft.election_timeout") && { "cluster.raft.early_election": false }),
+  };
+  return Object.fromEntries(
+    Object.entries(defaults).filter(([name]) => !isSet(name as SettingName)),
+  );
+}
+
+const PAIR_TIMINGS: readonly SettingName[] = [
+  "cluster.ha.heartbeat_ms",
+  "cluster.ha.contact_timeout",
+  "cluster.ha.failover_timeout",
+  "cluster.ha.lease_ttl",
+];
+
+const RAFT_TIMINGS: readonly SettingName[] = [
+  "cluster.raft.election_timeout",
+  "cluster.raft.heartbeat_timeout",
+  "cluster.raft.leader_lease_timeout",
+];
+
+const SHORT_PAIR_LEASE: Partial<Values> = {
+  "cluster.ha.heartbeat_ms": 250,
+  "cluster.ha.lease_ttl": 1_200,
+  // HA-45: also the promise to a primary of 0.4.0, whose default lease it must cover.
+  "cluster.ha.contact_timeout": 3_000,
+};

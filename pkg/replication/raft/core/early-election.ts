@@ -1,0 +1,41 @@
+import type { NodeId } from "../../../base/index.js";
+import type { Turn } from "./turn.js";
+
+const TICK_MS_DEFAULT = 10;
+/** A leader that refuses connections but still sends heartbeats is alive. */
+const SILENT_HEARTBEATS_MIN = 3;
+
+/** RA-48: notes that the leader's host refuses connections, so its process has probably ended. */
+export function onRefused({ s }: Turn, peer: NodeId): void {
+  if (s.role !== "follower" || s.leader !== peer) return;
+  s.suspicion ??= { term: s.hard.term, hasYielded: false };
+}
+
+/** How long a heartbeat's receiver must refuse votes: the leader's lease plus the clock drift. */
+export function requestedPromiseMs({ options }: Turn): number {
+  const { leaseTicks, driftTicks, electionTicks } = options.ticks;
+  const leaseMs = leaseTicks * (options.tickMs ?? TICK_MS_DEFAULT);
+  return Math.ceil((leaseMs * electionTicks) / (electionTicks - driftTicks));
+}
+
+/** RA-5, RA-48: the ticks after the last leader contact during which this node elects nobody. */
+export function stickinessTicks({ s, options, rules }: Turn): number {
+  const { electionTicks, heartbeatTicks } = options.ticks;
+  if (s.suspicion === null || s.promiseMs === null) return electionTicks;
+  // The first tick may follow the contact at once.
+  const promised = Math.ceil(s.promiseMs / (options.tickMs ?? TICK_MS_DEFAULT)) + 1;
+  const silence = rules.silenceAfterHint(promised, SILENT_HEARTBEATS_MIN * heartbeatTicks);
+  return Math.min(electionTicks, silence);
+}
+
+/**
+ * RA-48: whether to request pre-votes now. The request is repeated until the election timer takes
+ * over, because the other voters' promises end at slightly different times.
+ */
+export function isEarlyElectionDue(turn: Turn): boolean {
+  const { suspicion, hard, sinceLeader } = turn.s;
+  const { electionTicks, heartbeatTicks } = turn.options.ticks;
+  if (suspicion?.term !== hard.term || suspicion.hasYielded) return false;
+  const overdue = sinceLeader - stickinessTicks(turn);
+  return overdue >= 0 && overdue % heartbeatTicks === 0 && sinceLeader < electionTicks;
+}
