@@ -4,6 +4,7 @@ const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>>
   raft: () => import("./raft.js"),
   replicator: () => import("./replicator.js"),
   ha: () => import("./ha.js"),
+  failover: () => import("./failover.js"),
   "ha-memory": () => import("./ha-memory.js"),
   regions: () => import("./regions.js"),
   "region-cpu": () => import("./region-cpu.js"),

@@ -6,6 +6,7 @@ import { waitFor } from "./processes.js";
 /** Three etcd members on loopback with default timeouts, for comparison in the same run. */
 export interface EtcdCluster {
   readonly leaderUrl: string;
+  readonly members: readonly { readonly url: string; readonly process: ChildProcess }[];
   stop(): void;
 }
 
@@ -57,7 +58,11 @@ export async function startEtcd(directory: string): Promise<EtcdCluster | undefi
       }
       return undefined;
     });
-    return { leaderUrl, stop };
+    const running = members.map(({ client }, at) => ({
+      url: client,
+      process: children[at] as ChildProcess,
+    }));
+    return { leaderUrl, members: running, stop };
   } catch (error) {
     stop();
     throw error;

@@ -1,0 +1,144 @@
+/**
+ * What clients of the surviving nodes see when the leader goes away, with default timings. A write
+ * starts every 10 ms and is never retried. SIGSTOP stands for a machine that fails silently.
+ * BENCH_ROUNDS sets the rounds, and BENCH_CASES selects rows such as `pair, SIGKILL`.
+ */
+import type { ChildProcess } from "node:child_process";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Topology } from "../../cmd/testing/launcher/index.js";
+import { startEtcd } from "./support/etcd-cluster.js";
+import { benchCluster, waitFor } from "./support/processes.js";
+import { median } from "./support/report.js";
+
+const ROUNDS = Number(process.env.BENCH_ROUNDS ?? 7);
+const CASES = new RegExp(process.env.BENCH_CASES ?? "");
+const SIGNALS = ["SIGKILL", "SIGTERM", "SIGSTOP"] as const;
+const IDS = ["n1", "n2", "n3"];
+
+interface Deployment {
+  readonly leader: ChildProcess;
+  readonly survivors: readonly string[];
+  write(url: string, key: string): Promise<boolean>;
+  stop(): void | Promise<void>;
+}
+
+interface Round {
+  /** The longest time without an acknowledgement. */
+  pauseMs: number;
+  slowestMs: number;
+  failed: number;
+}
+
+async function succeeds(url: string, method: string, body: object): Promise<boolean> {
+  const headers = { "content-type": "application/json" };
+  const signal = AbortSignal.timeout(15_000);
+  try {
+    const response = await fetch(url, { method, headers, signal, body: JSON.stringify(body) });
+    await response.arrayBuffer();
+    return response.ok;
+  } catch {
+    return false;
+  }
+}
+
+async function startOurs(folder: string, topology: Topology): Promise<Deployment> {
+  const cluster = await benchCluster(folder, IDS, topology);
+  await Promise.all(IDS.map((id) => cluster.launch(id)));
+  const members = topology.mode === "ha_standby" ? topology.members : IDS;
+  const leader = await waitFor("a leader", () => cluster.findLeader(members));
+  return {
+    leader: cluster.node(leader).process,
+    survivors: members.filter((id) => id !== leader).map((id) => cluster.node(id).url),
+    write: (url, key) => succeeds(`${url}/nodes/${key}`, "PUT", { properties: { key } }),
+    stop: () => cluster.close(),
+  };
+}
+
+async function startPeer(folder: string): Promise<Deployment | undefined> {
+  const etcd = await startEtcd(folder);
+  const leader = etcd?.members.find(({ url }) => url === etcd.leaderUrl);
+  if (etcd === undefined || leader === undefined) return undefined;
+  return {
+    leader: leader.process,
+    survivors: etcd.members.filter((one) => one !== leader).map(({ url }) => url),
+    write: (url, key) => succeeds(`${url}/v3/kv/put`, "POST", { key: btoa(key), value: btoa(key) }),
+    stop: etcd.stop,
+  };
+}
+
+const SYSTEMS: Record<string, (folder: string) => Promise<Deployment | undefined>> = {
+  raft: (folder) => startOurs(folder, { mode: "raft", voters: IDS }),
+  pair: (folder) => startOurs(folder, { mode: "ha_standby", members: ["n1", "n2"], witness: "n3" }),
+  etcd: startPeer,
+};
+
+async function measure(
+  { leader, survivors, write }: Deployment,
+  signal: NodeJS.Signals,
+): Promise<Round> {
+  for (const url of survivors)
+    await waitFor("a first write", async () => (await write(url, "ready")) || undefined);
+  const round: Round = { pauseMs: 0, slowestMs: 0, failed: 0 };
+  const writes: Promise<void>[] = [];
+  let faultMs = Infinity;
+  let resumedMs = Infinity;
+  let acknowledgedMs = 0;
+  const onResult = (sentMs: number, isOk: boolean): void => {
+    const nowMs = performance.now();
+    if (nowMs > faultMs) {
+      round.slowestMs = Math.max(round.slowestMs, nowMs - sentMs);
+      if (!isOk) round.failed += 1;
+      else if (nowMs < resumedMs + 1_000)
+        round.pauseMs = Math.max(round.pauseMs, nowMs - acknowledgedMs);
+    }
+    if (!isOk) return;
+    if (sentMs > faultMs + 500) resumedMs = Math.min(resumedMs, nowMs);
+    acknowledgedMs = nowMs;
+  };
+  void sleep(3_000 + 1_000 * Math.random()).then(() => {
+    faultMs = performance.now();
+    leader.kill(signal);
+  });
+  while (performance.now() < Math.min(resumedMs + 1_000, faultMs + 20_000)) {
+    const sentMs = performance.now();
+    const url = survivors[writes.length % survivors.length] as string;
+    writes.push(write(url, `k${writes.length}`).then((isOk) => onResult(sentMs, isOk)));
+    await sleep(10);
+  }
+  await Promise.all(writes);
+  if (resumedMs === Infinity) throw new Error(`writes did not resume after ${signal}`);
+  return round;
+}
+
+function describe(rounds: readonly Round[]): string {
+  const pause = Math.round(median(rounds.map(({ pauseMs }) => pauseMs)));
+  const slowest = Math.round(median(rounds.map(({ slowestMs }) => slowestMs)));
+  const excess = Math.round(Math.max(...rounds.map((one) => one.slowestMs - one.pauseMs)));
+  const failed = rounds.reduce((sum, one) => sum + one.failed, 0);
+  return `pause ${pause} ms, slowest request ${slowest} ms (medians); at most ${excess} ms beyond the pause; ${failed} writes failed`;
+}
+
+export async function run(): Promise<void> {
+  for (const signal of SIGNALS) {
+    const rows = Object.entries(SYSTEMS)
+      .map(([system, start]) => ({ name: `${system}, ${signal}`, start, rounds: [] as Round[] }))
+      .filter(({ name }) => CASES.test(name));
+    for (let round = 0; round < ROUNDS; round += 1) {
+      for (const { start, rounds } of rows) {
+        const folder = mkdtempSync(join(tmpdir(), "nornic-bench-"));
+        const deployment = await start(folder);
+        try {
+          if (deployment !== undefined) rounds.push(await measure(deployment, signal));
+        } finally {
+          await deployment?.stop();
+          rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
+        }
+      }
+    }
+    for (const { name, rounds } of rows)
+      process.stdout.write(`${name}: ${rounds.length > 0 ? describe(rounds) : "not installed"}\n`);
+  }
+}
