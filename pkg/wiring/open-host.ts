@@ -104,6 +104,7 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
       logDirectory: setup.logDirectory,
       dataDirectory: fileSystem.exists(setup.dataDirectory) ? setup.dataDirectory : undefined,
       onlyDeletes: rules && deleteRuleOf(rules),
+      protections: kind.protections,
       mayRefuseDeletes: kind.unsupported.lowDiskDeletes !== undefined,
       openGate: await prepareGate(levelled),
       openArchive: setup.backup && (await (await loadBackup()).prepareArchive(levelled, log)),

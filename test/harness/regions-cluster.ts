@@ -83,16 +83,10 @@ export class RegionsCluster extends LocalCluster {
     return this.launch(id, { topology: this.#topology(id, others), environment });
   }
 
-  /**
-   * Starts the regions, all by default, and waits until each leader is streaming to the others. A
-   * whole deployment of this version also has the newest format level by then: the automatic raise
-   * can follow the first connection by a second, and a partition would postpone it.
-   */
+  /** Starts the regions, all by default, and waits until each leader is streaming to the others. */
   async startAll(regions: readonly string[] = this.regions()): Promise<void> {
     const ids = regions.flatMap((region) => this.members(region));
     await Promise.all(ids.map((id) => this.start(id)));
-    if (this.programs.size === 0 && regions.length === this.regions().length)
-      for (const region of regions) await this.#finishUpgrade(region);
     for (const region of regions) await this.streams(region);
   }
 
@@ -221,13 +215,6 @@ export class RegionsCluster extends LocalCluster {
   override async close(): Promise<void> {
     for (const proxy of this.#proxies.values()) proxy.close();
     await super.close();
-  }
-
-  async #finishUpgrade(region: string): Promise<void> {
-    await until(`${region} has raised its format level`, async () => {
-      const leader = await this.leader(region);
-      return (await this.request(leader, "/admin/upgrade/finish", "POST", {})).status === 200;
-    });
   }
 
   #topology(id: string, others = this.regions()): Topology {

@@ -1,4 +1,5 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
+import { DefinedStateMachine } from "../../pkg/state-machine/defined-state-machine.js";
 import { defineStateMachine, reject, withChecks } from "../../pkg/state-machine/definition.js";
 import { preloadModes } from "../../pkg/wiring/create-replicator.js";
 import {
@@ -91,16 +92,16 @@ it("SM-14 an unknown command is not logged before the cluster has a list", async
 });
 
 describe("an added command in a cluster without a list", () => {
-  /** A first leader that never hears from one member leaves the format level as it is. */
+  /** Founds the cluster as a library without format levels would. */
   async function unlisted(release: Release): Promise<ReleaseCluster> {
-    await preloadModes();
-    const cluster = new ReleaseCluster("raft");
-    for (const name of ["a", "b"]) await cluster.start(name, release);
-    await cluster.settle();
+    const { format } = DefinedStateMachine.prototype;
+    const older = vi.spyOn(DefinedStateMachine.prototype, "format").mockImplementation(function (
+      this: unknown,
+    ) {
+      return { ...format.call(this), newest: 1 };
+    });
+    const cluster = await ReleaseCluster.of("raft", release).finally(() => older.mockRestore());
     await cluster.apply(set("k"));
-    await cluster.lead(cluster.leader() === "a" ? "b" : "a");
-    await cluster.start("c", release);
-    await cluster.settle();
     const status = cluster.node("a").replicator.order("upgrade status", { brief: true });
     expect(await cluster.run(status)).toMatchObject({ level: 1 });
     return cluster;

@@ -118,6 +118,7 @@ export async function openQueryFixture({
     findRequest: (requestId) => storage.findRequest(requestId),
     write,
     beginUsers: (actor, options) => service.beginUsers(actor, options),
+    settleLevel: (signal) => service.settleLevel(signal),
     allowsNewer: () => service.allows("note"),
     ...overrides,
   });

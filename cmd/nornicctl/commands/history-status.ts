@@ -27,8 +27,8 @@ export function historyRows({ history }: Json): Row[] {
 
 export function inactiveRows({ history }: Json): Row[] {
   const { inactive } = object(history);
-  if (!Array.isArray(inactive) || inactive.length === 0) return [];
-  return [["not active", `until nornicctl upgrade finish: ${inactive.map(show).join("; ")}`]];
+  if (!Array.isArray(inactive)) return [];
+  return inactive.map((text) => ["not active", `until nornicctl upgrade finish: ${show(text)}`]);
 }
 
 export function setAsideRows({ set_aside, reason }: Json): Row[] {

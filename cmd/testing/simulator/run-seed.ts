@@ -107,7 +107,6 @@ async function runWorkload(
 ): Promise<void> {
   const { previous, machine, commands } = context.options;
   if (previous !== undefined) {
-    if ("commands" in previous) await cluster.finishUpgrade();
     const third = Math.ceil(commands / 3);
     await workload.run(third);
     await Promise.all([

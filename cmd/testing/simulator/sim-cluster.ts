@@ -43,15 +43,6 @@ export class SimCluster {
     for (const host of this.hosts) host.start();
   }
 
-  /** Brings the new cluster to the newest format level, which an early fault could prevent. */
-  async finishUpgrade(): Promise<void> {
-    const context = this.#context;
-    // It fails until a leader is elected and every member responds.
-    const finish = () => this.hosts[0]?.process?.node?.replicator.finishUpgrade().catch(() => {});
-    if (await context.waitFor(200, finish)) return;
-    context.fail("replication", "the new cluster did not reach the newest format level");
-  }
-
   /** Upgrades the hosts one by one. The first one is sometimes rolled back and upgraded again. */
   async rollOut(previous: Definition): Promise<void> {
     const context = this.#context;

@@ -180,6 +180,10 @@ class NodeService extends NodeAdminService implements Service {
     return this.#levels.allows(feature);
   }
 
+  settleLevel(signal?: AbortSignal): Promise<void> {
+    return this.#levels.settle(signal);
+  }
+
   requireTables(signal?: AbortSignal): Promise<void> {
     return this.#levels.require("tables", "SQL tables", signal);
   }

@@ -1,7 +1,8 @@
 import { sendAdminCommand } from "../../replication/admin/send.js";
 import type { ReplicatorClient } from "../../replication/client/replicator-client.js";
 import { ReplicationError } from "../../replication/index.js";
-import { delay, type Timers } from "../../runtime/index.js";
+import { RAISE_VERSION_ACTION } from "../../replication/ports/index.js";
+import { type Clock, delay, type Timers } from "../../runtime/index.js";
 import {
   FEATURE_LEVELS,
   isFeatureEnabled,
@@ -12,19 +13,16 @@ import { validateOperations } from "../../storage/graph/validate.js";
 import type { LevelFeature } from "../../storage/index.js";
 import type { ServiceStorage } from "./service-storage.js";
 
-/**
- * A new cluster raises its format level automatically within this many log entries. A cluster with
- * a longer log waits for an operator to raise the level.
- */
-const NEW_CLUSTER_ENTRIES_MAX = 1_000;
-/** Maximum time that a write waits for a new cluster to raise its format level. */
-const RAISE_MS_MAX = 5_000;
-const POLL_MS = 50;
+/** How long a write looks for the leader that chooses a new cluster's format level. */
+const SETTLE_MS_MAX = 5_000;
+const RETRY_MS = 100;
+const RETRIED: readonly string[] = ["NO_LEADER", "NOT_LEADER", "COMMIT_UNKNOWN"];
 
 interface FormatLevelsDeps {
-  readonly storage: Pick<ServiceStorage, "format" | "getWALPosition">;
+  readonly storage: Pick<ServiceStorage, "format">;
+  readonly clock: Clock;
   readonly timers: Timers;
-  readonly replicator: Pick<ReplicatorClient, "mode" | "order">;
+  readonly replicator: Pick<ReplicatorClient, "mode" | "order" | "read">;
 }
 
 /** Gates features on the cluster's current format level. */
@@ -32,6 +30,7 @@ export class FormatLevels {
   readonly #deps: FormatLevelsDeps;
   /** The highest level seen in local storage. Levels never decrease, and asking costs a thread hop. */
   #reached = 0;
+  #isSettled = false;
 
   constructor(deps: FormatLevelsDeps) {
     this.#deps = deps;
@@ -42,8 +41,7 @@ export class FormatLevels {
   }
 
   /**
-   * Validates operations against the current format level. In a new cluster, first waits for the
-   * automatic upgrade.
+   * Validates operations against the current format level.
    * @throws ReplicationError `INVALID` for an operation that needs a higher level
    */
   async check(operations: unknown, required: number, signal?: AbortSignal): Promise<void> {
@@ -60,8 +58,7 @@ export class FormatLevels {
   }
 
   /**
-   * Throws unless the format level allows the feature. In a new cluster, first waits for the
-   * automatic upgrade.
+   * Throws unless the format level allows the feature.
    * @param what - the feature's name in the error message
    * @throws ReplicationError `INVALID`
    */
@@ -75,15 +72,43 @@ export class FormatLevels {
     });
   }
 
-  async #awaitLevel(required: number, signal: AbortSignal | undefined): Promise<number> {
-    const { storage, timers } = this.#deps;
-    let level = await this.#currentLevel(required);
-    for (let waitedMs = 0; level < required && waitedMs < RAISE_MS_MAX; waitedMs += POLL_MS) {
-      if ((await storage.getWALPosition()).index > NEW_CLUSTER_ENTRIES_MAX) break;
-      await delay(timers, POLL_MS, signal);
-      level = await this.#currentLevel(required);
+  /**
+   * UP-4: has the leader of a new cluster choose its level, and waits until this node has applied
+   * it. Call before preparing a write whose form depends on the level.
+   */
+  async settle(signal?: AbortSignal): Promise<void> {
+    const { storage, replicator } = this.#deps;
+    if (this.#isSettled || replicator.mode() === "standalone") return;
+    const mayBeNew = (await storage.format?.())?.level === LEVEL_FIRST;
+    if (mayBeNew) await this.#negotiate(signal);
+    this.#isSettled = true;
+  }
+
+  async #negotiate(signal: AbortSignal | undefined): Promise<void> {
+    const { replicator, clock, timers } = this.#deps;
+    const deadlineMs = clock.monotonicMs() + SETTLE_MS_MAX;
+    for (;;) {
+      try {
+        await replicator.order(RAISE_VERSION_ACTION, {}, { signal }).catch((error: unknown) => {
+          // The leader's release does not know the command.
+          if (!(error instanceof ReplicationError && error.code === "CONFLICT")) throw error;
+        });
+        await replicator.read("LEADER", { signal, ignoresUncommitted: true });
+        return;
+      } catch (error) {
+        if (!(error instanceof ReplicationError && RETRIED.includes(error.code))) throw error;
+        if (clock.monotonicMs() >= deadlineMs) {
+          const message = `the write was not sent: ${error.message}`;
+          throw new ReplicationError("NO_LEADER", message, { retryAfterMs: RETRY_MS });
+        }
+      }
+      await delay(timers, RETRY_MS, signal);
     }
-    return level;
+  }
+
+  async #awaitLevel(required: number, signal: AbortSignal | undefined): Promise<number> {
+    if (this.#reached < required) await this.settle(signal);
+    return this.#currentLevel(required);
   }
 
   /**

@@ -125,10 +125,12 @@ export interface Service extends AdminService {
   /** Starts to apply user changes from other nodes to open connections. Call once. */
   watchUsers(): void;
 
+  /** In a new cluster, has the leader choose the format level, and waits for it. */
+  settleLevel(signal?: AbortSignal): Promise<void>;
   /** Whether the current format level allows the feature. */
   allows(feature: LevelFeature): Promise<boolean>;
   /**
-   * In a new cluster, waits for the automatic upgrade of the format level.
+   * In a new cluster, first settles the format level.
    * @throws ReplicationError `INVALID` if the level predates tables
    */
   requireTables(signal?: AbortSignal): Promise<void>;

@@ -4,10 +4,35 @@ import { once } from "../../base/index.js";
 import type { Config } from "../../config/index.js";
 import { STORED_GRAPH } from "../../data-dir/stored-kinds.js";
 import { ReplicationError } from "../../replication/errors.js";
+import type { LevelProtection } from "../../replication/history/health.js";
 import type { StateMachine } from "../../replication/ports/index.js";
 import { threadProgram } from "../../runtime/node/threads.js";
 import type { ConflictReads } from "../../storage/index.js";
 import { NO_SNAPSHOT_FILES, type StateKind } from "../../wiring/kinds/state-kind.js";
+
+const REGIONS = ["multi_region"] as const;
+
+const PROTECTIONS: readonly LevelProtection[] = [
+  { level: 2, text: "request checksums: a reused request id can return another request's result" },
+  { level: 3, modes: REGIONS, text: "schema replication: a constraint holds only in its region" },
+  { level: 4, text: "cluster-wide locks: SERIALIZABLE allows write skew" },
+  { level: 6, text: "exact numeric: SQL stores a numeric with 15 significant digits" },
+  {
+    level: 8,
+    modes: ["ha_standby"],
+    text: "user guards: a salvage replay can undo a change of a user",
+  },
+  {
+    level: 8,
+    modes: REGIONS,
+    text: "merging of whole writes: concurrent statements can lose an increment or mix their values, with no conflict listed",
+  },
+  {
+    level: 9,
+    modes: REGIONS,
+    text: "conflicts between deletions: two regions can consume the same entity, with no conflict listed",
+  },
+];
 
 export const GRAPH_KIND = {
   ...STORED_GRAPH,
@@ -19,6 +44,7 @@ export const GRAPH_KIND = {
   canBePreloaded: true,
   hasIncrementalDigest: true,
   isVersioned: false,
+  protections: PROTECTIONS,
   commandRules: {
     url: () => threadProgram("graph-command-rules", import.meta.url),
     load: once(() => import("./graph-command-rules.js")),

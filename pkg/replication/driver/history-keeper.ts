@@ -1,5 +1,6 @@
 import type { JsonValue, LogIndex, Term } from "../../base/index.js";
 import { ReplicationError } from "../errors.js";
+import type { LevelProtection } from "../history/health.js";
 import {
   type BookmarkTimelines,
   conflictReason,
@@ -23,6 +24,8 @@ export interface HistoryKeeperDeps {
   readonly historyGate?: HistoryGate | undefined;
   readonly log: LogStore;
   readonly level?: FormatLevelCache | undefined;
+  readonly protections?: readonly LevelProtection[] | undefined;
+  isLevelUndecided(): boolean;
   view(): CoreView;
   causeOf(first: Entry): TimelineCause;
   publish(timelines: BookmarkTimelines): void;
@@ -85,11 +88,12 @@ export class HistoryKeeper {
   }
 
   health(peers: Health["peers"]): Pick<Partial<Health>, "history" | "peers"> {
-    const { mode, history, historyGate, level, view } = this.#deps;
+    const { mode, history, historyGate, level, view, protections } = this.#deps;
     const committed = historyUpTo(history.current(), view().commitIndex);
     const conflicts = historyGate?.conflicts ?? [];
+    const format = this.#deps.isLevelUndecided() ? undefined : level?.current;
     return {
-      history: historyHealth({ mode, committed, conflicts, format: level?.current }),
+      history: historyHealth({ mode, committed, conflicts, format, protections }),
       ...(conflicts.length > 0 && { peers: withConflicts(peers, conflicts, mode) }),
     };
   }

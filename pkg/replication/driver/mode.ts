@@ -117,6 +117,11 @@ export abstract class Mode<State, I, E> {
     return undefined;
   }
 
+  /** True in a new deployment, until its leader has chosen the format level. */
+  isLevelUndecided(): boolean {
+    return false;
+  }
+
   /** Adds details that only the mode knows to an error from the core. */
   explain(refusal: ReplicationError): ReplicationError {
     return refusal;

@@ -9,6 +9,7 @@ import {
 import { messageOf } from "../../base/message-of.js";
 import type { Cancel, Clock, Metrics, Timers } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
+import type { LevelProtection } from "../history/health.js";
 import {
   type BookmarkTimelines,
   HISTORY_ACTION,
@@ -57,6 +58,7 @@ export interface NodeDeps<State, I extends Kind, E extends Kind> extends DiskMon
   readonly log: LogStore;
   /** Undefined if the state machine has no format levels. */
   readonly level?: FormatLevelCache | undefined;
+  readonly protections?: readonly LevelProtection[] | undefined;
   /** The identity of the log. Without it, entries are identified by their terms alone. */
   readonly history?: NodeHistory | undefined;
   /** Compares that identity with the peers'. */
@@ -220,6 +222,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       mode: identity.mode,
       history,
       view: () => this.#driver.view(),
+      isLevelUndecided: () => mode.isLevelUndecided(),
       causeOf: (first) => mode.timelineCause(first),
       publish: (timelines) => listener.onTimelines?.(timelines),
     });

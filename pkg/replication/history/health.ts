@@ -17,7 +17,28 @@ export function conflictReason(conflicts: readonly HistoryConflict[], isIsolated
   return `${describeConflict(conflict)}; both keep their data; to see what each side would lose, run on ${where}: nornicctl rejoin`;
 }
 
+/** A protection against wrong results that begins at a format level. */
+export interface LevelProtection {
+  readonly level: number;
+  /** Default: all. */
+  readonly modes?: readonly Mode[];
+  /** Its name, and what can be wrong without it. */
+  readonly text: string;
+}
+
+const HISTORY_PROTECTIONS: readonly LevelProtection[] = [
+  { level: HISTORY_LEVEL, text: "history check of bookmarks" },
+  {
+    level: HISTORY_LEVEL,
+    modes: ["ha_standby", "raft", "multi_region"],
+    text: "history check of members that run an earlier release",
+  },
+  { level: HISTORY_LEVEL, modes: ["multi_region"], text: "history check between regions" },
+];
+
 export interface HistoryStatus {
+  /** Those of the kind of state. */
+  readonly protections?: readonly LevelProtection[] | undefined;
   readonly mode: Mode;
   readonly committed: History;
   readonly conflicts: readonly HistoryConflict[];
@@ -29,22 +50,16 @@ export function historyHealth({
   committed,
   conflicts,
   format,
+  protections = [],
 }: HistoryStatus): HistoryHealth {
-  const isUpgrading = committed.last > 0 && format !== undefined && format.level < HISTORY_LEVEL;
+  const isInactive = ({ level, modes = [mode] }: LevelProtection): boolean =>
+    committed.last > 0 && format !== undefined && format.level < level && modes.includes(mode);
   return {
     id: committed.origin?.id ?? null,
     timeline: committed.timelines.at(-1)?.id ?? null,
     conflicts,
-    inactive: isUpgrading ? protectionsOfUpgrade(mode) : [],
+    inactive: [...protections, ...HISTORY_PROTECTIONS].filter(isInactive).map(({ text }) => text),
   };
-}
-
-function protectionsOfUpgrade(mode: Mode): string[] {
-  return [
-    "history check of bookmarks",
-    ...(mode === "standalone" ? [] : ["history check of members that run an earlier release"]),
-    ...(mode === "multi_region" ? ["history check between regions"] : []),
-  ];
 }
 
 /** Marks the peers that are connected but exchange no data with this node. */

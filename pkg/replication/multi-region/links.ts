@@ -94,8 +94,13 @@ export class RegionLinks {
     try {
       const { payload } = await link.connection.call(frame, options);
       link.kindConflict = undefined;
-      formats.heard(region, readResponseFormat(payload));
-      return { answer: readResponseFrame(payload), ...readResponseExtras(payload) };
+      const answer = readResponseFrame(payload);
+      formats.heard(
+        region,
+        readResponseFormat(payload),
+        "have" in answer ? answer.have : undefined,
+      );
+      return { answer, ...readResponseExtras(payload) };
     } catch (error) {
       link.kindConflict = kindConflictOf(error);
       throw error;

@@ -3,8 +3,11 @@ import type { AdminCommand, AdminTask, ModeHealth, SettleRead } from "../driver/
 import { TickClock } from "../driver/peers/tick-clock.js";
 import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
+import { HISTORY_LEVEL } from "../history/node-history.js";
 import {
   type ContentCheck,
+  FIRST_FORMAT,
+  type FormatInfo,
   MessageType,
   type PeerMessage,
   type RegionInfo,
@@ -12,7 +15,7 @@ import {
 import { RaftMode, type RaftModeDeps } from "../raft/index.js";
 import { RAFT_EVENTS } from "../raft/notes.js";
 import type { ReadLevel, RegionHealth } from "../replicator.js";
-import type { LinkedClusters } from "../upgrade/index.js";
+import { type Founding, type LinkedClusters, reportedFormat } from "../upgrade/index.js";
 import { RegionAdminCommands } from "./admin-commands.js";
 import { RegionBootstrap } from "./bootstrap.js";
 import { ClockAlarms } from "./clock-alarms.js";
@@ -28,7 +31,7 @@ import { RegionMetrics } from "./metrics.js";
 import { allRegions, type MultiRegionDeps } from "./mode-deps.js";
 import { REGION_EVENTS, type RegionEvent } from "./notes.js";
 import { Promotions } from "./promotions.js";
-import { RegionFormats } from "./region-formats.js";
+import { hasChanges, RegionFormats } from "./region-formats.js";
 import { type Propose, regionProposer } from "./region-proposals.js";
 import { RegionStreamer } from "./region-streamer.js";
 import { RegionWaits } from "./region-waits.js";
@@ -94,7 +97,7 @@ export class MultiRegionMode extends RaftMode {
       settings,
       objection: () => checkMemberModes(this.admin),
       propose,
-      append: (writes) => this.#admitByHistory(writes),
+      append: (writes) => this.initialLevel.pass(writes, (passed) => this.#admitByHistory(passed)),
       applied: () => this.host.applied().index,
       invalidate: () => this.#poller.invalidate(),
       note: (event, reason) => this.#note(event, settings.self, reason),
@@ -135,7 +138,7 @@ export class MultiRegionMode extends RaftMode {
       take: (message) => this.#streamer.request(message),
       format: () => this.#deps.level?.current,
       surveyFormat: () => this.upgrade.survey(),
-      followFormat: (level) => this.upgrade.follow(level),
+      followFormat: (level) => this.#followLevel(level),
       note: (region, reason) => this.#note("region_disagrees", region, reason),
     });
   }
@@ -455,17 +458,54 @@ export class MultiRegionMode extends RaftMode {
 
   /** Queries every other region, except those that are given up. */
   protected override linkedFormats(timeoutMs: number): ReturnType<LinkedClusters> {
-    const { self, others } = this.#deps.settings;
-    const message = { from: self, contains: this.#info?.have ?? new Map(), runs: [] };
-    const queried = others.filter((region) => this.#info?.lost.has(region) !== true);
     return Promise.all(
-      queried.map(async (region) => {
-        const response = await this.#links
-          .survey(region, message, { timeoutMs, isStreaming: () => this.#streamer.isLeading })
-          .catch((error: Error) => new ReplicationError("NO_LEADER", error.message));
-        return { name: `region ${region}`, response };
+      this.#linkedRegions().map(async (region) => {
+        return { name: `region ${region}`, response: await this.#survey(region, timeoutMs) };
       }),
     );
+  }
+
+  /** A new region may have chosen its level alone. Following it must not cut an older one off. */
+  #followLevel(level: number): void {
+    const isExcluded = (region: RegionId): boolean =>
+      this.#formats.lacks(region, level) && this.#links.isConnected(region);
+    if (!this.#linkedRegions().some(isExcluded)) this.upgrade.follow(level);
+  }
+
+  #linkedRegions(): readonly RegionId[] {
+    return this.#deps.settings.others.filter((region) => this.#info?.lost.has(region) !== true);
+  }
+
+  #survey(region: RegionId, timeoutMs: number): Promise<FormatInfo | ReplicationError> {
+    const contains = this.#info?.have ?? new Map();
+    const message = { from: this.#deps.settings.self, contains, runs: [] };
+    return this.#links
+      .survey(region, message, { timeoutMs, isStreaming: () => this.#streamer.isLeading })
+      .catch((error: Error) => new ReplicationError("NO_LEADER", error.message));
+  }
+
+  /** A region logs commands of its own, so its version vector shows whether it is new. */
+  protected override founding(): Founding {
+    const cluster = super.founding();
+    const level = (): number => this.#deps.level?.current?.level ?? FIRST_FORMAT.level;
+    const query = async (region: RegionId): Promise<FormatInfo | undefined> => {
+      if (!this.#formats.isKnown(region)) return undefined;
+      const format = reportedFormat(await this.#survey(region, this.#deps.callTimeoutMs));
+      // A region with a silent member reports its current level as its highest.
+      if (format === undefined || format.newest === FIRST_FORMAT.level) return undefined;
+      return format.level > FIRST_FORMAT.level ? { ...format, newest: format.level } : format;
+    };
+    return {
+      term: () => (this.#bootstrap.isOpen ? cluster.term() : null),
+      isNew: () => level() === FIRST_FORMAT.level && !hasChanges(this.#info),
+      sources: () => [
+        ...cluster.sources(),
+        ...this.#linkedRegions().map((one) => ({ name: `region ${one}`, query: () => query(one) })),
+      ],
+      ceiling: () => this.#formats.ceiling,
+      // The first write must follow the beginning of a timeline.
+      isStale: () => level() >= HISTORY_LEVEL && this.#info?.history === undefined,
+    };
   }
 
   /** Fetches another region's version vector. */

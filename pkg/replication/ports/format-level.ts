@@ -29,7 +29,7 @@ export const VERSIONS_LEVEL = 8;
 /** The first format level with stricter checks of an application's code. */
 export const APPLY_CHECKS_LEVEL = 9;
 
-/** The admin action that makes the leader negotiate the application's version at once. */
+/** Makes the leader negotiate a new cluster's level and the application's version at once. */
 export const RAISE_VERSION_ACTION = "raise version";
 
 /** The format level assumed for releases that predate format levels. */

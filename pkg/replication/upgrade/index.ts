@@ -5,4 +5,5 @@
  */
 
 export { FormatLevelCache } from "./format-level-cache.js";
-export { type LinkedClusters, Upgrade } from "./upgrade.js";
+export { type Founding, InitialLevel, isNewLog } from "./initial-level.js";
+export { FORMAT_QUERY, type LinkedClusters, reportedFormat, Upgrade } from "./upgrade.js";

@@ -63,32 +63,6 @@ it.each([
   },
 );
 
-it("UP-4 the first leader waits for silent members, and defers to the operator if one is older", async () => {
-  let response: JsonValue | ReplicationError = SILENT;
-  const { upgrade, proposed } = await setup(() => response);
-  const tick = async (atMs: number, readyIndex: number | null = 2) => {
-    upgrade.tick(readyIndex, atMs);
-    await settle();
-  };
-  await tick(0);
-  response = NEW;
-  await tick(10);
-  await tick(2_000, 3);
-  await tick(3_000, null);
-  expect(proposed).toEqual([]);
-  await tick(4_000);
-  expect(proposed).toHaveLength(1);
-
-  const mixed = await setup(() => response);
-  response = OLD;
-  mixed.upgrade.tick(1, 0);
-  await settle();
-  response = NEW;
-  mixed.upgrade.tick(1, 5_000);
-  await settle();
-  expect(mixed.proposed).toEqual([]);
-});
-
 it("UP-5 a region waits for the other regions, and follows one that has raised the level", async () => {
   let other: FormatInfo | ReplicationError = SILENT;
   const { upgrade, proposed } = await setup(
@@ -99,33 +73,22 @@ it("UP-5 a region waits for the other regions, and follows one that has raised t
   await expect(finish()).rejects.toThrow("region us does not answer");
   other = { level: 1, newest: 1 };
   await expect(finish()).rejects.toThrow("region us runs an older version");
-  upgrade.tick(1, 0);
+  upgrade.tick(true, 0);
   await settle();
   expect(await upgrade.survey()).toEqual(NEW);
   expect(proposed).toEqual([]);
   upgrade.follow(2);
-  upgrade.tick(null, 5_000);
-  upgrade.tick(900, 5_000);
+  upgrade.tick(false, 5_000);
+  upgrade.tick(true, 5_000);
   await settle();
   expect(proposed).toHaveLength(1);
 
   const late = await setup(() => OLD);
   expect(await late.upgrade.survey()).toEqual({ level: 1, newest: 1 });
   late.upgrade.follow(2);
-  late.upgrade.tick(900, 5_000);
+  late.upgrade.tick(true, 5_000);
   await settle();
   expect(late.proposed).toEqual([]);
-});
-
-it("UP-4 a new cluster rises to the highest level that its oldest member supports", async () => {
-  let member = NEW;
-  const { upgrade, proposed } = await setup(() => member, undefined, 3);
-  upgrade.tick(1, 0);
-  await settle();
-  member = { level: 2, newest: 3 };
-  upgrade.tick(1, 5_000);
-  await settle();
-  expect(proposed.map(({ payload }) => decodeLevel(payload)?.level)).toEqual([2]);
 });
 
 it.each([2, 3])(
@@ -138,7 +101,7 @@ it.each([2, 3])(
     );
     upgrade.follow(2);
     for (const atMs of [0, 5_000]) {
-      upgrade.tick(900, atMs);
+      upgrade.tick(true, atMs);
       await settle();
     }
     expect(proposed.map(({ payload }) => decodeLevel(payload)?.level)).toEqual([2]);

@@ -1,4 +1,5 @@
 import type { JsonValue, NodeId } from "../../base/index.js";
+import { messageOf } from "../../base/message-of.js";
 import type { AdminCommand } from "../driver/mode.js";
 import type { Write, WriteResult } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
@@ -13,6 +14,7 @@ import {
 } from "../ports/index.js";
 import { awaitsRules, negotiateRules } from "./application-rules.js";
 import type { FormatLevelCache } from "./format-level-cache.js";
+import type { InitialLevel } from "./initial-level.js";
 
 export interface MemberResponse {
   readonly node: NodeId;
@@ -39,23 +41,19 @@ export interface UpgradeDeps {
   /** Runs an admin command on every other member and collects the responses. */
   others(command: AdminCommand): Promise<readonly MemberResponse[]>;
   readonly neighbours?: LinkedClusters | undefined;
+  readonly initial?: Pick<InitialLevel, "isChoosing" | "settle">;
   append(write: Write): void;
 }
 
 /**
- * The admin action that queries a node's format level. Releases that predate format levels reject
+ * The admin command that queries a node's format level. Releases that predate format levels reject
  * it.
  */
-const FORMAT = "format";
+export const FORMAT_QUERY: AdminCommand = { action: "format", args: {} };
 /** Interval between automatic attempts to raise the level, in milliseconds. */
 const RETRY_MS = 1_000;
 /** Timeout for querying the linked clusters, in milliseconds. */
 const LINKED_TIMEOUT_MS = 5_000;
-/**
- * A leader appends an entry when its term starts (RA-9). If that entry is at or below this log
- * index, the leader is the first one of a new cluster.
- */
-const BOOTSTRAP_INDEX_MAX = 2;
 
 interface MemberFormat {
   readonly node: string;
@@ -78,7 +76,6 @@ interface MemberFormat {
 export class Upgrade {
   readonly #deps: UpgradeDeps;
   #lastAttemptMs = Number.NEGATIVE_INFINITY;
-  #isDeclined = false;
   #isRaising = false;
   /**
    * The highest format level that a linked cluster, such as another region, is known to use. This
@@ -96,7 +93,7 @@ export class Upgrade {
    */
   queryLocal(action: string): JsonValue | undefined {
     const format = this.#deps.level?.current;
-    return action === FORMAT && format !== undefined ? { ...format } : undefined;
+    return action === FORMAT_QUERY.action && format !== undefined ? { ...format } : undefined;
   }
 
   /**
@@ -147,16 +144,12 @@ export class Upgrade {
   }
 
   /**
-   * UP-4: the first leader of a new cluster raises the format level automatically, to the highest
-   * that every member supports. Any leader raises the application's version.
-   * @param readyIndex - the first index of this node's term as leader; null if it is not the leader
+   * On the leader, follows a linked cluster's level, and raises the application's version.
    */
-  tick(readyIndex: number | null, nowMs: number): void {
-    const isFirstLeader = readyIndex !== null && readyIndex <= BOOTSTRAP_INDEX_MAX;
-    if (!isFirstLeader) this.#isDeclined = false;
+  tick(isLeader: boolean, nowMs: number): void {
     const format = this.#deps.level?.current;
-    if (readyIndex === null || format === undefined) return;
-    const raise = this.#dueRaise(format, isFirstLeader);
+    if (!isLeader || format === undefined) return;
+    const raise = this.#dueRaise(format);
     if (raise === undefined) return;
     if (this.#isRaising || nowMs - this.#lastAttemptMs < RETRY_MS) return;
     this.#lastAttemptMs = nowMs;
@@ -168,11 +161,9 @@ export class Upgrade {
       });
   }
 
-  #dueRaise(format: FormatInfo, isFirstLeader: boolean): (() => Promise<unknown>) | undefined {
-    if (format.level < format.newest) {
-      if (this.#followed > format.level) return () => this.#follow();
-      if (isFirstLeader && !this.#isDeclined) return () => this.#raiseNewCluster();
-    }
+  #dueRaise(format: FormatInfo): (() => Promise<unknown>) | undefined {
+    if (format.level < Math.min(format.newest, this.#followed)) return () => this.#follow();
+    if (this.#deps.initial?.isChoosing) return undefined;
     return awaitsRules(format) ? () => this.raiseVersion(false) : undefined;
   }
 
@@ -183,6 +174,7 @@ export class Upgrade {
    * @param levelMin - the format level of a new log, which all members are known to support
    */
   async raiseVersion(isAwaited: boolean, levelMin = 0): Promise<null> {
+    if (isAwaited) await this.#deps.initial?.settle();
     if (!awaitsRules(this.#deps.level?.current)) return null;
     const { members } = await this.#queryFormats(0);
     await this.#deps.level?.refresh?.();
@@ -218,18 +210,6 @@ export class Upgrade {
     if (members.every(({ newest }) => newest !== null && newest >= level)) await this.raise(level);
   }
 
-  /** Raises a new cluster to the highest level that all members and linked clusters support. */
-  async #raiseNewCluster(): Promise<void> {
-    const { format, members, neighbours } = await this.#queryFormats();
-    const all = [...members, ...neighbours];
-    const level = Math.min(...all.map(({ newest }) => newest ?? format.newest));
-    if (level > format.level) {
-      if (all.some(({ state }) => state === "silent")) return;
-      await this.raise(level, negotiateRules({ ...format, level }, members));
-    }
-    this.#isDeclined = level < format.newest;
-  }
-
   async #finish(toLeader: (() => Promise<JsonValue>) | undefined): Promise<JsonValue> {
     if (toLeader === undefined) await this.raiseVersion(false);
     const survey = await this.#queryFormats();
@@ -256,7 +236,7 @@ export class Upgrade {
       throw new ReplicationError("CONFLICT", "this state machine has no format levels");
     }
     const [responses, linked = []] = await Promise.all([
-      this.#deps.others({ action: FORMAT, args: {} }),
+      this.#deps.others(FORMAT_QUERY),
       timeoutMs > 0 ? this.#deps.neighbours?.(timeoutMs) : undefined,
     ]);
     const own: MemberFormat = {
@@ -287,16 +267,24 @@ function toStatus({ format, members, neighbours }: FormatSurvey) {
   };
 }
 
+/** Parses the response to `FORMAT_QUERY`; undefined if the member did not respond. */
+export function reportedFormat(
+  response: JsonValue | FormatInfo | ReplicationError,
+): FormatInfo | undefined {
+  if (!(response instanceof ReplicationError)) return toFormat(response);
+  return response.code === "CONFLICT" ? FIRST_FORMAT : undefined;
+}
+
 function toMember(
   node: string,
   response: JsonValue | FormatInfo | ReplicationError,
   newest: number,
 ): MemberFormat {
-  if (response instanceof ReplicationError && response.code !== "CONFLICT") {
-    const reason = `does not answer (${response.message})`;
+  const reported = reportedFormat(response);
+  if (reported === undefined) {
+    const reason = `does not answer (${messageOf(response)})`;
     return { node, state: "silent", level: null, newest: null, reason };
   }
-  const reported = response instanceof ReplicationError ? FIRST_FORMAT : toFormat(response);
   if (reported.newest >= newest) return { node, state: "ready", ...reported, reason: null };
   const reason = `runs an older version, which applies up to level ${reported.newest}`;
   return { node, state: "old", ...reported, reason };

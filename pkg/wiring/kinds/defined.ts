@@ -12,5 +12,11 @@ export const DEFINED_KIND: StateKind = {
   canBePreloaded: false,
   hasIncrementalDigest: false,
   isVersioned: true,
+  protections: [
+    {
+      level: 9,
+      text: "list of commands: members of different releases can disagree on a new command",
+    },
+  ],
   offline: () => import("./defined-offline.js"),
 };

@@ -3,6 +3,7 @@ import type { Config } from "../../config/index.js";
 import type { DataDirectories } from "../../data-dir/layout.js";
 import type { StoredKind } from "../../data-dir/stored-kinds.js";
 import type { MultiRegionDeps } from "../../replication/client/multi-region-replicator.js";
+import type { LevelProtection } from "../../replication/history/health.js";
 import type { ContentCheck, StateMachine } from "../../replication/ports/index.js";
 import type { OfflineState } from "../../replication/ports/state-kind.js";
 import type { RulesModule } from "./command-rules.js";
@@ -27,6 +28,8 @@ export interface KindTraits extends StoredKind {
   readonly hasIncrementalDigest: boolean;
   /** Whether the format has an application's version. Undefined if the application decides. */
   readonly isVersioned?: boolean | undefined;
+  /** The status lists those that the format level in effect lacks. */
+  readonly protections?: readonly LevelProtection[] | undefined;
 }
 
 /** WI-22: everything in which kinds of state differ. Other code never tests for a kind. */

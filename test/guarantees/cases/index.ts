@@ -1,6 +1,7 @@
 import type { Guarantee } from "../harness/guarantee.js";
 import { backup } from "./backup.js";
 import { errors } from "./errors.js";
+import { formatLevel } from "./format-level.js";
 import { join } from "./join.js";
 import { lifecycle } from "./lifecycle.js";
 import { lowDisk } from "./low-disk.js";
@@ -18,6 +19,7 @@ export const GUARANTEES: Readonly<Record<string, readonly Guarantee[]>> = {
   reads,
   errors,
   lifecycle,
+  "format-level": formatLevel,
   "low-disk": lowDisk,
   stall,
   join,

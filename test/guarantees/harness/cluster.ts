@@ -77,7 +77,7 @@ export class Cluster {
     this.members.push(...ids.map(create));
     this.#remotes.push(...remotes.map(create));
     if (mode === "ha_standby") this.#witnessEnv = envOf(WITNESS);
-    await this.start();
+    await (this.#setup.isUnstarted ? this.#startWitness() : this.start());
   }
 
   get #replicas(): readonly TestNode[] {
@@ -141,12 +141,16 @@ export class Cluster {
     return written;
   }
 
-  /** Starts whatever is stopped, and waits for full working order. */
-  async start(): Promise<void> {
+  async #startWitness(): Promise<void> {
     if (this.#witnessEnv !== undefined) {
       const { config } = loadConfig({ env: this.#witnessEnv });
       this.#witness ??= await openWitness(config, { logger: silentLogger, metrics: noMetrics });
     }
+  }
+
+  /** Starts whatever is stopped, and waits for full working order. */
+  async start(): Promise<void> {
+    await this.#startWitness();
     await Promise.all(this.#replicas.map((node) => node.isRunning || node.start()));
     await Promise.all(this.#replicas.map(({ handle }) => handle.ready({ timeoutMs: 60_000 })));
     await expect.poll(() => this.#findProblem()).toBeUndefined();

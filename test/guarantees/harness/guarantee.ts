@@ -12,6 +12,8 @@ export interface Setup {
   readonly hasBackup?: boolean;
   /** Omits the second region of `multi_region`, which would undo a rollback of the first. */
   readonly hasOneRegion?: boolean;
+  /** The only case of this setup starts the nodes itself. */
+  readonly isUnstarted?: boolean;
   /** Puts all nodes on one volume of this size. */
   readonly volumeMib?: number;
 }

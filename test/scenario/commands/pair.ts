@@ -22,12 +22,6 @@ export const pair: Command = {
         all.map(({ role, reason }, at) => `${ids[at]} is ${role} (${reason})`).join(),
       );
     });
-    // A new pair raises its format level automatically. That entry shifts the log indexes that
-    // scripts expect.
-    await context.until("the pair has raised its format level", async () => {
-      const { body } = await context.request(primary as string, "GET", "/admin/upgrade");
-      return body.level === body.newest;
-    });
     return `${primary} is primary, the others are in sync`;
   },
 };

@@ -30,12 +30,6 @@ export const regions: Command = {
     }
     const leaders = all.map(({ nodes }) => nodes.split(",", 1)[0] as string);
     for (const id of leaders) await lead.run(context, new Arguments(id));
-    // The automatic raise would coincide with a later step, or be lost with the first leader.
-    for (const id of leaders) {
-      await context.until(`${id} has raised its format level`, async () => {
-        return (await context.request(id, "POST", "/admin/upgrade/finish", {})).status === 200;
-      });
-    }
     for (const id of leaders) {
       await context.until(`${id} streams to every remote region`, async () => {
         const { regions: seen } = await context.health(id);

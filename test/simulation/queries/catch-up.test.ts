@@ -24,7 +24,7 @@ it.each(["ha_standby", "multi_region"] as const)(
     const replicatorOf = ({ process }: Machine) => process?.queries && process.replicator;
     const story = async () => {
       await simulation.start();
-      await simulation.awaitFormatLevel();
+      await simulation.awaitLeaders();
       await simulation.wait(1_000, 1_000);
       const leader = machines.map(replicatorOf).find((one) => one?.isLeader());
       const follower = machines.find((one) => replicatorOf(one) !== leader) as Machine;

@@ -28,7 +28,7 @@ async function simulate(mode: ModeName, story: (simulation: QueriesSimulation) =
   const simulation = new QueriesSimulation(mode, SEED, undefined);
   const run = async () => {
     await simulation.start();
-    await simulation.awaitFormatLevel();
+    await simulation.awaitLeaders();
     await simulation.wait(1_000, 1_000);
     await story(simulation);
   };

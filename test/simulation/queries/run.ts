@@ -25,7 +25,6 @@ export async function runSeed(mode: ModeName, seed: number, bug?: PlantedBug): P
   const scenario = async () => {
     await simulation.start();
     for (const clients of all) await clients.prepare();
-    await simulation.awaitFormatLevel();
     const faults = Promise.all(
       simulation.clusters.map((cluster) => simulation.injectFaults(cluster)),
     );

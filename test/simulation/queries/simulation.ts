@@ -74,18 +74,10 @@ export class QueriesSimulation {
     });
   }
 
-  /**
-   * Waits until the first leader has raised the format level. Below it, queries have weaker
-   * guarantees.
-   */
-  async awaitFormatLevel(): Promise<void> {
-    const isRaised = async ({ process }: Machine) => {
-      const format = await process?.storage?.format?.();
-      return format !== undefined && format.level === format.newest;
-    };
-    while (!(await Promise.all(this.#machines.map(isRaised))).every(Boolean)) {
-      await this.wait(POLL_MS, POLL_MS);
-    }
+  async awaitLeaders(): Promise<void> {
+    const hasLeader = ({ machines }: Cluster): boolean =>
+      machines.some(({ process }) => process?.queries && process.replicator?.isLeader());
+    while (!this.clusters.every(hasLeader)) await this.wait(POLL_MS, POLL_MS);
   }
 
   /** Injects crashes and partitions into one cluster while its clients run. */

@@ -23,10 +23,6 @@ export class Deployment extends RegionsLab {
     const all = Object.fromEntries(regions.map((region) => [region, settings]));
     const lab = new Deployment(regions, nodesEach, all);
     await lab.start(lab.nodes);
-    await lab.expectSoon(async () => {
-      for (const { storage } of lab.nodes)
-        expect((await storage?.format())?.level).toBe(settings.newestLevel);
-    });
     await lab.converged();
     return lab;
   }

@@ -25,7 +25,10 @@ export interface OpenQueriesParts extends RuntimeDeps {
   readonly replicator: Pick<Replicator, "read" | "mode" | "isLeader">;
   readonly storage: SqliteStorage;
   readonly transactions: TransactionManager;
-  readonly service: Pick<Service, "writeCreations" | "write" | "allows" | "beginUsers">;
+  readonly service: Pick<
+    Service,
+    "writeCreations" | "write" | "allows" | "settleLevel" | "beginUsers"
+  >;
   /** The default read consistency level. */
   readonly readLevel: ReadLevel;
   /**
@@ -81,6 +84,7 @@ export async function openQueries(parts: OpenQueriesParts): Promise<Queries> {
       return receipt;
     },
     beginUsers: (actor, options) => service.beginUsers(actor, options),
+    settleLevel: (signal) => service.settleLevel(signal),
     allowsNewer: () => service.allows("note"),
     allowsIntents: isMultiRegion
       ? async () => isFeatureEnabled("writeIntents", (await storage.format?.())?.level ?? 0)

@@ -95,6 +95,7 @@ export interface QueriesParts extends LifetimeDeps {
   readonly write: (writes: Writes, options: CommitOptions) => Promise<Receipt>;
   readonly findRequest: FindRequest;
   readonly beginUsers: Service["beginUsers"];
+  readonly settleLevel: Service["settleLevel"];
   /** Whether every member knows the operations of format level 2. */
   readonly allowsNewer: () => Promise<boolean>;
   /** Whether this node has applied format level 8. Only a region provides it. */
@@ -425,12 +426,20 @@ export class OpenTransaction implements QueryTransaction {
         activities = await transactions.registry.list(this.#lifetime.client);
       else if (begun.needs === "server") server = await this.#serverInfo();
       else {
+        if (!hasClusterLocks) await this.#settleLevel();
         await this.#seeLeaderState();
         if (!recordsIntents && (await this.#deps.allowsIntents?.()))
           this.#shared.recordsIntents = true;
         this.#writeMode ??= this.#modeOf(await this.#isClusterWide());
       }
     }
+  }
+
+  /** The first write of a new cluster must run on a snapshot that has the chosen format level. */
+  async #settleLevel(): Promise<void> {
+    if (await this.#deps.transactions.isClusterWide()) return;
+    await this.#deps.settleLevel(this.#own.options.signal);
+    if (await this.#isClusterWide()) await this.#barrier("LEADER");
   }
 
   async #serverInfo(): Promise<ServerInfo> {
@@ -461,6 +470,7 @@ export class OpenTransaction implements QueryTransaction {
     const { readOnly = false, serializable, database } = options;
     const { cancelFlag: cancel } = this.#lifetime.session;
     let isolation: TransactionStart["isolation"] = "read committed";
+    if (serializable && !readOnly) await this.#settleLevel();
     if (serializable) isolation = (await this.#isClusterWide()) ? "serializable" : "snapshot";
     const [startedMs, isRestricted] = [this.#startedMs, this.#denial !== undefined];
     return { readOnly, isRestricted, isStatement, isolation, startedMs, database, cancel };

@@ -21,7 +21,15 @@ import {
 import { CatchUp, type ReplicaPosition } from "../../progress/index.js";
 import type { Divergence } from "../../replicator.js";
 import type { SnapshotTransfers, SnapshotTransfersHost } from "../../snapshot/index.js";
-import { type LinkedClusters, Upgrade } from "../../upgrade/index.js";
+import {
+  FORMAT_QUERY,
+  type Founding,
+  InitialLevel,
+  isNewLog,
+  type LinkedClusters,
+  reportedFormat,
+  Upgrade,
+} from "../../upgrade/index.js";
 import { VERIFY_LIMITS, Verification, type VerificationHost } from "../../verification/index.js";
 import {
   type AdminCommand,
@@ -46,6 +54,8 @@ const SLOW_TICK_MS = 100;
 /** The admin action that collects the addresses at which the members serve clients. */
 const FRONT_ENDS = "front ends";
 const FRONT_ENDS_TIMEOUT_MS = 1_000;
+/** How long the first write of a new deployment waits for a silent member or region. */
+const FIRST_WRITE_WAIT_MS = 2_000;
 /** These admin commands read or replace all data. */
 const LONG_COMMANDS: ReadonlySet<string> = new Set([
   "verify",
@@ -82,6 +92,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
   protected readonly failovers: FailoverLog;
   protected readonly verification: Verification;
   protected readonly upgrade: Upgrade;
+  protected readonly initialLevel: InitialLevel;
   protected readonly admin: AdminRouter;
   protected abstract readonly writes: WriteRouter;
   /** The admin action that transfers leadership. */
@@ -125,7 +136,15 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
       sampleRatio: settings.verifySampleRatio,
     };
     this.verification = new Verification(verificationDeps, this.#verificationHost());
+    this.initialLevel = new InitialLevel({
+      ...this.founding(),
+      clock,
+      waitMs: Math.min(FIRST_WRITE_WAIT_MS, timing.retryMs / 4),
+      format: () => deps.level?.current,
+      raise: (level, rules) => this.upgrade.raise(level, rules),
+    });
     this.upgrade = new Upgrade({
+      initial: this.initialLevel,
       self: deps.nodeId,
       level: deps.level,
       others: (command) => this.admin.atOthers(command),
@@ -213,7 +232,27 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
 
   /** Passes writes to the node. A subclass may hold them back. */
   protected admit(writes: readonly Write[]): void {
-    this.host.append(writes);
+    this.initialLevel.pass(writes, (admitted) => this.host.append(admitted));
+  }
+
+  /** Called during construction, before the fields of a subclass exist. */
+  protected founding(): Founding {
+    return {
+      term: () => {
+        const { lead, hard } = this.host.state();
+        return lead !== null && hard.commit >= lead.readyIndex ? hard.term : null;
+      },
+      isNew: () => isNewLog(this.#deps.log),
+      sources: () =>
+        this.otherMembers().map((name) => ({
+          name,
+          query: async () => reportedFormat(await this.admin.at(name, FORMAT_QUERY)),
+        })),
+    };
+  }
+
+  override isLevelUndecided(): boolean {
+    return this.initialLevel.isUndecided;
   }
 
   override propose(writes: readonly Write[]): void {
@@ -254,6 +293,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
     this.#ticking = timers.after(timing.tickMs, () => {
       this.input();
       const nowMs = clock.monotonicMs();
+      this.initialLevel.advance();
       this.onTick(nowMs);
       if (nowMs - this.#slowMs >= SLOW_TICK_MS) {
         this.#slowMs = nowMs;
@@ -261,7 +301,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
         this.onSlowTick(nowMs);
         this.verification.tick();
         this.#slowLeader.tick(nowMs);
-        this.upgrade.tick(this.host.state().lead?.readyIndex ?? null, nowMs);
+        this.upgrade.tick(this.host.view().isLeader, nowMs);
       }
       if (this.#closing === undefined) this.#scheduleTick();
     });

@@ -1,0 +1,192 @@
+import type { LogIndex } from "../../base/index.js";
+import type { Clock } from "../../runtime/index.js";
+import type { Write } from "../driver/tickets.js";
+import { ReplicationError } from "../errors.js";
+import type { ApplicationRules, FormatInfo, LogStore } from "../ports/index.js";
+import { negotiateRules } from "./application-rules.js";
+
+const POLL_MS = 200;
+const SCAN_BYTES = 65_536;
+
+/** A member or another region. */
+export interface FormatSource {
+  readonly name: string;
+  /** Resolves with undefined if it does not respond. Never rejects. */
+  query(): Promise<FormatInfo | undefined>;
+}
+
+/** What a replication mode knows about the deployment that it may be founding. */
+export interface Founding {
+  /** The term in which this node accepts writes; null if it does not. */
+  term(): number | null;
+  /** Whether the data has neither a client's write nor a chosen level. */
+  isNew(): boolean;
+  sources(): readonly FormatSource[];
+  /** An upper bound on the level that is known without a query. */
+  ceiling?(): number;
+  /** Whether the mode has yet to notice that the level has risen. */
+  isStale?(): boolean;
+}
+
+export interface InitialLevelDeps extends Founding {
+  readonly clock: Clock;
+  /** How long the first write waits for a source that does not respond. */
+  readonly waitMs: number;
+  format(): FormatInfo | undefined;
+  raise(level: number, rules: ApplicationRules | undefined): Promise<void>;
+}
+
+interface Waiter {
+  readonly sinceMs: number;
+  done(refusal?: ReplicationError): void;
+}
+
+interface Choice {
+  readonly term: number;
+  phase: "querying" | "raising" | "raised" | "settled";
+  polledMs: number;
+  readonly responses: Map<string, FormatInfo>;
+  readonly pending: Set<string>;
+}
+
+/**
+ * UP-4: any leader of a new deployment chooses its format level before the first write. A level
+ * excludes older releases for good, so silent nodes are disregarded only once a write is waiting.
+ */
+export class InitialLevel {
+  readonly #deps: InitialLevelDeps;
+  readonly #waiters: Waiter[] = [];
+  #choice: Choice | undefined;
+
+  constructor(deps: InitialLevelDeps) {
+    this.#deps = deps;
+  }
+
+  /** Whether the level is yet to be chosen, as far as this node knows. */
+  get isUndecided(): boolean {
+    const format = this.#deps.format();
+    return format !== undefined && format.level < format.newest && this.#deps.isNew();
+  }
+
+  /** Whether this node leads, and holds clients' writes back. */
+  get isChoosing(): boolean {
+    const choice = this.#current();
+    return choice !== undefined && choice.phase !== "settled";
+  }
+
+  /** Passes the writes to `append`; those of clients only after the level is in effect. */
+  pass(writes: readonly Write[], append: (writes: readonly Write[]) => void): void {
+    if (!this.isChoosing) {
+      append(writes);
+      return;
+    }
+    const internal = writes.filter(({ kind }) => kind !== undefined);
+    const held = writes.filter(({ kind }) => kind === undefined);
+    if (internal.length > 0) append(internal);
+    if (held.length === 0) return;
+    this.#wait((refused) => {
+      if (refused === undefined) append(held);
+      else for (const { onResult } of held) onResult({ refused });
+    });
+  }
+
+  /** Waits like a write, for a client that needs the level in order to prepare one. */
+  settle(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      if (this.isChoosing) this.#wait((refusal) => (refusal ? reject(refusal) : resolve()));
+      else if (this.#choice === undefined && this.isUndecided) reject(noLeader());
+      else resolve();
+    });
+  }
+
+  advance(): void {
+    const choice = this.#current();
+    if (choice?.phase === "querying") this.#poll(choice);
+    if (choice?.phase === "querying") this.#choose(choice);
+    if (choice?.phase !== "raised" || this.#deps.isStale?.()) return;
+    choice.phase = "settled";
+    this.#release();
+  }
+
+  /** Each term chooses anew, because the entry of an earlier one may have been truncated. */
+  #current(): Choice | undefined {
+    const term = this.#deps.term();
+    if (term === (this.#choice?.term ?? null)) return this.#choice;
+    this.#choice = undefined;
+    if (term !== null) {
+      const phase = this.isUndecided ? "querying" : "settled";
+      const polledMs = Number.NEGATIVE_INFINITY;
+      this.#choice = { term, phase, polledMs, responses: new Map(), pending: new Set() };
+    }
+    if (this.#waiters.length > 0) this.#release(noLeader());
+    return this.#choice;
+  }
+
+  #poll(choice: Choice): void {
+    const nowMs = this.#deps.clock.monotonicMs();
+    if (nowMs - choice.polledMs < POLL_MS) return;
+    choice.polledMs = nowMs;
+    if (!this.isUndecided) {
+      choice.phase = "raised";
+      return;
+    }
+    const { responses, pending } = choice;
+    for (const { name, query } of this.#deps.sources()) {
+      if (responses.has(name) || pending.has(name)) continue;
+      pending.add(name);
+      void query().then((format) => {
+        pending.delete(name);
+        if (format !== undefined) responses.set(name, format);
+      });
+    }
+  }
+
+  #choose(choice: Choice): void {
+    const { clock, waitMs, sources, ceiling, raise } = this.#deps;
+    const own = this.#deps.format() as FormatInfo;
+    const all = [own, ...choice.responses.values()];
+    const level = Math.min(ceiling?.() ?? own.newest, ...all.map(({ newest }) => newest));
+    if (level <= own.level) {
+      choice.phase = "raised";
+      return;
+    }
+    const [first] = this.#waiters;
+    const isOverdue = first !== undefined && clock.monotonicMs() - first.sinceMs >= waitMs;
+    if (!isOverdue && !sources().every(({ name }) => choice.responses.has(name))) return;
+    choice.phase = "raising";
+    raise(level, negotiateRules({ ...own, level }, all)).then(
+      () => {
+        choice.phase = "raised";
+      },
+      (refusal: ReplicationError) => {
+        choice.phase = "querying";
+        if (choice === this.#choice)
+          this.#release(refusal.code === "COMMIT_UNKNOWN" ? noLeader() : refusal);
+      },
+    );
+  }
+
+  #wait(done: Waiter["done"]): void {
+    this.#waiters.push({ sinceMs: this.#deps.clock.monotonicMs(), done });
+  }
+
+  #release(refusal?: ReplicationError): void {
+    for (const { done } of this.#waiters.splice(0)) done(refusal);
+  }
+}
+
+/** Whether the log is complete, and holds neither a command nor a format level. */
+export function isNewLog(log: Pick<LogStore, "base" | "last" | "read">): boolean {
+  if (log.base.index > 0) return false;
+  for (let next = 1; next <= log.last.index; ) {
+    const entries = log.read(next as LogIndex, log.last.index, SCAN_BYTES);
+    if (entries.some(({ kind }) => kind === "command" || kind === "level")) return false;
+    next += entries.length;
+  }
+  return true;
+}
+
+function noLeader(): ReplicationError {
+  const cause = "the new cluster has no leader that can choose its format level yet";
+  return new ReplicationError("NO_LEADER", cause, { retryAfterMs: POLL_MS });
+}

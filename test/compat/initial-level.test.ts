@@ -1,0 +1,83 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import path from "node:path";
+import { expect, it, onTestFinished } from "vitest";
+import {
+  LocalCluster,
+  loopbackAddresses,
+  type Topology,
+} from "../../cmd/testing/launcher/index.js";
+import { httpRequest } from "../harness/http-request.js";
+import { NORNICD } from "../harness/nornicd.js";
+import { requires } from "../harness/prerequisites.js";
+import { RegionsCluster } from "../harness/regions-cluster.js";
+import { buildReleased } from "../harness/released.js";
+import { until } from "../harness/until.js";
+import { scaled } from "../support/lane-sampling.js";
+
+const PATIENT = { timeout: 60_000, interval: 100 };
+const TOPOLOGIES: readonly Topology[] = [
+  { mode: "multi_region", regions: { eu: ["a"], us: ["b"] } },
+  { mode: "raft", voters: ["a", "b"] },
+  { mode: "ha_standby", members: ["a", "b"] },
+];
+const STARTS = TOPOLOGIES.flatMap((topology) => ["b", "a"].map((older) => ({ topology, older })));
+
+async function query(url: string, statement: string): Promise<unknown> {
+  const { status, text, body } = await httpRequest(`${url}/query`, "POST", { statement });
+  expect(status, text).toBe(200);
+  return body.rows;
+}
+
+it.for(scaled(STARTS.slice(0, 1), STARTS))(
+  "UP-4 $topology.mode: a starts before b, and $older runs 37652fb",
+  requires("history"),
+  async ({ topology, older }) => {
+    const released = await buildReleased("37652fb");
+    const ids = ["a", "b"];
+    const cluster = new LocalCluster({
+      topology,
+      addresses: await loopbackAddresses(ids),
+      directory: mkdtempSync(path.join(tmpdir(), "initial-level-")),
+      process: { program: NORNICD },
+    });
+    onTestFinished(() => cluster.destroy());
+    const hasRegions = topology.mode === "multi_region";
+    for (const id of ids) {
+      await cluster.launch(id, { program: id === older ? released : NORNICD });
+      if (hasRegions) await until(`${id} leads`, () => cluster.findLeader([id]));
+    }
+    const urls = ids.map((id) => cluster.node(id).url);
+    for (const url of urls) {
+      const level = async () => (await httpRequest(`${url}/admin/upgrade`)).body.level;
+      await expect.poll(level, PATIENT).toBe(8);
+      await query(url, "CREATE ({x: 2.0})");
+    }
+    for (const url of urls)
+      await expect.poll(() => query(url, "MATCH (n) RETURN count(n)"), PATIENT).toEqual([[2]]);
+    const { body } = await httpRequest(`${urls[older === "a" ? 1 : 0]}/health`);
+    const { inactive } = body.replication.history;
+    expect(/consume the same entity/.test(inactive.join())).toBe(hasRegions);
+  },
+);
+
+it("UP-4 the first statements of regions that have never met merge exactly", async () => {
+  const folder = mkdtempSync(path.join(tmpdir(), "initial-level-"));
+  const cluster = await RegionsCluster.make(folder, { nodes: { eu: 1, us: 1 } });
+  onTestFinished(async () => {
+    await cluster.close();
+    rmSync(folder, { recursive: true, force: true });
+  });
+  cluster.cut();
+  const eu = (await cluster.start("eu1")).url;
+  const us = (await cluster.start("us1")).url;
+  for (const region of cluster.regions()) await cluster.leader(region);
+  await query(us, "CREATE FULLTEXT INDEX titles FOR (p:Page) ON EACH [p.title]");
+  for (const url of [eu, us]) {
+    await query(url, "MERGE (p:Page {u: 1}) SET p.n = coalesce(p.n, 0) + 10");
+    await query(url, "CREATE ({x: 2.0, at: datetime()})");
+  }
+  cluster.heal();
+  await cluster.converged();
+  expect(await query(eu, "MATCH (p:Page) RETURN p.n")).toEqual([[20]]);
+});
