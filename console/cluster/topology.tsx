@@ -17,7 +17,7 @@ const REGION_STATES: Readonly<Record<string, readonly [Tone, string]>> = {
   waiting: ["warn", "waits for a third region"],
   asking: ["bad", "not responding"],
   refused: ["bad", "refuses the stream"],
-  needs_copy: ["bad", "needs a full copy"],
+  needs_copy: ["bad", "needs a merge"],
   given_up: ["plain", "given up"],
 };
 

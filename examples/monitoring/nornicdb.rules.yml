@@ -196,7 +196,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Region {{ $labels.region }} accepts no changes from {{ $labels.instance }}"
-          action: "Run nornicctl region status. The states refused and needs_copy need an operator."
+          action: "Run nornicctl region status. The reason names the next step, if one is needed."
       - alert: NornicRegionsDiffer
         expr: nornicdb_region_differences > 0 or increase(nornicdb_region_repairs_total[1h]) > 0
         labels: {severity: critical}

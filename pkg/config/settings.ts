@@ -617,7 +617,7 @@ export const SETTINGS = {
   "cluster.cross_region_kept_changes": setting(
     count(0, 1e12),
     "0",
-    "Maximum changes retained for an unresponsive region before it is given up; 0 means unlimited.",
+    "Maximum changes retained for a lagging region, which beyond that has to merge this region's data; 0 means unlimited.",
     REGIONS,
   ),
   "cluster.region_clock_drift": setting(

@@ -128,7 +128,7 @@ export interface RegionHealth {
    * - `waiting`: the region first needs changes from a third region.
    * - `asking`: the region is not responding.
    * - `refused`: the region rejects the stream; `reason` gives the cause.
-   * - `needs_copy`: the region needs a snapshot, because changes it lacks are no longer retained.
+   * - `needs_copy`: one region lacks changes that are no longer retained, and merges the data.
    * - `given_up`: an operator declared the region lost.
    * - `unknown`: this node is not the leader.
    */
@@ -159,7 +159,7 @@ export interface RegionHealth {
   readonly clockAheadMs: number;
   /**
    * Set while the two regions exchange no changes because one of them runs on old, empty or foreign
-   * data. `behind` ends by itself; `forked` and `foreign` need `rejoinRegion`.
+   * data, or has to merge. `behind` ends by itself; `forked` and `foreign` need `rejoinRegion`.
    */
   readonly history?: "behind" | "forked" | "foreign";
   /** The number of entities that differ between the two regions; absent if none is known to. */

@@ -60,13 +60,17 @@ export async function regionGiveUp(client: Client, region: string): Promise<Comm
   return responseResult(client, result, `region ${region} was given up\n`);
 }
 
-/** Reverses `region give-up`, provided that the missed changes are still retained. */
+/** Reverses `region give-up` in every region that responds. */
 export async function regionReadmit(client: Client, region: string): Promise<CommandResult> {
   const result = await client.admin("readmit region", { region });
+  const unconfirmed = (Array.isArray(result.unconfirmed) ? result.unconfirmed : []).map(
+    (other) =>
+      `region ${show(other)} did not confirm; if it has given ${region} up too, in "${show(other)}", run nornicctl region readmit ${region}\n`,
+  );
   return responseResult(
     client,
     result,
-    `region ${region} is readmitted and will receive the changes it missed\n`,
+    `region ${region} is readmitted and will receive the changes it missed\n${unconfirmed.join("")}`,
   );
 }
 

@@ -134,7 +134,7 @@ export class MultiRegionReplicator extends RaftGroupReplicator<"multi_region"> {
 
   /**
    * Resumes streaming to a region that was declared lost with `giveUpRegion`. That region must be
-   * reachable and must not be too far behind.
+   * reachable. The writes that each side has made meanwhile are merged.
    */
   async readmitRegion(region: string, options?: OperationOptions): Promise<void> {
     await this.admin("readmit region", { region }, options);

@@ -1,5 +1,4 @@
 import { type JsonValue, parseRegionId, type RegionId } from "../../base/index.js";
-import { messageOf } from "../../base/message-of.js";
 import type { AdminCommand } from "../driver/mode.js";
 import { ReplicationError } from "../errors.js";
 import type { RegionInfo, Vector } from "../ports/index.js";
@@ -19,8 +18,6 @@ export interface RegionAdminDeps {
   reportedSeq(region: RegionId): number | undefined;
   /** The error that explains why this region does not accept writes yet, if known. */
   refusal(): ReplicationError | undefined;
-  /** Fetches another region's version vector. */
-  probe(region: RegionId): Promise<Vector>;
   invalidate(): void;
 }
 
@@ -151,31 +148,11 @@ export class RegionAdminCommands {
     return { region, given_up: true };
   }
 
-  /**
-   * Resumes replication with a region that an operator had declared lost (the `give_up` command).
-   * Fetches that region's version vector, so that the state machine can check that every change the
-   * region lacks is still retained here.
-   */
   async #readmit(args: AdminCommand["args"]): Promise<JsonValue> {
     const region = toRegion(args.region);
-    const { info, probe } = this.#deps;
-    if (info()?.lost.has(region) !== true) {
-      throw new ReplicationError("CONFLICT", `region "${region}" was not given up`, {
-        hint: "nothing needs to be done; nornicctl region status shows its state",
-      });
-    }
-    let contains: Vector;
-    try {
-      contains = await probe(region);
-    } catch (error) {
-      const reason = messageOf(error);
-      const text = `region "${region}" did not report its version vector: ${reason}`;
-      throw new ReplicationError("CONFLICT", text, {
-        hint: "start it, and see that it can be reached from here; then try again",
-      });
-    }
-    await this.#write({ op: "readmit", region, contains });
-    return { region, contains: Object.fromEntries(contains) };
+    const { contains, unconfirmed } = await this.#leadership().readmission.everywhere(region);
+    this.#deps.invalidate();
+    return { region, contains: Object.fromEntries(contains), unconfirmed: [...unconfirmed] };
   }
 
   async #adopt(): Promise<JsonValue> {

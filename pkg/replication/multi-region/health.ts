@@ -1,10 +1,11 @@
 import type { RegionId } from "../../base/index.js";
 import type { RegionHealth } from "../replicator.js";
 import type { RegionLag } from "./core/index.js";
-import type { HistoryProblem } from "./history/describe.js";
+import { givenUpByText, type HistoryProblem } from "./history/describe.js";
 import type { RegionLinks } from "./links.js";
 
 export interface RegionHealthInput {
+  readonly self: RegionId;
   readonly lag: ReadonlyMap<RegionId, RegionLag>;
   /** Only the leader streams changes, so only it knows the state of each stream. */
   readonly isLeading: boolean;
@@ -31,10 +32,11 @@ export function regionsHealth(deps: RegionHealthInput): readonly RegionHealth[] 
   const { lag, isLeading, tickMs, changeBytes, links, clockAheadMs, objection } = deps;
   return [...lag].map(([region, { entries, ticks, state: doing, reason }]) => {
     const isGone = doing === "streaming" && !links.isConnected(region);
-    const problem = doing === "given_up" ? undefined : deps.problemWith(region);
+    const isGivenUp = doing === "given_up" || reason === "lost";
+    const problem = isGivenUp ? undefined : deps.problemWith(region);
     const differences = deps.differences(region);
     const streamState = isGone ? "asking" : doing;
-    const known = problem === undefined ? streamState : "refused";
+    const known = problem === undefined ? streamState : (problem.state ?? "refused");
     const state = isLeading || known === "given_up" ? known : "unknown";
     return {
       region,
@@ -43,6 +45,8 @@ export function regionsHealth(deps: RegionHealthInput): readonly RegionHealth[] 
         problem?.reason ??
         objection(region) ??
         (state === "asking" ? links.kindConflict(region) : undefined) ??
+        (doing === "given_up" ? givenUpText(region) : undefined) ??
+        (reason === "lost" ? givenUpByText(region, deps.self) : undefined) ??
         REASONS[reason ?? state] ??
         differenceText(differences),
       address: isLeading ? links.addressOf(region) : null,
@@ -54,6 +58,10 @@ export function regionsHealth(deps: RegionHealthInput): readonly RegionHealth[] 
       ...(differences > 0 && { differences }),
     };
   });
+}
+
+function givenUpText(region: RegionId): string {
+  return `it was given up, and receives no changes; if it runs again, run nornicctl region readmit ${region}`;
 }
 
 function differenceText(count: number): string | null {
@@ -70,9 +78,7 @@ const REASONS: Readonly<Record<string, string>> = {
   asking: "it does not answer, or has no leader",
   waiting: "it lacks changes of a third region that these changes depend on",
   needs_copy: "the changes it lacks are no longer retained: it needs a copy of this region",
-  given_up: "it was given up, and receives no changes until it is readmitted",
   stranger: "it does not have this region in its list",
-  lost: "it has given this region up; readmit it there",
   settings: "it has another strategy or another list of regions",
   history: "the histories of the two regions are being compared",
   ahead: "it has changes of this region that this region does not know: this is an old copy",

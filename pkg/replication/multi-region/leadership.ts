@@ -8,9 +8,12 @@ import type { SetAside } from "../set-aside/index.js";
 import { WriteAdmission } from "./history/admission.js";
 import { type HistoryProblem, historyRefusal, problemWith } from "./history/describe.js";
 import { type Contact, RegionGate } from "./history/gate.js";
+import { StateMerge } from "./history/merge.js";
+import { Readmission } from "./history/readmit.js";
 import { Recovery } from "./history/recovery.js";
 import { rejoin } from "./history/rejoin.js";
 import { conditionOf, peersOf } from "./history/report.js";
+import { Retention } from "./history/retention.js";
 import { SecondLeaders } from "./history/second-leaders.js";
 import type { RegionLinks } from "./links.js";
 import type { RegionMetrics } from "./metrics.js";
@@ -27,6 +30,7 @@ export interface LeadershipDeps extends RegionAccessDeps {
   readonly setAside: SetAside;
   readonly metrics: RegionMetrics;
   readonly verifyIntervalMs: number;
+  readonly keptChangesMax: number;
   readonly isFirstLeader: boolean;
   info(): RegionInfo;
   applied(): LogIndex;
@@ -39,6 +43,9 @@ export class Leadership {
   readonly gate: RegionGate;
   readonly admission: WriteAdmission;
   readonly verifier: RegionVerifier;
+  readonly readmission: Readmission;
+  readonly retention: Retention;
+  readonly #merge: StateMerge;
   readonly #deps: LeadershipDeps;
   readonly #access: RegionAccess;
   readonly #recovery: Recovery;
@@ -56,9 +63,16 @@ export class Leadership {
       call: (region, message) => links.call(region, message),
       take: (message) => streamer.request(message),
       holds: (region, seq) => this.#holds(region, seq),
+      copying: (region) => this.retention.renew(region),
       changed: (contact, before) => this.#onChanged(contact, before),
     });
     this.#recovery = new Recovery({ access, gate: this.gate, info, note });
+    this.#merge = new StateMerge({ access, gate: this.gate, info, note });
+    this.readmission = new Readmission(access, links);
+    this.retention = new Retention({
+      ...deps,
+      reportOf: (region) => this.#contactOf(region)?.report,
+    });
     this.admission = new WriteAdmission({
       ...deps,
       hasTimelines: () => info().history !== undefined,
@@ -83,11 +97,12 @@ export class Leadership {
 
   problemWith(region: RegionId): HistoryProblem | undefined {
     const contact = this.#secondLeaders.of(region) ?? this.#contactOf(region);
-    return problemWith(this.#deps.info(), region, contact);
+    return problemWith(this.#deps.info(), region, contact, this.#merge.delayWith(region));
   }
 
   advance(): void {
     this.admission.advance();
+    this.#merge.advance();
     if (this.gate.isSuspect || conditionOf(this.#deps.info()) !== "open") this.#recovery.advance();
   }
 
@@ -106,6 +121,9 @@ export class Leadership {
   /** Executes another region's query. */
   async respond(region: RegionId, query: PeerQuery): Promise<unknown> {
     if (query.kind === "report") return null;
+    if (query.kind === "readmit") return this.readmission.respond(region, query.region);
+    if (query.kind === "pin") this.retention.hold(region);
+    if (query.kind === "texts") this.retention.renew(region);
     if (query.kind !== "examine") return this.#access.local(query);
     await this.#assertCompatible(region);
     await this.verifier.settle(region, query.keys);

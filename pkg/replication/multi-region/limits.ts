@@ -26,6 +26,10 @@ export const REGION_STREAM_LIMITS = {
   recoveryRetryMs: 200,
   /** The time in which followers learn of a copy, and stop serving reads, before it begins. */
   copyNoticeMs: 1_200,
+  /** The minimum time for which the retention limit is suspended after a region's merge or copy. */
+  mergeHoldMs: 10_000,
+  /** How long a readmission waits for this region to follow the other one's format level. */
+  followMsMax: 3_000,
   /** The pages of entities that one periodic round compares with each region. */
   verifyPages: 20,
   /** A comparison stops after this many differences. */

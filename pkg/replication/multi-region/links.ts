@@ -37,6 +37,9 @@ export interface RegionReply extends ResponseExtras {
   readonly answer: ChangesResponse;
 }
 
+/** The other region refuses a request because it has given this one up. */
+export class GivenUpError extends Error {}
+
 /** Total timeout for fetching another region's version vector, including retries. */
 const PROBE_MS_MAX = 3_000;
 const PROBE_RETRY_MS = 100;
@@ -190,6 +193,8 @@ export class RegionLinks {
       const answer = reply?.answer;
       if (answer !== undefined && "have" in answer) return { ...reply, have: answer.have };
       if (typeof reply?.result === "string") throw new Error(reply.result);
+      if (answer?.kind === "refused" && answer.reason === "lost")
+        throw new GivenUpError("it has given this region up");
       if (answer?.kind === "refused") throw new Error(`it refuses this region: ${answer.reason}`);
       if (answer !== undefined) reason = `it answered ${answer.kind}`;
       this.retarget(region, answer?.kind === "not_leader" ? answer.leader : null);

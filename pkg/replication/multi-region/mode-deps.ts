@@ -23,6 +23,8 @@ export interface MultiRegionDeps extends Omit<RegionLinksDeps, "metadata" | "for
   readonly waitMs: number;
   /** How long a tombstone is retained before it may be garbage-collected, in milliseconds. */
   readonly tombstoneMs: number;
+  /** The retention limit in changes; 0 for none. */
+  readonly keptChangesMax: number;
   /** Closes the cross-region transport. */
   readonly closeLinks: () => Promise<void>;
   /** Interval between periodic comparisons with the other regions, in milliseconds. */

@@ -153,7 +153,6 @@ export class MultiRegionMode extends RaftMode {
       reportedSeq: (region) => this.#requestHandler.reportedSeq(region),
       leadership: () => this.#leadership,
       refusal: () => this.#bootstrap.refusal ?? this.#historyRefusal(),
-      probe: (region) => this.#probe(region),
       invalidate: () => {
         this.#poller.invalidate();
         this.#follow();
@@ -358,8 +357,8 @@ export class MultiRegionMode extends RaftMode {
     }
     const { self } = this.#deps.settings;
     if (info?.self === self) {
-      const { have, floor, known, lost } = info;
-      this.#streamer.input({ kind: "applied", view: { have, floor, known, lost } });
+      const { have, floor, known, lost, canMerge } = info;
+      this.#streamer.input({ kind: "applied", view: { have, floor, known, lost, canMerge } });
       this.#waits.appliedUpTo(index, have.get(self) ?? 0);
     }
     this.#bootstrap.seen(info, index);
@@ -404,8 +403,9 @@ export class MultiRegionMode extends RaftMode {
     }
     this.#metrics.measure(this.#regions());
     this.#promotions.tick();
-    const { admission, refusal, verifier } = this.#lead();
+    const { admission, refusal, retention, verifier } = this.#lead();
     if (admission.isHolding || refusal !== undefined) return;
+    retention.tick();
     verifier.tick();
     this.#tombstoneGc.tick();
     // Replicate indexes and constraints that other regions have not been sent yet. The operation is
@@ -434,6 +434,7 @@ export class MultiRegionMode extends RaftMode {
   #regions(): readonly RegionHealth[] {
     const { chars, changes } = this.#read;
     return regionsHealth({
+      self: this.#deps.settings.self,
       lag: this.#streamer.lag(),
       isLeading: this.#streamer.isLeading,
       tickMs: this.#deps.tickMs,

@@ -6,6 +6,9 @@ export type RegionEvent =
   | "region_promoted"
   | "region_forked"
   | "region_copied"
+  | "region_past_retention"
+  | "region_merging"
+  | "region_merged"
   | "region_recovered"
   | "region_differs"
   | "region_repaired"
@@ -31,6 +34,11 @@ export const REGION_EVENTS: EventTexts<RegionEvent> = {
     error("[region] This region's history has forked: no writes until nornicctl region rejoin"),
   ),
   region_copied: recorded(info("[region] This region has copied another region's data")),
+  region_past_retention: recorded(
+    warn("[region] Changes that a region lacks were dropped; it will merge this region's state"),
+  ),
+  region_merging: info("[region] Fetching another region's state to merge it"),
+  region_merged: recorded(info("[region] The merge of another region's state is committed")),
   region_recovered: info("[region] This region accepts writes again"),
   region_differs: error("[region] Entities differ from those of another region"),
   region_repaired: recorded(warn("[region] Entities were replaced with another region's copies")),

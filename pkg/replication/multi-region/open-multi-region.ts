@@ -79,6 +79,7 @@ export async function openMultiRegion(deps: OpenMultiRegionDeps): Promise<MultiR
     semiSync: region.mode === "semi_sync",
     waitMs: Math.floor(settings.retryMs * WAIT_SHARE),
     tombstoneMs: region.tombstoneMs,
+    keptChangesMax: region.keptChangesMax,
     closeLinks: () => deps.links.close(),
     verifyIntervalMs: settings.verifyIntervalMs ?? VERIFY_INTERVAL_MS,
     metrics: deps.metrics ?? noMetrics,

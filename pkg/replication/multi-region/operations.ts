@@ -1,5 +1,5 @@
 import type { RegionId } from "../../base/index.js";
-import type { HistoryOperation } from "../ports/index.js";
+import type { HistoryOperation, MergeOperation } from "../ports/index.js";
 import type { RegionProposal, Vector } from "./core/index.js";
 
 /**
@@ -19,6 +19,7 @@ export interface RegionSettings {
 export type RegionOperation =
   | RegionProposal
   | HistoryOperation
+  | MergeOperation
   | { readonly op: "settle"; readonly settings: RegionSettings }
   | { readonly op: "adopt"; readonly settings: RegionSettings }
   | { readonly op: "forget"; readonly beforeMs: number; readonly after: string }

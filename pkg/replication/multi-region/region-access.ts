@@ -2,8 +2,9 @@ import type { JsonValue, RegionId } from "../../base/index.js";
 import { delay, type Random, type Timers } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
 import type { RegionInfo, RegionLog, RegionQuery, RegionResults } from "../ports/index.js";
+import { givenUpByText } from "./history/describe.js";
 import type { HistoryReport } from "./history/report.js";
-import type { RegionLinks } from "./links.js";
+import { GivenUpError, type RegionLinks } from "./links.js";
 import type { RegionOperation } from "./operations.js";
 import type { OperationOutcome, Propose } from "./region-proposals.js";
 import type { PeerQuery } from "./wire/index.js";
@@ -82,10 +83,9 @@ export class RegionAccess {
         this.#assertLeading(),
       )
       .catch((error: Error) => {
-        throw new ReplicationError(
-          "CONFLICT",
-          `the request to region "${region}" failed: ${error.message}`,
-        );
+        const cause = error instanceof GivenUpError ? givenUpByText(region, self) : error.message;
+        const text = `the request to region "${region}" failed: ${cause}`;
+        throw Object.assign(new ReplicationError("CONFLICT", text), { cause: error });
       });
     this.#assertLeading();
     if (history !== undefined) return { result, report: history };

@@ -86,7 +86,9 @@ export class RequestHandler {
     if (format !== undefined) this.#deps.followFormat(format.level);
     if (this.#disagrees(from, info, agreement))
       return { answer: { kind: "refused", reason: "settings" } };
-    if (info.lost.has(from)) return { answer: { kind: "refused", reason: "lost" } };
+    const isReadmission = query?.kind === "readmit" && query.region === from;
+    if (info.lost.has(from) && !isReadmission)
+      return { answer: { kind: "refused", reason: "lost" } };
     const accepted = { kind: "accepted", have: info.have, learned: false } as const;
     if (survey) return { answer: accepted };
     const { gate } = leadership;

@@ -54,11 +54,13 @@ export {
   NO_NONCE,
   type RegionHistory,
   type RegionRecovery,
+  type StagedMerge,
   type StreamIdentity,
   type StreamTimeline,
   streamOf,
   toStreams,
 } from "./region-history.js";
+export type { MergeOperation, MergePage } from "./region-merge.js";
 export {
   type EntityDetail,
   type EntitySummary,

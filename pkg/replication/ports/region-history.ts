@@ -27,6 +27,15 @@ export interface RegionRecovery {
   readonly from: RegionId | null;
 }
 
+/** The pages of another region's state that are stored here, but not merged yet. */
+export interface StagedMerge {
+  /** The pages before this one have been merged. */
+  readonly next: number;
+  readonly pages: number;
+  /** Set while a merge that takes several log entries is being applied. */
+  readonly state: CopiedState | null;
+}
+
 /** The part of a region's replicated state that exists from format level 8 on. */
 export interface RegionHistory {
   readonly streams: readonly StreamIdentity[];
@@ -35,6 +44,7 @@ export interface RegionHistory {
   readonly recovery: RegionRecovery | null;
   /** The fork marks of the region that this one last copied, which that copy has resolved. */
   readonly resolved: readonly number[];
+  readonly merge?: StagedMerge | undefined;
 }
 
 /**

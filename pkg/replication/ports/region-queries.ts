@@ -37,7 +37,7 @@ export interface EntityDetail extends EntitySummary {
   readonly fields: readonly number[];
 }
 
-/** A bounded read of a region's applied state, for verifying or copying it. */
+/** A bounded read of a region's applied state, for verifying, copying or merging it. */
 export type RegionQuery =
   /** @param unless - the summaries are omitted if all are intact and have this digest */
   | { readonly kind: "summaries"; readonly range: KeyRange; readonly unless: number | null }
@@ -50,6 +50,13 @@ export type RegionQuery =
   | { readonly kind: "pin"; readonly region: RegionId; readonly pin: string }
   /** Reads the pinned state, or the current one if `pin` is null. */
   | { readonly kind: "texts"; readonly range: KeyRange; readonly pin: string | null }
+  /** The keys of those entities of another region that a merge would change here. */
+  | {
+      readonly kind: "unmerged";
+      readonly entities: readonly EntityText[];
+      readonly have: VectorPairs;
+      readonly collected: VectorPairs;
+    }
   /** Reads pinned closed conflicts. The empty last page releases the pin. */
   | { readonly kind: "closed"; readonly offset: number; readonly pin: string };
 
@@ -67,6 +74,7 @@ export interface RegionResults {
   readonly holds: boolean;
   readonly pin: CopiedState;
   readonly texts: { readonly upTo: string; readonly entities: readonly EntityText[] };
+  readonly unmerged: readonly string[];
   readonly closed: readonly string[];
 }
 

@@ -45,6 +45,10 @@ export interface RegionInfo {
   readonly hasUnpublishedSchema?: boolean | undefined;
   /** Undefined below format level 8. */
   readonly history?: RegionHistory | undefined;
+  /** True from format level 9 on, at which a region can merge the state of another. */
+  readonly canMerge?: boolean | undefined;
+  /** The region whose first change stands for the data that existed before the bootstrap. */
+  readonly base?: RegionId | undefined;
   /** The fork mark for each region from which this one has forked; undefined if there is none. */
   readonly forks?: ReadonlyMap<RegionId, number> | undefined;
 }

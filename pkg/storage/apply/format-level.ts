@@ -80,6 +80,8 @@ export const FEATURE_LEVELS = {
   creationBatches: 8,
   /** A deletion on which other writes of its transaction depend conflicts with a concurrent one. */
   guardedDeletes: 9,
+  /** A region merges the state of another that no longer retains the changes which it lacks. */
+  stateMerge: 9,
 } as const;
 
 export type LevelFeature = keyof typeof FEATURE_LEVELS;

@@ -21,4 +21,7 @@ export const REGION_LIMITS = {
   inspectCharsMax: 1024 * 1024,
   /** A pin is released once it preserves more characters than this. */
   pinCharsMax: 64 * 1024 * 1024,
+  /** One log entry merges staged pages until it has this many entities, or characters. */
+  mergeEntitiesMax: 10_000,
+  mergeCharsMax: 8 * 1024 * 1024,
 } as const;

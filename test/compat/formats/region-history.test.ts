@@ -45,7 +45,7 @@ it("a region's history operations and reports keep their bytes, and need format 
     expect(region.machine.region()?.history !== undefined).toBe(level === 8);
   }
   const { regions } = region.machine;
-  const history = reportOf(regions.facts() as RegionInfo, "c1", 1);
+  const history = { ...reportOf(regions.facts() as RegionInfo, "c1", 1), merge: undefined };
   const query = { kind: "summaries", range: { after: "n:", upTo: "n;" }, unless: null } as const;
   const { payload } = toChangesFrame(
     { from: EU, contains: new Map(), runs: [] },

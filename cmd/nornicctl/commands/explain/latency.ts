@@ -58,7 +58,7 @@ const REGION_STATES: Readonly<Record<string, string>> = {
   waiting: "it is waiting for changes from a third region, which are relayed to it after 5 s",
   asking: "it does not answer",
   refused: "it rejects them",
-  needs_copy: "it needs a full copy, because the changes are no longer retained here",
+  needs_copy: "the regions have to merge their data, because changes are no longer retained",
   given_up: "it was given up",
 };
 

@@ -161,6 +161,7 @@ export function onNotKept(turn: Turn, region: RegionId, ticket: number): void {
   if (loading?.ticket !== ticket) return;
   setSender(turn, region, { loading: null });
   backOff(turn, region, { needsCopy: true });
+  if (turn.s.view.canMerge) return;
   note(turn, "region_needs_copy", region, `changes of ${loading.origin} are no longer retained`);
 }
 
@@ -255,7 +256,7 @@ function onAccepted(
   const sender = senderOf(turn, region);
   const { self } = turn.options;
   if (sender.needsCopy && seqOf(have, self) < seqOf(turn.s.view.floor, self)) {
-    backOff(turn, region, {});
+    backOff(turn, region, { refused: null });
     return;
   }
   const wasProbe = sender.position === null;

@@ -13,6 +13,8 @@ export interface RegionView {
   /** The latest known version vector of each other region. */
   readonly known: ReadonlyMap<RegionId, Vector>;
   readonly lost: ReadonlySet<RegionId>;
+  /** Whether a region that lacks dropped changes merges by itself, so that none is given up. */
+  readonly canMerge?: boolean | undefined;
 }
 
 export interface SentMessage {

@@ -41,7 +41,7 @@ export function createRegionCore(
       handle(turn, input);
       if (turn.s.leading) {
         for (const region of turn.s.view.known.keys()) advanceSender(turn, region);
-        enforceRetentionLimit(turn);
+        if (!turn.s.view.canMerge) enforceRetentionLimit(turn);
       }
       return { state: turn.s, effects: turn.effects };
     },

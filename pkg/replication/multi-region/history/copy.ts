@@ -1,5 +1,5 @@
 import type { RegionId } from "../../../base/index.js";
-import { type EntityText, KEY_RANGES, type KeyRange } from "../../ports/index.js";
+import { type EntityText, KEY_RANGES, type KeyRange, type MergePage } from "../../ports/index.js";
 import type { RegionAccess } from "../region-access.js";
 
 /**
@@ -13,38 +13,46 @@ export async function copyContent(
   pin: string,
 ): Promise<number> {
   let written = 0;
+  for await (const page of differingPages(access, source, pin)) {
+    await access.write({ op: "copy", ...page });
+    written += page.entities.length;
+  }
+  return written;
+}
+
+/** Yields the source's pinned state of each entity that differs here, then its closed conflicts. */
+export async function* differingPages(
+  access: RegionAccess,
+  source: RegionId,
+  pin: string,
+): AsyncGenerator<MergePage> {
   for (const { after: start, upTo } of KEY_RANGES) {
     for (let after = start; after !== upTo; ) {
       const page = await access.remote(source, { kind: "texts", range: { after, upTo }, pin });
-      written += await overwrite(access, { after, upTo: page.upTo }, page.entities);
+      yield* differences(access, { after, upTo: page.upTo }, page.entities);
       after = page.upTo;
     }
   }
   for (let offset = 0; ; ) {
     const closed = await access.remote(source, { kind: "closed", offset, pin });
-    if (closed.length === 0) return written;
-    await access.write({ op: "copy", entities: [], closed });
+    if (closed.length === 0) return;
+    yield { entities: [], closed };
     offset += closed.length;
   }
 }
 
-async function overwrite(
+async function* differences(
   access: RegionAccess,
   { after: start, upTo }: KeyRange,
   source: readonly EntityText[],
-): Promise<number> {
+): AsyncGenerator<MergePage> {
   const wanted = new Map(source.filter(([, text]) => text !== null));
-  const write = async (entities: readonly EntityText[]): Promise<number> => {
-    if (entities.length > 0) await access.write({ op: "copy", entities, closed: [] });
-    return entities.length;
-  };
-  let removed = 0;
   for (let after = start; after !== upTo; ) {
     const page = await access.local({ kind: "texts", range: { after, upTo }, pin: null });
     const surplus = page.entities.filter(([key]) => !wanted.has(key));
-    removed += await write(surplus.map(([key]) => [key, null]));
+    if (surplus.length > 0) yield { entities: surplus.map(([key]) => [key, null]), closed: [] };
     for (const [key, text] of page.entities) if (wanted.get(key) === text) wanted.delete(key);
     after = page.upTo;
   }
-  return removed + (await write([...wanted]));
+  if (wanted.size > 0) yield { entities: [...wanted], closed: [] };
 }

@@ -7,6 +7,7 @@ import {
   bareReport,
   conditionOf,
   type HistoryReport,
+  isIsolated,
   peersOf,
   reportOf,
   withoutOldTimelines,
@@ -20,6 +21,8 @@ export interface RegionGateDeps {
   take(message: ChangesMessage): Promise<ChangesResponse>;
   /** Whether the region's content is consistent with having this region's change `seq`. */
   holds(region: RegionId, seq: number): Promise<boolean>;
+  /** Called with each report of a region that is applying a copy or a large merge. */
+  copying?(region: RegionId): void;
   /** Called when the region's leader, condition or verdict has changed. */
   changed(contact: Contact, before: Contact | undefined): void;
 }
@@ -66,6 +69,12 @@ export class RegionGate {
     return false;
   }
 
+  /** Whether a report has shown that this region or another has to merge. */
+  get isSplit(): boolean {
+    for (const { verdict } of this.#contacts.values()) if (verdict.split !== undefined) return true;
+    return false;
+  }
+
   /** Discards the verdicts, after a fork was resolved. */
   forget(): void {
     this.#contacts.clear();
@@ -75,10 +84,11 @@ export class RegionGate {
   reportFor(region: RegionId, isComplete = false): HistoryReport {
     const info = this.#deps.info();
     this.#serial += 1;
-    const complete = reportOf(info, this.#deps.session, this.#serial);
+    const known: Vector = info.known.get(region) ?? new Map();
+    const complete = reportOf(info, this.#deps.session, this.#serial, known);
     // Nothing is retained for a region that was given up, so the floor says nothing about it.
     if (info.lost.has(region)) return { ...complete, floor: new Map() };
-    return isComplete ? complete : withoutOldTimelines(complete);
+    return isComplete || !includes(known, info.floor) ? complete : withoutOldTimelines(complete);
   }
 
   async send(region: RegionId, message: ChangesMessage): Promise<ChangesResponse> {
@@ -102,8 +112,8 @@ export class RegionGate {
     if (report === undefined) return FAILED;
     const side = { region: message.from, report };
     if (this.#isDoubtful(side)) return FAILED;
-    const { conflict, own } = this.#hear(side, false).verdict;
-    const isOpen = own === "intact" && conditionOf(info()) === "open";
+    const { conflict, own, split } = this.#hear(side, false).verdict;
+    const isOpen = own === "intact" && conditionOf(info()) === "open" && !split?.isStale;
     // An earlier release cannot decode the reason.
     if (conflict !== undefined || !isOpen || isIsolated(report.condition))
       return history === undefined ? FAILED : REFUSED;
@@ -127,6 +137,7 @@ export class RegionGate {
     if (before?.report.session === report.session && before.report.serial > report.serial)
       return contact;
     this.#contacts.set(region, contact);
+    if (report.condition === "copying") this.#deps.copying?.(region);
     if (verdict.own === "intact" && verdict.conflict === undefined) this.#confirmed.add(region);
     if (before === undefined || !isSame(before, contact)) this.#deps.changed(contact, before);
     return contact;
@@ -173,10 +184,6 @@ export class RegionGate {
     const acknowledged = Math.max(...[floor, ...known.values()].map((one) => seqOf(one, self)));
     return nonce === NO_NONCE && seq <= seqOf(have, self) && RULES.isDoubtful(seq, acknowledged);
   }
-}
-
-function isIsolated(condition: HistoryReport["condition"]): boolean {
-  return condition === "forked" || condition === "copying";
 }
 
 function isSame(a: Contact, b: Contact): boolean {

@@ -1,7 +1,7 @@
 import type { RegionId } from "../../../base/index.js";
 import { type History, isDivergent, type Relation } from "../../history/index.js";
 import { NO_NONCE, streamOf } from "../../ports/index.js";
-import { seqOf } from "../core/index.js";
+import { includes, seqOf } from "../core/index.js";
 import type { HistoryReport } from "./report.js";
 import { REGION_HISTORY_RULES as RULES } from "./rules.js";
 
@@ -22,29 +22,79 @@ export interface Verdict {
   /**
    * - `forked`: this region has written changes that the other can never accept.
    * - `rewound`: it has lost changes of its own, so a write would reuse a sequence number.
-   * - `behind`: it lacks changes that the other no longer retains.
+   * - `behind`: it is new or on an old disk, and lacks changes that the other no longer retains.
    * - `stranger`: each knows another region by the other's name, so either may be the wrong one.
    */
   readonly own: "intact" | "forked" | "rewound" | "behind" | "stranger";
+  /** Set if the two are of one history, but streams alone cannot make them equal. */
+  readonly split?: Split | undefined;
+}
+
+interface Split {
+  /** Whether this region lacks changes that the other has dropped. If not, the reverse holds. */
+  readonly lacksHere: boolean;
+  /** MR-72: the other's changes may update entities whose tombstones were collected here. */
+  readonly isStale: boolean;
 }
 
 /** MR-61, MR-63: compares the change streams of all origins in two regions. */
 export function judge(own: Side, other: Side): Verdict {
   const relation = relationOf(own.region, own, other);
-  const conflict = conflictOf(own, other) ?? staleWrites(own, other) ?? staleWrites(other, own);
+  const conflict = conflictOf(own, other) ?? unmergeableWrites(own, other);
   if (conflict?.kind === "foreign" && isStranger(relation, own, other))
     return { conflict, own: "stranger" };
   if (conflict?.origin === own.region) return { conflict, own: "forked" };
   const hasTimelines = own.report.hasTimelines || other.report.hasTimelines;
   if (RULES.isRewound(relation))
     return hasTimelines ? { conflict, own: "rewound" } : forkedVerdict(own.region);
-  const lacks = (one: Side, source: Side): boolean =>
-    RULES.lacksDropped(one.report.have, source.report.floor);
-  if (conflict !== undefined || !hasTimelines || !lacks(own, other))
-    return { conflict, own: "intact" };
-  // If neither can catch up with the other, they began with different data.
-  const foreign: Verdict = { conflict: { kind: "foreign", origin: other.region }, own: "intact" };
-  return lacks(other, own) ? foreign : { own: "behind" };
+  if (conflict !== undefined || !hasTimelines) return { conflict, own: "intact" };
+  return judgeRetained(own, other);
+}
+
+/** Decides how two regions of one history catch up: by their streams, a copy or a merge. */
+function judgeRetained(own: Side, other: Side): Verdict {
+  const lacksHere = RULES.lacksDropped(own.report.have, other.report.floor);
+  const lacksThere = RULES.lacksDropped(other.report.have, own.report.floor);
+  if (!lacksHere && !(lacksThere && canMerge(own, other))) return { own: "intact" };
+  const isNew = own.report.have.size === 0 || lacksBase(own, other);
+  if (!lacksThere && (isNew || isOnOldDisk(own, other) || !canMerge(own, other)))
+    return { own: "behind" };
+  // They began with different data. An earlier release does not say whether it did.
+  if (other.report.merge === undefined || (lacksBase(own, other) && lacksBase(other, own)))
+    return { conflict: { kind: "foreign", origin: other.region }, own: "intact" };
+  return { own: "intact", split: { lacksHere, isStale: staleWrites(other, own) !== undefined } };
+}
+
+/** One region's format level suffices, because the other one follows it. */
+function canMerge(a: Side, b: Side): boolean {
+  const both = [a.report.merge, b.report.merge];
+  return !both.includes(undefined) && both.some((merge) => merge?.isEnabled);
+}
+
+function isOnOldDisk({ report }: Side, other: Side): boolean {
+  return !includes(report.have, other.report.merge?.acknowledged ?? new Map());
+}
+
+function lacksBase({ report }: Side, other: Side): boolean {
+  const base = other.report.merge?.base ?? null;
+  return base !== null && seqOf(report.have, base) === 0;
+}
+
+function unmergeableWrites(own: Side, other: Side): StreamConflict | undefined {
+  if (!canMerge(own, other)) return staleWrites(own, other) ?? staleWrites(other, own);
+  return isOnOldDisk(own, other) ? staleWrites(own, other) : undefined;
+}
+
+/**
+ * Whether a fork mark can stem only from collected tombstones, which a merge handles. Where changes
+ * have no nonce, it may stem from a check of their content instead.
+ */
+export function isMergeableFork(own: Side, other: Side): boolean {
+  const seq = seqOf(other.report.have, own.region);
+  const { timelines } = streamOf(own.report.streams, own.region);
+  const nonce = timelines.findLast(([first]) => first <= seq)?.[1] ?? NO_NONCE;
+  const isStale = staleWrites(own, other) !== undefined;
+  return isStale && (seq === 0 || nonce !== NO_NONCE) && judge(own, other).split !== undefined;
 }
 
 export function forkedVerdict(origin: RegionId): Verdict {

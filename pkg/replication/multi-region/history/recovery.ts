@@ -8,12 +8,13 @@ import {
 } from "../../ports/index.js";
 import { includes, seqOf } from "../core/index.js";
 import { REGION_STREAM_LIMITS } from "../limits.js";
+import { GivenUpError } from "../links.js";
 import type { RegionEvent } from "../notes.js";
 import type { RegionAccess } from "../region-access.js";
 import { copyContent } from "./copy.js";
 import type { Contact, RegionGate } from "./gate.js";
-import { conflictOf } from "./judge.js";
-import { conditionOf, forkedFrom, peersOf } from "./report.js";
+import { conflictOf, isMergeableFork } from "./judge.js";
+import { conditionOf, forkedFrom, peersOf, reportOf } from "./report.js";
 import { REGION_HISTORY_RULES as RULES } from "./rules.js";
 
 export interface RecoveryDeps {
@@ -70,6 +71,7 @@ export class Recovery {
         const { report } = await access
           .request(region, { kind: "report" })
           .catch((error: Error) => {
+            if (error.cause instanceof GivenUpError) throw error;
             error.message += `; start it, or if it is lost, run nornicctl region give-up ${region}`;
             throw error;
           });
@@ -82,7 +84,7 @@ export class Recovery {
     const { access, gate, note } = this.#deps;
     const info = await access.info();
     const condition = conditionOf(info);
-    if (condition !== conditionOf(this.#deps.info())) return;
+    if (condition !== conditionOf(this.#deps.info()) || info.history?.merge?.state) return;
     if (condition === "copying") return this.#copy(info, await this.survey());
     if (condition === "behind") return this.#catchUp(info);
     const forked = gate.contacts.find(
@@ -104,13 +106,15 @@ export class Recovery {
     note("region_forked", contact.region, positionsText(info, contact));
   }
 
-  /** A fork ends if an operator had the other side copy this one, or if this side never wrote. */
+  /** A fork ends if the other side has copied this one, this side never wrote, or both can merge. */
   async #unmarkIfResolved(info: RegionInfo): Promise<void> {
     const { access, gate } = this.#deps;
     const isResolved = (region: RegionId): boolean =>
       gate.contacts.some(
         (one) =>
-          one.region === region && one.report.resolved.includes(info.forks?.get(region) ?? 0),
+          one.region === region &&
+          (one.report.resolved.includes(info.forks?.get(region) ?? 0) ||
+            isMergeableFork({ region: info.self, report: reportOf(info) }, one)),
       );
     if (seqOf(info.have, info.self) > 0 && !forkedFrom(info).every(isResolved)) return;
     await access.write({ op: "recovery", recovery: BEHIND, unmark: true });

@@ -19,6 +19,17 @@ export interface HistoryReport {
   readonly streams: readonly StreamIdentity[];
   /** See `RegionHistory.resolved`. */
   readonly resolved: readonly number[];
+  /** Undefined in a release that cannot merge two states. */
+  readonly merge?: MergeReport | undefined;
+}
+
+interface MergeReport {
+  /** Whether the region's format level allows a merge. */
+  readonly isEnabled: boolean;
+  /** See `RegionInfo.base`. */
+  readonly base: RegionId | null;
+  /** The changes that the report's recipient once had. If it lacks any, it runs on an old disk. */
+  readonly acknowledged: Vector;
 }
 
 /** The report of a release that sends only its version vector. */
@@ -37,7 +48,12 @@ export function bareReport(have: Vector): HistoryReport {
   };
 }
 
-export function reportOf(info: RegionInfo, session = "", serial = 0): HistoryReport {
+export function reportOf(
+  info: RegionInfo,
+  session = "",
+  serial = 0,
+  acknowledged: Vector = new Map(),
+): HistoryReport {
   const { have, floor, history } = info;
   return {
     session,
@@ -49,10 +65,11 @@ export function reportOf(info: RegionInfo, session = "", serial = 0): HistoryRep
     collected: new Map(history?.collected),
     streams: history?.streams ?? [],
     resolved: history?.resolved ?? [],
+    merge: { isEnabled: info.canMerge === true, base: info.base ?? null, acknowledged },
   };
 }
 
-/** Omits the timelines that end before the floor. A region that needs them is behind anyway. */
+/** Omits the timelines that end before the floor. */
 export function withoutOldTimelines(report: HistoryReport): HistoryReport {
   const streams = report.streams.map(({ origin, id, timelines }) => {
     const floor = report.floor.get(origin) ?? 0;
@@ -69,6 +86,11 @@ export function forkedFrom({ forks, lost }: RegionInfo): readonly RegionId[] {
 
 export function conditionOf(info: RegionInfo): RegionCondition {
   return forkedFrom(info).length > 0 ? "forked" : (info.history?.recovery?.phase ?? "open");
+}
+
+/** Whether a region in this condition exchanges nothing with the others. */
+export function isIsolated(condition: RegionCondition): boolean {
+  return condition === "forked" || condition === "copying";
 }
 
 /** The other regions, except those that were given up. */

@@ -1,4 +1,4 @@
-import { isSafeCount, type RegionId } from "../../../base/index.js";
+import { isSafeCount, parseRegionId, type RegionId } from "../../../base/index.js";
 import {
   isVectorPairs,
   type KeyRange,
@@ -16,12 +16,15 @@ export type PeerQuery =
   | RegionQuery
   /** Asks for a report with all timelines. */
   | { readonly kind: "report" }
+  /** Asks the receiver to reverse its `give-up` of the region, which may be the sender. */
+  | { readonly kind: "readmit"; readonly region: RegionId }
   /** Asks the region to compare these entities with the sender's, and to repair its own. */
   | { readonly kind: "examine"; readonly keys: readonly string[] };
 
 const { keysMax, nonceLengthMax } = REGION_WIRE_LIMITS;
 const KINDS = [
   "report",
+  "readmit",
   "examine",
   "summaries",
   "details",
@@ -42,6 +45,13 @@ export function historyPayload(report: HistoryReport): PeerPayload {
     collected: [...report.collected],
     streams: report.streams.map(({ origin, id, timelines }) => ({ origin, id, timelines })),
     resolved: report.resolved,
+    ...(report.merge && {
+      merge: {
+        enabled: report.merge.isEnabled,
+        base: report.merge.base,
+        acknowledged: [...report.merge.acknowledged],
+      },
+    }),
   };
 }
 
@@ -49,11 +59,6 @@ export function historyPayload(report: HistoryReport): PeerPayload {
 export function readHistory(all: PayloadFields): HistoryReport | undefined {
   if (all.value("history") === undefined) return undefined;
   const fields = all.fields("history");
-  const vector = (name: string): Vector => {
-    const pairs: unknown = fields.value(name);
-    if (!isVectorPairs(pairs)) throw fields.bad(name, "regions, each with a count");
-    return new Map(pairs);
-  };
   const resolved = fields.list("resolved", keysMax);
   if (!resolved.every(isSafeCount)) throw fields.bad("resolved", "integers");
   return {
@@ -61,12 +66,27 @@ export function readHistory(all: PayloadFields): HistoryReport | undefined {
     serial: fields.count("serial"),
     condition: fields.oneOf("condition", REGION_CONDITIONS),
     hasTimelines: fields.flag("timelines"),
-    have: vector("have"),
-    floor: vector("floor"),
-    collected: vector("collected"),
+    have: readPairs(fields, "have"),
+    floor: readPairs(fields, "floor"),
+    collected: readPairs(fields, "collected"),
     streams: toStreams(fields.value("streams")),
     resolved,
+    merge: fields.value("merge") === undefined ? undefined : readMerge(fields.fields("merge")),
   };
+}
+
+function readMerge(fields: PayloadFields): HistoryReport["merge"] {
+  return {
+    isEnabled: fields.flag("enabled"),
+    base: fields.value("base") === null ? null : readRegion(fields, "base"),
+    acknowledged: readPairs(fields, "acknowledged"),
+  };
+}
+
+function readPairs(fields: PayloadFields, name: string): Vector {
+  const pairs: unknown = fields.value(name);
+  if (!isVectorPairs(pairs)) throw fields.bad(name, "regions, each with a count");
+  return new Map(pairs);
 }
 
 /** @throws ReplicationError `INVALID` naming the bad field */
@@ -76,6 +96,8 @@ export function readQuery(fields: PayloadFields, from: RegionId): PeerQuery {
   switch (kind) {
     case "report":
       return { kind };
+    case "readmit":
+      return { kind, region: readRegion(fields, "region") };
     case "examine":
     case "details": {
       const keys = fields.list("keys", keysMax);
@@ -105,4 +127,10 @@ function readString(fields: PayloadFields, name: string): string {
   const value = fields.value(name);
   if (typeof value !== "string") throw fields.bad(name, "a string");
   return value;
+}
+
+export function readRegion(fields: PayloadFields, name: string): RegionId {
+  const region = parseRegionId(fields.text(name, 128));
+  if (region === undefined) throw fields.bad(name, "a region's name");
+  return region;
 }

@@ -10,7 +10,13 @@ import {
 import { PayloadFields } from "../../wire/index.js";
 import type { ChangesMessage, ChangesResponse, ChangesRun, Vector } from "../core/index.js";
 import type { HistoryReport } from "../history/report.js";
-import { historyPayload, type PeerQuery, readHistory, readQuery } from "./history-wire.js";
+import {
+  historyPayload,
+  type PeerQuery,
+  readHistory,
+  readQuery,
+  readRegion,
+} from "./history-wire.js";
 import { REGION_WIRE_LIMITS } from "./limits.js";
 
 const { regionsMax, changesMax, addressLengthMax } = REGION_WIRE_LIMITS;
@@ -225,10 +231,4 @@ function readRun(fields: PayloadFields, run: PeerPayload): ChangesRun {
 /** A newline would split the change in two in the receiver's log entry. */
 function isChange(text: unknown): boolean {
   return typeof text === "string" && text !== "" && !text.includes("\n");
-}
-
-function readRegion(fields: PayloadFields, name: string): RegionId {
-  const region = parseRegionId(fields.text(name, 128));
-  if (region === undefined) throw fields.bad(name, "a region's name");
-  return region;
 }

@@ -5,6 +5,8 @@ import { STORAGE_LIMITS } from "../../limits.js";
 import { encodeChange } from "../codec/change-codec.js";
 import type { Region } from "../codec/region-record.js";
 import type { Change } from "../merge/change.js";
+import type { VersionVector } from "../merge/version-vector.js";
+import type { PageWrite } from "../store/staged-pages.js";
 import type { Session } from "./materialize.js";
 
 /** An applied change with the JSON that is sent to other regions. */
@@ -30,6 +32,9 @@ export interface CommandResult extends Session {
   readonly writeSet?: WriteSet | undefined;
   /** True if the state is now a copy of another region's, which voids the retained changes. */
   readonly dropsChanges?: boolean | undefined;
+  readonly pages?: readonly PageWrite[] | undefined;
+  /** If another region's state was merged: the version vector before that. */
+  readonly mergedAfter?: VersionVector | undefined;
 }
 
 /** Reserved for the header line of a `receive` command. */

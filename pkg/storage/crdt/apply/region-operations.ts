@@ -6,6 +6,7 @@ import type { RegionOperation } from "../codec/region-commands.js";
 import type { Region } from "../codec/region-record.js";
 import type { RegionSettings } from "../codec/region-settings.js";
 import { runHistoryOperation } from "../history/history-operations.js";
+import { runMergeOperation } from "../history/merge-operations.js";
 import { followTimelines, withHistory } from "../history/timelines.js";
 import { REGION_LIMITS } from "../limits.js";
 import type { Change } from "../merge/change.js";
@@ -68,6 +69,11 @@ export function runRegionOperation(
       return promote(operation, bootstrapped);
     case "readmit":
       return readmit(operation, bootstrapped);
+    case "trim":
+    case "stage":
+    case "unstage":
+    case "merge":
+      return runMergeOperation(operation, bootstrapped);
     default:
       return runHistoryOperation(operation, bootstrapped);
   }

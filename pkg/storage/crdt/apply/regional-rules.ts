@@ -49,6 +49,7 @@ import {
   type RegionStore,
   type TextRecord,
 } from "../store/region-store.js";
+import { writePages } from "../store/staged-pages.js";
 import { type CommandResult, type EncodedChange, encodeLocalChange } from "./command-result.js";
 import { toCommandWrites } from "./command-writes.js";
 import type { GcRange } from "./entity-write-set.js";
@@ -339,14 +340,17 @@ export class RegionalRules implements StateRules {
         if (isBulk && this.#store.batchInserts !== undefined) this.#store.batchInserts(write);
         else write();
         if (users.length > 0) writeUsers(this.#store.tableRows, users, version, digest);
+        if (work.pages) writePages(this.#store, work.pages, version, digest);
         for (const { change, text } of changes) this.#pending.add(change, text);
         const region = work.region ?? (this.#region as Region);
         const floor = join(region.floor, state.stable());
         const updated = { ...region, meta: state.meta, floor };
         this.#updateRegion(updated, { digest, version, isChanged: changes.length > 0 });
-        this.#notifications.note(changes, entities, state);
+        this.#notifications.note(work);
         this.#markViolations(work, writeSet, digest, version);
-        if (this.#pending.chars > REGION_LIMITS.pendingCharsMax) this.#writeChanges();
+        // A merge skips sequence numbers, and the buffer holds only consecutive ones.
+        if (work.mergedAfter || this.#pending.chars > REGION_LIMITS.pendingCharsMax)
+          this.#writeChanges();
       },
     };
   }

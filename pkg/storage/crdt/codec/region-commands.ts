@@ -9,6 +9,7 @@ import {
 import { ReplicationError } from "../../../replication/errors.js";
 import {
   type HistoryOperation,
+  type MergeOperation,
   type StreamIdentity,
   toStreams,
 } from "../../../replication/ports/index.js";
@@ -16,7 +17,7 @@ import { isFeatureEnabled } from "../../apply/format-level.js";
 import { validateOperations } from "../../graph/validate.js";
 import { STORAGE_LIMITS } from "../../limits.js";
 import type { Choice } from "../conflicts/resolve-conflict.js";
-import { readHistoryOperation } from "../history/history-commands.js";
+import { readHistoryOperation, readMergeOperation } from "../history/history-commands.js";
 import { REGION_LIMITS } from "../limits.js";
 import type { Change } from "../merge/change.js";
 import { type VersionVector, vectorPairs } from "../merge/version-vector.js";
@@ -30,6 +31,7 @@ export { REGION_COMMAND };
  */
 export type RegionOperation =
   | HistoryOperation
+  | MergeOperation
   /** Bootstraps the region or updates its settings. It cannot rename the region. */
   | { readonly op: "settle"; readonly settings: RegionSettings }
   /** Gives a store that was restored from another region's snapshot its own region identity. */
@@ -127,6 +129,8 @@ export function readRegionOperation(envelope: Envelope, level: number): RegionOp
   const ofHistory =
     isFeatureEnabled("historyIdentity", level) && readHistoryOperation(fields, level);
   if (ofHistory) return ofHistory;
+  const ofMerge = isFeatureEnabled("stateMerge", level) && readMergeOperation(fields, level);
+  if (ofMerge) return ofMerge;
   switch (fields.op) {
     case "settle":
     case "adopt":

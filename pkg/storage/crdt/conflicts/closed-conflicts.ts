@@ -32,8 +32,12 @@ export class ClosedConflicts {
     if (change.closed.length === 0) return;
     const { origin, seq, ms, counter } = change;
     const by = { origin, seq, ms, counter };
+    this.addAll(change.closed.map((conflict) => ({ by, conflict })));
+  }
+
+  addAll(added: readonly ClosedEntry[]): void {
     const entries = [...this.#entries];
-    for (const conflict of change.closed) this.#insert(entries, { by, conflict });
+    for (const entry of added) this.#insert(entries, entry);
     this.#entries = entries.slice(0, this.#entriesMax);
   }
 

@@ -1,9 +1,7 @@
-import type { EncodedChange } from "../apply/command-result.js";
-import type { EntityWriteSet } from "../apply/entity-write-set.js";
+import type { CommandResult } from "../apply/command-result.js";
 import type { StrategyName } from "../codec/region-settings.js";
 import { REGION_LIMITS } from "../limits.js";
-import type { RegionState } from "../merge/region-state.js";
-import type { Dot } from "../merge/version-vector.js";
+import { covers, type Dot } from "../merge/version-vector.js";
 import type { Conflict } from "./conflict.js";
 
 /** The notification of a new conflict. The details can be read by the conflict's id. */
@@ -27,15 +25,16 @@ export class ConflictNotificationBuffer {
   #total = 0;
 
   /** Buffers a notification for each conflict that involves one of the changes just applied. */
-  note(changes: readonly EncodedChange[], entities: EntityWriteSet, state: RegionState): void {
-    if (changes.length === 0) return;
+  note({ changes, entities, state, mergedAfter }: CommandResult): void {
+    if (changes.length === 0 && mergedAfter === undefined) return;
     const keys = entities.conflictedKeys();
     if (keys.length === 0) return;
     const firstSeqs = new Map<string, number>();
     for (const { change } of changes) {
       if (!firstSeqs.has(change.origin)) firstSeqs.set(change.origin, change.seq);
     }
-    const isNew = ({ origin, seq }: Dot) => seq >= (firstSeqs.get(origin) ?? Infinity);
+    const isNew = (dot: Dot): boolean =>
+      mergedAfter ? !covers(mergedAfter, dot) : dot.seq >= (firstSeqs.get(dot.origin) ?? Infinity);
     for (const key of keys) {
       const entity = entities.get(key);
       for (const conflict of entity === undefined ? [] : state.conflictsOf(entity)) {

@@ -6,6 +6,7 @@ import {
   type HistoryOperation,
   isNonce,
   isVectorPairs,
+  type MergeOperation,
   type RegionRecovery,
   toStreams,
 } from "../../../replication/ports/index.js";
@@ -40,6 +41,32 @@ export function readHistoryOperation(fields: Fields, level: number): HistoryOper
       };
     case "repair":
       return { op, entities: entities(), index: checked(fields.index, isSafeCount, "index") };
+    default:
+      return undefined;
+  }
+}
+
+/** As `readHistoryOperation`, for the operations of format level 9. */
+export function readMergeOperation(fields: Fields, level: number): MergeOperation | undefined {
+  const { op } = fields;
+  const isEntity = (item: unknown): item is EntityText => isEntityText(item, level);
+  switch (op) {
+    case "trim":
+      return { op, floor: checked(fields.floor, isVectorPairs, "floor") };
+    case "stage":
+      return {
+        op,
+        entities: listOf(fields.entities, isEntity, "entities"),
+        closed: listOf(fields.closed, isClosedText, "closed"),
+      };
+    case "unstage":
+      return { op };
+    case "merge":
+      return {
+        op,
+        state: toState(fields.state),
+        pages: checked(fields.pages, isSafeCount, "pages"),
+      };
     default:
       return undefined;
   }

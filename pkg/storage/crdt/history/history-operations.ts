@@ -27,6 +27,8 @@ export function runHistoryOperation(
     return { ...context.open(region), changes: [], region, value: { op } };
   };
   if (op === "begin") return resultOf(beginTimeline(before, operation.nonce));
+  if (historyOf(before).merge?.state)
+    throw new ReplicationError("CONFLICT", "the merge in progress must be completed first");
   if (op === "recovery") return resultOf(withRecovery(before, operation));
   if (!isCopying(before)) throw new ReplicationError("CONFLICT", "no copy is in progress");
   if (op === "copied") return { ...resultOf(atSource(before, operation)), dropsChanges: true };
@@ -91,7 +93,8 @@ function atSource(region: Region, { from, state, nonce }: Step<"copied">): Regio
     return { origin, id, timelines: timelines.filter(([first]) => first <= last) };
   });
   const recovery = { phase: "behind", from: null } as const;
-  const history = { streams, collected: state.collected, recovery, resolved: state.marks };
+  const { merge } = historyOf(region);
+  const history = { streams, collected: state.collected, recovery, resolved: state.marks, merge };
   const meta = { ...region.meta, have, known, clock };
   return beginTimeline({ ...region, meta, floor: have, history }, nonce);
 }

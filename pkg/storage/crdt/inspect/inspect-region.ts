@@ -11,6 +11,7 @@ import type { Session } from "../apply/materialize.js";
 import { parseChange } from "../codec/change-codec.js";
 import { writesOf } from "../codec/entity-codec.js";
 import type { Region } from "../codec/region-record.js";
+import { joinedEntities } from "../history/merge-operations.js";
 import { forkMarksOf, historyOf } from "../history/timelines.js";
 import { REGION_LIMITS } from "../limits.js";
 import { covers, vectorPairs } from "../merge/version-vector.js";
@@ -51,6 +52,8 @@ export function inspectRegion(query: RegionQuery, deps: InspectDeps): RegionResu
       return pin(query, deps);
     case "texts":
       return texts(query, deps);
+    case "unmerged":
+      return [...joinedEntities(session, region, query.entities, query).keys()];
     case "closed":
       return closed(query, deps);
   }

@@ -209,7 +209,7 @@ export class RegionState {
     if (this.#known.has(region)) this.#lost = new Set([...this.#lost, region]);
   }
 
-  /** Reverses `giveUp`. The caller must check that the region needs no dropped change. */
+  /** Reverses `giveUp`. */
   readmit(region: RegionId): void {
     this.#lost = new Set([...this.#lost].filter((other) => other !== region));
   }

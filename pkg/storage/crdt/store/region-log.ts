@@ -43,7 +43,19 @@ export class WriterRegionLog implements RegionLog {
     const hasHistory = isFeatureEnabled("historyIdentity", this.#rules.level);
     const history = hasHistory ? historyOf(region) : undefined;
     const clockMs = meta.clock.ms;
-    const info = { ...settings, have, known, lost, floor, promotion, clockMs, history, forks };
+    const info = {
+      ...settings,
+      have,
+      known,
+      lost,
+      floor,
+      promotion,
+      clockMs,
+      history,
+      forks,
+      canMerge: isFeatureEnabled("stateMerge", this.#rules.level) || undefined,
+      base: region.base?.origin,
+    };
     return this.#rules.hasUnpublishedSchema ? { ...info, hasUnpublishedSchema: true } : info;
   }
 

@@ -17,6 +17,7 @@ import {
   type RegionStore,
   type TextRecord,
 } from "./region-store.js";
+import { isPageKey } from "./staged-pages.js";
 
 export const REGION_TABLES = `
 CREATE TABLE region_things (
@@ -160,7 +161,9 @@ export class SqliteRegionStore extends SqliteStore implements RegionStore {
     this.#run("DELETE FROM region_things WHERE key = ?", key);
     if (after === undefined) return;
     const newEnds = isEdgeKey(key) ? endpointsOf(decodeEntity(key, after.text)) : [];
-    const marks = Mark.hasTombstone | Mark.conflicted | Mark.hidden | Mark.violating;
+    const marks = isPageKey(key)
+      ? 0
+      : Mark.hasTombstone | Mark.conflicted | Mark.hidden | Mark.violating;
     this.changeEntity(undefined, after, { marks, addedEndpoints: newEnds, removedEndpoints: [] });
   }
 

@@ -1,0 +1,149 @@
+import type { RegionId } from "../../../base/index.js";
+import type { CopiedState, RegionInfo } from "../../ports/index.js";
+import { seqOf } from "../core/index.js";
+import { REGION_STREAM_LIMITS } from "../limits.js";
+import type { RegionEvent } from "../notes.js";
+import type { RegionAccess } from "../region-access.js";
+import { differingPages } from "./copy.js";
+import type { Contact, RegionGate } from "./gate.js";
+import { conditionOf, isIsolated } from "./report.js";
+
+export interface StateMergeDeps {
+  readonly access: RegionAccess;
+  readonly gate: RegionGate;
+  /** The region's metadata at the last poll. */
+  info(): RegionInfo;
+  note(event: RegionEvent, region: RegionId, reason: string): void;
+}
+
+const { recoveryRetryMs, copyNoticeMs, reportMs } = REGION_STREAM_LIMITS;
+
+/**
+ * MR-70, MR-71: merges the state of each region that no longer retains changes which this one
+ * lacks. The state is staged in the log first, so losing the source or the leader at any point
+ * leaves nothing half merged that this region could not finish alone.
+ */
+export class StateMerge {
+  readonly #deps: StateMergeDeps;
+  readonly #delays = new Map<RegionId, string>();
+  #isRunning = false;
+
+  constructor(deps: StateMergeDeps) {
+    this.#deps = deps;
+  }
+
+  /** Why the last attempt to merge the region's state failed. */
+  delayWith(region: RegionId): string | undefined {
+    return this.#delays.get(region);
+  }
+
+  /** Runs the next step if one is due, unless one is running. */
+  advance(): void {
+    const { access, gate, info } = this.#deps;
+    if (this.#isRunning || !info().canMerge) return;
+    if (info().history?.merge === undefined && !gate.isSplit) return;
+    this.#isRunning = true;
+    const rest = async (): Promise<void> => {
+      await access.pause(recoveryRetryMs);
+      this.#isRunning = false;
+    };
+    // A step starts from the replicated state, so one whose log entry failed is simply repeated.
+    void this.#step().then(rest, rest);
+  }
+
+  async #step(): Promise<void> {
+    const { access, gate, info } = this.#deps;
+    if (info().history?.merge?.state) return this.#applyInParts();
+    await this.#unstage();
+    for (const { region, verdict } of gate.contacts) {
+      if (verdict.split === undefined) continue;
+      try {
+        await this.#mergeIfDue(region);
+        this.#delays.delete(region);
+      } catch (error) {
+        this.#delays.set(region, (error as Error).message);
+        await access.pause(reportMs);
+      }
+    }
+  }
+
+  async #mergeIfDue(region: RegionId): Promise<void> {
+    const { access, gate, note } = this.#deps;
+    const { report } = await access.request(region, { kind: "report" });
+    if (!(await this.#isDue(await gate.check({ region, report })))) return;
+    await this.#unstage();
+    const pin = access.nonce();
+    const { self } = this.#deps.info();
+    const pinned = await access.request(region, { kind: "pin", region: self, pin });
+    if (pinned.report.session !== report.session) return;
+    const state = pinned.result as CopiedState;
+    this.#delays.delete(region);
+    note("region_merging", region, "it no longer retains changes that this region lacks");
+    const { pages, entities } = await this.#stage(region, pin, state);
+    // Changes from a third region may have arrived meanwhile, and belong to another branch.
+    if (!this.#isMergeable(await gate.check({ region, report }))) return;
+    await access.write({ op: "merge", state, pages });
+    note("region_merged", region, `${entities} entities differed`);
+  }
+
+  #isMergeable({ region, report, verdict }: Contact): boolean {
+    const info = this.#deps.info();
+    if (conditionOf(info) !== "open" || this.#deps.gate.isSuspect) return false;
+    return (
+      verdict.split?.lacksHere === true && !isIsolated(report.condition) && !info.lost.has(region)
+    );
+  }
+
+  async #isDue(contact: Contact): Promise<boolean> {
+    const { access } = this.#deps;
+    const { region, report } = contact;
+    const info = await access.info();
+    const { self, have, floor } = info;
+    if (!this.#isMergeable(contact) || conditionOf(info) !== "open") return false;
+    const lacking = [...report.floor].filter(([origin, seq]) => seqOf(have, origin) < seq);
+    if (lacking.some(([origin]) => origin === region)) {
+      // Two regions take turns, so that a large merge never stops both at once.
+      const isMutual = seqOf(report.have, self) < seqOf(floor, self);
+      return !(isMutual && region < self && report.condition === "open");
+    }
+    // A third region's changes may still be arriving from that region.
+    await access.pause(reportMs);
+    const later = (await access.info()).have;
+    return lacking.some(([origin]) => seqOf(later, origin) === seqOf(have, origin));
+  }
+
+  async #stage(
+    region: RegionId,
+    pin: string,
+    { have, collected }: CopiedState,
+  ): Promise<{ readonly pages: number; readonly entities: number }> {
+    const { access } = this.#deps;
+    const staged = { pages: 0, entities: 0 };
+    for await (const { entities: differing, closed } of differingPages(access, region, pin)) {
+      const query = { kind: "unmerged", entities: differing, have, collected } as const;
+      const keys = new Set(await access.local(query));
+      const entities = differing.filter(([key]) => keys.has(key));
+      if (entities.length + closed.length === 0) continue;
+      await access.write({ op: "stage", entities, closed });
+      staged.pages += 1;
+      staged.entities += entities.length;
+    }
+    return staged;
+  }
+
+  async #unstage(): Promise<void> {
+    const { access } = this.#deps;
+    if ((await access.info()).history?.merge?.state === null) await access.write({ op: "unstage" });
+  }
+
+  /** Runs once the polled state refuses requests, so that no write sees a partly merged state. */
+  async #applyInParts(): Promise<void> {
+    const { access } = this.#deps;
+    await access.pause(copyNoticeMs);
+    for (;;) {
+      const staged = (await access.info()).history?.merge;
+      if (!staged?.state) return;
+      await access.write({ op: "merge", state: staged.state, pages: staged.pages });
+    }
+  }
+}

@@ -1,0 +1,88 @@
+import type { RegionId } from "../../../base/index.js";
+import type { Clock } from "../../../runtime/index.js";
+import type { RegionInfo, Vector } from "../../ports/index.js";
+import { seqOf } from "../core/index.js";
+import { REGION_STREAM_LIMITS } from "../limits.js";
+import type { RegionEvent } from "../notes.js";
+import type { Propose } from "../region-proposals.js";
+import { type HistoryReport, peersOf } from "./report.js";
+
+export interface RetentionDeps {
+  readonly clock: Clock;
+  /** The changes of each origin that are retained for a region which lacks them; 0 for all. */
+  readonly keptChangesMax: number;
+  readonly propose: Propose;
+  info(): RegionInfo;
+  reportOf(region: RegionId): HistoryReport | undefined;
+  note(event: RegionEvent, region: RegionId, reason: string): void;
+}
+
+/** Keeps the changes after a pinned state, with which its reader will continue. */
+interface Hold {
+  readonly pinned: Vector;
+  readonly sinceMs: number;
+  activeMs: number;
+}
+
+/** MR-41: bounds the retained changes, from the format level at which regions can merge. */
+export class Retention {
+  readonly #deps: RetentionDeps;
+  readonly #holds = new Map<RegionId, Hold>();
+  #isProposing = false;
+
+  constructor(deps: RetentionDeps) {
+    this.#deps = deps;
+  }
+
+  /** Called before the state is pinned for the region. */
+  hold(region: RegionId): void {
+    const nowMs = this.#deps.clock.monotonicMs();
+    this.#holds.set(region, { pinned: this.#deps.info().have, sinceMs: nowMs, activeMs: nowMs });
+  }
+
+  /** Called whenever the region is seen to read or apply the pinned state. */
+  renew(region: RegionId): void {
+    const hold = this.#holds.get(region);
+    if (hold !== undefined) hold.activeMs = this.#deps.clock.monotonicMs();
+  }
+
+  tick(): void {
+    const { keptChangesMax, propose, note } = this.#deps;
+    const info = this.#deps.info();
+    if (keptChangesMax === 0 || !info.canMerge || this.#isProposing) return;
+    const peers = peersOf(info);
+    const floor = new Map<RegionId, number>();
+    for (const [origin, last] of info.have) {
+      const held = peers.map((region) => this.#heldAfter(region, origin));
+      const seq = Math.min(last - keptChangesMax, ...held);
+      const isLacked = peers.some((region) => this.#positionOf(region, origin) < seq);
+      if (isLacked && seq > seqOf(info.floor, origin)) floor.set(origin, seq);
+    }
+    if (floor.size === 0) return;
+    for (const region of peers) {
+      const position = this.#positionOf(region, info.self);
+      if (position >= seqOf(info.floor, info.self) && position < seqOf(floor, info.self))
+        note("region_past_retention", region, `it lacks more than ${keptChangesMax} changes`);
+    }
+    this.#isProposing = true;
+    propose({ op: "trim", floor: [...floor] }, () => {
+      this.#isProposing = false;
+    });
+  }
+
+  #positionOf(region: RegionId, origin: RegionId): number {
+    const { info, reportOf } = this.#deps;
+    const known = info().known.get(region)?.get(origin) ?? 0;
+    return Math.max(known, reportOf(region)?.have.get(origin) ?? 0);
+  }
+
+  /** The backlog grows with the duration of a merge, and so does the time allowed to drain it. */
+  #heldAfter(region: RegionId, origin: RegionId): number {
+    const hold = this.#holds.get(region);
+    if (hold === undefined) return Number.POSITIVE_INFINITY;
+    const { pinned, sinceMs, activeMs } = hold;
+    const untilMs = activeMs + Math.max(REGION_STREAM_LIMITS.mergeHoldMs, activeMs - sinceMs);
+    if (this.#deps.clock.monotonicMs() > untilMs) return Number.POSITIVE_INFINITY;
+    return Math.max(seqOf(pinned, origin), this.#positionOf(region, origin));
+  }
+}

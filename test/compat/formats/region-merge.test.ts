@@ -1,0 +1,62 @@
+import { expect, it } from "vitest";
+import { encodeRegionOperation, openRegionStorage } from "../../../pkg/api/storage.js";
+import type { RegionId } from "../../../pkg/base/index.js";
+import { reportOf } from "../../../pkg/replication/multi-region/history/report.js";
+import type { RegionOperation } from "../../../pkg/replication/multi-region/index.js";
+import { readMetadata, toChangesFrame } from "../../../pkg/replication/multi-region/wire/index.js";
+import type { RegionInfo } from "../../../pkg/replication/ports/index.js";
+import { type Cases, expectFixture } from "./fixture.js";
+import { openStateLog, readStored } from "./state-log.js";
+
+const EU = "eu" as RegionId;
+const US = "us" as RegionId;
+const NODE = '[[["us",2,5,0]],[[[0,true]]],[[]],[],[["v",[[[0,1]]]]]]';
+const streams = [{ origin: US, id: "b1", timelines: [[1, "b1"]] }] as const;
+const state = { have: [[US, 2]], clock: [5, 0], streams, collected: [], marks: [] } as const;
+const stage = (key: string, text = NODE): RegionOperation => ({
+  op: "stage",
+  entities: [[key, text]],
+  closed: [],
+});
+
+const OPERATIONS: Readonly<Record<string, RegionOperation>> = {
+  "malformed entity": stage("n:a", "[1]"),
+  abandoned: stage("n:abandoned"),
+  unstage: { op: "unstage" },
+  stage: stage("n:a"),
+  "missing page": { op: "merge", state, pages: 2 },
+  "source is ahead": { op: "merge", state: { ...state, have: [[EU, 1]] }, pages: 1 },
+  merge: { op: "merge", state, pages: 1 },
+  trim: { op: "trim", floor: [[US, 9]] },
+  pending: stage("n:pending"),
+};
+
+it("the operations and messages of a merge keep their bytes, and need format level 9", async () => {
+  const region = await openStateLog((path) => openRegionStorage({ path }));
+  const settings = { self: EU, others: [US], strategy: "manual", driftMsMax: 1_000 } as const;
+  await region.apply(encodeRegionOperation({ op: "settle", settings }));
+  const cases: Cases = {};
+  for (const level of [8, 9]) {
+    await region.raiseLevel(level);
+    for (const [name, operation] of Object.entries(OPERATIONS)) {
+      const command = encodeRegionOperation(operation);
+      cases[name] = Buffer.from(command.data).toString();
+      cases[`level ${level} ${name}`] = JSON.stringify(await region.apply(command));
+    }
+    expect(region.machine.region()?.meta.have.has(US)).toBe(level === 9);
+  }
+  const info = region.machine.regions.facts() as RegionInfo;
+  const metadata = {
+    history: reportOf(info, "c1", 1, new Map([[US, 1]])),
+    query: { kind: "readmit", region: EU },
+  } as const;
+  const { payload } = toChangesFrame({ from: EU, contains: new Map(), runs: [] }, metadata);
+  expect(readMetadata(payload)).toEqual(metadata);
+  cases.request = JSON.stringify(payload);
+  await region.machine.close();
+  const stored = readStored(region.path, {
+    note: "SELECT * FROM region_notes",
+    entity: "SELECT * FROM region_things",
+  });
+  expectFixture("region-merge", { ...cases, ...stored });
+});

@@ -1,0 +1,294 @@
+import { expect, onTestFinished, test, vi } from "vitest";
+import { NO_POSITION } from "../../../pkg/base/index.js";
+import { LEVEL_NEWEST } from "../../../pkg/storage/apply/format-level.js";
+import { REGION_LIMITS } from "../../../pkg/storage/crdt/limits.js";
+import { type Operation, openRegionStorage } from "../../../pkg/storage/index.js";
+import { encodeUserCommand } from "../../../pkg/storage/users/user-command.js";
+import { seededRandom } from "../../support/index.js";
+import { runsOf } from "../../support/lane-sampling.js";
+import { STRATEGIES } from "../regions-serial/program.js";
+import { AP, EU, type LabNode, type NodeSettings, put, US } from "../support/regions-lab.js";
+import {
+  contentOf,
+  Deployment,
+  idsOf,
+  mixedOperations,
+  verifyRegions,
+  withStore,
+  writeNodes,
+} from "./deployment.js";
+import { schemaOperations, userOperations } from "./merge-workload.js";
+
+vi.setConfig({ testTimeout: 3_600_000 });
+
+const NEWEST = { newestLevel: LEVEL_NEWEST };
+const INCREMENT: Operation = { op: "increment_node", id: "total", property: "n", by: 1 };
+
+const stagedIn = ({ storage }: LabNode) => storage?.regions.facts()?.history?.merge;
+const conflictsIn = ({ storage }: LabNode) => storage?.conflicts("", 1_000).conflicts ?? [];
+const mergesIn = ({ nodes }: Deployment): number =>
+  nodes.reduce((sum, node) => sum + node.countLogged("region_merged"), 0);
+
+function partition(lab: Deployment, isCut = true): void {
+  for (const a of lab.regions) for (const b of lab.regions) if (a < b) lab.cut(a, b, isCut);
+}
+
+/** Without latency, a whole merge passes in one simulated instant. */
+function delayLinks({ nodes, network }: Deployment): void {
+  for (const a of nodes)
+    for (const b of nodes)
+      if (a.region !== b.region)
+        network.setLink(a.name, b.name, { delayMsMin: 20, delayMsMax: 20 });
+}
+
+/** Writes in every region, and waits until the retention limit has been enforced. */
+async function diverge(lab: Deployment, count: number): Promise<readonly string[]> {
+  const ids = ["shared"];
+  for (const [at, region] of lab.regions.entries()) {
+    const leader = await lab.leader(region);
+    ids.push(...(await writeNodes(leader, region, count)));
+    await leader.write([put("shared", { by: at })]);
+  }
+  await lab.time.advance(1_500);
+  return ids.sort();
+}
+
+async function expectMerged(lab: Deployment, ids: readonly string[]): Promise<void> {
+  expect(await lab.converged()).toEqual(ids);
+  const { losers } = conflictsIn(lab.eu).find(({ key }) => key === "n:shared") ?? {};
+  expect(losers).toHaveLength(lab.regions.length - 1);
+  await expectHealthy(lab);
+}
+
+async function expectHealthy(lab: Deployment): Promise<void> {
+  for (const region of lab.regions)
+    expect(await (await lab.leader(region)).write([put(`z-${region}`)], "region")).toHaveProperty(
+      "durability",
+    );
+  await lab.converged();
+  const equal = lab.regions.slice(1).map(() => ({ result: "equal", repaired: [] }));
+  expect((await verifyRegions(lab.eu)).regions).toMatchObject(equal);
+  await lab.expectNoCorruption();
+  const pages = "SELECT key FROM region_things WHERE key > '~'";
+  await lab.expectSoon(() => {
+    for (const node of lab.nodes)
+      expect(withStore(node, (file) => file.prepare(pages).all())).toEqual([]);
+  });
+}
+
+async function restartAll(lab: Deployment, settings: NodeSettings): Promise<void> {
+  for (const node of lab.nodes) await node.restart(settings);
+  await lab.time.advance(1_500);
+}
+
+test("MR-41 MR-70 regions that are both past retention merge by themselves, and stay ready", async () => {
+  await using lab = await Deployment.open([EU, US], { keptChangesMax: 20 });
+  partition(lab);
+  const ids = await diverge(lab, 40);
+  expect(lab.eu.storage?.regions.facts()?.floor.get(EU)).toBe(41 - 20);
+  partition(lab, false);
+  await lab.expectSoon(() => expect(mergesIn(lab)).toBe(2));
+  await expectMerged(lab, ids);
+  for (const node of lab.nodes)
+    expect(
+      ["region_past_retention", "region_merged", "region_is_ahead"].map((event) =>
+        node.countLogged(event),
+      ),
+    ).toEqual([1, 1, 0]);
+});
+
+test.each([
+  ["one side", [EU, US], false, LEVEL_NEWEST],
+  ["one side at level 8", [EU, US], false, 8],
+  ["both sides", [EU, US], true, LEVEL_NEWEST],
+  ["all sides of three", [EU, US, AP], true, LEVEL_NEWEST],
+])(
+  "MR-15 after give-up on %s, one readmit keeps all writes",
+  async (_, regions, isMutual, newestLevel) => {
+    await using lab = await Deployment.open(regions, { newestLevel });
+    partition(lab);
+    for (const node of lab.nodes.slice(1)) {
+      await node.order("give up region", { region: EU });
+      if (isMutual) await lab.eu.order("give up region", { region: node.region });
+    }
+    const ids = await diverge(lab, 1);
+    partition(lab, false);
+    await lab.time.advance(3_000);
+    expect(idsOf(lab.us)).not.toContain("eu0");
+    const hint = isMutual
+      ? "run nornicctl region readmit us"
+      : 'in "us", run nornicctl region readmit eu';
+    expect((await lab.run(lab.eu.regionHealth(US)))?.reason).toContain(hint);
+    if (!isMutual) await expect(lab.eu.order("rejoin region")).rejects.toThrow(/readmit eu$/);
+    expect(await lab.us.order("readmit region", { region: EU })).toMatchObject({ unconfirmed: [] });
+    await expectMerged(lab, ids);
+  },
+);
+
+test.each([1, 8])(
+  "MR-15 regions that gave each other up at level %i merge after an upgrade",
+  async (newestLevel) => {
+    await using lab = await Deployment.open([EU, US], { newestLevel, keptChangesMax: 3 });
+    partition(lab);
+    const ids = await diverge(lab, 6);
+    partition(lab, false);
+    await restartAll(lab, { ...NEWEST, keptChangesMax: 3 });
+    await expect(lab.us.order("readmit region", { region: EU })).rejects.toThrow(/level 9/);
+    await lab.us.order("finish upgrade");
+    await lab.us.order("readmit region", { region: EU });
+    await expectMerged(lab, ids);
+  },
+);
+
+test.each([8, LEVEL_NEWEST])(
+  "MR-70 regions that removed and restored each other at level %i merge",
+  async (newestLevel) => {
+    await using lab = await Deployment.open([EU, US], { newestLevel });
+    await restartAll(lab, { newestLevel, remotes: [] });
+    const ids = await diverge(lab, 2);
+    await restartAll(lab, NEWEST);
+    if (newestLevel === 8) {
+      expect((await lab.run(lab.eu.regionHealth(US)))?.reason).toContain("upgrade finish");
+      await lab.eu.order("finish upgrade");
+    }
+    await expectMerged(lab, ids);
+  },
+);
+
+test.each([
+  ["us", "last_write_wins", LEVEL_NEWEST],
+  ["eu", "first_write_wins", LEVEL_NEWEST],
+  ["us", "manual", 8],
+] as const)(
+  "MR-72 deletions whose tombstones %s collected are kept or listed: %s, level %i",
+  async (name, strategy, newestLevel) => {
+    const settings = { strategy, newestLevel, tombstoneMs: 1 };
+    await using lab = await Deployment.open([EU, US], settings);
+    const collector = lab[name];
+    const stale = name === "us" ? lab.eu : lab.us;
+    const deleted = ["linked", "untouched", "updated"];
+    await collector.write(["kept", ...deleted].map((id) => put(id, { old: 1 })));
+    await lab.settled();
+    await collector.restart({ ...settings, remotes: [] });
+    await collector.write(deleted.map((id) => ({ op: "delete_node", id })));
+    await lab.expectSoon(() =>
+      expect(collector.storage?.regions.facts()?.history?.collected).not.toEqual([]),
+    );
+    await stale.write([{ op: "patch_node", id: "updated", properties: { fresh: 2 } }, put("new")]);
+    await stale.write([{ op: "put_edge", id: "e", from: "kept", to: "linked", type: "T" }]);
+    await restartAll(lab, { ...settings, ...NEWEST });
+    if (newestLevel === 8) await collector.order("finish upgrade");
+    const returned = strategy === "first_write_wins" ? [] : ["updated"];
+    expect(await lab.converged()).toEqual(["kept", "new", ...returned]);
+    const conflicts = conflictsIn(collector);
+    expect(conflicts).toEqual(conflictsIn(stale));
+    expect(conflicts).toMatchObject([
+      { key: "e:e", kind: "edge_end" },
+      { key: "n:updated", kind: "update_delete" },
+    ]);
+    expect(JSON.stringify(conflicts)).toContain(
+      '{"labels":["T"],"properties":{"fresh":2,"old":1}}',
+    );
+    await expectHealthy(lab);
+  },
+);
+
+test("MR-61 clusters that were converted with different data are not merged", async () => {
+  await using lab = new Deployment([EU, US], 1, { eu: NEWEST, us: NEWEST });
+  for (const { storeFile, region } of lab.nodes) {
+    const plain = await openRegionStorage({ path: storeFile });
+    await plain.createNode(region, ["T"], {});
+    await plain.close();
+  }
+  await lab.start(lab.nodes);
+  await lab.time.advance(4_000);
+  expect(await lab.run(lab.eu.regionHealth(US))).toMatchObject({ history: "foreign" });
+  expect(lab.nodes.map(idsOf)).toEqual([["eu"], ["us"]]);
+});
+
+test("MR-61 a region that forked while it was past retention is not merged", async () => {
+  await using lab = await Deployment.open([EU, US], { keptChangesMax: 3 });
+  const snapshot = await lab.eu.snapshot();
+  await writeNodes(lab.eu, "lost", 2);
+  await lab.settled();
+  partition(lab);
+  await lab.eu.replaceDisk(snapshot);
+  await writeNodes(lab.eu, "reused", 3);
+  await lab.eu.resume();
+  await diverge(lab, 8);
+  partition(lab, false);
+  await lab.time.advance(4_000);
+  expect((await lab.eu.health()).reason).toContain("region rejoin");
+  expect(mergesIn(lab)).toBe(0);
+});
+
+test("MR-71 an interrupted merge shows nothing, and a large one completes without its source", async () => {
+  const limits = { ...REGION_LIMITS };
+  onTestFinished(() => void Object.assign(REGION_LIMITS, limits));
+  Object.assign(REGION_LIMITS, { mergeEntitiesMax: 1 });
+  await using lab = await Deployment.open([EU, US], { keptChangesMax: 3 });
+  partition(lab);
+  const bulk = Array.from({ length: 600 }, (_, at) => `bulk${at}`);
+  await lab.us.write(bulk.map((id) => put(id)));
+  const ids = await diverge(lab, 5);
+  partition(lab, false);
+  delayLinks(lab);
+  await lab.time.runUntil(() => stagedIn(lab.eu) !== undefined, { ticksMax: 10_000 });
+  partition(lab);
+  const during = await writeNodes(lab.eu, "during", 1);
+  await lab.expectSoon(() => expect(stagedIn(lab.eu)).toBeUndefined());
+  expect(idsOf(lab.eu)).not.toContain("bulk0");
+
+  partition(lab, false);
+  await lab.expectSoon(() => expect(stagedIn(lab.eu)?.state).toBeTruthy());
+  partition(lab);
+  await lab.eu.resume();
+  await expect(lab.run(lab.eu.client.read("ONE"))).rejects.toThrow(/is merging/);
+  expect(await lab.eu.write([put("refused")])).toMatchObject({ code: "LAGGING" });
+  expect((await lab.us.health()).healthy).toBe(true);
+  const all = [...bulk, ...during, ...ids].sort();
+  await lab.expectSoon(() => expect(idsOf(lab.eu)).toEqual(all));
+  partition(lab, false);
+  await expectMerged(lab, all);
+});
+
+/** A partition with conflicting writes, then commuting writes and a restart while it heals. */
+async function history(seed: number, keptChangesMax: number): Promise<unknown> {
+  const random = seededRandom(`merge/${seed}`);
+  const regions = seed % 2 === 0 ? [EU, US, AP] : [EU, US];
+  const settings = { keptChangesMax, strategy: STRATEGIES[seed % 3], tombstoneMs: 1 };
+  await using lab = await Deployment.open(regions, settings, [1, 3, 3, 1][seed % 4]);
+  await lab.eu.write([put("total", { n: 0 }), put("a"), put("b")]);
+  await lab.converged();
+  partition(lab);
+  for (let step = 0; step < 45; step += 1) {
+    const node = await lab.leader(random.pick(regions));
+    await lab.time.advance(2);
+    if (step % 9 === 0)
+      await lab.run(node.client.apply(encodeUserCommand(userOperations(random))).catch(() => {}));
+    else await node.write(step % 9 === 1 ? schemaOperations(random) : mixedOperations(random));
+  }
+  await lab.time.advance(1_500);
+  delayLinks(lab);
+  partition(lab, false);
+  const restartAt = random.below(20);
+  for (let step = 0; step < 40; step += 1) {
+    const node = await lab.leader(random.pick(regions));
+    expect(await node.write([INCREMENT, put(`during${step}`)])).toHaveProperty("durability");
+    await (step === restartAt ? node.resume() : lab.time.advance(40));
+  }
+  await lab.converged();
+  expect(mergesIn(lab) > 0).toBe(keptChangesMax > 0);
+  await expectHealthy(lab);
+  const users = await Promise.all(lab.nodes.map(({ storage }) => storage?.users(NO_POSITION)));
+  return {
+    content: contentOf(lab.eu),
+    users: users.map((all) => all?.map((one) => ({ ...one, version: 0 }))),
+  };
+}
+
+test("MR-70 a history ends in the same state and conflicts with and without a retention limit", async () => {
+  const first = Number(process.env.SIM_SEED ?? 0);
+  for (let seed = first; seed < first + runsOf(12); seed += 1)
+    expect(await history(seed, 3), `seed ${seed}`).toEqual(await history(seed, 0));
+});

@@ -1,0 +1,214 @@
+import { expect, onTestFinished, test } from "vitest";
+import type { RegionId } from "../../../pkg/base/index.js";
+import { differingPages } from "../../../pkg/replication/multi-region/history/copy.js";
+import type { RegionAccess } from "../../../pkg/replication/multi-region/region-access.js";
+import type { CopiedState, RegionQuery } from "../../../pkg/replication/ports/index.js";
+import { openSession } from "../../../pkg/storage/crdt/apply/open-session.js";
+import {
+  CONFLICT_MARKS,
+  openConflictsOf,
+} from "../../../pkg/storage/crdt/conflicts/open-conflicts.js";
+import { REGION_LIMITS } from "../../../pkg/storage/crdt/limits.js";
+import { REGION_RULES } from "../../../pkg/storage/crdt/merge/rules.js";
+import { includes } from "../../../pkg/storage/crdt/merge/version-vector.js";
+import { SqliteRegionStore } from "../../../pkg/storage/crdt/store/sqlite-regions.js";
+import { encodeUserCommand } from "../../../pkg/storage/users/user-command.js";
+import { storedUser } from "../../../pkg/storage/users/user-rules.js";
+import { type SeededRandom, seededRandom } from "../../support/index.js";
+import { runsOf } from "../../support/lane-sampling.js";
+import { randomOperations } from "../regions/random-operations.js";
+import { STRATEGIES } from "../regions-serial/program.js";
+import { openRegions, type Region } from "../regions-serial/region.js";
+import { SETUP, THEMES } from "../regions-serial/statements.js";
+import { schemaOperations, userOperations } from "./merge-workload.js";
+
+const STEPS = 60;
+const byId = (a: { id: string }, b: { id: string }): number => (a.id < b.id ? -1 : 1);
+
+/** A region that merges states, and its oracle, which receives the same writes as changes. */
+class Twins {
+  readonly changes: string[] = [];
+  readonly #stores = new Map<Region, SqliteRegionStore>();
+  #staged: { state: CopiedState; pages: number } | undefined;
+
+  readonly subject: Region;
+  readonly oracle: Region;
+
+  constructor(subject: Region, oracle: Region) {
+    this.subject = subject;
+    this.oracle = oracle;
+    for (const one of [subject, oracle])
+      this.#stores.set(one, new SqliteRegionStore(one.connection));
+  }
+
+  write(body: (region: Region) => void): void {
+    body(this.subject);
+    body(this.oracle);
+    this.changes.push(...this.oracle.changesAfter(this.changes.length));
+  }
+
+  async stage({ subject: source }: Twins): Promise<void> {
+    const { subject } = this;
+    const local = (query: RegionQuery) => subject.store.rules.inspect(query);
+    const remote = (_: RegionId, query: RegionQuery) => source.store.rules.inspect(query);
+    const pin = subject.name;
+    const state = remote(source.name, { kind: "pin", region: subject.name, pin }) as CopiedState;
+    subject.command({ op: "unstage" });
+    this.#staged = { state, pages: 0 };
+    const access = { local, remote } as unknown as RegionAccess;
+    for await (const { entities, closed } of differingPages(access, source.name, pin)) {
+      const keys = local({ kind: "unmerged", entities, ...state }) as string[];
+      subject.command({
+        op: "stage",
+        entities: entities.filter(([key]) => keys.includes(key)),
+        closed,
+      });
+      this.#staged.pages += 1;
+    }
+  }
+
+  merge(): void {
+    if (this.#staged === undefined) return;
+    do {
+      this.subject.restart();
+      this.subject.command({ op: "merge", ...this.#staged });
+    } while (this.subject.store.rules.region?.history?.merge !== undefined);
+    this.#staged = undefined;
+  }
+
+  /** Gives the oracle exactly the changes that the subject claims to have, and compares them. */
+  check(all: readonly Twins[], label: string): readonly string[] {
+    const { have } = this.subject.meta;
+    for (let round = 0; round < STEPS && !includes(this.oracle.meta.have, have); round += 1) {
+      for (const {
+        oracle: { name: from },
+        changes,
+      } of all) {
+        const texts = changes.slice(this.oracle.meta.have.get(from) ?? 0, have.get(from) ?? 0);
+        if (texts.length > 0)
+          this.oracle.command({ op: "receive", from, upTo: 0, contains: new Map(), texts });
+      }
+    }
+    const expected = this.#content(this.oracle);
+    expect(this.#content(this.subject), label).toEqual(expected);
+    return expected.open.map(({ kind }) => kind);
+  }
+
+  #content(region: Region) {
+    const store = this.#stores.get(region) as SqliteRegionStore;
+    store.reload();
+    const options = { rules: REGION_RULES, resolver: undefined };
+    const session = openSession(store, region.store.rules.region as never, options);
+    return {
+      tables: [
+        "SELECT id, labels, properties FROM nodes ORDER BY id",
+        "SELECT id, from_id, to_id, type, properties FROM edges ORDER BY id",
+        "SELECT label, property FROM indexes ORDER BY 1, 2",
+      ].map((sql) => region.connection.prepare(sql).raw().all().join("\n")),
+      counts: region.store.rules.counts,
+      user: storedUser(store.tableRows, "ann"),
+      open: store
+        .markedKeys(CONFLICT_MARKS, "", 1_000)
+        .flatMap((key) => openConflictsOf(key, session))
+        .sort(byId),
+      closed: region.meta.closed,
+    };
+  }
+}
+
+function randomWrite(
+  random: SeededRandom,
+  step: number,
+  theme: (typeof THEMES)[number] | undefined,
+): (region: Region) => void {
+  const kind = random.below(16);
+  const users = encodeUserCommand(userOperations(random));
+  if (kind === 0) return (region) => region.apply(users);
+  if (kind === 1) {
+    return (region) => {
+      const [first] = region
+        .conflicts()
+        .filter(({ field }) => field === "life")
+        .sort(byId);
+      if (first !== undefined) region.resolve(first, region.name);
+    };
+  }
+  const increment = [{ op: "increment_node", id: "a", property: "n", by: step }] as const;
+  const operations =
+    kind < 7 ? schemaOperations(random) : kind < 9 ? increment : randomOperations(random);
+  const request = theme !== undefined && kind > 3 ? random.pick(theme(random)) : { operations };
+  return (region) => region.execute(request, idsOfStep(step));
+}
+
+function idsOfStep(step: number) {
+  let id = 10 ** 15 + 1_000 * step;
+  return { context: { newId: () => String(++id) } };
+}
+
+/** @returns the kinds of conflict that were compared */
+async function run(seed: number): Promise<readonly string[]> {
+  const random = seededRandom(`state-join/${seed}`);
+  const count = 2 + random.below(2);
+  const strategy = random.pick(STRATEGIES);
+  const oracles = openRegions(count, strategy);
+  const all = openRegions(count, strategy).map((one, at) => new Twins(one, oracles[at] as Region));
+  // The ids that MERGE derives depend on tombstones, which only the subjects collect.
+  const theme = random.chance(1, 2) ? random.pick(THEMES) : undefined;
+  const kinds: string[] = [];
+  Object.assign(REGION_LIMITS, { mergeEntitiesMax: random.pick([1, 10_000]) });
+  const heal = async (): Promise<void> => {
+    const [hub, ...rest] = all as [Twins, ...Twins[]];
+    for (const [to, from] of [
+      ...rest.map((one) => [hub, one] as const),
+      ...rest.map((one) => [one, hub] as const),
+    ]) {
+      await to.stage(from);
+      to.merge();
+      kinds.push(...to.check(all, `seed ${seed}, healing`));
+    }
+  };
+  for (const [at, request] of SETUP.entries())
+    all[0]?.write((one) => one.execute(request, idsOfStep(STEPS + at)));
+  await heal();
+  for (let step = 0; step < STEPS; step += 1) {
+    const twins = random.pick(all);
+    const other = random.pick(all.filter((one) => one !== twins));
+    const wallMs = 2_000_000 + 10 * step + random.below(50);
+    for (const one of all.flatMap(({ subject, oracle }) => [subject, oracle])) one.wallMs = wallMs;
+    const kind = random.below(12);
+    if (kind < 6) twins.write(randomWrite(random, step, theme));
+    else if (kind < 8) await twins.stage(other);
+    else if (kind < 10) twins.merge();
+    else twins.subject.pull(other.subject);
+    if (kind >= 10 && theme === undefined) twins.subject.collect();
+    if (kind >= 8) kinds.push(...twins.check(all, `seed ${seed}, step ${step}`));
+  }
+  await heal();
+  for (const { subject, oracle, changes } of all) {
+    for (const one of all)
+      expect(one.subject.meta.have.get(subject.name) ?? 0).toBe(changes.length);
+    subject.connection.close();
+    oracle.connection.close();
+  }
+  return kinds;
+}
+
+test("MR-70 merging states gives the content and conflicts of delivering every change", {
+  timeout: 3_600_000,
+}, async () => {
+  const limits = { ...REGION_LIMITS };
+  onTestFinished(() => void Object.assign(REGION_LIMITS, limits));
+  const first = Number(process.env.SIM_SEED ?? 0);
+  const kinds = new Set<string>();
+  for (let seed = first; seed < first + runsOf(160); seed += 1)
+    for (const kind of await run(seed)) kinds.add(kind);
+  expect([...kinds]).toEqual(
+    expect.arrayContaining([
+      "value",
+      "update_delete",
+      "edge_end",
+      "increment",
+      expect.stringMatching(/violation/),
+    ]),
+  );
+});
