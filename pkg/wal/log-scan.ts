@@ -85,7 +85,7 @@ export function listSegments(fileSystem: FileSystem, directory: string): Segment
 }
 
 export function corruptLogError(segment: string, offset: number, reason: string): LogError {
-  const hint = `stop the node and back up its data directory. Then empty the directory so that its peers reseed it or, without peers, run: nornicctl wal verify --cut ${segment}:${offset} (entries from there on are lost)`;
+  const hint = `run nornicctl doctor for a recovery plan; as a last resort: nornicctl wal verify --cut ${segment}:${offset} (entries from there on are lost)`;
   return new LogError(
     "LOG_DAMAGED",
     `the log is corrupt in segment ${segment} at byte ${offset}: ${reason}`,

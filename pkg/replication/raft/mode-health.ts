@@ -4,7 +4,7 @@ import type { ReplicaPosition } from "../progress/index.js";
 import type { PeerHealth, ReplicatorEvent } from "../replicator.js";
 import { type Membership, memberIds } from "./core/membership.js";
 import type { RaftState } from "./core/state.js";
-import type { RaftView } from "./core/view.js";
+import { NOT_ADDED, type RaftView, REMOVED } from "./core/view.js";
 import type { RaftTiming } from "./mode-deps.js";
 
 export interface ModeHealthDeps {
@@ -33,7 +33,9 @@ export function modeHealth(deps: ModeHealthDeps): ModeHealth {
   const { view, own } = deps;
   const leader = view.leaderId;
   const leaderAddr = leader === own.id ? own.address : leader && deps.addressOf(leader);
-  const reason = view.reason === null ? (deps.waitingFor ?? quorumReason(view)) : undefined;
+  const reason =
+    outsiderReason(deps) ??
+    (view.reason === null ? (deps.waitingFor ?? quorumReason(view)) : undefined);
   return {
     ...(reason !== undefined && { condition: { reason } }),
     address: own.address,
@@ -45,7 +47,7 @@ export function modeHealth(deps: ModeHealthDeps): ModeHealth {
 }
 
 /** DR-21: undefined while the node is finding or joining its cluster. */
-function faultTolerance({ view, waitingFor }: ModeHealthDeps): ModeHealth["faultTolerance"] {
+function faultTolerance({ view, own, waitingFor }: ModeHealthDeps): ModeHealth["faultTolerance"] {
   const voters = view.membership.voters.length;
   const spare = Math.floor((voters - 1) / 2);
   if (spare > 0) return { survives: `the loss of ${spare} of ${voters} voters` };
@@ -54,9 +56,18 @@ function faultTolerance({ view, waitingFor }: ModeHealthDeps): ModeHealth["fault
   if (waitingFor !== undefined || view.term > 0 || view.state !== "ready") return undefined;
   return {
     survives: "no loss of a node: this node is in no cluster, and cannot elect a leader",
-    remedy:
-      "set cluster.raft.bootstrap=once to create a cluster, or cluster.raft.join to join one; or run nornicctl member add at an existing cluster",
+    remedy: `set cluster.raft.bootstrap=once to create a cluster, or cluster.raft.join to join one; or run nornicctl member add ${own.id} ${own.address} at an existing cluster`,
   };
+}
+
+/** Names the command that adds a node which the cluster does not list. */
+function outsiderReason({ view, own }: ModeHealthDeps): string | undefined {
+  const add = `on the leader, run nornicctl member add ${own.id} ${own.address}`;
+  if (view.reason === NOT_ADDED) return `${NOT_ADDED}; unless the cluster lists it, ${add}`;
+  // A node whose own log holds its removal never campaigns, so no peer tells it.
+  const ids = memberIds(view.membership);
+  const isUnlisted = view.leaderId === null && ids.length > 0 && !ids.includes(own.id);
+  return view.reason === REMOVED || isUnlisted ? `${REMOVED}; to add it again, ${add}` : undefined;
 }
 
 /** Explains a missing leader if a running node's vote does not count. */

@@ -140,7 +140,7 @@ function identityProblem(connection: Connection, identity: StoreIdentity): strin
   const clusterId = readMeta(connection, "cluster_id");
   if (clusterId !== undefined && identity.clusterId !== undefined) {
     if (clusterId !== identity.clusterId) {
-      return `the store belongs to cluster "${String(clusterId)}", this node to "${identity.clusterId}"`;
+      return `the store belongs to cluster "${String(clusterId)}", this node to "${identity.clusterId}"; correct NORNICDB_CLUSTER_RAFT_CLUSTER_ID, or use another data directory`;
     }
   }
   return undefined;

@@ -9,6 +9,9 @@ import type { NodeSetup, RaftSetup } from "./node-setup.js";
 
 type LogSummary = Pick<LogView, "base" | "last" | "hardState" | "outline">;
 
+const KEEP_DATA =
+  "check NORNICDB_CLUSTER_MODE; if a new cluster is to be formed from this data, run nornicctl recover --yes and start the node";
+
 /**
  * WI-5: checks that the configured mode can safely use a directory written in another mode.
  * @throws ReplicationError `INVALID` if the configured mode would misinterpret its data (FC-161)
@@ -59,6 +62,9 @@ function checkNonMember(
     last.index > base.index &&
     (hardState.term > last.term || endsInLeaderEntry({ fileSystem, directory }, last));
   if (isCatchingUp && !(bootstrap && initialVoters.length === 1)) return;
+  // A pair stores each epoch as its term, so a higher term means that a Raft leader has reached this
+  // former standby, which passed the checks below at an earlier start.
+  if (!bootstrap && hardState.epoch !== 0 && hardState.term > hardState.epoch) return;
   const what = `${directory} has data up to entry ${last.index} that belongs to no cluster`;
   if (bootstrap && initialVoters.length > 1) {
     throw new ReplicationError(
@@ -66,7 +72,7 @@ function checkNonMember(
       `${what}; the other listed members start without it, so it would be lost`,
       {
         field: "NORNICDB_CLUSTER_RAFT_PEERS",
-        hint: "to form a cluster from this data, run nornicctl recover --yes and start the node; start the others on empty directories with NORNICDB_CLUSTER_RAFT_JOIN",
+        hint: `${KEEP_DATA}; start the others on empty directories with NORNICDB_CLUSTER_RAFT_JOIN`,
       },
     );
   }
@@ -87,7 +93,7 @@ function checkNonMember(
   if (bootstrap || last.index === base.index || role === "standby") return;
   throw new ReplicationError("INVALID", `${what}; joining a cluster would delete it`, {
     field: "NORNICDB_CLUSTER_RAFT_BOOTSTRAP",
-    hint: "to form a cluster from this data, run nornicctl recover --yes and start the node; otherwise use an empty data directory",
+    hint: `${KEEP_DATA}; if the cluster has this data already, run nornicctl rejoin --yes`,
   });
 }
 
@@ -102,7 +108,7 @@ function checkPair(mayHaveEntries: boolean, directory: string, { last, base }: L
     `${directory} has data up to entry ${last.index} that belongs to no pair; a standby would delete it`,
     {
       field: "NORNICDB_CLUSTER_HA_ROLE",
-      hint: "set it to primary on the node whose data you want to keep, or give the standby an empty data directory",
+      hint: "set it to primary on the node whose data you want to keep, or correct NORNICDB_CLUSTER_MODE; if the primary has this data already, run nornicctl rejoin --yes",
     },
   );
 }

@@ -73,7 +73,7 @@ export function viewOf(deps: CoreDeps, s: HaState): HaView {
     state: stateOf(s, readOnlyReason, failed),
     reason: failed
       ? "committed entries are missing: a snapshot from a primary is needed"
-      : (readOnlyReason ?? s.blocked),
+      : (readOnlyReason ?? (followed(deps, s) === null ? s.blocked : null)),
     isLeader: serves && authority,
     term: s.hard.term,
     epoch: s.hard.term,

@@ -58,7 +58,7 @@ export class SalvageSnapshots {
       const reason = messageOf(error);
       const text = `this node holds writes that no other node has, and could not copy them to ${directory}: ${reason}`;
       throw new ReplicationError("STORAGE_FAILED", text, {
-        hint: "free disk space and restart the node; or discard the writes: start it on an empty data directory",
+        hint: "free disk space and restart the node; or, if the writes are not needed, run nornicctl rejoin --yes and discard the set-aside data",
       });
     }
   }

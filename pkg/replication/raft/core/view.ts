@@ -59,9 +59,8 @@ export interface RaftView extends CoreView {
   readonly peers: readonly PeerView[];
 }
 
-const NOT_ADDED =
-  "not a member yet; its vote does not count until a leader contacts it; if the cluster does not list it: nornicctl member add";
-const REMOVED = "removed from the cluster; this process may be stopped";
+export const NOT_ADDED = "not a member yet; its vote does not count until a leader contacts it";
+export const REMOVED = "removed from the cluster; this process may be stopped";
 
 export function viewOf(deps: CoreDeps, s: RaftState): RaftView {
   return new StateView(deps, s);

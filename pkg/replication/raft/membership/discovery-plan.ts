@@ -65,7 +65,7 @@ export function planDiscovery(survey: Survey): DiscoveryPlan {
   if (BOOTSTRAP_RULES.haveAllResponded(failures)) return planBootstrap(survey);
   const silent = formatList(failures.map(({ seed }) => seed.id ?? seed.address));
   return wait(
-    `waiting for ${silent}: the cluster is bootstrapped when every initial member reports that it is empty (${errors})`,
+    `waiting for ${silent}: the cluster is bootstrapped when every initial member reports that it is empty (${errors}); cluster.raft.peers lists the initial members`,
   );
 }
 
@@ -102,7 +102,7 @@ function planAdoption({ self, report, responses }: Survey): DiscoveryPlan | unde
   return undefined;
 }
 
-function waitForData({ report, responses, failures }: Survey): DiscoveryPlan | undefined {
+function waitForData({ self, report, responses, failures }: Survey): DiscoveryPlan | undefined {
   const [newest] = responses
     .filter((one) =>
       one.report ? BOOTSTRAP_RULES.holdsData(one.report) : one.health.lastIndex > 1,
@@ -114,8 +114,12 @@ function waitForData({ report, responses, failures }: Survey): DiscoveryPlan | u
       `${nodeId} has data up to entry ${lastIndex} but no leader; start the other members, or if a majority has lost its data, ${recoverOn(nodeId)}`,
     );
   }
-  if (report.state === "data" && responses.length > 0) {
-    return wait(`this node has data but is in no cluster; to form one from it, ${recoverOn("it")}`);
+  if (report.state === "data") {
+    const errors = failures.map(({ error }) => error).join("; ");
+    const silent = errors === "" ? "" : `start the members that do not respond (${errors}), or `;
+    return wait(
+      `this node has data but is in no cluster; ${silent}check cluster.mode; if no cluster exists, to form one from it, ${recoverOn("it")}`,
+    );
   }
   const asked = new Set<string | undefined>([
     ...responses.map(({ health }) => health.nodeId),
@@ -126,7 +130,7 @@ function waitForData({ report, responses, failures }: Survey): DiscoveryPlan | u
     .find((id) => !asked.has(id) && !report.initialVoters?.includes(id));
   if (survivor === undefined) return undefined;
   return wait(
-    `${survivor} has data of this cluster; if a majority has lost its data, ${recoverOn(survivor)}; then add this node: nornicctl member add`,
+    `${survivor} has data of this cluster; if a majority has lost its data, ${recoverOn(survivor)}; then add this node: nornicctl member add ${self.id} ${self.address}`,
   );
 }
 

@@ -37,6 +37,11 @@ const fail = (reason: string, hint?: string, yields = false): Failure => ({
   yields,
 });
 
+const failUntilOperatorActs = (reason: string, hint: string): Failure => ({
+  ...fail(reason, hint),
+  needsOperator: true,
+});
+
 export const ARBITER_UNREACHABLE = {
   reason: "the arbiter does not answer",
   hint: "bring the arbiter back, then run the command again; no flag overrides this",
@@ -133,7 +138,7 @@ function decideWithArbiter(turn: Turn, attempt: PromotionAttempt): Decision {
   if (decision.kind !== "go" || hasIntactMember(turn, attempt, basis)) return decision;
   const reason = `acknowledged writes may be missing: only ${formatList(basis.inSync)} had all of them, and returned with an empty or older disk`;
   const hint = "bring the original disk back, or accept the loss: nornicctl promote --force";
-  return { kind: "fail", reason, hint, yields: false, needsOperator: true };
+  return failUntilOperatorActs(reason, hint);
 }
 
 /** HA-41: the last primary resumes its role unless a standby has entries that it lacks. */
@@ -241,7 +246,10 @@ function decideBootstrap(turn: Turn, attempt: PromotionAttempt): Decision {
   // Ignore a stored epoch that this node chose itself, in a failed bootstrap or in standalone mode.
   const known = s.hard.votedFor === options.id ? (0 as Term) : s.hard.term;
   const configured = rules.startsAsPrimary(options.startsAsPrimary, known);
-  if (!configured && attempt.ticket === null) return fail("there has been no primary yet");
+  if (!configured && attempt.ticket === null) {
+    const hint = "start one node with cluster.ha.role set to primary";
+    return failUntilOperatorActs("there has been no primary yet", hint);
+  }
   // An arbiter's record proves that there has never been a primary, so bootstrap may proceed after
   // a timeout. Without an arbiter, every peer must respond.
   const enough =
@@ -253,7 +261,8 @@ function decideBootstrap(turn: Turn, attempt: PromotionAttempt): Decision {
 /** HA-22: promotes this node if all nodes respond, none has a primary, and none has a newer log. */
 function decideByNewestLog(turn: Turn, attempt: PromotionAttempt): Decision {
   if (!isAutomatic(turn) && attempt.ticket === null) {
-    return fail(turn.s.paused ? "automatic failover is paused" : "automatic failover is off");
+    const reason = turn.s.paused ? "automatic failover is paused" : "automatic failover is off";
+    return failUntilOperatorActs(reason, "start the primary, or run nornicctl promote");
   }
   if (!haveAllResponded(turn, attempt)) {
     return hasTimedOut(turn, attempt, turn.options.ticks.fenceTicks)
