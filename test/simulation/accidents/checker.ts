@@ -1,7 +1,7 @@
 import type { Deployment } from "./deployment.js";
 import { union, type Writes, without } from "./ledger.js";
 import type { Machine } from "./machine.js";
-import { followStatus } from "./operator.js";
+import { messagesOf, Operator } from "./operator.js";
 import { findDisorder, findUnreported } from "./status.js";
 import type { World } from "./world.js";
 
@@ -205,7 +205,9 @@ export class Checker {
       hasWritten = true;
       return "the last write has not been replicated";
     });
-    if (problem !== undefined && !this.#hasForked) this.#world.violate("not recovered", problem);
+    if (problem === undefined || this.#hasForked) return;
+    const messages = await Promise.all(deployment.machines.map(messagesOf));
+    this.#world.violate("not recovered", `${problem}; the nodes say ${JSON.stringify(messages)}`);
   }
 
   /** The final check, once every node has been started and the network is whole. */
@@ -254,7 +256,7 @@ export class Checker {
     this.#deployment.onElected = () => {};
     this.#deployment.onWrite = async () => {};
     this.#hasForked = false;
-    await followStatus(this.#deployment);
+    await new Operator(this.#deployment, "lost").restoreService();
     await this.requireRecovery();
   }
 

@@ -76,7 +76,7 @@ export function chooseLayout(configuration: Configuration, random: SeededRandom)
 export const DIRECTORIES = { dataDir: "/data", replicationDir: "/data/replication" } as const;
 export const addressOf = (node: string): string => `${node}:7688`;
 const regionOf = (node: string): string => node.slice(0, 2);
-const listOf = (nodes: readonly string[]): string =>
+export const listOf = (nodes: readonly string[]): string =>
   nodes.map((node) => `${node}:${addressOf(node)}`).join();
 
 export function limitsOf({ compacts }: Layout): Partial<ReplicationLimits> {

@@ -1,4 +1,5 @@
 import { posix } from "node:path";
+import { describeError } from "../../../cmd/nornicd/describe-error.js";
 import { kindOf } from "../../../pkg/api/kind-of.js";
 import type { Config } from "../../../pkg/config/index.js";
 import { PENDING_RESTORE, walDirectory } from "../../../pkg/data-dir/layout.js";
@@ -56,6 +57,8 @@ export class Machine extends SimNode {
   process: NodeProcess | undefined;
   /** The error with which the node refused to start, or failed. */
   failure: string | undefined;
+  /** Override the intended settings until an operator corrects them. */
+  staleSettings: Settings = {};
   stoppedAtMs = 0;
   readonly #deps: MachineDeps;
   #storeFiles: Files = new Map();
@@ -67,7 +70,7 @@ export class Machine extends SimNode {
   }
 
   get config(): Config {
-    return configOf(this.settings);
+    return configOf({ ...this.settings, ...this.staleSettings });
   }
 
   get isLeader(): boolean {
@@ -95,7 +98,10 @@ export class Machine extends SimNode {
     const random = world.random.fork(`process-${world.stores.length}`);
     this.disk.syncDelayMs = random.pick([0, 0, 2]);
     const clock = world.time.clock({ skewMs: random.between(-50, 50) });
-    const store = await this.openStore(this.#storeFiles, clock);
+    const store = await this.openStore(this.#storeFiles, clock).catch((error: unknown) =>
+      this.#exit(`refuses to start: ${describeError(error)}`),
+    );
+    if (store === undefined) return clock.halt();
     this.spawn({ clock, random });
     const replicator = this.open(this.config, store.storage, {
       services: connect(clock),
@@ -107,7 +113,7 @@ export class Machine extends SimNode {
     this.#watch(replicator);
     await replicator
       .start()
-      .catch((error: Error) => this.#exit(`refuses to start: ${error.message}`));
+      .catch((error: Error) => this.#exit(`refuses to start: ${describeError(error)}`));
   }
 
   #watch(replicator: AnyReplicator): void {

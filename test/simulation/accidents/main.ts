@@ -1,9 +1,9 @@
-/** usage: npm run accidents -- [--seed N] [--count M] [--trace] [--without RULE] [CONFIGURATION …] */
+/** usage: npm run accidents -- [--operations] [--seed N] [--count M] [--trace] [--without RULE] [CONFIGURATION …] */
 
 import { parseArgs } from "node:util";
 import { CONFIGURATIONS, type Configuration } from "./layout.js";
 import { MUTATIONS } from "./mutations.js";
-import { runSeed } from "./run.js";
+import { runOperationsSeed, runSeed } from "./run.js";
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -11,11 +11,13 @@ const { values, positionals } = parseArgs({
     seed: { type: "string", default: "1" },
     count: { type: "string", default: "100" },
     without: { type: "string" },
+    operations: { type: "boolean", default: false },
     trace: { type: "boolean", default: false },
   },
 });
 const first = Number(values.seed);
 const count = values.trace ? 1 : Number(values.count);
+const run = values.operations ? runOperationsSeed : runSeed;
 const mutation = MUTATIONS.find(({ rule }) => rule === values.without);
 mutation?.plant();
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
@@ -25,11 +27,7 @@ async function sweep(configuration: Configuration): Promise<void> {
   const before = process.cpuUsage();
   let failed = 0;
   for (let seed = first; seed < first + count; seed += 1) {
-    const { violations, tags } = await runSeed(
-      configuration,
-      seed,
-      values.trace ? print : undefined,
-    );
+    const { violations, tags } = await run(configuration, seed, values.trace ? print : undefined);
     for (const { invariant, detail } of violations) {
       print(`${configuration} --seed ${seed}: ${invariant}: ${detail}`);
       tags.add(`violation: ${invariant}`);
@@ -58,7 +56,7 @@ if (
   count < 1
 ) {
   print(
-    `usage: accidents [--seed N] [--count M] [--trace] [--without RULE] [${CONFIGURATIONS.join(" | ")}] …`,
+    `usage: accidents [--operations] [--seed N] [--count M] [--trace] [--without RULE] [${CONFIGURATIONS.join(" | ")}] …`,
   );
   process.exitCode = 64;
 } else for (const configuration of chosen) await sweep(configuration);

@@ -1,91 +1,163 @@
+import { type Hint, readHints, statusMessages } from "../../../cmd/nornicctl/doctor/hints.js";
+import { describeError } from "../../../cmd/nornicd/describe-error.js";
+import { replicationHealth } from "../../../pkg/admin/http/routes/health-body.js";
+import { environmentName, SETTING_NAMES } from "../../../pkg/config/settings.js";
 import { rejoin } from "../../../pkg/data-dir/rejoin.js";
-import type { RaftReplicator } from "../../../pkg/replication/client/index.js";
+import type { AdminAction } from "../../../pkg/replication/admin/commands.js";
 import { ReplicationError } from "../../../pkg/replication/index.js";
 import type { Deployment } from "./deployment.js";
-import { addressOf, DIRECTORIES } from "./layout.js";
+import { DIRECTORIES } from "./layout.js";
 import type { Machine } from "./machine.js";
 import { recover } from "./snapshots.js";
 import { findDisorder, observe } from "./status.js";
 
-const ROUNDS_MAX = 8;
+const ROUNDS_MAX = 16;
 /** How long the operator watches the status before each command. */
 const PATIENCE_MS = 4_000;
-const OPTIONS = { timeoutMs: 10_000 };
+/** How many times in a row the operator follows the hint of a refused command. */
+const REFUSALS_MAX = 2;
 
-/** Runs the commands that the nodes name in their status, until the deployment works again. */
-export async function followStatus(deployment: Deployment): Promise<void> {
-  const { world } = deployment;
-  for (let round = 0; round < ROUNDS_MAX; round += 1) {
-    const disorder = await world.waitOut(round === 0 ? 0 : PATIENCE_MS, () =>
-      findDisorder(deployment),
-    );
-    if (disorder === undefined) return;
-    for (const { machine, health } of world.random.shuffle(await observe(deployment))) {
-      machine.trace(`REPORTS ${health.reason}`);
-      const command = await obey(deployment, machine, health.reason ?? "");
-      if (command === undefined) continue;
-      world.tags.add(`command: ${command}`);
-      break;
+/** An operator who knows the intended settings, and otherwise only what the nodes print. */
+export class Operator {
+  readonly #deployment: Deployment;
+  /** Decides the hints that begin with "if", all of which ask whether data is lost. */
+  readonly #areDisksLost: boolean;
+
+  constructor(deployment: Deployment, disks: "intact" | "lost") {
+    this.#deployment = deployment;
+    this.#areDisksLost = disks === "lost";
+  }
+
+  /** Follows one hint at a time, until the deployment works again. */
+  async restoreService(): Promise<void> {
+    const { world, machines } = this.#deployment;
+    for (let round = 0; round < ROUNDS_MAX; round += 1) {
+      const patienceMs = round === 0 ? 0 : PATIENCE_MS;
+      if (!(await world.waitOut(patienceMs, () => findDisorder(this.#deployment)))) return;
+      for (const machine of world.random.shuffle(machines)) {
+        const message = (await messagesOf(machine)).join("; ");
+        machine.trace(`REPORTS ${message}`);
+        if (await this.#follow(machine, message, REFUSALS_MAX)) break;
+      }
     }
   }
-}
 
-/** @returns the command that was run */
-async function obey(
-  deployment: Deployment,
-  machine: Machine,
-  reason: string,
-): Promise<string | undefined> {
-  const { world } = deployment;
-  const group = deployment.groupOf(machine);
-  const leader = group.find(({ isLeader }) => isLeader);
-  const where = /run on (this node|\w+): nornicctl rejoin/.exec(reason)?.[1];
-  if (where !== undefined) {
-    const target = group.find(({ name }) => name === where) ?? machine;
-    await target.stop("shutdown");
-    await rejoin(DIRECTORIES, { fileSystem: target.disk, clock: world.time, random: world.random });
-    await target.mount({ ...(await target.image()), store: new Map() });
-    await target.start();
-    return "rejoin";
+  /** @returns whether anything was changed */
+  async #follow(source: Machine, message: string, refusalsLeft: number): Promise<boolean> {
+    const { world, machines } = this.#deployment;
+    if (await this.#correctSettings(source, message)) return true;
+    const namesOf = ({ name, config }: Machine): string[] => [name, config.region.id ?? name];
+    for (const hint of readHints(message, machines.flatMap(namesOf))) {
+      if (hint.isConditional && !this.#areDisksLost) continue;
+      if (!this.#areDisksLost && (hint.command === "recover" || hint.flags.includes("--force")))
+        world.violate("wrong hint", `no disk is lost, but ${source.name} says: ${message}`);
+      const target = machines.find((one) => namesOf(one).includes(hint.place ?? "")) ?? source;
+      const refusal = await this.#run(target, hint);
+      if (refusal === undefined) {
+        world.tags.add(`command: ${hint.command}`);
+        return true;
+      }
+      if (refusalsLeft > 0 && (await this.#follow(target, refusal, refusalsLeft - 1))) return true;
+    }
+    return false;
   }
-  if (reason.includes("nornicctl recover") && leader === undefined) {
-    const [newest] = (await observe(deployment))
+
+  /** Compares the settings that a message names with the intended ones, on every node. */
+  async #correctSettings(source: Machine, message: string): Promise<boolean> {
+    const { world, machines } = this.#deployment;
+    const words = new Set(message.match(/\w+(\.\w+)*/g));
+    const named = SETTING_NAMES.filter(
+      (name) => words.has(name) || words.has(environmentName(name)),
+    ).map(environmentName);
+    const isNamed = ({ staleSettings }: Machine): boolean =>
+      named.some((name) => name in staleSettings);
+    const stale = (source.process ? machines : [source]).filter(isNamed);
+    for (const machine of stale) {
+      machine.trace("GETS the intended settings");
+      world.tags.add("command: correct a setting");
+      await machine.stop("shutdown");
+      machine.staleSettings = {};
+      await machine.start();
+    }
+    return stale.length > 0;
+  }
+
+  /** @returns the message with which the command was refused */
+  async #run(machine: Machine, hint: Hint): Promise<string | undefined> {
+    const { command, operands, flags } = hint;
+    const [name, address] = operands;
+    const leader = this.#deployment.groupOf(machine).find(({ isLeader }) => isLeader);
+    switch (command) {
+      case "rejoin":
+        return void (await rejoinNode(this.#deployment, machine));
+      case "recover":
+        if (hint.isConditional && leader !== undefined) return "a majority is left";
+        return void (await recoverNode(this.#deployment, await this.#newestBeside(machine)));
+      case "member add":
+        return admin(leader ?? machine, "add member", { node_id: name, address });
+      case "member promote":
+        return admin(leader ?? machine, "promote member", { node_id: name });
+      case "promote":
+        return admin(machine, "promote", { force: flags.includes("--force") });
+      case "region readmit":
+        return admin(machine, "readmit region", { region: name });
+      case "region rejoin":
+        return admin(machine, "rejoin region", { ...(name && { from: name }), confirm: true });
+      default:
+        return `no fault of this simulation calls for ${command}`;
+    }
+  }
+
+  /** The dry run of `recover` says to compare the logs. */
+  async #newestBeside(machine: Machine): Promise<Machine> {
+    if (machine.process === undefined) return machine;
+    const group = this.#deployment.groupOf(machine);
+    const [newest] = (await observe(this.#deployment))
       .filter((one) => group.includes(one.machine))
       .sort((a, b) => b.health.lastIndex - a.health.lastIndex);
-    const target = newest?.machine ?? machine;
-    await target.stop("shutdown");
-    await recover(world, target);
-    await target.start();
-    return "recover --yes";
+    return newest?.machine ?? machine;
   }
-  // `recover` prints this step for each member that it has removed.
-  const members = (await leader?.process?.replicator.health())?.peers ?? [];
-  const isRemoved = machine !== leader && !members.some(({ id }) => id === machine.name);
-  if (isRemoved && leader !== undefined) {
-    const replicator = leader.process?.replicator as RaftReplicator;
-    await attempt(machine, replicator.addVoter(machine.name, addressOf(machine.name), OPTIONS));
-    return "member add";
-  }
-  if (reason.includes("nornicctl region rejoin")) {
-    const remote = deployment.machines.find((one) => !group.includes(one)) as Machine;
-    const from = /--from (\w+)/.exec(reason)?.[1] ?? remote.config.region.id;
-    await attempt(
-      machine,
-      machine.process?.replicator.order("rejoin region", { from, confirm: true }, OPTIONS),
-    );
-    return "region rejoin";
-  }
-  if (!reason.includes("nornicctl promote --force")) return undefined;
-  await attempt(machine, machine.process?.replicator.order("promote", { force: true }, OPTIONS));
-  return "promote --force";
 }
 
-/** A refused command changes nothing, and the operator reads the status again. */
-async function attempt(machine: Machine, command: Promise<unknown> | undefined): Promise<void> {
+/** What `nornicctl status` shows, or the error with which the node exited. */
+export async function messagesOf({ process, failure }: Machine): Promise<readonly string[]> {
+  if (process === undefined) return failure === undefined ? [] : [failure];
+  return statusMessages(replicationHealth(await process.replicator.health()));
+}
+
+/** @returns the message with which the command was refused */
+export async function admin(
+  machine: Machine,
+  action: AdminAction,
+  args: object = {},
+): Promise<string | undefined> {
+  if (machine.process === undefined) return `${machine.name} is not running`;
+  machine.trace(`RUNS ${action} ${JSON.stringify(args)}`);
   try {
-    await command;
+    await machine.process.replicator.order(action, args as never, { timeoutMs: 5_000 });
+    return undefined;
   } catch (error) {
     if (!(error instanceof ReplicationError)) throw error;
-    machine.trace(`REFUSES the command: ${error.message}`);
+    machine.trace(`REFUSES the command: ${describeError(error)}`);
+    return describeError(error);
   }
+}
+
+export async function rejoinNode({ world }: Deployment, machine: Machine): Promise<void> {
+  await machine.stop("shutdown");
+  machine.trace("RUNS rejoin --yes");
+  await rejoin(DIRECTORIES, { fileSystem: machine.disk, clock: world.time, random: world.random });
+  // The store is not on the simulated disk, so the command cannot move it.
+  const { replication, store } = await machine.image();
+  const kept = `${DIRECTORIES.dataDir}/aside-${world.stores.length}`;
+  const moved = [...store].map(([name, bytes]) => [`${kept}-${name}`, bytes] as const);
+  await machine.mount({ replication: new Map([...replication, ...moved]), store: new Map() });
+  await machine.start();
+}
+
+export async function recoverNode({ world }: Deployment, machine: Machine): Promise<void> {
+  await machine.stop("shutdown");
+  machine.trace("RUNS recover --yes");
+  await recover(world, machine);
+  await machine.start();
 }

@@ -6,6 +6,7 @@ import { seededRandom, settle } from "../../support/index.js";
 import { backupScenario } from "./backup-scenario.js";
 import { clusterScenario } from "./cluster-scenario.js";
 import { type Configuration, chooseLayout } from "./layout.js";
+import { operationsScenario } from "./operations-scenario.js";
 import { override } from "./override.js";
 import { type Trace, World } from "./world.js";
 
@@ -39,4 +40,16 @@ export function runSeed(configuration: Configuration, seed: number, trace?: Trac
   trace?.(JSON.stringify(layout));
   const scenario = layout.mode === "standalone" ? backupScenario : clusterScenario;
   return runScenario(new World(layout, random, trace), scenario);
+}
+
+/** A run with intact disks, from which the printed hints must lead back to full service. */
+export function runOperationsSeed(
+  configuration: Configuration,
+  seed: number,
+  trace?: Trace,
+): Promise<World> {
+  const random = seededRandom(`operations-${configuration}-${seed}`);
+  const layout = chooseLayout(configuration, random);
+  trace?.(JSON.stringify(layout));
+  return runScenario(new World(layout, random, trace), operationsScenario);
 }

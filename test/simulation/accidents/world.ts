@@ -6,8 +6,15 @@ import type { Layout } from "./layout.js";
 import { Ledger } from "./ledger.js";
 import type { Store } from "./stores.js";
 
-/** The four invariants, and a run that failed for another reason. */
-export type Invariant = "destroyed" | "mixture" | "unreported" | "not recovered" | "error";
+/** The invariants, and a run that failed for another reason. */
+export type Invariant =
+  | "destroyed"
+  | "mixture"
+  | "unreported"
+  | "not recovered"
+  | "wrong hint"
+  | "old format"
+  | "error";
 
 export interface Violation {
   readonly invariant: Invariant;
