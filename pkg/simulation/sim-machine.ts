@@ -78,7 +78,7 @@ export class SimMachine {
   }
 
   /** Replaces the disk with one that holds these files, synced. Takes no virtual time. */
-  async replaceDisk(files: ReadonlyMap<string, Uint8Array> = new Map()): Promise<void> {
+  async loadDisk(files: ReadonlyMap<string, Uint8Array> = new Map()): Promise<void> {
     this.disk = this.#newDisk();
     for (const [path, bytes] of files) {
       await this.disk.makeDirectory(posix.dirname(path));

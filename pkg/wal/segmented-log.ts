@@ -45,7 +45,7 @@ export interface SegmentedLogOptions {
   /** Replication group of the log, if a node has several. Default: 0. */
   readonly group?: number;
   /** A segment of at least this size is rotated at the next sync. */
-  readonly segmentBytesMax?: number;
+  readonly segmentBytesMax?: number | undefined;
   /**
    * A segment is also rotated once it holds this many entries, at most once per second. 0 or
    * omitted: no limit.

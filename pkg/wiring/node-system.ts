@@ -1,4 +1,6 @@
 import type { ObjectStore } from "../backup/index.js";
+import type { Transport } from "../replication/ports/index.js";
+import type { RaftCore } from "../replication/raft/index.js";
 import type { Clock, FileSystem, HttpClient, Network, Random, Timers } from "../runtime/index.js";
 import { nodeFileSystem } from "../runtime/node/file-system.js";
 import { nodeNetwork } from "../runtime/node/network.js";
@@ -17,6 +19,16 @@ export interface NodeSystem {
   readonly backupStore?: ObjectStore | undefined;
   /** Replaces the HTTP client that connects to etcd. */
   readonly etcdClient?: HttpClient | undefined;
+  readonly hooks?: SimulationHooks | undefined;
+}
+
+/** Gives a simulation access to parts that no setting reaches. Requires a single thread. */
+export interface SimulationHooks {
+  readonly segmentBytesMax?: number | undefined;
+  /** Wraps the transport between the members of a Raft group. */
+  wrapTransport?(transport: Transport): Transport;
+  /** Called before the core's first step. */
+  onRaftOpened?(mode: { readonly core: RaftCore }): void;
 }
 
 export const nodeSystem = (): NodeSystem => ({

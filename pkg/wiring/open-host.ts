@@ -155,6 +155,7 @@ function openLog({ setup, limits, system, logger, metrics }: OpenHostDeps): Prom
     logger,
     metrics,
     clusterId: setup.identity.clusterId,
+    segmentBytesMax: system.hooks?.segmentBytesMax,
     segmentEntriesMax: limits.segmentEntries,
     clock,
   });

@@ -7,15 +7,15 @@ import {
 } from "../../pkg/replication/ports/index.js";
 import { encodeOperations } from "../../pkg/storage/index.js";
 import { SimDisk, seededRandom, VirtualTime } from "../support/index.js";
-import { SimNode, type SimNodeOptions } from "./support/sim-node.js";
+import { StandaloneNode, type StandaloneOptions } from "./support/standalone-node.js";
 
 const LIMIT = { ticksMax: 100_000 };
 
-async function open(options: Partial<SimNodeOptions> & { syncDelayMs?: number } = {}) {
+async function open(options: Partial<StandaloneOptions> & { syncDelayMs?: number } = {}) {
   const time = new VirtualTime();
   const disk = new SimDisk({ time, random: seededRandom(1) });
   disk.syncDelayMs = options.syncDelayMs ?? 0;
-  const node = new SimNode({ time, disk, ...options });
+  const node = new StandaloneNode({ time, disk, ...options });
   await node.start();
   return { time, disk, node };
 }
@@ -284,7 +284,12 @@ describe("driver and node", () => {
       machine = new PipelinedMachine(inner, time);
       return machine;
     };
-    const node = new SimNode({ time, disk, wrapStorage, limits: { applyBatchEntriesMax: 2 } });
+    const node = new StandaloneNode({
+      time,
+      disk,
+      wrapStorage,
+      limits: { applyBatchEntriesMax: 2 },
+    });
     await node.start();
     const ids = ["a", "b", "c", "d", "e", "f", "g"];
     const writes = Promise.all(ids.map((id) => outcomeOf(node.write(put(id)))));
@@ -399,7 +404,7 @@ describe("client", () => {
   it("DR-4 refuses calls before startup and after shutdown, with a reason", async () => {
     const time = new VirtualTime();
     const disk = new SimDisk({ time, random: seededRandom(1) });
-    const node = new SimNode({ time, disk });
+    const node = new StandaloneNode({ time, disk });
     expect(await outcomeOf(node.write(put("a")))).toBe("NO_LEADER");
     await node.start();
     expect(await time.run(node.client.waitForLeader(1_000), LIMIT)).toBe("n1");

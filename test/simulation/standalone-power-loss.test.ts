@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { NO_POSITION } from "../../pkg/base/index.js";
 import { type SeededRandom, SimDisk, seededRandom, VirtualTime } from "../support/index.js";
 import { runsOf } from "../support/lane-sampling.js";
-import { SimNode } from "./support/sim-node.js";
+import { StandaloneNode } from "./support/standalone-node.js";
 
 const SEEDS = runsOf(1_000);
 const FIRST_SEED = Number(process.env.SIM_SEED ?? 1);
@@ -30,7 +30,7 @@ class Run {
   readonly random: SeededRandom;
   readonly time = new VirtualTime();
   readonly disk: SimDisk;
-  readonly node: SimNode;
+  readonly node: StandaloneNode;
   readonly outcomes = new Map<number, Outcome>();
   #next = 1;
 
@@ -39,7 +39,7 @@ class Run {
     this.disk = new SimDisk({ time: this.time, random: this.random.fork("disk") });
     this.disk.syncDelayMs = this.random.pick([0, 1, 5]);
     const segmentBytesMax = this.random.pick([4_096, 65_536]);
-    this.node = new SimNode({ time: this.time, disk: this.disk, segmentBytesMax });
+    this.node = new StandaloneNode({ time: this.time, disk: this.disk, segmentBytesMax });
   }
 
   async round(): Promise<void> {

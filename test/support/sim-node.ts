@@ -10,7 +10,7 @@ import {
   preloadModes,
 } from "../../pkg/wiring/create-replicator.js";
 import type { StateKind } from "../../pkg/wiring/kinds/state-kind.js";
-import type { NodeSystem } from "../../pkg/wiring/node-system.js";
+import type { NodeSystem, SimulationHooks } from "../../pkg/wiring/node-system.js";
 
 // Virtual time does not wait for an import.
 await preloadModes(GRAPH_KIND);
@@ -38,6 +38,7 @@ interface OpenOptions extends Pick<CreateReplicatorOptions, "limits" | "metrics"
   /** By default the graph. */
   readonly kind?: StateKind | undefined;
   readonly log?: Logger["log"];
+  readonly hooks?: SimulationHooks;
   readonly services?: Pick<NodeSystem, "backupStore" | "etcdClient">;
 }
 
@@ -45,7 +46,7 @@ interface OpenOptions extends Pick<CreateReplicatorOptions, "limits" | "metrics"
 export class SimNode extends SimMachine {
   /** Builds the replicator in the running process, or else in a new one. The caller starts it. */
   open(config: Config, storage: StateMachine, options: OpenOptions = {}): AnyReplicator {
-    const { kind = GRAPH_KIND, log, services, ...others } = options;
+    const { kind = GRAPH_KIND, log, services, hooks, ...others } = options;
     const system = this.system ?? this.spawn();
     const logger: Logger = {
       log: (...line) => {
@@ -53,7 +54,7 @@ export class SimNode extends SimMachine {
       },
       child: () => logger,
     };
-    return createReplicatorOn({ ...system, ...services }, config, storage, {
+    return createReplicatorOn({ ...system, ...services, hooks }, config, storage, {
       ...others,
       kind,
       logger,

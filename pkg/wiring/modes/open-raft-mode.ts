@@ -7,8 +7,10 @@ import { crossRegionNodeId, type RaftSetup } from "./node-setup.js";
 import { type OpenModeDeps, openTransport, peerDepsOf } from "./peer-mode-deps.js";
 
 /** Opens replication for a Raft member. The result takes ownership of the transport. */
-export function openRaftMode(deps: OpenModeDeps, setup: RaftSetup, log: LogStore) {
-  return openRaft(memberDeps(deps, setup, log, {}));
+export async function openRaftMode(deps: OpenModeDeps, setup: RaftSetup, log: LogStore) {
+  const mode = await openRaft(memberDeps(deps, setup, log, {}));
+  deps.system.hooks?.onRaftOpened?.(mode);
+  return mode;
 }
 
 /**
@@ -54,7 +56,7 @@ function memberDeps(
     kind: deps.kind,
     renewDiskId: () => renewDiskId(deps.setup.identity, deps.setup.directory, deps.system),
     settings,
-    transport,
+    transport: deps.system.hooks?.wrapTransport?.(transport) ?? transport,
     keysOf: deps.rules?.keysOf,
   };
 }

@@ -162,7 +162,7 @@ export class Machine extends SimNode {
   /** Replaces the disk of the stopped node. */
   async mount({ replication, store }: Image): Promise<void> {
     this.#storeFiles = store;
-    await this.replaceDisk(replication);
+    await this.loadDisk(replication);
   }
 
   /** The writes in the store, which a local read returns. */

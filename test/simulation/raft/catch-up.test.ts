@@ -49,6 +49,8 @@ describe("a follower that catches up", () => {
     await script.elections(4);
     const committed = stateOf(leader)?.hard.commit as number;
     if (how === "emptied") follower.wipe();
+    // An open connection would first deliver old heartbeats, with an old commit index.
+    script.network.reset(leader.id, follower.id);
     script.heal();
     follower.disk.syncDelayMs = 20;
     if (how !== "partitioned") await restart(script, follower);

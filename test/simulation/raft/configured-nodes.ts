@@ -113,7 +113,7 @@ export class ConfiguredNodes {
   /** Kills the node and replaces its disk with an image. */
   mount(host: string, image: ReadonlyMap<string, Uint8Array>): Promise<void> {
     this.kill(host);
-    return this.machine(host).replaceDisk(image);
+    return this.machine(host).loadDisk(image);
   }
 
   identity(host: string): ReturnType<typeof resolveIdentity> {

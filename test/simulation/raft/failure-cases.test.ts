@@ -28,7 +28,7 @@ function sentAfter(script: Script, from: Machine, ms: number): RaftMessage["kind
 
 /** Total size of the log files. */
 function logBytes(machine: Machine): number {
-  const files = [...machine.disk.snapshotFiles()].filter(([path]) => path.startsWith("/wal"));
+  const files = [...machine.disk.snapshotFiles()].filter(([path]) => path.includes("/wal/"));
   return files.reduce((sum, [, bytes]) => sum + bytes.length, 0);
 }
 

@@ -1,32 +1,12 @@
-import { type Deferred, deferred, type NodeId, type RequestId } from "../../../pkg/base/index.js";
-import {
-  DEFAULT_LIMITS,
-  describeFailure,
-  type NodeChannel,
-  type OpenChannel,
-  ReplicatorClient,
-} from "../../../pkg/replication/index.js";
-import {
-  openRaft,
-  type RaftCore,
-  type RaftInput,
-  type RaftSettings,
-  type RaftState,
-} from "../../../pkg/replication/raft/index.js";
-import { type LogFields, type Logger, noMetrics } from "../../../pkg/runtime/index.js";
-import { ProcessNetwork } from "../../../pkg/simulation/process-network.js";
-import { keysOfCommand } from "../../../pkg/storage/index.js";
-import { type ClusterTransport, createTransport } from "../../../pkg/transport/index.js";
-import { openSegmentedLog } from "../../../pkg/wal/index.js";
-import { openDirectChannel } from "../../support/direct-channel.js";
-import {
-  type NodeTime,
-  type SeededRandom,
-  SimDisk,
-  type SimNetwork,
-  type VirtualTime,
-} from "../../support/index.js";
-import { simSetAside } from "../support/sim-set-aside.js";
+import { type Deferred, deferred, type NodeId } from "../../../pkg/base/index.js";
+import type { Config } from "../../../pkg/config/index.js";
+import { resolveIdentity } from "../../../pkg/data-dir/identity.js";
+import type { ReplicatorClient } from "../../../pkg/replication/index.js";
+import type { Transport } from "../../../pkg/replication/ports/index.js";
+import type { RaftCore, RaftInput, RaftState } from "../../../pkg/replication/raft/index.js";
+import type { LogFields } from "../../../pkg/runtime/index.js";
+import type { NodeTime, SeededRandom, SimNetwork, VirtualTime } from "../../support/index.js";
+import { clusterConfigOf, SimNode } from "../../support/sim-node.js";
 import { StateFile, type StorageObserver, SurvivingStorage } from "../support/surviving-storage.js";
 import {
   type CallFaults,
@@ -35,9 +15,8 @@ import {
 } from "../support/unreliable-transport.js";
 import type { Swarm } from "./swarm.js";
 
-export const CLUSTER = "simulated";
 const PORT = 7688;
-const SECRET = new TextEncoder().encode("a secret of the whole cluster");
+const DIRECTORY = "/replication";
 
 export type CoreStep = ReturnType<RaftCore["step"]>;
 
@@ -66,9 +45,9 @@ export interface NodeProcess {
   readonly client: ReplicatorClient;
   /** Resolves when the process has ended. */
   readonly ended: Deferred;
+  readonly storage: SurvivingStorage;
   /** Set during startup. */
-  storage: SurvivingStorage | undefined;
-  transport: ClusterTransport | undefined;
+  transport: Transport | undefined;
   /** The core and its state; undefined before recovery. */
   core: { readonly core: RaftCore; state: RaftState } | undefined;
   started: boolean;
@@ -78,20 +57,18 @@ export interface NodeProcess {
 }
 
 /** A machine whose disk and clock outlive its processes. */
-export class Machine {
+export class Machine extends SimNode {
   readonly id: NodeId;
   readonly address: string;
   readonly #deps: SimulationDeps;
   readonly #random: SeededRandom;
-  readonly #settings: RaftSettings;
+  readonly #config: Config;
   readonly #ratePpm: number;
   #skewMs: number;
   #incarnations = 0;
-  #wipes = 0;
-  #ids = 0;
-  disk: SimDisk;
+  /** Empty until a process has opened the disk. */
+  diskId = "";
   #file = new StateFile();
-  #network: ProcessNetwork | undefined;
   readonly #holds = new Set<string>();
   process: NodeProcess | undefined;
 
@@ -101,6 +78,7 @@ export class Machine {
     bootstrap: boolean,
     deps: SimulationDeps,
   ) {
+    super(id, deps);
     this.id = id;
     this.address = addressOf(id);
     this.#deps = deps;
@@ -108,24 +86,30 @@ export class Machine {
     const { swarm } = deps;
     this.#ratePpm = this.#random.between(-swarm.ratePpmMax, swarm.ratePpmMax);
     this.#skewMs = this.#random.between(-500, 500);
-    this.disk = this.#newDisk();
+    this.disk.syncDelayMs = this.#random.below(swarm.syncMsMax + 1);
     const { electionMs, heartbeatMs, leaseMs } = swarm.timing;
-    this.#settings = {
-      bootstrap,
-      bootstrapOnce: bootstrap && swarm.bootstrapOnce,
-      initialVoters: initialVoters.map((voter) => ({ id: voter, address: addressOf(voter) })),
-      address: this.address,
-      electionTimeoutMs: electionMs,
-      heartbeatMs,
-      leaderLeaseMs: leaseMs,
-      inflightMessagesMax: swarm.inflightMessagesMax,
-      retryMs: 4 * electionMs,
-      verifyIntervalMs: swarm.verifyElections * electionMs,
-    };
-  }
-
-  get diskId(): string {
-    return `${this.id}-disk-${this.#wipes}`;
+    const config = clusterConfigOf({
+      MODE: "raft",
+      NODE_ID: id,
+      DATA_DIR: DIRECTORY,
+      BIND_ADDR: this.address,
+      ...(swarm.secret
+        ? { SECRET: "a secret of the whole simulated cluster" }
+        : { INSECURE: "true" }),
+      RAFT_BOOTSTRAP: bootstrap && swarm.bootstrapOnce ? "once" : `${bootstrap}`,
+      RAFT_PEERS: initialVoters.map((voter) => `${voter}:${addressOf(voter)}`).join(),
+      RAFT_ELECTION_TIMEOUT: `${electionMs}ms`,
+      RAFT_HEARTBEAT_TIMEOUT: `${heartbeatMs}ms`,
+      RAFT_LEADER_LEASE_TIMEOUT: `${leaseMs}ms`,
+      RAFT_EARLY_ELECTION: `${swarm.seed % 2 === 0}`,
+      RAFT_COMMIT_TIMEOUT: `${4 * electionMs}ms`,
+      RAFT_MAX_INFLIGHT_LOGS: `${swarm.inflightMessagesMax}`,
+      RAFT_TRAILING_LOGS: `${swarm.trailingEntries}`,
+      RAFT_SNAPSHOT_THRESHOLD: `${swarm.compactionThresholdEntries}`,
+    });
+    // The setting has a minimum of one second.
+    const verifyIntervalMs = swarm.verifyElections * electionMs;
+    this.#config = { ...config, cluster: { ...config.cluster, verifyIntervalMs } };
   }
 
   get incarnation(): number {
@@ -136,24 +120,24 @@ export class Machine {
     return this.process !== undefined;
   }
 
-  #newDisk(): SimDisk {
-    const { time, swarm } = this.#deps;
-    const disk = new SimDisk({ time, random: this.#random.fork(`disk-${this.#wipes}`) });
-    disk.syncDelayMs = this.#random.below(swarm.syncMsMax + 1);
-    return disk;
-  }
-
   /** Starts a process if none runs. */
   boot(): void {
     if (this.process !== undefined) return;
     this.#incarnations += 1;
     const { time, observer } = this.#deps;
     const clock = time.clock({ ratePpm: this.#ratePpm, skewMs: this.#skewMs });
+    const { random } = this.spawn({ clock });
+    const storage = new SurvivingStorage({
+      file: this.#file,
+      witness: observer.storageOf(this),
+      timers: clock,
+      random: random.fork("storage"),
+    });
     const process: NodeProcess = {
       clock,
-      client: this.#newClient(clock, () => process),
+      client: this.#newClient(storage, random, () => process),
       ended: deferred(),
-      storage: undefined,
+      storage,
       transport: undefined,
       core: undefined,
       started: false,
@@ -165,138 +149,49 @@ export class Machine {
       if (event.kind !== "state" || event.state !== "failed") return;
       if (this.process === process) observer.onFailure(this, event.reason ?? "");
     });
-    process.client.start().then(
-      () => {
-        process.started = true;
-      },
-      (error: Error) => {
-        if (this.process === process) observer.onFailure(this, `start failed: ${error.message}`);
-      },
-    );
-  }
-
-  #newClient(clock: NodeTime, process: () => NodeProcess): ReplicatorClient {
-    const { swarm } = this.#deps;
-    const limits = {
-      ...DEFAULT_LIMITS,
-      trailingEntries: swarm.trailingEntries,
-      compactionThresholdEntries: swarm.compactionThresholdEntries,
-      housekeepingIntervalMs: swarm.housekeepingIntervalMs,
-      applyBatchEntriesMax: swarm.applyBatchEntriesMax,
-      commitTimeoutMs: 4 * swarm.timing.electionMs,
-      drainTimeoutMs: 4 * swarm.timing.electionMs,
-    };
-    const open: OpenChannel = (deliver) => {
-      let channel: NodeChannel | undefined;
-      void this.#open(process(), limits).then(
-        (openChannel) => {
-          channel = openChannel(deliver);
+    storage
+      .load()
+      .then(() => this.process === process && process.client.start())
+      .then(
+        () => {
+          process.started = true;
         },
-        (error: unknown) => {
-          deliver({ kind: "start_failed", error: describeFailure(error) });
-          deliver({ kind: "stopped" });
+        (error: Error) => {
+          if (this.process === process) observer.onFailure(this, `start failed: ${error.message}`);
         },
       );
-      return { send: (message) => channel?.send(message), close: async () => {} };
-    };
-    return new ReplicatorClient({
-      mode: "raft",
-      nodeId: this.id,
-      clock,
-      timers: clock,
-      createRequestId: () => `${this.id}-${++this.#ids}` as RequestId,
-      limits,
-      open,
-    });
   }
 
-  async #open(process: NodeProcess, limits: typeof DEFAULT_LIMITS): Promise<OpenChannel> {
-    const { clock } = process;
-    const { swarm } = this.#deps;
-    const random = this.#random.fork(`life-${this.#incarnations}`);
-    const logger: Logger = {
-      log: (_level, event, message, fields = {}) => {
-        if (this.process === process) this.#deps.observer.onLine(this, event, message, fields);
-      },
-      child: () => logger,
-    };
-    const ports = {
-      clock,
-      timers: clock,
-      random,
-      logger,
-      metrics: noMetrics,
-      fileSystem: this.disk,
-    };
-    const log = await openSegmentedLog({
-      ...ports,
-      directory: "/wal",
-      metrics: noMetrics,
-      clusterId: CLUSTER,
-      segmentBytesMax: swarm.segmentBytesMax,
-    });
-    const storage = await SurvivingStorage.open({
-      file: this.#file,
-      witness: this.#deps.observer.storageOf(this),
-      timers: clock,
-      random: random.fork("storage"),
-    });
-    process.storage = storage;
-    const transport = this.#newTransport(process, random, logger);
-    const mode = await openRaft({
-      ...ports,
-      nodeId: this.id,
-      diskId: this.diskId,
-      settings: this.#settings,
-      directory: "/",
-      log,
-      setAside: simSetAside({ ...ports, stateMachine: storage }),
-      stateMachine: storage,
-      transport,
-      keysOf: keysOfCommand,
-    });
-    // The node gets its core from this property, so wrapping it exposes every step.
-    Object.defineProperty(mode, "core", { value: this.#observed(process, mode.core) });
-    return openDirectChannel({
-      ...ports,
-      identity: { mode: "raft", nodeId: this.id, clusterId: CLUSTER },
-      mode,
-      log,
-      stateMachine: storage,
-      logDirectory: "/wal",
-      metrics: noMetrics,
-      limits,
-      readMetrics: async () => null,
-    });
-  }
-
-  #newTransport(process: NodeProcess, random: SeededRandom, logger: Logger): UnreliableTransport {
-    const { network, swarm, calls, callHits } = this.#deps;
-    const { electionMs } = swarm.timing;
-    this.#network = new ProcessNetwork(network.host(this.id), process.clock);
-    process.transport = createTransport({
-      nodeId: this.id,
-      clusterId: CLUSTER,
-      listen: { host: this.id, port: PORT },
-      ...(swarm.secret ? { secret: SECRET } : { insecure: true }),
+  #newClient(
+    storage: SurvivingStorage,
+    random: SeededRandom,
+    process: () => NodeProcess,
+  ): ReplicatorClient {
+    const { swarm, observer, calls, callHits } = this.#deps;
+    return this.open(this.#config, storage, {
+      log: (_level, event, message, fields = {}) => observer.onLine(this, event, message, fields),
       limits: {
-        handshakeTimeoutMs: 2 * electionMs,
-        pingIntervalMs: Math.ceil(electionMs / 2),
-        backoffMaxMs: electionMs,
+        housekeepingIntervalMs: swarm.housekeepingIntervalMs,
+        applyBatchEntriesMax: swarm.applyBatchEntriesMax,
+        drainTimeoutMs: 4 * swarm.timing.electionMs,
       },
-      network: this.#network,
-      clock: process.clock,
-      timers: process.clock,
-      random: random.fork("transport"),
-      logger,
-      metrics: noMetrics,
-    });
-    return new UnreliableTransport({
-      transport: process.transport,
-      timers: process.clock,
-      random: random.fork("calls"),
-      faults: calls,
-      hits: callHits,
+      hooks: {
+        segmentBytesMax: swarm.segmentBytesMax,
+        wrapTransport: (transport) => {
+          process().transport = transport;
+          const ports = { timers: process().clock, random: random.fork("calls") };
+          return new UnreliableTransport({ ...ports, transport, faults: calls, hits: callHits });
+        },
+        onRaftOpened: (mode) => {
+          const wanted = { nodeId: this.id, clusterId: this.#config.cluster.clusterId };
+          this.diskId = resolveIdentity(wanted, DIRECTORY, {
+            fileSystem: this.disk,
+            random,
+          }).diskId;
+          // The node gets its core from this property, so wrapping it exposes every step.
+          Object.defineProperty(mode, "core", { value: this.#observed(process(), mode.core) });
+        },
+      },
     });
   }
 
@@ -318,19 +213,10 @@ export class Machine {
   end(how: "power" | "kill"): void {
     const { process } = this;
     if (process === undefined) return;
-    const { network } = this.#deps;
     this.process = undefined;
-    process.clock.halt();
-    process.storage?.end();
-    this.#network?.end();
+    process.storage.end();
     this.#file.crash(this.#random);
-    if (how === "power") {
-      this.disk.crash();
-      network.vanishHost(this.id);
-    } else {
-      this.disk.kill();
-      network.killHost(this.id);
-    }
+    this.crash(how === "power" ? "power failure" : how);
     this.#holds.clear();
     process.ended.resolve();
   }
@@ -338,8 +224,9 @@ export class Machine {
   /** Replaces the disk with an empty one. */
   wipe(): void {
     this.end("kill");
-    this.#wipes += 1;
-    this.disk = this.#newDisk();
+    void this.loadDisk();
+    this.disk.syncDelayMs = this.#random.below(this.#deps.swarm.syncMsMax + 1);
+    this.diskId = "";
     this.#file = new StateFile();
   }
 

@@ -4,6 +4,7 @@ import {
   REGION_HISTORY_RULES,
   type RegionHistoryRules,
 } from "../../../pkg/replication/multi-region/history/rules.js";
+import { LEVEL_NEWEST } from "../../../pkg/storage/apply/format-level.js";
 import { openRegionStorage } from "../../../pkg/storage/index.js";
 import { encodeUserCommand } from "../../../pkg/storage/users/user-command.js";
 import { seededRandom } from "../../support/index.js";
@@ -127,7 +128,7 @@ async function writeWhileBehind(lab: Deployment, idleMs: number): Promise<void> 
   await lab.time.advance(idleMs);
   lab.cut(EU, US);
   await lab.eu.replaceDisk(snapshot);
-  await lab.eu.restart({ newestLevel: 8, batchMs: 3_000 });
+  await lab.eu.restart({ newestLevel: LEVEL_NEWEST, batchMs: 3_000 });
   await writeNodes(lab.eu, "new", 2);
   lab.cut(EU, US, false);
 }
@@ -158,9 +159,10 @@ async function unprovenIsKept() {
   await lab.us.order("give up region", { region: EU });
   await lab.time.advance(200);
   await lab.us.order("finish upgrade");
-  await lab.eu.resume();
+  await lab.eu.restart({ newestLevel: 8 });
   await lab.us.order("readmit region", { region: EU });
   lab.cut(EU, US);
+  await lab.eu.restart({ newestLevel: 7 });
   await lab.eu.replaceDisk();
   const own = await writeNodes(lab.eu, "new", 2);
   await lab.eu.restart({ newestLevel: 8 });

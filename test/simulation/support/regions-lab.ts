@@ -9,49 +9,30 @@ import {
   parseNodeId,
   parseRegionId,
   type RegionId,
-  type RequestId,
 } from "../../../pkg/base/index.js";
-import type { NodeChannel, OpenChannel } from "../../../pkg/replication/client/channel.js";
-import { ReplicatorClient } from "../../../pkg/replication/client/replicator-client.js";
+import type { Config } from "../../../pkg/config/index.js";
+import { loadOrCreateIdentity } from "../../../pkg/data-dir/identity.js";
+import type { ReplicatorClient } from "../../../pkg/replication/client/replicator-client.js";
 import { ReplicationError } from "../../../pkg/replication/errors.js";
-import { DEFAULT_LIMITS } from "../../../pkg/replication/limits.js";
-import {
-  type MultiRegionSettings,
-  openMultiRegion,
-} from "../../../pkg/replication/multi-region/index.js";
-import type { StateMachine } from "../../../pkg/replication/ports/index.js";
+import type { MultiRegionSettings } from "../../../pkg/replication/multi-region/index.js";
 import type {
   Durability,
   Health,
   Receipt,
   RegionHealth,
 } from "../../../pkg/replication/replicator.js";
-import { FormatLevelCache } from "../../../pkg/replication/upgrade/index.js";
 import {
   type LogFields,
-  type Logger,
   type Metrics,
   noMetrics,
+  silentLogger,
 } from "../../../pkg/runtime/index.js";
-import {
-  encodeOperations,
-  encodeRegionOperation,
-  keysOfCommand,
-  type Operation,
-  openRegionStorage,
-} from "../../../pkg/storage/index.js";
-import { createTransport } from "../../../pkg/transport/index.js";
+import { encodeOperations, type Operation, openRegionStorage } from "../../../pkg/storage/index.js";
 import { openSegmentedLog } from "../../../pkg/wal/index.js";
-import { openDirectChannel } from "../../support/direct-channel.js";
-import {
-  type NodeTime,
-  SimDisk,
-  SimNetwork,
-  seededRandom,
-  VirtualTime,
-} from "../../support/index.js";
+import { type NodeTime, SimNetwork, seededRandom, VirtualTime } from "../../support/index.js";
+import { clusterConfigOf, SimNode } from "../../support/sim-node.js";
 import { settleDiskAndRemovals } from "./settle-disk.js";
-import { simSetAside } from "./sim-set-aside.js";
+import { withoutSyncs } from "./without-syncs.js";
 
 export const [EU, US, AP] = ["eu", "us", "ap"].map((name) => parseRegionId(name) as RegionId) as [
   RegionId,
@@ -61,13 +42,11 @@ export const [EU, US, AP] = ["eu", "us", "ap"].map((name) => parseRegionId(name)
 
 const CLUSTER = "all-regions";
 const PORT = 7688;
-const ELECTION_MS = 200;
-const COMMIT_MS = 4_000;
+const DIRECTORY = "/replication";
 const TICKS_MAX = 2_000_000;
-const LIMITS = { ...DEFAULT_LIMITS, commitTimeoutMs: COMMIT_MS, drainTimeoutMs: 1_000 };
 
 type Storage = Awaited<ReturnType<typeof openStorage>>;
-export type NodeSettings = Partial<MultiRegionSettings> & {
+export type NodeSettings = Partial<Omit<MultiRegionSettings, "self">> & {
   readonly skewMs?: number;
   /** Gives the node other random numbers than its namesake in another lab. */
   readonly seed?: string;
@@ -84,147 +63,88 @@ function openStorage(path: string) {
   return openRegionStorage({ path, threads: "single" });
 }
 
-/** Wraps the storage without its real disk syncs, which simulated time cannot wait for. */
-function machineOf(storage: Storage): StateMachine {
-  return {
-    regions: storage.regions,
-    applyBatch: (entries) => storage.applyBatch(entries),
-    getWALPosition: () => storage.getWALPosition(),
-    durablePosition: () => storage.getWALPosition(),
-    flush: () => storage.getWALPosition(),
-    digest: () => storage.digest(),
-    snapshot: () => storage.snapshot(),
-    restore: (chunks) => storage.restore(chunks),
-    close: () => {},
-  };
-}
-
-/**
- * A multi-region node with the real Raft, WAL and transport, on a simulated network, disk and
- * clock.
- */
-export class LabNode {
-  readonly name: string;
+/** A member of a region, with its store in real SQLite files. */
+export class LabNode extends SimNode {
   readonly id: NodeId;
   readonly region: RegionId;
   readonly lines: { readonly event: string; readonly fields: LogFields }[] = [];
   readonly #lab: RegionsLab;
   readonly #folder = mkdtempSync(join(tmpdir(), "regions-lab-"));
-  #disk: SimDisk;
   #incarnation = 0;
-  #ids = 0;
-  clock: NodeTime;
-  client: ReplicatorClient;
+  /** Set by the first start. */
+  clock!: NodeTime;
+  client!: ReplicatorClient;
   storage: Storage | undefined;
   #settings: NodeSettings;
 
   constructor(lab: RegionsLab, region: RegionId, at: number, given: NodeSettings) {
+    super(`${region}-${at}`, lab);
     this.#lab = lab;
     this.region = region;
     // Node ids deliberately repeat across regions.
     this.id = parseNodeId(`n${at}`) as NodeId;
-    this.name = `${region}-${at}`;
     this.#settings = given;
-    this.#disk = new SimDisk({ time: lab.time, random: lab.random.fork(this.name) });
-    this.clock = lab.time.clock({ skewMs: given.skewMs ?? 0 });
-    this.client = this.#newClient();
   }
 
-  #newClient(): ReplicatorClient {
-    const open: OpenChannel = (deliver) => {
-      let channel: NodeChannel | undefined;
-      void this.#open().then((openChannel) => {
-        channel = openChannel(deliver);
-      });
-      return { send: (message) => channel?.send(message), close: async () => {} };
-    };
-    return new ReplicatorClient({
-      mode: "multi_region",
-      nodeId: this.id,
-      clock: this.clock,
-      timers: this.clock,
-      createRequestId: () => `${this.name}-${++this.#ids}` as RequestId,
-      limits: LIMITS,
-      open,
-    });
-  }
-
-  async #open(): Promise<OpenChannel> {
+  /** Starts a process. The caller advances simulated time. */
+  async start(): Promise<void> {
+    const { seed = "", skewMs = 0, newestLevel } = this.#settings;
+    const { time, random, metrics } = this.#lab;
     this.#incarnation += 1;
-    const { network, metrics } = this.#lab;
-    const random = this.#lab.random.fork(
-      `${this.#settings.seed ?? ""}${this.name}-${this.#incarnation}`,
-    );
-    const logger: Logger = {
-      log: (_level, event, _message, fields = {}) => void this.lines.push({ event, fields }),
-      child: () => logger,
-    };
-    const { clock } = this;
-    const fileSystem = this.#disk;
-    const ports = { clock, timers: clock, random, logger, metrics, fileSystem };
-    const directory = "/wal";
-    const log = await openSegmentedLog({ ...ports, directory, clusterId: CLUSTER });
-    this.storage ??= await openStorage(join(this.#folder, "graph.db"));
-    const stateMachine = machineOf(this.storage);
-    const level = await this.#openLevel(this.storage);
+    this.clock = time.clock({ skewMs });
+    const system = this.spawn({
+      clock: this.clock,
+      random: random.fork(`${seed}${this.name}-${this.#incarnation}`),
+    });
+    this.storage ??= await openStorage(this.storeFile);
     const position = this.storage.getWALPosition();
-    if (log.last.index < position.index) await log.reset(position);
-    const transport = (name: string) =>
-      createTransport({
+    if (position.index > 0 && !this.disk.exists(DIRECTORY)) {
+      // The store is a restored snapshot, so its log begins at the same position.
+      await loadOrCreateIdentity({ nodeId: this.id, clusterId: CLUSTER }, DIRECTORY, system);
+      const ports = { ...system, metrics, logger: silentLogger };
+      const log = await openSegmentedLog({
         ...ports,
-        nodeId: parseNodeId(name) as NodeId,
+        directory: `${DIRECTORY}/wal`,
         clusterId: CLUSTER,
-        listen: { host: this.name, port: PORT },
-        insecure: true,
-        limits: { handshakeTimeoutMs: 400, pingIntervalMs: 400, backoffMaxMs: 100 },
-        network: network.host(this.name),
       });
-    const mode = await openMultiRegion({
-      ...ports,
-      nodeId: this.id,
-      level,
-      diskId: `${this.name}-disk`,
-      settings: {
-        bootstrap: true,
-        initialVoters: this.#lab
-          .of(this.region)
-          .map(({ id, name }) => ({ id, address: at(this.#settings.innerName ?? name) })),
-        address: at(this.#settings.innerName ?? this.name),
-        electionTimeoutMs: ELECTION_MS,
-        heartbeatMs: 40,
-        leaderLeaseMs: 100,
-        inflightMessagesMax: 64,
-        retryMs: COMMIT_MS,
-        verifyIntervalMs: this.#settings.verifyIntervalMs,
-      },
-      directory: "/",
-      log,
-      setAside: simSetAside({ ...ports, stateMachine }),
-      stateMachine,
-      transport: transport(this.id),
-      links: transport(`${this.region}.${this.id}`),
-      keysOf: keysOfCommand,
-      encode: encodeRegionOperation,
-      region: { ...this.#lab.settingsOf(this.region), ...this.#settings },
+      await log.reset(position);
+      await log.close();
+    }
+    this.client = this.open(this.#config(), withoutSyncs(this.storage, newestLevel), {
+      metrics,
+      limits: { drainTimeoutMs: 1_000 },
+      log: (_level, event, _message, fields = {}) => void this.lines.push({ event, fields }),
     });
-    return openDirectChannel({
-      ...ports,
-      identity: { mode: "multi_region", nodeId: this.id, clusterId: CLUSTER },
-      mode,
-      log,
-      stateMachine,
-      level,
-      logDirectory: directory,
-      limits: LIMITS,
-      readMetrics: async () => null,
-    });
+    await this.client.start();
   }
 
-  async #openLevel(storage: Storage): Promise<FormatLevelCache | undefined> {
-    const newest = this.#settings.newestLevel;
-    if (newest === undefined) return undefined;
-    return FormatLevelCache.of({
-      format: async () => ({ level: (await storage.format())?.level ?? 1, newest }),
+  #config(): Config {
+    const given = { ...this.#lab.settingsOf(this.region), ...this.#settings };
+    const { innerName, verifyIntervalMs } = given;
+    const members = this.#lab.of(this.region);
+    return clusterConfigOf({
+      MODE: "multi_region",
+      NODE_ID: this.id,
+      DATA_DIR: DIRECTORY,
+      BIND_ADDR: at(innerName ?? this.name),
+      INSECURE: "true",
+      ...(verifyIntervalMs !== undefined && { VERIFY_INTERVAL: `${verifyIntervalMs}ms` }),
+      RAFT_CLUSTER_ID: CLUSTER,
+      RAFT_BOOTSTRAP: "true",
+      RAFT_PEERS: members.map(({ id, name }) => `${id}:${at(innerName ?? name)}`).join(),
+      RAFT_ELECTION_TIMEOUT: "200ms",
+      RAFT_HEARTBEAT_TIMEOUT: "40ms",
+      RAFT_LEADER_LEASE_TIMEOUT: "100ms",
+      RAFT_COMMIT_TIMEOUT: "4s",
+      REGION_ID: this.region,
+      REMOTE_REGIONS: given.remotes.map(({ region, address }) => `${region}:${address}`).join(),
+      CROSS_REGION_MODE: given.mode,
+      CROSS_REGION_BATCH_SIZE: `${given.batchChanges}`,
+      CROSS_REGION_BATCH_TIMEOUT: `${given.batchMs}ms`,
+      CROSS_REGION_KEPT_CHANGES: `${given.keptChangesMax}`,
+      CONFLICT_STRATEGY: given.strategy,
+      REGION_CLOCK_DRIFT: `${given.driftMsMax}ms`,
+      TOMBSTONE_RETENTION: `${given.tombstoneMs}ms`,
     });
   }
 
@@ -245,7 +165,7 @@ export class LabNode {
     await this.stop();
     this.remove();
     mkdirSync(this.#folder);
-    this.#disk = new SimDisk({ time: this.#lab.time, random: this.#lab.random.fork(this.name) });
+    await this.loadDisk();
     if (snapshot !== undefined) {
       const storage = await openStorage(this.storeFile);
       await storage.restore(Readable.from(snapshot));
@@ -271,15 +191,14 @@ export class LabNode {
   async restart(given: NodeSettings = {}): Promise<void> {
     await this.stop();
     this.#settings = given;
-    this.clock = this.#lab.time.clock({ skewMs: given.skewMs ?? 0 });
     this.storage = await openStorage(join(this.#folder, "graph.db"));
-    this.client = this.#newClient();
-    await this.#lab.run(this.client.start());
+    await this.#lab.run(this.start());
   }
 
   async stop(): Promise<void> {
     if (this.storage === undefined) return;
-    await this.#lab.run(this.client.shutdown());
+    if (this.system !== undefined) await this.#lab.run(this.client.shutdown());
+    this.crash("kill");
     await this.storage?.close();
     this.storage = undefined;
   }
@@ -383,7 +302,7 @@ export class RegionsLab {
   }
 
   async start(nodes: readonly LabNode[]): Promise<void> {
-    await this.run(Promise.all(nodes.map(({ client }) => client.start())));
+    await this.run(Promise.all(nodes.map((node) => node.start())));
   }
 
   settingsOf(self: RegionId): MultiRegionSettings {
@@ -424,7 +343,7 @@ export class RegionsLab {
 
   /** Waits for the region to have a leader, and returns it. */
   async leader(region: RegionId): Promise<LabNode> {
-    const leading = () => this.of(region).find(({ client }) => client.isLeader());
+    const leading = () => this.of(region).find(({ client }) => client?.isLeader());
     await this.until(() => leading() !== undefined);
     return leading() as LabNode;
   }
@@ -442,12 +361,15 @@ export class RegionsLab {
     });
   }
 
-  /** Partitions two regions in both directions, or heals the partition. */
+  /**
+   * Disconnects two regions in both directions, or reconnects them. Dials are refused, because a
+   * dropped one would delay the reconnection by the connect timeout.
+   */
   cut(a: RegionId, b: RegionId, cut = true): void {
     for (const from of this.of(a)) {
       for (const to of this.of(b)) {
-        this.network.setLink(from.name, to.name, { cut });
-        this.network.setLink(to.name, from.name, { cut });
+        this.network.setLink(from.name, to.name, { refuse: cut });
+        this.network.setLink(to.name, from.name, { refuse: cut });
         if (cut) this.network.reset(from.name, to.name);
       }
     }

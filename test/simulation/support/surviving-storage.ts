@@ -68,16 +68,21 @@ export class SurvivingStorage implements StateMachine {
   #durable: Position;
   #ended = false;
 
-  private constructor(deps: Deps) {
+  constructor(deps: Deps) {
     this.#deps = deps;
     this.#durable = this.memory.getWALPosition();
   }
 
   static async open(deps: Deps): Promise<SurvivingStorage> {
     const storage = new SurvivingStorage(deps);
-    await deps.file.load(storage.memory);
-    storage.#durable = storage.memory.getWALPosition();
+    await storage.load();
     return storage;
+  }
+
+  /** Reads the file. Call once, before any other method. */
+  async load(): Promise<void> {
+    await this.#deps.file.load(this.memory);
+    this.#durable = this.memory.getWALPosition();
   }
 
   get content() {

@@ -60,6 +60,7 @@ export class UnreliableTransport implements Transport {
     return {
       address: connection.address,
       isConnected: () => connection.isConnected(),
+      isRefused: () => connection.isRefused?.() ?? false,
       call: (message, options) => this.#call(connection, message, options),
       close: () => connection.close(),
     };
