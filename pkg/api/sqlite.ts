@@ -6,16 +6,23 @@ export { SqliteError } from "../sqlite/errors.js";
 export { drizzleCallbacks } from "../sqlite/orm/drizzle.js";
 export { kyselyDialect } from "../sqlite/orm/kysely.js";
 export type { OrmOptions } from "../sqlite/orm/route.js";
+export type {
+  ConnectionOptions,
+  ConnectionResult,
+  SqlConnection,
+} from "../sqlite/session/types.js";
 export type { Transaction, TransactionFunctions } from "../sqlite/transactions.js";
 export type {
   ExecuteOptions,
   ExecuteResult,
+  InteractiveTransaction,
   QueryOptions,
   SqliteChange,
   SqliteDatabase,
   SqliteDefinition,
   SqliteWrites,
   SqlStatement,
+  TransactionOptions,
   WriteReceipt,
 } from "../sqlite/types.js";
 export type { Row, SqlParam, SqlParams, SqlValue } from "../sqlite/values.js";

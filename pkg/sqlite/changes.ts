@@ -1,6 +1,12 @@
 import type { Position } from "../base/index.js";
 import type { WatchCodec } from "../state-machine/watchers.js";
-import { decodeCommand, type PackedResult, unpackResult } from "./command.js";
+import {
+  decodeCommand,
+  loggedStatements,
+  narrowed,
+  type PackedResult,
+  unpackResult,
+} from "./command.js";
 import type { SqliteMachine } from "./machine.js";
 import { readMetadata } from "./metadata.js";
 import type { Transaction } from "./transactions.js";
@@ -24,21 +30,26 @@ export function changeCodec(machine: SqliteMachine): WatchCodec<State, SqliteCha
       }))();
     },
     command({ type, data }, value) {
-      const body = decodeCommand(type, data)?.body;
-      if (value === undefined) return undefined;
-      if (body?.[0] === "call") return { kind: "transaction", name: body[1], args: body[2] };
-      if (body?.[0] === "sql") {
+      const command = decodeCommand(type, data);
+      if (value === undefined || command === undefined) return undefined;
+      const { body } = command;
+      if (body[0] === "call") return { kind: "transaction", name: body[1], args: body[2] };
+      if (body[0] === "sql" || body[0] === "statement" || body[0] === "commit") {
+        const statements = loggedStatements(command).map(([sql, params]) => ({ sql, params }));
         return {
           kind: "statements",
-          statements: body[1].map(([sql, params]) => ({ sql, params })),
+          statements,
+          ...(body[0] === "commit" && { isInteractive: true }),
         };
       }
-      if (body?.[0] !== "migrate" || resultOf(value) !== true) return undefined;
+      if (body[0] !== "migrate" || resultOf(value) !== true) return undefined;
       return { kind: "migration", number: body[1], sql: body[2] };
     },
-    result(value, { kind }) {
+    result(value, change) {
+      const { kind } = change;
       if (kind !== "statements") return kind === "transaction" ? resultOf(value) : undefined;
-      return (resultOf(value) as PackedResult[]).map((packed) => unpackResult(packed));
+      if (change.isInteractive) return [];
+      return (resultOf(value) as PackedResult[]).map((packed) => unpackResult(narrowed(packed)));
     },
   };
 }

@@ -5,15 +5,25 @@
 
 import { crc32 } from "node:zlib";
 import { isSafeCount } from "../base/index.js";
-import { parse, type Row, type SqlParams, type SqlValue, stringify } from "./values.js";
+import {
+  type ConnectionState,
+  decodeExecution,
+  EXECUTED_COMMAND,
+  type Execution,
+  type Step,
+} from "./execution.js";
+import { narrow, parse, type Row, type SqlParams, type SqlValue, stringify } from "./values.js";
 
 export const SQLITE_COMMAND = 129;
 export const SEED_BYTES = 16;
 const HEADER_BYTES = SEED_BYTES + 4;
+const COMMIT_PREFIX = '["commit"';
 const CALL_PREFIX = '["call"';
 
 export type CommandBody =
   | readonly [kind: "sql", statements: readonly (readonly [sql: string, params: SqlParams])[]]
+  | readonly [kind: "statement", sql: string, params: SqlParams, state: ConnectionState]
+  | readonly [kind: "commit", result: unknown]
   | readonly [kind: "call", name: string, args: unknown]
   | readonly [kind: "migrate", number: number, script: string]
   | readonly [kind: "declare", version: number, functions: readonly string[], replaces: boolean]
@@ -24,6 +34,8 @@ export interface SqliteCommand {
   readonly body: CommandBody;
   readonly data: Buffer;
   readonly chunk: Buffer | undefined;
+  /** Present if the leader executed the command before it logged it. */
+  readonly execution?: Execution;
 }
 
 /** The result of one statement, as it is sent and cached. */
@@ -32,6 +44,7 @@ export type PackedResult = readonly [
   lastInsertRowid: number | bigint,
   columns?: readonly string[],
   rows?: SqlValue[][],
+  declaredTypes?: readonly (string | null)[],
 ];
 
 export interface StatementResult<R = Row> {
@@ -49,6 +62,11 @@ export function unpackResult<R>(packed: PackedResult, asArrays = false): Stateme
     ? values
     : values.map((row) => Object.fromEntries(columns.map((name, at) => [name, row[at]])));
   return { changes, lastInsertRowid, rows: rows as R[] };
+}
+
+/** Converts a connection's result, in which every integer is a `bigint`. */
+export function narrowed([changes, rowid, columns = [], rows = []]: PackedResult): PackedResult {
+  return [changes, narrow(rowid), columns, rows.map((row) => row.map(narrow))];
 }
 
 /** @param sqliteVersion - such as `3.53.2` */
@@ -72,16 +90,23 @@ export function encodeCommand(header: Buffer, body: CommandBody, chunk?: Uint8Ar
 
 /** Equal for a retry through another node, whose header differs. */
 export function commandChecksum(data: Buffer): number {
+  // The retry of a transaction does not run, and so does not know its result.
+  if (hasPrefix(data, COMMIT_PREFIX)) return 0;
   return crc32(data.subarray(HEADER_BYTES));
 }
 
 /** Recognizes the call of a transaction function without parsing it. */
 export function isCall(data: Buffer): boolean {
-  return data.toString("latin1", HEADER_BYTES, HEADER_BYTES + CALL_PREFIX.length) === CALL_PREFIX;
+  return hasPrefix(data, CALL_PREFIX);
+}
+
+function hasPrefix(data: Buffer, prefix: string): boolean {
+  return data.toString("latin1", HEADER_BYTES, HEADER_BYTES + prefix.length) === prefix;
 }
 
 /** @returns undefined if the command is malformed */
 export function decodeCommand(type: number, data: Buffer): SqliteCommand | undefined {
+  if (type === EXECUTED_COMMAND) return decodeExecuted(data);
   if (type !== SQLITE_COMMAND) return undefined;
   const end = data.indexOf(0x0a, HEADER_BYTES);
   const chunk = end < 0 ? undefined : data.subarray(end + 1);
@@ -93,11 +118,35 @@ export function decodeCommand(type: number, data: Buffer): SqliteCommand | undef
   }
 }
 
+function decodeExecuted(bytes: Buffer): SqliteCommand | undefined {
+  const decoded = decodeExecution(bytes);
+  if (decoded === undefined) return undefined;
+  const { execution, data } = decoded;
+  // The entry of a very large command that has failed omits the command.
+  if (data.length === 0) return { body: ["sql", []], data, chunk: undefined, execution };
+  const command = decodeCommand(SQLITE_COMMAND, data);
+  return command && { body: command.body, data, chunk: undefined, execution };
+}
+
+/** The statements of a command, as far as its entry shows them. */
+export function loggedStatements({
+  body,
+  execution,
+}: SqliteCommand): readonly (readonly [sql: string, params: SqlParams, ...unknown[]])[] {
+  if (body[0] === "sql") return body[1];
+  if (body[0] === "statement") return [[body[1], body[2]]];
+  return execution?.transcript?.steps.map((text) => parse(text) as Step) ?? [];
+}
+
 function isBody(body: unknown, hasChunk: boolean): body is CommandBody {
-  const [kind, first, second] = Array.isArray(body) ? (body as unknown[]) : [];
+  const [kind, first, second, third] = Array.isArray(body) ? (body as unknown[]) : [];
   switch (kind) {
     case "sql":
       return Array.isArray(first) && first.every(Array.isArray);
+    case "commit":
+      return true;
+    case "statement":
+      return typeof first === "string" && Array.isArray(Object(third).toggled);
     case "call":
       return typeof first === "string";
     case "migrate":

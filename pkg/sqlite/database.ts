@@ -2,9 +2,14 @@ import { type Deferred, deferred } from "../base/index.js";
 import type { AnyReplicator } from "../replication/client/index.js";
 import { lacksWrite } from "../replication/client/pending-writes.js";
 import { ReplicationError } from "../replication/errors.js";
-import { READ_RULES, WRITE_OPTIONS, WRITE_RULES } from "../replication/options/call-options.js";
+import {
+  READ_OPTIONS,
+  READ_RULES,
+  WRITE_OPTIONS,
+  WRITE_RULES,
+} from "../replication/options/call-options.js";
 import { OptionChecker } from "../replication/options/checker.js";
-import { oneOf } from "../replication/options/rules.js";
+import { BOOLEAN, OBJECT, oneOf } from "../replication/options/rules.js";
 import type { ApplyOptions, Health, ReadLevel } from "../replication/replicator.js";
 import type { Random, RuntimeDeps } from "../runtime/index.js";
 import { BaseNode, type Fence, type ReadyOptions } from "../state-machine/node-handle.js";
@@ -21,14 +26,20 @@ import {
 import { libraryVersion } from "./connection.js";
 import type { CheckedDefinition } from "./definition.js";
 import { invalid } from "./errors.js";
+import { EXECUTE_FIRST_LEVEL } from "./execution.js";
 import { SQLITE_LIMITS } from "./limits.js";
 import type { SqliteMachine } from "./machine.js";
 import { Sender } from "./sender.js";
+import { ReplicatedConnection } from "./session/connection.js";
+import type { ConnectionDeps } from "./session/deps.js";
+import { runTransaction, TRANSACTION_OPTIONS } from "./session/interactive.js";
+import type { ConnectionOptions, TransactionConnection } from "./session/types.js";
 import { Setup } from "./setup.js";
-import { classifyWrite } from "./sql/classify.js";
+import { checkLasting, classifyWrite, needsUpgrade } from "./sql/classify.js";
 import type {
   ExecuteOptions,
   ExecuteResult,
+  InteractiveTransaction,
   QueryOptions,
   SqliteDatabase,
   SqliteWrites,
@@ -50,12 +61,20 @@ export interface SqliteNodeDeps extends RuntimeDeps {
 const rowMode = oneOf(["object", "array"]);
 const EXECUTE_OPTIONS = new OptionChecker<ExecuteOptions>({ ...WRITE_RULES, rowMode });
 const QUERY_OPTIONS = new OptionChecker<QueryOptions>({ ...READ_RULES, rowMode });
+const CONNECTION_OPTIONS = new OptionChecker<ConnectionOptions>({
+  isReadOnly: { ...BOOLEAN, aliases: ["readOnly", "readonly"] },
+  read: OBJECT,
+  write: { ...OBJECT, resembles: /^(durability|term)$/ },
+});
+
+type TransactionBody<T> = string | ((tx: InteractiveTransaction) => T | PromiseLike<T>);
 
 export class SqliteNode extends BaseNode<SqliteWrites> implements SqliteDatabase {
   readonly path: string;
   readonly #deps: SqliteNodeDeps;
   readonly #sender: Sender;
   readonly #setup: Setup;
+  readonly #connectionDeps: ConnectionDeps;
   readonly #watchers: Watchers;
   readonly #ready = deferred();
   /** Calls that wait for the setup, in call order. Undefined once it has succeeded. */
@@ -74,6 +93,12 @@ export class SqliteNode extends BaseNode<SqliteWrites> implements SqliteDatabase
     this.#sender = new Sender(replicator, header);
     this.#setup = new Setup({ ...deps, sender: this.#sender });
     this.#watchers = new Watchers(replicator, machine.feed, deps.logger);
+    this.#connectionDeps = {
+      ...deps,
+      sender: this.#sender,
+      withReaders: (options, read) => this.#afterBarrier(options, () => read(machine.readers)),
+      beforeWrite: (options) => this.#afterSetup(options, () => this.#checkLevel(options)),
+    };
     replicator.onEvent((event) => {
       if (event.kind === "state") this.#isServing = event.state === "ready";
     });
@@ -142,9 +167,7 @@ export class SqliteNode extends BaseNode<SqliteWrites> implements SqliteDatabase
     const asArrays = rowMode === "array";
     if (this.#waiting !== undefined || !this.#isLocal(options) || machine.replacing) {
       const copied = checkParams(params);
-      await this.#afterSetup(options, () => this.replicator.read(options));
-      while (machine.replacing !== undefined) await machine.replacing;
-      return machine.reader.query(sql, copied, asArrays) as R[];
+      return this.#afterBarrier(options, () => machine.reader.query(sql, copied, asArrays) as R[]);
     }
     return machine.reader.query(sql, params, asArrays) as R[];
   }
@@ -164,10 +187,9 @@ export class SqliteNode extends BaseNode<SqliteWrites> implements SqliteDatabase
     const { rowMode, ...options } = EXECUTE_OPTIONS.check(given, this.#deps.logger);
     const asArrays = rowMode === "array";
     if (!Array.isArray(statements)) throw invalid("batch() takes an array of { sql, params }");
-    const receipt = await this.#write<PackedResult[]>(
-      ["sql", statements.map(checkStatement)],
-      options,
-    );
+    const checked = statements.map(checkStatement);
+    if (checked.length === 1) for (const [sql] of checked) checkLasting(classifyWrite(sql));
+    const receipt = await this.#write<PackedResult[]>(["sql", checked], options);
     const { index, term, durability, replayed } = receipt;
     return receipt.result.map((packed) => {
       const { changes, lastInsertRowid, rows } = unpackResult<R>(packed, asArrays);
@@ -175,19 +197,31 @@ export class SqliteNode extends BaseNode<SqliteWrites> implements SqliteDatabase
     });
   }
 
+  connect(given?: ConnectionOptions): TransactionConnection {
+    const { logger } = this.#deps;
+    const { isReadOnly, read, write } = CONNECTION_OPTIONS.check(given, logger);
+    return new ReplicatedConnection(this.#connectionDeps, {
+      isReadOnly,
+      read: READ_OPTIONS.check(read, logger),
+      write: WRITE_OPTIONS.check(write, logger),
+    });
+  }
+
   async transaction<T>(
-    name: string,
+    name: TransactionBody<T>,
     args?: unknown,
     given?: CommandOptions,
   ): Promise<WriteReceipt & { readonly result: T }> {
+    if (typeof name === "function")
+      return runTransaction(
+        this,
+        name,
+        TRANSACTION_OPTIONS.check(args ?? given, this.#deps.logger),
+      );
     const options = WRITE_OPTIONS.check(given, this.#deps.logger);
     if (typeof name !== "string" || !Object.hasOwn(this.#deps.definition.transactions, name)) {
-      const problem =
-        typeof name === "string"
-          ? `${name} is not defined`
-          : "there are no interactive transactions";
       throw invalid(
-        `${problem}: pass the name of a function in the option "transactions", or use batch()`,
+        `${String(name)} is not defined: pass a callback, or the name of a function in the option "transactions"`,
       );
     }
     return this.#write(["call", name, args], options);
@@ -201,8 +235,10 @@ export class SqliteNode extends BaseNode<SqliteWrites> implements SqliteDatabase
       execute: async (sql, params, given) =>
         this.execute(sql, params, fence(EXECUTE_OPTIONS, given)),
       batch: async (statements, given) => this.batch(statements, fence(EXECUTE_OPTIONS, given)),
-      transaction: async (name, args, given) =>
-        this.transaction(name, args, fence(WRITE_OPTIONS, given)),
+      transaction: async <T>(name: TransactionBody<T>, args?: unknown, given?: CommandOptions) =>
+        typeof name === "function"
+          ? this.transaction(name, fence(TRANSACTION_OPTIONS, args ?? given))
+          : this.transaction<T>(name, args, fence(WRITE_OPTIONS, given)),
     };
   }
 
@@ -218,6 +254,22 @@ export class SqliteNode extends BaseNode<SqliteWrites> implements SqliteDatabase
   override close(): Promise<void> {
     // A replicator whose start has failed leaves the state machine open.
     return super.close().finally(() => this.#setupError && this.#deps.machine.close());
+  }
+
+  async #afterBarrier<T>(options: QueryOptions, read: () => T): Promise<T> {
+    const { machine } = this.#deps;
+    if (this.#waiting !== undefined || !this.#isLocal(options) || machine.replacing)
+      await this.#afterSetup(options, () => this.replicator.read(options));
+    while (machine.replacing !== undefined) await machine.replacing;
+    return read();
+  }
+
+  async #checkLevel({ timeoutMs, signal }: ApplyOptions): Promise<void> {
+    const isRaised = (): boolean => this.#deps.machine.format().level >= EXECUTE_FIRST_LEVEL;
+    // This node may not have applied the upgrade yet.
+    if (!isRaised()) await this.replicator.read("LEADER", { timeoutMs, signal });
+    if (!isRaised())
+      throw needsUpgrade("a write through a connection or an interactive transaction");
   }
 
   /** True if the read needs no round trip to the replication thread. */

@@ -67,12 +67,14 @@ export function notReplicable(feature: string, remedy: string): ReplicationError
   return invalid(`${feature} is not supported in a replicated database: ${remedy}`);
 }
 
-/** A call has another outcome here than its client received. A member is repaired with a snapshot. */
+/** A write has another outcome here than its client received. A member is repaired with a snapshot. */
 export class OutcomeMismatch extends StateMachineError {
-  constructor(index: number, problem: string) {
+  constructor(index: number, problem: string, subject: "call" | "statements" = "call") {
     super(
       "STORAGE_DAMAGED",
-      `the call of a transaction function at entry ${index} ${problem}. It was rolled back, and is still in the log. Start the release that wrote it, and initialize everything that the function uses before openSqlite`,
+      subject === "call"
+        ? `the call of a transaction function at entry ${index} ${problem}. It was rolled back, and is still in the log. Start the release that wrote it, and initialize everything that the function uses before openSqlite`
+        : `the write at entry ${index} ${problem}. It was rolled back, and is still in the log. This file, or this version of SQLite, differs from the one that executed it first`,
     );
   }
 }

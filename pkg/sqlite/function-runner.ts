@@ -25,8 +25,9 @@ export type AwaitProgram = () => Promise<void> | undefined;
 
 /**
  * Runs one call of a transaction function. The function is a closure of the application's thread,
- * and its statements run in the writer thread. If one is slow, the function is unwound to free the
- * event loop. It is deterministic, so it can later run again from the recorded responses.
+ * and its statements run in the writer thread. Below format level 9 the call is in the log and runs
+ * on every node, so a slow statement unwinds the function to free the event loop. It then runs
+ * again from the recorded responses.
  */
 export class FunctionRunner {
   readonly #port: BlockingPort;
@@ -103,7 +104,8 @@ export class FunctionRunner {
     if (attempt.state === "running" && at === this.#statements.length) {
       this.#statements.push(text);
       send<ToWriter>(this.#port, { kind: "statement", text });
-      const next = receive<{ completion: Completion }>(this.#port, SQLITE_LIMITS.functionWaitMs);
+      const waitMs = this.#call.isOnlyRun ? undefined : SQLITE_LIMITS.functionWaitMs;
+      const next = receive<{ completion: Completion }>(this.#port, waitMs);
       if (next === undefined) attempt.state = "waiting";
       else this.#responses.push(next.completion);
     }
@@ -142,7 +144,7 @@ export class FunctionRunner {
     };
   }
 
-  /** Other replicas may succeed, so this stops the node and is not a result. */
+  /** Other replicas may succeed with a logged call, so for one this stops the node. */
   #failure(problem: string): Rejection {
     return {
       code: "STORAGE_FAILED",

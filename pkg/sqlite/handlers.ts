@@ -5,10 +5,11 @@ import type { Position } from "../base/index.js";
 import { OutcomeLog } from "../replication/outcomes/outcome-log.js";
 import { nodeFileSystem } from "../runtime/node/file-system.js";
 import { systemClock } from "../runtime/node/time.js";
-import { type PackedEntries, unpackEntries } from "../state-machine/packed-entries.js";
+import { type PackedEntries, packEntries, unpackEntries } from "../state-machine/packed-entries.js";
 import { packResults } from "../state-machine/packed-results.js";
-import { sendProgress } from "../threads/thread-calls.js";
+import { sendProgress, serveCalls } from "../threads/thread-calls.js";
 import type { BlockingPort } from "./blocking-port.js";
+import type { BeginRequest, StatementRequest } from "./gate/protocol.js";
 import { SQLITE_LIMITS } from "./limits.js";
 import type { Slice } from "./scan/checksums.js";
 import { copySource, identifySource } from "./scan/copy-source.js";
@@ -34,12 +35,13 @@ export function writerHandlers(port: MessagePort) {
     sendProgress(port);
   };
   return {
-    open: async ({ node, ...setup }: WriterSetup, blocking: BlockingPort) => {
+    open: async ({ node, ...setup }: WriterSetup, blocking: BlockingPort, gate: MessagePort) => {
       const callbacks = callbacksOver(blocking);
       const { logger } = callbacks;
       const outcomes =
         node && (await OutcomeLog.open({ ...node, logger, fileSystem: nodeFileSystem() }));
       writer = new Writer({ ...setup, callbacks, outcomes });
+      serveCalls(gate, gateHandlers(writer));
       return writer.status();
     },
     applyBatch: (packed: PackedEntries, outcomes: readonly (number | undefined)[] | undefined) => {
@@ -53,6 +55,22 @@ export function writerHandlers(port: MessagePort) {
     flush: () => writer.flush(),
     restore: (file: string, expected: Position | undefined) => writer.restore(file, expected),
     close: () => writer.close(),
+  };
+}
+
+export type GateHandlers = ReturnType<typeof gateHandlers>;
+
+/** The calls of the leader's write gate, which do not pass through the application's thread. */
+function gateHandlers(writer: Writer) {
+  return {
+    execute: (packed: PackedEntries, transaction: string | undefined) =>
+      writer.speculate((speculation) => ({
+        entries: packEntries(speculation.execute(unpackEntries(packed), transaction)),
+        isLocked: speculation.isLocked,
+      })),
+    begin: (request: BeginRequest) => writer.speculate((one) => one.begin(request)),
+    statement: (request: StatementRequest) => writer.speculate((one) => one.statement(request)),
+    discard: () => writer.discard(),
   };
 }
 

@@ -22,7 +22,7 @@ export const SQLITE_LIMITS = {
   /** Entries in each cache of statements. The oldest is evicted. */
   cachedStatementsMax: 500,
   cachedSqlCharsMax: 20_000,
-  /** How long a transaction function blocks the event loop for one statement. */
+  /** How long a logged function call blocks the event loop for one statement. */
   functionWaitMs: 100,
   /** How long `openSqlite` waits for a leader before it continues in the background. */
   openWaitMs: 3_000,
@@ -40,6 +40,25 @@ export const SQLITE_LIMITS = {
   sourceWaitMs: 60_000,
   /** A statement that ran longer before `SQLITE_FULL` may not fit in memory, and is not run there. */
   inMemoryRetryMsMax: 5_000,
+  /** The writes that the leader executes and logs together. They must fit in one apply batch. */
+  groupWritesMax: 256,
+  groupBytesMax: MIB / 8,
+  groupMsMax: 50,
+  ungroupedMs: 1_000,
+  displacedRetriesMax: 8,
+  /** A write that has run this long is not forwarded to the next leader. */
+  slowStatementMs: 1_000,
+  migrationTimeoutMs: 3_600_000,
+  /** How long an idle transaction keeps the write lock, without and with others waiting. */
+  idleMs: 60_000,
+  contendedIdleMs: 5_000,
+  transcriptCharsMax: 128 * MIB,
+  /** The reads of a deferred transaction that the leader repeats at its first write. */
+  repeatedReadsMax: 100,
+  readersMax: 256,
+  idleReadersMax: 4,
+  /** Size of the result of a connection's local read. */
+  readBytesMax: 128 * MIB,
   progressMs: 100,
   busyMs: 5_000,
   checkpointPages: 4_000,

@@ -1,4 +1,5 @@
 import { writeFile } from "node:fs/promises";
+import { MessageChannel, type MessagePort } from "node:worker_threads";
 import { type Deferred, deferred, type Position } from "../base/index.js";
 import {
   type AcknowledgedEntry,
@@ -26,6 +27,7 @@ import type { FromWriter, ToWriter } from "./messages.js";
 import { PeerOutcomes, type PeerOutcomesDeps } from "./peer-outcomes.js";
 import { Reader } from "./reader.js";
 import { Scans } from "./scan/scans.js";
+import { ReaderPool } from "./session/reader-pool.js";
 import { closedError, startSqliteThread, type Thread } from "./thread.js";
 import type { TransactionFunctions } from "./transactions.js";
 import type { WriterStatus } from "./writer/writer.js";
@@ -44,6 +46,9 @@ export class SqliteMachine implements StateMachine {
   readonly file: string;
   readonly content: Scans;
   readonly feed: CommandFeed;
+  /** Connects the write gate to the writer thread. */
+  readonly gatePort: MessagePort;
+  readonly #readers: ReaderPool;
   readonly #deps: SqliteMachineDeps;
   readonly #writer: Thread<"writer">;
   readonly #port: BlockingPort;
@@ -63,7 +68,10 @@ export class SqliteMachine implements StateMachine {
     writer: Thread<"writer">,
     port: BlockingPort,
     status: WriterStatus,
+    gatePort: MessagePort,
   ) {
+    this.gatePort = gatePort;
+    this.#readers = new ReaderPool(deps.file);
     this.file = deps.file;
     this.content = new Scans({ ...deps, replacing: () => this.replacing });
     this.feed = new CommandFeed(status.position, status.commandIndex);
@@ -79,13 +87,14 @@ export class SqliteMachine implements StateMachine {
     const { file, newestVersion, node } = deps;
     const writer = startSqliteThread(deps.program, "writer");
     const [own, other] = blockingChannel();
+    const gate = new MessageChannel();
     try {
       const status = await writer.calls.call(
         "open",
-        [{ file, newestVersion, node }, other],
-        [other.port],
+        [{ file, newestVersion, node }, other, gate.port2],
+        [other.port, gate.port2],
       );
-      return new SqliteMachine(deps, writer, own, status);
+      return new SqliteMachine(deps, writer, own, status, gate.port1);
     } catch (error) {
       await writer.stop();
       throw error;
@@ -110,6 +119,12 @@ export class SqliteMachine implements StateMachine {
     if (this.#closing !== undefined) throw closedError();
     this.#reader ??= new Reader(this.file);
     return this.#reader;
+  }
+
+  /** The readers of connections. Like `reader`, they must not be used during `replacing`. */
+  get readers(): ReaderPool {
+    if (this.#closing !== undefined) throw closedError();
+    return this.#readers;
   }
 
   get defect(): string | undefined {
@@ -256,6 +271,7 @@ export class SqliteMachine implements StateMachine {
   }
 
   #closeReader(): void {
+    this.#readers.closeAll();
     this.#reader?.connection.close();
     this.#reader = undefined;
   }

@@ -4,9 +4,10 @@ import { NO_POSITION, type Position } from "../base/index.js";
 import { StateMachineError } from "../replication/ports/index.js";
 import type { VersionedFormat } from "../state-machine/versions.js";
 import { type Connection, selectColumn } from "./connection.js";
+import { EXECUTE_FIRST_LEVEL } from "./execution.js";
 
 const LAYOUT = 1;
-export const FORMAT_LEVEL = 8;
+const FIRST_LEVEL = 8;
 
 /** The JSON in `_nornic_state`. */
 export interface Metadata {
@@ -36,6 +37,8 @@ export interface Metadata {
   upload: { readonly checksum: string; readonly chunks: number; readonly atMs: number } | null;
   /** The checksum of the adopted file. */
   adopted: string | null;
+  /** The last executed command that a deferred foreign key failed at its commit. */
+  failedCommitIndex?: number;
 }
 
 const INITIAL: Metadata = {
@@ -43,7 +46,7 @@ const INITIAL: Metadata = {
   position: NO_POSITION,
   commandIndex: 0,
   timestampMs: 0,
-  level: FORMAT_LEVEL,
+  level: FIRST_LEVEL,
   version: 1,
   functions: {},
   lastInsertRowid: "0",
@@ -94,5 +97,11 @@ export function appliedMigrations(connection: Connection): string[] {
 
 export function formatOf(metadata: Metadata, newestVersion: number): VersionedFormat {
   const { level, version, commandIndex } = metadata;
-  return { level, newest: FORMAT_LEVEL, version, newestVersion, isEmpty: commandIndex === 0 };
+  return {
+    level,
+    newest: EXECUTE_FIRST_LEVEL,
+    version,
+    newestVersion,
+    isEmpty: commandIndex === 0,
+  };
 }

@@ -11,7 +11,7 @@ import { outcomeKey } from "../replication/outcomes/outcome-log.js";
 import type { Entry } from "../replication/ports/index.js";
 import { type Clock, delay, type Timers } from "../runtime/time.js";
 import { decodeEntry } from "../state-machine/decode-entry.js";
-import { isCall } from "./command.js";
+import { isCall, SQLITE_COMMAND } from "./command.js";
 import { SQLITE_LIMITS } from "./limits.js";
 
 /** The topic, the request and the response are a peer format. */
@@ -28,7 +28,10 @@ export interface PeerOutcomesDeps {
   readonly timers: Timers;
 }
 
-/** Exchanges the outcomes of function calls, so that a follower commits only what the leader did. */
+/**
+ * Exchanges the outcomes of function calls below format level 9, so that a follower commits only
+ * what the leader did.
+ */
 export class PeerOutcomes {
   readonly #deps: PeerOutcomesDeps;
   #isStopping = false;
@@ -87,5 +90,5 @@ export class PeerOutcomes {
 
 function holdsCall(entry: Entry): boolean {
   const command = decodeEntry(entry);
-  return command !== undefined && isCall(command.data);
+  return command?.type === SQLITE_COMMAND && isCall(command.data);
 }

@@ -5,6 +5,9 @@ import { KEY_REUSED } from "../state-machine/idempotency-cache.js";
 import type { CommandOptions } from "../state-machine/replicated-state-machine.js";
 import { type CommandBody, commandChecksum, encodeCommand, SQLITE_COMMAND } from "./command.js";
 import { fromRejection } from "./errors.js";
+import { DISPLACED } from "./execution.js";
+import type { WriteClaim } from "./gate/protocol.js";
+import { SQLITE_LIMITS } from "./limits.js";
 import type { WriteReceipt } from "./types.js";
 import { parse } from "./values.js";
 
@@ -29,16 +32,27 @@ export class Sender {
 
   async send<T>(
     data: Buffer,
-    options: CommandOptions = {},
+    given: CommandOptions = {},
+    claim?: WriteClaim,
   ): Promise<WriteReceipt & { readonly result: T }> {
-    try {
-      const receipt = await this.#replicator.apply({ type: SQLITE_COMMAND, data }, options);
-      const { index, term, durability, replayed } = receipt;
-      const [checksum, result] = parse(receipt.result as string) as [number, T];
-      if (replayed && checksum !== commandChecksum(data)) throw fromRejection(KEY_REUSED);
-      return { index, term, durability, replayed, result };
-    } catch (error) {
-      throw error instanceof ReplicationError ? fromRejection(error) : error;
+    const { timeoutMs } = given;
+    const options =
+      timeoutMs || claim
+        ? { ...given, claim: { ...claim, ...(timeoutMs ? { timeoutMs } : {}) } }
+        : given;
+    for (let retries = 0; ; retries += 1) {
+      try {
+        const receipt = await this.#replicator.apply({ type: SQLITE_COMMAND, data }, options);
+        const { index, term, durability, replayed } = receipt;
+        const [checksum, result] = parse(receipt.result as string) as [number, T];
+        if (replayed && checksum !== commandChecksum(data)) throw fromRejection(KEY_REUSED);
+        return { index, term, durability, replayed, result };
+      } catch (error) {
+        if (!(error instanceof ReplicationError)) throw error;
+        const isDisplaced = error.message === DISPLACED.message && !given.signal?.aborted;
+        if (!isDisplaced || retries === SQLITE_LIMITS.displacedRetriesMax)
+          throw fromRejection(error);
+      }
     }
   }
 }

@@ -124,7 +124,8 @@ export class Setup {
 
   async #commit(body: CommandBody): Promise<void> {
     const { replicator, sender } = this.#deps;
-    const after = await sender.send(sender.encode(body));
+    const timeoutMs = body[0] === "migrate" ? SQLITE_LIMITS.migrationTimeoutMs : undefined;
+    const after = await sender.send(sender.encode(body), { timeoutMs });
     await replicator.read("ONE", { after });
   }
 

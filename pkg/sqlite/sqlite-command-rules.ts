@@ -1,17 +1,22 @@
 /** The `CommandRules` of a replicated SQLite file. */
 
 import type { Envelope } from "../replication/command-envelope.js";
-import { decodeCommand } from "./command.js";
+import type { GateHost, WriteGate, WriterGateDeps } from "../replication/driver/write-gate.js";
+import { decodeCommand, loggedStatements } from "./command.js";
+import { ExecutionGate } from "./gate/execution-gate.js";
 import { statementsOf, verbOf } from "./sql/classify.js";
 
 const DELETES = ["delete", "drop"];
-const READS = ["select", "values"];
+const NEUTRAL = ["select", "values", "savepoint", "release", "rollback"];
 
-/** A transaction function does not qualify, because its statements are not known in advance. */
 export function onlyDeletes({ type, data }: Envelope): boolean {
-  const body = decodeCommand(Number(type), data)?.body;
-  if (body?.[0] !== "sql") return false;
-  const verbs = body[1].flatMap(([sql]) => statementsOf(sql).map(verbOf));
-  const writes = verbs.filter((verb) => !READS.includes(verb));
+  const command = decodeCommand(Number(type), data);
+  if (command === undefined) return false;
+  const verbs = loggedStatements(command).flatMap(([sql]) => statementsOf(sql).map(verbOf));
+  const writes = verbs.filter((verb) => !NEUTRAL.includes(verb));
   return writes.length > 0 && writes.every((verb) => DELETES.includes(verb));
+}
+
+export function openWriterGate(host: GateHost, deps: WriterGateDeps): WriteGate {
+  return new ExecutionGate(host, deps);
 }

@@ -18,8 +18,8 @@ export interface Transaction {
 }
 
 /**
- * Each function runs on every replica, possibly more than once. It must be synchronous, and depend
- * only on its two arguments. `args` and the result may contain JSON values, bigints and buffers.
+ * A function must be synchronous. It runs on the leader, and replicas repeat its statements. `args`
+ * and the result may contain JSON values, bigints and buffers.
  */
 export type TransactionFunctions = Readonly<
   Record<string, (tx: Transaction, args: never) => unknown>
@@ -31,5 +31,7 @@ export interface FunctionCall {
   readonly args: string;
   /** See `OutcomeLog.expected`. */
   readonly expected: number | undefined;
+  /** The call is not in the log yet, and no other node will run it. */
+  readonly isOnlyRun?: boolean;
   readonly context: Omit<Transaction, "query" | "execute" | "reject">;
 }

@@ -4,6 +4,7 @@ import type { NodeHandle, ReadyOptions } from "../state-machine/node-handle.js";
 import type { CommandOptions } from "../state-machine/replicated-state-machine.js";
 import type { WatchEvent, WatchOptions } from "../state-machine/watchers.js";
 import type { StatementResult } from "./command.js";
+import type { ConnectionSource, TransactionMode } from "./session/types.js";
 import type { Transaction, TransactionFunctions } from "./transactions.js";
 import type { Row, SqlParams } from "./values.js";
 
@@ -37,6 +38,22 @@ export interface ExecuteOptions extends CommandOptions, RowOptions {}
 export type WriteReceipt = Omit<Receipt, "result">;
 export type ExecuteResult<R = Row> = StatementResult<R> & WriteReceipt;
 
+export interface TransactionOptions extends CommandOptions, StateReadOptions {
+  /**
+   * `immediate`, the default, takes the write lock first. `deferred` reads this node's snapshot until
+   * its first write, which can fail with `SQLITE_BUSY_SNAPSHOT`. `read` cannot write.
+   */
+  readonly mode?: TransactionMode | undefined;
+}
+
+/** An open transaction. A statement that fails is undone, and the transaction continues. */
+export interface InteractiveTransaction {
+  query<R = Row>(sql: string, params?: SqlParams): Promise<R[]>;
+  execute<R = Row>(sql: string, params?: SqlParams): Promise<StatementResult<R>>;
+  /** Runs the callback in a savepoint, which is rolled back if the callback rejects. */
+  transaction<T>(callback: (tx: InteractiveTransaction) => T | PromiseLike<T>): Promise<T>;
+}
+
 export interface SqliteWrites<Functions extends TransactionFunctions = TransactionFunctions> {
   /**
    * Runs one statement on all replicas.
@@ -53,6 +70,11 @@ export interface SqliteWrites<Functions extends TransactionFunctions = Transacti
     statements: readonly (SqlStatement | string)[],
     options?: ExecuteOptions,
   ): Promise<ExecuteResult<R>[]>;
+  /** Runs the callback once. The transaction commits if it resolves, and rolls back if it rejects. */
+  transaction<T>(
+    callback: (tx: InteractiveTransaction) => T | PromiseLike<T>,
+    options?: TransactionOptions,
+  ): Promise<WriteReceipt & { readonly result: T }>;
   /** Runs one of the `transactions` as one transaction. */
   transaction<Name extends keyof Functions & string>(
     name: Name,
@@ -63,13 +85,19 @@ export interface SqliteWrites<Functions extends TransactionFunctions = Transacti
 
 /** A committed write. The result of `statements` is a `StatementResult` for each of them. */
 export type SqliteChange =
-  | { readonly kind: "statements"; readonly statements: readonly SqlStatement[] }
+  | {
+      readonly kind: "statements";
+      readonly statements: readonly SqlStatement[];
+      /** The writes and savepoints of an interactive transaction. Its result is empty. */
+      readonly isInteractive?: true;
+    }
   | { readonly kind: "transaction"; readonly name: string; readonly args: unknown }
   | { readonly kind: "migration"; readonly number: number; readonly sql: string };
 
 /** One running node of a replicated SQLite database; see `openSqlite`. */
 export interface SqliteDatabase<Functions extends TransactionFunctions = TransactionFunctions>
   extends SqliteWrites<Functions>,
+    ConnectionSource,
     NodeHandle<SqliteWrites<Functions>> {
   /** This node's SQLite file. Other programs may read it, and must not write it. */
   readonly path: string;

@@ -1,3 +1,4 @@
+import type { MessagePort } from "node:worker_threads";
 import { invariant, once, parseNodeId } from "../base/index.js";
 import type { Config } from "../config/index.js";
 import { settingOf } from "../config/settings.js";
@@ -49,6 +50,8 @@ export interface CreateReplicatorOptions {
 
 /** The options of a replicator inside the database's server, which has the listeners. */
 export interface NodeOptions extends CreateReplicatorOptions {
+  /** See `WriterGateDeps`. */
+  readonly gatePort?: MessagePort;
   readonly server?: {
     /** The registry of this thread only. */
     readonly metrics: Metrics | undefined;
@@ -213,14 +216,14 @@ async function openOn(
   system: NodeSystem,
   config: Config,
   stateMachine: StateMachine & Partial<WriterPortSource>,
-  options: CreateReplicatorOptions & {
+  options: NodeOptions & {
     readonly kind: StateKind;
     readonly registry: Metrics | undefined;
   },
   limits: ReplicationLimits,
   identity: StoredIdentity,
 ): Promise<OpenChannel> {
-  const { kind, logger = silentLogger } = options;
+  const { kind, gatePort, logger = silentLogger } = options;
   const ofMode =
     config.mode === "ha_standby"
       ? toHaSetup(config, identity)
@@ -233,7 +236,13 @@ async function openOn(
   // An application-supplied network object cannot be passed to another thread.
   const needsThisThread = options.network !== undefined && config.mode !== "standalone";
   if (config.cluster.isReplicationApart && !needsThisThread) {
-    const node = { setup, limits, kind: traitsOf(kind), rulesUrl: kind.commandRules?.url().href };
+    const node = {
+      setup,
+      gatePort,
+      limits,
+      kind: traitsOf(kind),
+      rulesUrl: kind.commandRules?.url().href,
+    };
     const deps = { node, stateMachine, logger, metrics: options.metrics, timers: system.timers };
     return (deliver) => new WorkerChannel(deps, deliver);
   }
@@ -250,6 +259,7 @@ async function openOn(
   const host = await openHost({
     setup,
     kind,
+    gatePort,
     rules: await kind.commandRules?.load(),
     stateMachine: port ? connectStateMachine(port, stateMachine.applyAheadMax) : stateMachine,
     logger,

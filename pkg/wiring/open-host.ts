@@ -1,4 +1,5 @@
 import { join } from "node:path";
+import type { MessagePort } from "node:worker_threads";
 import { isNoSpace, type JsonValue, once } from "../base/index.js";
 import { refuseEarlierReleases } from "../data-dir/identity.js";
 import { holdsState } from "../data-dir/rejoin.js";
@@ -41,6 +42,7 @@ export interface OpenHostDeps {
   readonly setup: NodeSetup;
   readonly kind: KindTraits;
   readonly rules: CommandRules | undefined;
+  readonly gatePort?: MessagePort | undefined;
   readonly stateMachine: StateMachine;
   readonly limits: ReplicationLimits;
   readonly logger: Logger;
@@ -138,13 +140,18 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
 }
 
 /** The leader's clock if the state machine takes its time from it; otherwise the gate of the rules. */
-async function prepareGate({ stateMachine, rules, system, logger }: OpenHostDeps) {
+async function prepareGate(deps: OpenHostDeps & { readonly level: FormatLevelCache }) {
+  const { stateMachine, rules, system, logger, limits, level, gatePort: port } = deps;
   const lastTimestampMs = () => stateMachine.lastTimestampMs?.();
   const startMs = await lastTimestampMs();
   const { clock } = system;
   const openGate = rules?.openGate;
   if (startMs === undefined) return openGate && ((host: GateHost) => openGate(host, clock));
-  return (host: GateHost) => new LeaderClock(host, { clock, logger, startMs, lastTimestampMs });
+  return (host: GateHost) => {
+    const inner = new LeaderClock(host, { clock, logger, startMs, lastTimestampMs });
+    if (port === undefined || rules?.openWriterGate === undefined) return inner;
+    return rules.openWriterGate(host, { ...system, ...limits, logger, level, port, inner });
+  };
 }
 
 function openLog({ setup, limits, system, logger, metrics }: OpenHostDeps): Promise<LogStore> {

@@ -67,7 +67,7 @@ export async function openSqlite<Functions extends TransactionFunctions = Record
       logger,
       onClosed,
     });
-    const all = { ...options, kind: SQLITE_KIND };
+    const all = { ...options, kind: SQLITE_KIND, gatePort: machine.gatePort };
     return withReplica(system, config, machine, all, async ({ replicator }) => {
       const node = new SqliteNode({
         ...system,

@@ -17,7 +17,7 @@ import type { FromWorker, ReplicationSetup } from "./worker-messages.js";
  * client in another thread sends over the message port.
  */
 export async function runReplication(
-  { setup, limits, kind, rulesUrl }: ReplicationSetup,
+  { setup, limits, kind, rulesUrl, gatePort }: ReplicationSetup,
   stateMachine: StateMachine,
   port: MessagePort,
   acknowledged?: AcknowledgedCalls,
@@ -39,6 +39,7 @@ export async function runReplication(
     const host = await openHost({
       setup,
       kind,
+      gatePort,
       rules: rulesUrl === undefined ? undefined : await import(rulesUrl),
       stateMachine,
       logger,

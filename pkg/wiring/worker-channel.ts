@@ -69,7 +69,7 @@ export class WorkerChannel implements NodeChannel {
     const program = threadProgram("replication-worker", import.meta.url);
     const worker = startThread(program, {
       workerData,
-      transferList: port === undefined ? [] : [port],
+      transferList: [port, node.gatePort].filter((one) => one !== undefined),
       name: "replication",
       resourceLimits: stateMachine.writerPort === undefined ? WIDE_THREAD_LIMITS : THREAD_LIMITS,
     });

@@ -13,6 +13,7 @@ export interface ReplicationSetup {
   readonly kind: KindTraits;
   /** The module of the kind's command rules, if it has any. */
   readonly rulesUrl: string | undefined;
+  readonly gatePort?: MessagePort | undefined;
 }
 
 export interface ReplicationWorkerData extends ReplicationSetup {

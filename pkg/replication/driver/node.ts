@@ -613,6 +613,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     return (
       this.#history?.isolation() ??
       this.#syncs.overdue ??
+      this.#gate?.stall ??
       watchdog?.stall ??
       stateMachine.lost ??
       mode.defect()
@@ -632,7 +633,8 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       const { state, reason } = this.health();
       listener.onEvent({ kind: "state", state, reason, at: clock.wallMs() });
     }
-    if (watchdog?.stall === undefined || clock.monotonicMs() < this.#nextStepDownMs) return;
+    const stall = this.#gate?.stall ?? watchdog?.stall;
+    if (stall === undefined || clock.monotonicMs() < this.#nextStepDownMs) return;
     const view = this.#driver.view();
     // Detect leadership by node id, because `isLeader` stays false on a new leader until it has
     // applied its first entry.
@@ -727,14 +729,17 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
 
   async #stop(): Promise<void> {
     const { clock, timers, limits, stateMachine, log, mode } = this.#deps;
-    const archiveUntilMs = clock.monotonicMs() + limits.drainTimeoutMs + ARCHIVE_EXTRA_MS;
+    const drainUntilMs = clock.monotonicMs() + limits.drainTimeoutMs;
+    const archiveUntilMs = drainUntilMs + ARCHIVE_EXTRA_MS;
+    if (this.#gate?.drain) await this.#gate.drain(this.#driver.failure ? 0 : limits.drainTimeoutMs);
     this.#driver.input({ kind: "stop" });
     this.#housekeeping?.();
     this.#scrubber.close();
     this.#retry?.();
     if (this.#pendingCount > 0 && this.#driver.failure === undefined) {
       this.#drained = deferred();
-      const cancel = timers.after(limits.drainTimeoutMs, () => this.#drained?.resolve());
+      const leftMs = Math.max(0, drainUntilMs - clock.monotonicMs());
+      const cancel = timers.after(leftMs, () => this.#drained?.resolve());
       await this.#drained.promise;
       cancel();
     }

@@ -1,15 +1,17 @@
+import type { MessagePort } from "node:worker_threads";
 import type { JsonValue } from "../../base/index.js";
-import type { LogStore } from "../ports/index.js";
+import type { Clock, Logger, Timers } from "../../runtime/index.js";
+import type { FormatInfo, LogStore } from "../ports/index.js";
 import type { CoreView } from "./effects.js";
 import type { Write } from "./tickets.js";
 
-export type GatedWrite = Pick<Write, "payload" | "claim" | "isRetry" | "onResult">;
+export type GatedWrite = Pick<Write, "kind" | "payload" | "claim" | "isRetry" | "onResult">;
 
 export interface GateHost {
   readonly log: Pick<LogStore, "firstIndex" | "last" | "read" | "outline">;
   /** False on a standalone node. */
   readonly isReplicated: boolean;
-  view(): Pick<CoreView, "term" | "isLeader">;
+  view(): CoreView;
   appliedIndex(): number;
   /** Resolves once this node has passed a `LEADER` read barrier. */
   confirmLeadership(): Promise<void>;
@@ -32,6 +34,23 @@ export interface WriteGate {
   /** Called at the node's housekeeping interval. */
   tick(): void;
   health?(): { readonly clockSkewMs: number };
+  /** Set while the gate is stuck. The node is then unhealthy, and steps down. */
+  readonly stall?: string | undefined;
+  /** Called before the node stops accepting proposals, to append or refuse the queued writes. */
+  drain?(timeoutMs: number): Promise<void>;
+}
+
+/** For a gate that calls the state machine's writer thread. */
+export interface WriterGateDeps {
+  readonly port: MessagePort;
+  /** The gate that assigns timestamps. */
+  readonly inner: WriteGate;
+  readonly level: { readonly current: FormatInfo | undefined };
+  readonly applyTimeoutMs: number;
+  readonly commitTimeoutMs: number;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly logger: Logger;
 }
 
 /** The admin command that carries a request to the leader's write gate. */

@@ -63,7 +63,12 @@ export class WriteRouter {
       (sum, { payload }) => sum + extraTimeoutMs(payload.byteLength),
       0,
     );
-    const timeoutMs = Math.max(retryMs, graceMs?.() ?? 0) + extraMs;
+    // A claim may carry the client's timeout. It extends the wait, but not the retries.
+    const claimedMs = writes.reduce(
+      (ms, { claim }) => Math.max(ms, Object(claim).timeoutMs ?? 0),
+      0,
+    );
+    const timeoutMs = Math.max(retryMs, claimedMs, graceMs?.() ?? 0) + extraMs;
     return decodeForwardResponse(await call(leader, forwardMessage(writes), timeoutMs));
   }
 

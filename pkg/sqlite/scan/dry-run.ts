@@ -8,7 +8,7 @@ import { removeDatabase, temporaryFile } from "../files.js";
 import { appliedMigrations, createInternalTables } from "../metadata.js";
 import { migrationChecksum } from "../sql/migration-script.js";
 import { Executor } from "../writer/executor.js";
-import { migrate, resetMigrationPragmas } from "../writer/migrate.js";
+import { migrate } from "../writer/migrate.js";
 import { fileChecksum } from "./copy-source.js";
 import { checkWrites, type WriteFindings } from "./write-checks.js";
 
@@ -61,7 +61,7 @@ function migrateAndCheck(connection: Connection, migrations: readonly string[]):
         connection.exec("BEGIN");
         migrate(connection, executor, at + 1, script);
         connection.exec("COMMIT");
-        resetMigrationPragmas(connection);
+        executor.resetFlags();
         executor.reloadChangedSchema();
       } catch (error) {
         const rejection = toRejection(error);

@@ -1,5 +1,6 @@
 import type { StateReadOptions } from "../../replication/replicator.js";
 import type { CommandOptions } from "../../state-machine/replicated-state-machine.js";
+import type { WriteReceipt } from "../types.js";
 import type { SqlParams, SqlValue } from "../values.js";
 
 export interface Column {
@@ -45,4 +46,15 @@ export interface SqlConnection {
 
 export interface ConnectionSource {
   connect(options?: ConnectionOptions): SqlConnection;
+}
+
+export type TransactionMode = "immediate" | "deferred" | "read";
+export type Committed = WriteReceipt & { readonly result: unknown };
+
+/** BEGIN and COMMIT with the results that `transaction()` needs. */
+export interface TransactionConnection extends SqlConnection {
+  /** @returns true if a write with the connection's request id has been applied */
+  begin(mode: TransactionMode): Promise<boolean>;
+  /** @param result - what a retry with the same request id receives */
+  commit(result?: unknown): Promise<Committed>;
 }

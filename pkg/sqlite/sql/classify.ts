@@ -4,7 +4,9 @@
  */
 
 import { invalid, notReplicable } from "../errors.js";
+import { EXECUTE_FIRST_LEVEL } from "../execution.js";
 import { wellFormed } from "../values.js";
+import { fixedPragma, isConnectionPragma } from "./fixed-pragmas.js";
 import {
   findLocalCall,
   findLocalTable,
@@ -28,6 +30,9 @@ export interface StatementInfo {
   readonly isReadOnly: boolean;
   /** Why the statement cannot be part of a log entry. */
   readonly writeError: Error | undefined;
+  /** Why it is rejected below `EXECUTE_FIRST_LEVEL`. */
+  readonly legacyError?: Error | undefined;
+  readonly createsTemporary: boolean;
   /** The tables that it inserts into or updates. */
   readonly targets: readonly string[];
   readonly callsChanges: boolean;
@@ -40,7 +45,11 @@ export const NO_INTERACTIVE_TRANSACTIONS =
 
 const UNSUPPORTED = new Map<string, string>([
   ...["begin", "commit", "end", "rollback", "savepoint", "release"].map(
-    (verb) => [verb, NO_INTERACTIVE_TRANSACTIONS] as const,
+    (verb) =>
+      [
+        verb,
+        "each call is one transaction; use transaction(async (tx) => …) or connect()",
+      ] as const,
   ),
   ["attach", "only one file is replicated"],
   ["detach", "only one file is replicated"],
@@ -65,10 +74,26 @@ export function classify(sql: string): StatementInfo {
   return cache.add(sql, info);
 }
 
-export function classifyWrite(sql: string): StatementInfo {
+export function classifyWrite(sql: string, level = EXECUTE_FIRST_LEVEL): StatementInfo {
   const info = classify(sql);
+  if (level < EXECUTE_FIRST_LEVEL && info.legacyError) throw invalid(info.legacyError.message);
   if (info.writeError !== undefined) throw invalid(info.writeError.message);
   return info;
+}
+
+/** Rejects a statement that would have no effect as a transaction by itself. */
+export function checkLasting({ createsTemporary }: StatementInfo): void {
+  if (!createsTemporary) return;
+  throw notReplicable(
+    "a temporary (TEMP) table, view or trigger outside a transaction",
+    "it lasts only until the commit; create it in a transaction, a batch or a migration",
+  );
+}
+
+export function needsUpgrade(feature: string): Error {
+  return invalid(
+    `${feature} needs format level ${EXECUTE_FIRST_LEVEL}, and nothing was written: upgrade every node, then run nornicctl upgrade finish`,
+  );
 }
 
 export function statementsOf(sql: string): Token[][] {
@@ -82,12 +107,7 @@ function describe(sql: string, tokens: readonly Token[]): StatementInfo {
   const words = leadingWords(tokens);
   const remedy = UNSUPPORTED.get(verb);
   if (remedy !== undefined) throw notReplicable(verb.toUpperCase(), remedy);
-  if (verb === "create" && isTemporary(tokens)) {
-    throw notReplicable(
-      "a temporary (TEMP) table, view or trigger",
-      "it would be lost at a restart; use an ordinary one, or WITH",
-    );
-  }
+  const createsTemporary = verb === "create" && isTemporary(tokens);
   // SQLite executes many pragmas while it compiles them, even under EXPLAIN.
   if (/^explain (query plan )?pragma/.test(words)) {
     throw notReplicable("EXPLAIN PRAGMA", "run the pragma itself");
@@ -101,6 +121,8 @@ function describe(sql: string, tokens: readonly Token[]): StatementInfo {
       verb === "explain"
         ? notReplicable("EXPLAIN in a write", "use query()")
         : (findLocalTable(tokens) ?? findLocalCall(tokens)),
+    createsTemporary,
+    legacyError: createsTemporary ? needsUpgrade("a temporary (TEMP) object") : undefined,
     targets: kind === "dml" ? targetsOf(tokens) : [],
     callsChanges: callsChanges(tokens),
     forbidsClock: /^(alter|reindex|create (unique )?index)/.test(words),
@@ -155,11 +177,17 @@ function describePragma(tokens: readonly Token[]): Partial<StatementInfo> {
   if (INSPECTING_PRAGMAS.has(name) || (REPORTING_PRAGMAS.has(name) && argument === undefined)) {
     return { isReadOnly: true, writeError: notReplicable(`${feature} in a write`, "use query()") };
   }
+  const sql = fixedPragma(name, argument);
+  if (sql !== undefined) {
+    const writeError =
+      argument === undefined ? notReplicable(`${feature} in a write`, "use query()") : undefined;
+    return { sql, isReadOnly: true, writeError, legacyError: needsUpgrade(feature) };
+  }
   throw notReplicable(
     feature,
-    name === "foreign_keys"
-      ? "foreign keys are always enforced; rebuild a table in a migration"
-      : `only ${REPLICATED_PRAGMAS.join(", ")} can be set`,
+    isConnectionPragma(name)
+      ? "all calls share this connection; set it on one from connect()"
+      : "the node manages the file and its connections",
   );
 }
 

@@ -13,7 +13,7 @@ export interface MigrationScript {
 }
 
 /** @throws ReplicationError `INVALID` for a statement that cannot be replicated */
-export function parseMigration(script: string): MigrationScript {
+export function parseMigration(script: string, level?: number): MigrationScript {
   const steps: MigrationScript["steps"][number][] = [];
   let suspendsForeignKeys = false;
   for (const tokens of statementsOf(script)) {
@@ -26,7 +26,7 @@ export function parseMigration(script: string): MigrationScript {
     const setting = pragma?.argument === undefined ? undefined : pragma.name;
     if (setting === "foreign_keys") suspendsForeignKeys ||= !isOn;
     else if (setting === "legacy_alter_table") steps.push({ legacyAlterTable: isOn });
-    else steps.push(classifyWrite(textOf(script, tokens)));
+    else steps.push(classifyWrite(textOf(script, tokens), level));
     suspendsForeignKeys ||= words.startsWith("drop table");
   }
   return { steps, suspendsForeignKeys };

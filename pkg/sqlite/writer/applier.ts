@@ -9,24 +9,26 @@ import {
 import type { ApplyResult, Entry } from "../../replication/ports/index.js";
 import { systemClock } from "../../runtime/node/time.js";
 import { malformedCommand, resultUnavailable } from "../../state-machine/check-results.js";
-import { decodeEntry } from "../../state-machine/decode-entry.js";
+import { type DecodedEntry, decodeEntry } from "../../state-machine/decode-entry.js";
 import { deduplicate, type RetryRules } from "../../state-machine/deduplicate.js";
 import { readLevelEntry } from "../../state-machine/versions.js";
 import { commandChecksum, decodeCommand, type SqliteCommand, senderVersion } from "../command.js";
 import { type Connection, libraryVersion, type Statement } from "../connection.js";
-import { OutcomeMismatch, sqliteCodeOf, toRejection } from "../errors.js";
+import { OutcomeMismatch, type Rejection, sqliteCodeOf, toRejection } from "../errors.js";
+import { DISPLACED, EXECUTE_FIRST_LEVEL, type Execution } from "../execution.js";
 import { isDiskFull } from "../files.js";
 import { SQLITE_LIMITS } from "../limits.js";
 import { formatOf, type Metadata, readMetadata } from "../metadata.js";
 import type { WriterCallbacks } from "./callbacks.js";
-import { type CommandContext, isPlainWrite, runCommand } from "./commands.js";
+import { type CommandContext, isPlainWrite, replayCommand, runCommand } from "./commands.js";
 import { Executor } from "./executor.js";
-import { resetMigrationPragmas } from "./migrate.js";
 import { type Outcome, Requests } from "./requests.js";
 
 interface Request extends CommandContext {
   readonly entry: Entry;
   readonly command: SqliteCommand;
+  /** Its result, while the open transaction holds its effects from before it was logged. */
+  held: string | undefined;
 }
 
 export interface ApplierDeps {
@@ -89,11 +91,14 @@ export class Applier {
     };
     this.#dataVersion = this.#statements.dataVersion.get();
     this.#sqliteVersions = new Set([libraryVersion()]);
-    this.#rollBack();
+    this.rollBack();
   }
 
-  /** @returns false, with nothing applied, if the uploaded file must be installed first */
-  apply(logged: Entry): boolean {
+  /**
+   * @param held - see `Request`
+   * @returns false, with nothing applied, if the uploaded file must be installed first
+   */
+  apply(logged: Entry, held?: string): boolean {
     const entry = logged.kind === "level" ? this.#raiseVersion(logged) : logged;
     const decoded = decodeEntry(entry);
     if (decoded === undefined) {
@@ -102,9 +107,12 @@ export class Applier {
       return true;
     }
     const { index, term } = entry;
-    const { type, data, requestId, timestampMs } = decoded;
-    const command = decodeCommand(type, data);
-    const known = deduplicate(this.#requests, RETRIES, index, decoded);
+    const { requestId, timestampMs } = decoded;
+    const command = this.#decode(decoded);
+    const execution = command?.execution;
+    // The leader has looked up the request id of a command that it executed.
+    const known =
+      execution?.index === index ? undefined : deduplicate(this.#requests, RETRIES, index, decoded);
     if (known !== undefined || command === undefined) {
       this.#deps.onResult(entry, known ?? toResult(index, MALFORMED));
       this.#skip(entry);
@@ -113,9 +121,10 @@ export class Applier {
     const [kind, checksum, chunks] = command.body;
     const { upload } = this.metadata;
     if (kind === "adopt" && upload?.checksum === checksum && upload.chunks === chunks) return false;
-    this.#checkSqliteVersion(data);
-    const expected = kind === "call" ? this.#deps.outcomes?.expected(entry) : undefined;
-    this.#execute({
+    const { data } = command;
+    const expected =
+      kind === "call" && !execution ? this.#deps.outcomes?.expected(entry) : undefined;
+    const request = {
       entry,
       command,
       index,
@@ -125,13 +134,35 @@ export class Applier {
       timestampMs,
       expected,
       effects: 0,
-    });
+      held,
+    };
+    const failure = execution && this.#failureOf(execution, index);
+    if (failure !== undefined) this.#finish(request, { code: failure.code, text: failure.message });
+    else {
+      this.#checkSqliteVersion(data);
+      this.#execute(request);
+    }
     return true;
+  }
+
+  /** Whether the request id decides the result of a command at `index`. */
+  isKnown(index: LogIndex, request: DecodedEntry): boolean {
+    return deduplicate(this.#requests, RETRIES, index, request) !== undefined;
+  }
+
+  /** Follows the ids under which a client repeats a request that was rejected. */
+  wasApplied(requestId: string): boolean {
+    for (let round = 1; ; round += 1) {
+      const id = round === 1 ? requestId : `${requestId}~${round}`;
+      const first = this.#requests.find(id, this.metadata.position.index + 1);
+      if (first === undefined) return false;
+      if (first === "evicted" || first.code === null) return true;
+    }
   }
 
   commit(): void {
     if (!this.connection.inTransaction && this.committed === this.metadata.position) return;
-    this.#begin();
+    this.begin();
     this.#requests.write();
     const { changes, lastInsertRowid } = this.executor.session;
     const session = { changes, lastInsertRowid: String(lastInsertRowid) };
@@ -152,6 +183,19 @@ export class Applier {
     this.callbacks.onModified();
   }
 
+  #decode({ type, data }: DecodedEntry): SqliteCommand | undefined {
+    const command = decodeCommand(type, data);
+    if (command?.execution) return this.metadata.level < EXECUTE_FIRST_LEVEL ? undefined : command;
+    const kind = command?.body[0];
+    return kind === "statement" || kind === "commit" ? undefined : command;
+  }
+
+  /** What the leader saw holds only if the earlier commands of its group took effect as they ran. */
+  #failureOf({ index, base = 0, error }: Execution, actualIndex: number): Rejection | undefined {
+    const { failedCommitIndex = 0 } = this.metadata;
+    return index !== actualIndex || failedCommitIndex > base ? DISPLACED : error;
+  }
+
   #raiseVersion(entry: Entry): Entry {
     const before = formatOf(this.metadata, this.#deps.newestVersion);
     const { format, command = entry } = readLevelEntry(entry, before);
@@ -161,11 +205,13 @@ export class Applier {
   }
 
   #execute(request: Request): void {
-    this.#begin();
+    this.begin();
     const { hasDeferredKeys, hasAutoincrement } = this.executor.schema;
+    const { execution, body } = request.command;
+    const isIsolated = execution ? execution.isolated : !isPlainWrite(body);
     const startMs = systemClock.monotonicMs();
     try {
-      if (hasDeferredKeys || !isPlainWrite(request.command.body)) this.#executeSeparately(request);
+      if (hasDeferredKeys || isIsolated) this.#executeSeparately(request);
       else this.#executeInSavepoint(request);
     } catch (error) {
       const isFull = sqliteCodeOf(error) === "SQLITE_FULL";
@@ -179,9 +225,14 @@ export class Applier {
   }
 
   #executeInSavepoint(request: Request): void {
-    const outcome = attempt(() => this.executor.atomically(() => this.#run(request)));
+    const run = (): string => this.#run(request);
+    const outcome = attempt(request.held === undefined ? () => this.executor.atomically(run) : run);
     if (outcome.code === null) this.#uncommitted.push(request);
     else if (!this.connection.inTransaction) this.#commitEarlierRequests();
+    this.#finish(request, outcome);
+  }
+
+  #finish(request: Request, outcome: Outcome): void {
     this.#record(request, outcome);
     this.#deps.onResult(request.entry, toResult(request.entry.index, outcome));
   }
@@ -189,7 +240,7 @@ export class Applier {
   /** Only a commit checks deferred foreign keys, and resets the state that DDL and pragmas leave. */
   #executeSeparately(request: Request): void {
     if (this.committed !== this.metadata.position) this.commit();
-    this.#begin();
+    this.begin();
     let outcome = attempt(() => this.#run(request));
     const { index, expected } = request;
     // A call that was rejected with this code may have failed only at its commit.
@@ -206,9 +257,10 @@ export class Applier {
             return text;
           });
       if (outcome.code !== null) this.#requests.reject(request.index, outcome);
+      if (outcome.code !== null && request.command.execution)
+        this.metadata.failedCommitIndex = index;
     }
-    this.#rollBack();
-    if (request.command.body[0] === "migrate") resetMigrationPragmas(this.connection);
+    this.rollBack();
     this.#deps.onResult(request.entry, toResult(index, outcome), request.effects);
   }
 
@@ -229,17 +281,20 @@ export class Applier {
 
   /** `OR ROLLBACK` and `RAISE(ROLLBACK)` also undo the other requests of the transaction. */
   #commitEarlierRequests(): void {
-    this.#rollBack();
-    this.#begin();
+    this.rollBack();
+    this.begin();
     for (const request of this.#uncommitted) this.executor.atomically(() => this.#run(request));
     this.commit();
   }
 
   /** The result includes the command's checksum, by which a sender detects a reused request id. */
   #run(request: Request): string {
-    const result = runCommand(this, request.command, request);
-    // A new schema that cannot be inspected must fail this entry, and not all later ones.
-    void this.executor.schema;
+    const { command, held } = request;
+    request.held = undefined;
+    // The leader has found that no adoption is in progress.
+    if (command.execution) this.metadata.upload = null;
+    const result = held ?? (command.execution ? replayCommand : runCommand)(this, command, request);
+    this.executor.endCommand();
     return `[${commandChecksum(request.data)},${result}]`;
   }
 
@@ -261,7 +316,7 @@ export class Applier {
   }
 
   /** Waits while another program holds the write lock. The node reports that as a stall. */
-  #begin(): void {
+  begin(): void {
     while (!this.connection.inTransaction) {
       try {
         this.executor.reloadChangedSchema();
@@ -274,8 +329,9 @@ export class Applier {
     }
   }
 
-  #rollBack(): void {
+  rollBack(): void {
     if (this.connection.inTransaction) this.connection.exec("ROLLBACK");
+    this.executor.resetFlags();
     const { changes, lastInsertRowid } = this.metadata;
     this.executor.session = { changes, lastInsertRowid: BigInt(lastInsertRowid) };
   }

@@ -19,7 +19,8 @@ const PLACES = new Map([
 ]);
 
 export function dropClockGuards(connection: Connection): void {
-  for (const name of selectColumn<string>(connection, "SELECT name FROM temp.sqlite_schema")) {
+  const sql = "SELECT name FROM temp.sqlite_schema WHERE name GLOB '_nornic_*'";
+  for (const name of selectColumn<string>(connection, sql)) {
     connection.exec(`DROP TRIGGER IF EXISTS temp.${quoteName(name)}`);
   }
 }

@@ -2,7 +2,8 @@ import { crc32 } from "node:zlib";
 import { ReplicationError } from "../../replication/errors.js";
 import type { CommandBody, SqliteCommand } from "../command.js";
 import type { Connection } from "../connection.js";
-import { invalid, toRejection } from "../errors.js";
+import { invalid, OutcomeMismatch, toRejection } from "../errors.js";
+import type { ConnectionState, Execution } from "../execution.js";
 import type { Completion } from "../messages.js";
 import type { Metadata } from "../metadata.js";
 import { classifyWrite } from "../sql/classify.js";
@@ -12,6 +13,7 @@ import type { WriterCallbacks } from "./callbacks.js";
 import type { EntryContext } from "./entry-functions.js";
 import { checkResultSize, type Executor } from "./executor.js";
 import { migrate } from "./migrate.js";
+import { replay } from "./recording.js";
 
 export interface CommandDeps {
   readonly connection: Connection;
@@ -30,6 +32,8 @@ export interface CommandContext extends EntryContext {
 /** True for a command that changes only rows, and so can share a transaction with others. */
 export function isPlainWrite(body: CommandBody): boolean {
   try {
+    if (body[0] === "statement")
+      return body[3].toggled.length === 0 && classifyWrite(body[1]).kind === "dml";
     return (
       body[0] === "sql" && body[1].every(([sql]) => /dml|select/.test(classifyWrite(sql).kind))
     );
@@ -62,16 +66,70 @@ export function runCommand(
     return stringify(addChunk(connection, metadata, part));
   }
   checkNoUpload(metadata, entry.timestampMs);
-  if (body[0] === "migrate") return stringify(migrate(connection, executor, body[1], body[2]));
+  if (body[0] === "migrate")
+    return stringify(migrate(connection, executor, body[1], body[2], metadata.level));
   if (body[0] === "call") return callFunction(deps, body[1], body[2], entry);
+  if (body[0] === "commit") throw invalid("a commit has no statements of its own");
+  if (body[0] === "statement") {
+    const [, sql, params, state] = body;
+    return asConnection(executor, state, () =>
+      stringify([executor.run(classifyWrite(sql), params, "exact")]),
+    );
+  }
   let results = "";
   for (const [sql, params] of body[1]) {
-    results += (results && ",") + stringify(executor.run(classifyWrite(sql), params));
+    results +=
+      (results && ",") + stringify(executor.run(classifyWrite(sql, metadata.level), params));
     checkResultSize(results.length);
   }
   return `[${results}]`;
 }
 
+/**
+ * Repeats a command that has succeeded on the leader. No code of the application runs.
+ * @throws OutcomeMismatch if it fails here, or gives other results
+ */
+export function replayCommand(
+  deps: CommandDeps,
+  command: SqliteCommand,
+  entry: CommandContext,
+): string {
+  const { executor } = deps;
+  const { timeMs = 0, checksum, transcript, result = "" } = command.execution as Execution;
+  let problem = "gives other results here";
+  try {
+    if (transcript === undefined) {
+      const own = runCommand(deps, command, { ...entry, timestampMs: timeMs });
+      if (crc32(own) === checksum) return own;
+    } else if (
+      asConnection(executor, transcript.state, () => replay(executor, transcript)) === checksum
+    )
+      return result;
+  } catch (error) {
+    const rejection = toRejection(error);
+    if (rejection === undefined) throw error;
+    problem = `fails here (${rejection.message})`;
+  }
+  throw new OutcomeMismatch(entry.index, `succeeded on the leader, but ${problem}`, "statements");
+}
+
+function asConnection<T>(executor: Executor, state: ConnectionState | undefined, work: () => T): T {
+  if (state === undefined) return work();
+  const shared = executor.session;
+  executor.assume(state);
+  const result = work();
+  executor.session = shared;
+  return result;
+}
+
+export function checkDeclared({ version, functions }: Metadata, name: string): void {
+  if (functions[version]?.includes(name) === true) return;
+  throw invalid(
+    `transaction function ${name} does not exist in version ${version}, which is in force, and was not run: raise the option "version" and deploy that release to every member`,
+  );
+}
+
+/** Runs a call that was logged before it ran, as below format level 9. */
 function callFunction(
   deps: CommandDeps,
   name: string,
@@ -79,12 +137,8 @@ function callFunction(
   entry: CommandContext,
 ): string {
   const { connection, executor, metadata, callbacks } = deps;
-  const { version, functions } = metadata;
-  if (functions[version]?.includes(name) !== true) {
-    throw invalid(
-      `transaction function ${name} does not exist in version ${version}, which is in force, and was not run: raise the option "version" and deploy that release to every member`,
-    );
-  }
+  const { version } = metadata;
+  checkDeclared(metadata, name);
   // Not 0, which would make a call without writes look like a record of 0.4.0.
   entry.effects = 1;
   // An error that the function cannot cancel by catching it.
@@ -94,7 +148,7 @@ function callFunction(
       if (abort !== undefined) throw abort;
       metadata.trace = crc32(statement, metadata.trace);
       const [sql, params] = parse(statement) as [string, SqlParams];
-      const classified = classifyWrite(sql);
+      const classified = classifyWrite(sql, metadata.level);
       if (classified.kind !== "select") entry.effects = crc32(statement, entry.effects);
       return executor.atomically(() => stringify(executor.run(classified, params)));
     } catch (error) {

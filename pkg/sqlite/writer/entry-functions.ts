@@ -34,6 +34,8 @@ export class EntryFunctions {
   hasReadClock = false;
   /** While set, reading the time is an error, as it is for SQLite's own functions in an index. */
   forbidsClock = false;
+  /** Set during a read that no replica repeats, which may therefore depend on this node. */
+  isLocalRead = false;
   readonly #builtIn = connect(":memory:", "write");
   readonly #expressions = new Map<string, Statement>();
   #entry: EntryContext = {
@@ -60,7 +62,9 @@ export class EntryFunctions {
     connection.function("random", () => this.#randomInteger());
     connection.function("randomblob", exact, (size) => this.#randomBlob(size));
     for (const name of LOCAL_FUNCTIONS) {
-      connection.function(name, { varargs: true }, () => {
+      connection.function(name, { varargs: true }, (...args) => {
+        if (this.isLocalRead && name.startsWith("sqlite_"))
+          return this.#evaluate(`${name}(${args.map(() => "?").join()})`, args);
         throw localValueError(`${name}()`);
       });
     }
@@ -82,7 +86,7 @@ export class EntryFunctions {
 
   #time(name: string, args: readonly unknown[]): unknown {
     const { format, times, modifiers } = splitArguments(name, args);
-    checkPortable(times.map(textOf), modifiers.map(textOf));
+    if (!this.isLocalRead) checkPortable(times.map(textOf), modifiers.map(textOf));
     if (times.some(isNow)) {
       if (this.forbidsClock) throw clockError(name, "an index");
       this.hasReadClock = true;

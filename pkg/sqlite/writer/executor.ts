@@ -1,11 +1,14 @@
 import { ReplicationError } from "../../replication/errors.js";
 import type { PackedResult } from "../command.js";
-import type { Connection, Statement } from "../connection.js";
+import { type Connection, type Statement, selectAll } from "../connection.js";
 import { SqliteError, sqliteCodeOf } from "../errors.js";
+import { type ConnectionState, FLAG_DEFAULTS, type Flag } from "../execution.js";
 import { ENTRY_LIMITS } from "../limits.js";
+import { describeStatement, readRows } from "../rows.js";
 import type { StatementInfo } from "../sql/classify.js";
 import { StatementCache } from "../sql/statement-cache.js";
-import { checkParams, narrow, type SqlParams, type SqlValue } from "../values.js";
+import { quoteName } from "../sql/tokens.js";
+import { checkParams, narrow, type SqlParams } from "../values.js";
 import { createClockGuards, dropClockGuards } from "./clock-guards.js";
 import { EntryFunctions } from "./entry-functions.js";
 import { SchemaInfo } from "./schema-info.js";
@@ -20,6 +23,11 @@ interface Prepared {
   readonly statement: Statement;
   readonly checkRowids: (() => void) | undefined;
 }
+
+const FLAGS = Object.keys(FLAG_DEFAULTS) as Flag[];
+/** A virtual table precedes its shadow tables, and other tables precede those that they reference. */
+const TEMPORARIES = `SELECT type, name FROM temp.sqlite_schema
+  WHERE type <> 'index' AND name NOT GLOB 'sqlite_*' ORDER BY rootpage > 0, rowid DESC`;
 
 /** Executes single statements so that the result does not depend on the connection's history. */
 export class Executor {
@@ -36,6 +44,8 @@ export class Executor {
   #schema: SchemaInfo | undefined;
   #hasChangedSchema = false;
   #isInMemory = false;
+  #hasChangedFlags = false;
+  #hasTemporaries = false;
 
   constructor(connection: Connection) {
     this.#connection = connection;
@@ -119,28 +129,89 @@ export class Executor {
     this.invalidateSchema();
   }
 
-  /** The caller rolls back if it throws. */
-  run(info: StatementInfo, params: SqlParams): PackedResult {
+  /** Takes on the state of a client's connection. With flags, the transaction must be empty. */
+  assume({ lastInsertRowid, changes, toggled }: ConnectionState): void {
+    this.session = { changes, lastInsertRowid: BigInt(lastInsertRowid) };
+    // `foreign_keys` comes first, because its commit would reset `defer_foreign_keys`.
+    for (const flag of FLAGS) if (toggled.includes(flag)) this.setFlag(flag, !FLAG_DEFAULTS[flag]);
+  }
+
+  setFlag(flag: Flag, isOn: boolean): void {
+    this.#hasChangedFlags = true;
+    const pragma = `PRAGMA ${flag} = ${isOn}`;
+    // SQLite ignores this pragma inside a transaction.
+    this.#connection.exec(flag === "foreign_keys" ? `COMMIT; ${pragma}; BEGIN IMMEDIATE` : pragma);
+  }
+
+  /** Call between transactions. */
+  resetFlags(): void {
+    if (!this.#hasChangedFlags) return;
+    for (const flag of FLAGS) this.#connection.exec(`PRAGMA ${flag} = ${FLAG_DEFAULTS[flag]}`);
+    this.#hasChangedFlags = false;
+  }
+
+  runSavepoint(sql: string): void {
+    this.#connection.exec(sql);
+    if (this.#hasChangedSchema && sql.startsWith("ROLLBACK")) this.invalidateSchema();
+  }
+
+  /** Drops the command's temporary objects, which a restart or a snapshot would not restore. */
+  endCommand(): void {
+    if (this.#hasTemporaries) {
+      this.invalidateSchema();
+      for (const { type, name } of selectAll<Record<"type" | "name", string>>(
+        this.#connection,
+        TEMPORARIES,
+      ))
+        this.#connection.exec(`DROP ${type} IF EXISTS temp.${quoteName(name)}`);
+      this.#hasTemporaries = false;
+    }
+    // A new schema that cannot be inspected must fail this entry, and not all later ones.
+    void this.schema;
+  }
+
+  describe({ sql, kind, isReadOnly }: StatementInfo): PackedResult {
+    // SQLite executes some pragmas while it compiles them.
+    if (kind === "pragma" && !isReadOnly) return [0, 0];
+    return describeStatement(this.#connection.prepare(sql));
+  }
+
+  /** Runs a read that is not logged. */
+  read(info: StatementInfo, params: SqlParams): PackedResult {
+    this.functions.isLocalRead = true;
     try {
-      return this.#run(info, params);
+      return this.run(info, params, "exact");
+    } finally {
+      this.functions.isLocalRead = false;
+    }
+  }
+
+  /**
+   * The caller rolls back if it throws.
+   * @param form - `exact` keeps every integer a `bigint`, and adds the declared types
+   */
+  run(info: StatementInfo, params: SqlParams, form?: "exact"): PackedResult {
+    try {
+      return this.#run(info, params, form === "exact");
     } catch (error) {
       if (!this.#isInMemory || sqliteCodeOf(error) !== "SQLITE_FULL") throw error;
       throw new SqliteError("SQLITE_FULL", "an AUTOINCREMENT sequence is exhausted");
     }
   }
 
-  #run(info: StatementInfo, given: SqlParams): PackedResult {
+  #run(info: StatementInfo, given: SqlParams, isExact: boolean): PackedResult {
     const params = checkParams(given);
     const isDdl = info.kind === "ddl";
     this.#restoreSession(isDdl || info.callsChanges || this.schema.callsChanges);
     if (isDdl) {
+      this.#hasTemporaries ||= info.createsTemporary;
       this.invalidateSchema();
       dropClockGuards(this.#connection);
     }
     this.functions.forbidsClock = info.forbidsClock;
     const { statement, checkRowids } = this.#prepared.get(info.sql) ?? this.#prepare(info);
     this.functions.hasReadClock = false;
-    const rows = statement.reader ? readRows(statement, params) : undefined;
+    const rows = statement.reader ? readRows(statement, params, checkResultSize) : undefined;
     const { changes, lastInsertRowid } = rows ? this.#counters(info) : statement.run(params);
     checkRowids?.();
     this.session = {
@@ -148,7 +219,9 @@ export class Executor {
       changes: info.kind === "dml" ? changes : this.session.changes,
     };
     if (rows === undefined) return [changes, narrow(lastInsertRowid)];
-    return [changes, narrow(lastInsertRowid), statement.columns().map(({ name }) => name), rows];
+    if (isExact) return describeStatement(statement, rows, changes, narrow(lastInsertRowid));
+    const names = statement.columns().map(({ name }) => name);
+    return [changes, narrow(lastInsertRowid), names, rows.map((row) => row.map(narrow))];
   }
 
   #counters({ kind }: StatementInfo): Session {
@@ -179,19 +252,6 @@ export class Executor {
     this.#writeSession.run(withChanges ? changes : 1, lastInsertRowid);
     if (withChanges && changes === 0) this.#connection.exec("DELETE FROM _nornic_session WHERE 0");
   }
-}
-
-function readRows(statement: Statement, params: SqlParams): SqlValue[][] {
-  const rows: SqlValue[][] = [];
-  let bytes = 0;
-  for (const row of statement.iterate(params) as Iterable<SqlValue[]>) {
-    for (const value of row) {
-      bytes += 8 + (typeof value === "string" || Buffer.isBuffer(value) ? value.length : 0);
-    }
-    checkResultSize(bytes);
-    rows.push(row.map(narrow));
-  }
-  return rows;
 }
 
 export function checkResultSize(bytes: number): void {

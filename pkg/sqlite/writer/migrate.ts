@@ -7,7 +7,7 @@ import type { Executor } from "./executor.js";
 
 /**
  * Applies a migration unless it has been applied. The caller has begun an empty transaction, ends
- * it, and then calls `resetMigrationPragmas`.
+ * it, and then calls `Executor.resetFlags`.
  * @returns false if it had been applied
  */
 export function migrate(
@@ -15,20 +15,21 @@ export function migrate(
   executor: Executor,
   number: number,
   script: string,
+  level?: number,
 ): boolean {
   const applied = appliedMigrations(connection);
   const checksum = migrationChecksum(script);
   if (applied[number - 1] === checksum) return false;
   if (number <= applied.length) throw editedMigration(number);
   if (number > applied.length + 1) throw invalid(`migration ${applied.length + 1} is missing`);
-  const { steps, suspendsForeignKeys } = parseMigration(script);
-  // SQLite ignores this pragma inside a transaction.
-  if (suspendsForeignKeys) connection.exec("COMMIT; PRAGMA foreign_keys = OFF; BEGIN IMMEDIATE");
+  const { steps, suspendsForeignKeys } = parseMigration(script, level);
+  if (suspendsForeignKeys) executor.setFlag("foreign_keys", false);
   const before = suspendsForeignKeys ? violations(connection) : undefined;
   for (const step of steps) {
     if ("sql" in step) executor.run(step, []);
-    else connection.pragma(`legacy_alter_table = ${step.legacyAlterTable}`);
+    else executor.setFlag("legacy_alter_table", step.legacyAlterTable);
   }
+  executor.endCommand();
   // An adopted file may have violations already, so only additional ones are an error.
   for (const [violation, count] of before ? violations(connection) : []) {
     if (count <= (before?.get(violation) ?? 0)) continue;
@@ -39,10 +40,6 @@ export function migrate(
   }
   connection.prepare("INSERT INTO _nornic_migrations VALUES (?, ?)").run(number, checksum);
   return true;
-}
-
-export function resetMigrationPragmas(connection: Connection): void {
-  connection.exec("PRAGMA foreign_keys = ON; PRAGMA legacy_alter_table = OFF");
 }
 
 /** Counts the violating rows, by a description of the foreign key. */

@@ -64,7 +64,7 @@ export class SchemaInfo {
   }
 
   #probe({ name, rowid }: StoredTable): Statement {
-    const sql = `SELECT 1 FROM ${quoteName(name)} WHERE ${rowid} = ${ROWID_MAX}`;
+    const sql = `SELECT 1 FROM main.${quoteName(name)} WHERE ${rowid} = ${ROWID_MAX}`;
     const probe = this.#probes.get(name) ?? this.#connection.prepare(sql);
     this.#probes.set(name, probe);
     return probe;

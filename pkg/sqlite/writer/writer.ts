@@ -1,13 +1,17 @@
 import { existsSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import type { Position } from "../../base/index.js";
+import { ReplicationError } from "../../replication/errors.js";
 import type { OutcomeLog } from "../../replication/outcomes/outcome-log.js";
 import { type ApplyResult, type Entry, StateMachineError } from "../../replication/ports/index.js";
+import type { Clock, Random } from "../../runtime/index.js";
+import { systemRandom } from "../../runtime/node/random.js";
 import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.js";
+import { systemClock } from "../../runtime/node/time.js";
 import { checkSupported, type VersionedFormat } from "../../state-machine/versions.js";
 import { findCorruption } from "../catalog.js";
 import { type Connection, connect, selectColumn, withConnection } from "../connection.js";
-import { invalid, OutcomeMismatch, sqliteCodeOf } from "../errors.js";
+import { invalid, OutcomeMismatch, sqliteCodeOf, toRejection } from "../errors.js";
 import {
   recordClose,
   recoverDirectory,
@@ -21,13 +25,15 @@ import { createInternalTables, formatOf, type Metadata, readMetadata } from "../
 import { assemble } from "./adopt.js";
 import { Applier } from "./applier.js";
 import type { WriterCallbacks } from "./callbacks.js";
-import { resetMigrationPragmas } from "./migrate.js";
+import { Speculation } from "./speculation.js";
 
 export interface WriterDeps {
   readonly file: string;
   readonly newestVersion: number;
   readonly callbacks: WriterCallbacks;
   readonly outcomes?: OutcomeLog | undefined;
+  readonly clock?: Clock;
+  readonly random?: Pick<Random, "bytes">;
 }
 
 export interface WriterStatus
@@ -40,6 +46,7 @@ export class Writer {
   readonly #deps: WriterDeps;
   #connection: Connection;
   #applier: Applier;
+  #speculation: Speculation | undefined;
   /** The last entry whose result was returned. After a full disk, the file can be ahead of it. */
   #position: Position;
   /** The results after `#position`. */
@@ -71,10 +78,11 @@ export class Writer {
       throw new StateMachineError("STORAGE_FULL", "an earlier batch was not applied");
     }
     try {
-      this.#applier.detectOtherWriters();
-      for (const entry of entries) {
+      const held = this.#speculation?.handOver(entries) ?? [];
+      if (held.length === 0) this.#applier.detectOtherWriters();
+      for (const [at, entry] of entries.entries()) {
         if (entry.index <= this.#applier.committed.index) continue;
-        while (!this.#applier.apply(entry)) this.#installUpload(reportProgress);
+        while (!this.#applier.apply(entry, held[at])) this.#installUpload(reportProgress);
         reportProgress();
       }
       this.#applier.commit();
@@ -87,6 +95,33 @@ export class Writer {
       0,
       this.#results.findLastIndex(({ index }) => index <= last.index) + 1,
     );
+  }
+
+  /**
+   * Runs work that is not in the log yet.
+   * @throws ReplicationError if only the work has failed; any other error if the writer has
+   */
+  speculate<T>(work: (speculation: Speculation) => T): T {
+    if (this.#failure !== undefined) throw this.#failure;
+    const { clock = systemClock, random = systemRandom } = this.#deps;
+    this.#speculation ??= new Speculation(this.#applier, clock, random);
+    try {
+      return work(this.#speculation);
+    } catch (thrown) {
+      this.discard();
+      const rejection = toRejection(thrown);
+      if (rejection !== undefined) throw new ReplicationError(rejection.code, rejection.message);
+      const error = this.#recover(thrown);
+      if (this.#failure !== undefined) throw error;
+      const message =
+        "the write was not applied, because the leader's disk is full: free some space";
+      throw new ReplicationError("OVERLOADED", message, { retryAfterMs: SQLITE_LIMITS.retryMs });
+    }
+  }
+
+  /** Rolls that work back. */
+  discard(): void {
+    if (this.#connection.open) this.#speculation?.discard();
   }
 
   /** SQLite syncs the main file before it reuses the WAL file, so syncing the latter suffices. */
@@ -126,6 +161,7 @@ export class Writer {
   }
 
   close(): void {
+    this.discard();
     this.#deps.outcomes?.close();
     let isRecordable = this.#failure === undefined;
     try {
@@ -140,6 +176,7 @@ export class Writer {
   }
 
   #newApplier(): Applier {
+    this.#speculation = undefined;
     const onResult = (entry: Entry, result: ApplyResult, effects?: number): void => {
       this.#deps.outcomes?.record(entry, result, effects);
       this.#results.push(result);
@@ -154,7 +191,7 @@ export class Writer {
     if (this.#connection.inTransaction) this.#connection.exec("ROLLBACK");
     const isFull = error instanceof StateMachineError && error.code === "STORAGE_FULL";
     if (!isFull || !this.#connection.open) return error;
-    resetMigrationPragmas(this.#connection);
+    this.#applier.executor.resetFlags();
     try {
       this.#connection.pragma("wal_checkpoint(TRUNCATE)");
     } catch {

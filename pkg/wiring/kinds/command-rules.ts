@@ -1,4 +1,5 @@
 import { decodeEnvelope, type Envelope } from "../../replication/command-envelope.js";
+import type { WriterGateDeps } from "../../replication/driver/write-gate.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { GateHost, WriteGate } from "../../replication/index.js";
 import type { EncodeRegionOperation } from "../../replication/multi-region/operations.js";
@@ -14,6 +15,7 @@ export interface CommandRules {
   readonly guards?: VersionGuards;
   readonly encodeRegionOperation?: EncodeRegionOperation;
   openGate?(host: GateHost, clock: Clock): WriteGate;
+  openWriterGate?(host: GateHost, deps: WriterGateDeps): WriteGate;
 }
 
 /** A module whose exports are the rules. Functions cannot be sent to the replication thread. */

@@ -11,6 +11,9 @@ export const SQLITE_KIND: StateKind = {
   canBePreloaded: false,
   hasIncrementalDigest: false,
   isVersioned: true,
+  protections: [
+    { level: 9, text: "execution before logging: one failing write can stop every node" },
+  ],
   commandRules: {
     url: () => threadProgram("sqlite-command-rules", import.meta.url),
     load: () => import("../../sqlite/sqlite-command-rules.js"),

@@ -5,6 +5,7 @@ import { pathToFileURL } from "node:url";
 import Database from "better-sqlite3";
 import { expect, it } from "vitest";
 import type { Transaction } from "../../../pkg/api/sqlite.js";
+import { requires } from "../../harness/prerequisites.js";
 import { run } from "../../support/nornicctl.js";
 import { open, scratchDirectory } from "../../support/sqlite/cluster.js";
 import { skipEndlessInsert } from "../../support/sqlite/endless-insert.js";
@@ -59,5 +60,6 @@ it("serves the admin listener, and restores a snapshot and a point in time", asy
   }
 });
 
-it("reports an endless INSERT as a stalled entry, and skips it", () =>
-  skipEndlessInsert("standalone"));
+it("reports an endless INSERT at format level 8, and skips it", requires("history"), () =>
+  skipEndlessInsert("standalone"),
+);

@@ -14,6 +14,7 @@ import { importReleased } from "../../harness/released.js";
 import { until } from "../../harness/until.js";
 import { run } from "../../support/nornicctl.js";
 import { open, scratchDirectory, sqlite, type TestDatabase } from "../../support/sqlite/cluster.js";
+import { createAtLevel8 } from "../../support/sqlite/level-8.js";
 
 const CALLS = 20;
 const ACKNOWLEDGED = [{ rows: CALLS, total: 2 * CALLS }];
@@ -71,9 +72,10 @@ const LATE = {
 };
 
 /** @returns a function that restores the backup into a new directory */
-async function backUp(library = sqlite) {
+async function backUp(library = sqlite, level = 8) {
   const url = pathToFileURL(scratchDirectory()).href;
   const env = { NORNICDB_DATA_DIR: scratchDirectory(), NORNICDB_BACKUP_URL: url };
+  if (level === 8) await createAtLevel8({ ...program(() => 2), dataDir: env.NORNICDB_DATA_DIR });
   const db = await start({ ...program(() => 2), env }, library);
   await write(db);
   const { index } = await db.execute("SELECT 1");
@@ -88,7 +90,13 @@ async function backUp(library = sqlite) {
   };
 }
 
-describe("a restore", () => {
+it("a restore needs none of the program's functions", async () => {
+  const restore = await backUp(sqlite, 9);
+  for (const other of [program(() => 3), { migrations }])
+    expect(await totals(await open({ ...other, ...(await restore()) }))).toEqual(ACKNOWLEDGED);
+});
+
+describe("a restore at format level 8", requires("history"), () => {
   it.for(["this version", "37652fb"] as const)(
     "of a backup of %s waits for the program's initialization",
     requires("history"),
@@ -122,85 +130,99 @@ describe("a restore", () => {
   });
 });
 
-describe("a standalone node whose file has lost its unsynced commits", () => {
-  async function loseCommits(options: SqliteOptions, work: (db: TestDatabase) => Promise<unknown>) {
-    const dataDir = scratchDirectory();
-    const saved = scratchDirectory();
-    await (await open({ ...options, dataDir })).close();
-    cpSync(path.join(dataDir, "sqlite"), saved, { recursive: true });
-    const db = await open({ ...options, dataDir });
-    await work(db);
-    await db.close();
-    cpSync(saved, path.join(dataDir, "sqlite"), { recursive: true });
-    return dataDir;
-  }
+describe(
+  "a standalone node at format level 8 that has lost its unsynced commits",
+  requires("history"),
+  () => {
+    async function loseCommits(
+      options: SqliteOptions,
+      work: (db: TestDatabase) => Promise<unknown>,
+    ) {
+      const dataDir = scratchDirectory();
+      const saved = scratchDirectory();
+      await createAtLevel8({ ...options, dataDir });
+      cpSync(path.join(dataDir, "sqlite"), saved, { recursive: true });
+      const db = await open({ ...options, dataDir });
+      await work(db);
+      await db.close();
+      cpSync(saved, path.join(dataDir, "sqlite"), { recursive: true });
+      return dataDir;
+    }
 
-  it("replays them without the recorded outcomes", async () => {
-    const dataDir = await loseCommits(
-      program(() => 2),
-      write,
-    );
-    rmSync(path.join(dataDir, "replication/outcomes"), { recursive: true });
-    expect(await totals(await LATE.constant({ dataDir }))).toEqual(ACKNOWLEDGED);
-  });
+    it("replays them without the recorded outcomes", async () => {
+      const dataDir = await loseCommits(
+        program(() => 2),
+        write,
+      );
+      rmSync(path.join(dataDir, "replication/outcomes"), { recursive: true });
+      expect(await totals(await LATE.constant({ dataDir }))).toEqual(ACKNOWLEDGED);
+    });
 
-  it("refuses at every start to apply a call that was rejected", async () => {
-    const rejecting = program((tx) => tx.reject("CONFLICT", "closed"));
-    const dataDir = await loseCommits(rejecting, (db) =>
-      expect(db.transaction("add")).rejects.toThrow("closed"),
-    );
-    for (const _ of ["first", "second"])
-      await expect(open({ ...program(() => 2), dataDir })).rejects.toThrow("rejected");
-  });
+    it("refuses at every start to apply a call that was rejected", async () => {
+      const rejecting = program((tx) => tx.reject("CONFLICT", "closed"));
+      const dataDir = await loseCommits(rejecting, (db) =>
+        expect(db.transaction("add")).rejects.toThrow("closed"),
+      );
+      for (const _ of ["first", "second"])
+        await expect(open({ ...program(() => 2), dataDir })).rejects.toThrow("rejected");
+    });
 
-  it("replays a call that failed at its commit", async () => {
-    const options = {
-      ...program(() => 2),
-      migrations: [
-        "CREATE TABLE p (id PRIMARY KEY); CREATE TABLE t (v REFERENCES p DEFERRABLE INITIALLY DEFERRED)",
-      ],
-    };
-    const dataDir = await loseCommits(options, (db) =>
-      expect(db.transaction("add")).rejects.toThrow("FOREIGN KEY"),
-    );
-    expect(await totals(await open({ ...options, dataDir }))).toEqual([{ rows: 0, total: null }]);
-  });
-});
+    it("replays a call that failed at its commit", async () => {
+      const options = {
+        ...program(() => 2),
+        migrations: [
+          "CREATE TABLE p (id PRIMARY KEY); CREATE TABLE t (v REFERENCES p DEFERRABLE INITIALLY DEFERRED)",
+        ],
+      };
+      const dataDir = await loseCommits(options, (db) =>
+        expect(db.transaction("add")).rejects.toThrow("FOREIGN KEY"),
+      );
+      expect(await totals(await open({ ...options, dataDir }))).toEqual([{ rows: 0, total: null }]);
+    });
+  },
+);
 
-describe.each(["raft", "ha_standby"] as const)("%s: a replica that has missed calls", (mode) => {
-  async function missCalls() {
-    const settings = mode === "raft" ? {} : { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" };
-    const environments = await clusterEnvironments(mode, settings);
-    const nodes = await Promise.all(environments.map((env) => open({ ...program(() => 2), env })));
-    const leader = await until("a node leads", async () =>
-      nodes.find((db) => db.replicator.isLeader()),
-    );
-    const at = nodes.findIndex((db) => db !== leader);
-    await nodes[at]?.close();
-    await write(leader);
-    return { leader, env: environments[at] };
-  }
+describe.each(["raft", "ha_standby"] as const)(
+  "%s: a replica at format level 8 that has missed calls",
+  requires("history"),
+  (mode) => {
+    async function missCalls() {
+      const settings = mode === "raft" ? {} : { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" };
+      const environments = await clusterEnvironments(mode, settings);
+      await createAtLevel8(...environments.map((env) => ({ ...program(() => 2), env })));
+      const nodes = await Promise.all(
+        environments.map((env) => open({ ...program(() => 2), env })),
+      );
+      const leader = await until("a node leads", async () =>
+        nodes.find((db) => db.replicator.isLeader()),
+      );
+      const at = nodes.findIndex((db) => db !== leader);
+      await nodes[at]?.close();
+      await write(leader);
+      return { leader, env: environments[at] };
+    }
 
-  it("applies them before a new migration, and can then lead", async () => {
-    const { leader, env } = await missCalls();
-    const db = await LATE.constant({ env, migrations: [...migrations, "CREATE TABLE u (v)"] });
-    await db.ready();
-    expect(await totals(db)).toEqual(ACKNOWLEDGED);
-    const admin = leader.replicator as RaftReplicator;
-    await until("the leader changes", () => admin.transferLeadership(db.replicator.nodeId()));
-    // A new primary refuses writes until the old one responds as its standby.
-    await until("it leads", async () => db.replicator.isLeader() && db.execute("SELECT 1"));
-    await expect(db.execute("INSERT INTO t (rowid) VALUES (1)")).rejects.toThrow("UNIQUE");
-  });
+    it("applies them before a new migration, and can then lead", async () => {
+      const { leader, env } = await missCalls();
+      const db = await LATE.constant({ env, migrations: [...migrations, "CREATE TABLE u (v)"] });
+      await db.ready();
+      expect(await totals(db)).toEqual(ACKNOWLEDGED);
+      const admin = leader.replicator as RaftReplicator;
+      await until("the leader changes", () => admin.transferLeadership(db.replicator.nodeId()));
+      // A new primary refuses writes until the old one responds as its standby.
+      await until("it leads", async () => db.replicator.isLeader() && db.execute("SELECT 1"));
+      await expect(db.execute("INSERT INTO t (rowid) VALUES (1)")).rejects.toThrow("UNIQUE");
+    });
 
-  it("refuses reads until it has a snapshot, if its function writes other values", async () => {
-    const { env } = await missCalls();
-    const lines: LogLine[] = [];
-    const db = await open({ ...program(() => 3, lines), env });
-    expect(await until("it serves a read", () => totals(db))).toEqual(ACKNOWLEDGED);
-    expect(lines.map(({ event }) => event)).toContain("storage_lost");
-  });
-});
+    it("refuses reads until it has a snapshot, if its function writes other values", async () => {
+      const { env } = await missCalls();
+      const lines: LogLine[] = [];
+      const db = await open({ ...program(() => 3, lines), env });
+      expect(await until("it serves a read", () => totals(db))).toEqual(ACKNOWLEDGED);
+      expect(lines.map(({ event }) => event)).toContain("storage_lost");
+    });
+  },
+);
 
 it("every member serves the leader's outcome of a function that differs on each of them", async () => {
   const environments = await clusterEnvironments("raft");

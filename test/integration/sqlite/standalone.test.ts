@@ -12,8 +12,10 @@ import { silentLogger } from "../../../pkg/runtime/logger.js";
 import { SqliteMachine } from "../../../pkg/sqlite/machine.js";
 import { stateMachineContract } from "../../contract/state-machine-contract.js";
 import { openStateMachine } from "../../harness/library.js";
+import { requires } from "../../harness/prerequisites.js";
 import { runNode } from "../../harness/run-program.js";
 import { BUILT, open, scratchDirectory, sqlite } from "../../support/sqlite/cluster.js";
+import { createAtLevel8 } from "../../support/sqlite/level-8.js";
 import { command, sqlCommand } from "../../support/sqlite/replica.js";
 import { contentOf } from "../../support/sqlite/workload.js";
 
@@ -168,12 +170,19 @@ describe("one database", () => {
     expect([await ids(20), await ids(30)]).toEqual([[21], []]);
   });
 
-  it("leaves the event loop during a function's slow statement, and writes once", async () => {
-    for (let rows = 1e5; turns < 2; rows *= 2) {
-      turns = 0;
-      expect((await db.transaction("slow", rows)).result).toEqual([{ own: 1 }]);
-    }
-  });
+  it(
+    "at format level 8, leaves the event loop during a function's slow statement",
+    requires("history"),
+    async () => {
+      const options = { dataDir: scratchDirectory(), migrations: [TABLE], transactions };
+      await createAtLevel8(options);
+      const old = await open(options);
+      for (let rows = 1e5; turns < 2; rows *= 2) {
+        turns = 0;
+        expect((await old.transaction("slow", rows)).result).toEqual([{ own: 1 }]);
+      }
+    },
+  );
 
   it("starts a watch at exactly the state that it has read", async () => {
     await db.execute("INSERT INTO t VALUES (40, 0)");
@@ -215,7 +224,7 @@ describe("one database", () => {
     expect(await orm.delete(t).where(eq(t.id, 50))).toMatchObject({ changes: 1 });
     expect(await find(50)).toBeUndefined();
     const error = await orm.transaction(async () => {}).catch((thrown) => thrown);
-    expect(error.cause.message).toContain("use batch()");
+    expect(error.cause.message).toContain("connect()");
   });
 
   it("serves Kysely", async () => {

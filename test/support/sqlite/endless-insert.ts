@@ -2,14 +2,16 @@ import { expect } from "vitest";
 import { clusterEnvironments, type EmbeddedMode } from "../../harness/embedded-cluster.js";
 import { until } from "../../harness/until.js";
 import { run } from "../nornicctl.js";
+import { createAtLevel8 } from "./level-8.js";
 import { callAny, leaderOf, SqliteProcess } from "./node-process.js";
 
 const ENDLESS = `WITH RECURSIVE n(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n)
   INSERT INTO t SELECT i FROM n WHERE i % 100 = 0`;
 
-/** Stalls every node with one statement, and recovers as the guide describes. */
+/** Stalls every node at format level 8 with one statement, and recovers as the guide describes. */
 export async function skipEndlessInsert(mode: EmbeddedMode): Promise<void> {
   const environments = await clusterEnvironments(mode, { NORNICDB_CLUSTER_APPLY_TIMEOUT: "1s" });
+  await createAtLevel8(...environments.map((env) => ({ env })));
   const nodes = environments.map(
     (env) => new SqliteProcess(env, { migrations: ["CREATE TABLE t (v)"] }),
   );

@@ -94,6 +94,8 @@ export class Replica {
     return new Writer({
       file: this.file,
       newestVersion: 1,
+      clock: { wallMs: () => Date.UTC(2026, 5), monotonicMs: () => 0 },
+      random: { bytes: (count) => Buffer.alloc(count, 9) },
       callbacks: {
         logger: silentLogger,
         callFunction: () => ({ code: "STORAGE_FAILED", message: "no function is defined" }),

@@ -1,0 +1,74 @@
+/** What a node sends to the leader's write gate. Field names are a peer format. */
+
+import { ReplicationError } from "../../replication/errors.js";
+import type { Rejection } from "../errors.js";
+import type { ConnectionState } from "../execution.js";
+
+export type BeginRequest = {
+  readonly kind: "begin";
+  readonly id: string;
+  readonly state: ConnectionState;
+  /** How long to wait for the write lock. */
+  readonly waitMs: number;
+  /** How long each statement may run. */
+  readonly timeoutMs: number;
+  readonly requestId: string | null;
+};
+
+export type StatementRequest = {
+  /** `control` is a savepoint operation or a flag; see `Recording`. */
+  readonly kind: "statement" | "control" | "describe";
+  readonly id: string;
+  readonly sql: string;
+  /** Encoded `SqlParams`. */
+  readonly params: string;
+};
+
+export type GateRequest =
+  | BeginRequest
+  | StatementRequest
+  | { readonly kind: "rollback"; readonly id: string };
+
+export type BeginResponse = {
+  /** The last command that the transaction sees. */
+  readonly commandIndex: number;
+  /** A write with the request id has been applied. */
+  readonly isDuplicate: boolean;
+};
+
+/** An encoded `PackedResult`, or an error. `hasEnded`: SQLite has rolled the transaction back. */
+export type StatementResponse = string | (Pick<Rejection, keyof Rejection> & { hasEnded: boolean });
+
+/** The claim of a write. */
+export type WriteClaim = {
+  readonly timeoutMs?: number;
+  /** How long to wait while a transaction has the write lock. */
+  readonly waitMs?: number;
+  /** The transaction that this write commits. */
+  readonly transaction?: string;
+};
+
+/** The `verdict` of a refusal for which a connection reports `SQLITE_BUSY`. */
+export const LOCKED = "locked";
+
+/** The wait for the lock ends before the call's timeout, so that its outcome is known. */
+export function lockWaitMs(timeoutMs: number): number {
+  return timeoutMs - Math.min(500, timeoutMs / 5);
+}
+
+export function lockedError(): ReplicationError {
+  return new ReplicationError(
+    "OVERLOADED",
+    "database is locked by another transaction, and nothing was written: retry, or raise the timeout; inside transaction(), write through tx",
+    { verdict: LOCKED, retryAfterMs: 100 },
+  );
+}
+
+export function lostTransaction(
+  cause = "the leader changed, or it was idle for too long",
+): ReplicationError {
+  return new ReplicationError(
+    "CONFLICT",
+    `SQLITE_ABORT_ROLLBACK: the transaction was rolled back (${cause}): run it again`,
+  );
+}

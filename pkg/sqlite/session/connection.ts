@@ -1,0 +1,301 @@
+import { NO_POSITION } from "../../base/index.js";
+import { ReplicationError } from "../../replication/errors.js";
+import type { PackedResult } from "../command.js";
+import { fromRejection, SqliteError, sqliteCodeOf } from "../errors.js";
+import type { ConnectionState } from "../execution.js";
+import { LOCKED, lockWaitMs } from "../gate/protocol.js";
+import {
+  checkLasting,
+  classify,
+  classifyWrite,
+  type Pragma,
+  type StatementInfo,
+} from "../sql/classify.js";
+import { isFlag, isOn } from "../sql/fixed-pragmas.js";
+import { checkParams, type SqlParams } from "../values.js";
+import type { Session } from "../writer/executor.js";
+import { type Control, parseControl } from "./control.js";
+import type { ConnectionDeps } from "./deps.js";
+import { LeaderTransaction } from "./leader-transaction.js";
+import { ConnectionPragmas } from "./pragmas.js";
+import { ReadSnapshot } from "./read-snapshot.js";
+import type { PooledReader } from "./reader-pool.js";
+import type {
+  Column,
+  Committed,
+  ConnectionOptions,
+  ConnectionResult,
+  Description,
+  TransactionConnection,
+  TransactionMode,
+} from "./types.js";
+
+interface OpenTransaction {
+  /** `savepoint`: a SAVEPOINT began it, and releasing that one commits it. */
+  readonly mode: TransactionMode | "savepoint";
+  readonly savepoints: string[];
+  snapshot?: ReadSnapshot | undefined;
+  leader?: LeaderTransaction | undefined;
+  /** Why it was lost. Until it is ended, statements fail, so that none commits by itself. */
+  failure?: unknown;
+}
+
+const NO_RESULT: PackedResult = [0, 0];
+
+/** Reads run on this node's file. From its first write on, a transaction runs on the leader. */
+export class ReplicatedConnection implements TransactionConnection {
+  readonly #deps: ConnectionDeps;
+  readonly #options: ConnectionOptions;
+  readonly #pragmas: ConnectionPragmas;
+  readonly #defaultWaitMs: number;
+  #session: Session = { lastInsertRowid: 0n, changes: 0 };
+  #open: OpenTransaction | undefined;
+  #lastCall: Promise<unknown> = Promise.resolve();
+  #isClosed = false;
+  /** SQLite would have kept that transaction open, so its client may still send ROLLBACK. */
+  #hasFailedCommit = false;
+
+  constructor(deps: ConnectionDeps, options: ConnectionOptions) {
+    this.#deps = deps;
+    this.#options = options;
+    this.#defaultWaitMs = lockWaitMs(options.write?.timeoutMs || deps.commitTimeoutMs);
+    this.#pragmas = new ConnectionPragmas(this.#defaultWaitMs);
+  }
+
+  get isAutocommit(): boolean {
+    return this.#open === undefined;
+  }
+
+  async execute(sql: string, given?: SqlParams): Promise<ConnectionResult> {
+    const params = checkParams(given);
+    return this.#inOrder(async () => {
+      const control = parseControl(sql);
+      const ends = control?.kind === "commit" || control?.kind === "rollback";
+      if (this.#open?.failure !== undefined && !ends) throw this.#open.failure;
+      const packed = await (control ? this.#control(control) : this.#run(classify(sql), params));
+      const [changes, , , rows = []] = packed;
+      const { lastInsertRowid } = this.#session;
+      return { columns: columnsOf(packed), rows, changes, lastInsertRowid };
+    });
+  }
+
+  describe(sql: string): Promise<Description> {
+    return this.#inOrder(async () => {
+      const control = parseControl(sql);
+      if (control !== undefined) {
+        const packed = control.kind === "pragma" ? this.#pragmaResult(control.pragma) : NO_RESULT;
+        return { columns: columnsOf(packed), isReadOnly: true };
+      }
+      const info = classify(sql);
+      const packed = await (this.#open?.leader?.execute("describe", sql) ??
+        this.#withReader((reader) => reader.describe(info)));
+      return { columns: columnsOf(packed), isReadOnly: info.isReadOnly };
+    });
+  }
+
+  begin(mode: TransactionMode): Promise<boolean> {
+    return this.#inOrder(() => this.#begin(mode));
+  }
+
+  commit(result?: unknown): Promise<Committed> {
+    return this.#inOrder(() => this.#commit(result));
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#open?.leader?.end();
+    await this.#lastCall;
+    this.#end();
+  }
+
+  #inOrder<T>(call: () => Promise<T>): Promise<T> {
+    const result = this.#lastCall.then(async () => {
+      if (this.#isClosed) throw new ReplicationError("CLOSED", "the connection is closed");
+      try {
+        return await call();
+      } catch (thrown) {
+        const error = toSqliteError(thrown);
+        if (this.#open?.leader?.hasEnded) this.#end();
+        if (this.#open !== undefined && sqliteCodeOf(error) === "SQLITE_ABORT_ROLLBACK") {
+          this.#open.failure = error;
+          this.#open.leader?.end();
+        }
+        throw error;
+      }
+    });
+    this.#lastCall = result.catch(() => {});
+    return result;
+  }
+
+  async #run(info: StatementInfo, params: SqlParams): Promise<PackedResult> {
+    if (info.isReadOnly) return this.#read(info, params);
+    const { sql } = classifyWrite(info.sql);
+    const open = this.#open;
+    this.#checkWritable();
+    if (open !== undefined && open.leader === undefined) await this.#lock(open);
+    const packed = await (open?.leader?.execute("statement", sql, params) ??
+      this.#autocommit(info, params));
+    const changes = info.kind === "dml" ? packed[0] : this.#session.changes;
+    this.#session = { changes, lastInsertRowid: BigInt(packed[1]) };
+    return packed;
+  }
+
+  async #read(info: StatementInfo, params: SqlParams): Promise<PackedResult> {
+    const open = this.#open;
+    if (open === undefined) return this.#withReader((one) => one.read(info, params, this.#session));
+    if (open.leader !== undefined) return open.leader.execute("statement", info.sql, params);
+    open.snapshot ??= await this.#deps.withReaders(
+      this.#options.read ?? {},
+      (readers) => new ReadSnapshot(readers, open.mode !== "read"),
+    );
+    return open.snapshot.read(info, params, this.#session);
+  }
+
+  #withReader(read: (reader: PooledReader) => PackedResult): Promise<PackedResult> {
+    return this.#deps.withReaders(this.#options.read ?? {}, (readers) => {
+      const reader = readers.acquire();
+      try {
+        return read(reader);
+      } finally {
+        readers.release(reader);
+      }
+    });
+  }
+
+  async #autocommit(info: StatementInfo, params: SqlParams): Promise<PackedResult> {
+    const { sender, commitTimeoutMs } = this.#deps;
+    const { write = {} } = this.#options;
+    const waitMs = this.#pragmas.busyMs;
+    checkLasting(info);
+    const data = sender.encode(["statement", info.sql, params, this.#state()]);
+    this.#pragmas.toggled.delete("defer_foreign_keys");
+    await this.#deps.beforeWrite(write);
+    const timeoutMs = waitMs > this.#defaultWaitMs ? waitMs + commitTimeoutMs : write.timeoutMs;
+    const receipt = await sender.send<[PackedResult]>(data, { ...write, timeoutMs }, { waitMs });
+    return receipt.result[0];
+  }
+
+  async #control(control: Control): Promise<PackedResult> {
+    if (control.kind === "pragma") return this.#pragma(control.pragma);
+    if (control.kind === "begin") await this.#begin(control.mode);
+    else if ("name" in control) await this.#savepoint(control.kind, control.name);
+    else if (control.kind === "commit") await this.#commit(undefined);
+    else if (this.#open === undefined && !this.#hasFailedCommit)
+      throw misuse("cannot rollback - no transaction is active");
+    else this.#end();
+    return NO_RESULT;
+  }
+
+  async #begin(mode: TransactionMode): Promise<boolean> {
+    if (this.#open !== undefined) throw misuse("cannot start a transaction within a transaction");
+    this.#open = { mode, savepoints: [] };
+    if (mode !== "immediate" || this.#options.isReadOnly) return false;
+    try {
+      this.#checkWritable();
+      return await this.#lock(this.#open);
+    } catch (error) {
+      this.#end();
+      throw error;
+    }
+  }
+
+  /** @returns true if the connection's request id has been applied */
+  async #lock(open: OpenTransaction): Promise<boolean> {
+    const leader = new LeaderTransaction(this.#deps, this.#options.write ?? {});
+    open.leader = leader;
+    try {
+      const { commandIndex, isDuplicate } = await leader.begin(this.#state(), this.#pragmas.busyMs);
+      if ((await open.snapshot?.isCurrent(leader, commandIndex)) === false) {
+        throw new SqliteError(
+          "SQLITE_BUSY_SNAPSHOT",
+          "database is locked: another write has changed what this transaction read; roll back and retry, or use BEGIN IMMEDIATE",
+        );
+      }
+      for (const at of open.savepoints.keys()) await leader.execute("control", `SAVEPOINT s${at}`);
+      open.snapshot?.release();
+      open.snapshot = undefined;
+      return isDuplicate;
+    } catch (error) {
+      leader.end();
+      open.leader = undefined;
+      throw error;
+    }
+  }
+
+  async #commit(result: unknown): Promise<Committed> {
+    const open = this.#open;
+    if (open === undefined) throw misuse("cannot commit - no transaction is active");
+    try {
+      if (open.failure !== undefined) throw open.failure;
+      const receipt = await open.leader?.commit(result);
+      const position = open.snapshot?.position ?? NO_POSITION;
+      this.#end();
+      return receipt ?? { ...position, durability: "local", replayed: false, result };
+    } catch (error) {
+      this.#end();
+      this.#hasFailedCommit = true;
+      throw error;
+    }
+  }
+
+  async #savepoint(kind: "savepoint" | "release" | "rollback to", name: string): Promise<void> {
+    if (kind === "savepoint") this.#open ??= { mode: "savepoint", savepoints: [] };
+    const { savepoints = [], leader, mode } = this.#open ?? {};
+    const at = kind === "savepoint" ? savepoints.length : savepoints.lastIndexOf(name);
+    if (at < 0) throw misuse(`no such savepoint: ${name}`);
+    if (kind === "release" && at === 0 && mode === "savepoint") await this.#commit(undefined);
+    else await leader?.execute("control", `${kind.toUpperCase()} s${at}`);
+    savepoints.length = at;
+    if (kind !== "release") savepoints.push(name);
+  }
+
+  async #pragma(pragma: Pragma): Promise<PackedResult> {
+    const { name, argument } = pragma;
+    // As in SQLite, `foreign_keys` does not change within a transaction.
+    if (argument !== undefined && (name !== "foreign_keys" || this.#open === undefined)) {
+      if (isFlag(name))
+        await this.#open?.leader?.execute("control", `PRAGMA ${name} = ${isOn(argument)}`);
+      this.#pragmas.set(name, argument);
+    }
+    return this.#pragmaResult(pragma);
+  }
+
+  #pragmaResult({ name, argument }: Pragma): PackedResult {
+    const rows = [[BigInt(this.#pragmas.get(name))]];
+    if (name === "busy_timeout") return [0, 0, ["timeout"], rows];
+    return argument === undefined ? [0, 0, [name], rows] : NO_RESULT;
+  }
+
+  #checkWritable(): void {
+    if (this.#options.isReadOnly || this.#pragmas.isQueryOnly || this.#open?.mode === "read")
+      throw new SqliteError("SQLITE_READONLY", "attempt to write a readonly database");
+  }
+
+  #state(): ConnectionState {
+    const { changes, lastInsertRowid } = this.#session;
+    const toggled = [...this.#pragmas.toggled];
+    return { changes, lastInsertRowid: String(lastInsertRowid), toggled };
+  }
+
+  #end(): void {
+    this.#open?.leader?.end();
+    this.#open?.snapshot?.release();
+    this.#open = undefined;
+    this.#hasFailedCommit = false;
+    this.#pragmas.toggled.delete("defer_foreign_keys");
+  }
+}
+
+function columnsOf([, , names = [], , types]: PackedResult): Column[] {
+  return names.map((name, at) => ({ name, declaredType: types?.[at] ?? null }));
+}
+
+function toSqliteError(error: unknown): unknown {
+  if (!(error instanceof ReplicationError)) return error;
+  if (error.details.verdict === LOCKED) return new SqliteError("SQLITE_BUSY", error.message);
+  return fromRejection(error);
+}
+
+function misuse(message: string): SqliteError {
+  return new SqliteError("SQLITE_ERROR", message);
+}

@@ -1,0 +1,129 @@
+import { deferred } from "../../base/index.js";
+import { COORDINATE_ACTION } from "../../replication/driver/write-gate.js";
+import { ReplicationError } from "../../replication/errors.js";
+import { delay } from "../../runtime/index.js";
+import type { CommandOptions } from "../../state-machine/replicated-state-machine.js";
+import type { PackedResult } from "../command.js";
+import { fromRejection } from "../errors.js";
+import type { ConnectionState } from "../execution.js";
+import {
+  type BeginResponse,
+  type GateRequest,
+  lostTransaction,
+  type StatementRequest,
+  type StatementResponse,
+} from "../gate/protocol.js";
+import { ENTRY_LIMITS } from "../limits.js";
+import { parse, type SqlParams, stringify } from "../values.js";
+import type { ConnectionDeps } from "./deps.js";
+import type { Committed } from "./types.js";
+
+const LEADER_POLL_MS = 25;
+const RESPONSE_MS = 500;
+const LEADER_ERRORS = ["NO_LEADER", "NOT_LEADER", "COMMIT_UNKNOWN"];
+
+/** A transaction that holds the leader's write lock. Its statements run on the leader. */
+export class LeaderTransaction {
+  /** SQLite has rolled it back, as for `OR ROLLBACK`. */
+  hasEnded = false;
+  readonly #deps: ConnectionDeps;
+  readonly #options: CommandOptions;
+  readonly #timeoutMs: number;
+  #id = "";
+  #isCancelled = false;
+
+  constructor(deps: ConnectionDeps, options: CommandOptions) {
+    this.#deps = deps;
+    this.#options = options;
+    this.#timeoutMs = options.timeoutMs || deps.commitTimeoutMs;
+  }
+
+  /** Waits for a leader, and then up to `waitMs` for the lock. */
+  async begin(state: ConnectionState, waitMs: number): Promise<BeginResponse> {
+    const { clock, timers, random } = this.#deps;
+    const { requestId = null, timeoutMs = 0, signal } = this.#options;
+    await this.#deps.beforeWrite(this.#options);
+    const deadlineMs = clock.monotonicMs() + this.#timeoutMs;
+    for (;;) {
+      if (this.#isCancelled || signal?.aborted) throw lostTransaction("its caller cancelled it");
+      const id = Buffer.from(random.bytes(12)).toString("base64");
+      this.#id = id;
+      try {
+        const request = { kind: "begin", id, state, waitMs, timeoutMs, requestId } as const;
+        return await this.#request(request, Math.max(this.#timeoutMs, waitMs + RESPONSE_MS));
+      } catch (error) {
+        if (!(error instanceof ReplicationError && LEADER_ERRORS.includes(error.code))) throw error;
+        if (error.code === "COMMIT_UNKNOWN") this.#release();
+        if (clock.monotonicMs() >= deadlineMs) {
+          const hint = "find the cause: nornicctl explain leader";
+          const message = "the transaction did not begin, because no leader responded";
+          throw new ReplicationError("NO_LEADER", message, { hint }, { cause: error });
+        }
+      }
+      await delay(timers, LEADER_POLL_MS);
+    }
+  }
+
+  async execute(
+    kind: StatementRequest["kind"],
+    sql: string,
+    values: SqlParams = [],
+  ): Promise<PackedResult> {
+    const params = stringify(values);
+    if (Buffer.byteLength(sql) + Buffer.byteLength(params) > ENTRY_LIMITS.resultBytesMax) {
+      const message = "the statement was not run: with blobs in base64, it exceeds 16 MiB";
+      throw new ReplicationError("TOO_LARGE", message);
+    }
+    const request = { kind, id: this.#id, sql, params };
+    const response = await this.#request<StatementResponse>(request, this.#timeoutMs).catch(
+      (error: Error) => {
+        // Whether the statement ran is unknown, so the transaction must not commit.
+        throw error.message.startsWith("SQLITE_ABORT_ROLLBACK")
+          ? error
+          : lostTransaction(error.message);
+      },
+    );
+    if (typeof response === "string") return parse(response) as PackedResult;
+    this.hasEnded = response.hasEnded;
+    throw fromRejection(response);
+  }
+
+  /** The request id lets a new leader report a commit whose response was lost. */
+  async commit(result: unknown): Promise<Committed> {
+    const { sender } = this.#deps;
+    const data = sender.encode(["commit", result]);
+    const receipt = await sender.send(data, this.#options, { transaction: this.#id });
+    if (!receipt.replayed) this.#id = "";
+    return receipt;
+  }
+
+  /** Rolls back unless it has committed, and ends a wait for the lock. */
+  end(): void {
+    this.#isCancelled = true;
+    this.#release();
+  }
+
+  #release(): void {
+    if (this.#id === "") return;
+    const timeoutMs = this.#deps.commitTimeoutMs;
+    const request: GateRequest = { kind: "rollback", id: this.#id };
+    this.#id = "";
+    // If the request is lost, the lock expires.
+    this.#deps.replicator.order(COORDINATE_ACTION, { request, timeoutMs }).catch(() => {});
+  }
+
+  /** A former leader may never respond, so a new one ends the wait. */
+  #request<T>(request: GateRequest, timeoutMs: number): Promise<T> {
+    const { replicator } = this.#deps;
+    const { signal } = this.#options;
+    const response = deferred<unknown>();
+    const unsubscribe = replicator.onEvent((event) => {
+      if (event.kind === "leader" && event.leaderId !== null)
+        response.reject(new ReplicationError("COMMIT_UNKNOWN", "the leader changed"));
+    });
+    replicator
+      .order(COORDINATE_ACTION, { request, timeoutMs }, { timeoutMs, signal })
+      .then(response.resolve, response.reject);
+    return response.promise.finally(unsubscribe) as Promise<T>;
+  }
+}

@@ -1,0 +1,42 @@
+/** The pragmas that applications set when they connect, and whose values the node decides. */
+
+import { FLAG_DEFAULTS, type Flag } from "../execution.js";
+
+/** They change no result. The log, and not `synchronous`, makes a write durable. */
+const TUNING = `synchronous cache_size cache_spill temp_store mmap_size page_size threads
+  wal_autocheckpoint journal_size_limit analysis_limit fullfsync checkpoint_fullfsync`.split(/\s+/);
+
+const BOOLEANS: Readonly<Record<string, boolean>> = {
+  ...FLAG_DEFAULTS,
+  case_sensitive_like: false,
+  query_only: false,
+};
+
+const NO_ROWS = "SELECT 1 WHERE 0";
+
+export function isFlag(name: string): name is Flag {
+  return Object.hasOwn(FLAG_DEFAULTS, name);
+}
+
+export function isConnectionPragma(name: string): boolean {
+  return isFlag(name) || name === "busy_timeout" || name === "query_only";
+}
+
+/** SQLite reads any other word as false. */
+export function isOn(argument: string): boolean {
+  return /^(on|yes|true|0*[1-9]\d*)$/.test(argument);
+}
+
+/** @returns a query with the pragma's result; undefined if the pragma would change a result */
+export function fixedPragma(name: string, argument: string | undefined): string | undefined {
+  if (argument === undefined) {
+    if (name === "synchronous") return "SELECT 2 AS synchronous";
+    return name !== "page_size" && TUNING.includes(name) ? `PRAGMA ${name}` : undefined;
+  }
+  // Like SQLite when it cannot change the mode, these return the mode in force.
+  if (name === "journal_mode") return "SELECT 'wal' AS journal_mode";
+  if (name === "locking_mode") return "SELECT 'normal' AS locking_mode";
+  // SQLite ignores the first for an existing file, and the second without a shared cache.
+  if (name === "encoding" || name === "read_uncommitted") return NO_ROWS;
+  return TUNING.includes(name) || BOOLEANS[name] === isOn(argument) ? NO_ROWS : undefined;
+}

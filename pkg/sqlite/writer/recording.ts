@@ -1,0 +1,96 @@
+import { crc32 } from "node:zlib";
+import { ReplicationError } from "../../replication/errors.js";
+import type { PackedResult } from "../command.js";
+import { invalid } from "../errors.js";
+import type { ConnectionState, Flag, Step, Transcript } from "../execution.js";
+import { SQLITE_LIMITS } from "../limits.js";
+import { classify, classifyWrite } from "../sql/classify.js";
+import { parse, type SqlParams, stringify } from "../values.js";
+import type { Executor } from "./executor.js";
+
+/** Connections number their savepoints, so that no name collides with the writer's own. */
+const SAVEPOINT = /^(SAVEPOINT|RELEASE|ROLLBACK TO) s\d+$/;
+const SET_FLAG = /^PRAGMA (\w+) = (true|false)$/;
+/** The one function through which a SELECT writes. It merges an FTS3 or FTS4 index. */
+const WRITING_CALL = /\boptimize["'`\]]?\s*\(/i;
+
+/** Executes the statements of one transaction, and keeps what a replica needs to repeat them. */
+export class Recording {
+  /** Of the results of the recorded steps. */
+  checksum = 0;
+  /** True once it has done more than change rows. */
+  isIsolated: boolean;
+  readonly transcript: Transcript & { readonly steps: string[] };
+  readonly #executor: Executor;
+  #ordinal = 0;
+  #chars = 0;
+
+  constructor(executor: Executor, seed: string, state?: ConnectionState) {
+    this.#executor = executor;
+    this.transcript = { seed, state, steps: [] };
+    this.isIsolated = state !== undefined && state.toggled.length > 0;
+  }
+
+  /** A statement that throws is undone, and is not recorded. */
+  run(sql: string, params: SqlParams, timeMs: number): PackedResult {
+    const executor = this.#executor;
+    const info = classify(sql);
+    this.#ordinal += 1;
+    const step: Step = [sql, params, this.#ordinal, timeMs];
+    if (info.isReadOnly && !WRITING_CALL.test(sql)) {
+      beginStep(executor, this.transcript.seed, step);
+      return executor.read(info, params);
+    }
+    this.isIsolated ||= info.kind !== "dml";
+    return this.#record(step);
+  }
+
+  control(sql: string): PackedResult {
+    if (!SAVEPOINT.test(sql) && !SET_FLAG.test(sql)) throw invalid(`${sql} is no control step`);
+    this.isIsolated ||= SET_FLAG.test(sql);
+    return this.#record([sql, [], 0, 0]);
+  }
+
+  #record(step: Step): PackedResult {
+    const text = stringify(step);
+    if (this.#chars + text.length > SQLITE_LIMITS.transcriptCharsMax) throw transactionTooLarge();
+    const result = runStep(this.#executor, this.transcript.seed, step);
+    this.#chars += text.length;
+    this.transcript.steps.push(text);
+    this.checksum = crc32(stringify(result), this.checksum);
+    return result;
+  }
+}
+
+/** Repeats the steps in the open transaction. @returns the checksum of their results */
+export function replay(executor: Executor, { seed, steps }: Transcript): number {
+  let checksum = 0;
+  for (const text of steps)
+    checksum = crc32(stringify(runStep(executor, seed, parse(text) as Step)), checksum);
+  return checksum;
+}
+
+export function transactionTooLarge(): ReplicationError {
+  return new ReplicationError(
+    "TOO_LARGE",
+    "the write was not applied: the statements and parameters of one transaction are limited to 128 MiB, and to 16 MiB in the log; split it",
+  );
+}
+
+function runStep(executor: Executor, seed: string, step: Step): PackedResult {
+  const [sql, params, ordinal] = step;
+  if (ordinal === 0) {
+    const [, flag, value] = SET_FLAG.exec(sql) ?? [];
+    if (flag === undefined) executor.runSavepoint(sql);
+    else executor.setFlag(flag as Flag, value === "true");
+    return [0, 0];
+  }
+  beginStep(executor, seed, step);
+  return executor.atomically(() => executor.run(classifyWrite(sql), params, "exact"));
+}
+
+/** Each statement has its own random numbers, so that those which are not recorded use up none. */
+function beginStep(executor: Executor, seed: string, [, , index, timestampMs]: Step): void {
+  const data = Buffer.from(seed, "base64");
+  executor.functions.begin({ index, term: 0, timestampMs, requestId: "", data });
+}

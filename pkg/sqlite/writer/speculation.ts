@@ -1,0 +1,318 @@
+import { crc32 } from "node:zlib";
+import { messageOf } from "../../base/message-of.js";
+import { COMMAND_DATA_BYTES_MAX, replaceCommand } from "../../replication/command-envelope.js";
+import { ReplicationError } from "../../replication/errors.js";
+import type { Entry } from "../../replication/ports/index.js";
+import type { Clock, Random } from "../../runtime/index.js";
+import { type DecodedEntry, decodeEntry } from "../../state-machine/decode-entry.js";
+import { decodeCommand, narrowed, SEED_BYTES, type SqliteCommand } from "../command.js";
+import { invalid, type Rejection, sqliteCodeOf, toRejection } from "../errors.js";
+import {
+  type ConnectionState,
+  EXECUTE_FIRST_LEVEL,
+  EXECUTED_COMMAND,
+  type Execution,
+  encodeExecution,
+  NOT_EXECUTED,
+  withoutEffect,
+} from "../execution.js";
+import { isDiskFull } from "../files.js";
+import {
+  type BeginRequest,
+  type BeginResponse,
+  lostTransaction,
+  type StatementRequest,
+  type StatementResponse,
+} from "../gate/protocol.js";
+import { SQLITE_LIMITS } from "../limits.js";
+import type { Completion } from "../messages.js";
+import { classify } from "../sql/classify.js";
+import { parse, type SqlParams, stringify } from "../values.js";
+import { checkNoUpload } from "./adopt.js";
+import type { Applier } from "./applier.js";
+import { checkDeclared, isPlainWrite, runCommand } from "./commands.js";
+import { checkResultSize, type Session } from "./executor.js";
+import { Recording, replay, transactionTooLarge } from "./recording.js";
+
+/** The other kinds contain no SQL of the application. */
+const EXECUTED_KINDS = ["sql", "statement", "call", "migrate", "commit"];
+const STORAGE_FAULT = /^SQLITE_(IOERR|CORRUPT|NOTADB|CANTOPEN|READONLY|PROTOCOL)/;
+const ERROR_CHARS_MAX = 65_536;
+
+interface Proposal extends DecodedEntry {
+  readonly entry: Entry;
+  readonly command: SqliteCommand;
+  readonly base: number;
+  readonly timeMs: number;
+}
+
+interface Executed {
+  readonly entry: Entry;
+  /** The encoded result, if the command has succeeded. */
+  readonly result?: string;
+  readonly isIsolated?: boolean;
+}
+
+interface OpenTransaction {
+  readonly id: string;
+  readonly recording: Recording;
+  readonly commandIndex: number;
+  /** The counters of the writes that use no connection. */
+  readonly shared: Session;
+}
+
+/**
+ * Executes writes on the leader before they are logged, in a transaction that stays open. If the
+ * next batch begins with exactly those entries, the applier commits that transaction. Otherwise it
+ * is rolled back, and the leader replays the entries like any replica.
+ */
+export class Speculation {
+  readonly #applier: Applier;
+  readonly #clock: Clock;
+  readonly #random: Pick<Random, "bytes">;
+  /** The entries whose effects the open SQLite transaction holds. */
+  #held: readonly Executed[] = [];
+  #transaction: OpenTransaction | undefined;
+
+  constructor(applier: Applier, clock: Clock, random: Pick<Random, "bytes">) {
+    this.#applier = applier;
+    this.#clock = clock;
+    this.#random = random;
+  }
+
+  get isLocked(): boolean {
+    return this.#transaction !== undefined;
+  }
+
+  /**
+   * @param entries - client commands, at the indexes that they will have
+   * @param transaction - the transaction that the only entry commits
+   * @returns the entries to log in place of the first ones; at least one
+   */
+  execute(entries: readonly Entry[], transaction?: string): readonly Entry[] {
+    const { metadata, connection } = this.#applier;
+    if (metadata.level < EXECUTE_FIRST_LEVEL) return entries;
+    if (transaction === undefined || transaction !== this.#transaction?.id) this.#start();
+    const base = metadata.position.index;
+    const endMs = this.#clock.monotonicMs() + SQLITE_LIMITS.groupMsMax;
+    const group: Executed[] = [];
+    const ids = new Set<string>();
+    for (const entry of entries) {
+      const decoded = decodeEntry(entry);
+      const command = decoded && decodeCommand(decoded.type, decoded.data);
+      if (group.length > 0 && !this.#canFollow(command)) break;
+      if (!decoded || !command || !EXECUTED_KINDS.includes(command.body[0])) return [entry];
+      const { requestId } = decoded;
+      const isKnown = ids.has(requestId) || this.#applier.isKnown(entry.index, decoded);
+      if (requestId !== "") ids.add(requestId);
+      const executed =
+        isKnown || entry.index !== base + group.length + 1
+          ? noEffect(entry, NOT_EXECUTED, command)
+          : this.#attempt({ ...decoded, entry, command, base, timeMs: this.#clock.wallMs() });
+      group.push(executed);
+      if (executed.isIsolated || !connection.inTransaction) break;
+      if (this.#clock.monotonicMs() > endMs) break;
+    }
+    this.#hold(group);
+    return group.map(({ entry }) => entry);
+  }
+
+  /**
+   * Call before a batch is applied.
+   * @returns the results of its first entries, if their effects are in the open transaction
+   */
+  handOver(entries: readonly Entry[]): readonly (string | undefined)[] {
+    const held = this.#held;
+    this.#held = [];
+    const isLogged = ({ entry }: Executed, at: number): boolean =>
+      entries[at]?.index === entry.index &&
+      Buffer.compare(entries[at].payload, entry.payload) === 0;
+    if (held.length > 0 && held.every(isLogged)) return held.map(({ result }) => result);
+    this.#applier.rollBack();
+    return [];
+  }
+
+  discard(): void {
+    this.#held = [];
+    this.#transaction = undefined;
+    this.#applier.rollBack();
+  }
+
+  begin({ id, state, requestId }: BeginRequest): BeginResponse {
+    const { metadata, executor } = this.#applier;
+    checkNoUpload({ ...metadata }, this.#clock.wallMs());
+    this.#start();
+    const { commandIndex } = metadata;
+    const recording = this.#newRecording(state);
+    this.#transaction = { id, recording, commandIndex, shared: executor.session };
+    executor.assume(state);
+    return { commandIndex, isDuplicate: requestId !== null && this.#applier.wasApplied(requestId) };
+  }
+
+  statement({ id, kind, sql, params }: StatementRequest): StatementResponse {
+    const { connection, executor } = this.#applier;
+    if (this.#transaction?.id !== id) throw lostTransaction();
+    const { recording } = this.#resume();
+    try {
+      if (kind === "control") return stringify(recording.control(sql));
+      if (kind === "describe") return stringify(executor.describe(classify(sql)));
+      return stringify(recording.run(sql, parse(params) as SqlParams, this.#clock.wallMs()));
+    } catch (error) {
+      const rejection = this.#toFailure(error);
+      const hasEnded = !connection.inTransaction;
+      if (hasEnded) this.discard();
+      return { ...rejection, hasEnded };
+    }
+  }
+
+  #start(): void {
+    this.discard();
+    this.#applier.detectOtherWriters();
+    this.#applier.begin();
+  }
+
+  /** An entry without a command, such as a marker, is committed in the middle of a transaction. */
+  #resume(): OpenTransaction {
+    const { connection, executor, metadata } = this.#applier;
+    const open = this.#transaction;
+    if (open?.commandIndex !== metadata.commandIndex) throw lostTransaction();
+    if (connection.inTransaction) return open;
+    const { transcript, checksum } = open.recording;
+    this.#applier.begin();
+    executor.assume(transcript.state as ConnectionState);
+    if (replay(executor, transcript) === checksum) return open;
+    throw lostTransaction("its statements gave other results when they were repeated");
+  }
+
+  /** A function must not run twice, which a failed commit earlier in its group would cause. */
+  #canFollow(command: SqliteCommand | undefined): boolean {
+    if (command?.body[0] === "call") return !this.#applier.executor.schema.hasDeferredKeys;
+    return command !== undefined && isPlainWrite(command.body);
+  }
+
+  #hold(group: readonly Executed[]): void {
+    const { connection, executor } = this.#applier;
+    // The commit was a duplicate. If the cached result is an error, its client sends another.
+    if (this.isLocked) return;
+    const hasEffects = connection.inTransaction && group.some(({ result }) => result !== undefined);
+    const sharesCommit = (): boolean =>
+      group.length === 1 || !(group.at(-1)?.isIsolated || executor.schema.hasDeferredKeys);
+    if (hasEffects && sharesCommit()) this.#held = group;
+    else this.discard();
+  }
+
+  #attempt(proposal: Proposal): Executed {
+    const { executor } = this.#applier;
+    const { entry, command, base } = proposal;
+    const { body } = command;
+    const recording = body[0] === "call" ? this.#newRecording() : undefined;
+    const isAlone = recording === undefined && !isPlainWrite(body);
+    try {
+      if (body[0] === "commit") return this.#commit(proposal, body[1]);
+      if (recording) return executor.atomically(() => this.#call(proposal, recording));
+      if (isAlone) return this.#run(proposal, true);
+      return executor.atomically(() => this.#run(proposal, false));
+    } catch (thrown) {
+      const { code, message } = this.#toFailure(thrown);
+      if (isAlone || recording?.isIsolated) this.discard();
+      const error = { code, message: message.slice(0, ERROR_CHARS_MAX) };
+      return noEffect(entry, { index: entry.index, base, error }, command);
+    }
+  }
+
+  #run(proposal: Proposal, isIsolated: boolean): Executed {
+    const { connection, executor, callbacks, metadata } = this.#applier;
+    const { entry, command, requestId, timestampMs, timeMs } = proposal;
+    const { index, term } = entry;
+    checkNoUpload({ ...metadata }, timestampMs);
+    const deps = { connection, executor, callbacks, metadata: { ...metadata, upload: null } };
+    const context = { index, term, requestId, timestampMs: timeMs, data: command.data };
+    const result = runCommand(deps, command, { ...context, expected: undefined, effects: 0 });
+    return this.#succeed(proposal, result, { checksum: crc32(result), isIsolated });
+  }
+
+  #commit(proposal: Proposal, result: unknown): Executed {
+    const { recording, shared } = this.#resume();
+    this.#transaction = undefined;
+    this.#applier.executor.session = shared;
+    return this.#succeed(proposal, stringify(result), recording);
+  }
+
+  #call(proposal: Proposal, recording: Recording): Executed {
+    const { connection, metadata, callbacks } = this.#applier;
+    const { entry, command, requestId, timestampMs, timeMs } = proposal;
+    const [, name, args] = command.body as readonly ["call", string, unknown];
+    checkNoUpload({ ...metadata }, timestampMs);
+    checkDeclared(metadata, name);
+    // An error that the function cannot cancel by catching it.
+    let abort: unknown;
+    const execute = (statement: string): Completion => {
+      try {
+        if (abort !== undefined) throw abort;
+        const [sql, params] = parse(statement) as [string, SqlParams];
+        return stringify(narrowed(recording.run(sql, params, timeMs)));
+      } catch (error) {
+        const rejection = toRejection(error);
+        if (rejection === undefined || !connection.inTransaction) abort = error;
+        return rejection ?? { code: "STORAGE_FAILED", message: String(error) };
+      }
+    };
+    const { index, term } = entry;
+    const context = { version: metadata.version, index, term, timestampMs, requestId };
+    const call = { name, args: stringify(args), context, expected: undefined, isOnlyRun: true };
+    const completion = callbacks.callFunction(call, execute);
+    if (abort !== undefined) throw abort;
+    if (typeof completion !== "string") {
+      const { code, message } = completion;
+      throw code === "STORAGE_FAILED" ? invalid(message) : new ReplicationError(code, message);
+    }
+    checkResultSize(completion.length);
+    return this.#succeed(proposal, completion, recording);
+  }
+
+  #succeed(
+    { entry, command, base, timeMs }: Proposal,
+    result: string,
+    {
+      checksum,
+      isIsolated,
+      transcript,
+    }: Pick<Recording, "checksum" | "isIsolated"> & Pick<Execution, "transcript">,
+  ): Executed {
+    this.#applier.executor.endCommand();
+    const execution: Execution = {
+      index: entry.index,
+      base,
+      timeMs,
+      checksum,
+      isolated: isIsolated || undefined,
+      transcript,
+      result: transcript && result,
+    };
+    const data = encodeExecution(execution, command.data);
+    if (data.length > COMMAND_DATA_BYTES_MAX) throw transactionTooLarge();
+    const payload = replaceCommand(entry.payload, { type: EXECUTED_COMMAND, data });
+    return { entry: { ...entry, payload }, result, isIsolated };
+  }
+
+  /** No replica repeats a failed command, so every error but a fault of the storage is a result. */
+  #toFailure(error: unknown): Rejection {
+    const rejection = toRejection(error);
+    if (rejection !== undefined) return rejection;
+    const code = sqliteCodeOf(error);
+    if (STORAGE_FAULT.test(code ?? "")) throw error;
+    if (code === "SQLITE_FULL" && isDiskFull(this.#applier.connection.name)) throw error;
+    // It is not known how much SQLite has undone.
+    this.#applier.rollBack();
+    return { code: "INVALID", message: `${code ?? "SQLITE_ERROR"}: ${messageOf(error)}` };
+  }
+
+  #newRecording(state?: ConnectionState): Recording {
+    const seed = Buffer.from(this.#random.bytes(SEED_BYTES)).toString("base64");
+    return new Recording(this.#applier.executor, seed, state);
+  }
+}
+
+function noEffect(entry: Entry, execution: Execution, { data }: SqliteCommand): Executed {
+  return { entry: { ...entry, payload: withoutEffect(entry.payload, execution, data) } };
+}

@@ -1,0 +1,102 @@
+import { expect, it, onTestFinished, vi } from "vitest";
+import type { Transaction } from "../../../pkg/api/sqlite.js";
+import { clusterEnvironments } from "../../harness/embedded-cluster.js";
+import { until } from "../../harness/until.js";
+import { open, scratchDirectory, type TestDatabase } from "../../support/sqlite/cluster.js";
+import { callAny, leaderOf, SqliteProcess } from "../../support/sqlite/node-process.js";
+
+const migrations = [
+  `CREATE TABLE t (id INTEGER PRIMARY KEY, v); CREATE VIRTUAL TABLE f USING fts5(a);
+   INSERT INTO f VALUES ('one two'), ('three'); CREATE VIRTUAL TABLE w USING fts5vocab(f, instance)`,
+];
+const SERIES = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i FROM n LIMIT ?)";
+const PATIENT = { timeoutMs: 60_000 };
+
+async function followerOf(transactions: object) {
+  const environments = await clusterEnvironments("raft");
+  const nodes = await Promise.all(
+    environments.map((env) => open({ env, migrations, transactions })),
+  );
+  await until("a node leads", async () => nodes.some((db) => db.replicator.isLeader()));
+  return { nodes, db: nodes.find(({ replicator }) => !replicator.isLeader()) as TestDatabase };
+}
+
+it("runs a function once, and fails only the call that fails", async () => {
+  let runs = 0;
+  const { nodes, db } = await followerOf({
+    overflow: () => Math.max(...new Array(2_000_000).fill(1)),
+    probe(tx: Transaction) {
+      runs += 1;
+      for (let id = 1; id < 100; id += 1) {
+        try {
+          tx.execute("INSERT INTO t VALUES (?, ?)", [id, Date.now() + Math.random()]);
+          tx.query(`${SERIES} SELECT sum(i) FROM n`, [2e6]);
+          return [id, tx.index];
+        } catch {}
+      }
+    },
+  });
+  await db.execute("INSERT INTO t VALUES (1, 0)");
+  await expect(
+    db.execute("REPLACE INTO f (rowid, a) SELECT doc, term FROM w"),
+  ).rejects.toMatchObject({ code: "SQLITE_ABORT" });
+  await expect(db.transaction("overflow")).rejects.toThrow("call stack");
+  const after = await db.transaction("probe", undefined, PATIENT);
+  const contents = await Promise.all(
+    nodes.map((one) => one.query("SELECT * FROM t", [], { after })),
+  );
+  expect(contents).toEqual(nodes.map(() => contents[0]));
+  expect([runs, after.result]).toEqual([1, [2, after.index]]);
+});
+
+it("honours a timeout above the default on a follower", async () => {
+  const { nodes, db } = await followerOf({});
+  const holder = (nodes[0] as TestDatabase).connect({ write: PATIENT });
+  await holder.execute("BEGIN IMMEDIATE");
+  const slow = db.execute("INSERT INTO t VALUES (1, 0)", [], PATIENT);
+  // Each is refused after nearly the default timeout, so the write above outlasts it.
+  for (const _ of ["first", "second"]) await expect(db.transaction(() => {})).rejects.toThrow();
+  await holder.close();
+  expect(await slow).toMatchObject({ changes: 1, replayed: false });
+});
+
+it("loses one node to an endless statement, and needs no skipped entry", async () => {
+  const environments = await clusterEnvironments("raft", { NORNICDB_CLUSTER_APPLY_TIMEOUT: "2s" });
+  const nodes = environments.map((env) => new SqliteProcess(env, { migrations }));
+  await Promise.all(nodes.map((node) => node.call("ready")));
+  const leader = await leaderOf(nodes);
+  const others = nodes.filter((node) => node !== leader);
+  await expect(
+    others[0]?.call("execute", `${SERIES} INSERT INTO t (v) SELECT sum(i) FROM n`, [-1]),
+  ).rejects.toThrow();
+  await leaderOf(others);
+  const after = await callAny(others, 0, "execute", "INSERT INTO t VALUES (1, 0)", [], {
+    requestId: "a",
+  });
+  expect(await leader.call("health")).toMatchObject({ healthy: false });
+  await leader.kill();
+  leader.start();
+  for (const node of nodes)
+    expect(await callAny([node], 0, "query", "SELECT id FROM t", [], { after })).toEqual([
+      { id: 1 },
+    ]);
+});
+
+it("gives reads and writes the same time after the clock was set back", async () => {
+  const options = {
+    dataDir: scratchDirectory(),
+    migrations,
+    env: { NORNICDB_CLUSTER_THREADS: "single" },
+  };
+  const ahead = await open(options);
+  const { now } = Date;
+  const clock = vi.spyOn(Date, "now").mockImplementation(() => now() + 86_400_000);
+  onTestFinished(() => clock.mockRestore());
+  await ahead.execute("SELECT 1");
+  await ahead.close();
+  clock.mockRestore();
+  const db = await open(options);
+  expect((await db.health()).clockSkewMs).toBeGreaterThan(86_000_000);
+  await db.execute("INSERT INTO t VALUES (1, ?)", [Date.now() / 1_000 + 3_600]);
+  expect(await db.execute("DELETE FROM t WHERE v < unixepoch()")).toMatchObject({ changes: 0 });
+});
