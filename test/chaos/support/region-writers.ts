@@ -7,7 +7,10 @@ const RETRY_MS = 10;
 const SHARED_EACH = 10;
 
 export interface RegionWritersOptions {
+  /** Keeps the keys of one phase of a test apart from those of the others. */
+  readonly phase: string;
   readonly writers: number;
+  /** With `Infinity`, each writer sends its next write as soon as the last is acknowledged. */
   readonly writesPerSecond: number;
   /**
    * Also writes shared keys. Use it only during a partition: otherwise the writes do not conflict.
@@ -48,14 +51,15 @@ export class RegionWriters {
   }
 
   async #run(at: number): Promise<void> {
-    const { shares } = this.#options;
-    const name = `${this.#region.name}-${shares ? "both" : "own"}`;
+    const { phase, shares } = this.#options;
+    const name = `${this.#region.name}-${phase}`;
     for (let n = 0; this.#isRunning; n += 1) {
-      await sleep(Math.max(0, this.#startMs + n * this.#everyMs - performance.now()));
+      if (this.#everyMs > 0)
+        await sleep(Math.max(0, this.#startMs + n * this.#everyMs - performance.now()));
       const value = `${name}-${at}-${n}`;
       const isShared = shares && n % SHARED_EACH === 0;
       // Each writer cycles through 100 keys, which produces many conflicts with two sides each.
-      const id = isShared ? `shared-${at}-${(n / SHARED_EACH) % 100}` : value;
+      const id = isShared ? `shared-${phase}-${at}-${(n / SHARED_EACH) % 100}` : value;
       await this.#write(at, id, value);
       if (isShared) this.shared.set(id, value);
       else this.added.push(id);
