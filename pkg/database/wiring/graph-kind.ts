@@ -32,6 +32,11 @@ const PROTECTIONS: readonly LevelProtection[] = [
     modes: REGIONS,
     text: "conflicts between deletions: two regions can consume the same entity, with no conflict listed",
   },
+  {
+    level: 9,
+    modes: REGIONS,
+    text: "merging of regions: a partition that outlasts retention leaves them split",
+  },
 ];
 
 export const GRAPH_KIND = {

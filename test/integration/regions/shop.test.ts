@@ -5,6 +5,8 @@ import { expect, it, onTestFinished } from "vitest";
 import { ROOT } from "../../harness/nornicd.js";
 import { type Json, RegionsCluster } from "../../harness/regions-cluster.js";
 import { runNode } from "../../harness/run-program.js";
+import { until } from "../../harness/until.js";
+import { scaled } from "../../support/lane-sampling.js";
 
 interface Sale {
   readonly user: string;
@@ -50,10 +52,14 @@ async function audit(
   }
 }
 
-it("MR-56 examples/shop stays exact through three partitions", { timeout: 240_000 }, async () => {
+async function openShop(nodes: Record<string, number>, settings: Record<string, string> = {}) {
   const folder = mkdtempSync(path.join(tmpdir(), "shop-"));
-  const environment = { NORNICDB_BOLT_ENABLED: "true", NORNICDB_BOLT_ADDR: "127.0.0.1:0" };
-  const cluster = await RegionsCluster.make(folder, { nodes: { eu: 1, us: 1 }, environment });
+  const environment = {
+    NORNICDB_BOLT_ENABLED: "true",
+    NORNICDB_BOLT_ADDR: "127.0.0.1:0",
+    ...settings,
+  };
+  const cluster = await RegionsCluster.make(folder, { nodes, environment });
   onTestFinished(async () => {
     await cluster.close();
     rmSync(folder, { recursive: true, force: true });
@@ -74,6 +80,11 @@ it("MR-56 examples/shop stays exact through three partitions", { timeout: 240_00
   };
   const price = () =>
     rows(cluster, "eu1", "MATCH (p:Product {name: 'tea'}) RETURN p {.amount, .currency}");
+  return { cluster, sales, trade, price };
+}
+
+it("MR-56 examples/shop stays exact through three partitions", { timeout: 240_000 }, async () => {
+  const { cluster, sales, trade, price } = await openShop({ eu: 1, us: 1 });
   const keepEu = async ({ id, losers: [{ seq }] }: Json): Promise<void> =>
     expect(
       await cluster.ctl("eu1", "conflicts", "resolve", id, "--loser", `eu:${seq}`),
@@ -101,4 +112,58 @@ it("MR-56 examples/shop stays exact through three partitions", { timeout: 240_00
   expect(deletions).toHaveLength(8);
   for (const conflict of deletions) if (conflict.winner.value === undefined) await keepEu(conflict);
   await audit(cluster, sales, 15);
+});
+
+it("MR-70 examples/shop stays exact in three regions past retention, with a kill during the merge", {
+  timeout: 240_000,
+}, async ({ skip }) => {
+  skip(scaled(true, false), "it runs with TEST_SCALE=full");
+  const { cluster, sales, trade, price } = await openShop(
+    { eu: 1, us: 1, ap: 1 },
+    { NORNICDB_CLUSTER_CROSS_REGION_KEPT_CHANGES: "5" },
+  );
+  const ids = ["eu1", "us1", "ap1"];
+  const logged = (id: string, event: string): number =>
+    cluster.node(id).log().split(event).length - 1;
+  await trade("eu1", 0, 1);
+  await audit(cluster, sales, 4);
+  for (const region of cluster.regions()) await cluster.streams(region);
+
+  cluster.cut();
+  // The proxy delivers what is in flight when it heals, so the streams must have failed first.
+  const failed = ids.map((id) => logged(id, "region_unreachable"));
+  for (const id of ids) await cluster.put(id, id);
+  await until("all streams fail", async () =>
+    ids.every((id, at) => logged(id, "region_unreachable") >= (failed[at] as number) + 2),
+  );
+  const prices: Json[] = [];
+  for (const [region, id] of ids.entries()) {
+    const before = logged(id, "region_past_retention");
+    prices.unshift(await trade(id, region, 2));
+    await until(`${id} drops changes`, async () => logged(id, "region_past_retention") > before);
+  }
+  const begun = logged("ap1", "region_merging");
+  const merged = logged("ap1", "region_merged");
+  // A merge takes at least six round trips, which leaves time for the kill.
+  cluster.delay(60);
+  cluster.heal();
+  await until("ap1 merges", async () => logged("ap1", "region_merging") > begun);
+  expect(logged("ap1", "region_merged")).toBe(merged);
+  await cluster.kill("ap1", "SIGKILL");
+  await cluster.start("ap1");
+
+  for (const region of cluster.regions()) await cluster.streams(region);
+
+  // Six more users sign up. Of the three deletions, only that of ap is not followed by an order.
+  await audit(cluster, sales, 4 + 6 - 1);
+  expect(logged("ap1", "region_merged")).toBeGreaterThan(0);
+  const [won, ...lost] = prices;
+  expect(await price()).toEqual([[won]]);
+  const conflicts = await cluster.conflicts("ap1");
+  const values = conflicts.filter(({ kind }) => kind === "value");
+  expect(values.map(({ losers }) => losers.map(({ value }: Json) => value))).toEqual([
+    lost.map(({ amount }) => ({ $float: amount })),
+    lost.map(({ currency }) => currency),
+  ]);
+  expect(conflicts.filter(({ field }) => field === "life")).toHaveLength(6);
 });

@@ -292,3 +292,30 @@ test("MR-70 a history ends in the same state and conflicts with and without a re
   for (let seed = first; seed < first + runsOf(12); seed += 1)
     expect(await history(seed, 3), `seed ${seed}`).toEqual(await history(seed, 0));
 });
+
+test("MR-72 regions that each collected tombstones alone converge under conflicting writes", async () => {
+  const first = Number(process.env.SIM_SEED ?? 0);
+  for (let seed = first; seed < first + runsOf(8); seed += 1) {
+    const random = seededRandom(`collected/${seed}`);
+    const settings = { ...NEWEST, strategy: STRATEGIES[seed % 3], tombstoneMs: 1 };
+    await using lab = await Deployment.open(seed % 2 === 0 ? [EU, US] : [EU, US, AP], settings);
+    const write = async (): Promise<void> => {
+      for (let step = 0; step < 60; step += 1) {
+        await random.pick(lab.nodes).write(mixedOperations(random));
+        await lab.time.advance(25);
+      }
+    };
+    await lab.eu.write(Array.from({ length: 40 }, (_, at) => put(`k${at}`, { n: 0, old: 1 })));
+    await write();
+    await restartAll(lab, { ...settings, remotes: [] });
+    await write();
+    await lab.time.advance(9_000);
+    delayLinks(lab);
+    for (const node of lab.nodes) await node.restart(settings);
+    await write();
+    await lab.converged().catch((error: Error) => {
+      throw Object.assign(error, { message: `seed ${seed}: ${error.message}` });
+    });
+    await expectHealthy(lab);
+  }
+});

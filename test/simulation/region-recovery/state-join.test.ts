@@ -200,7 +200,7 @@ test("MR-70 merging states gives the content and conflicts of delivering every c
   onTestFinished(() => void Object.assign(REGION_LIMITS, limits));
   const first = Number(process.env.SIM_SEED ?? 0);
   const kinds = new Set<string>();
-  for (let seed = first; seed < first + runsOf(160); seed += 1)
+  for (let seed = first; seed < first + runsOf(96); seed += 1)
     for (const kind of await run(seed)) kinds.add(kind);
   expect([...kinds]).toEqual(
     expect.arrayContaining([

@@ -1,0 +1,78 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import path from "node:path";
+import { expect, it, onTestFinished } from "vitest";
+import { requires } from "../harness/prerequisites.js";
+import { RegionsCluster } from "../harness/regions-cluster.js";
+import { buildReleased } from "../harness/released.js";
+import { until } from "../harness/until.js";
+
+const IDS = ["eu1", "us1"];
+const WRITES = 40;
+
+it("MR-70 regions that 37652fb left split merge after an upgrade", {
+  ...requires("history"),
+  timeout: 300_000,
+}, async () => {
+  const folder = mkdtempSync(path.join(tmpdir(), "split-regions-"));
+  const environment = { NORNICDB_CLUSTER_CROSS_REGION_KEPT_CHANGES: "20" };
+  const cluster = await RegionsCluster.make(folder, { nodes: { eu: 1, us: 1 }, environment });
+  onTestFinished(async () => {
+    await cluster.close();
+    rmSync(folder, { recursive: true, force: true });
+  });
+  const released = await buildReleased("37652fb");
+  for (const id of IDS) cluster.programs.set(id, released);
+  await cluster.startAll();
+  for (const id of IDS)
+    await until(
+      `${id} is at level 8`,
+      async () => (await cluster.request(id, "/admin/upgrade/finish", "POST", {})).body.level === 8,
+    );
+  await cluster.put("eu1", "total", { n: 0 });
+  await cluster.put("eu1", "deleted");
+  await cluster.converged();
+
+  cluster.cut();
+  await cluster.request("us1", "/nodes/deleted", "DELETE");
+  for (const id of IDS) {
+    await cluster.put(id, "shared", { by: id });
+    for (let at = 0; at < WRITES; at += 1)
+      await cluster.request(id, "/nodes/total/increment", "POST", { property: "n", by: 1 });
+    await until(
+      `${id} gives up`,
+      async () => (await cluster.health(id)).regions[0].state === "given_up",
+    );
+  }
+  cluster.heal();
+  await until("the release refuses to readmit", async () => {
+    const { text } = await cluster.request("us1", "/admin/region/readmit", "POST", {
+      region: "eu",
+    });
+    return text.includes("it refuses this region: lost");
+  });
+
+  for (const id of IDS) {
+    expect(await cluster.kill(id, "SIGTERM")).toBe(0);
+    cluster.programs.delete(id);
+    await cluster.start(id);
+    await cluster.put(id, `upgraded-${id}`);
+  }
+  expect((await cluster.regionOf("us1", "eu")).reason).toContain("nornicctl region readmit eu");
+  expect((await cluster.ctl("us1", "region", "readmit", "eu")).err).toContain(
+    "nornicctl upgrade finish",
+  );
+  expect(await cluster.ctl("us1", "upgrade", "finish")).toMatchObject({ code: 0 });
+  expect(await cluster.ctl("us1", "region", "readmit", "eu")).toMatchObject({ code: 0, err: "" });
+  await cluster.converged();
+  for (const region of cluster.regions()) await cluster.streams(region);
+  expect(JSON.parse(await cluster.content("eu1"))).toMatchObject({
+    nodes: [
+      { id: "shared" },
+      { id: "total", properties: { n: 2 * WRITES } },
+      { id: "upgraded-eu1" },
+      { id: "upgraded-us1" },
+    ],
+    conflicts: [{ key: "n:shared", winner: { value: "us1" }, losers: [{ value: "eu1" }] }],
+  });
+});
