@@ -11,16 +11,18 @@ import { cpuSampler } from "./report.js";
 const KEYS = 10_000;
 const READS_PER_TURN = 1_000;
 const SCHEMA = `CREATE TABLE items (id INTEGER PRIMARY KEY, value TEXT);
+  CREATE TABLE counter AS SELECT 0 AS n;
   WITH RECURSIVE n(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n LIMIT ${KEYS})
   INSERT INTO items SELECT i, hex(zeroblob(50)) FROM n`;
 const WRITE = "INSERT INTO items (value) VALUES (?)";
 const READ = "SELECT * FROM items WHERE id = ?";
 const value = "v".repeat(100);
 const { env } = process;
+const [kind, lib] = process.argv.slice(2);
 
 type Cases = Record<string, () => unknown>;
 
-const built = (name: string) => import(pathToFileURL(`dist/lib/${name}.js`).href);
+const built = (name: string) => import(pathToFileURL(`${lib}/${name}.js`).href);
 let sequence = 0;
 const nextKey = (): number => (sequence++ * 7_919) % KEYS;
 
@@ -47,11 +49,19 @@ async function sqliteCases(): Promise<Cases> {
   const read = plain.prepare(READ);
   return {
     leads: () => db.replicator.isLeader(),
-    "openSqlite write": () => closedLoop(64, () => db.execute(WRITE, [value])),
+    "transaction, 1": () =>
+      closedLoop(1, () =>
+        db.transaction(async (tx) => {
+          const [row] = await tx.query("SELECT n FROM counter");
+          await tx.execute("UPDATE counter SET n = ?", [Number(row?.n) + 1]);
+        }),
+      ),
+    "write, 1": () => closedLoop(1, () => db.execute(WRITE, [value])),
+    "write, 64": () => closedLoop(64, () => db.execute(WRITE, [value])),
     "plain write, synchronous=FULL": () => closedLoop(1, () => nextTurn(write.run(value))),
     "plain read": () => reads(() => read.get(nextKey())),
-    "openSqlite read, ONE": () => reads(() => db.query(READ, [nextKey()], { level: "ONE" })),
-    "openSqlite read, LEADER": () => reads(() => db.query(READ, [nextKey()])),
+    "read, ONE": () => reads(() => db.query(READ, [nextKey()], { level: "ONE" })),
+    "read, LEADER": () => reads(() => db.query(READ, [nextKey()])),
   };
 }
 
@@ -61,12 +71,12 @@ async function keyValueCases(): Promise<Cases> {
   await store.replicator.waitForLeader(60_000);
   return {
     leads: () => store.replicator.isLeader(),
-    "key-value write": () =>
+    "write, 64": () =>
       closedLoop(64, () => store.apply({ op: "put", key: `k${nextKey()}`, value })),
   };
 }
 
-const cases = await (process.argv[2] === "sqlite" ? sqliteCases() : keyValueCases());
+const cases = await (kind === "key-value" ? keyValueCases() : sqliteCases());
 let sampler = cpuSampler();
 cases.cores = () => {
   const cores = sampler();
