@@ -2,6 +2,7 @@ import { ReplicationError } from "../replication/errors.js";
 import { type Connection, connect, type Statement } from "./connection.js";
 import { invalid, SqliteError, sqliteCodeOf, toStatementError } from "./errors.js";
 import { classify } from "./sql/classify.js";
+import { hideInternal } from "./sql/hide-internal.js";
 import { StatementCache } from "./sql/statement-cache.js";
 import { checkParams, narrow, type Row, type SqlParams } from "./values.js";
 
@@ -51,7 +52,7 @@ export class Reader {
     // A pragma or EXPLAIN is answered from the cached schema. Any query refreshes that cache.
     const isReusable = info.kind === "select" && info.writeError === undefined;
     this.connection.exec("SELECT 1 FROM sqlite_schema LIMIT 1");
-    const statement = this.connection.prepare(info.sql).raw(asArrays).safeIntegers();
+    const statement = this.connection.prepare(hideInternal(info).sql).raw(asArrays).safeIntegers();
     return isReusable ? cache.add(sql, statement) : statement;
   }
 }

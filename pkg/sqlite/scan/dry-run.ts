@@ -60,6 +60,7 @@ function migrateAndCheck(connection: Connection, migrations: readonly string[]):
       try {
         connection.exec("BEGIN");
         migrate(connection, executor, at + 1, script);
+        executor.endCommand();
         connection.exec("COMMIT");
         executor.resetFlags();
         executor.reloadChangedSchema();

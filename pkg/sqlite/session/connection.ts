@@ -12,6 +12,7 @@ import {
   type StatementInfo,
 } from "../sql/classify.js";
 import { isFlag, isOn } from "../sql/fixed-pragmas.js";
+import { hideInternal } from "../sql/hide-internal.js";
 import { checkParams, type SqlParams } from "../values.js";
 import type { Session } from "../writer/executor.js";
 import { type Control, parseControl } from "./control.js";
@@ -128,7 +129,7 @@ export class ReplicatedConnection implements TransactionConnection {
   }
 
   async #run(info: StatementInfo, params: SqlParams): Promise<PackedResult> {
-    if (info.isReadOnly) return this.#read(info, params);
+    if (info.isReadOnly) return this.#read(hideInternal(info), params);
     const { sql } = classifyWrite(info.sql);
     const open = this.#open;
     this.#checkWritable();

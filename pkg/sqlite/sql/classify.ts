@@ -33,6 +33,8 @@ export interface StatementInfo {
   /** Why it is rejected below `EXECUTE_FIRST_LEVEL`. */
   readonly legacyError?: Error | undefined;
   readonly createsTemporary: boolean;
+  /** Set for a statement that the writer does not simply pass to SQLite. */
+  readonly maintenance?: "vacuum" | "incremental_vacuum" | "analyze" | "optimize";
   /** The tables that it inserts into or updates. */
   readonly targets: readonly string[];
   readonly callsChanges: boolean;
@@ -53,11 +55,10 @@ const UNSUPPORTED = new Map<string, string>([
   ),
   ["attach", "only one file is replicated"],
   ["detach", "only one file is replicated"],
-  ["vacuum", "it cannot run in a transaction; free pages are reused, and a snapshot gives a copy"],
 ]);
 
 const DML = ["insert", "replace", "update", "delete"];
-const DDL = ["create", "alter", "drop", "analyze", "reindex"];
+const DDL = ["create", "alter", "drop", "analyze", "reindex", "vacuum"];
 const SELECT = ["select", "values", "explain"];
 const REPLICATED_PRAGMAS = ["user_version", "application_id", "defer_foreign_keys"];
 
@@ -122,11 +123,15 @@ function describe(sql: string, tokens: readonly Token[]): StatementInfo {
         ? notReplicable("EXPLAIN in a write", "use query()")
         : (findLocalTable(tokens) ?? findLocalCall(tokens)),
     createsTemporary,
-    legacyError: createsTemporary ? needsUpgrade("a temporary (TEMP) object") : undefined,
+    legacyError: createsTemporary
+      ? needsUpgrade("a temporary (TEMP) object")
+      : findLocalTable(tokens, tokens),
     targets: kind === "dml" ? targetsOf(tokens) : [],
     callsChanges: callsChanges(tokens),
     forbidsClock: /^(alter|reindex|create (unique )?index)/.test(words),
     ...(kind === "pragma" && describePragma(tokens)),
+    ...(verb === "analyze" && { maintenance: verb }),
+    ...(verb === "vacuum" && describeVacuum(tokens)),
   };
 }
 
@@ -168,6 +173,16 @@ export function pragmaOf(tokens: readonly Token[]): Pragma {
   return { schema, name, argument };
 }
 
+function describeVacuum(tokens: readonly Token[]): Partial<StatementInfo> {
+  if (tokens.length > 2 || (tokens[1]?.name ?? "main") !== "main") {
+    throw notReplicable(
+      "VACUUM of or into another file",
+      "make a copy with nornicctl snapshot save",
+    );
+  }
+  return { maintenance: "vacuum", legacyError: needsUpgrade("VACUUM") };
+}
+
 function describePragma(tokens: readonly Token[]): Partial<StatementInfo> {
   const { schema, name, argument } = pragmaOf(tokens);
   const feature = `PRAGMA ${name}`;
@@ -177,10 +192,17 @@ function describePragma(tokens: readonly Token[]): Partial<StatementInfo> {
   if (INSPECTING_PRAGMAS.has(name) || (REPORTING_PRAGMAS.has(name) && argument === undefined)) {
     return { isReadOnly: true, writeError: notReplicable(`${feature} in a write`, "use query()") };
   }
+  if (name === "optimize" && (Number(argument ?? 2) & 3) !== 2) {
+    throw notReplicable(`${feature} with this mask`, "set bit 0x2 and clear bit 0x1, or omit it");
+  }
+  if (name === "optimize" || name === "incremental_vacuum") {
+    return { kind: "ddl", maintenance: name, legacyError: needsUpgrade(feature) };
+  }
   const sql = fixedPragma(name, argument);
   if (sql !== undefined) {
-    const writeError =
-      argument === undefined ? notReplicable(`${feature} in a write`, "use query()") : undefined;
+    const writeError = sql.startsWith("PRAGMA")
+      ? notReplicable(`${feature} in a write`, "use query()")
+      : undefined;
     return { sql, isReadOnly: true, writeError, legacyError: needsUpgrade(feature) };
   }
   throw notReplicable(

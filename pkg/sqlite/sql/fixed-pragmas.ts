@@ -4,12 +4,16 @@ import { FLAG_DEFAULTS, type Flag } from "../execution.js";
 
 /** They change no result. The log, and not `synchronous`, makes a write durable. */
 const TUNING = `synchronous cache_size cache_spill temp_store mmap_size page_size threads
-  wal_autocheckpoint journal_size_limit analysis_limit fullfsync checkpoint_fullfsync`.split(/\s+/);
+  wal_autocheckpoint journal_size_limit analysis_limit fullfsync checkpoint_fullfsync
+  auto_vacuum`.split(/\s+/);
 
 const BOOLEANS: Readonly<Record<string, boolean>> = {
   ...FLAG_DEFAULTS,
   case_sensitive_like: false,
   query_only: false,
+  automatic_index: true,
+  secure_delete: false,
+  trusted_schema: true,
 };
 
 const NO_ROWS = "SELECT 1 WHERE 0";
@@ -29,6 +33,9 @@ export function isOn(argument: string): boolean {
 
 /** @returns a query with the pragma's result; undefined if the pragma would change a result */
 export function fixedPragma(name: string, argument: string | undefined): string | undefined {
+  // SQLite's result while another connection runs the checkpoints.
+  if (name === "wal_checkpoint") return "SELECT 1 AS busy, -1 AS log, -1 AS checkpointed";
+  if (name === "shrink_memory") return NO_ROWS;
   if (argument === undefined) {
     if (name === "synchronous") return "SELECT 2 AS synchronous";
     return name !== "page_size" && TUNING.includes(name) ? `PRAGMA ${name}` : undefined;

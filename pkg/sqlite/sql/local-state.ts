@@ -1,6 +1,7 @@
 /** The names through which SQL can reach state that differs between replicas. */
 
 import { notReplicable } from "../errors.js";
+import { tableNames } from "./table-names.js";
 import { closingParenthesis, leadingWords, type Token } from "./tokens.js";
 
 const setOf = (names: string): ReadonlySet<string> => new Set(names.split(/\s+/));
@@ -47,15 +48,25 @@ export function timeZoneError(modifier: string): Error {
   );
 }
 
-/** Finds a table that a write, a trigger or a view must not use. */
-export function findLocalTable(tokens: readonly Token[]): Error | undefined {
-  for (const { name, isString } of tokens) {
-    if (isString ? INTERNAL_TABLES.test(name) : name.startsWith(INTERNAL_PREFIX)) {
+/**
+ * Finds a table that a write, a trigger or a view must not use.
+ * @param tables - the tokens to read as table names. Format level 8 reads all of them so.
+ */
+export function findLocalTable(
+  tokens: readonly Token[],
+  tables = tableNames(tokens),
+): Error | undefined {
+  const candidates = new Set(
+    tables.filter(({ name }) => INTERNAL_TABLES.test(name) || isLocalTable(name)),
+  );
+  for (const token of tokens) {
+    const { name, isString } = token;
+    if (name.startsWith(INTERNAL_PREFIX) && (!isString || candidates.has(token))) {
       return notReplicable(`the name ${name}`, `the prefix ${INTERNAL_PREFIX} is reserved`);
     }
-    if (isLocalTable(name)) return localValueError(name);
+    if (candidates.has(token)) return localValueError(name);
   }
-  if (!tokens.some(({ name }) => name === "sqlite_master" || name === "sqlite_schema")) return;
+  if (!tables.some(({ name }) => name === "sqlite_master" || name === "sqlite_schema")) return;
   const readsRootPage = tokens.some(
     ({ name, word }, at) => name === "rootpage" || (word === "*" && tokens[at - 1]?.word !== "("),
   );

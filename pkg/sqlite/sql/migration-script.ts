@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
 import { ReplicationError } from "../../replication/errors.js";
+import { notReplicable } from "../errors.js";
 import { classifyWrite, pragmaOf, type StatementInfo, statementsOf } from "./classify.js";
 import { leadingWords, textOf } from "./tokens.js";
 
@@ -21,6 +22,8 @@ export function parseMigration(script: string, level?: number): MigrationScript 
     // The whole script is one transaction already.
     if (/^(begin( deferred| immediate| exclusive)?|commit|end)( transaction)?$/.test(words))
       continue;
+    if (tokens[0]?.word === "vacuum")
+      throw notReplicable("VACUUM in a migration", "it cannot run in a transaction; use execute()");
     const pragma = words.startsWith("pragma ") ? pragmaOf(tokens) : undefined;
     const isOn = /^(on|yes|true|[1-9]\d*)$/.test(pragma?.argument ?? "");
     const setting = pragma?.argument === undefined ? undefined : pragma.name;

@@ -22,6 +22,7 @@ import { formatOf, type Metadata, readMetadata } from "../metadata.js";
 import type { WriterCallbacks } from "./callbacks.js";
 import { type CommandContext, isPlainWrite, replayCommand, runCommand } from "./commands.js";
 import { Executor } from "./executor.js";
+import { isVacuum } from "./maintenance.js";
 import { type Outcome, Requests } from "./requests.js";
 
 interface Request extends CommandContext {
@@ -80,6 +81,7 @@ export class Applier {
     this.callbacks = deps.callbacks;
     this.metadata = readMetadata(connection);
     this.executor = new Executor(connection);
+    this.executor.setLevel(this.metadata.level);
     this.committed = this.metadata.position;
     this.#deps = deps;
     this.#requests = new Requests(connection, this.metadata);
@@ -200,11 +202,16 @@ export class Applier {
     const before = formatOf(this.metadata, this.#deps.newestVersion);
     const { format, command = entry } = readLevelEntry(entry, before);
     this.metadata.level = format.level;
+    this.executor.setLevel(format.level);
     this.metadata.version = format.version;
     return command;
   }
 
   #execute(request: Request): void {
+    if (request.command.execution?.isolated && isVacuum(request.command.body)) {
+      this.commit();
+      this.executor.vacuum();
+    }
     this.begin();
     const { hasDeferredKeys, hasAutoincrement } = this.executor.schema;
     const { execution, body } = request.command;

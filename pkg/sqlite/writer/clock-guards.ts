@@ -6,8 +6,9 @@
 
 import { type ColumnInfo, describeObject, type SchemaObject } from "../catalog.js";
 import { type Connection, selectColumn } from "../connection.js";
+import { EXECUTE_FIRST_LEVEL } from "../execution.js";
 import { TIME_FUNCTIONS } from "../sql/local-state.js";
-import { closingParenthesis, quoteName, type Token, textOf } from "../sql/tokens.js";
+import { closingParenthesis, quoteName, type Token, textOf, tokenize } from "../sql/tokens.js";
 
 export interface ParsedObject extends SchemaObject {
   readonly tokens: readonly Token[];
@@ -25,7 +26,11 @@ export function dropClockGuards(connection: Connection): void {
   }
 }
 
-export function createClockGuards(connection: Connection, objects: readonly ParsedObject[]): void {
+export function createClockGuards(
+  connection: Connection,
+  objects: readonly ParsedObject[],
+  level = EXECUTE_FIRST_LEVEL,
+): void {
   const byTable = new Map<string, string[]>();
   for (const object of objects) {
     const checks = byTable.get(object.tableName) ?? [];
@@ -34,17 +39,32 @@ export function createClockGuards(connection: Connection, objects: readonly Pars
     if (checks.length > 0) byTable.set(object.tableName, checks);
   }
   for (const [table, checks] of byTable) {
-    const row = describeObject<ColumnInfo>(connection, "table_xinfo", table)
-      .map(({ name }) => `new.${quoteName(name)} AS ${quoteName(name)}`)
-      .join();
+    const columns = describeObject<ColumnInfo>(connection, "table_xinfo", table);
+    const calls =
+      level < EXECUTE_FIRST_LEVEL ? checks.join() : requoteStrings(checks.join(), columns);
+    const row = columns.map(({ name }) => `new.${quoteName(name)} AS ${quoteName(name)}`).join();
     for (const event of ["INSERT", "UPDATE"]) {
       connection.exec(
         `CREATE TEMP TRIGGER ${quoteName(`_nornic_${event}_${table}`)}
          AFTER ${event} ON main.${quoteName(table)} WHEN _nornic_has_read_clock()
-         BEGIN SELECT ${checks.join()} FROM (SELECT ${row}) AS ${quoteName(table)}; END`,
+         BEGIN SELECT ${calls} FROM (SELECT ${row}) AS ${quoteName(table)}; END`,
       );
     }
   }
+}
+
+/** A stored index or constraint may have strings in double quotes, which a trigger may not. */
+function requoteStrings(sql: string, columns: readonly ColumnInfo[]): string {
+  const names = columns.map(({ name }) => name.toLowerCase());
+  return tokenize(sql).reduceRight((text, { name, start, end }, at, tokens) => {
+    const isName = names.includes(name) || /[.(]/.test(tokens[at + 1]?.word ?? "");
+    if (sql[start] !== '"' || isName) return text;
+    const value = sql
+      .slice(start + 1, end - 1)
+      .replaceAll('""', '"')
+      .replaceAll("'", "''");
+    return `${text.slice(0, start)}'${value}'${text.slice(end)}`;
+  }, sql);
 }
 
 function checksOf({ type, sql, tokens }: ParsedObject): string[] {

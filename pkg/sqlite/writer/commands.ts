@@ -4,14 +4,16 @@ import type { CommandBody, SqliteCommand } from "../command.js";
 import type { Connection } from "../connection.js";
 import { invalid, OutcomeMismatch, toRejection } from "../errors.js";
 import type { ConnectionState, Execution } from "../execution.js";
+import { EXECUTE_FIRST_LEVEL } from "../execution.js";
 import type { Completion } from "../messages.js";
 import type { Metadata } from "../metadata.js";
 import { classifyWrite } from "../sql/classify.js";
-import { parse, type SqlParams, stringify } from "../values.js";
+import { narrow, parse, type SqlParams, stringify } from "../values.js";
 import { addChunk, checkNoUpload } from "./adopt.js";
 import type { WriterCallbacks } from "./callbacks.js";
 import type { EntryContext } from "./entry-functions.js";
 import { checkResultSize, type Executor } from "./executor.js";
+import { isVacuum } from "./maintenance.js";
 import { migrate } from "./migrate.js";
 import { replay } from "./recording.js";
 
@@ -70,6 +72,11 @@ export function runCommand(
     return stringify(migrate(connection, executor, body[1], body[2], metadata.level));
   if (body[0] === "call") return callFunction(deps, body[1], body[2], entry);
   if (body[0] === "commit") throw invalid("a commit has no statements of its own");
+  // The applier runs it outside the transaction.
+  if (metadata.level >= EXECUTE_FIRST_LEVEL && isVacuum(body)) {
+    const { lastInsertRowid } = body[0] === "statement" ? body[3] : executor.session;
+    return stringify([[0, narrow(BigInt(lastInsertRowid))]]);
+  }
   if (body[0] === "statement") {
     const [, sql, params, state] = body;
     return asConnection(executor, state, () =>

@@ -2,7 +2,12 @@ import { ReplicationError } from "../../replication/errors.js";
 import type { PackedResult } from "../command.js";
 import { type Connection, type Statement, selectAll } from "../connection.js";
 import { SqliteError, sqliteCodeOf } from "../errors.js";
-import { type ConnectionState, FLAG_DEFAULTS, type Flag } from "../execution.js";
+import {
+  type ConnectionState,
+  EXECUTE_FIRST_LEVEL,
+  FLAG_DEFAULTS,
+  type Flag,
+} from "../execution.js";
 import { ENTRY_LIMITS } from "../limits.js";
 import { describeStatement, readRows } from "../rows.js";
 import type { StatementInfo } from "../sql/classify.js";
@@ -11,6 +16,7 @@ import { quoteName } from "../sql/tokens.js";
 import { checkParams, narrow, type SqlParams } from "../values.js";
 import { createClockGuards, dropClockGuards } from "./clock-guards.js";
 import { EntryFunctions } from "./entry-functions.js";
+import { optimize, publishStatistics, truncateFiles } from "./maintenance.js";
 import { SchemaInfo } from "./schema-info.js";
 
 /** The values of `last_insert_rowid()` and `changes()`. They are replicated state. */
@@ -44,6 +50,8 @@ export class Executor {
   #schema: SchemaInfo | undefined;
   #hasChangedSchema = false;
   #isInMemory = false;
+  #hasFreedPages = false;
+  #level = EXECUTE_FIRST_LEVEL;
   #hasChangedFlags = false;
   #hasTemporaries = false;
 
@@ -65,10 +73,27 @@ export class Executor {
     if (this.#schema === undefined) {
       const schema = new SchemaInfo(this.#connection);
       dropClockGuards(this.#connection);
-      createClockGuards(this.#connection, schema.objects);
+      createClockGuards(this.#connection, schema.objects, this.#level);
       this.#schema = schema;
     }
     return this.#schema;
+  }
+
+  setLevel(level: number): void {
+    if (level !== this.#level) this.invalidateSchema();
+    this.#level = level;
+  }
+
+  /** Call between transactions. Repeating it after a crash changes nothing. */
+  vacuum(): void {
+    this.invalidateSchema();
+    this.#connection.exec("VACUUM");
+    this.#hasFreedPages = true;
+  }
+
+  releaseFreedPages(): void {
+    if (this.#hasFreedPages && !this.#connection.inTransaction)
+      this.#hasFreedPages = !truncateFiles(this.#connection);
   }
 
   invalidateSchema(): void {
@@ -209,11 +234,14 @@ export class Executor {
       dropClockGuards(this.#connection);
     }
     this.functions.forbidsClock = info.forbidsClock;
+    if (info.maintenance === "optimize" || info.maintenance === "incremental_vacuum")
+      return this.#maintain(info);
     const { statement, checkRowids } = this.#prepared.get(info.sql) ?? this.#prepare(info);
     this.functions.hasReadClock = false;
     const rows = statement.reader ? readRows(statement, params, checkResultSize) : undefined;
     const { changes, lastInsertRowid } = rows ? this.#counters(info) : statement.run(params);
     checkRowids?.();
+    if (info.maintenance === "analyze") publishStatistics(this.#connection);
     this.session = {
       lastInsertRowid: lastInsertRowid as bigint,
       changes: info.kind === "dml" ? changes : this.session.changes,
@@ -222,6 +250,16 @@ export class Executor {
     if (isExact) return describeStatement(statement, rows, changes, narrow(lastInsertRowid));
     const names = statement.columns().map(({ name }) => name);
     return [changes, narrow(lastInsertRowid), names, rows.map((row) => row.map(narrow))];
+  }
+
+  #maintain({ sql, maintenance }: StatementInfo): PackedResult {
+    if (maintenance === "optimize") optimize(this.#connection);
+    else {
+      // A prepared statement would stop after the first page.
+      this.#connection.exec(sql);
+      this.#hasFreedPages = true;
+    }
+    return [0, narrow(this.session.lastInsertRowid)];
   }
 
   #counters({ kind }: StatementInfo): Session {

@@ -11,8 +11,8 @@ import type { Executor } from "./executor.js";
 /** Connections number their savepoints, so that no name collides with the writer's own. */
 const SAVEPOINT = /^(SAVEPOINT|RELEASE|ROLLBACK TO) s\d+$/;
 const SET_FLAG = /^PRAGMA (\w+) = (true|false)$/;
-/** The one function through which a SELECT writes. It merges an FTS3 or FTS4 index. */
-const WRITING_CALL = /\boptimize["'`\]]?\s*\(/i;
+/** How a SELECT can write: by merging an FTS3 or FTS4 index, or by running ANALYZE. */
+const WRITING_CALL = /\boptimize["'`\]]?\s*\(|\bpragma_optimize\b/i;
 
 /** Executes the statements of one transaction, and keeps what a replica needs to repeat them. */
 export class Recording {

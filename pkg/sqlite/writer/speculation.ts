@@ -32,6 +32,7 @@ import { checkNoUpload } from "./adopt.js";
 import type { Applier } from "./applier.js";
 import { checkDeclared, isPlainWrite, runCommand } from "./commands.js";
 import { checkResultSize, type Session } from "./executor.js";
+import { isVacuum, tryVacuum } from "./maintenance.js";
 import { Recording, replay, transactionTooLarge } from "./recording.js";
 
 /** The other kinds contain no SQL of the application. */
@@ -227,6 +228,11 @@ export class Speculation {
     checkNoUpload({ ...metadata }, timestampMs);
     const deps = { connection, executor, callbacks, metadata: { ...metadata, upload: null } };
     const context = { index, term, requestId, timestampMs: timeMs, data: command.data };
+    if (isIsolated && isVacuum(command.body)) {
+      this.#applier.rollBack();
+      tryVacuum(connection);
+      this.#applier.begin();
+    }
     const result = runCommand(deps, command, { ...context, expected: undefined, effects: 0 });
     return this.#succeed(proposal, result, { checksum: crc32(result), isIsolated });
   }

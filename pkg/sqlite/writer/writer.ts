@@ -11,7 +11,7 @@ import { systemClock } from "../../runtime/node/time.js";
 import { checkSupported, type VersionedFormat } from "../../state-machine/versions.js";
 import { findCorruption } from "../catalog.js";
 import { type Connection, connect, selectColumn, withConnection } from "../connection.js";
-import { invalid, OutcomeMismatch, sqliteCodeOf, toRejection } from "../errors.js";
+import { invalid, sqliteCodeOf, toRejection } from "../errors.js";
 import {
   recordClose,
   recoverDirectory,
@@ -86,6 +86,7 @@ export class Writer {
         reportProgress();
       }
       this.#applier.commit();
+      this.#applier.executor.releaseFreedPages();
       this.#deps.outcomes?.write();
     } catch (error) {
       throw this.#recover(error);
@@ -128,6 +129,7 @@ export class Writer {
   flush(): Position {
     const { file, outcomes } = this.#deps;
     if (this.#failure === undefined) this.#applier.detectOtherWriters();
+    if (this.#failure === undefined) this.#applier.executor.releaseFreedPages();
     if (this.#synced === this.#position) return this.#synced;
     try {
       if (existsSync(`${file}-wal`)) syncFileNow(`${file}-wal`);
@@ -135,9 +137,10 @@ export class Writer {
       // A second fsync could succeed although the kernel has dropped the pages.
       this.#failure = new StateMachineError("STORAGE_FAILED", `${file} cannot be synced: ${error}`);
     }
-    // A mismatch leaves the file intact, and the node keeps running until it has a snapshot.
-    if (this.#failure !== undefined && !(this.#failure instanceof OutcomeMismatch))
-      throw this.#failure;
+    // The failed write was rolled back, and the node keeps running until it has a snapshot.
+    const isCorrupt =
+      this.#failure instanceof StateMachineError && this.#failure.code === "STORAGE_DAMAGED";
+    if (this.#failure !== undefined && !isCorrupt) throw this.#failure;
     this.#synced = this.#position;
     outcomes?.compact(this.#synced.index - SQLITE_LIMITS.outcomesKept);
     return this.#synced;

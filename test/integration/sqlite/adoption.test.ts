@@ -85,6 +85,8 @@ it("names exactly the tables that reject a write after the migrations", async ()
     CREATE TABLE books (a); CREATE TRIGGER b AFTER DELETE ON books BEGIN SELECT title_sort(1); END;
     CREATE TABLE quoted (a); CREATE TRIGGER q AFTER UPDATE OF a ON quoted BEGIN SELECT "x"; END;
     CREATE TABLE fixed (a); CREATE TRIGGER f AFTER INSERT ON fixed BEGIN SELECT "x"; END;
+    CREATE INDEX years ON sound (strftime('%Y', "a"));
+    UPDATE sqlite_schema SET sql = replace(sql, char(39), '"') WHERE name = 'years';
     CREATE TABLE orphan (a REFERENCES missing);
     CREATE TABLE loose (a REFERENCES books (a))`);
   const lines: LogLine[] = [];

@@ -7,7 +7,7 @@ import { clusterEnvironments, type LogLine } from "../../harness/embedded-cluste
 import { until } from "../../harness/until.js";
 import { open, type TestDatabase } from "../../support/sqlite/cluster.js";
 import { corruptIndex } from "../../support/sqlite/corrupt.js";
-import { command, Replica } from "../../support/sqlite/replica.js";
+import { command, Replica, sqlCommand } from "../../support/sqlite/replica.js";
 
 const SCHEMA = "CREATE TABLE t (k); CREATE INDEX i ON t (k); INSERT INTO t VALUES ('needle')";
 
@@ -38,6 +38,18 @@ it.each([
   replica.restart(() => corrupt(replica.file));
   await expect(state.snapshot()).rejects.toMatchObject({ code: "STORAGE_DAMAGED" });
   expect((await state.content?.check?.())?.other).toHaveLength(1);
+});
+
+it("a write that finds a corrupt index leaves the replica replaceable", () => {
+  const replica = new Replica();
+  onTestFinished(() => replica.destroy());
+  const log = new Entries();
+  replica.apply([log.plain(command(["migrate", 1, SCHEMA]))]);
+  replica.restart(() => corruptIndex(replica.file, "i", "needle"));
+  expect(() => replica.apply([log.plain(sqlCommand("DELETE FROM t WHERE rowid = 1"))])).toThrow(
+    "SQLITE_CORRUPT",
+  );
+  expect(replica.writer.flush().index).toBe(1);
 });
 
 it("verification repairs the index of a follower and of a leader", async () => {
