@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { openSqlite } from "nornic-replication/sqlite";
+import { runPlan } from "./run-plan.mjs";
 
 const logger = {
   log: (level, event, message, fields) =>
@@ -17,6 +18,7 @@ delay.enable();
 const peakKiB = () => /VmHWM:\s*(\d+)/.exec(readFileSync("/proc/self/status", "utf8"))[1];
 
 const own = {
+  runPlan: async (plan) => runPlan(await opening, plan),
   usage: () => ({ peakMiB: peakKiB() / 1024, stallMs: delay.max / 1e6 }),
 };
 

@@ -55,6 +55,12 @@ export class SqliteProcess {
     if (this.#child?.kill("SIGKILL")) await once(this.#child, "exit");
   }
 
+  async suspend(durationMs: number): Promise<void> {
+    this.#child?.kill("SIGSTOP");
+    await sleep(durationMs);
+    this.#child?.kill("SIGCONT");
+  }
+
   /** Calls a method of the database or its replicator. */
   async call<T>(method: string, ...args: unknown[]): Promise<T> {
     if (this.#child === undefined) throw new Error("the node is stopped");

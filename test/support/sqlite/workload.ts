@@ -130,11 +130,20 @@ export class Oracle {
     this.database.exec(`${SCHEMA}; ATTACH ':memory:' AS other; CREATE TABLE other.last (v)`);
   }
 
-  /** @returns `[changes, lastInsertRowid, rows]` of each statement, or the error as a string */
-  run(batch: readonly SqlStatement[]): unknown {
+  /**
+   * @param mode - `separately` flushes full-text indexes after each statement, as an interactive
+   * transaction does. Otherwise the flush disturbs the counters that a later statement reports.
+   * @returns `[changes, lastInsertRowid, rows]` of each statement, or the error as a string
+   */
+  run(batch: readonly SqlStatement[], mode?: "separately"): unknown {
+    const execute = (statement: SqlStatement): unknown => {
+      const result = this.#statement(statement);
+      if (mode === "separately" && /search|docs/.test(statement.sql)) this.#flush();
+      return result;
+    };
     const before = this.#value("last_insert_rowid()");
     try {
-      return this.database.transaction(() => batch.map((one) => this.#statement(one)))();
+      return this.database.transaction(() => batch.map(execute))();
     } catch (error) {
       // The documented difference: a failed call leaves last_insert_rowid() unchanged.
       this.database.prepare("REPLACE INTO other.last (rowid) VALUES (?)").run(before);
@@ -154,6 +163,12 @@ export class Oracle {
       this.#value("last_insert_rowid()"),
       rows,
     ];
+  }
+
+  #flush(): void {
+    const rowid = this.#value("last_insert_rowid()");
+    this.database.exec("SAVEPOINT flush; RELEASE flush");
+    this.database.prepare("REPLACE INTO other.last (rowid) VALUES (?)").run(rowid);
   }
 
   #value(expression: string): unknown {
