@@ -14,7 +14,9 @@ import { NORNICD } from "../harness/nornicd.js";
 
 const DURATION_MS = 60_000 * Number(process.env.CHAOS_MINUTES ?? 10);
 const IDS = ["n1", "n2", "n3"];
-const CLIENTS = 512;
+const CLIENTS = 128;
+/** The clients share a thread with the proxies, and many small requests would delay the links. */
+const OPERATIONS = 16;
 const TOPOLOGIES: Topology[] = [
   { mode: "raft", voters: IDS },
   { mode: "ha_standby", members: ["n1", "n2"], witness: "n3" },
@@ -63,9 +65,12 @@ async function saturate(url: string): Promise<{ acknowledged: number; failed: nu
   const client = async () => {
     const load = await HttpLoad.open(url);
     while (performance.now() < endMs) {
-      next += 1;
-      const body = JSON.stringify({ properties: { next, value: "v".repeat(256) } });
-      await load.send("PUT", `/nodes/k${next % 100_000}`, body).then(
+      const commands = Array.from({ length: OPERATIONS }, () => ({
+        op: "put_node",
+        id: `k${++next % 100_000}`,
+        properties: { next, value: "v".repeat(64) },
+      }));
+      await load.send("POST", "/commands", JSON.stringify({ commands })).then(
         () => (counts.acknowledged += 1),
         () => (counts.failed += 1),
       );
