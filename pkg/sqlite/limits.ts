@@ -52,6 +52,9 @@ export const SQLITE_LIMITS = {
   /** How long an idle transaction keeps the write lock, without and with others waiting. */
   idleMs: 60_000,
   contendedIdleMs: 5_000,
+  /** A transaction whose node is silent for this long yields the lock to a waiting write. */
+  silentMs: 3_000,
+  keepaliveMs: 500,
   transcriptCharsMax: 128 * MIB,
   /** The reads of a deferred transaction that the leader repeats at its first write. */
   repeatedReadsMax: 100,

@@ -298,4 +298,7 @@ it(
   },
 );
 
-it.each(["raft", "ha_standby"] as const)("%s recovers from an endless INSERT", skipEndlessInsert);
+it.each(["raft", "ha_standby"] as const)(
+  "%s at level 8 skips an endless INSERT",
+  skipEndlessInsert,
+);

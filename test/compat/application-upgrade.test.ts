@@ -61,7 +61,7 @@ const statusOf = (node: Node | undefined) =>
 describe(`an application of ${RELEASE}`, requires("history"), () => {
   it.each([
     { kind: "defineStateMachine", open: openDefined, newest: 9 },
-    { kind: "openSqlite", open: openSqlite, newest: 8 },
+    { kind: "openSqlite", open: openSqlite, newest: 9 },
   ])(
     "UP-1 $kind upgrades node by node, and can be downgraded at level 8",
     async ({ open, newest }) => {
@@ -89,7 +89,6 @@ describe(`an application of ${RELEASE}`, requires("history"), () => {
       expect(await replicator.order("verify", {}, { timeoutMs: 30_000 })).toMatchObject({
         rounds: [{ result: "equal" }],
       });
-      if (newest === 8) return;
 
       await expect(replicator.finishUpgrade()).rejects.toThrow("runs an older version");
       await deploy(0, "current");

@@ -83,13 +83,14 @@ export class ExecutionGate implements WriteGate {
     const request = given as GateRequest;
     const leads = this.#checkLeadership();
     if (request.kind === "rollback") {
-      // A commit whose client has timed out may be running.
+      // A commit whose client has timed out may still be queued.
       if (!this.#queue.some(({ transaction }) => transaction === request.id))
         this.#lock.rollBack(request.id);
       this.stepped();
       return null;
     }
-    if (request.kind !== "begin") return this.#lock.execute(request);
+    if ("sql" in request) return this.#lock.execute(request);
+    if (request.kind !== "begin") return this.#lock.keepAlive(request.id);
     if (!leads || this.#drained !== undefined) throw notLeading();
     const granted = this.#lock.acquire(request);
     this.stepped();

@@ -27,7 +27,7 @@ export type StatementRequest = {
 export type GateRequest =
   | BeginRequest
   | StatementRequest
-  | { readonly kind: "rollback"; readonly id: string };
+  | { readonly kind: "rollback" | "keepalive"; readonly id: string };
 
 export type BeginResponse = {
   /** The last command that the transaction sees. */

@@ -17,6 +17,7 @@ interface Waiter {
   readonly request: BeginRequest;
   readonly response: Deferred<BeginResponse>;
   readonly cancelTimeout: Cancel;
+  heardMs: number;
 }
 
 export interface WriteLockDeps extends Pick<RuntimeDeps, "clock" | "timers"> {
@@ -30,6 +31,8 @@ export class WriteLock {
   readonly #deps: WriteLockDeps;
   readonly #waiters = new Map<string, Waiter>();
   #activeMs = 0;
+  /** When the holder's node was last heard. A grant does not count: that node may have failed. */
+  #heardMs = 0;
   /** A write has had to wait since the holder's last statement. */
   #isContended = false;
 
@@ -46,15 +49,19 @@ export class WriteLock {
     const response = deferred<BeginResponse>();
     const expire = (): void => this.#take(request.id)?.response.reject(lockedError());
     const cancelTimeout = this.#deps.timers.after(request.waitMs, expire);
-    this.#waiters.set(request.id, { request, response, cancelTimeout });
+    const heardMs = this.#deps.clock.monotonicMs();
+    this.#waiters.set(request.id, { request, response, cancelTimeout, heardMs });
     this.#isContended = true;
     return response.promise;
   }
 
   /** Grants the lock to the oldest waiter. Call when the whole log is applied. */
   grant(): void {
-    const { request, response } = this.#take(this.#waiters.keys().next().value as string) as Waiter;
+    const { request, response, heardMs } = this.#take(
+      this.#waiters.keys().next().value as string,
+    ) as Waiter;
     this.holder = request;
+    this.#heardMs = heardMs;
     const call = this.#deps.writer.call("begin", [request]);
     this.#watch(request, call).then(response.resolve, response.reject);
   }
@@ -62,7 +69,18 @@ export class WriteLock {
   async execute(request: StatementRequest): Promise<StatementResponse> {
     const { writer, calls } = this.#deps;
     if (this.holder?.id !== request.id || calls.isBusy) throw lostTransaction();
+    this.keepAlive(request.id);
     return this.#watch(this.holder, writer.call("statement", [request]));
+  }
+
+  /** @returns false if the transaction neither has the lock nor waits for it */
+  keepAlive(id: string): boolean {
+    const nowMs = this.#deps.clock.monotonicMs();
+    const waiter = this.#waiters.get(id);
+    if (waiter !== undefined) waiter.heardMs = nowMs;
+    else if (this.holder?.id === id) this.#heardMs = nowMs;
+    else return false;
+    return true;
   }
 
   rollBack(id: string): void {
@@ -72,13 +90,15 @@ export class WriteLock {
     this.#deps.writer.tell("discard", []);
   }
 
-  /** Takes the lock from a holder that is idle, and whose node may have failed. */
+  /** Takes the lock from a holder that is idle, or whose node has failed. */
   expire(hasWaitingWrites: boolean): void {
     const { clock, calls } = this.#deps;
     if (this.holder === undefined || calls.isBusy) return;
     this.#isContended ||= hasWaitingWrites;
     const limitMs = this.#isContended ? SQLITE_LIMITS.contendedIdleMs : SQLITE_LIMITS.idleMs;
-    if (clock.monotonicMs() - this.#activeMs >= Math.max(limitMs, this.holder.timeoutMs))
+    const nowMs = clock.monotonicMs();
+    const isSilent = this.#isContended && nowMs - this.#heardMs >= SQLITE_LIMITS.silentMs;
+    if (isSilent || nowMs - this.#activeMs >= Math.max(limitMs, this.holder.timeoutMs))
       this.rollBack(this.holder.id);
   }
 

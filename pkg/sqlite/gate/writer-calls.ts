@@ -70,6 +70,6 @@ export class WriterCalls {
     if (clock.monotonicMs() - this.#running.sinceMs < limitMs) return;
     this.stall = `the SQLite writer is stalled: a write that is not in the log has run for ${limitMs / 1_000} s`;
     const hint = "if it is endless, restart this node with SIGKILL; no entry needs to be skipped";
-    logger.log("error", "sqlite_write_stalled", `[sqlite] ${this.stall}`, { hint });
+    logger.log("error", "apply_stalled", `[sqlite] ${this.stall}`, { hint });
   }
 }

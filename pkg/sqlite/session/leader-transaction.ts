@@ -1,7 +1,7 @@
 import { deferred } from "../../base/index.js";
 import { COORDINATE_ACTION } from "../../replication/driver/write-gate.js";
 import { ReplicationError } from "../../replication/errors.js";
-import { delay } from "../../runtime/index.js";
+import { type Cancel, delay } from "../../runtime/index.js";
 import type { CommandOptions } from "../../state-machine/replicated-state-machine.js";
 import type { PackedResult } from "../command.js";
 import { fromRejection } from "../errors.js";
@@ -13,7 +13,7 @@ import {
   type StatementRequest,
   type StatementResponse,
 } from "../gate/protocol.js";
-import { ENTRY_LIMITS } from "../limits.js";
+import { ENTRY_LIMITS, SQLITE_LIMITS } from "../limits.js";
 import { parse, type SqlParams, stringify } from "../values.js";
 import type { ConnectionDeps } from "./deps.js";
 import type { Committed } from "./types.js";
@@ -31,6 +31,7 @@ export class LeaderTransaction {
   readonly #timeoutMs: number;
   #id = "";
   #isCancelled = false;
+  #cancelKeepalive: Cancel | undefined;
 
   constructor(deps: ConnectionDeps, options: CommandOptions) {
     this.#deps = deps;
@@ -48,6 +49,7 @@ export class LeaderTransaction {
       if (this.#isCancelled || signal?.aborted) throw lostTransaction("its caller cancelled it");
       const id = Buffer.from(random.bytes(12)).toString("base64");
       this.#id = id;
+      this.#keepAlive(id);
       try {
         const request = { kind: "begin", id, state, waitMs, timeoutMs, requestId } as const;
         return await this.#request(request, Math.max(this.#timeoutMs, waitMs + RESPONSE_MS));
@@ -100,7 +102,19 @@ export class LeaderTransaction {
   /** Rolls back unless it has committed, and ends a wait for the lock. */
   end(): void {
     this.#isCancelled = true;
+    this.#cancelKeepalive?.();
     this.#release();
+  }
+
+  #keepAlive(id: string): void {
+    const { keepaliveMs, silentMs } = SQLITE_LIMITS;
+    this.#cancelKeepalive?.();
+    this.#cancelKeepalive = this.#deps.timers.after(keepaliveMs, async () => {
+      const isOpen = await this.#request({ kind: "keepalive", id }, silentMs / 3).catch(
+        ({ code }: ReplicationError) => LEADER_ERRORS.includes(code),
+      );
+      if (isOpen && this.#id === id && !this.#options.signal?.aborted) this.#keepAlive(id);
+    });
   }
 
   #release(): void {

@@ -27,7 +27,9 @@ export const stall: readonly Guarantee[] = [
       if (members.length > 1) await cluster.put(await cluster.successorOf(leader), "stalled", "2");
       resume();
       await cluster.converge();
-      expect((await leader.put("stalled", "1", options)).receipt.replayed).toBe(true);
+      const wasLogged = members.length === 1 || driver.executesBeforeLogging !== true;
+      expect((await leader.put("stalled", "1", options)).receipt.replayed).toBe(wasLogged);
+      if (!wasLogged) model.stalled = "1";
     },
   },
 ];

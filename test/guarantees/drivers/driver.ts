@@ -30,6 +30,8 @@ export interface Handle extends AsyncDisposable {
 /** Translates the operations of the suite into the calls of one entry point. */
 export interface Driver<Node extends Handle = Unchecked> {
   readonly name: string;
+  /** A write that stalls the leader is then not in the log, and its successor does not apply it. */
+  readonly executesBeforeLogging?: true;
   readonly kind: StateKind;
   /** The error code of `insert` for an existing key. */
   readonly duplicateCode: string;

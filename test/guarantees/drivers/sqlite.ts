@@ -9,6 +9,7 @@ const migrations = ["CREATE TABLE items (key TEXT PRIMARY KEY, value TEXT)"];
 export const sqlite: Driver<SqliteDatabase> = {
   name: "sqlite",
   kind: SQLITE_KIND,
+  executesBeforeLogging: true,
   duplicateCode: "SQLITE_CONSTRAINT_PRIMARYKEY",
   // Its writer is always a worker thread, which only the built package can start.
   open: (_, source, options) => built.openSqlite(source, { migrations, ...options }),

@@ -49,14 +49,15 @@ it("runs a function once, and fails only the call that fails", async () => {
   expect([runs, after.result]).toEqual([1, [2, after.index]]);
 });
 
-it("honours a timeout above the default on a follower", async () => {
+it("honours a long timeout on a follower, but not in a transaction whose node has stopped", async () => {
   const { nodes, db } = await followerOf({});
-  const holder = (nodes[0] as TestDatabase).connect({ write: PATIENT });
+  const other = nodes.find((one) => one !== db && !one.replicator.isLeader()) as TestDatabase;
+  const holder = other.connect({ write: { timeoutMs: 600_000 } });
   await holder.execute("BEGIN IMMEDIATE");
   const slow = db.execute("INSERT INTO t VALUES (1, 0)", [], PATIENT);
-  // Each is refused after nearly the default timeout, so the write above outlasts it.
-  for (const _ of ["first", "second"]) await expect(db.transaction(() => {})).rejects.toThrow();
-  await holder.close();
+  // With the expiry of the lock, this wait exceeds the default timeout of the write above.
+  await expect(db.transaction(() => {})).rejects.toThrow();
+  await other.close();
   expect(await slow).toMatchObject({ changes: 1, replayed: false });
 });
 

@@ -75,7 +75,7 @@ const LATE = {
 async function backUp(library = sqlite, level = 8) {
   const url = pathToFileURL(scratchDirectory()).href;
   const env = { NORNICDB_DATA_DIR: scratchDirectory(), NORNICDB_BACKUP_URL: url };
-  if (level === 8) await createAtLevel8({ ...program(() => 2), dataDir: env.NORNICDB_DATA_DIR });
+  if (level === 8 && library === sqlite) await createAtLevel8({ ...program(() => 2), env });
   const db = await start({ ...program(() => 2), env }, library);
   await write(db);
   const { index } = await db.execute("SELECT 1");
