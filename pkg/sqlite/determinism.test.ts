@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { Entries, type PlainCommand } from "../../test/contract/entries.js";
 import { command, outcomeOf, Replica, sqlCommand } from "../../test/support/sqlite/replica.js";
 import { contentOf } from "../../test/support/sqlite/workload.js";
-import { classify, classifyWrite } from "./sql/classify.js";
+import { checkLasting, classify, classifyWrite } from "./sql/classify.js";
 import type { SqlParam } from "./values.js";
 
 const MAX = "9223372036854775807";
@@ -229,7 +229,7 @@ describe("two replicas, of which one restarts before every entry", () => {
 
 it.each([
   ["/* */ ;\ufeffaTTach 'x' AS y", "ATTACH"],
-  ["BEGIN; SELECT 1", "batch()"],
+  ["BEGIN; SELECT 1", "connect()"],
   ["SAVEPOINT a", "SAVEPOINT"],
   ["VACUUM INTO 'x'", "VACUUM"],
   ["CREATE TEMPORARY VIEW v AS SELECT 1", "temporary"],
@@ -252,8 +252,16 @@ it.each([
   ["SELECT 1; DROP TABLE t", "more than one"],
   ["-- nothing", "no statement"],
 ])("rejects %j by name", (sql, name) => {
-  expect(() => classifyWrite(sql)).toThrow(name);
+  expect(() => checkLasting(classifyWrite(sql))).toThrow(name);
 });
+
+it.each(["VACUUM", "PRAGMA optimize", "PRAGMA incremental_vacuum", "VALUES ('dbstat')"])(
+  "rejects %s only at format level 8, as 0.4.0 does",
+  (sql) => {
+    expect(() => classifyWrite(sql, 8)).toThrow();
+    expect(classifyWrite(sql, 9).sql).toBe(sql);
+  },
+);
 
 it("does not mistake data or names for what it rejects", () => {
   expect(
