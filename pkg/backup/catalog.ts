@@ -14,6 +14,7 @@ import {
   type Contest,
   type Point,
   parseContestName,
+  parseHandoverName,
   parseIdentityName,
   parseName,
   parseReplacementName,
@@ -62,6 +63,8 @@ export interface Catalog {
   readonly contests: readonly Contest[];
   /** The ids that `backup replace` has named. */
   readonly replacements: readonly string[];
+  /** The names of the handover records. */
+  readonly handovers: readonly string[];
 }
 
 const byPosition = (a: Point, b: Point): number => a.index - b.index || a.timeMs - b.timeMs;
@@ -117,7 +120,13 @@ export function buildCatalog(
     identityNames,
     contests: others.flatMap((name) => parseContestName(name) ?? []),
     replacements: others.flatMap((name) => parseReplacementName(name) ?? []),
+    handovers: others.filter((name) => parseHandoverName(name) !== undefined),
   };
+}
+
+/** The highest id, even of a timeline that is still uploading its snapshot; empty if there is none. */
+export function newestTimelineId({ timelines, identityNames }: Catalog): string {
+  return [...timelines.map(({ id }) => id), ...identityNames.keys()].sort().at(-1) ?? "";
 }
 
 function endOf({ heads, snapshots, segments }: Timeline): Point {

@@ -19,6 +19,12 @@ export const BACKUP_LIMITS = {
   clockSkewMs: 300_000,
   /** Interval at which a writer looks for another one. */
   ownerCheckMs: 1_000,
+  /** The same after `idleHeadMs` without a write. */
+  idleOwnerCheckMs: 5_000,
+  /** A writer that does not respond for this long is presumed to have stopped. */
+  silenceMs: 10_000,
+  /** How long a restarted owner of a backup refuses writes while it checks that it still is. */
+  admissionMsMax: 5_000,
   /** A node that still leads this long after a later leader has appeared is in another group. */
   deposedMsMax: 15_000,
   /** How long a writer waits before it applies a shorter retention than its predecessor's. */

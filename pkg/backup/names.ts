@@ -6,7 +6,7 @@
  *   TIMELINE/identity
  *   TIMELINE/log-FIRST-LAST-TERM-TIME-COMMANDS
  *   TIMELINE/snapshot-INDEX-TERM-TIME
- *   writer, manifest, contest-REPLACED-TIME, replace-ID
+ *   writer, manifest, contest-REPLACED-TIME, replace-ID, handover-ID-STAGE
  *
  * TIMELINE is `ID-at-INDEX` for one that starts with a snapshot, and `ID-at-INDEX-of-PARENT` for one
  * that continues another after that index. Heads sort first, so a paged listing that has a head
@@ -106,7 +106,7 @@ export const identityName = (timeline: TimelineName): string =>
 
 /** @returns the id of the timeline, if the name is that of an identity */
 export function parseIdentityName(name: string): string | undefined {
-  return TIMELINE.exec(/^(.*)\/identity$/.exec(name)?.[1] ?? "")?.[1];
+  return TIMELINE.exec(/^(.*)\/identity(?:-\d+)?$/.exec(name)?.[1] ?? "")?.[1];
 }
 
 /** The object that each new writer overwrites, so that a running one notices it. */
@@ -134,4 +134,15 @@ export const replacementName = (id: string): string => `replace-${id}`;
 
 export function parseReplacementName(name: string): string | undefined {
   return /^replace-([0-9a-f]{16})$/.exec(name)?.[1];
+}
+
+/** A successor has `requested` the end of a timeline, or its writer has `released` it. */
+export const handoverName = (id: string, stage: "requested" | "released"): string =>
+  `handover-${id}-${stage}`;
+
+const HANDOVER = new RegExp(`^handover-(${ID})-(requested|released)$`);
+
+/** @returns the id of the timeline */
+export function parseHandoverName(name: string): string | undefined {
+  return HANDOVER.exec(name)?.[1];
 }

@@ -8,6 +8,8 @@ export interface StoredObject {
 export interface NameRange {
   readonly prefix?: string;
   readonly after?: string;
+  /** The store may omit all names but the lowest. */
+  readonly firstOnly?: boolean;
 }
 
 export const isInRange = (name: string, { prefix = "", after = "" }: NameRange): boolean =>

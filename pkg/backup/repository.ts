@@ -15,6 +15,7 @@ import {
   SALT_BYTES,
 } from "./object-format.js";
 import type { ObjectStore, StoredObject } from "./object-store.js";
+import { writeOnceStore } from "./stores/write-once-store.js";
 
 /** The metadata of a snapshot object. */
 export type SnapshotOrigin = {
@@ -65,6 +66,19 @@ export class Repository {
 
   get isEncrypted(): boolean {
     return this.#secret !== undefined;
+  }
+
+  hasKey(secret: string): boolean {
+    return secret === this.#secret;
+  }
+
+  withKey(secret: string): Repository {
+    return new Repository(this.store, secret, this.#random);
+  }
+
+  /** The same backup, accessed without overwriting any object. */
+  writeOnce(): Repository {
+    return new Repository(writeOnceStore(this.store, this.#random), this.#secret, this.#random);
   }
 
   withoutKey(): Repository {

@@ -37,6 +37,8 @@ export const FILES = {
   restoredFrom: "restored-from.json",
   /** Distinguishes an interrupted restore at start, which is repeated, from an operator's. */
   restoringAtStart: "restoring-at-start",
+  /** The volume on which the backup directory was last seen. */
+  backupVolume: "backup-volume.json",
   restoreStage: "restoring.tmp",
   revertStage: "reverting.tmp",
 } as const;

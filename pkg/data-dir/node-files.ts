@@ -46,6 +46,7 @@ const table = (stateFiles: readonly FilePattern[]): readonly FileGroup[] => [
       "members.json",
       FILES.modifiedAt,
       "backup-complete.json",
+      "backup-takeover.json",
       FILES.restoredFrom,
       ...Object.values(PENDING_RESTORE),
       "incoming",
@@ -61,7 +62,13 @@ const table = (stateFiles: readonly FilePattern[]): readonly FileGroup[] => [
   // Both operations copy the identity, and replace it last. The others describe the node.
   {
     movedBy: [],
-    replicationDir: [FILES.identity, "failovers.jsonl", "failover-pause.json", "verification"],
+    replicationDir: [
+      FILES.identity,
+      "failovers.jsonl",
+      "failover-pause.json",
+      FILES.backupVolume,
+      "verification",
+    ],
   },
   // Set-aside data, which only an operator deletes.
   {

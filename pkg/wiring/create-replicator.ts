@@ -52,6 +52,8 @@ export interface CreateReplicatorOptions {
 export interface NodeOptions extends CreateReplicatorOptions {
   /** See `WriterGateDeps`. */
   readonly gatePort?: MessagePort;
+  /** The caller has applied `backup.restore_if_empty` before it opened the state. */
+  readonly isRestored?: boolean;
   readonly server?: {
     /** The registry of this thread only. */
     readonly metrics: Metrics | undefined;
@@ -83,7 +85,8 @@ export function createReplicatorOn(
 ): AnyReplicator {
   const { kind } = options;
   checkMode(kind, config.mode);
-  kind.checkConfig?.(config, storage);
+  const toStart = options.isRestored ? withoutRestore(config) : config;
+  kind.checkConfig?.(toStart, storage);
   const checked = kind.runsUserCode ? new CheckedStateMachine(storage, system.clock) : undefined;
   const stateMachine = checked ?? storage;
   const limits: ReplicationLimits = {
@@ -101,13 +104,14 @@ export function createReplicatorOn(
   warnOfSnapshotSettings(config, kind, options.logger);
   const { clock, timers, random } = system;
   const { server, logger = silentLogger } = options;
+  const hasServer = server !== undefined;
   const startup = new NodeStartup({
     system,
-    config,
+    config: toStart,
     stateMachine,
     kind,
     logger,
-    servesAdmin: server === undefined && config.admin !== undefined,
+    hasServer,
   });
   const deps: ReplicatorDeps = {
     stateMachine,
@@ -140,6 +144,10 @@ export function createReplicatorOn(
   };
   const replicator = replicatorOfMode(config, deps, kind.regionDeps?.(storage));
   return replicator;
+}
+
+function withoutRestore(config: Config): Config {
+  return { ...config, backup: { ...config.backup, restoreIfEmpty: false } };
 }
 
 function replicatorOfMode(

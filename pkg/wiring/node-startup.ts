@@ -17,7 +17,8 @@ interface StartupDeps {
   readonly stateMachine: StateMachine;
   readonly kind: StateKind;
   readonly logger: Logger;
-  readonly servesAdmin: boolean;
+  /** The database's server has its own listeners. */
+  readonly hasServer: boolean;
 }
 
 /** The steps of `Replicator.start` before the log opens: identity, admin listener, staged restore. */
@@ -71,7 +72,7 @@ export class NodeStartup {
   }
 
   async #prepare(replicator: ReplicatorClient): Promise<StoredIdentity> {
-    const { system, config, stateMachine, kind, logger, servesAdmin } = this.#deps;
+    const { system, config, stateMachine, kind, logger, hasServer } = this.#deps;
     const { clusterId, dataDir: replicationDir } = config.cluster;
     checkStateKind(config, kind, system.fileSystem);
     if (config.backup.restoreIfEmpty === true) {
@@ -88,7 +89,7 @@ export class NodeStartup {
       ...(await loadOrCreateIdentity(wanted, replicationDir, system)),
       state: kind.name,
     };
-    if (servesAdmin) {
+    if (!hasServer && config.admin !== undefined) {
       const { openAdminListener } = await import("../admin/admin-listener.js");
       const { nodeFilesOf } = await import("./restore/saved-snapshot.js");
       this.#admin = await openAdminListener({

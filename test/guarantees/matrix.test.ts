@@ -16,12 +16,19 @@ import { expectRefusal, raftSettings } from "./harness/steps.js";
 const ALL = Object.values(GUARANTEES).flat();
 const IN_CI = CELLS.filter(({ isInCi }) => isInCi);
 
-it.each(DRIVERS)("CI runs every guarantee for $name in a replicated mode", (driver) => {
-  const cells = IN_CI.filter((cell) => cell.driver === driver && cell.mode !== "standalone");
-  expect(cells.map(({ guarantee }) => guarantee.title)).toEqual(ALL.map(({ title }) => title));
-  const file = new URL(`./${driver.name}.test.ts`, import.meta.url);
-  expect(readFileSync(file, "utf8")).toContain(`testGuarantees(${driver.name})`);
-});
+it.each(DRIVERS)(
+  "CI runs every guarantee for $name in a replicated mode, if it has one",
+  (driver) => {
+    const cells = IN_CI.filter(
+      (cell) =>
+        cell.driver === driver &&
+        (cell.mode !== "standalone" || cell.guarantee.modes?.length === 1),
+    );
+    expect(cells.map(({ guarantee }) => guarantee.title)).toEqual(ALL.map(({ title }) => title));
+    const file = new URL(`./${driver.name}.test.ts`, import.meta.url);
+    expect(readFileSync(file, "utf8")).toContain(`testGuarantees(${driver.name})`);
+  },
+);
 
 it("CI runs every guarantee in each of its modes", () => {
   for (const guarantee of ALL) {

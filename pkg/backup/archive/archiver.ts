@@ -1,12 +1,19 @@
 import { type Deferred, deferred } from "../../base/index.js";
 import type { SnapshotReader } from "../../replication/ports/index.js";
 import type { Cancel, Logger, Random, Timers } from "../../runtime/index.js";
-import { type Catalog, isUnused } from "../catalog.js";
+import { type Catalog, isUnused, newestTimelineId } from "../catalog.js";
 import { describeFailure } from "../errors.js";
+import { Handover } from "../handover/handover.js";
 import { encodeIdentity, type Identity } from "../identity.js";
 import { BACKUP_LIMITS } from "../limits.js";
 import { identityName, type Point, sequenceOf, timelineId } from "../names.js";
-import { type Admission, NotOwner, Ownership, type OwnershipDeps } from "../ownership/ownership.js";
+import {
+  type Admission,
+  NotOwner,
+  Ownership,
+  type OwnershipDeps,
+  type Standing,
+} from "../ownership/ownership.js";
 import { type Continuation, findContinuation } from "./continuation.js";
 import { Housekeeper } from "./housekeeper.js";
 import { observeCompletion } from "./observer.js";
@@ -31,6 +38,10 @@ export interface ArchiverDeps extends OwnershipDeps {
   readonly schedule: ArchiveSchedule;
   /** The last entry after which the store was modified offline, which no replay reproduces. */
   readonly modifiedAt: number;
+  /** Whether replaying the log runs the application's code, which any restart can change. */
+  readonly runsUserCode?: boolean | undefined;
+  /** Returns the key that its file holds now, or undefined if there is no such file. */
+  readonly readKey?: (() => string | undefined) | undefined;
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
@@ -41,12 +52,15 @@ export interface ArchiverDeps extends OwnershipDeps {
  * snapshots and housekeeping run beside them, so that a long upload does not delay the segments.
  */
 export class Archiver {
-  readonly #deps: ArchiverDeps;
+  #deps: ArchiverDeps;
+  #handover: Handover | undefined;
   #writer: TimelineWriter | undefined;
   #housekeeper: Housekeeper | undefined;
   #identity: Identity | undefined;
   #ownership: Ownership | undefined;
   #isRefused = false;
+  /** The last refusal, which stays in force while the store is unavailable. */
+  #disowned: string | null | undefined;
   /** The last term of leadership whose entries have been archived or left to the next leader. */
   #finishedTerm: number | undefined;
   #isActive = false;
@@ -61,7 +75,11 @@ export class Archiver {
   #isMaintenanceFailing = false;
   #completeAtMs: number | undefined;
   #observeAtMs: number;
-  #isMaintaining = false;
+  #maintenance: Promise<void> | undefined;
+  #modifications = 0;
+  /** Those that the newest snapshot includes; -1 if another program may have written it. */
+  #snapshotModifications = 0;
+  #lastWrite = { index: -1, atMs: 0 };
   /** The monotonic time before which no snapshot is attempted. */
   #snapshotNotBeforeMs = Number.NEGATIVE_INFINITY;
   /** A copy with a shorter retention must not prune before the running original has noticed it. */
@@ -69,18 +87,41 @@ export class Archiver {
   #roundEnded: Deferred = deferred();
 
   constructor(deps: ArchiverDeps) {
-    this.#deps = deps;
+    const { repository, schedule } = deps;
+    this.#deps = { ...deps, repository: schedule.appendOnly ? repository.writeOnce() : repository };
     this.#observeAtMs = deps.clock.monotonicMs() + BACKUP_LIMITS.probeMs;
   }
 
   start(): void {
+    const { takeoverFile } = this.#deps;
+    this.#handover =
+      takeoverFile &&
+      new Handover({
+        ...this.#deps,
+        takeoverFile,
+        pollMs: () => this.#ownerCheckMs(),
+        runRound: () => this.#runNow(),
+      });
     this.#schedule(0);
+  }
+
+  #runNow(): void {
+    if (this.#timer === undefined) return;
+    this.#timer();
+    this.#schedule(0);
+  }
+
+  #ownerCheckMs(): number {
+    const { idleHeadMs, idleOwnerCheckMs, ownerCheckMs } = BACKUP_LIMITS;
+    const idleMs = this.#deps.clock.monotonicMs() - this.#lastWrite.atMs;
+    return this.#writer !== undefined && idleMs >= idleHeadMs ? idleOwnerCheckMs : ownerCheckMs;
   }
 
   /** Archives the remaining entries, with one attempt. Never rejects. */
   async stop(): Promise<void> {
     this.#isStopping = true;
     this.#timer?.();
+    this.#handover?.close();
     await this.#running;
     await this.#run(true);
     this.#deps.repository.store.close();
@@ -89,6 +130,7 @@ export class Archiver {
   #schedule(delayMs: number): void {
     const { timers, clock, schedule } = this.#deps;
     this.#timer = timers.after(delayMs, () => {
+      this.#timer = undefined;
       const beganMs = clock.monotonicMs();
       this.#running = this.#run(false).then(() => {
         if (this.#isStopping) return;
@@ -113,24 +155,40 @@ export class Archiver {
       this.#roundError = null;
       this.#failedRounds = 0;
       this.#isRefused = false;
+      this.#disowned = null;
     } catch (error) {
       const reason = describeFailure(error);
       const wasRefused = this.#isRefused;
       this.#isRefused = error instanceof NotOwner;
+      this.#disowned = this.#isRefused ? reason : (this.#disowned ?? null);
       if (this.#roundError === null || (this.#isRefused && !wasRefused)) {
-        const text = `The backup is failing and will be retried; writes continue: ${reason}`;
+        const text = `The backup is failing and will be retried: ${reason}`;
         logger.log("error", "backup_failed", text, { url });
       }
       this.#roundError = reason;
       this.#failedRounds += 1;
     }
     this.#report();
+    this.#endRound();
+  }
+
+  #endRound(): void {
     this.#roundEnded.resolve();
     this.#roundEnded = deferred();
   }
 
   async #round(isLast: boolean): Promise<void> {
-    const { ledTerm, term, isLeader, chosenIndex = 0 } = await this.#deps.source.status();
+    const handover = this.#handover;
+    if (!isLast && (await handover?.expire())) this.#writer = undefined;
+    const stage = handover?.stage;
+    if (stage === "released") return;
+    // The node refuses writes from this report on, so a drained status is final.
+    if (stage === "requested") this.#report();
+    const status = await this.#deps.source.status();
+    const { ledTerm, term, isLeader, appliedIndex, chosenIndex = 0 } = status;
+    this.#modifications = status.modifications ?? 0;
+    if (appliedIndex !== this.#lastWrite.index)
+      this.#lastWrite = { index: appliedIndex, atMs: this.#deps.clock.monotonicMs() };
     const previous = this.#writer;
     if (previous !== undefined && previous.term !== term) {
       this.#writer = undefined;
@@ -146,21 +204,22 @@ export class Archiver {
       if (!isLast) void this.#observe();
       return;
     }
+    this.#renewKey();
     if (this.#writer === undefined) this.#report();
     if (this.#ownership?.term !== ledTerm) this.#ownership = new Ownership(this.#deps, ledTerm);
     const ownership = this.#ownership;
     try {
-      let writer = await this.#archive(ownership, isLast);
-      let standing = await ownership.check(writer.name.id, isLast);
-      if (standing === "displaced") {
-        this.#writer = undefined;
-        writer = await this.#archive(ownership, isLast);
-        standing = await ownership.check(writer.name.id, isLast);
-      }
-      if (standing === "displaced") this.#writer = undefined;
+      const ends = isLast || (stage === "requested" && status.isDrained === true);
+      let standing = await this.#archiveAndCheck(ownership, ends);
+      if (standing === "displaced") standing = await this.#archiveAndCheck(ownership, ends);
+      const writer = this.#writer;
       // A deposed leader must not add a snapshot to a part of the history that its successor has pruned.
-      if (standing === "owner" && isLeader && !isLast && !this.#isMaintaining)
-        void this.#maintain(writer, chosenIndex);
+      if (standing !== "owner" || writer === undefined) return;
+      if (ends) await this.#finish(writer);
+      else if (isLeader)
+        this.#maintenance ??= this.#maintain(writer, chosenIndex).finally(() => {
+          this.#maintenance = undefined;
+        });
     } catch (error) {
       if (!(error instanceof NotOwner) || this.#isRefused) throw error;
       // A former leader is behind its successor, which has archived its entries.
@@ -168,6 +227,53 @@ export class Archiver {
       if (now.term === ledTerm && (now.isLeader || isLast)) throw error;
       this.#isActive = false;
     }
+  }
+
+  /** A history has one key, so a new key starts another. Uploads in flight keep the old one. */
+  #renewKey(): void {
+    const { repository, readKey } = this.#deps;
+    const key = readKey?.();
+    if (key === undefined || repository.hasKey(key)) return;
+    this.#deps = { ...this.#deps, repository: repository.withKey(key) };
+    this.#writer = undefined;
+  }
+
+  async #archiveAndCheck(ownership: Ownership, isLast: boolean): Promise<Standing> {
+    const writer = await this.#archive(ownership, isLast);
+    const standing = await ownership.check(writer.name.id, isLast ? 0 : this.#ownerCheckMs());
+    if (standing === "displaced") this.#writer = undefined;
+    const handover = this.#handover;
+    if (standing === "owner" && handover?.takeover && handover.stage === undefined) {
+      const catalog = await this.#deps.repository.catalog();
+      this.#writer = undefined;
+      await ownership.checkTakeover(handover.takeover, catalog);
+      this.#writer = writer;
+      await handover.confirm();
+    }
+    return standing;
+  }
+
+  /** BK-18: ends a timeline so that the application's next release can restore it. */
+  async #finish(writer: TimelineWriter): Promise<void> {
+    const handover = this.#handover;
+    const isDue = (): boolean =>
+      this.#needsSnapshot() ||
+      Boolean(handover && this.#deps.runsUserCode && writer.archived.index > writer.snapshot.index);
+    if (isDue()) {
+      this.#endRound();
+      await this.#maintenance;
+    }
+    try {
+      if (isDue()) await this.#addSnapshot(writer, true);
+    } catch (error) {
+      // The log is complete, and the running release can replay it.
+      if (this.#needsSnapshot()) throw error;
+    }
+    await handover?.release();
+  }
+
+  #needsSnapshot(): boolean {
+    return this.#snapshotModifications < this.#modifications;
   }
 
   /** Never rejects. */
@@ -203,7 +309,7 @@ export class Archiver {
     maySummarize: boolean,
   ): Promise<Admission & { readonly found?: Continuation | undefined }> {
     const { repository, source } = this.#deps;
-    const admission = await ownership.admit(maySummarize);
+    const admission = await ownership.admit(maySummarize, this.#handover?.takeover);
     const { catalog, right, identity, isSummarized } = admission;
     const end = catalog.histories[0]?.end;
     if (right === "continuation") this.#completeAtMs = end?.timeMs;
@@ -221,16 +327,21 @@ export class Archiver {
     const { term } = ownership;
     const admission = await this.#admit(ownership, true);
     const { catalog, identity, manifest, found } = admission;
+    if (admission.right === "command") await this.#handover?.confirm();
     const id = this.#newTimelineId(catalog);
+    if (this.#handover) this.#handover.timeline = id;
     let start: TimelineStart;
     if (found === undefined || found.snapshot.index <= modifiedAt) {
-      const isFirst = this.#gapError === null && catalog.histories.every(isUnused);
+      const isFirst =
+        this.#gapError === null && this.#modifications === 0 && catalog.histories.every(isUnused);
       start = await this.#startWithSnapshot(id, term, identity, isFirst);
+      this.#snapshotModifications = this.#modifications;
     } else {
       const { fork, parent, snapshot, proofFrom } = found;
       const name = { id, start: fork.index, parent };
       await repository.writePlain(identityName(name), encodeIdentity(identity));
       start = { name, term, archived: fork, snapshot, proofFrom };
+      if (this.#deps.runsUserCode) this.#snapshotModifications = -1;
     }
     ownership.opened(id, admission);
     this.#onSuccession(admission, id);
@@ -266,9 +377,10 @@ export class Archiver {
     }
   }
 
-  #newTimelineId({ timelines }: Catalog): string {
-    const last = timelines.reduce((most, { id }) => Math.max(most, sequenceOf(id)), 0);
-    return timelineId(last + 1, this.#deps.random.bytes(4));
+  #newTimelineId(catalog: Catalog): string {
+    const suffix = this.#handover?.takeover?.suffix;
+    const random = suffix === undefined ? this.#deps.random.bytes(4) : Buffer.from(suffix, "hex");
+    return timelineId((sequenceOf(newestTimelineId(catalog)) || 0) + 1, random);
   }
 
   /** @param isFirst - whether the backup has never had data */
@@ -326,19 +438,17 @@ export class Archiver {
   async #maintain(writer: TimelineWriter, chosenIndex: number): Promise<void> {
     const { clock, schedule } = this.#deps;
     const housekeeper = this.#housekeeper as Housekeeper;
-    if (clock.monotonicMs() < this.#retentionFromMs) return;
+    const mayPrune = clock.monotonicMs() >= this.#retentionFromMs;
     const { snapshot, archived } = writer;
     const isDue =
       clock.wallMs() - snapshot.timeMs >= schedule.snapshotIntervalMs ||
       snapshot.index < chosenIndex;
-    this.#isMaintaining = true;
     try {
       if (
-        isDue &&
-        archived.index > snapshot.index &&
+        (this.#needsSnapshot() || (mayPrune && isDue && archived.index > snapshot.index)) &&
         clock.monotonicMs() >= this.#snapshotNotBeforeMs
       ) {
-        await this.#addSnapshot(writer);
+        await this.#addSnapshot(writer, false);
         this.#snapshotError = null;
         housekeeper.onSnapshot();
       }
@@ -348,27 +458,33 @@ export class Archiver {
       if (this.#writer === writer && !this.#isStopping)
         this.#snapshotError = `snapshot: ${describeFailure(error)}`;
     }
-    if (this.#writer === writer && !this.#isStopping) await housekeeper.step();
-    this.#isMaintaining = false;
+    if (mayPrune && this.#writer === writer && !this.#isStopping) await housekeeper.step();
   }
 
-  #addSnapshot(writer: TimelineWriter): Promise<void> {
-    const { source, logger, schedule, repository } = this.#deps;
+  #addSnapshot(writer: TimelineWriter, isLast: boolean): Promise<void> {
+    const deps = this.#deps;
+    const { source, logger, schedule, repository } = deps;
+    const modifications = this.#modifications;
     const identity = this.#identity as Identity;
     return this.#withSnapshot(async (reader, at) => {
       // In a later term the state may have come from another history.
       const { term, isLeader } = await source.status();
-      if (term !== writer.term || !isLeader) return;
+      if (term !== writer.term || !(isLeader || isLast)) return;
       // A snapshot beyond the last segment would make the segments in between look lost.
       while (writer.archived.index < at.index) {
+        if (this.#isStopping || this.#handover?.stage !== undefined) return;
         await this.#roundEnded.promise;
-        if (this.#writer !== writer || this.#roundError !== null || this.#isStopping) return;
+        if (this.#writer !== writer || this.#roundError !== null) return;
       }
-      await uploadSnapshot(this.#deps, writer.name, reader, at);
+      await uploadSnapshot(deps, writer.name, reader, at);
       // A lifecycle rule must not expire the identity before the objects that it describes.
       if (schedule.appendOnly)
-        await repository.writePlain(identityName(writer.name), encodeIdentity(identity));
+        await repository.writePlain(
+          `${identityName(writer.name)}-${Math.floor(at.timeMs)}`,
+          encodeIdentity(identity),
+        );
       writer.snapshot = snapshotAt(writer.name, at);
+      if (this.#writer === writer) this.#snapshotModifications = modifications;
       const fields = { index: at.index, bytes: reader.sizeBytes };
       logger.log("info", "backup_snapshot", `Backed up a snapshot at position ${at.index}`, fields);
     });
@@ -387,11 +503,20 @@ export class Archiver {
     return error ?? null;
   }
 
+  #whyDisowned(): string | null | undefined {
+    if (this.#disowned) return this.#disowned;
+    if (this.#handover?.stage !== undefined) return "another instance is taking it over";
+    if (this.#handover?.takeover === undefined) return this.#disowned;
+    return this.#roundError ?? undefined;
+  }
+
   #report(): void {
     const writer = this.#writer;
     const isActive = this.#isActive;
     this.#deps.source.report({
       isActive,
+      needsSnapshot: this.#needsSnapshot(),
+      disowned: this.#whyDisowned(),
       timeline: writer?.name.id ?? null,
       archived: writer?.archived ?? null,
       completeAtMs: this.#completeAtMs,

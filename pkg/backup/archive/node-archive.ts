@@ -1,4 +1,4 @@
-import { type LogIndex, toLogIndex } from "../../base/index.js";
+import { type Deferred, deferred, type LogIndex, toLogIndex } from "../../base/index.js";
 import type { History, NodeHistory } from "../../replication/history/index.js";
 import type { ArchiveHost, BackupHealth, LogArchive } from "../../replication/index.js";
 import type { OutcomeFiles } from "../../replication/outcomes/outcome-files.js";
@@ -9,6 +9,7 @@ import type { SkipList } from "../../replication/skip/skip-list.js";
 import { decodeMarker } from "../../replication/verification/wire.js";
 import type { RuntimeDeps } from "../../runtime/index.js";
 import { commandOf, digestHash, packEntries } from "../entry-codec.js";
+import type { TakeoverFile } from "../handover/takeover.js";
 import { BACKUP_LIMITS } from "../limits.js";
 import type { CompletionFile } from "./completion-file.js";
 import type { ArchiveProgress, ArchiveSource, PackedRange, SourceStatus } from "./source.js";
@@ -42,6 +43,10 @@ export interface NodeArchiveDeps extends RuntimeDeps {
   readonly outcomes?: OutcomeFiles | undefined;
   /** Replaces the state machine's `digest`. A checkpoint for which it returns undefined has none. */
   readonly digest?: (() => Promise<Digest | undefined>) | undefined;
+  /** BK-17: whether the node refuses writes while it does not own the backup. */
+  readonly requiresOwnership: boolean;
+  /** Set if an instance on an empty disk may replace this node. */
+  readonly takeoverFile: TakeoverFile | undefined;
   readonly startArchiver: (source: ArchiveSource) => RunningArchiver;
 }
 
@@ -60,6 +65,9 @@ export class NodeArchive implements LogArchive, ArchiveSource {
   /** The log may be compacted up to this index. */
   #released = 0;
   #chosenIndex: number | undefined;
+  #modifications = 0;
+  #disowned: string | null = null;
+  readonly #ownershipKnown: Deferred = deferred();
   #isClosed = false;
   /** When the backup last held every committed write, or else when it was first configured. */
   #completeAtMs: number;
@@ -74,10 +82,31 @@ export class NodeArchive implements LogArchive, ArchiveSource {
     this.#completeAtMs = this.#savedAtMs ?? this.#startedAtMs;
   }
 
-  start(): void {
+  async start(): Promise<void> {
+    const { takeoverFile, timers } = this.#deps;
+    const isClaimant = takeoverFile?.read() !== undefined;
+    if (isClaimant) this.#disowned = "it has yet to take it over";
     for (const warning of this.#deps.warnings)
       this.#deps.logger.log("warn", "backup_warning", `The backup is at risk: ${warning}`);
     this.#archiver = this.#deps.startArchiver(this);
+    if (takeoverFile === undefined) return;
+    // An unresponsive store does not keep its last owner from serving.
+    const cancel = isClaimant
+      ? undefined
+      : timers.after(BACKUP_LIMITS.admissionMsMax, () => this.#ownershipKnown.resolve());
+    await this.#ownershipKnown.promise;
+    cancel?.();
+  }
+
+  writeRefusal(): string | undefined {
+    if (this.#disowned === null || !this.#deps.requiresOwnership || !this.#isResponsible())
+      return undefined;
+    return `this node accepts no writes, because it does not own its backup: ${this.#disowned}`;
+  }
+
+  stateModified(): void {
+    this.#modifications += 1;
+    if (this.#progress) this.#progress = { ...this.#progress, needsSnapshot: true };
   }
 
   leadershipChanged({ isLeader, term }: ReturnType<ArchiveHost["view"]>): void {
@@ -113,7 +142,8 @@ export class NodeArchive implements LogArchive, ArchiveSource {
     const progress = isResponsible ? this.#progress : undefined;
     const error = progress === undefined ? null : (progress.error ?? this.#stallError(progress));
     const { timeline = null, archived, snapshotAtMs = null } = progress ?? {};
-    const active = error !== null ? "failing" : archived ? "archiving" : "starting";
+    const isComplete = archived && !progress?.needsSnapshot;
+    const active = error !== null ? "failing" : isComplete ? "archiving" : "starting";
     return {
       url,
       state: isResponsible ? active : "passive",
@@ -149,11 +179,12 @@ export class NodeArchive implements LogArchive, ArchiveSource {
     this.#saveCompletion(0);
     this.#isClosed = true;
     archiver.close();
-    const { isActive, archived, error } = this.#progress ?? {};
+    const { isActive, archived, error, needsSnapshot } = this.#progress ?? {};
     const { index } = host.applied();
     if (!(isActive || this.#isResponsible())) return;
     const nextTerm = archived && log.termAt(toLogIndex(archived.index + 1));
-    if ((archived?.index ?? -1) >= index || (nextTerm ?? 0) > (this.#led?.term ?? 0)) return;
+    const isComplete = (archived?.index ?? -1) >= index && !needsSnapshot;
+    if (isComplete || (nextTerm ?? 0) > (this.#led?.term ?? 0)) return;
     const reason =
       (isInTime && error) || `the upload took more than ${Math.round(timeoutMs / 1_000)} s`;
     const text = `The backup lacks the last writes until this node or another leader runs again: ${reason}`;
@@ -173,6 +204,8 @@ export class NodeArchive implements LogArchive, ArchiveSource {
       firstIndex: log.firstIndex,
       chosenIndex: this.#chosenIndex,
       appliedIndex: host.applied().index,
+      isDrained: host.isDrained(),
+      modifications: this.#modifications,
       mayMerge: (this.#deps.formatLevel() ?? MERGE_LEVEL) >= MERGE_LEVEL,
     };
   }
@@ -221,6 +254,8 @@ export class NodeArchive implements LogArchive, ArchiveSource {
 
   report(progress: ArchiveProgress): void {
     this.#progress = progress;
+    if (progress.disowned !== undefined) this.#disowned = progress.disowned;
+    if (progress.disowned !== undefined || progress.error !== null) this.#ownershipKnown.resolve();
     this.#reportedAtMs = this.#deps.clock.monotonicMs();
     this.#completeAtMs = progress.completeAtMs ?? this.#completeAtMs;
     this.#saveCompletion(progress.error === null ? BACKUP_LIMITS.busyHeadMs : 0);

@@ -1,6 +1,6 @@
-import type { Catalog, History } from "../catalog.js";
+import { type Catalog, type History, survivingHistories } from "../catalog.js";
 import { BACKUP_LIMITS } from "../limits.js";
-import { contestName, sequenceOf } from "../names.js";
+import { contestName, parseHandoverName, sequenceOf } from "../names.js";
 import { isOpenContest } from "../ownership/contest.js";
 import { BACKUP_RULES } from "../ownership/rules.js";
 
@@ -31,16 +31,14 @@ export function expiredObjects(
   const [current, ...others] = histories;
   if (current === undefined) return [];
   const cutoffMs = nowMs - retentionMs;
-  // After a gap, the earlier part of the window is in another history.
-  const coversWindow =
-    current.snapshots.length >= snapshotsMin && (current.snapshots[0]?.timeMs ?? nowMs) <= cutoffMs;
+  const covering = coveringHistories(catalog, cutoffMs, snapshotsMin);
   // An idle writer leaves a head marker only once in a while, and may still be running.
   const quietSinceMs = Math.min(cutoffMs, nowMs - 2 * BACKUP_LIMITS.idleHeadMs);
-  const held = others.filter((other) => isHeld(other, current, retentionMs, nowMs));
+  const held = others.filter((other) => isHeld(other, catalog, retentionMs, nowMs));
   const kept = [
     current,
     ...others.filter(
-      (one) => held.includes(one) || !coversWindow || one.end.timeMs >= quietSinceMs,
+      (one) => held.includes(one) || covering.includes(one) || one.end.timeMs >= quietSinceMs,
     ),
   ];
   const needed = new Set<string>();
@@ -65,18 +63,43 @@ export function expiredObjects(
   return [...expired, ...expiredRecords(catalog, current, new Set(expired))];
 }
 
+/** After a gap or a restore, the earlier part of the window is in the preceding histories. */
+function coveringHistories(
+  catalog: Catalog,
+  cutoffMs: number,
+  snapshotsMin: number,
+): readonly History[] {
+  const { histories } = catalog;
+  let snapshots = 0;
+  for (const history of survivingHistories(catalog)) {
+    snapshots += history.snapshots.length;
+    if (snapshots >= snapshotsMin && (history.snapshots[0]?.timeMs ?? Infinity) <= cutoffMs)
+      return histories.slice(0, histories.indexOf(history) + 1);
+  }
+  return histories;
+}
+
 /** Whether a superseded history is kept whole, because the current writer's policy is not its own. */
-function isHeld(other: History, { identity }: History, ownMs: number, nowMs: number): boolean {
+function isHeld(
+  other: History,
+  { histories, timelines }: Catalog,
+  ownMs: number,
+  nowMs: number,
+): boolean {
+  const identity = histories[0]?.identity;
   if (identity === undefined) return false;
-  const { generation, replacedAtMs } = identity.tenure;
+  const { generation } = identity.tenure;
   const retentionMs = BACKUP_RULES.retentionOfSuperseded(ownMs, other.identity);
   if (retentionMs === ownMs && other.identity?.tenure.generation === generation) return false;
+  const own = other.identity?.tenure.generation ?? 0;
+  const successor = timelines.find((one) => (one.identity?.tenure.generation ?? 0) > own);
+  const { replacedAtMs } = (successor?.identity ?? identity).tenure;
   return nowMs < Math.max(other.end.timeMs, replacedAtMs) + retentionMs;
 }
 
-/** The identities of timelines without other objects, and the contests that are over. */
+/** The records of timelines without other objects, and the contests that are over. */
 function expiredRecords(
-  { timelines, identityNames, contests }: Catalog,
+  { timelines, identityNames, contests, handovers }: Catalog,
   current: History,
   expired: ReadonlySet<string>,
 ): string[] {
@@ -88,7 +111,8 @@ function expiredRecords(
   // A later timeline may still be uploading its first snapshot.
   const earlier = [...unused].filter(([id]) => sequenceOf(id) < sequenceOf(current.id));
   const over = contests.filter((one) => !isOpenContest(one, current));
-  return [...earlier.map(([, name]) => name), ...over.map(contestName)];
+  const ended = handovers.filter((name) => earlier.some(([id]) => id === parseHandoverName(name)));
+  return [...ended, ...earlier.map(([, name]) => name), ...over.map(contestName)];
 }
 
 function keepFromFirstNeeded(

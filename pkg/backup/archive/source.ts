@@ -19,6 +19,10 @@ export interface SourceStatus {
   readonly appliedIndex: number;
   /** The last archived entry at which an operator chose a state that a replay may not reproduce. */
   readonly chosenIndex?: number | undefined;
+  /** Whether every write that the node has accepted is applied or refused. */
+  readonly isDrained?: boolean | undefined;
+  /** How often the state has changed without a log entry since the start. */
+  readonly modifications?: number | undefined;
   /** Whether the format level allows merging segments. */
   readonly mayMerge: boolean;
 }
@@ -40,6 +44,10 @@ export interface ArchiveProgress {
   readonly retainFrom: number | null;
   readonly snapshotAtMs: number | null;
   readonly error: string | null;
+  /** True while the running program may be unable to replay the log from the newest snapshot. */
+  readonly needsSnapshot?: boolean | undefined;
+  /** Why the node does not own the backup; null if it does. Undefined if that is not known yet. */
+  readonly disowned?: string | null | undefined;
   readonly warnings?: readonly string[] | undefined;
   /** When the backup last held every committed write, if the archiver knows. */
   readonly completeAtMs?: number | undefined;

@@ -163,10 +163,11 @@ export class TimelineWriter {
     const { repository } = this.#deps;
     const name = pointName(this.name, "head", end);
     const previous = this.#head && pointName(this.name, "head", this.#head);
+    if (name === previous) return;
     await repository.write(name, { metadata: {}, body: [] });
     this.#head = end;
     this.uploads += 1;
-    if (previous !== name && !this.#deps.schedule.appendOnly) this.#staleHead = previous;
+    if (!this.#deps.schedule.appendOnly) this.#staleHead = previous;
   }
 
   /** A failure must not delay the uploads. Retention deletes the markers that remain. */

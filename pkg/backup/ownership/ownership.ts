@@ -1,11 +1,11 @@
 import type { History as LogHistory, Relation } from "../../replication/history/index.js";
 import type { TimelineDeps } from "../archive/timeline-writer.js";
 import { type Catalog, type History, isUnused } from "../catalog.js";
-import { unlessUnreadable } from "../errors.js";
+import { rivalOf, type Takeover, type TakeoverFile } from "../handover/takeover.js";
 import type { Identity, RestoredFrom } from "../identity.js";
 import { BACKUP_LIMITS } from "../limits.js";
 import { type Manifest, type RecentCatalog, readManifest, recentCatalog } from "../manifest.js";
-import { type Contest, contestName, WRITER_NAME } from "../names.js";
+import { type Contest, contestName, handoverName } from "../names.js";
 import { isSibling } from "./contest.js";
 import { isRestoredFrom, relationTo } from "./relation.js";
 import { closeRequest, isRequested } from "./replacement.js";
@@ -19,10 +19,13 @@ import {
   restoreIds,
   tenureOf,
 } from "./succession.js";
+import { readWriter, writeWriter } from "./writer-record.js";
 
 export interface OwnershipDeps extends TimelineDeps {
   readonly schedule: TimelineDeps["schedule"] & { readonly retentionMs: number };
   readonly restoredFrom: RestoredFrom | undefined;
+  /** Set if an instance on an empty disk may replace this node. */
+  readonly takeoverFile?: TakeoverFile | undefined;
 }
 
 /** The backup belongs to another history. The message names the remedy. */
@@ -63,7 +66,7 @@ export class Ownership {
   #seen: string | null = null;
   #announcements = 0;
   #mustAnnounce = false;
-  #checkAtMs = Number.NEGATIVE_INFINITY;
+  #checkedAtMs = Number.NEGATIVE_INFINITY;
   /** When to look for a writer of an earlier release, which does not announce itself. */
   #relistAtMs: number[] = [];
   #contest: Contest | undefined;
@@ -78,9 +81,9 @@ export class Ownership {
    * @param maySummarize - false to list the whole backup
    * @throws NotOwner
    */
-  async admit(maySummarize: boolean): Promise<Admission> {
+  async admit(maySummarize: boolean, takeover: Takeover | undefined): Promise<Admission> {
     const { repository, source, origin, schedule, clock, restoredFrom } = this.#deps;
-    this.#seen = await this.#readWriter();
+    this.#seen = await readWriter(repository);
     const stored = await readManifest(repository);
     // A listing from the manifest on would miss a later writer whose timeline sorts before it.
     const isCurrent = stored !== undefined && this.#seen > stored.directory;
@@ -93,6 +96,7 @@ export class Ownership {
       this.#pending = "command";
       await closeRequest(repository, id, schedule.appendOnly);
     }
+    if (takeover && this.#pending !== "command") await this.checkTakeover(takeover, catalog);
     const right = this.#pending ?? (await this.#rightTo(catalog, history));
     const tenure = nextTenure({
       right,
@@ -119,6 +123,14 @@ export class Ownership {
     const isProvisional = right === "restore" && identity.tenure.provisionalAtMs !== null;
     const delays = isProvisional ? [ownerCheckMs, busyHeadMs, idleHeadMs] : [];
     this.#relistAtMs = delays.map((ms) => this.#deps.clock.monotonicMs() + 2 * ms);
+  }
+
+  /** @throws NotOwner */
+  async checkTakeover(takeover: Takeover, catalog: Catalog): Promise<void> {
+    const rival = rivalOf(takeover, catalog);
+    if (rival === undefined) return;
+    const cause = `another instance has continued it in timeline ${rival}`;
+    await this.#refuse(cause, await this.#deps.source.history());
   }
 
   async #rightTo(catalog: Catalog, own: LogHistory): Promise<Right> {
@@ -167,12 +179,12 @@ export class Ownership {
   }
 
   /** BK-10: looks for a writer that was admitted after this one. */
-  async check(timeline: string, isLast: boolean): Promise<Standing> {
+  async check(timeline: string, intervalMs: number): Promise<Standing> {
     const { repository, clock } = this.#deps;
-    if (!isLast && !this.#mustAnnounce && clock.monotonicMs() < this.#checkAtMs)
+    if (!this.#mustAnnounce && clock.monotonicMs() < this.#checkedAtMs + intervalMs)
       return this.#deposedAtMs === undefined ? "owner" : "deposed";
-    const found = await this.#readWriter();
-    this.#checkAtMs = clock.monotonicMs() + BACKUP_LIMITS.ownerCheckMs;
+    const found = await readWriter(repository);
+    this.#checkedAtMs = clock.monotonicMs();
     if (clock.monotonicMs() >= (this.#relistAtMs[0] ?? Number.POSITIVE_INFINITY)) {
       this.#relistAtMs.shift();
       this.doubt();
@@ -187,7 +199,7 @@ export class Ownership {
     if (!this.#mustAnnounce) return "owner";
     this.#announcements += 1;
     const writer = `${timeline}/${this.#announcements}`;
-    await repository.writePlain(WRITER_NAME, { writer });
+    await writeWriter(repository, writer);
     this.#seen = writer;
     this.#mustAnnounce = false;
     return "owner";
@@ -217,7 +229,11 @@ export class Ownership {
     if (tenure.replacedAtMs === own.tenure.replacedAtMs && rival !== "promoted")
       this.#beginContest(latest.identity, own.history);
     await this.#recordContest();
-    const isEntitled = this.#isIncumbent && rival !== "promoted";
+    // A successor that found this node unresponsive has acknowledged writes since.
+    const isReplaced =
+      this.#deps.takeoverFile !== undefined &&
+      catalog.handovers.includes(handoverName(timeline, "requested"));
+    const isEntitled = this.#isIncumbent && rival !== "promoted" && !isReplaced;
     if (isEntitled && BACKUP_RULES.mayReclaim(own.tenure, tenure)) this.#pending = "reclaim";
     else this.#hasYielded = true;
     return "displaced";
@@ -238,11 +254,6 @@ export class Ownership {
     await repository.writePlain(contestName({ ...previous, timeMs }), {});
     this.#contest = { ...previous, timeMs };
     if (!this.#deps.schedule.appendOnly) await repository.store.delete(contestName(previous));
-  }
-
-  async #readWriter(): Promise<string> {
-    const metadata = await unlessUnreadable(this.#deps.repository.readPlain(WRITER_NAME));
-    return String(metadata?.writer ?? "");
   }
 }
 

@@ -2,6 +2,7 @@ import { delay, type Timers } from "../../runtime/index.js";
 import { BackupError, unlessUnreadable } from "../errors.js";
 import { parseReplacementName, replacementName } from "../names.js";
 import type { Repository } from "../repository.js";
+import { versionPrefix } from "../stores/write-once-store.js";
 
 const POLL_MS = 250;
 /** A refused node lists the backup after a pause that grows with the duration of a listing. */
@@ -21,7 +22,8 @@ export async function requestReplacement(
   const name = replacementName(id);
   if (parseReplacementName(name) === undefined)
     throw new BackupError("BACKUP_TARGET", `${id} is not an id of 16 hexadecimal digits`, HINT);
-  await repository.writePlain(name, {});
+  const isRepeated = (await repository.store.list({ prefix: name })).length > 0;
+  await (isRepeated ? repository.writeOnce() : repository).writePlain(name, {});
   let isOpen = true;
   try {
     for (let polls = 0; polls < POLLS_MAX; polls += 1) {
@@ -37,17 +39,19 @@ export async function requestReplacement(
 }
 
 export async function isRequested(repository: Repository, id: string): Promise<boolean> {
-  const request = await unlessUnreadable(repository.readPlain(replacementName(id)));
+  const request = await unlessUnreadable(repository.writeOnce().readPlain(replacementName(id)));
   return request !== undefined && request.isClosed !== true;
 }
 
-/** Deletes a request, or overwrites it where deleting is not allowed. */
-export function closeRequest(
+/** Deletes a request, or marks it as closed where deleting is not allowed. */
+export async function closeRequest(
   repository: Repository,
   id: string,
   appendOnly: boolean,
 ): Promise<void> {
   const name = replacementName(id);
-  const overwrite = () => repository.writePlain(name, { isClosed: true });
-  return appendOnly ? overwrite() : repository.store.delete(name).catch(overwrite);
+  const mark = (): Promise<void> => repository.writeOnce().writePlain(name, { isClosed: true });
+  if (appendOnly || (await repository.store.list({ prefix: versionPrefix(name) })).length > 0)
+    return mark();
+  return repository.store.delete(name).catch(mark);
 }

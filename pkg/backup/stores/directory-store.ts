@@ -7,9 +7,10 @@ import type { Random } from "../../runtime/index.js";
 import { BackupError, missingObject } from "../errors.js";
 import { parseIdentityName, parseName } from "../names.js";
 import { isInRange, type NameRange, type ObjectStore, type StoredObject } from "../object-store.js";
+import { VolumeGuard, type VolumeRecord } from "./volume-guard.js";
 
 const PARTIAL = /(\.[0-9a-f]{16})?\.partial$/;
-const TOP_LEVEL = /^(writer|manifest|(contest|replace)-[^/]*)$/;
+const TOP_LEVEL = /^(writer|manifest|(contest|replace|handover|0)-[^/]*)$/;
 /** Timelines, and those of the regions one level below. */
 const DEPTH_MAX = 3;
 const READ_BYTES = 1024 * 1024;
@@ -49,19 +50,31 @@ export class DirectoryStore implements ObjectStore {
   readonly #root: string;
   readonly #freeBytesMin: number;
   readonly #random: Random;
+  readonly #guard: VolumeGuard | undefined;
 
   /** @param freeBytesMin - space to leave on the volume, which may also hold the database */
-  constructor(url: string, freeBytesMin: number, random: Random) {
+  constructor(url: string, freeBytesMin: number, random: Random, volume?: VolumeRecord) {
     this.#random = random;
     this.url = url;
     this.#root = fileURLToPath(url);
     this.#freeBytesMin = freeBytesMin;
+    this.#guard = volume && new VolumeGuard(this.#root, volume);
+  }
+
+  async #checkVolume(): Promise<void> {
+    await this.#guard?.check().catch((error: unknown) => {
+      throw error instanceof BackupError ? error : this.#unavailable(error);
+    });
   }
 
   async list(range: NameRange = {}): Promise<StoredObject[]> {
+    await this.#checkVolume();
     const objects: StoredObject[] = [];
-    for await (const { name, size } of this.#walk("", 1, range))
-      if (!PARTIAL.test(name) && isInRange(name, range)) objects.push({ name, sizeBytes: size });
+    for await (const { name, size } of this.#walk("", 1, range)) {
+      if (PARTIAL.test(name) || !isInRange(name, range)) continue;
+      objects.push({ name, sizeBytes: size });
+      if (range.firstOnly) break;
+    }
     return objects;
   }
 
@@ -75,7 +88,7 @@ export class DirectoryStore implements ObjectStore {
       throw this.#unavailable(error);
     };
     const names = await readdir(join(this.#root, prefix)).catch(ifPresent);
-    for (const name of (names ?? []).filter((one) => one !== "lost+found")) {
+    for (const name of (names ?? []).filter((one) => one !== "lost+found").sort()) {
       if (!mayContain(prefix + name, range)) continue;
       const found = await stat(join(this.#root, prefix, name)).catch(ifPresent);
       if (found?.isFile()) yield { name: prefix + name, size: found.size, mtimeMs: found.mtimeMs };
@@ -88,6 +101,7 @@ export class DirectoryStore implements ObjectStore {
     const path = join(this.#root, name);
     // Two leaders can write the same name at once.
     const partial = `${path}.${Buffer.from(this.#random.bytes(8)).toString("hex")}.partial`;
+    await this.#checkVolume();
     try {
       const created = await mkdir(dirname(path), { recursive: true, mode: 0o700 });
       for (let at = dirname(path); created !== undefined && at.length >= created.length; ) {
@@ -97,6 +111,7 @@ export class DirectoryStore implements ObjectStore {
       await this.#write(partial, body);
       await rename(partial, path);
       await syncDirectory(dirname(path));
+      await this.#guard?.remember();
     } catch (error) {
       await rm(partial, { force: true }).catch(() => {});
       throw this.#unavailable(error);
@@ -106,6 +121,11 @@ export class DirectoryStore implements ObjectStore {
   async #write(path: string, body: AsyncIterable<Uint8Array>): Promise<void> {
     const handle = await open(path, "w", 0o600);
     try {
+      if (process.getuid?.() === 0) {
+        // The node's user must be able to read what nornicctl writes as root.
+        const { uid, gid } = await stat(this.#root);
+        if (uid !== 0) await handle.chown(uid, gid).catch(() => {});
+      }
       for await (const part of body) {
         const { bavail, bsize } = await statfs(this.#root);
         if (bavail * bsize - part.length < this.#freeBytesMin)
@@ -119,6 +139,7 @@ export class DirectoryStore implements ObjectStore {
   }
 
   async *get(name: string, firstBytes = READ_BYTES): AsyncIterable<Uint8Array> {
+    await this.#checkVolume();
     try {
       yield* createReadStream(join(this.#root, name), { highWaterMark: firstBytes });
     } catch (error) {

@@ -2,6 +2,7 @@ import type { Random, Timers } from "../../runtime/index.js";
 import type { ObjectStore } from "../object-store.js";
 import { DirectoryStore } from "./directory-store.js";
 import type { S3Access } from "./s3-access.js";
+import type { VolumeRecord } from "./volume-guard.js";
 
 /** Where a backup is stored, as plain data that can be sent to a worker thread. */
 export interface StoreLocation {
@@ -10,16 +11,17 @@ export interface StoreLocation {
   readonly s3: S3Access | undefined;
   /** Space that a directory store leaves free on its volume. */
   readonly freeBytesMin: number;
+  readonly volume?: VolumeRecord | undefined;
 }
 
 /** Does not contact the store. The S3 client is loaded only for a bucket. */
 export async function openStore(
-  { url, s3, freeBytesMin }: StoreLocation,
+  { url, s3, freeBytesMin, volume }: StoreLocation,
   timers: Timers,
   random: Random,
   onRetry?: (text: string) => void,
 ): Promise<ObjectStore> {
-  if (s3 === undefined) return new DirectoryStore(url, freeBytesMin, random);
+  if (s3 === undefined) return new DirectoryStore(url, freeBytesMin, random, volume);
   const { S3Store } = await import("./s3-store.js");
   return new S3Store(url, s3, { sdk: await import("./s3-sdk.js"), timers, random, onRetry });
 }

@@ -4,6 +4,8 @@ export interface S3Access {
   /** Without the two keys, the AWS credential chain is used. */
   readonly accessKeyId?: string | undefined;
   readonly secretAccessKey?: string | undefined;
+  /** Read again for each request. */
+  readonly secretAccessKeyFile?: string | null | undefined;
   readonly addressing?: "path" | "virtual" | undefined;
   readonly serverSideEncryption?: "AES256" | "aws:kms" | "aws:kms:dsse" | null | undefined;
   readonly kmsKeyId?: string | null | undefined;

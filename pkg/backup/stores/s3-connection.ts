@@ -1,6 +1,7 @@
 import { deferred } from "../../base/index.js";
 import { delay, type Random, type Timers } from "../../runtime/index.js";
 import { BackupError } from "../errors.js";
+import { rereadSecret } from "./reread-secret.js";
 import type { S3Access } from "./s3-access.js";
 import { hintFor, isCorrectable, isTransient, reasonOf, statusOf } from "./s3-errors.js";
 import type * as Sdk from "./s3-sdk.js";
@@ -28,6 +29,16 @@ const DELAY_MS_MIN = 100;
 const DELAY_MS_MAX = 15_000;
 const STOPPING = "the node is stopping";
 
+function credentialsOf(accessKeyId: string, initial: string, { secretAccessKeyFile }: S3Access) {
+  let secretAccessKey = initial;
+  if (!secretAccessKeyFile) return { accessKeyId, secretAccessKey };
+  return async () => {
+    secretAccessKey = rereadSecret(secretAccessKeyFile) || secretAccessKey;
+    // The SDK caches credentials until they expire.
+    return { accessKeyId, secretAccessKey, expiration: new Date(0) };
+  };
+}
+
 /** The client of an S3 service, with timeouts and retries. */
 export class S3Connection {
   readonly #url: string;
@@ -48,7 +59,8 @@ export class S3Connection {
     this.#client = new deps.sdk.S3Client({
       endpoint,
       region,
-      ...(accessKeyId && secretAccessKey && { credentials: { accessKeyId, secretAccessKey } }),
+      ...(accessKeyId &&
+        secretAccessKey && { credentials: credentialsOf(accessKeyId, secretAccessKey, access) }),
       forcePathStyle: addressing !== "virtual",
       // The SDK's retries cover neither the body of a response nor its validation.
       maxAttempts: 1,

@@ -70,19 +70,19 @@ export class S3Store implements ObjectStore {
       const page = await this.#listPage(range, token);
       objects.push(...page.objects.filter(({ name }) => isInRange(name, range)));
       token = page.next;
-    } while (token !== undefined);
+    } while (token !== undefined && !(range.firstOnly && objects.length > 0));
     return objects;
   }
 
   /** BK-13: a page counts only if it states whether another follows. */
   #listPage(
-    { prefix = "", after }: NameRange,
+    { prefix = "", after, firstOnly }: NameRange,
     token: string | undefined,
   ): Promise<{ objects: StoredObject[]; next: string | undefined }> {
     const input = {
       Bucket: this.#bucket,
       Prefix: this.#prefix + prefix,
-      MaxKeys: PAGE_OBJECTS,
+      MaxKeys: firstOnly ? 1 : PAGE_OBJECTS,
       ContinuationToken: token,
       StartAfter: token === undefined && after !== undefined ? this.#prefix + after : undefined,
     };

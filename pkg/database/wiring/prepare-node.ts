@@ -44,9 +44,8 @@ export async function prepareNode(
     const config = { ...loaded, nodeId };
     const logger = labelsLog ? parent.child({ node: nodeId, mode: config.mode }) : parent;
     const storage = await openStorage(config, logger);
-    const restored = { ...config, backup: { ...config.backup, restoreIfEmpty: false } };
-    const all = { ...options, logger, onClosed, kind: GRAPH_KIND };
-    return withReplica(system, restored, storage, all, async (replica) => ({
+    const all = { ...options, logger, onClosed, kind: GRAPH_KIND, isRestored: true };
+    return withReplica(system, config, storage, all, async (replica) => ({
       ...replica,
       storage,
       config,

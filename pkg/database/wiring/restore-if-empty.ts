@@ -10,7 +10,7 @@ import { fileStamp } from "../../replication/set-aside/inventory.js";
 import type { FileSystem, Logger } from "../../runtime/index.js";
 import { nodeFileSystem } from "../../runtime/node/file-system.js";
 import { systemClock } from "../../runtime/node/time.js";
-import { latestState, withBackup } from "../../wiring/restore/restore-if-empty.js";
+import { takeBackupOver, withBackup } from "../../wiring/restore/restore-if-empty.js";
 import { stageNode } from "./stage-node.js";
 
 /**
@@ -32,8 +32,8 @@ export async function restoreIfEmpty(
   if (target.isInterrupted() ? existsSync(intent) : isEmpty) {
     await withBackup(config, async (repository) => {
       const { url } = repository.store;
-      const found = await latestState(repository, config, STORED_GRAPH, logger);
-      if (found === undefined) return;
+      const { found, claim } = await takeBackupOver(repository, config, STORED_GRAPH, logger);
+      if (found === undefined) return claim(directories.replicationDir);
       const source = {
         ...found,
         load: (storage: StateMachine) => replay(found.plan, repository, storage),
@@ -43,6 +43,7 @@ export async function restoreIfEmpty(
       const options = { source, stage: target.stage, wanted, joins: false, bootstrap: undefined };
       try {
         const { nodeId, position } = await stageNode(options, "graph");
+        await claim(target.stage.replicationDir);
         writeFileSync(intent, "", { flush: true });
         await fileSystem.syncDirectory(config.dataDir);
         await target.swap(nodeId, fileStamp(systemClock.wallMs()));

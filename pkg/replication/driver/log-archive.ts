@@ -8,11 +8,21 @@ export interface ArchiveHost {
   applied(): Position;
   /** Disk space that writes may still use, as of the last check. */
   spareBytes(): number;
+  /** Whether every write that the node has accepted is applied or refused. */
+  isDrained(): boolean;
 }
+
+/** The admin action that reports a change of the state without a log entry. */
+export const STATE_MODIFIED_ACTION = "state modified";
 
 /** The continuous backup of a node. No write waits for it. */
 export interface LogArchive {
-  start(): void;
+  /** Resolves when `writeRefusal` is known. */
+  start(): Promise<void>;
+  /** Why the node must not acknowledge writes; undefined if it may. */
+  writeRefusal(): string | undefined;
+  /** Requests a snapshot, because replaying the log no longer reproduces the state. */
+  stateModified(): void;
   /** Called when the node has gained or lost leadership. */
   leadershipChanged(view: CoreView): void;
   /** Lowers a compaction target to keep the entries that are not archived yet, within a bound. */

@@ -30,7 +30,7 @@ import { info } from "./events.js";
 import { HistoryKeeper } from "./history-keeper.js";
 import { LargeEntries } from "./large-entries.js";
 import { LatencyHistory } from "./latency-history.js";
-import type { ArchiveHost, LogArchive } from "./log-archive.js";
+import { type ArchiveHost, type LogArchive, STATE_MODIFIED_ACTION } from "./log-archive.js";
 import type { AdminCommand, MemberRequest, Mode, ModeHost } from "./mode.js";
 import { NodeReads } from "./node-reads.js";
 import { toReplicationError } from "./peers/admin-rpc.js";
@@ -206,11 +206,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       onCorruption: (found) => mode.setCorruption(found),
     });
     this.#gate = deps.openGate?.(this.#gateHost());
-    this.#archive = deps.openArchive?.({
-      view: () => this.#driver.view(),
-      applied: () => this.#driver.applier.applied,
-      spareBytes: () => this.#disk.spareBytes(),
-    });
+    this.#archive = deps.openArchive?.(this.#archiveHost());
     this.#history = deps.history && this.#openHistory(deps.history);
     mode.bind(this.#modeHost());
   }
@@ -248,6 +244,17 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       peerAhead: () => this.#deps.historyGate?.peerAhead(),
       emit: (event) => this.#deps.listener.onEvent(event),
       fail: (error) => this.#driver.fail(error),
+    };
+  }
+
+  #archiveHost(): ArchiveHost {
+    const driver = this.#driver;
+    return {
+      view: () => driver.view(),
+      applied: () => driver.applier.applied,
+      spareBytes: () => this.#disk.spareBytes(),
+      isDrained: () =>
+        this.#pendingCount === 0 && driver.applier.applied.index >= driver.view().commitIndex,
     };
   }
 
@@ -297,7 +304,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     node.#logFaultTolerance();
     node.#scheduleHousekeeping();
     node.#scrubber.start();
-    node.#archive?.start();
+    if (node.#archive !== undefined) await node.#archive.start();
     return node;
   }
 
@@ -356,12 +363,18 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     const failure = this.#failureError();
     if (failure !== undefined) this.#deps.listener.onAdminResult(call, failure);
     else if (command.action === "compact") void this.#compact(call);
+    else if (command.action === STATE_MODIFIED_ACTION) this.#onStateModified(call);
     else if (command.action === HISTORY_ACTION) this.#reportHistory(call);
     else if (command.action === COORDINATE_ACTION) void this.#coordinate(call, command.args);
     else
       this.#deps.mode.administer(command, (outcome) =>
         this.#deps.listener.onAdminResult(call, outcome),
       );
+  }
+
+  #onStateModified(call: number): void {
+    this.#archive?.stateModified();
+    this.#deps.listener.onAdminResult(call, null);
   }
 
   #reportHistory(call: number): void {
@@ -451,6 +464,13 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
    * and internal ones.
    */
   #append(offered: readonly Write[]): void {
+    const refusal = this.#archive?.writeRefusal();
+    if (refusal !== undefined) {
+      const hint = "the write was not applied; send it to the instance that owns the backup";
+      const refused = new ReplicationError("NO_LEADER", refusal, { hint });
+      for (const write of offered) write.onResult({ refused });
+      return;
+    }
     const writes = offered.some(isFenced) ? admitByTerm(offered, this.#driver.view()) : offered;
     if (this.#gate === undefined) this.#appendAdmitted(writes);
     else this.#gate.admit(writes, (admitted) => this.#appendAdmitted(admitted));
@@ -612,6 +632,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     if (this.#driver.failure !== undefined || state === "stopping") return undefined;
     return (
       this.#history?.isolation() ??
+      this.#archive?.writeRefusal() ??
       this.#syncs.overdue ??
       this.#gate?.stall ??
       watchdog?.stall ??

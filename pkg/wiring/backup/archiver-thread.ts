@@ -1,22 +1,11 @@
 import { MessageChannel, type MessagePort, type Worker } from "node:worker_threads";
-import type {
-  ArchiveProgress,
-  ArchiveSource,
-  RestoredFrom,
-  RunningArchiver,
-} from "../../backup/index.js";
+import type { ArchiveProgress, ArchiveSource, RunningArchiver } from "../../backup/index.js";
 import type { Cancel, Logger, Timers } from "../../runtime/index.js";
 import { THREAD_LIMITS } from "../../runtime/node/thread-limits.js";
 import { startThread, threadProgram } from "../../runtime/node/threads.js";
 import { type SnapshotCalls, snapshotHandlers } from "../../threads/remote-snapshots.js";
 import { connectCalls, type Remote, serveCalls } from "../../threads/thread-calls.js";
-import type { BackupSetup } from "./backup-setup.js";
-
-export interface ArchiverSetup {
-  readonly backup: BackupSetup;
-  readonly modifiedAt: number;
-  readonly restoredFrom: RestoredFrom | undefined;
-}
+import type { ArchiverSetup } from "./start-archiver.js";
 
 export interface ArchiverWorkerData extends ArchiverSetup {
   /** Serves the `ArchiveSource` and the logger. */

@@ -1,7 +1,9 @@
 import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import type { ArchiveSchedule, SnapshotOrigin, StoreLocation } from "../../backup/index.js";
 import type { Config, Secret } from "../../config/index.js";
 import type { StoredIdentity } from "../../data-dir/identity.js";
+import { FILES } from "../../data-dir/layout.js";
 import { STORED_GRAPH, storedKind } from "../../data-dir/stored-kinds.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { locationWarnings } from "./location-warnings.js";
@@ -16,12 +18,15 @@ export interface BackupAccess {
 export interface BackupSetup extends BackupAccess {
   readonly schedule: ArchiveSchedule;
   readonly origin: SnapshotOrigin;
+  readonly encryptionKeyFile: string | null;
+  readonly restoresIfEmpty: boolean;
   readonly logBytesMax: number;
   readonly warnings: readonly string[];
   /** Whether the archiver gets a thread of its own. */
   readonly hasThread: boolean;
 }
 
+const KEY_FIELD = "NORNICDB_BACKUP_ENCRYPTION_KEY_FILE";
 const KEY_CHARS_MIN = 32;
 const FREE_BYTES_MIN = 64 * 1024 * 1024;
 
@@ -35,6 +40,8 @@ export function toBackupSetup(config: Config, identity: StoredIdentity): BackupS
   return {
     location: { ...location, s3: location.s3 && { ...location.s3, failsFast: true } },
     encryptionKey,
+    encryptionKeyFile: config.backup.encryptionKeyFile,
+    restoresIfEmpty: config.backup.restoreIfEmpty === true,
     schedule: { intervalMs, snapshotIntervalMs, retentionMs, snapshotsMin, appendOnly },
     origin: {
       clusterId,
@@ -54,17 +61,25 @@ export function backupUrlOf({ mode, region }: Config, url: string): string {
 }
 
 /** @throws ReplicationError `INVALID` if a secret is missing or unreadable */
-export function toBackupAccess({ backup, diskReserveBytes }: Config, url: string): BackupAccess {
-  const field = "NORNICDB_BACKUP_ENCRYPTION_KEY_FILE";
-  const encryptionKey = readSecret(backup.encryptionKey, backup.encryptionKeyFile, field);
-  if (encryptionKey !== undefined && encryptionKey.length < KEY_CHARS_MIN) {
-    const hint = "create a key with openssl rand -base64 32";
-    const message = `${field} holds fewer than ${KEY_CHARS_MIN} characters`;
-    throw new ReplicationError("INVALID", message, { field, hint });
-  }
+export function toBackupAccess(
+  { backup, cluster, diskReserveBytes }: Config,
+  url: string,
+): BackupAccess {
+  const encryptionKey = checkKey(
+    readSecret(backup.encryptionKey, backup.encryptionKeyFile, KEY_FIELD),
+  );
   const s3 = url.startsWith("s3:") ? toS3Access(backup.s3) : undefined;
   const freeBytesMin = FREE_BYTES_MIN + 2 * diskReserveBytes;
-  return { location: { url, s3, freeBytesMin }, encryptionKey };
+  const volume = { path: join(cluster.dataDir, FILES.backupVolume) };
+  return { location: { url, s3, freeBytesMin, volume }, encryptionKey };
+}
+
+/** @throws ReplicationError `INVALID` if the key is too short */
+export function checkKey(key: string | undefined): string | undefined {
+  if (key === undefined || key.length >= KEY_CHARS_MIN) return key;
+  const hint = "create a key with openssl rand -base64 32";
+  const message = `${KEY_FIELD} holds fewer than ${KEY_CHARS_MIN} characters`;
+  throw new ReplicationError("INVALID", message, { field: KEY_FIELD, hint });
 }
 
 function toS3Access(s3: Config["backup"]["s3"]): StoreLocation["s3"] {
@@ -82,6 +97,7 @@ function toS3Access(s3: Config["backup"]["s3"]): StoreLocation["s3"] {
     serverSideEncryption: s3.serverSideEncryption,
     kmsKeyId: s3.kmsKeyId,
     retryTimeoutMs: s3.retryTimeoutMs,
+    secretAccessKeyFile: s3.secretAccessKeyFile,
     ...((s3.accessKeyId !== null || secret !== undefined) && {
       accessKeyId: required(s3.accessKeyId, "NORNICDB_BACKUP_S3_ACCESS_KEY_ID"),
       secretAccessKey: required(secret, field),

@@ -1,22 +1,22 @@
 import { parentPort, workerData } from "node:worker_threads";
-import { Archiver } from "../../backup/archive/archiver.js";
 import type { ArchiveProgress, ArchiveSource } from "../../backup/index.js";
-import { Repository } from "../../backup/repository.js";
 import { openStore } from "../../backup/stores/open-store.js";
 import { invariant } from "../../base/index.js";
 import type { Logger } from "../../runtime/index.js";
+import { nodeFileSystem } from "../../runtime/node/file-system.js";
 import { collectOnRequest } from "../../runtime/node/garbage-collection.js";
 import { systemRandom } from "../../runtime/node/random.js";
 import { systemClock, systemTimers } from "../../runtime/node/time.js";
 import { openRemoteSnapshot } from "../../threads/remote-snapshots.js";
 import { connectCalls, serveCalls } from "../../threads/thread-calls.js";
 import type { ArchiverCalls, ArchiverWorkerData, SourceCalls } from "./archiver-thread.js";
+import { startArchiver } from "./start-archiver.js";
 
 collectOnRequest();
 
 /** Entry point of the thread that uploads the continuous backup. */
 invariant(parentPort !== null, "this file runs as a worker thread");
-const { backup, modifiedAt, restoredFrom, source: port } = workerData as ArchiverWorkerData;
+const { source: port, ...setup } = workerData as ArchiverWorkerData;
 const node = connectCalls<SourceCalls>(port);
 let lastProgress: ArchiveProgress | undefined;
 
@@ -34,19 +34,16 @@ const source: ArchiveSource = {
 };
 
 const logger: Logger = { log: (...line) => node.tell("log", line), child: () => logger };
-const store = await openStore(backup.location, systemTimers, systemRandom);
-const archiver = new Archiver({
-  ...backup,
-  modifiedAt,
-  restoredFrom,
+const store = await openStore(setup.backup.location, systemTimers, systemRandom);
+const archiver = startArchiver(setup, {
   source,
-  repository: new Repository(store, backup.encryptionKey, systemRandom),
+  store,
+  fileSystem: nodeFileSystem(),
   clock: systemClock,
   timers: systemTimers,
   random: systemRandom,
   logger,
 });
-archiver.start();
 serveCalls(parentPort, {
   stop: async () => {
     await archiver.stop();

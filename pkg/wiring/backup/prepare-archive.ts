@@ -1,10 +1,9 @@
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { Archiver } from "../../backup/archive/archiver.js";
 import { CompletionFile } from "../../backup/archive/completion-file.js";
 import { NodeArchive, type RunningArchiver } from "../../backup/archive/node-archive.js";
+import { TakeoverFile } from "../../backup/handover/takeover.js";
 import type { ArchiveSource } from "../../backup/index.js";
-import { Repository } from "../../backup/repository.js";
 import { openStore } from "../../backup/stores/open-store.js";
 import { FILES } from "../../data-dir/layout.js";
 import type { NodeHistory } from "../../replication/history/index.js";
@@ -17,8 +16,9 @@ import type { KindTraits } from "../kinds/state-kind.js";
 import type { NodeSetup } from "../modes/node-setup.js";
 import type { NodeSystem } from "../node-system.js";
 import { readRestoredFrom } from "../restore/restored-from.js";
-import { type ArchiverSetup, ArchiverThread } from "./archiver-thread.js";
+import { ArchiverThread } from "./archiver-thread.js";
 import type { BackupSetup } from "./backup-setup.js";
+import { type ArchiverSetup, startArchiver } from "./start-archiver.js";
 import { throttledDigest } from "./throttled-digest.js";
 
 interface ArchiveDeps {
@@ -43,8 +43,23 @@ export async function prepareArchive(
   const file = join(setup.directory, FILES.modifiedAt);
   const modifiedAt = existsSync(file) ? Number(readFileSync(file, "utf8")) : -1;
   const restoredFrom = readRestoredFrom(system.fileSystem, setup.directory);
-  const archiverSetup = { backup, modifiedAt, restoredFrom };
-  const startArchiver = backup.hasThread
+  const { location } = backup;
+  const completionFile = new CompletionFile(system.fileSystem, setup.directory, location.url);
+  const takeoverFile = new TakeoverFile(system.fileSystem, setup.directory, location.url);
+  const isReplaceable =
+    backup.restoresIfEmpty && setup.raft === undefined && setup.ha === undefined;
+  if (!isReplaceable) await takeoverFile.remove();
+  const wasUsed = completionFile.read() !== undefined;
+  const volume = location.volume && { ...location.volume, isWritable: true, wasUsed };
+  const archiverSetup: ArchiverSetup = {
+    backup: { ...backup, location: { ...location, volume } },
+    directory: setup.directory,
+    modifiedAt,
+    restoredFrom,
+    runsUserCode: kind.runsUserCode,
+    isReplaceable,
+  };
+  const start = backup.hasThread
     ? (source: ArchiveSource) => new ArchiverThread(archiverSetup, source, deps)
     : await inThisThread(deps, archiverSetup);
   const isNew = log.last.index === 0 && stateMachine.lost === undefined;
@@ -65,26 +80,26 @@ export async function prepareArchive(
       url: backup.location.url,
       logBytesMax: backup.logBytesMax,
       intervalMs: backup.schedule.intervalMs,
-      completionFile: new CompletionFile(system.fileSystem, setup.directory, backup.location.url),
+      completionFile,
+      requiresOwnership: backup.restoresIfEmpty,
+      takeoverFile: isReplaceable ? takeoverFile : undefined,
       warnings: backup.warnings,
       formatLevel: () => deps.level.current?.level,
       startedEmpty,
       checkSnapshotSpace: () => checkSnapshotSpace(deps, backup),
       digest: kind.hasIncrementalDigest ? undefined : throttledDigest(stateMachine, system),
-      startArchiver,
+      startArchiver: start,
     });
 }
 
 async function inThisThread(
   { system, logger }: ArchiveDeps,
-  { backup, ...stored }: ArchiverSetup,
+  setup: ArchiverSetup,
 ): Promise<(source: ArchiveSource) => RunningArchiver> {
   const store =
-    system.backupStore ?? (await openStore(backup.location, system.timers, system.random));
-  const repository = new Repository(store, backup.encryptionKey, system.random);
+    system.backupStore ?? (await openStore(setup.backup.location, system.timers, system.random));
   return (source) => {
-    const archiver = new Archiver({ ...system, ...backup, ...stored, source, repository, logger });
-    archiver.start();
+    const archiver = startArchiver(setup, { ...system, source, store, logger });
     return { stop: () => archiver.stop(), close: () => store.close() };
   };
 }

@@ -1,8 +1,10 @@
 import { existsSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { isUnused } from "../../backup/catalog.js";
+import { type Catalog, isUnused, newestTimelineId } from "../../backup/catalog.js";
 import { BackupError } from "../../backup/errors.js";
+import { requestHandover } from "../../backup/handover/request.js";
+import { newTakeover, TakeoverFile } from "../../backup/handover/takeover.js";
 import { planRecovery } from "../../backup/recovery/plan.js";
 import { originOf } from "../../backup/recovery/replay.js";
 import { chooseHistory } from "../../backup/recovery/target.js";
@@ -20,6 +22,7 @@ import { nodeFileSystem } from "../../runtime/node/file-system.js";
 import { systemRandom } from "../../runtime/node/random.js";
 import { systemTimers } from "../../runtime/node/time.js";
 import { backupUrlOf, toBackupAccess } from "../backup/backup-setup.js";
+import { nodeSystem } from "../node-system.js";
 import { backupContent, stageApplication } from "./stage-application.js";
 
 const SETTING = "NORNICDB_BACKUP_RESTORE_IF_EMPTY";
@@ -49,7 +52,8 @@ export async function stageRestoreIfEmpty(
   if ((await stateMachine.getWALPosition()).index > 0) return;
   await fileSystem.makeDirectory(replicationDir);
   await withBackup(config, async (repository) => {
-    const found = await latestState(repository, config, application, logger);
+    const { found, claim } = await takeBackupOver(repository, config, application, logger);
+    await claim(replicationDir);
     if (found === undefined) return;
     const source = { ...found, application, ...(await backupContent(found.plan, repository)) };
     await replaceFile(fileSystem, intent, []);
@@ -90,24 +94,47 @@ export async function withBackup(
   }
 }
 
-/** @returns undefined if nothing was ever written to the backup */
-export async function latestState(
+/**
+ * Waits until the backup's writer has finished, and plans the restore.
+ * @returns `claim` records in a replication directory that its node may continue the backup
+ */
+export async function takeBackupOver(
   repository: Repository,
-  { cluster: { clusterId: wantedCluster } }: Config,
+  config: Config,
   kind: StoredKind,
   logger: Logger,
 ) {
   const { url } = repository.store;
-  const catalog = await repository.catalog();
+  const system = nodeSystem();
+  const before = await repository.catalog();
+  // A node with a wrong key, kind or cluster id must not interrupt the running one.
+  await latestState(repository, before, config, kind);
+  const records = config.backup.appendOnly ? repository.writeOnce() : repository;
+  const catalog = await requestHandover({ ...system, repository: records, logger }, before);
+  const found = await latestState(repository, catalog, config, kind);
+  if (found === undefined) {
+    const text = `The backup at ${url} has no data; starting a new database`;
+    logger.log("warn", "backup_empty", text, { url });
+  } else logger.log("info", "backup_restoring", `The node is empty; restoring ${url}`, { url });
+  const index = catalog.histories[0]?.end.index ?? 0;
+  const takeover = newTakeover(newestTimelineId(catalog), index, system.random);
+  const claim = (directory: string): Promise<void> =>
+    new TakeoverFile(system.fileSystem, directory, url).write(takeover);
+  return { found, claim };
+}
+
+/** @returns undefined if nothing was ever written to the backup */
+async function latestState(
+  repository: Repository,
+  catalog: Catalog,
+  { cluster: { clusterId: wantedCluster } }: Config,
+  kind: StoredKind,
+) {
   const { histories, nested } = catalog;
   const isBlank = histories.every(
     (one) => isUnused(one) && one.end.index === (one.segments.at(-1)?.index ?? 0),
   );
-  if (isBlank && nested.length === 0) {
-    const text = `The backup at ${url} has no data; starting a new database`;
-    logger.log("warn", "backup_empty", text, { url });
-    return undefined;
-  }
+  if (isBlank && nested.length === 0) return undefined;
   const history = chooseHistory(catalog, repository.store.url, {});
   const plan = planRecovery(history, history.end.index);
   const { clusterId, model } = await originOf(plan, repository);
@@ -124,6 +151,5 @@ export async function latestState(
     const message = `it belongs to cluster ${clusterId}, not ${wantedCluster}`;
     throw new BackupError("BACKUP_TARGET", message, hint);
   }
-  logger.log("info", "backup_restoring", `The node is empty; restoring ${url}`, { url });
   return { clusterId, history: history.log, plan };
 }

@@ -8,6 +8,7 @@ import { lowDisk } from "./low-disk.js";
 import { offline } from "./offline.js";
 import { options } from "./options.js";
 import { reads } from "./reads.js";
+import { redeployment } from "./redeployment.js";
 import { rejoin } from "./rejoin.js";
 import { requestIds } from "./request-ids.js";
 import { stall } from "./stall.js";
@@ -25,5 +26,6 @@ export const GUARANTEES: Readonly<Record<string, readonly Guarantee[]>> = {
   join,
   rejoin,
   backup,
+  redeployment,
   offline,
 };

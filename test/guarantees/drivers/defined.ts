@@ -8,21 +8,25 @@ type Command =
   | { readonly op: "put" | "insert"; readonly key: string; readonly value: string }
   | { readonly op: "remove"; readonly key: string };
 
-const definition = defineStateMachine({
-  initial: (): State => new Map(),
-  apply(state: State, command: Command, { index }): number {
-    if (command.op === "insert" && state.has(command.key)) reject("CONFLICT", "the key exists");
-    if (command.op === "remove") state.delete(command.key);
-    else state.set(command.key, command.value);
-    return index;
-  },
-});
+const definitionOf = (suffix: string) =>
+  defineStateMachine({
+    initial: (): State => new Map(),
+    apply(state: State, command: Command, { index }): number {
+      if (command.op === "insert" && state.has(command.key)) reject("CONFLICT", "the key exists");
+      if (command.op === "remove") state.delete(command.key);
+      else state.set(command.key, command.value + suffix);
+      return index;
+    },
+  });
 
-export const defined: Driver<ApplicationHandle<State, Command, number>> = {
+const releaseOf = (suffix: string): Driver<ApplicationHandle<State, Command, number>> => ({
   name: "defined",
   kind: DEFINED_KIND,
   duplicateCode: "CONFLICT",
-  open: (library, source, options) => library.openStateMachine(definition, source, options),
+  open: (library, source, options) =>
+    library.openStateMachine(definitionOf(suffix), source, options),
+  upgraded: () => releaseOf(`${suffix}+`),
+  stored: (value) => value + suffix,
   async put(writer, key, value, options) {
     const receipt = await writer.apply({ op: "put", key, value }, options);
     return { receipt, response: receipt };
@@ -35,4 +39,6 @@ export const defined: Driver<ApplicationHandle<State, Command, number>> = {
     const own = await node.read((state) => state);
     return stallApply(DefinedStateMachine.prototype, ({ state }) => state === own);
   },
-};
+});
+
+export const defined = releaseOf("");

@@ -48,6 +48,12 @@ export interface Driver<Node extends Handle = Unchecked> {
    * @returns a function that resumes it
    */
   stall(node: Node, dataDir: string): Promise<() => void>;
+  /** The application's next release, whose `put` has another effect. */
+  upgraded?(): Driver<Node>;
+  /** What `put` stores, if that is not the value itself. */
+  stored?(value: string): string;
+  /** Writes as another program would, bypassing the log. */
+  putDirectly?(dataDir: string, key: string, value: string): void;
   /** The step of a rejoin that the manual leaves to the operator, for files unknown to the library. */
   removeUndeclaredFiles?(dataDir: string): void;
 }

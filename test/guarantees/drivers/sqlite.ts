@@ -1,5 +1,6 @@
 import Database from "better-sqlite3";
 import type { SqliteDatabase } from "../../../pkg/api/sqlite.js";
+import { sqliteFile } from "../../../pkg/data-dir/layout.js";
 import { SQLITE_KIND } from "../../../pkg/wiring/kinds/sqlite.js";
 import { sqlite as built } from "../../support/sqlite/cluster.js";
 import type { Driver } from "./driver.js";
@@ -24,6 +25,11 @@ export const sqlite: Driver<SqliteDatabase> = {
   async read(node, options) {
     const rows = await node.query("SELECT key, value FROM items", [], options);
     return Object.fromEntries(rows.map(({ key, value }) => [key, value]));
+  },
+  putDirectly(dataDir, key, value) {
+    const connection = new Database(sqliteFile({ dataDir }));
+    connection.prepare("INSERT INTO items VALUES (?, ?)").run(key, value);
+    connection.close();
   },
   async stall(node) {
     const lockHolder = new Database(node.path).exec("BEGIN IMMEDIATE");

@@ -17,7 +17,7 @@ export interface Cell {
   readonly isInCi: boolean;
 }
 
-/** The modes of each driver in CI. A guarantee that lacks the first one runs in `raft`. */
+/** The modes of each driver in CI. A guarantee that lacks the first one runs in `raft`, or in its only mode. */
 const CI_MODES: Readonly<Record<string, readonly [Mode, ...Mode[]]>> = {
   graph: ["multi_region"],
   replicator: ["ha_standby"],
@@ -34,7 +34,8 @@ export const unsupportedMode = ({ kind }: Driver, mode: Mode): string | undefine
 function cellsOf(driver: Driver, topic: string, guarantee: Guarantee): readonly Cell[] {
   const modes = (guarantee.modes ?? MODES).filter((mode) => !unsupportedMode(driver, mode));
   const [preferred, ...more] = CI_MODES[driver.name] ?? ["raft"];
-  const inCi = [modes.includes(preferred) ? preferred : "raft", ...more];
+  const fallback = modes.length === 1 ? modes[0] : "raft";
+  const inCi = [modes.includes(preferred) ? preferred : fallback, ...more];
   return modes.map((mode) => {
     const path = `${driver.name}/${mode}/${topic}`;
     return { path, driver, mode, guarantee, isInCi: inCi.includes(mode) };

@@ -83,6 +83,7 @@ it.each([
 it("BK-8 a command replaces the history of an append-only backup once", async () => {
   const appendOnly = { NORNICDB_BACKUP_APPEND_ONLY: "true" };
   const { shared, node } = await open(appendOnly);
+  shared.bucket.refusesOverwrites = true;
   const deletion = vi.spyOn(shared.bucket.objects, "delete");
   node.kill();
   const other = shared.add(appendOnly);

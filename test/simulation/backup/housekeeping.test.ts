@@ -129,7 +129,8 @@ describe("with small limits", () => {
     load.bucket.pageObjects = 16;
     for (let term = 0; term < 4; term += 1) await running(MINUTE_MS, load);
     expect(Math.max(...load.startRequests.slice(1))).toBeLessThanOrEqual(9);
-    load.bucket.objects.set("manifest", Buffer.from("corrupt"));
+    for (const name of load.bucket.objects.keys())
+      if (name.includes("manifest")) load.bucket.objects.set(name, Buffer.from("corrupt"));
     await running(5_000, await running(5_000, load));
     expect(load.startRequests.slice(-2).map((count) => count > 20)).toEqual([true, false]);
     expect(new Set(load.events)).toEqual(new Set(["backup_started", "backup_snapshot"]));

@@ -146,6 +146,7 @@ export class Machine {
       logger,
       limits,
       kind: kindOf(storage),
+      isRestored: true,
     });
     process.replicator = replicator;
     replicator.onEvent((event) => {

@@ -12,11 +12,14 @@ export const unavailable = (): BackupError =>
 export class MemoryBucket {
   readonly objects = new Map<string, Buffer>();
   pageObjects = 1_000;
+  refusesOverwrites = false;
+  requests = 0;
 
   connect(intercept: Interceptor = async () => {}): ObjectStore {
     const { objects } = this;
     const request = async <T>(what: string, effect: () => T): Promise<T> => {
       await intercept("request", what);
+      this.requests += 1;
       const result = effect();
       await intercept("response", what);
       return result;
@@ -34,12 +37,13 @@ export class MemoryBucket {
               listed.push({ name, sizeBytes: (objects.get(name) as Buffer).length });
             return names.length <= this.pageObjects;
           });
-          if (isLast) return listed;
+          if (isLast || range.firstOnly) return listed;
         }
       },
       put: async (name, body) => {
         const parts: Uint8Array[] = [];
         for await (const part of body) parts.push(part);
+        if (this.refusesOverwrites && objects.has(name)) throw unavailable();
         await request(`PUT ${name}`, () => objects.set(name, Buffer.concat(parts)));
       },
       get: async function* (name) {

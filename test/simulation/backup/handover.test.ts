@@ -1,0 +1,158 @@
+import { beforeAll, expect, it, onTestFinished } from "vitest";
+import { newestTimelineId } from "../../../pkg/backup/catalog.js";
+import { requestHandover } from "../../../pkg/backup/handover/request.js";
+import { newTakeover, TakeoverFile } from "../../../pkg/backup/handover/takeover.js";
+import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
+import { silentLogger } from "../../../pkg/runtime/index.js";
+import { encodeOperations } from "../../../pkg/storage/index.js";
+import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
+import { type Deployment, LIMIT, SharedBucket } from "./shared-bucket.js";
+
+const FIRST = Number(process.env.SIM_SEED ?? 1);
+const SEEDS = Array.from({ length: Number(process.env.SIM_COUNT ?? 4) }, (_, at) => FIRST + at);
+const REPLACEABLE = { NORNICDB_BACKUP_RESTORE_IF_EMPTY: "true" };
+const DAY_MS = 86_400_000;
+
+beforeAll(async () => {
+  await import("../../../pkg/database/session/cypher/local-host.js");
+  await preloadModes(GRAPH_KIND);
+});
+
+async function open(settings: Record<string, string> = REPLACEABLE, seed = 1) {
+  const shared = new SharedBucket("standalone", seed);
+  onTestFinished(async () => {
+    for (const one of shared.deployments) await one.close();
+  });
+  const first = shared.add(settings);
+  await first.write("a");
+  return { shared, first };
+}
+
+/** An instance that has restored at start, and has yet to open its log. */
+async function successor(shared: SharedBucket): Promise<Deployment> {
+  const node = shared.add(REPLACEABLE);
+  const { time, random } = node;
+  const repository = shared.repository();
+  const deps = { repository, clock: time, timers: time, random, logger: silentLogger };
+  const catalog = await time.run(requestHandover(deps, await repository.catalog()), LIMIT);
+  await node.restore(await shared.source());
+  const takeover = newTakeover(newestTimelineId(catalog), catalog.histories[0]!.end.index, random);
+  const file = new TakeoverFile(node.machines[0]!.files.disk, "/replication", "file:///backup");
+  await time.run(file.write(takeover), LIMIT);
+  return node;
+}
+
+async function acknowledges(node: Deployment, id: string): Promise<boolean> {
+  const command = encodeOperations([{ op: "put_node", id, labels: ["Write"], properties: {} }]);
+  const write = node.leader()?.process?.replicator?.apply(command, { timeoutMs: 100 });
+  if (write === undefined) return false;
+  return node.time.run(
+    write.then(
+      () => true,
+      () => false,
+    ),
+    LIMIT,
+  );
+}
+
+it("BK-17 the owner resumes if its successor fails, and the late successor takes no write", async () => {
+  const { shared, first } = await open();
+  await shared.time.advance(70_000);
+  const late = await successor(shared);
+  expect(await acknowledges(first, "refused")).toBe(false);
+  await shared.time.advance(65_000);
+  expect(await acknowledges(first, "b")).toBe(true);
+  expect(await late.write()).toMatchObject({ state: "failing" });
+  expect([await acknowledges(late, "x"), await shared.restored()]).toEqual([false, ["a", "b"]]);
+});
+
+it("BK-17 a replaced instance takes no write, even after a restart during an outage", async () => {
+  const { shared, first } = await open();
+  const second = await successor(shared);
+  await second.write();
+  await shared.time.advance(90_000);
+  expect(await acknowledges(first, "x")).toBe(false);
+  first.kill();
+  first.failureRate = 1_000;
+  await first.write();
+  expect([await acknowledges(first, "y"), await acknowledges(second, "b")]).toEqual([false, true]);
+});
+
+it("BK-17 an owner that was cut off yields, and its last writes stay in its own timeline", async () => {
+  const { shared, first } = await open();
+  first.failureRate = 1_000;
+  const timeline = (await first.write("cut off")).timeline ?? "";
+  const second = await successor(shared);
+  await second.write("b");
+  first.failureRate = 0;
+  await shared.time.advance(80_000);
+  expect(await acknowledges(first, "x")).toBe(false);
+  await second.write("c");
+  expect(await shared.restored()).toEqual(["a", "b", "c"]);
+  expect(await shared.restored({ timeline })).toEqual(["a", "cut off"]);
+});
+
+it("BK-17 an idle owner without the setting keeps its backup until it stops", async () => {
+  const { shared, first } = await open({});
+  await shared.time.advance(70_000);
+  await expect(successor(shared)).rejects.toThrow("has not handed it over");
+  await first.write("b");
+  first.kill();
+  await (await successor(shared)).write("c");
+  expect(await shared.restored()).toEqual(["a", "b", "c"]);
+});
+
+it.each(SEEDS)("BK-17 racing instances lose no acknowledged write, seed %i", async (seed) => {
+  const { shared, first } = await open(REPLACEABLE, seed);
+  const nodes = [first, await successor(shared), await successor(shared)];
+  first.kill();
+  for (const node of seed % 2 === 0 ? nodes : nodes.slice(1)) {
+    await node.boot();
+    await shared.time.advance(first.random.below(300));
+  }
+  const acknowledged = ["a"];
+  for (let step = 0; step < 45; step += 1) {
+    await shared.time.advance(30);
+    if (await acknowledges(nodes[step % 3]!, `w${step}`)) acknowledged.push(`w${step}`);
+  }
+  await shared.time.advance(5_000);
+  expect(await shared.restored()).toEqual(acknowledged.sort());
+});
+
+it("BK-5 histories expire although restores follow each other within the retention", async () => {
+  const { shared, first } = await open({});
+  let node = first;
+  for (let restores = 0; restores < 6; restores += 1) {
+    node.kill();
+    await shared.time.advance(5 * DAY_MS);
+    node = await shared.add().restore(await shared.source());
+    await node.write(`r${restores}`);
+  }
+  // The current history, and those that were replaced 0 and 5 days ago.
+  expect((await shared.repository().catalog()).histories).toHaveLength(3);
+  const atMs = shared.time.wallMs() - 7 * DAY_MS;
+  expect(await shared.restored({ atMs })).toEqual(["a", "r0", "r1", "r2", "r3"]);
+});
+
+it("an append-only backup writes each name once, across restarts and snapshots", async () => {
+  const settings = { NORNICDB_BACKUP_APPEND_ONLY: "true", NORNICDB_BACKUP_SNAPSHOT_INTERVAL: "1s" };
+  const { shared, first } = await open(settings);
+  shared.bucket.refusesOverwrites = true;
+  first.kill();
+  const sinceMs = shared.time.wallMs();
+  const health = await first.write("b");
+  expect(health).toMatchObject({ state: "archiving", error: null });
+  expect(health.snapshotAtMs).toBeGreaterThan(sinceMs);
+  const copy = await shared.add(settings).restore(await shared.source());
+  await copy.write("x");
+  expect((await copy.write()).error).toContain("belongs to another history");
+  expect(await shared.restored()).toEqual(["a", "b"]);
+});
+
+it("an idle leader sends fewer than 30 requests a minute", async () => {
+  const { shared } = await open({});
+  await shared.time.advance(70_000);
+  shared.bucket.requests = 0;
+  await shared.time.advance(60_000);
+  expect(shared.bucket.requests).toBeLessThan(30);
+});
