@@ -1,37 +1,60 @@
-import { createHash } from "node:crypto";
-import { readFileSync } from "node:fs";
 import {
   type Config,
   ConfigError,
   changedSettings,
-  LIVE_FILES,
   type LoadedConfig,
   renderProblems,
-  type SettingName,
 } from "../../pkg/config/index.js";
-import type { Logger } from "../../pkg/runtime/index.js";
+import type { Logger, Timers } from "../../pkg/runtime/index.js";
+import {
+  changedFiles,
+  pollSecretFiles,
+  type SecretDigests,
+  type SecretWatcher,
+  secretDigests,
+} from "../../pkg/wiring/settings/secret-files.js";
 import { describeError } from "./describe-error.js";
 
 export interface ConfigReloaderDeps {
   /** Loads the settings and validates the files they refer to. */
   readonly load: () => LoadedConfig;
   readonly started: LoadedConfig;
+  /** The files as they were before the start. */
+  readonly digests: SecretDigests;
+  readonly timers: Timers;
   readonly logger: Logger;
   /** Applies the settings atomically: on rejection nothing has changed. */
   readonly apply: (config: Config) => Promise<void>;
 }
 
-/** Reloads the settings of a running server and logs what changed. */
+/** Reloads the settings of a running server, also when a secret file changes, and logs what changed. */
 export class ConfigReloader {
   readonly #deps: ConfigReloaderDeps;
   #last: LoadedConfig;
-  #files: ReadonlyMap<SettingName, string>;
+  #files: SecretDigests;
+  #watcher: SecretWatcher | undefined;
   #running: Promise<void> = Promise.resolve();
 
   constructor(deps: ConfigReloaderDeps) {
     this.#deps = deps;
     this.#last = deps.started;
-    this.#files = digests(deps.started);
+    this.#files = deps.digests;
+    this.#watch(deps.digests);
+  }
+
+  close(): void {
+    this.#watcher?.close();
+  }
+
+  /** The backup rereads its files, but keeps their paths until a restart. */
+  #inEffect({ config }: LoadedConfig): Config {
+    return { ...config, backup: this.#deps.started.config.backup };
+  }
+
+  #watch(digests: SecretDigests): void {
+    this.#watcher?.close();
+    const deps = { timers: this.#deps.timers, digests };
+    this.#watcher = pollSecretFiles(this.#inEffect(this.#last), deps, () => this.reload());
   }
 
   /** Reloads are serialized. Never rejects. */
@@ -44,12 +67,13 @@ export class ConfigReloader {
     const { load, started, logger, apply } = this.#deps;
     try {
       const now = load();
-      const files = digests(now);
+      const files = secretDigests(this.#inEffect(now));
       await apply(now.config);
       const { live, needsRestart } = changedSettings({ started, last: this.#last }, now);
-      const renewed = LIVE_FILES.filter((name) => this.#files.get(name) !== files.get(name));
+      const renewed = changedFiles(this.#files, files);
       this.#last = now;
       this.#files = files;
+      this.#watch(files);
       for (const warning of now.warnings)
         logger.log("warn", "configuration_doubtful", renderProblems([warning]));
       const changed = [...new Set([...live, ...renewed])].sort();
@@ -65,19 +89,4 @@ export class ConfigReloader {
       logger.log("error", "reload_failed", `${kept}: ${reason}`);
     }
   }
-}
-
-/** Hashes the reloadable files, whose contents can change while their paths do not. */
-function digests({ values }: LoadedConfig): ReadonlyMap<SettingName, string> {
-  const found = new Map<SettingName, string>();
-  for (const name of LIVE_FILES) {
-    const path = values[name];
-    if (path === null) continue;
-    try {
-      found.set(name, createHash("sha256").update(readFileSync(path)).digest("hex"));
-    } catch {
-      // The file is unused in this mode, or validation has already reported it.
-    }
-  }
-  return found;
 }

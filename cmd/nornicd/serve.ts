@@ -9,6 +9,8 @@ import { ReplicationError } from "../../pkg/replication/errors.js";
 import type { Logger } from "../../pkg/runtime/index.js";
 import { pinoLogger, prettyFormat } from "../../pkg/runtime/node/logger.js";
 import { tuneV8 } from "../../pkg/runtime/node/thread-limits.js";
+import { systemTimers } from "../../pkg/runtime/node/time.js";
+import { secretDigests } from "../../pkg/wiring/settings/secret-files.js";
 import { EXIT } from "../exit-codes.js";
 import { ConfigReloader } from "./config-reloader.js";
 import { describeError } from "./describe-error.js";
@@ -19,7 +21,7 @@ const SHUTDOWN_TIMEOUT_MS = 10_000;
 /**
  * Runs the server until a signal or a fatal error. It then exits explicitly, so that a handle leaked
  * by a dependency cannot keep the process alive.
- * @param load reads the current settings; called again on SIGHUP
+ * @param load reads the current settings; called again for each reload
  */
 export async function serve(load: () => LoadedConfig): Promise<never> {
   const started = load();
@@ -38,6 +40,7 @@ export async function serve(load: () => LoadedConfig): Promise<never> {
     logger.log("warn", "configuration_doubtful", renderProblems([warning]));
   const signalled = onceSignalled(logger);
   process.on("SIGHUP", () => {}); // the default action would terminate the process
+  const digests = secretDigests(config);
   const server = await start(config, logger).catch((error: unknown) => {
     logger.log("error", "start_failed", describeError(error));
     if (!(error instanceof ReplicationError) || error.code !== "INVALID") return EXIT.failed;
@@ -50,6 +53,8 @@ export async function serve(load: () => LoadedConfig): Promise<never> {
   const reloader = new ConfigReloader({
     load,
     started,
+    digests,
+    timers: systemTimers,
     logger,
     apply: async (next) => {
       await server.reload(next);
@@ -57,20 +62,13 @@ export async function serve(load: () => LoadedConfig): Promise<never> {
     },
   });
   process.on("SIGHUP", () => void reloader.reload());
-  const bolt = server.boltUrl === null ? "" : `, Bolt at ${server.boltUrl}`;
-  const sql = server.sqlUrl === null ? "" : `, SQL at ${server.sqlUrl}`;
-  const consoleUrl = consoleUrlOf(server, config);
-  const web = consoleUrl === null ? "" : `; console at ${consoleUrl}`;
-  logger.log(
-    "info",
-    "serving",
-    `HTTP at ${server.httpUrl ?? "(off)"}${bolt}${sql}${web}; Ctrl-C stops`,
-  );
+  logServing(server, config, logger);
   // Print the readiness line last, so that the startup log is complete when a launcher reads it.
   process.stdout.write(
     process.stdout.isTTY ? banner(server, config) : listeningLine(server, config),
   );
   const failure = await Promise.race([signalled.then(() => undefined), server.failed]);
+  reloader.close();
   const forced = setTimeout(() => {
     logger.log(
       "error",
@@ -89,6 +87,18 @@ export async function serve(load: () => LoadedConfig): Promise<never> {
   }
   logger.log("info", "stopped", "Stopped; all writes are on disk");
   process.exit(failure === undefined ? EXIT.ok : EXIT.internal);
+}
+
+function logServing(server: RunningServer, config: Config, logger: Logger): void {
+  const bolt = server.boltUrl === null ? "" : `, Bolt at ${server.boltUrl}`;
+  const sql = server.sqlUrl === null ? "" : `, SQL at ${server.sqlUrl}`;
+  const consoleUrl = consoleUrlOf(server, config);
+  const web = consoleUrl === null ? "" : `; console at ${consoleUrl}`;
+  logger.log(
+    "info",
+    "serving",
+    `HTTP at ${server.httpUrl ?? "(off)"}${bolt}${sql}${web}; Ctrl-C stops`,
+  );
 }
 
 /** The machine-readable readiness line for launchers. */

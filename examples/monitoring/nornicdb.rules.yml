@@ -76,7 +76,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The certificate that {{ $labels.instance }} presents to {{ $labels.shown_to }} {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}"
-          action: "Renew the certificate, then send SIGHUP to the node."
+          action: "Renew the certificate. The node rereads its files."
 
   - name: nornicdb-data
     rules:

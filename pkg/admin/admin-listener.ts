@@ -1,3 +1,4 @@
+import { createSecureContext } from "node:tls";
 import { once } from "../base/index.js";
 import type { Config } from "../config/index.js";
 import type { Receipt, ReplicatorClient } from "../replication/index.js";
@@ -37,6 +38,8 @@ export interface AdminListener {
   observeWrite(write: Promise<Receipt>): Promise<Receipt>;
   /** Call when the replicator has started. */
   onStarted(): void;
+  /** Reads and validates the tokens and the certificate. The returned function applies them. */
+  prepareReload(): () => void;
   /** Idempotent. */
   close(): Promise<void>;
 }
@@ -81,6 +84,16 @@ export async function openAdminListener(node: AdminListenerDeps): Promise<AdminL
       onStarted() {
         if (config.mode !== "standalone")
           addresses.start({ http: http?.advertisedUrl ?? null, bolt: null });
+      },
+      prepareReload() {
+        const policy = authenticationOf(config);
+        const renewed = clientTlsOf(config);
+        if (renewed !== undefined) createSecureContext(renewed);
+        return () => {
+          service.authenticator.reload(policy);
+          if (renewed !== undefined) http?.reloadTls(renewed);
+          monitor.gauges.readCertificates(config);
+        };
       },
       close: once(async () => {
         release();

@@ -19,4 +19,4 @@ export { ConfigError, type Problem, problemOf, renderProblems } from "./problem.
 export { renderConfig } from "./render.js";
 export { SECRET_BYTES_MIN } from "./rules.js";
 export { Secret } from "./secret.js";
-export { LIVE_FILES, type SettingName } from "./settings.js";
+export type { SettingName } from "./settings.js";

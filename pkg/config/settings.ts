@@ -690,18 +690,6 @@ export const SETTINGS = {
 
 export type SettingName = keyof typeof SETTINGS;
 
-/** Settings whose files are reread on SIGHUP. */
-export const LIVE_FILES = [
-  "auth_tokens_file",
-  "tls.cert_file",
-  "tls.key_file",
-  "cluster.secret_file",
-  "cluster.previous_secret_file",
-  "cluster.tls.cert_file",
-  "cluster.tls.key_file",
-  "cluster.tls.ca_file",
-] as const satisfies readonly SettingName[];
-
 /** The parsed value of each setting. */
 export type Values = {
   readonly [Name in SettingName]: (typeof SETTINGS)[Name] extends Setting<infer T> ? T : never;

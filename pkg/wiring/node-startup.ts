@@ -9,7 +9,14 @@ import type { StateMachine } from "../replication/ports/index.js";
 import type { Logger } from "../runtime/index.js";
 import { checkStateKind } from "./kinds/check-kind.js";
 import type { StateKind } from "./kinds/state-kind.js";
+import { toPeerCredentials } from "./modes/node-setup.js";
 import type { NodeSystem } from "./node-system.js";
+import {
+  type SecretDigests,
+  type SecretWatcher,
+  secretDigests,
+  watchSecretFiles,
+} from "./settings/secret-files.js";
 
 interface StartupDeps {
   readonly system: NodeSystem;
@@ -17,7 +24,7 @@ interface StartupDeps {
   readonly stateMachine: StateMachine;
   readonly kind: StateKind;
   readonly logger: Logger;
-  /** The database's server has its own listeners. */
+  /** The database's server has its own listeners, and rereads the secret files itself. */
   readonly hasServer: boolean;
 }
 
@@ -25,6 +32,7 @@ interface StartupDeps {
 export class NodeStartup {
   readonly #deps: StartupDeps;
   #admin: AdminListener | undefined;
+  #watcher: SecretWatcher | undefined;
 
   constructor(deps: StartupDeps) {
     this.#deps = deps;
@@ -40,10 +48,11 @@ export class NodeStartup {
     deliver: (message: FromNode) => void,
     openNode: (identity: StoredIdentity) => Promise<OpenChannel>,
   ): NodeChannel {
+    const digests = secretDigests(this.#deps.config);
     let channel: NodeChannel | undefined;
     const onMessage = (message: FromNode): void => {
       deliver(message);
-      if (message.kind === "started") this.#admin?.onStarted();
+      if (message.kind === "started") this.#onStarted(replicator, digests);
       else if (message.kind === "start_failed") this.#closeAdmin();
     };
     void this.#prepare(replicator)
@@ -62,12 +71,29 @@ export class NodeStartup {
         if (message.kind === "stop") this.#closeAdmin();
         channel?.send(message);
       },
-      close: () => closeAllInOrder([() => channel?.close(), () => this.#admin?.close()]),
+      close: () =>
+        closeAllInOrder([
+          () => this.#watcher?.close(),
+          () => channel?.close(),
+          () => this.#admin?.close(),
+        ]),
     };
+  }
+
+  #onStarted(replicator: ReplicatorClient, digests: SecretDigests): void {
+    const { config, system, logger, hasServer } = this.#deps;
+    this.#admin?.onStarted();
+    if (hasServer) return;
+    this.#watcher = watchSecretFiles(config, { ...system, logger, digests }, async () => {
+      const apply = this.#admin?.prepareReload();
+      if (config.mode !== "standalone") await replicator.renew(toPeerCredentials(config));
+      apply?.();
+    });
   }
 
   /** The channel's `close` waits for the listener, and reports its error. */
   #closeAdmin(): void {
+    this.#watcher?.close();
     this.#admin?.close().catch(() => {});
   }
 

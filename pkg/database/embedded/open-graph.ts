@@ -16,6 +16,7 @@ import {
   readArguments,
   warnOfUnused,
 } from "../../wiring/settings/config-sources.js";
+import { secretDigests, watchSecretFiles } from "../../wiring/settings/secret-files.js";
 import { Graph } from "./graph.js";
 
 export interface OpenGraphOptions extends ConfigSources, CreateReplicatorOptions {
@@ -87,6 +88,7 @@ async function open(options: Arguments, afterClose: readonly (() => void)[]): Pr
   // Loaded on demand: an application with its own state machine does not need the database.
   const { startServer } = await import("../server/server.js");
   const conversions = await import("./conversions.js");
+  const digests = secretDigests(config);
   const server = await startServer(config, logger, {
     metrics,
     limits,
@@ -94,7 +96,10 @@ async function open(options: Arguments, afterClose: readonly (() => void)[]): Pr
     isEmbedded: true,
     routesDrivers: bolt === undefined,
   });
-  const close = () => closeAllInOrder([() => server.close(), ...afterClose]);
+  const watcher = watchSecretFiles(config, { logger, timers: systemTimers, digests }, () =>
+    server.reload(config),
+  );
+  const close = () => closeAllInOrder([() => watcher.close(), () => server.close(), ...afterClose]);
   return new Graph({ ...server, conversions, close, logger, timers: systemTimers });
 }
 

@@ -105,10 +105,11 @@ export async function startServer(
       nodeId: replicator.nodeId(),
       clusterAddress: isClustered ? formatHostPort(config.cluster.advertise) : null,
       reload: async (next) => {
+        checkCredentials(next);
         const renewed = tls && clientTlsOf(next);
-        const policy = authenticationOf(next);
+        const policy = servesClients(config) ? authenticationOf(next) : undefined;
         if (isClustered) await replicator.renew(toPeerCredentials(next));
-        components.service.authenticator.reload(policy);
+        if (policy) components.service.authenticator.reload(policy);
         if (renewed !== undefined)
           for (const one of [http, admin, bolt, sql]) one?.reloadTls(renewed);
         components.monitor?.gauges.readCertificates(next);

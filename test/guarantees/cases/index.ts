@@ -11,6 +11,7 @@ import { reads } from "./reads.js";
 import { redeployment } from "./redeployment.js";
 import { rejoin } from "./rejoin.js";
 import { requestIds } from "./request-ids.js";
+import { secrets } from "./secrets.js";
 import { stall } from "./stall.js";
 
 /** The guarantees by topic. */
@@ -27,5 +28,6 @@ export const GUARANTEES: Readonly<Record<string, readonly Guarantee[]>> = {
   rejoin,
   backup,
   redeployment,
+  secrets,
   offline,
 };

@@ -52,7 +52,7 @@ it("committed writes and driver sessions survive a kill of the node", async () =
   expect((await second.kill("SIGTERM")).code).toBe(0);
 });
 
-it("HTTP and Bolt serve renewed certificates after SIGHUP, and keep the old ones if the new are invalid", async () => {
+it("HTTP and Bolt serve renewed certificates without a signal, and keep the old ones if the new are invalid", async () => {
   const authority = await makeAuthority("authority");
   const [cert, key] = [path.join(folder, "cert.pem"), path.join(folder, "key.pem")];
   const issue = async (name: string) => {
@@ -87,7 +87,6 @@ it("HTTP and Bolt serve renewed certificates after SIGHUP, and keep the old ones
   await tx.run("CREATE (:Thing)");
 
   await issue("second");
-  node.process.kill("SIGHUP");
   await until("the certificates are read", async () => node.log().includes('"reloaded"'));
   expect(await both()).toEqual(["second", "second"]);
 
