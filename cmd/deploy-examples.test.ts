@@ -32,6 +32,13 @@ function composeNodes(): readonly Record<string, string>[] {
   return Object.values(services).map(({ environment }) => ({ ...environment, ...SECRETS }));
 }
 
+const CONFIG_MAPS: Readonly<Record<string, object>> = {
+  "nornicdb-backup": {
+    NORNICDB_BACKUP_URL: "s3://backups/nornicdb",
+    NORNICDB_BACKUP_S3_ENDPOINT: "http://127.0.0.1:8333",
+    NORNICDB_BACKUP_S3_ACCESS_KEY_ID: "nornic",
+  },
+};
 const NAMESPACE = "databases";
 const STATEFUL_SET = parseAllDocuments(read("kubernetes.yaml"))
   .map((document) => document.toJS())
@@ -39,14 +46,14 @@ const STATEFUL_SET = parseAllDocuments(read("kubernetes.yaml"))
 const CONTAINER = STATEFUL_SET.template.spec.containers[0];
 
 /** As the kubelet does it: `$(NAME)` expands to a variable defined earlier in the list. */
-function kubernetesNodes(): readonly Record<string, string>[] {
+function kubernetesNodes(container = CONTAINER): readonly Record<string, string>[] {
   return Array.from({ length: STATEFUL_SET.replicas }, (_, at) => {
     const fields: Record<string, string> = {
       "metadata.name": `nornicdb-${at}`,
       "metadata.namespace": NAMESPACE,
     };
-    const env: Record<string, string> = {};
-    for (const { name, value, valueFrom } of CONTAINER.env as readonly Variable[]) {
+    const env: Record<string, string> = { ...CONFIG_MAPS[container.envFrom[0].configMapRef.name] };
+    for (const { name, value, valueFrom } of container.env as readonly Variable[]) {
       const expanded = value?.replace(/\$\((\w+)\)/g, (text, other) => env[other] ?? text);
       env[name] = (expanded ??
         SECRETS[name] ??
@@ -80,6 +87,33 @@ describe("examples/deploy", () => {
         expect(advertise).toEqual({ host, port: address.port });
       }
     }
+  });
+
+  it("kubernetes-recovery.yaml has the image, identity and backup of the pod", () => {
+    const job = parse(read("kubernetes-recovery.yaml").replaceAll("__POD__", "nornicdb-0"));
+    const [container] = job.spec.template.spec.containers;
+    const [own, pod] = [container, CONTAINER].map(
+      (one) => loadSettings({ env: { ...IMAGE, ...kubernetesNodes(one)[0] }, flags: {} }).config,
+    );
+    expect(pod).toMatchObject({
+      nodeId: own?.nodeId,
+      cluster: own?.cluster,
+      backup: { ...own?.backup, restoreIfEmpty: true },
+    });
+    expect(container).toMatchObject({
+      image: CONTAINER.image,
+      volumeMounts: CONTAINER.volumeMounts,
+    });
+  });
+
+  it("kubernetes.yaml with TLS points nornicctl at HTTPS", () => {
+    const { spec } = parseAllDocuments(read("kubernetes.yaml").replaceAll("#tls ", ""))
+      .at(-1)!
+      .toJS();
+    const env = { ...IMAGE, ...kubernetesNodes(spec.template.spec.containers[0])[0] };
+    const { config, warnings } = loadSettings({ env, flags: {} });
+    expect([config.clientTls.enabled, warnings.length]).toEqual([true, 1]);
+    expect(env.NORNICDB_ENDPOINT).toBe(`https://${formatHostPort(config.http.advertise!)}`);
   });
 
   it("kubernetes.yaml limits memory to what it requests", () => {

@@ -71,6 +71,9 @@ spec:
             - {name: http, containerPort: 7474}
             - {name: bolt, containerPort: 7687}
             - {name: cluster, containerPort: 7688}
+          # The backup's URL, endpoint, region and access key id.
+          envFrom:
+            - configMapRef: {name: nornicdb-backup}
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
@@ -95,9 +98,16 @@ spec:
             # A cluster is bootstrapped only if all of these are empty. Further pods join through them.
             - name: NORNICDB_CLUSTER_RAFT_PEERS
               value: nornicdb-0:nornicdb-0.nornicdb-nodes:7688,nornicdb-1:nornicdb-1.nornicdb-nodes:7688,nornicdb-2:nornicdb-2.nornicdb-nodes:7688
+            - {name: NORNICDB_BACKUP_ENCRYPTION_KEY_FILE, value: /secrets/backup-key}
+            - {name: NORNICDB_BACKUP_S3_SECRET_ACCESS_KEY_FILE, value: /secrets/s3-secret}
+            # After the loss of all volumes, nornicdb-0 restores the backup and the others copy it.
+            - {name: NORNICDB_BACKUP_RESTORE_IF_EMPTY, value: "true"}
             #tls - {name: NORNICDB_TLS_ENABLED, value: "true"}
             #tls - {name: NORNICDB_TLS_CERT_FILE, value: /tls/tls.crt}
             #tls - {name: NORNICDB_TLS_KEY_FILE, value: /tls/tls.key}
+            #tls - {name: NORNICDB_ENDPOINT, value: "https://$(NORNICDB_HTTP_ADVERTISE_ADDR)"}
+            #tls - {name: NORNICDB_CA_FILE, value: /tls/ca.crt}
+          # Allows 10 minutes. A restore of the backup must fit into that time.
           startupProbe:
             httpGet:
               path: /startupz
@@ -132,8 +142,10 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: tmp, mountPath: /tmp}
+            - {name: secrets, mountPath: /secrets, readOnly: true}
             #tls - {name: tls, mountPath: /tls, readOnly: true}
       volumes:
+        - {name: secrets, secret: {secretName: nornicdb}}
         #tls - {name: tls, secret: {secretName: nornicdb-tls}}
         - name: tmp
           # Above the limit of SQL's temporary files, which is 4 times the memory budget.

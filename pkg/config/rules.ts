@@ -46,8 +46,11 @@ function checkBackup(v: Values, report: Report): void {
       report(`${secret}_file`, `is set together with ${name(secret)}; keep one`);
   }
   if (v["backup.restore_if_empty"]) {
-    if (v.witness || v["cluster.mode"] !== "standalone") {
-      const text = "works only on a standalone node: an empty replica copies its peers. Unset it";
+    if (v.witness || v["cluster.mode"] === "multi_region") {
+      const text = "does not apply to a witness, or to a region, which copies the others. Unset it";
+      report("backup.restore_if_empty", text);
+    } else if (v["cluster.mode"] === "raft" && v["cluster.raft.bootstrap"] === true) {
+      const text = `needs ${name("cluster.raft.bootstrap")}=once: with true, an empty majority starts a new database`;
       report("backup.restore_if_empty", text);
     } else if (v["backup.url"] === null) {
       report("backup.restore_if_empty", `needs ${name("backup.url")}`);

@@ -179,7 +179,7 @@ export const SETTINGS = {
   "backup.restore_if_empty": setting(
     bool,
     "false",
-    "Restore the backup when the node starts on an empty data directory. Only in mode standalone.",
+    "Restore the backup when the node starts on an empty data directory, and its peers are empty too. Not in mode multi_region.",
   ),
   "backup.log_bytes": setting(
     count(0, 1e12),

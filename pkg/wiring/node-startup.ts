@@ -103,7 +103,7 @@ export class NodeStartup {
     checkStateKind(config, kind, system.fileSystem);
     if (config.backup.restoreIfEmpty === true) {
       const { stageRestoreIfEmpty } = await import("./restore/restore-if-empty.js");
-      await stageRestoreIfEmpty(config, kind, stateMachine, logger);
+      await stageRestoreIfEmpty(config, kind, stateMachine, logger, system);
     }
     const wanted = {
       nodeId: config.nodeId,

@@ -38,7 +38,7 @@ export async function prepareNode(
   checkThreadPrograms(loaded);
   return openNode(loaded, { ...options, logger: parent }, async (system, onClosed) => {
     if (loaded.backup.restoreIfEmpty === true)
-      await (await import("./restore-if-empty.js")).restoreIfEmpty(loaded, parent);
+      await (await import("./restore-if-empty.js")).restoreIfEmpty(loaded, parent, system);
     const bindsClusterPort = options.network === undefined;
     const nodeId = await preflight(loaded, { listeners, checkCredentials, bindsClusterPort });
     const config = { ...loaded, nodeId };

@@ -7,29 +7,32 @@ import { RestoreTarget } from "../../data-dir/restore-target.js";
 import { STORED_GRAPH } from "../../data-dir/stored-kinds.js";
 import type { StateMachine } from "../../replication/ports/index.js";
 import { fileStamp } from "../../replication/set-aside/inventory.js";
-import type { FileSystem, Logger } from "../../runtime/index.js";
-import { nodeFileSystem } from "../../runtime/node/file-system.js";
+import type { Logger } from "../../runtime/index.js";
 import { systemClock } from "../../runtime/node/time.js";
+import type { NodeSystem } from "../../wiring/node-system.js";
+import { shouldRestore, voterAddressOf } from "../../wiring/restore/empty-cluster.js";
 import { takeBackupOver, withBackup } from "../../wiring/restore/restore-if-empty.js";
 import { stageNode } from "./stage-node.js";
 
 /**
- * BK-12: restores the backup into a standalone node that has neither a store nor a log. The caller
+ * BK-12: restores the backup into a node that has neither a store nor a log. The caller
  * holds the directory lock.
  * @throws ReplicationError if the backup cannot be restored; the directory then stays empty
  */
 export async function restoreIfEmpty(
   config: Config,
   logger: Logger,
-  fileSystem: FileSystem = nodeFileSystem(),
+  system: NodeSystem,
 ): Promise<void> {
+  const { fileSystem } = system;
   const directories = directoriesIn(config);
   // The emptied replica of a cluster must not become a database of its own.
   if (existsSync(join(directories.replicationDir, FILES.rejoining))) return;
   const target = new RestoreTarget(directories, fileSystem);
   const intent = join(config.dataDir, FILES.restoringAtStart);
   const isEmpty = ![databaseFile(directories), walDirectory(directories)].some(existsSync);
-  if (target.isInterrupted() ? existsSync(intent) : isEmpty) {
+  const isDue = target.isInterrupted() ? existsSync(intent) : isEmpty;
+  if (isDue && (await shouldRestore(config, system, logger))) {
     await withBackup(config, async (repository) => {
       const { url } = repository.store;
       const { found, claim } = await takeBackupOver(repository, config, STORED_GRAPH, logger);
@@ -40,7 +43,14 @@ export async function restoreIfEmpty(
       };
       await target.clearStage();
       const wanted = config.nodeId ?? target.nodeId() ?? null;
-      const options = { source, stage: target.stage, wanted, joins: false, bootstrap: undefined };
+      const options = {
+        source,
+        stage: target.stage,
+        wanted,
+        joins: false,
+        bootstrap: undefined,
+        voterAddress: voterAddressOf(config),
+      };
       try {
         const { nodeId, position } = await stageNode(options, "graph");
         await claim(target.stage.replicationDir);

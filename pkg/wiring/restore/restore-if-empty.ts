@@ -18,11 +18,11 @@ import { ReplicationError } from "../../replication/index.js";
 import type { StateMachine } from "../../replication/ports/index.js";
 import { replaceFile } from "../../runtime/files.js";
 import type { Logger } from "../../runtime/index.js";
-import { nodeFileSystem } from "../../runtime/node/file-system.js";
 import { systemRandom } from "../../runtime/node/random.js";
 import { systemTimers } from "../../runtime/node/time.js";
 import { backupUrlOf, toBackupAccess } from "../backup/backup-setup.js";
-import { nodeSystem } from "../node-system.js";
+import { type NodeSystem, nodeSystem } from "../node-system.js";
+import { shouldRestore, voterAddressOf } from "./empty-cluster.js";
 import { backupContent, stageApplication } from "./stage-application.js";
 
 const SETTING = "NORNICDB_BACKUP_RESTORE_IF_EMPTY";
@@ -33,8 +33,9 @@ export async function stageRestoreIfEmpty(
   application: StoredKind,
   stateMachine: StateMachine,
   logger: Logger,
+  system: NodeSystem,
 ): Promise<void> {
-  const fileSystem = nodeFileSystem();
+  const { fileSystem } = system;
   const replicationDir = config.cluster.dataDir;
   const stage = { dataDir: config.dataDir, replicationDir };
   const intent = join(replicationDir, PENDING_RESTORE.downloading);
@@ -51,20 +52,22 @@ export async function stageRestoreIfEmpty(
   if ([walDirectory(stage), join(replicationDir, FILES.rejoining)].some(existsSync)) return;
   if ((await stateMachine.getWALPosition()).index > 0) return;
   await fileSystem.makeDirectory(replicationDir);
-  await withBackup(config, async (repository) => {
-    const { found, claim } = await takeBackupOver(repository, config, application, logger);
-    await claim(replicationDir);
-    if (found === undefined) return;
-    const source = { ...found, application, ...(await backupContent(found.plan, repository)) };
-    await replaceFile(fileSystem, intent, []);
-    await stageApplication({
-      source,
-      stage,
-      wanted: config.nodeId,
-      joins: false,
-      bootstrap: undefined,
+  if (await shouldRestore(config, system, logger))
+    await withBackup(config, async (repository) => {
+      const { found, claim } = await takeBackupOver(repository, config, application, logger);
+      await claim(replicationDir);
+      if (found === undefined) return;
+      const source = { ...found, application, ...(await backupContent(found.plan, repository)) };
+      await replaceFile(fileSystem, intent, []);
+      await stageApplication({
+        source,
+        stage,
+        wanted: config.nodeId,
+        joins: false,
+        bootstrap: undefined,
+        voterAddress: voterAddressOf(config),
+      });
     });
-  });
   rmSync(intent, { force: true });
   await fileSystem.syncDirectory(replicationDir);
 }

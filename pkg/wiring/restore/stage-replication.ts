@@ -33,6 +33,8 @@ export interface ReplicationOptions {
    */
   readonly joins: boolean;
   readonly bootstrap: NewCluster | undefined;
+  /** Makes the node the only voter of its cluster, as `nornicctl recover` does. */
+  readonly voterAddress?: string | undefined;
 }
 
 export interface StagedNode {
@@ -72,8 +74,9 @@ export async function stageReplication(
     log.saveHardState({ term, votedFor: null, commit: toLogIndex(0), epoch: 0 });
     await log.sync();
     if (position.index > 0) await log.reset(position);
-    if (bootstrap?.address != null) {
-      const self = { id: identity.nodeId, address: bootstrap.address, disk: identity.diskId };
+    const address = bootstrap?.address ?? options.voterAddress;
+    if (address !== undefined) {
+      const self = { id: identity.nodeId, address, disk: identity.diskId };
       await forceSingleVoter(log, self, clock.wallMs());
     }
   } finally {

@@ -1,3 +1,4 @@
+import { rmSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { expect } from "vitest";
@@ -40,7 +41,39 @@ async function rollBack(cluster: Cluster, ...command: readonly (string | number)
   expectUntouched();
 }
 
+async function loseDisks(nodes: readonly TestNode[]): Promise<void> {
+  await Promise.all(nodes.map((node) => node.stop()));
+  for (const { dataDir, driver } of nodes) {
+    rmSync(dataDir, { recursive: true });
+    driver.removeUndeclaredFiles?.(dataDir);
+  }
+}
+
+export const bootstrapFromBackup: Guarantee = {
+  title: "BK-20 an emptied cluster returns from its backup, and an emptied member from its peers",
+  setup: {
+    ...BACKED_UP,
+    settings: { ...BACKED_UP.settings, NORNICDB_BACKUP_RESTORE_IF_EMPTY: "true" },
+  },
+  modes: ["ha_standby", "raft"],
+  async run(cluster) {
+    const restores = () =>
+      cluster.members.map((node) => node.logged("backup_restoring").length).join("");
+    const retry = await writeOnce(cluster, cluster.follower);
+    await writeAndArchive(cluster);
+    await loseDisks(cluster.members);
+    await cluster.converge();
+    await retry(cluster.follower);
+    await writeAndArchive(cluster);
+    await loseDisks(cluster.members.slice(0, 1));
+    await cluster.converge();
+    await writeAndArchive(cluster);
+    expect(restores()).toMatch(/^10+$/);
+  },
+};
+
 export const backup: readonly Guarantee[] = [
+  bootstrapFromBackup,
   {
     title: "a snapshot from the library or from nornicctl holds every acknowledged write",
     setup: THREADED,

@@ -10,6 +10,7 @@ import { restoreIfEmpty } from "../../../pkg/database/wiring/restore-if-empty.js
 import { type FileSystem, silentLogger } from "../../../pkg/runtime/index.js";
 import { nodeFileSystem } from "../../../pkg/runtime/node/index.js";
 import { openSqliteStorage } from "../../../pkg/storage/index.js";
+import { nodeSystem } from "../../../pkg/wiring/node-system.js";
 import { backupStatus, untilArchived } from "../../harness/backup-rounds.js";
 import { directoryHashes } from "../../harness/directory-hashes.js";
 import { httpRequest } from "../../harness/http-request.js";
@@ -138,7 +139,7 @@ it("BK-12 an empty node restores its backup at start, or does not start", async 
     [backupAt("file"), "ENOTDIR"],
     [{ NORNICDB_BACKUP_ENCRYPTION_KEY: "k".repeat(32) }, "is not encrypted"],
     [{ NORNICDB_CLUSTER_RAFT_CLUSTER_ID: "other" }, "belongs to cluster nornicdb"],
-    [{ NORNICDB_CLUSTER_MODE: "raft" }, "NORNICDB_BACKUP_RESTORE_IF_EMPTY"],
+    [{ NORNICDB_CLUSTER_MODE: "multi_region" }, "NORNICDB_BACKUP_RESTORE_IF_EMPTY"],
   ] as const) {
     await expect(open("third", more)).rejects.toThrow(message);
     expect(existsSync(at("third/graph.db"))).toBe(false);
@@ -147,9 +148,8 @@ it("BK-12 an empty node restores its backup at start, or does not start", async 
   for (let isDone = false; !isDone; renames += 1) {
     const name = `crashed-${renames}`;
     const { config } = loadConfig({ env: { ...env, NORNICDB_DATA_DIR: at(name) } });
-    const outcome = await restoreIfEmpty(config, silentLogger, crashingAfter(renames)).catch(
-      String,
-    );
+    const system = { ...nodeSystem(), fileSystem: crashingAfter(renames) };
+    const outcome = await restoreIfEmpty(config, silentLogger, system).catch(String);
     expect([undefined, "Error: crash"]).toContain(outcome);
     isDone = outcome === undefined;
     await (await open(name)).close();

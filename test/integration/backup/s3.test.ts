@@ -6,6 +6,9 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished }
 import * as sdk from "../../../pkg/backup/stores/s3-sdk.js";
 import { S3Store } from "../../../pkg/backup/stores/s3-store.js";
 import { systemRandom, systemTimers } from "../../../pkg/runtime/node/index.js";
+import { bootstrapFromBackup } from "../../guarantees/cases/backup.js";
+import { graph } from "../../guarantees/drivers/graph.js";
+import { Cluster } from "../../guarantees/harness/cluster.js";
 import { backupStatus, runProcessRounds } from "../../harness/backup-rounds.js";
 import { HttpFaultProxy } from "../../harness/faults/http-fault-proxy.js";
 import { runFaultyRestores } from "../../harness/faulty-restores.js";
@@ -52,6 +55,22 @@ describe("a backup in an S3 bucket", requires("seaweedfs"), () => {
   afterAll(async () => {
     proxy?.close();
     await server?.close();
+  });
+
+  it("BK-20 three emptied Raft nodes return from an append-only bucket by their settings", async () => {
+    const { endpoint, accessKeyId, secretAccessKey } = server.access(server.port);
+    const settings = {
+      ...bootstrapFromBackup.setup.settings,
+      NORNICDB_BACKUP_URL: `s3://${BUCKET}/emptied`,
+      NORNICDB_BACKUP_APPEND_ONLY: "true",
+      NORNICDB_BACKUP_S3_ENDPOINT: endpoint,
+      NORNICDB_BACKUP_S3_ACCESS_KEY_ID: accessKeyId,
+      NORNICDB_BACKUP_S3_SECRET_ACCESS_KEY: secretAccessKey,
+    };
+    const cluster = new Cluster(graph, "raft", { settings });
+    onTestFinished(() => cluster.destroy());
+    await cluster.bootstrap();
+    await bootstrapFromBackup.run(cluster);
   });
 
   it("lists more than one page, and nothing from a longer prefix", async () => {
