@@ -489,12 +489,22 @@ export class Authenticator {
     requiredRole: Role,
     describe?: () => Origin & Pick<AuditEntry, "action">,
   ): void {
+    const error = this.check(principal, requiredRole, describe);
+    if (error !== undefined) throw error;
+  }
+
+  /** Like `authorize`, but returns the error. */
+  check(
+    principal: Principal,
+    requiredRole: Role,
+    describe?: () => Origin & Pick<AuditEntry, "action">,
+  ): ReplicationError | undefined {
     const error = accessError(principal, requiredRole);
-    if (error === undefined) return;
+    if (error === undefined) return undefined;
     const { audit, nodeId = "" } = this.#deps;
     const entry = { event: "access_denied", actor: principal.name, target: nodeId } as const;
     if (describe !== undefined) audit?.failed({ ...entry, ...describe() }, error);
-    throw error;
+    return error;
   }
 
   #find(credentials: Exclude<Credentials, { kind: "none" }>): Principal | undefined {

@@ -51,9 +51,11 @@ class PinoLogger implements Logger {
   }
 
   log(level: LogLevel, event: string, message: string, fields?: LogFields): void {
-    if (!this.#sink.isLevelEnabled(level)) return;
+    // The level must not disable the audit log. The line carries its own level, whatever the method.
+    const method = fields?.audit === true ? "fatal" : level;
+    if (!this.#sink.isLevelEnabled(method)) return;
     const own = fields ? redacted(fields) : undefined;
-    this.#sink[level]({ level, event, msg: message, ...this.#fields, ...own });
+    this.#sink[method]({ level, event, msg: message, ...this.#fields, ...own });
   }
 
   child(fields: LogFields): Logger {

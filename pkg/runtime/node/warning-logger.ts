@@ -19,12 +19,16 @@ const RESULT_EVENTS = [
 
 /**
  * The default logger of a node. It emits errors as process warnings, which Node.js prints, so that
- * an application without a logger still learns that its backup fails or its replicas diverge.
+ * an application without a logger still learns that its backup fails or its replicas diverge. The
+ * actions of network clients are audited on standard error.
  */
 export function warningLogger(): Logger {
   const logger: Logger = {
     log: (level, code, message, fields = {}) => {
-      if (USAGE_EVENTS.includes(code))
+      if (fields.audit === true && fields.protocol !== "library") {
+        const line = { ts: new Date().toISOString(), level, event: code, msg: message, ...fields };
+        process.stderr.write(`${JSON.stringify(line)}\n`);
+      } else if (USAGE_EVENTS.includes(code))
         process.emitWarning(message, { type: "NornicWarning", code });
       else if (level === "error" || RESULT_EVENTS.includes(code))
         process.emitWarning(message, { code, detail: JSON.stringify(fields) });

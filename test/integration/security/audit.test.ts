@@ -95,6 +95,25 @@ describe("SV-10 the audit log", { timeout: 60_000 }, () => {
     expect(node.log()).toContain('"target":"bob","detail":"roles: admin"');
   });
 
+  it("has the writes that a role does not allow, on every protocol", async () => {
+    const reader = ["reader", SECRET] as const;
+    await http("POST", "/admin/users", { name: "reader", password: SECRET, roles: ["read"] });
+    await logged(node, /"target":"reader"/);
+    const session = (await boltDriver(node, ...reader)).session();
+    await (await sqlClient(node, ...ROOT)).client.query("CREATE TABLE denied (id int)");
+    const { client: sql } = await sqlClient(node, ...reader);
+    await expectAudit(
+      async () => {
+        await expect(session.run("CREATE ()")).rejects.toThrow("role");
+        await http("POST", "/db/neo4j/query/v2", { statement: "CREATE ()" }, basic(...reader));
+        await expect(sql.query("INSERT INTO denied VALUES (1)")).rejects.toThrow("role");
+      },
+      ["bolt", "http", "sql"].map(
+        (protocol) => `access_denied reader ${protocol} write NODE FORBIDDEN`,
+      ),
+    );
+  });
+
   it("has snapshots, exports and admin commands, but no status requests", async () => {
     const env = { NORNICDB_ENDPOINT: node.url, NORNICDB_TOKEN: ROOT.join(":") };
     await expectAudit(async () => {

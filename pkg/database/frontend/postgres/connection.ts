@@ -325,7 +325,8 @@ export class PostgresConnection {
       channels: () => this.#listener.channels,
       socket: this.#deps.endpoints,
       role: () => (principal.role === "admin" ? "admin" : mayWrite(principal) ? "write" : "read"),
-      authorizeWrite: () => authenticator.authorize(principal, "write"),
+      authorizeWrite: () =>
+        authenticator.authorize(principal, "write", () => ({ ...request, action: "write" })),
       onTerminate: (reason) => this.#terminate(reason),
     });
     const [major = "0"] = version.split(".");

@@ -27,7 +27,7 @@ export interface OpenQueriesParts extends RuntimeDeps {
   readonly transactions: TransactionManager;
   readonly service: Pick<
     Service,
-    "writeCreations" | "write" | "allows" | "settleLevel" | "beginUsers"
+    "writeCreations" | "write" | "allows" | "authenticator" | "settleLevel" | "beginUsers"
   >;
   /** The default read consistency level. */
   readonly readLevel: ReadLevel;
@@ -67,6 +67,11 @@ export async function openQueries(parts: OpenQueriesParts): Promise<Queries> {
     isMultiRegion,
     // In a pair, only a statement's own barrier waits for the end of a switchover.
     defersBegin: replicator.mode() !== "ha_standby" || readLevel !== "LEADER",
+    onWriteDenied: ({ client }) => {
+      const { principal, origin } = client ?? {};
+      if (principal && origin)
+        service.authenticator.check(principal, "write", () => ({ ...origin, action: "write" }));
+    },
     isLeader: () => replicator.isLeader(),
     findRequest: (requestId) => storage.findRequest(requestId),
     read: (level, { after, timeoutMs, signal, seesOwnWrites }) => {

@@ -94,6 +94,8 @@ export interface QueriesParts extends LifetimeDeps {
   /** Replicates the operations as one atomic command. */
   readonly write: (writes: Writes, options: CommitOptions) => Promise<Receipt>;
   readonly findRequest: FindRequest;
+  /** Audits a write that the role of its client does not allow. */
+  onWriteDenied?(options: TransactionOptions): void;
   readonly beginUsers: Service["beginUsers"];
   readonly settleLevel: Service["settleLevel"];
   /** Whether every member knows the operations of format level 2. */
@@ -277,6 +279,12 @@ export class OpenTransaction implements QueryTransaction {
     } catch (thrown) {
       await this.rollback();
       const error = toQueryError(thrown);
+      const { options } = this.#own;
+      if (
+        options.readOnly === "role" &&
+        Object(error).code === "Neo.ClientError.Statement.AccessMode"
+      )
+        this.#deps.onWriteDenied?.(options);
       const isStopped = error instanceof QueryError && error.code === TERMINATED;
       throw this.#withOutcome((isStopped && this.#stopped) || error);
     } finally {
