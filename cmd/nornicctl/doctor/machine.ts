@@ -2,6 +2,7 @@ import { readFileSync, statSync } from "node:fs";
 import { totalmem } from "node:os";
 import { messageOf } from "../../../pkg/base/message-of.js";
 import { type DataDirectories, databaseFile } from "../../../pkg/data-dir/layout.js";
+import { containerLimitBytes } from "../../../pkg/runtime/node/process-memory.js";
 import { systemClock } from "../../../pkg/runtime/node/time.js";
 import { sqliteVersion } from "../../../pkg/storage/sqlite/connection.js";
 import { bytesText, timeText } from "../output.js";
@@ -36,8 +37,7 @@ export function checkSqlite(): Finding {
 
 /** Checks the memory available to this process, honouring container limits. */
 export function checkMemory(): Finding {
-  const limit = process.constrainedMemory() ?? 0;
-  const total = limit > 0 && limit < totalmem() ? limit : totalmem();
+  const total = containerLimitBytes() ?? totalmem();
   const available = Math.min(total, process.availableMemory?.() ?? total);
   const detail = `${bytesText(available)} of ${bytesText(total)} available`;
   const next = "give the node more memory, or stop other processes";

@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
+import { dirname, join } from "node:path";
 import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
 import type { MemoryPlan } from "../../base/memory-plan.js";
 
@@ -17,8 +18,28 @@ export function processMemoryPlan(): MemoryPlan | undefined {
 /** The memory limit of the process's container; null without one. */
 export function containerLimitBytes(): number | null {
   // Without a limit, Node.js reports undefined, 0 or a value near 2^64, depending on its version.
-  const limit = process.constrainedMemory() ?? 0;
-  return limit > 0 && limit < totalmem() ? limit : null;
+  const limit = Math.min(process.constrainedMemory() || Infinity, cgroupLimitBytes("/"));
+  return limit < totalmem() ? limit : null;
+}
+
+/** The lowest limit of the process's cgroup and its ancestors. Node.js reads only the former. */
+export function cgroupLimitBytes(root: string): number {
+  const read = (...path: string[]): string => {
+    try {
+      return readFileSync(join(root, ...path), "utf8");
+    } catch {
+      return "";
+    }
+  };
+  const groups = read("proc/self/cgroup");
+  const v1 = /^\d+:memory:(\/.*)$/m.exec(groups)?.[1];
+  const mount = v1 === undefined ? "sys/fs/cgroup" : "sys/fs/cgroup/memory";
+  const file = v1 === undefined ? "memory.max" : "memory.limit_in_bytes";
+  let limit = Infinity;
+  for (let group = v1 ?? /^0::(\/.*)$/m.exec(groups)?.[1] ?? "/"; ; group = dirname(group)) {
+    limit = Math.min(limit, Number(read(mount, group, file)) || Infinity);
+    if (group === "/") return limit;
+  }
 }
 
 /** The resident memory that the kernel cannot reclaim. Outside Linux it includes mapped files. */
