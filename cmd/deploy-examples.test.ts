@@ -79,6 +79,11 @@ describe("examples/deploy", () => {
     }
   });
 
+  it("compose.yaml builds its image once", () => {
+    const { services } = parse(read("compose.yaml"), { merge: true });
+    expect(Object.keys(services).filter((name) => services[name].build)).toEqual(["n1"]);
+  });
+
   it("kubernetes.yaml sends clients to names that resolve in other namespaces", () => {
     for (const node of kubernetesNodes()) {
       const { config } = loadSettings({ env: { ...IMAGE, ...node }, flags: {} });

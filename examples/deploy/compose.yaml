@@ -1,9 +1,7 @@
 # Three nodes on one machine, to try a cluster. The cluster tolerates the loss of a node, not of the machine.
 x-node: &node
   image: nornicdb
-  build:
-    context: ../..
-    dockerfile: examples/deploy/Dockerfile
+  pull_policy: never
   restart: unless-stopped
   stop_grace_period: 20s
   read_only: true
@@ -25,6 +23,10 @@ x-settings: &settings
 services:
   n1:
     <<: *node
+    # Concurrent builds of one tag can fail, so the other nodes use this image.
+    build:
+      context: ../..
+      dockerfile: examples/deploy/Dockerfile
     environment:
       <<: *settings
       NORNICDB_CLUSTER_NODE_ID: n1

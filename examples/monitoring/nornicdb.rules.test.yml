@@ -115,6 +115,12 @@ tests:
         values: "1x20"
       - series: 'nornicdb_repair_blocked{job="nornicdb",instance="n2"}'
         values: "1x20"
+      - series: 'nornicdb_backup_warnings{job="nornicdb",instance="n2"}'
+        values: "1x20"
+      - series: 'nornicdb_memory_pressure{job="nornicdb",instance="n2"}'
+        values: "1x20"
+      - series: 'nornicdb_diverged_replicas{job="nornicdb",instance="n2"}'
+        values: "1x20"
       - series: 'nornicdb_backup_age_seconds{job="nornicdb",instance="n2",url="s3://b"}'
         values: "0+30x20"
       - series: 'nornicdb_backup_failing{job="nornicdb",instance="n2",url="s3://b"}'
@@ -132,12 +138,14 @@ tests:
           - {labels: '{alertname="NornicDiskFilling"}', value: 1}
           - {labels: '{alertname="NornicSlowDisk"}', value: 1}
           - {labels: '{alertname="NornicBusyThread"}', value: 1}
+          - {labels: '{alertname="NornicMemoryPressure"}', value: 1}
           - {labels: '{alertname="NornicCertificateExpires"}', value: 1}
           - {labels: '{alertname="NornicDataDamaged"}', value: 1}
           - {labels: '{alertname="NornicDataMended"}', value: 1}
           - {labels: '{alertname="NornicHistoryConflict"}', value: 1}
           - {labels: '{alertname="NornicRepairBlocked"}', value: 1}
           - {labels: '{alertname="NornicReplicasDiffer"}', value: 1}
+          - {labels: '{alertname="NornicReplicasDiverged"}', value: 1}
           - {labels: '{alertname="NornicMemberAway"}', value: 1}
           - {labels: '{alertname="NornicNodeBehind"}', value: 1}
           - {labels: '{alertname="NornicLeaderChanges"}', value: 1}
@@ -151,6 +159,7 @@ tests:
           - {labels: '{alertname="NornicRegionClockAhead"}', value: 1}
           - {labels: '{alertname="NornicConflicts"}', value: 1}
           - {labels: '{alertname="NornicBackupStale"}', value: 1}
+          - {labels: '{alertname="NornicBackupAtRisk"}', value: 1}
           - {labels: '{alertname="NornicBackupFailing"}', value: 1}
 
   - name: a healthy cluster does not hide another that accepts no writes

@@ -71,6 +71,13 @@ groups:
         annotations:
           summary: "The replication thread of {{ $labels.instance }} has a high event loop delay"
           action: "Add CPU cores, or move other programs off the machine."
+      - alert: NornicMemoryPressure
+        expr: nornicdb_memory_pressure > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is close to its memory budget, and refuses large work"
+          action: "Raise the budget, or reduce the concurrency of large requests."
       - alert: NornicCertificateExpires
         expr: nornicdb_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: {severity: warning}
@@ -121,6 +128,13 @@ groups:
 
   - name: nornicdb-members
     rules:
+      - alert: NornicReplicasDiverged
+        expr: nornicdb_diverged_replicas > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} reports replicas that differ until one is chosen"
+          action: "Run nornicctl verify, then name the replica to keep with --keep."
       - alert: NornicMemberAway
         expr: |
           max by (job, cluster_id, region, peer) (
@@ -226,6 +240,13 @@ groups:
         annotations:
           summary: "The backup at {{ $labels.url }} is {{ $value | humanizeDuration }} old"
           action: "Run nornicctl status on {{ $labels.instance }}. Writes continue, but newer ones cannot be restored."
+      - alert: NornicBackupAtRisk
+        expr: nornicdb_backup_warnings > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The backup at {{ $labels.url }} has warnings"
+          action: "Run nornicctl status on {{ $labels.instance }}, which lists them."
       - alert: NornicBackupFailing
         expr: nornicdb_backup_failing == 1
         for: 5m

@@ -61,6 +61,8 @@ describe("examples/monitoring", () => {
     const started = Object.entries(modes).map(async ([name, environment]) => {
       const node = await startNornicd({ dataDir: path.join(folder, name), environment });
       nodes.push(node);
+      if (name === "alone")
+        await httpRequest(`${node.url}/query`, "POST", { statement: "RETURN 1" });
       return (await httpRequest(`${node.url}/metrics`)).text;
     });
     metrics = (await Promise.all(started)).join("\n");
