@@ -168,6 +168,8 @@ export interface BackupConfig {
   readonly s3: {
     readonly endpoint: string | null;
     readonly region: string;
+    readonly caFile?: string | null | undefined;
+    readonly proxy?: Secret | null | undefined;
     readonly addressing?: "path" | "virtual" | undefined;
     readonly serverSideEncryption?: "AES256" | "aws:kms" | "aws:kms:dsse" | null | undefined;
     readonly kmsKeyId?: string | null | undefined;
@@ -287,6 +289,8 @@ function backupConfig(v: Values): BackupConfig {
     s3: {
       endpoint: v["backup.s3.endpoint"],
       region: v["backup.s3.region"],
+      caFile: v["backup.s3.ca_file"],
+      proxy: v["backup.s3.proxy"],
       addressing: v["backup.s3.addressing"],
       serverSideEncryption: v["backup.s3.server_side_encryption"],
       kmsKeyId: v["backup.s3.kms_key_id"],

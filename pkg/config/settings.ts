@@ -191,6 +191,15 @@ export const SETTINGS = {
   }),
   "backup.encryption_key_file": optional(path, "File that contains the backup's encryption key."),
   "backup.s3.endpoint": optional(endpointUrl, "URL of the S3 service, without the bucket."),
+  "backup.s3.ca_file": optional(
+    path,
+    "PEM CA certificates to trust for the S3 endpoint, besides the default ones. Defaults to AWS_CA_BUNDLE.",
+  ),
+  "backup.s3.proxy": optional(
+    credential,
+    "URL of the HTTP proxy for an https:// S3 endpoint, with any user and password. HTTPS_PROXY is not read.",
+    { secret: true },
+  ),
   "backup.s3.region": setting(name, "us-east-1", "Region for which S3 requests are signed."),
   "backup.s3.addressing": setting(
     choice("path", "virtual"),

@@ -6,6 +6,9 @@ export interface S3Access {
   readonly secretAccessKey?: string | undefined;
   /** Read again for each request. */
   readonly secretAccessKeyFile?: string | null | undefined;
+  /** PEM certificates that are trusted besides those built into Node.js. */
+  readonly ca?: string | undefined;
+  readonly proxy?: string | undefined;
   readonly addressing?: "path" | "virtual" | undefined;
   readonly serverSideEncryption?: "AES256" | "aws:kms" | "aws:kms:dsse" | null | undefined;
   readonly kmsKeyId?: string | null | undefined;

@@ -3,6 +3,7 @@ import { delay, type Random, type Timers } from "../../runtime/index.js";
 import { BackupError } from "../errors.js";
 import { rereadSecret } from "./reread-secret.js";
 import type { S3Access } from "./s3-access.js";
+import { s3Agent } from "./s3-agent.js";
 import { hintFor, isCorrectable, isTransient, reasonOf, statusOf } from "./s3-errors.js";
 import type * as Sdk from "./s3-sdk.js";
 
@@ -61,6 +62,7 @@ export class S3Connection {
       region,
       ...(accessKeyId &&
         secretAccessKey && { credentials: credentialsOf(accessKeyId, secretAccessKey, access) }),
+      ...((access.ca || access.proxy) && { requestHandler: { httpsAgent: s3Agent(access) } }),
       forcePathStyle: addressing !== "virtual",
       // The SDK's retries cover neither the body of a response nor its validation.
       maxAttempts: 1,

@@ -71,5 +71,8 @@ export function hintFor(error: unknown, region: string): string {
     return "set NORNICDB_BACKUP_S3_ACCESS_KEY_ID and the secret access key, or provide AWS credentials";
   if (status === 401 || status === 403) return "check the S3 credentials and the bucket's policy";
   if (status !== undefined && isTransient(error)) return "try again when the service has recovered";
-  return "check NORNICDB_BACKUP_S3_ENDPOINT and NORNICDB_BACKUP_S3_REGION, and that the service is running";
+  if (messageOf(error).startsWith("the proxy ")) return "check NORNICDB_BACKUP_S3_PROXY";
+  if (/SELF_SIGNED|^UNABLE_TO_(GET_ISSUER|VERIFY)/.test(String(Object(error).code)))
+    return "set NORNICDB_BACKUP_S3_CA_FILE to the certificate of the endpoint's CA";
+  return "check NORNICDB_BACKUP_S3_ENDPOINT and NORNICDB_BACKUP_S3_REGION, and that the service is running; a proxy must be named in NORNICDB_BACKUP_S3_PROXY";
 }

@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ArchiveSchedule, SnapshotOrigin, StoreLocation } from "../../backup/index.js";
+import { rereadSecret } from "../../backup/stores/reread-secret.js";
 import type { Config, Secret } from "../../config/index.js";
 import type { StoredIdentity } from "../../data-dir/identity.js";
 import { FILES } from "../../data-dir/layout.js";
@@ -93,6 +94,8 @@ function toS3Access(s3: Config["backup"]["s3"]): StoreLocation["s3"] {
   return {
     endpoint: required(s3.endpoint, "NORNICDB_BACKUP_S3_ENDPOINT"),
     region: s3.region,
+    ca: trustedCertificates(s3.caFile ?? null),
+    proxy: proxyOf(s3),
     addressing: s3.addressing,
     serverSideEncryption: s3.serverSideEncryption,
     kmsKeyId: s3.kmsKeyId,
@@ -103,6 +106,22 @@ function toS3Access(s3: Config["backup"]["s3"]): StoreLocation["s3"] {
       secretAccessKey: required(secret, field),
     }),
   };
+}
+
+function trustedCertificates(caFile: string | null): string | undefined {
+  const { AWS_CA_BUNDLE, NODE_EXTRA_CA_CERTS } = process.env;
+  const own = readSecret(null, caFile, "NORNICDB_BACKUP_S3_CA_FILE") ?? rereadSecret(AWS_CA_BUNDLE);
+  // An explicit list would otherwise replace the extra certificates.
+  return own && `${own}\n${rereadSecret(NODE_EXTRA_CA_CERTS) ?? ""}`;
+}
+
+function proxyOf({ proxy, endpoint }: Config["backup"]["s3"]): string | undefined {
+  const url = proxy?.reveal();
+  if (url === undefined) return undefined;
+  if (/^https?:\/\//.test(url) && URL.canParse(url) && endpoint?.startsWith("https:")) return url;
+  const field = "NORNICDB_BACKUP_S3_PROXY";
+  const message = `${field} must be an http:// or https:// URL, and needs an https:// endpoint`;
+  throw new ReplicationError("INVALID", message, { field, hint: "correct it, or unset it" });
 }
 
 function readSecret(given: Secret | null, file: string | null, field: string): string | undefined {

@@ -1,5 +1,5 @@
 import { createHash, randomBytes } from "node:crypto";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
@@ -9,6 +9,7 @@ import { systemRandom, systemTimers } from "../../../pkg/runtime/node/index.js";
 import { bootstrapFromBackup } from "../../guarantees/cases/backup.js";
 import { graph } from "../../guarantees/drivers/graph.js";
 import { Cluster } from "../../guarantees/harness/cluster.js";
+import { testDirectory } from "../../harness/access.js";
 import { backupStatus, runProcessRounds } from "../../harness/backup-rounds.js";
 import { HttpFaultProxy } from "../../harness/faults/http-fault-proxy.js";
 import { runFaultyRestores } from "../../harness/faulty-restores.js";
@@ -71,6 +72,15 @@ describe("a backup in an S3 bucket", requires("seaweedfs"), () => {
     onTestFinished(() => cluster.destroy());
     await cluster.bootstrap();
     await bootstrapFromBackup.run(cluster);
+  });
+
+  it("signs with the current content of the secret's file", async () => {
+    const secretAccessKeyFile = path.join(testDirectory(), "secret");
+    writeFileSync(secretAccessKeyFile, "former");
+    const store = storeAt(`${BUCKET}/rotated`, { secretAccessKey: "former", secretAccessKeyFile });
+    await expect(store.list()).rejects.toThrow("403");
+    writeFileSync(secretAccessKeyFile, `${server.access(server.port).secretAccessKey}\n`);
+    expect(await store.list()).toEqual([]);
   });
 
   it("lists more than one page, and nothing from a longer prefix", async () => {

@@ -1,0 +1,101 @@
+import { execFileSync } from "node:child_process";
+import { once } from "node:events";
+import { chownSync, readdirSync, statSync, writeFileSync } from "node:fs";
+import { createServer as createProxy } from "node:http";
+import { createServer } from "node:https";
+import { type AddressInfo, connect, type Server } from "node:net";
+import path from "node:path";
+import { Readable } from "node:stream";
+import { pathToFileURL } from "node:url";
+import { expect, it, onTestFinished, vi } from "vitest";
+import { openStore } from "../../../pkg/backup/stores/open-store.js";
+import { loadConfig } from "../../../pkg/config/index.js";
+import { systemRandom, systemTimers } from "../../../pkg/runtime/node/index.js";
+import { toBackupAccess } from "../../../pkg/wiring/backup/backup-setup.js";
+import { testDirectory } from "../../harness/access.js";
+import { issueCertificate, makeAuthority } from "../../harness/certificates.js";
+import { requires } from "../../harness/prerequisites.js";
+
+async function listen(server: Server): Promise<number> {
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => void server.close());
+  return (server.address() as AddressInfo).port;
+}
+
+it("reaches a bucket with a private CA, directly and through a proxy", async () => {
+  const authority = await makeAuthority("private");
+  const { certificate: cert, key } = await issueCertificate(authority, "bucket");
+  const ca = path.join(testDirectory(), "ca.pem");
+  writeFileSync(ca, authority.cert);
+  const port = await listen(
+    createServer({ cert, key }, (_, reply) =>
+      reply.end("<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>"),
+    ),
+  );
+  const tunnels: unknown[] = [];
+  const proxyPort = await listen(
+    createProxy().on("connect", ({ url, headers }, client) => {
+      client.on("error", () => {});
+      if (headers["proxy-authorization"] !== `Basic ${btoa("ann:p@ss")}`)
+        return void client.end("HTTP/1.1 407 Sign in\r\n\r\n");
+      tunnels.push(url);
+      client.write("HTTP/1.1 200 OK\r\n\r\n");
+      client.pipe(connect(port, "127.0.0.1").on("error", () => {})).pipe(client);
+    }),
+  );
+  const list = async (more: object) => {
+    const env = {
+      NORNICDB_BACKUP_S3_ENDPOINT: `https://127.0.0.1:${port}`,
+      NORNICDB_BACKUP_S3_ACCESS_KEY_ID: "id",
+      NORNICDB_BACKUP_S3_SECRET_ACCESS_KEY: "secret",
+      NORNICDB_BACKUP_S3_RETRY_TIMEOUT: "1ms",
+      ...more,
+    };
+    const { location } = toBackupAccess(loadConfig({ env }).config, "s3://bucket/p");
+    const store = await openStore(location, systemTimers, systemRandom);
+    return store
+      .list()
+      .catch(({ hint }) => hint)
+      .finally(() => store.close());
+  };
+  const through = (user: string) =>
+    list({ NORNICDB_BACKUP_S3_PROXY: `http://${user}@127.0.0.1:${proxyPort}` });
+  expect(await list({})).toContain("NORNICDB_BACKUP_S3_CA_FILE");
+  expect(await list({ NORNICDB_BACKUP_S3_CA_FILE: ca })).toEqual([]);
+  vi.stubEnv("AWS_CA_BUNDLE", ca);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  expect(await through("ann:wrong")).toBe("check NORNICDB_BACKUP_S3_PROXY");
+  expect([await through("ann:p%40ss"), tunnels]).toEqual([[], [`127.0.0.1:${port}`]]);
+});
+
+function directoryStore(root: string, record = testDirectory()) {
+  const volume = { path: path.join(record, "volume"), isWritable: true };
+  const location = { url: pathToFileURL(root).href, s3: undefined, freeBytesMin: 0, volume };
+  return openStore(location, systemTimers, systemRandom);
+}
+
+it(
+  "gives an object that root writes to the directory's owner",
+  requires("namespaces"),
+  async () => {
+    const root = testDirectory();
+    chownSync(root, 10_001, 10_001);
+    await (await directoryStore(root)).put("writer", Readable.from([]));
+    expect(statSync(path.join(root, "writer")).uid).toBe(10_001);
+  },
+);
+
+it.each([".", "main", "nornic/main"])(
+  "BK-19 writes nothing to %s below an unmounted volume",
+  requires("namespaces"),
+  async (below) => {
+    const mount = testDirectory();
+    const record = testDirectory();
+    const put = async () =>
+      (await directoryStore(path.join(mount, below), record)).put("writer", Readable.from([]));
+    execFileSync("mount", ["-t", "tmpfs", "tmpfs", mount]);
+    await put().finally(() => execFileSync("umount", [mount]));
+    await expect(put()).rejects.toMatchObject({ hint: expect.stringContaining("mount the") });
+    expect(readdirSync(mount)).toEqual([]);
+  },
+);
