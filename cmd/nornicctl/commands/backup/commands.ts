@@ -44,6 +44,13 @@ export function addBackupCommands(program: Command, helpers: CommandHelpers): vo
     )
     .option("--before <index>", "stop just before this position", count)
     .option("--ignore-digests", "accept a replay of an application's log that gives another state")
+    .addOption(
+      new Option("--sqlite-file <file>", "write a plain SQLite file instead of a node").conflicts([
+        "force",
+        "newCluster",
+        "dataDir",
+      ]),
+    )
     .option("--force", "replace existing data, which is set aside")
     .option(
       "--new-cluster <name>",

@@ -16,6 +16,7 @@ export interface RestoreOptions extends BackupOptions {
   readonly position?: number | undefined;
   readonly before?: number | undefined;
   readonly ignoreDigests?: boolean | undefined;
+  readonly sqliteFile?: string | undefined;
   readonly force?: boolean | undefined;
   readonly newCluster?: string | undefined;
 }
@@ -43,13 +44,17 @@ export function restore(options: RestoreOptions, io: Io): Promise<CommandResult>
       const restored = { history, plan, repository, atMs, lastIndex, lastApplied };
       Object.assign(source.details, await describeExtent(restored));
     };
-    const { ignoreDigests } = options;
-    if (!isGraphModel(model)) {
+    const { ignoreDigests, sqliteFile } = options;
+    if (sqliteFile !== undefined || !isGraphModel(model)) {
       await addExtent(plan.position);
       const content = await backupContent(plan, repository, {
         ignoreDigests,
         onProgress: io.progress,
       });
+      if (sqliteFile !== undefined) {
+        const { restoreToFile } = await import("./restore-sqlite-file.js");
+        return restoreToFile({ ...source, ...content, model }, sqliteFile);
+      }
       return restoreNode({
         source: { ...source, ...content, application: storedKind(model) },
         loaded,

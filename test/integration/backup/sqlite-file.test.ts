@@ -1,0 +1,60 @@
+import { readdirSync } from "node:fs";
+import path from "node:path";
+import { pathToFileURL } from "node:url";
+import Database from "better-sqlite3";
+import { expect, it, onTestFinished } from "vitest";
+import type { Transaction } from "../../../pkg/api/sqlite.js";
+import { NORNICCTL } from "../../harness/nornicd.js";
+import { requires } from "../../harness/prerequisites.js";
+import { importReleased } from "../../harness/released.js";
+import { runNode } from "../../harness/run-program.js";
+import { scratchDirectory, sqlite } from "../../support/sqlite/cluster.js";
+
+const program = {
+  version: 2,
+  migrations: ["CREATE TABLE t (v)"],
+  transactions: { add: (tx: Transaction) => void tx.execute("INSERT INTO t VALUES (2)") },
+};
+
+/** Backs up the rows 1, 2 and 3, of which a transaction function writes the second. */
+async function backUp(library: typeof sqlite) {
+  const url = pathToFileURL(scratchDirectory()).href;
+  const env = { NORNICDB_DATA_DIR: scratchDirectory(), NORNICDB_BACKUP_URL: url };
+  const db = await library.openSqlite({ ...program, env });
+  const { index } = await db.execute("INSERT INTO t VALUES (1)");
+  await db.transaction("add");
+  await db.execute("INSERT INTO t VALUES (3)");
+  await db.close();
+  const file = path.join(scratchDirectory(), "restored.db");
+  const restore = (...flags: string[]) =>
+    runNode([NORNICCTL, "restore", "--from", url, "--sqlite-file", file, ...flags]);
+  return { file, restore, first: String(index) };
+}
+
+function contentOf(file: string): unknown[] {
+  const connection = new Database(file);
+  onTestFinished(() => void connection.close());
+  return connection
+    .prepare("SELECT name FROM sqlite_schema UNION ALL SELECT v FROM t")
+    .pluck()
+    .all();
+}
+
+it("restores a plain SQLite file without the application, and overwrites none", async () => {
+  const { file, restore } = await backUp(sqlite);
+  expect(await restore()).toMatchObject({ code: 0, err: "" });
+  expect((await restore()).err).toContain(`${file} exists`);
+  expect(contentOf(file)).toEqual(["t", 1, 2, 3]);
+});
+
+it(
+  "restores a file from a backup of 0.4.0 only up to a function call",
+  requires("history"),
+  async () => {
+    const { file, restore, first } = await backUp(await importReleased("37652fb", "sqlite"));
+    expect((await restore()).err).toContain("calls the transaction function add");
+    expect(readdirSync(path.dirname(file))).toEqual([]);
+    expect(await restore("--position", first)).toMatchObject({ code: 0, err: "" });
+    expect(contentOf(file)).toEqual(["t", 1]);
+  },
+);
