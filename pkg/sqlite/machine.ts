@@ -1,6 +1,7 @@
 import { writeFile } from "node:fs/promises";
 import { MessageChannel, type MessagePort } from "node:worker_threads";
 import { type Deferred, deferred, type Position } from "../base/index.js";
+import { STATE_MODIFIED_ACTION } from "../replication/driver/log-archive.js";
 import {
   type AcknowledgedEntry,
   OutcomeFiles,
@@ -56,6 +57,7 @@ export class SqliteMachine implements StateMachine {
   #reader: Reader | undefined;
   #runner: FunctionRunner | undefined;
   #awaitProgram: AwaitProgram | undefined;
+  #replicator: PeerOutcomesDeps["replicator"] | undefined;
   #peers: PeerOutcomes | undefined;
   /** Keeps the writer's calls in order while a batch waits for its outcomes. */
   #attaching: Promise<readonly AcknowledgedEntry[]> = Promise.resolve([]);
@@ -105,6 +107,7 @@ export class SqliteMachine implements StateMachine {
   bind(deps: PeerOutcomesDeps, awaitProgram: AwaitProgram): void {
     const { node, functions } = this.#deps;
     this.#awaitProgram = awaitProgram;
+    this.#replicator = deps.replicator;
     if (node === undefined || node.isStandalone || Object.keys(functions).length === 0) return;
     const files = new OutcomeFiles(nodeFileSystem(), node.replicationDir);
     this.#peers = new PeerOutcomes(deps, files, () => this.getWALPosition());
@@ -241,10 +244,16 @@ export class SqliteMachine implements StateMachine {
     else if (message.kind === "suspend") void this.#suspend();
     else if (message.kind === "resume") this.#resume();
     else if (message.kind === "log") logger.log(...message.record);
-    else if (!this.content.isSuspect) {
+    else this.#onModified();
+  }
+
+  #onModified(): void {
+    // A node that is not running refuses this, and its backup takes a snapshot when it next leads.
+    this.#replicator?.order(STATE_MODIFIED_ACTION, {}).catch(() => {});
+    if (!this.content.isSuspect) {
       this.content.isSuspect = true;
       const hint = "open the file read-only; in a cluster, the next verification compares all rows";
-      logger.log("error", "sqlite_file_modified", `[sqlite] ${this.defect}`, { hint });
+      this.#deps.logger.log("error", "sqlite_file_modified", `[sqlite] ${this.defect}`, { hint });
     }
   }
 

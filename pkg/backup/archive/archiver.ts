@@ -264,7 +264,9 @@ export class Archiver {
       await this.#maintenance;
     }
     try {
-      if (isDue()) await this.#addSnapshot(writer, true);
+      // A state machine that has failed in an entry may hold a part of its effects.
+      if (isDue() && (await this.#deps.source.status()).isDrained)
+        await this.#addSnapshot(writer, true);
     } catch (error) {
       // The log is complete, and the running release can replay it.
       if (this.#needsSnapshot()) throw error;

@@ -158,6 +158,7 @@ const STEPS = [
   "upgradeOnEmptyDisk",
   "upgradeInPlace",
   "changeOffline",
+  "changeOnline",
   "changeKey",
   "loseMount",
 ] as const;

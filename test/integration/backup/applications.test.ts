@@ -192,6 +192,23 @@ it("repeats a restore that failed, and refuses a corrupt one or another state", 
   expect(await stateAfter(openDefined(env, changed))).toMatchObject([{ key: "A" }, { key: "B" }]);
 });
 
+it("BK-18 a changed program restores its backup, however briefly it has run", async () => {
+  const backup = newBackup();
+  const env = newNode(backup);
+  const changed: typeof journal = {
+    ...journal,
+    apply: (all, key, context) => journal.apply(all, key.toUpperCase(), context),
+  };
+  await stateAfter(openDefined(env), "a");
+  await stateAfter(openDefined(env, changed), "b");
+  const restored = newNode();
+  await ctl({ ...restored, ...backup }, "restore");
+  expect(await stateAfter(openDefined(restored, changed))).toMatchObject([
+    { key: "a" },
+    { key: "B" },
+  ]);
+});
+
 it("keeps the old state of a state machine that has its own files", async () => {
   const env = newNode();
   const file = path.join(testDirectory(), "saved");

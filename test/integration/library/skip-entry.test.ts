@@ -1,3 +1,4 @@
+import { readdirSync, rmSync } from "node:fs";
 import { pathToFileURL } from "node:url";
 import { expect, it, onTestFinished } from "vitest";
 import type { RequestId } from "../../../pkg/base/index.js";
@@ -56,7 +57,8 @@ it("SM-12 nornicctl takes a cluster past a command that throws", async () => {
 });
 
 it("SM-12 a backup restores across a skipped entry and a migration", async () => {
-  const NORNICDB_BACKUP_URL = pathToFileURL(testDirectory()).href;
+  const backup = testDirectory();
+  const NORNICDB_BACKUP_URL = pathToFileURL(backup).href;
   const single = { NORNICDB_CLUSTER_THREADS: "single" };
   const env = { ...single, NORNICDB_DATA_DIR: testDirectory(), NORNICDB_BACKUP_URL };
   const lines: LogLine[] = [];
@@ -74,6 +76,9 @@ it("SM-12 a backup restores across a skipped entry and a migration", async () =>
   node = await openStateMachine(second, { env });
   await node.apply(set("after"));
   await node.close();
+  // With the snapshot from the restart, the restore would not replay these entries.
+  for (const name of readdirSync(backup, { recursive: true, encoding: "utf8" }))
+    if (/-of-.*snapshot-/.test(name)) rmSync(`${backup}/${name}`);
   const restored = { ...single, NORNICDB_DATA_DIR: testDirectory() };
   const { code, err } = await runNode(
     [NORNICCTL, "restore", "--from", NORNICDB_BACKUP_URL],
