@@ -1,6 +1,7 @@
-import { describe, expect, it, onTestFinished } from "vitest";
-import { encodeOperations, type MemoryStorage } from "../../pkg/storage/index.js";
-import { openRegionStore } from "./accidents/stores.js";
+import { describe, expect, it } from "vitest";
+import { encodeOperations } from "../../pkg/storage/index.js";
+import { bytesOf } from "./accidents/stores.js";
+import { startRegions } from "./failover/deployments.js";
 import { ConfiguredNodes } from "./raft/configured-nodes.js";
 
 const MB = 1_000_000;
@@ -24,26 +25,14 @@ const DEPLOYMENTS = {
     await nodes.start(["a"], { ...pair, HA_ROLE: "primary" });
     await nodes.start(["b"], { ...pair, HA_ROLE: "standby" });
   },
-  async regions(nodes: ConfiguredNodes): Promise<void> {
-    for (const [host, other] of Object.entries({ a: "b", b: "a" })) {
-      const store = await openRegionStore(new Map(), "nornicdb", nodes.time.clock({}));
-      onTestFinished(() => store.dispose());
-      const settings = {
-        MODE: "multi_region",
-        RAFT_BOOTSTRAP: "true",
-        REGION_ID: host,
-        REMOTE_REGIONS: `${other}:${other}:7688`,
-      };
-      await nodes.start([host], settings, { storage: store.storage as MemoryStorage });
-    }
-  },
+  regions: startRegions,
 };
 
-function put(nodes: ConfiguredNodes, id: string, bytes: number): Promise<unknown> {
+function put(nodes: ConfiguredNodes, id: string, bytes: number, host = "a"): Promise<unknown> {
   const command = encodeOperations([
     { op: "put_node", id, properties: { text: "x".repeat(bytes) } },
   ]);
-  return nodes.node("a").replicator.apply(command, { timeoutMs: 60_000 });
+  return nodes.node(host).replicator.apply(command, { timeoutMs: 60_000 });
 }
 
 async function expectReplicated(
@@ -60,6 +49,34 @@ function setCut(nodes: ConfiguredNodes, cut: boolean): void {
   nodes.network.setLink("a", "b", { cut });
   nodes.network.setLink("b", "a", { cut });
 }
+
+it("TR-56 a snapshot whose window takes 40 s to arrive is sent once", async () => {
+  const nodes = new ConfiguredNodes();
+  await DEPLOYMENTS.pair(nodes);
+  await nodes.time.advance(3_000);
+  await nodes.run(put(nodes, "large", MB / 2));
+  await expectReplicated(nodes, "large", 1_000);
+  nodes.network.setLink("a", "b", { bytesPerMs: MBIT / 4, queueBytes: 8 * MB });
+  const before = nodes.network.sentBytes("a", "b");
+  const { replicator, storage } = nodes.node("a");
+  const { length } = await bytesOf(await storage.snapshot());
+  await nodes.run(replicator.order("reseed", { node_id: "b" }, { timeoutMs: 120_000 }));
+  expect(nodes.events).toContain("b snapshot_received");
+  expect(nodes.network.sentBytes("a", "b") - before).toBeLessThan(1.2 * (4 / 3) * length);
+});
+
+it.each(["raft", "pair"] as const)(
+  "TR-56 a large write is forwarded on a slow link in %s",
+  async (mode) => {
+    const nodes = new ConfiguredNodes();
+    await DEPLOYMENTS[mode](nodes);
+    await nodes.time.advance(3_000);
+    nodes.network.setAll({ bytesPerMs: MBIT / 2 });
+    await expect(nodes.run(put(nodes, "large", MB / 2, "b"))).resolves.toMatchObject({
+      replayed: false,
+    });
+  },
+);
 
 // Log entries travel in base64, and the changes of a region as text.
 describe.each([

@@ -53,6 +53,11 @@ interface InFlightCall {
 /** Errors that concern routing, not the write itself, and are therefore retried. */
 const ROUTING_ERRORS: ReadonlySet<string> = new Set(["NOT_LEADER", "NO_LEADER"]);
 
+/** Maximum pause before writes are sent again to a leader that has refused them. */
+const BACKOFF_MS_MAX = 200;
+/** The pause is this share of the time for which it has refused, so a handover stays short. */
+const BACKOFF_SHARE = 1 / 4;
+
 /**
  * Routes this node's writes to the leader and retries them across leader changes. The request id
  * makes a write take effect once, even if it is appended several times.
@@ -61,6 +66,7 @@ export class Forwarder {
   readonly #deps: ForwarderDeps;
   readonly #inFlight = new Set<InFlightCall>();
   #parked: PendingWrite[] = [];
+  #backoff: { readonly leader: NodeId; readonly sinceMs: number; untilMs: number } | undefined;
 
   constructor(deps: ForwarderDeps) {
     this.#deps = deps;
@@ -98,8 +104,20 @@ export class Forwarder {
     if (leader !== null) this.#abandonCalls(leader);
     if (this.#parked.length === 0) return;
     for (const write of this.#parked) write.hasWaited = true;
-    if (leader !== null) this.#send(this.#parked.splice(0).sort((a, b) => a.sinceMs - b.sinceMs));
-    else this.#expire();
+    if (leader === null) this.#expire();
+    else if (this.#mayResend(leader))
+      this.#send(this.#parked.splice(0).sort((a, b) => a.sinceMs - b.sinceMs));
+  }
+
+  /** A leader that does not serve yet would otherwise be sent every waiting write on every tick. */
+  #mayResend(leader: NodeId): boolean {
+    const nowMs = this.#deps.clock.monotonicMs();
+    if (this.#backoff?.leader !== leader)
+      this.#backoff = { leader, sinceMs: nowMs, untilMs: nowMs };
+    const backoff = this.#backoff;
+    if (leader !== this.#deps.self && nowMs < backoff.untilMs) return false;
+    backoff.untilMs = nowMs + Math.min(BACKOFF_SHARE * (nowMs - backoff.sinceMs), BACKOFF_MS_MAX);
+    return true;
   }
 
   /**
@@ -163,6 +181,7 @@ export class Forwarder {
       results = writes.map(() => ({ refused }));
     }
     if (!this.#inFlight.delete(call)) return;
+    if (results.some((result) => !("refused" in result))) this.#backoff = undefined;
     for (const [at, write] of writes.entries()) write.onResult(fromLeader(results[at]));
   }
 

@@ -1,5 +1,5 @@
 import type { NodeId } from "../../base/index.js";
-import { extraTimeoutMs } from "../driver/large-entries.js";
+import { extraTimeoutMs, GRACE_MS_MAX } from "../driver/large-entries.js";
 import type { Write, WriteResult } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import type { PeerMessage } from "../ports/index.js";
@@ -69,7 +69,11 @@ export class WriteRouter {
       0,
     );
     const timeoutMs = Math.max(retryMs, claimedMs, graceMs?.() ?? 0) + extraMs;
-    return decodeForwardResponse(await call(leader, forwardMessage(writes), timeoutMs));
+    // How long the leader takes to replicate a large write depends on links that this node cannot see.
+    const slowLinkMs = extraMs > 0 ? GRACE_MS_MAX : 0;
+    return decodeForwardResponse(
+      await call(leader, forwardMessage(writes), timeoutMs + slowLinkMs),
+    );
   }
 
   /** Resolves when every write has a result or an error. */

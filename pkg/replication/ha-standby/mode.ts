@@ -274,6 +274,14 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
     return replicaPosition(state, this.#deps.core.view(state));
   }
 
+  protected override cannotDial(primary: NodeId): boolean {
+    const { now, follow } = this.host.state();
+    // A standby remembers a dead primary, and still serves stale reads.
+    const silentMs = (now - (follow?.lastContactAt ?? 0)) * this.#deps.timing.tickMs;
+    const isAlive = silentMs < this.#deps.timing.callTimeoutMs;
+    return isAlive && this.#peers.isExtended(primary) && !this.#peers.isConnected(primary);
+  }
+
   override async beforeCompaction(upTo: LogIndex): Promise<LogIndex> {
     const { core, log } = this.#deps;
     const { retainFrom } = core.view(this.host.state());

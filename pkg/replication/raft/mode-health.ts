@@ -123,17 +123,13 @@ function roleOf({ committedVoters, leaderId }: RaftView, id: NodeId): string {
   return committedVoters.includes(id) ? "follower" : "learner";
 }
 
-export function replicaPosition(
-  state: RaftState,
-  view: RaftView,
-  forwardingFailure: string | null,
-): ReplicaPosition {
+export function replicaPosition(state: RaftState, view: RaftView): ReplicaPosition {
   return {
     term: view.term,
     leads: state.lead !== null,
     applied: view.appliedIndex,
     leaderCommit: view.leaderCommit,
-    notReadyReason: notReadyReason(state) ?? forwardingFailure,
+    notReadyReason: notReadyReason(state),
   };
 }
 

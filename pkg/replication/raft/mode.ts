@@ -74,8 +74,6 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
   #announced: LogIndex | undefined;
   readonly #membershipCheckpoint: MembershipCheckpoint;
   #leader: NodeId | null = null;
-  /** Since when this node has had no connection of its own to the current leader. */
-  #leaderUnreachableMs: number | undefined;
 
   constructor(deps: RaftModeDeps) {
     super(deps);
@@ -301,17 +299,11 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
 
   protected override position() {
     const state = this.host.state();
-    return replicaPosition(state, this.core.view(state), this.#forwardingFailure());
+    return replicaPosition(state, this.core.view(state));
   }
 
-  /** RB-15: heartbeats arrive on the leader's connection, but writes are forwarded on this node's. */
-  #forwardingFailure(): string | null {
-    const { clock, timing } = this.#deps;
-    const leader = this.#leader;
-    const sinceMs = this.#leaderUnreachableMs;
-    if (leader === null || sinceMs === undefined) return null;
-    if (clock.monotonicMs() - sinceMs < timing.callTimeoutMs) return null;
-    return `cannot connect to the leader ${leader} at ${this.#peers.addressOf(leader)}, so writes cannot be forwarded; check that address and the firewall`;
+  protected override cannotDial(leader: NodeId): boolean {
+    return this.#peers.isUnreachable(leader);
   }
 
   override async beforeCompaction(upTo: LogIndex): Promise<LogIndex> {
@@ -383,7 +375,6 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
     this.#announceMembers(state);
     if (state.leader === this.#leader) return;
     this.#leader = state.leader;
-    this.#leaderUnreachableMs = undefined;
     this.writes.retry();
     this.#reads.retry();
   }
@@ -413,8 +404,6 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
   protected override onSlowTick(nowMs: number): void {
     this.#peers.sweep();
     this.#peers.tryAlternateAddresses(this.#leader !== null);
-    const isCutOff = this.#leader !== null && this.#peers.isUnreachable(this.#leader);
-    this.#leaderUnreachableMs = isCutOff ? (this.#leaderUnreachableMs ?? nowMs) : undefined;
     this.#announcer.tick(nowMs);
     this.#discovery.tick(nowMs);
     this.#diskRenewal.tick(this.host.state());

@@ -300,7 +300,7 @@ class Attempt {
     const timeoutMs = this.#deps.limits.callTimeoutMs;
     const { signal } = this.#calls;
     try {
-      const options = { timeoutMs, priority: "bulk" as const, signal };
+      const options = { timeoutMs, priority: "bulk" as const, signal, extendsOnProgress: true };
       const response = await this.#deps.connection.call(requestToPeer(request), options);
       const reply = replyFromPeer(response);
       if (reply.id === this.#offer.id) return { kind: "reply", to, reply };

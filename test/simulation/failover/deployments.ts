@@ -1,7 +1,9 @@
+import { onTestFinished } from "vitest";
 import type { RaftReplicator } from "../../../pkg/replication/client/index.js";
 import type { ReplicationError } from "../../../pkg/replication/index.js";
 import { SimWitness } from "../../../pkg/simulation/sim-witness.js";
-import { encodeOperations } from "../../../pkg/storage/index.js";
+import { encodeOperations, type MemoryStorage } from "../../../pkg/storage/index.js";
+import { openRegionStore } from "../accidents/stores.js";
 import { ConfiguredNodes, type Program, type Settings } from "../raft/configured-nodes.js";
 
 const SECRET = "a secret of the pair and its witness";
@@ -43,6 +45,23 @@ export async function startRaft(
       (nodes.node(first).replicator as RaftReplicator).transferLeadership({ target: "a" }),
     );
   await nodes.time.advance(2_000);
+  return nodes;
+}
+
+/** Starts the regions `a` and `b`, each with one node of that name. */
+export async function startRegions(nodes = new ConfiguredNodes()): Promise<ConfiguredNodes> {
+  for (const [host, other] of Object.entries({ a: "b", b: "a" })) {
+    const store = await openRegionStore(new Map(), "nornicdb", nodes.time.clock({}));
+    onTestFinished(() => store.dispose());
+    const settings = {
+      MODE: "multi_region",
+      RAFT_BOOTSTRAP: "true",
+      REGION_ID: host,
+      REMOTE_REGIONS: `${other}:${other}:7688`,
+    };
+    await nodes.start([host], settings, { storage: store.storage as MemoryStorage });
+  }
+  await nodes.time.advance(3_000);
   return nodes;
 }
 

@@ -2,7 +2,7 @@ import { describe, expect, it, onTestFinished, vi } from "vitest";
 import type { HaStandbyReplicator } from "../../../pkg/replication/client/index.js";
 import { type NodeTime, VirtualTime } from "../../support/index.js";
 import type { ConfiguredNodes, Settings } from "../raft/configured-nodes.js";
-import { create, startPair, startRaft, startStandalone } from "./deployments.js";
+import { create, startPair, startRaft, startRegions, startStandalone } from "./deployments.js";
 
 const OVERDUE = {
   state: "unavailable",
@@ -32,6 +32,7 @@ describe("DR-20 an overdue sync", () => {
     ["a standalone node", "a", startStandalone],
     ["a leader", "a", startRaft],
     ["a follower", "b", startRaft],
+    ["the leader of a region", "a", startRegions],
   ])("makes %s unready until it returns", async (_role, host, start) => {
     const nodes = await start();
     await stall(nodes, host);
@@ -89,6 +90,21 @@ describe("HA-43 a primary whose sync is overdue", () => {
     expect(await nodes.health("a")).toMatchObject({ leaderId: "b", inSync: true });
     expect(await nodes.has("a", "during")).toBe(true);
     expect(nodes.events).not.toContain("a salvaged");
+  });
+
+  it.each(CONTINUING.slice(0, 3))("hands back if its first sync hangs: %o", async (settings) => {
+    const nodes = await startPair(settings);
+    await nodes.write("before");
+    nodes.node("b").replicator.onEvent((event) => {
+      if (event.kind === "role" && event.role === "primary") nodes.disk("b").stall();
+    });
+    nodes.disk("b").syncDelayMs = 1;
+    (nodes.node("a").replicator as HaStandbyReplicator).transferLeadership().catch(() => {});
+    await nodes.time.advance(12_000);
+    expect(nodes.events).toContain("b became_primary");
+    expect(nodes.events).not.toContain("b primary_ready");
+    expect(await nodes.run(create(nodes, "a", "during"))).toBe("ok");
+    await expectRecovery(nodes, "b");
   });
 
   it.each(["stopped", "stalled too"])("keeps its role if the standby is %s", async (fault) => {

@@ -85,6 +85,8 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
   readonly #catchUp = new CatchUp();
   /** The addresses at which this node serves clients, as its application last gave them. */
   #frontEnds: AdminCommand["args"] = {};
+  /** Set while this node has no connection of its own to the leader. */
+  #cutOff: { readonly leader: NodeId; readonly sinceMs: number } | undefined;
   #slowMs: number;
   #ticking: Cancel | undefined;
   #closing: Promise<void> | undefined;
@@ -156,6 +158,8 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
   /** The leader known to this node. */
   protected abstract leader(): NodeId | null;
   protected abstract connection(id: NodeId): PeerConnection | undefined;
+  /** Whether this node lacks the connection on which it would forward writes to a live leader. */
+  protected abstract cannotDial(leader: NodeId): boolean;
   protected abstract otherMembers(): readonly NodeId[];
   /** The members to which this leader may hand over on its own initiative. */
   protected abstract successors(): readonly NodeId[];
@@ -214,7 +218,24 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
   #catchingUp(): string | null {
     this.#observe();
     const reason = this.#catchUp.reason(this.#deps.clock.monotonicMs());
-    return reason ?? this.verification.quarantine()?.message ?? null;
+    return reason ?? this.#forwardingFailure() ?? this.verification.quarantine()?.message ?? null;
+  }
+
+  #checkForwarding(nowMs: number): void {
+    const leader = this.leader();
+    if (leader === null || leader === this.#deps.own.id || !this.cannotDial(leader))
+      this.#cutOff = undefined;
+    else if (this.#cutOff?.leader !== leader) this.#cutOff = { leader, sinceMs: nowMs };
+  }
+
+  /** RB-15: heartbeats arrive on the leader's connection, but writes are forwarded on this node's. */
+  #forwardingFailure(): string | null {
+    const nowMs = this.#deps.clock.monotonicMs();
+    this.#checkForwarding(nowMs);
+    if (this.#cutOff === undefined) return null;
+    const { leader, sinceMs } = this.#cutOff;
+    if (nowMs - sinceMs < this.#deps.timing.callTimeoutMs) return null;
+    return `cannot connect to the leader ${this.nameOf(leader)} at ${this.connection(leader)?.address}, so writes cannot be forwarded; check that address and the firewall`;
   }
 
   /** Whether the entry was committed before this node came into contact with its leader. */
@@ -299,6 +320,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
         this.#slowMs = nowMs;
         this.snapshots?.tick();
         this.onSlowTick(nowMs);
+        this.#checkForwarding(nowMs);
         this.verification.tick();
         this.#slowLeader.tick(nowMs);
         this.upgrade.tick(this.host.view().isLeader, nowMs);
@@ -312,7 +334,8 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
     if (connection === undefined) {
       return Promise.reject(new ReplicationError("NO_LEADER", `the address of ${to} is not known`));
     }
-    return connection.call(message, { timeoutMs, priority: "normal" });
+    const extendsOnProgress = message.type === MessageType.forward;
+    return connection.call(message, { timeoutMs, priority: "normal", extendsOnProgress });
   }
 
   override coordinate(request: JsonValue, timeoutMs: number): Promise<AdminResult> | undefined {

@@ -8,7 +8,7 @@ import {
 } from "../../progress/index.js";
 import type { HaHeartbeatResponse, WalAck } from "../messages.js";
 import { epochTableOf } from "./epoch-table.js";
-import { definitelyInSync, hasAuthority } from "./failover/authority.js";
+import { coversEarlierEpochs, definitelyInSync, hasAuthority } from "./failover/authority.js";
 import { replicateTo } from "./replication.js";
 import { newStandbyProgress } from "./standby-progress.js";
 import type { StandbyProgress } from "./state.js";
@@ -28,13 +28,10 @@ export function broadcastHeartbeat(turn: Turn): void {
 
 export function sendHeartbeat(turn: Turn, to: NodeId): void {
   const { s, options } = turn;
-  const { peers, readyIndex } = leadershipOf(turn);
+  const { peers } = leadershipOf(turn);
   const peer = peers.get(to);
   if (peer === undefined) return;
-  // Report the standby as in sync only once the entries that this primary appended on promotion are
-  // committed. Until then the commit index may not cover all writes that earlier primaries
-  // acknowledged.
-  const ready = peer.aligned && s.hard.commit >= readyIndex;
+  const ready = peer.aligned && coversEarlierEpochs(turn, to);
   send(turn, to, {
     kind: "heartbeat",
     epoch: s.hard.term,

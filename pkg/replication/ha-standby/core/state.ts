@@ -126,6 +126,8 @@ export interface FollowedPrimary {
    */
   readonly gone: boolean;
   readonly yielded: boolean;
+  /** This node has fenced that primary, and then left it time to resume with its longer log. */
+  readonly wasDeferredTo?: true;
 }
 
 /**

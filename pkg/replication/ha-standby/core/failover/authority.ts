@@ -101,6 +101,18 @@ export function definitelyInSync(turn: Turn): readonly NodeId[] {
   );
 }
 
+/**
+ * HA-10, HA-43: whether the standby can be known to have every write of earlier epochs. The commit
+ * index covers them after the epoch's first commit. An overdue sync holds that commit back, so a
+ * standby that has synced the epoch's opening entries qualifies too.
+ */
+export function coversEarlierEpochs({ s }: Turn, id: NodeId): boolean {
+  if (s.lead === null) return false;
+  const { readyIndex, peers } = s.lead;
+  if (s.hard.commit >= readyIndex) return true;
+  return s.isSyncOverdue && (peers.get(id)?.progress.match ?? 0) >= readyIndex;
+}
+
 export function peersOf(turn: Turn, ids: readonly NodeId[]): StandbyProgress[] {
   return ids.map((id) => turn.s.lead?.peers.get(id)).filter((peer) => peer !== undefined);
 }

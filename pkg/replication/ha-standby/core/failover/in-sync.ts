@@ -4,7 +4,7 @@ import { advanceCommit } from "../commit.js";
 import { sendHeartbeat } from "../heartbeats.js";
 import type { StandbyProgress } from "../state.js";
 import { requestArbiter, type Turn } from "../turn.js";
-import { peersOf } from "./authority.js";
+import { coversEarlierEpochs, peersOf } from "./authority.js";
 import { stepDown } from "./roles.js";
 
 /**
@@ -21,10 +21,6 @@ export function updateInSyncSet(turn: Turn): void {
   const { s } = turn;
   if (s.lead === null || s.lead.pending !== null) return;
   const { inSync, unsettled, unsureSince } = s.lead;
-  const isEpochCommitted = s.hard.commit >= s.lead.readyIndex;
-  // With an arbiter, change the set only after the epoch's first commit. Without one, do not wait:
-  // that commit may be blocked by an unreachable standby that only this primary can remove.
-  if (!isEpochCommitted && turn.options.arbiter === "lease") return;
   if (
     unsettled.some((set) => set.some((id) => mayDrop(turn, id))) ||
     unsettled.length > UNRESOLVED_UPDATES_MAX
@@ -34,7 +30,7 @@ export function updateInSyncSet(turn: Turn): void {
   }
   const removed = removableStandbys(turn);
   const rejoined = [...s.lead.peers.keys()].filter(
-    (id) => isEpochCommitted && !inSync.includes(id) && mayAdd(turn, id),
+    (id) => !inSync.includes(id) && coversEarlierEpochs(turn, id) && mayAdd(turn, id),
   );
   const isUnsure = unsureSince !== null;
   if (isUnsure && s.now - unsureSince < turn.options.ticks.heartbeatTicks) return;

@@ -7,7 +7,7 @@ import type { PromotionAttempt, PromotionReason } from "../state.js";
 import { nextRequestId, requestArbiter, setEpoch, type Turn } from "../turn.js";
 import { decideAfterFencing } from "./fencing.js";
 import { isSameSet } from "./lease.js";
-import { ARBITER_UNREACHABLE, basisOf, decidePromotion } from "./promotion-reason.js";
+import { ARBITER_UNREACHABLE, basisOf, decidePromotion, findNewerLog } from "./promotion-reason.js";
 import { abortPromotion, becomePrimary, releaseLease } from "./roles.js";
 
 type PromotionOptions = Pick<PromotionAttempt, "ticket" | "force" | "othersStopped">;
@@ -77,9 +77,21 @@ export function onFenceResponse(turn: Turn, from: NodeId, answer: FenceResponse)
     abortPromotion(turn, `${from} knows epoch ${answer.epoch}`);
     return;
   }
+  if (isPassedOver(turn, from, answer)) return;
   const { last } = answer;
   updateAttempt(turn, { fenced: new Map(s.claim.fenced).set(from, { last, at: s.now }) });
   advancePromotion(turn);
+}
+
+/**
+ * HA-46: a primary that did not resume when it was deferred to is treated as unreachable. One that
+ * accepts connections but cannot dial the arbiter would otherwise block every failover.
+ */
+function isPassedOver(turn: Turn, from: NodeId, answer: FenceResponse): boolean {
+  const { follow, claim } = turn.s;
+  if (follow?.wasDeferredTo !== true || follow.primary !== from) return false;
+  if (claim?.promotionReason !== "follow" || claim.ticket !== null) return false;
+  return answer.last.term === follow.epoch && findNewerLog(turn, [[from, answer]]) !== undefined;
 }
 
 /** Handles the arbiter's response to a request of the current promotion attempt. */
@@ -158,7 +170,7 @@ export function advancePromotion(turn: Turn): void {
     const decision = decideAfterFencing(turn, attempt, attempt.promotionReason);
     if (decision.kind === "fail") {
       abortPromotion(turn, decision.reason, decision.hint);
-      if (decision.yields) backOff(turn);
+      if (decision.yields) backOff(turn, attempt);
     }
     if (decision.kind === "go") acquire(turn, attempt);
   } else if (s.now - attempt.since >= options.ticks.requestTicks) {
@@ -171,10 +183,15 @@ export function advancePromotion(turn: Turn): void {
  * Every attempt by this node makes the peer postpone its own attempt, so early retries could
  * prevent that peer from ever being promoted.
  */
-function backOff(turn: Turn): void {
+function backOff(turn: Turn, attempt: PromotionAttempt): void {
   const { s, options } = turn;
   const nodes = options.peers.length + 1;
   s.claimAfter = s.now + options.ticks.failoverTicks * (1 + s.failedClaims) + 2 * nodes;
+  if (options.arbiter !== "lease" || s.follow === null || !attempt.fenced.has(s.follow.primary))
+    return;
+  s.follow = { ...s.follow, wasDeferredTo: true };
+  // HA-39: a query in the granted epoch lets the fenced primary reacquire the lease at once.
+  send(turn, s.follow.primary, { kind: "position_query", epoch: s.hard.term, id: attempt.id });
 }
 
 function fence(turn: Turn, attempt: PromotionAttempt, promotionReason: PromotionReason): void {
