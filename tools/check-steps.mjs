@@ -57,6 +57,7 @@ export function releaseSteps(root) {
     { name: "coverage", command: "run coverage", flags: [] },
     { name: "accidents", command: "run accidents -- --count 2000" },
     { name: "operations", command: "run accidents -- --operations --count 2000" },
+    { name: "slowness", command: "run slowness -- --count 2000" },
     { name: "schedules", command: "run schedules -- --count 25" },
     ...chaos.map((file) => ({
       name: `chaos/${file.slice(0, -".test.ts".length)}`,

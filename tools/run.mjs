@@ -171,6 +171,7 @@ const COMMANDS = {
   simulate: async (args) => runSimulation(args),
   scenario: async (args) => runScenarios(args),
   schedules: (args) => runChecker("schedules", "test/support/schedules/main.ts", args),
+  slowness: (args) => runChecker("slowness", "test/simulation/slowness/main.ts", args),
   accidents: (args) => runChecker("accidents", "test/simulation/accidents/main.ts", args),
   chaos: async (args) => vitest("--config", "vitest.chaos.config.ts", ...args),
 };

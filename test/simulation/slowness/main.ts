@@ -1,0 +1,63 @@
+import { parseArgs } from "node:util";
+import { MODES, type Mode } from "../../../pkg/replication/replicator.js";
+import { CLUSTER_FAULTS, MACHINE_FAULTS } from "./faults.js";
+import { runSeed } from "./run.js";
+
+const PROGRESS_SEEDS = 100;
+const FAULTS = Object.keys({ ...MACHINE_FAULTS, ...CLUSTER_FAULTS });
+const USAGE = `usage: npm run slowness -- [--seed N] [--count M] [--trace] [--fault NAME] [MODE …]
+modes: ${MODES.join(", ")}
+faults: ${FAULTS.join(", ")}`;
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    seed: { type: "string", default: "1" },
+    count: { type: "string", default: "100" },
+    fault: { type: "string" },
+    trace: { type: "boolean", default: false },
+  },
+});
+const { fault } = values;
+const first = Number(values.seed);
+const count = values.trace ? 1 : Number(values.count);
+const print = (line: string): void => void process.stdout.write(`${line}\n`);
+
+async function sweep(mode: Mode): Promise<void> {
+  const pauses = new Map<string, number[]>();
+  const before = process.cpuUsage();
+  let failed = 0;
+  for (let seed = first; seed < first + count; seed += 1) {
+    const run = await runSeed(mode, seed, { fault, trace: values.trace ? print : undefined });
+    const { arbiter, syncMode } = run.layout;
+    const variant = arbiter === undefined ? "" : ` (${arbiter}, ${syncMode})`;
+    for (const { invariant, detail } of run.violations)
+      print(`${mode} --seed ${seed}${variant}: ${invariant}: ${detail}`);
+    if (run.violations.length > 0) failed += 1;
+    if (seed % PROGRESS_SEEDS === 0) print(`${mode}: seeds ${first} to ${seed}: ${failed} failed`);
+    for (const { title, pauseMs = 0 } of run.faults)
+      pauses.set(title, [...(pauses.get(title) ?? []), pauseMs]);
+  }
+  const { user, system } = process.cpuUsage(before);
+  const cpuMs = Math.round((user + system) / 1_000 / count);
+  print(`${mode}: ${failed} of ${count} seeds failed; ${cpuMs} ms of CPU time per seed`);
+  print("  faults  longest pause with a quorum");
+  for (const [title, all] of [...pauses].sort())
+    print(
+      `${`${all.length}`.padStart(8)}${Math.max(...all)
+        .toFixed(0)
+        .padStart(7)} ms  ${title}`,
+    );
+  if (failed > 0) process.exitCode = 1;
+}
+
+const chosen = MODES.filter((mode) => positionals.length === 0 || positionals.includes(mode));
+const isKnown =
+  chosen.length >= positionals.length && (fault === undefined || FAULTS.includes(fault));
+if (isKnown && Number.isInteger(first + count) && count >= 1) {
+  const needsPeers = fault !== undefined && fault in CLUSTER_FAULTS;
+  for (const mode of chosen) if (mode !== "standalone" || !needsPeers) await sweep(mode);
+} else {
+  print(USAGE);
+  process.exitCode = 64;
+}

@@ -1,0 +1,56 @@
+import { describe, expect, it, onTestFinished } from "vitest";
+import { RULES as PAIR_RULES } from "../../../pkg/replication/ha-standby/core/rules.js";
+import { RULES as RAFT_RULES } from "../../../pkg/replication/raft/index.js";
+import { MODES } from "../../../pkg/replication/replicator.js";
+import { runsOf } from "../../support/lane-sampling.js";
+import { override } from "../accidents/override.js";
+import { runSeed } from "./run.js";
+
+const FIRST = Number(process.env.SIM_SEED ?? 1);
+const COUNT = runsOf(64);
+const SEARCH_SEEDS = 300;
+
+describe.each(MODES)("slow and failed parts in %s", (mode) => {
+  it(`keep the invariants in ${COUNT} runs`, async () => {
+    for (let seed = FIRST; seed < FIRST + COUNT; seed += 1) {
+      const { violations } = await runSeed(mode, seed);
+      expect(violations, `npm run slowness -- --trace --seed ${seed} ${mode}`).toEqual([]);
+    }
+  });
+
+  it("are reproduced by their seed", async () => {
+    const traces: string[][] = [[], []];
+    for (const lines of traces)
+      await runSeed(mode, FIRST, { trace: (line) => void lines.push(line) });
+    expect(traces[1]).toEqual(traces[0]);
+  });
+});
+
+it.each([
+  {
+    title: "voters that skip the leader's lease",
+    mode: "raft",
+    fault: "false hint to all",
+    plant: () => override(RAFT_RULES, { silenceAfterHint: () => 1 }),
+  },
+  {
+    title: "a standby that skips its promise",
+    mode: "ha_standby",
+    fault: "false hint in stages",
+    plant: () => override(PAIR_RULES, { hasPromiseExpired: () => true }),
+  },
+] as const)(
+  "RA-48 HA-20 a stale read exposes $title",
+  async ({ mode, fault, plant }) => {
+    const restore = plant();
+    onTestFinished(restore);
+    for (let seed = 1; seed <= SEARCH_SEEDS; seed += 1) {
+      const { violations } = await runSeed(mode, seed, { fault });
+      if (!violations.some(({ invariant }) => invariant === "linearizability")) continue;
+      restore();
+      expect((await runSeed(mode, seed, { fault })).violations).toEqual([]);
+      return;
+    }
+    expect.fail(`no violation in ${SEARCH_SEEDS} seeds`);
+  },
+);
