@@ -14,13 +14,9 @@ const NAME = String.raw`(\w(?:[\w.-]*\w)?)`;
 /** The recovery commands, with the pattern of their operands. */
 const OPERANDS = {
   "backup replace": String.raw` --from (\S+) --with ${NAME}`,
-  "damage list": "",
-  "damage repair": "",
   "member add": String.raw` ${NAME} (\S+:\d+)`,
-  "member promote": ` ${NAME}`,
   promote: "",
   recover: "",
-  "region adopt": "",
   "region readmit": ` ${NAME}`,
   "region rejoin": `(?: --from ${NAME})?`,
   "region repair": "",

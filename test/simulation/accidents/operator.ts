@@ -20,7 +20,7 @@ const REFUSALS_MAX = 2;
 /** An operator who knows the intended settings, and otherwise only what the nodes print. */
 export class Operator {
   readonly #deployment: Deployment;
-  /** Decides the hints that begin with "if", all of which ask whether data is lost. */
+  /** Decides the hints whose condition is that data is lost. */
   readonly #areDisksLost: boolean;
 
   constructor(deployment: Deployment, disks: "intact" | "lost") {
@@ -48,7 +48,9 @@ export class Operator {
     if (await this.#correctSettings(source, message)) return true;
     const namesOf = ({ name, config }: Machine): string[] => [name, config.region.id ?? name];
     for (const hint of readHints(message, machines.flatMap(namesOf))) {
-      if (hint.isConditional && !this.#areDisksLost) continue;
+      // The condition of a readmission is that the region runs again, as all do by now.
+      const presumesLoss = hint.isConditional && hint.command !== "region readmit";
+      if (presumesLoss && !this.#areDisksLost) continue;
       if (!this.#areDisksLost && (hint.command === "recover" || hint.flags.includes("--force")))
         world.violate("wrong hint", `no disk is lost, but ${source.name} says: ${message}`);
       const target = machines.find((one) => namesOf(one).includes(hint.place ?? "")) ?? source;
@@ -95,8 +97,6 @@ export class Operator {
         return void (await recoverNode(this.#deployment, await this.#newestBeside(machine)));
       case "member add":
         return admin(leader ?? machine, "add member", { node_id: name, address });
-      case "member promote":
-        return admin(leader ?? machine, "promote member", { node_id: name });
       case "promote":
         return admin(machine, "promote", { force: flags.includes("--force") });
       case "region readmit":
