@@ -43,6 +43,7 @@ import { addTransferCommands } from "./commands/transfer/options.js";
 import { upgradeFinish, upgradeStatus } from "./commands/upgrade.js";
 import { addUserCommands } from "./commands/user/commands.js";
 import { type Failure, toFailure, usageError } from "./failure.js";
+import { groupHelpByTask } from "./help-groups.js";
 import type { Io } from "./io.js";
 import type { CommandResult, Print } from "./output.js";
 import { printableLines } from "./printable.js";
@@ -159,6 +160,8 @@ function buildProgram(io: Io, print: Print): Command {
   addSnapshotCommands(program, actions);
   addBackupCommands(program, { io, print, withSettings, count });
   addConfigCommands(program, actions);
+  addDoctor(program, actions);
+  groupHelpByTask(program);
   return program;
 }
 
@@ -651,9 +654,29 @@ function addConfigCommands(program: Command, { io, print }: Actions): void {
       const { report } = await offlineCommands();
       print(await report(clientOf(command, io), { ...options, file }, io));
     });
-  withSettings(program.command("doctor"))
-    .description("checks settings, machine, disk, log and ports; exit 2 if a check fails")
-    .action(async (options: SettingsOptions) =>
-      print(await (await offlineCommands()).doctor(options, io)),
+}
+
+function addDoctor(program: Command, { io, print }: Actions): void {
+  const run = async (args: readonly string[]): Promise<CommandResult> => {
+    const results: CommandResult[] = [];
+    await buildProgram(io, (result) => results.push(result)).parseAsync(args, { from: "user" });
+    return results[0] as CommandResult;
+  };
+  withStateKind(program.command("doctor"))
+    .description("checks a running or stopped node, and plans its recovery; exit 2 on a problem")
+    .option("--yes", "run the steps of the plan; without it, nothing is changed")
+    .option(
+      "--lost <name[,name]>",
+      "declare that these nodes or regions, or their disks, are permanently lost",
+      (text: string, before: readonly string[] = []) => [...before, ...text.split(",")],
+    )
+    .addOption(
+      new Option(
+        "--keep <side>",
+        "if two sides have acknowledged writes, the one to keep",
+      ).conflicts("lost"),
+    )
+    .action(async (_options, command: Command) =>
+      print(await (await offlineCommands()).doctor(command.optsWithGlobals(), io, run)),
     );
 }

@@ -21,6 +21,7 @@ export function directoriesIn(config: {
 
 /** Names that several modules use. `node-files.ts` gives their directory and their treatment. */
 export const FILES = {
+  doctorSnapshot: "doctor.snapshot",
   identity: "node.json",
   wal: "wal",
   /** This empty node must not bootstrap a cluster or a pair. */

@@ -85,6 +85,7 @@ const table = (stateFiles: readonly FilePattern[]): readonly FileGroup[] => [
       "snapshots/snapshot.tmp",
       FILES.restoreStage,
       FILES.revertStage,
+      FILES.doctorSnapshot,
       FILES.restoringAtStart,
     ],
     replicationDir: [{ directory: ".", names: /\.tmp$/ }],

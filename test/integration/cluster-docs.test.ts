@@ -127,7 +127,7 @@ const BEFORE: Readonly<Record<string, () => Promise<void>>> = {
   },
   "Convert a single node": async () => {
     for (const id of FOUNDERS) await machines.stop(id, "SIGKILL");
-    rmSync(machines.dataOf("n1"), { recursive: true });
+    for (const id of FOUNDERS) rmSync(machines.dataOf(id), { recursive: true });
     configure("n1", "data_dir: /var/lib/nornic");
     await machines.start("n1");
     expect((await httpRequest(`${machines.node("n1").url}/nodes/alone`, "PUT", {})).status).toBe(
@@ -164,8 +164,8 @@ const AFTER: readonly (readonly [string, () => unknown])[] = [
   ],
 ];
 
-/** Sections that continue with this one, and the graph node that every member must then have. */
 const REJOIN_SECTION = "Rejoin the other nodes";
+/** The graph node that every member must have after a section. */
 const THEN_ALL_HAVE: Readonly<Record<string, string>> = {
   "Back up and restore": "saved",
   "Rename a cluster": "kept",
@@ -185,8 +185,11 @@ it.each(page.steps())(
     if (title === "Diagnose an incident" && story === "") story = output;
     const nodeId = THEN_ALL_HAVE[title];
     if (nodeId === undefined || !page.isLastOfSection(step)) return;
-    for (const [, more] of page.steps((one) => page.titleOf(one) === REJOIN_SECTION))
-      await page.follow(more);
+    if (title === "Back up and restore") {
+      for (const [, more] of page.steps((one) => page.titleOf(one) === REJOIN_SECTION))
+        await page.follow(more);
+    }
+    if (title === "Convert a single node") for (const id of ["n2", "n3"]) await machines.start(id);
     await holds(FOUNDERS, nodeId);
   },
 );

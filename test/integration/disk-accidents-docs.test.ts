@@ -93,10 +93,13 @@ it("docs/operations/disk-accidents.md brings every city back", {
   for (const step of page.of("sh")) {
     const { text } = step;
     // The page supposes that n3 is the most up-to-date survivor.
-    if (text.includes("rm -r")) await waitFor(urls, isHealthy);
+    if (text.includes("data/unmounted")) await waitFor(urls, isHealthy);
     if (text.startsWith("# after Ctrl-C")) await pressCtrlC();
     if (text.startsWith("npm run cluster"))
-      await waitFor(await runCluster(text), previous.includes("rm -r") ? hasStarted : isHealthy);
+      await waitFor(
+        await runCluster(text),
+        previous.includes("data/unmounted") ? hasStarted : isHealthy,
+      );
     else await page.follow(step);
     previous = text;
   }

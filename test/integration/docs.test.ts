@@ -105,7 +105,7 @@ async function subcommands(
 ): Promise<ReadonlySet<string>> {
   const args = [...below, "--help"];
   const { out } = await (program === NORNICCTL ? run(args) : runNode([program, ...args]));
-  const [, list = ""] = out.split(/^Commands:$/m);
+  const [, list = ""] = out.split(/^Options:$/m);
   const names = [...list.matchAll(/^ {2}(\w+)/gm)].map(([, name]) => name as string);
   return new Set(names.filter((name) => name !== "help"));
 }

@@ -87,7 +87,10 @@ const AFTER: readonly (readonly [string, () => Promise<unknown>])[] = [
     async () =>
       expect([await answerTo("new", "PUT"), await answerTo("saved", "DELETE")]).toEqual([429, 200]),
   ],
-  ["rm -rf", () => until("writes are taken", async () => (await answerTo("new", "PUT")) === 201)],
+  [
+    "set-aside discard",
+    () => until("writes are taken", async () => (await answerTo("new", "PUT")) === 201),
+  ],
 ];
 
 async function follow(page: Runbook, step: CodeBlock): Promise<void> {

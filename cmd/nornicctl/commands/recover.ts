@@ -103,7 +103,7 @@ function dryRunText(nodeId: string): string {
 function done(nodeId: string, { index, term }: NonNullable<Written>, lost: readonly string[]) {
   const others = lost.map(
     (id) =>
-      `  ${id}: start it on an empty data directory with NORNICDB_CLUSTER_RAFT_BOOTSTRAP=once or NORNICDB_CLUSTER_RAFT_JOIN; it joins by itself\n`,
+      `  ${id}: if it has data, run nornicctl rejoin --yes there; it joins through its peers or join setting\n`,
   );
   return `${nodeId} is the only voter as of index ${index}, term ${term}\nnext: start ${nodeId}; never start another member on its old data\n${others.join("")}`;
 }

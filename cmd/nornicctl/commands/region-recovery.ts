@@ -70,7 +70,7 @@ function differencesText({ repaired, differences }: Json): string {
   return rows.length === 0 ? "" : table(rows);
 }
 
-function changesText(ranges: unknown): string {
+export function changesText(ranges: unknown): string {
   const texts = list(ranges).map(({ origin, first, last }) => {
     const count = Number(last) - Number(first) + 1;
     const numbers = count === 1 ? show(first) : `${show(first)} to ${show(last)}`;

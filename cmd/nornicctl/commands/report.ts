@@ -4,7 +4,7 @@ import { buffer } from "node:stream/consumers";
 import { VERSION } from "../../../pkg/base/version.js";
 import { EXIT } from "../../exit-codes.js";
 import type { Client, Json } from "../client.js";
-import { doctor } from "../doctor/doctor.js";
+import { runChecks } from "../doctor/checks.js";
 import { toFailure } from "../failure.js";
 import type { Io } from "../io.js";
 import { bytesText, type CommandResult } from "../output.js";
@@ -48,7 +48,10 @@ export async function report(
     endpoint: client.endpoint,
     pages,
     settings: await orUnavailable(() => configShow({ ...options, origin: true }, io).json),
-    doctor: await orUnavailable(async () => (await doctor(options, io)).json),
+    doctor: await orUnavailable(async () => {
+      const { findings } = await runChecks(options, io);
+      return { ok: findings.every(({ status }) => status !== "fail"), findings };
+    }),
   });
   const metrics = await orUnavailable(() => metricsOf(client));
   const text = `${JSON.stringify({ ...contents, metrics }, null, 2)}\n`;

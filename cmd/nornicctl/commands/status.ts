@@ -46,7 +46,10 @@ export async function status(client: Client): Promise<CommandResult> {
   const members = membersText(list(cluster.members), 2);
   const conflicts = conflictsText(own, cluster) + regionProblemsText(cluster.regions);
   const next =
-    conflicts || (isHealthy ? "" : `next: nornicctl ${own.divergence ? "verify" : "explain"}\n`);
+    conflicts ||
+    (isHealthy
+      ? ""
+      : `next: nornicctl ${own.divergence ? "verify" : "explain"}; for a recovery plan, nornicctl doctor on the node\n`);
   return {
     exit: isHealthy && !conflicts && !backup?.isFailing ? EXIT.ok : EXIT.problemFound,
     json: {

@@ -1,4 +1,9 @@
-import { type Config, formatHostPort, isWildcard } from "../../../pkg/config/index.js";
+import {
+  type Config,
+  formatHostPort,
+  type HostPort,
+  isWildcard,
+} from "../../../pkg/config/index.js";
 import { systemClock } from "../../../pkg/runtime/node/time.js";
 import type { Client, Json } from "../client.js";
 import { object, show } from "../response-fields.js";
@@ -8,8 +13,8 @@ import type { Finding } from "./finding.js";
 const SKEW_TOLERANCE_MS = 1_000;
 
 /** The HTTP endpoint of the local node. */
-export function ownEndpoint({ http, clientTls }: Config): string {
-  const { host, port } = http.address;
+export function ownEndpoint({ http, clientTls }: Config, address: HostPort = http.address): string {
+  const { host, port } = address;
   const reached = isWildcard(host) ? "127.0.0.1" : host;
   return `http${clientTls.enabled ? "s" : ""}://${formatHostPort({ host: reached, port })}`;
 }

@@ -146,3 +146,16 @@ export function checkLog(directories: DataDirectories): Finding {
     return { name, status: "fail", detail: messageOf(error), next };
   }
 }
+
+/** Whether a running node uses the log. */
+export function isLocked(directories: DataDirectories): boolean {
+  const fileSystem = nodeFileSystem();
+  const directory = walDirectory(directories);
+  try {
+    if (fileSystem.exists(directory)) fileSystem.lock(join(directory, "LOCK")).release();
+    return false;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ELOCKED") return true;
+    throw error;
+  }
+}

@@ -1,97 +1,66 @@
-import { messageOf } from "../../../pkg/base/message-of.js";
-import type { LoadedConfig } from "../../../pkg/config/index.js";
-import { withFilesChecked } from "../../check-files.js";
 import { EXIT } from "../../exit-codes.js";
-import { Client } from "../client.js";
+import { toFailure } from "../failure.js";
 import type { Io } from "../io.js";
 import { type CommandResult, table } from "../output.js";
-import { directoriesOf, type SettingsOptions, settingsFrom } from "../settings.js";
-import { checkClocks, ownEndpoint } from "./clocks.js";
-import { checkCredentials } from "./credentials.js";
-import { checkConfiguration, checkDirectories, checkLog, checkSync } from "./data.js";
+import { runChecks } from "./checks.js";
 import type { Finding } from "./finding.js";
-import { checkHistory, checkSetAside } from "./history.js";
-import {
-  checkClock,
-  checkMemory,
-  checkNodeVersion,
-  checkOpenFiles,
-  checkSqlite,
-} from "./machine.js";
-import { checkPorts, runningNodeId } from "./ports.js";
+import type { Context, DoctorOptions } from "./recovery/context.js";
+import { diagnose } from "./recovery/diagnose.js";
+import { execute, type RunCommand } from "./recovery/execute.js";
+import { type Plan, planText } from "./recovery/plan.js";
 
-type Check = () => Finding | readonly Finding[] | Promise<Finding | readonly Finding[]>;
-
-/** Checks that this machine can run a node with these settings; exit 2 if a check fails. */
-export async function doctor(options: SettingsOptions, io: Io): Promise<CommandResult> {
-  const { finding, loaded } = checkConfiguration(() => withFilesChecked(settingsFrom(options, io)));
-  const findings: Finding[] = [finding];
-  const checks: Readonly<Record<string, Check>> = {
-    node: checkNodeVersion,
-    sqlite: checkSqlite,
-    memory: checkMemory,
-    files: checkOpenFiles,
-    ...(loaded === undefined ? {} : checksOf(loaded, io)),
-  };
-  for (const [name, check] of Object.entries(checks)) {
-    io.progress(`checking ${name}`);
-    findings.push(...(await run(name, check)));
+/** Checks a node and its machine, and plans its recovery. With `yes`, executes the plan. */
+export async function doctor(
+  options: DoctorOptions,
+  io: Io,
+  run: RunCommand,
+): Promise<CommandResult> {
+  const { findings, loaded } = await runChecks(options, io);
+  if (loaded === undefined) return report(findings);
+  const hasBackup = findings.some(({ name, status }) => name === "backup" && status === "ok");
+  const context: Context = { options, loaded, io, hasBackup };
+  const isAskedToAct = (options.yes ?? options.lost ?? options.keep) !== undefined;
+  let plan: Plan | undefined;
+  try {
+    plan = await diagnose(context);
+  } catch (error) {
+    if (isAskedToAct) throw error;
+    // The checks are useful without a diagnosis, which may need an administrator's token.
+    const { message, next } = toFailure(error);
+    return report([...findings, { name: "diagnosis", status: "warn", detail: message, next }]);
   }
-  const worst = (status: Finding["status"]) => findings.some((one) => one.status === status);
+  if (plan === undefined) {
+    const checked = report(findings);
+    const isWell = checked.exit === EXIT.ok;
+    return { ...checked, text: checked.text + (isWell ? "\nno recovery is needed\n" : "") };
+  }
+  if (!options.yes || plan.steps === undefined)
+    return report(findings, isAskedToAct ? { ...plan, isOptional: false } : plan);
+  const results = await execute(context, plan.steps, run);
+  const exit = results.at(-1)?.exit ?? EXIT.ok;
+  return {
+    exit,
+    json: { ok: exit === EXIT.ok, findings, plan, results: results.map(({ json }) => json) },
+    text: planText(plan) + results.map(({ text }) => text).join(""),
+  };
+}
+
+function report(findings: readonly Finding[], plan?: Plan): CommandResult {
+  const ok =
+    findings.every(({ status }) => status !== "fail") &&
+    (plan === undefined || plan.isOptional === true);
   const rows = findings.flatMap(({ status, name, detail, next }) => [
     [status, name, detail],
     ...(next === undefined ? [] : [["", "", `next: ${next}`]]),
   ]);
   return {
-    exit: worst("fail") ? EXIT.problemFound : EXIT.ok,
-    json: { ok: !worst("fail"), findings },
-    text: table(rows),
+    exit: ok ? EXIT.ok : EXIT.problemFound,
+    json: { ok, findings, plan: plan ?? null },
+    text: table(rows) + (plan === undefined ? "" : `\n${planText(plan)}${invitation(plan)}\n`),
   };
 }
 
-function checksOf(loaded: LoadedConfig, io: Io): Readonly<Record<string, Check>> {
-  const directories = directoriesOf(loaded);
-  return {
-    clock: () => checkClock(directories),
-    folders: () => checkDirectories(directories, loaded.config.diskReserveBytes),
-    sync: () => checkSync(directories),
-    log: () => checkLog(directories),
-    history: () => checkHistory(directories),
-    "set-aside": () => checkSetAside(directories, loaded.config.setAsideMaxBytes),
-    backup: async () => (await import("./backup.js")).checkBackup(loaded.config, io),
-    ports: () => checkPorts(loaded.config),
-    clocks: () => viaOwnNode(loaded, io, checkClocks),
-    credentials: () => viaOwnNode(loaded, io, (own) => checkCredentials(own, io.env)),
-  };
-}
-
-/**
- * Runs a check of all members through the local node. Returns no findings
- * if that node is not running or is not in a cluster.
- */
-async function viaOwnNode(
-  { config }: LoadedConfig,
-  io: Io,
-  check: (own: Client) => Promise<readonly Finding[]>,
-): Promise<readonly Finding[]> {
-  if (config.mode === "standalone" || config.witness) return [];
-  if ((await runningNodeId(config)) === undefined) return [];
-  return check(new Client({ endpoint: ownEndpoint(config) }, io.env));
-}
-
-/** A check that throws is reported as a failed finding. */
-async function run(name: string, check: Check): Promise<readonly Finding[]> {
-  try {
-    return [await check()].flat();
-  } catch (error) {
-    const detail = `could not be checked: ${messageOf(error)}`;
-    return [
-      {
-        name,
-        status: "fail",
-        detail,
-        next: "run it as the node's user, with the node's --config FILE or --data-dir FOLDER",
-      },
-    ];
-  }
+function invitation({ steps, sides }: Plan): string {
+  if (steps !== undefined) return "nothing was changed; to run the steps, add --yes";
+  return `nothing was changed${sides === undefined ? "" : "; choose a side with --keep"}`;
 }

@@ -7,8 +7,11 @@ import type { Finding } from "./finding.js";
 
 const PROBE_TIMEOUT_MS = 2_000;
 
-/** Checks that each configured port is free, or is held by a running node. */
-export async function checkPorts(config: Config): Promise<Finding[]> {
+/**
+ * Checks that each configured port is free, or is held by a running node.
+ * @param owner - the node that has locked the data directory, which need not serve HTTP
+ */
+export async function checkPorts(config: Config, owner?: string): Promise<Finding[]> {
   const { http, bolt, sql, cluster, mode } = config;
   const wanted: readonly (readonly [string, HostPort])[] = [
     ...(http.enabled ? [["http port", http.address] as const] : []),
@@ -16,7 +19,7 @@ export async function checkPorts(config: Config): Promise<Finding[]> {
     ...(sql.enabled ? [["sql port", sql.address] as const] : []),
     ...(mode === "standalone" ? [] : [["cluster port", cluster.bind] as const]),
   ];
-  const running = await runningNodeId(config);
+  const running = (await runningNodeId(config)) ?? owner;
   const findings: Finding[] = [];
   for (const [name, address] of wanted) findings.push(await checkPort(name, address, running));
   return findings;

@@ -64,9 +64,10 @@ function faultTolerance({ view, own, waitingFor }: ModeHealthDeps): ModeHealth["
 function outsiderReason({ view, own }: ModeHealthDeps): string | undefined {
   const add = `on the leader, run nornicctl member add ${own.id} ${own.address}`;
   if (view.reason === NOT_ADDED) return `${NOT_ADDED}; unless the cluster lists it, ${add}`;
-  // A node whose own log holds its removal never campaigns, so no peer tells it.
+  // A node whose own log holds its committed removal never campaigns, so no peer tells it.
   const ids = memberIds(view.membership);
-  const isUnlisted = view.leaderId === null && ids.length > 0 && !ids.includes(own.id);
+  const isUnlisted =
+    view.leaderId === null && view.membershipCommitted && ids.length > 0 && !ids.includes(own.id);
   return view.reason === REMOVED || isUnlisted ? `${REMOVED}; to add it again, ${add}` : undefined;
 }
 

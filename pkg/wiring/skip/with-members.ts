@@ -1,4 +1,4 @@
-import type { PeerAddress } from "../../replication/ports/index.js";
+import type { PeerAddress, Transport } from "../../replication/ports/index.js";
 import { readRecoveryInfo } from "../../replication/raft/force-recovery.js";
 import type { SkipDeps } from "../../replication/skip/decide-skip.js";
 import type { SkipMember } from "../../replication/skip/skip-member.js";
@@ -18,18 +18,13 @@ export interface MembersDeps {
 /** No entry is applied over these connections, so peers of any format level may accept them. */
 const ANY_FORMAT = { current: { level: 1, newest: 2 ** 31 } };
 
-/**
- * Runs `use` with connections to the other members, outside any replication protocol. Meanwhile it
- * answers them on the node's cluster port, unless the node runs and does so itself.
- */
-export async function withMembers<T>(
-  deps: MembersDeps,
-  use: (deps: SkipDeps) => Promise<T>,
-): Promise<T> {
-  const { setup, system, local, port } = deps;
-  const { nodeId, clusterId } = setup.identity;
-  const peers = peersOf(deps).filter(({ id }) => id !== nodeId);
-  const transport = createTransport({
+/** A transport for the requests of a command, outside any replication protocol. */
+export function createCommandTransport(
+  system: NodeSystem,
+  port: ClusterPort,
+  { nodeId, clusterId }: NodeSetup["identity"],
+): Transport {
+  return createTransport({
     ...system,
     ...port,
     nodeId,
@@ -39,6 +34,20 @@ export async function withMembers<T>(
     format: ANY_FORMAT,
     limits: { backoffMinMs: 50, backoffMaxMs: 200 },
   });
+}
+
+/**
+ * Runs `use` with connections to the other members, outside any replication protocol. Meanwhile it
+ * answers them on the node's cluster port, unless the node runs and does so itself.
+ */
+export async function withMembers<T>(
+  deps: MembersDeps,
+  use: (deps: SkipDeps) => Promise<T>,
+): Promise<T> {
+  const { setup, system, local, port } = deps;
+  const { nodeId } = setup.identity;
+  const peers = peersOf(deps).filter(({ id }) => id !== nodeId);
+  const transport = createCommandTransport(system, port, setup.identity);
   try {
     const refuse = () => Promise.reject(new Error("this node has stopped at an entry"));
     // Only a cluster mode's settings are validated for listening.

@@ -101,6 +101,11 @@ export class Cluster {
     return this.except(this.leader)[0] ?? this.leader;
   }
 
+  /** The node of the second region. */
+  get remote(): TestNode {
+    return this.#remotes[0] as TestNode;
+  }
+
   except(node: TestNode): readonly TestNode[] {
     return this.members.filter((other) => other !== node);
   }

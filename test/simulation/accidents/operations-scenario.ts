@@ -188,6 +188,8 @@ async function requireWayOut(deployment: Deployment): Promise<void> {
   const { layout, ledger, tags } = world;
   deployment.isolate(undefined);
   await deployment.start();
+  // The status shows the effect of a command from the next tick on.
+  await world.sleep(100);
   // An impatient operator also follows the hints of states that would end by themselves.
   await world.waitOut(world.random.pick([100, ELECTION_MS]), () => findDisorder(deployment));
   await new Operator(deployment, "intact").restoreService();

@@ -1,4 +1,8 @@
-import { type Hint, readHints, statusMessages } from "../../../cmd/nornicctl/doctor/hints.js";
+import {
+  type Hint,
+  readHints,
+  statusMessages,
+} from "../../../cmd/nornicctl/doctor/recovery/hints.js";
 import { describeError } from "../../../cmd/nornicd/describe-error.js";
 import { replicationHealth } from "../../../pkg/admin/http/routes/health-body.js";
 import { environmentName, SETTING_NAMES } from "../../../pkg/config/settings.js";

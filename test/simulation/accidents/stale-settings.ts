@@ -65,7 +65,10 @@ function ofMode(layout: Layout, node: string): readonly Settings[] {
       const remote = settingsOf(layout, node).NORNICDB_CLUSTER_REMOTE_REGIONS as string;
       const others = remote.split(",").filter((one) => !one.startsWith(remote.slice(0, 2)));
       return [
-        { NORNICDB_CLUSTER_REMOTE_REGIONS: others.join() },
+        {
+          NORNICDB_CLUSTER_REMOTE_REGIONS: others.join(),
+          NORNICDB_CLUSTER_CROSS_REGION_MODE: "async",
+        },
         { NORNICDB_CLUSTER_CONFLICT_STRATEGY: "first_write_wins" },
       ];
     }

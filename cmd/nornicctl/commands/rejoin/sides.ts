@@ -88,7 +88,7 @@ export function sidesText({ node, conflicts, own }: Sides): string {
   ]);
 }
 
-function ownText(own: OwnEntries | null): string {
+export function ownText(own: OwnEntries | null): string {
   if (own === null) return "unknown: the log is corrupt; see nornicctl wal verify";
   const { first, last, compacted, writes, oldestMs, newestMs } = own;
   if (last < first) return "no entries";

@@ -225,7 +225,7 @@ function restored(
       : "start the node",
     ...(loaded.config.mode === "raft" && newCluster !== undefined
       ? [
-          "start each other node on an empty directory; unless it joins by itself, run nornicctl member add ID HOST:PORT",
+          "start each other node empty (nornicctl rejoin --yes sets its data aside); unless it joins by itself, run nornicctl member add ID HOST:PORT",
         ]
       : []),
   ].join("; ");

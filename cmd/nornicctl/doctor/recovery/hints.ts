@@ -6,8 +6,8 @@
  * the command it may name a place (`on n2`, `stop n2`, `in "eu"`) and a condition (`if …`).
  */
 
-import type { Json } from "../client.js";
-import { list, object } from "../response-fields.js";
+import type { Json } from "../../client.js";
+import { list, object } from "../../response-fields.js";
 
 const NAME = String.raw`(\w(?:[\w.-]*\w)?)`;
 

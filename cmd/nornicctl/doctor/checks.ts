@@ -1,0 +1,94 @@
+import { messageOf } from "../../../pkg/base/message-of.js";
+import type { LoadedConfig } from "../../../pkg/config/index.js";
+import { peekIdentity } from "../../../pkg/data-dir/identity.js";
+import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
+import { withFilesChecked } from "../../check-files.js";
+import { Client } from "../client.js";
+import type { Io } from "../io.js";
+import { directoriesOf, type SettingsOptions, settingsFrom } from "../settings.js";
+import { checkClocks, ownEndpoint } from "./clocks.js";
+import { checkCredentials } from "./credentials.js";
+import { checkConfiguration, checkDirectories, checkLog, checkSync, isLocked } from "./data.js";
+import type { Finding } from "./finding.js";
+import { checkHistory, checkSetAside } from "./history.js";
+import {
+  checkClock,
+  checkMemory,
+  checkNodeVersion,
+  checkOpenFiles,
+  checkSqlite,
+} from "./machine.js";
+import { checkPorts, runningNodeId } from "./ports.js";
+
+type Check = () => Finding | readonly Finding[] | Promise<Finding | readonly Finding[]>;
+
+/** Checks that this machine can run a node with these settings. */
+export async function runChecks(
+  options: SettingsOptions,
+  io: Io,
+): Promise<{ readonly findings: readonly Finding[]; readonly loaded: LoadedConfig | undefined }> {
+  const { finding, loaded } = checkConfiguration(() => withFilesChecked(settingsFrom(options, io)));
+  const findings: Finding[] = [finding];
+  const checks: Readonly<Record<string, Check>> = {
+    node: checkNodeVersion,
+    sqlite: checkSqlite,
+    memory: checkMemory,
+    files: checkOpenFiles,
+    ...(loaded === undefined ? {} : checksOf(loaded, io)),
+  };
+  for (const [name, check] of Object.entries(checks)) {
+    io.progress(`checking ${name}`);
+    findings.push(...(await run(name, check)));
+  }
+  return { findings, loaded };
+}
+
+function checksOf(loaded: LoadedConfig, io: Io): Readonly<Record<string, Check>> {
+  const directories = directoriesOf(loaded);
+  return {
+    clock: () => checkClock(directories),
+    folders: () => checkDirectories(directories, loaded.config.diskReserveBytes),
+    sync: () => checkSync(directories),
+    log: () => checkLog(directories),
+    history: () => checkHistory(directories),
+    "set-aside": () => checkSetAside(directories, loaded.config.setAsideMaxBytes),
+    backup: async () => (await import("./backup.js")).checkBackup(loaded.config, io),
+    ports: () => {
+      const { nodeId } = peekIdentity(nodeFileSystem(), directories.replicationDir);
+      return checkPorts(loaded.config, isLocked(directories) ? nodeId : undefined);
+    },
+    clocks: () => viaOwnNode(loaded, io, checkClocks),
+    credentials: () => viaOwnNode(loaded, io, (own) => checkCredentials(own, io.env)),
+  };
+}
+
+/**
+ * Runs a check of all members through the local node. Returns no findings
+ * if that node is not running or is not in a cluster.
+ */
+async function viaOwnNode(
+  { config }: LoadedConfig,
+  io: Io,
+  check: (own: Client) => Promise<readonly Finding[]>,
+): Promise<readonly Finding[]> {
+  if (config.mode === "standalone" || config.witness) return [];
+  if ((await runningNodeId(config)) === undefined) return [];
+  return check(new Client({ endpoint: ownEndpoint(config) }, io.env));
+}
+
+/** A check that throws is reported as a failed finding. */
+async function run(name: string, check: Check): Promise<readonly Finding[]> {
+  try {
+    return [await check()].flat();
+  } catch (error) {
+    const detail = `could not be checked: ${messageOf(error)}`;
+    return [
+      {
+        name,
+        status: "fail",
+        detail,
+        next: "run it as the node's user, with the node's --config FILE or --data-dir FOLDER",
+      },
+    ];
+  }
+}

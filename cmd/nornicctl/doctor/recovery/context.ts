@@ -1,0 +1,29 @@
+import type { LoadedConfig } from "../../../../pkg/config/index.js";
+import type { Client, ClientOptions } from "../../client.js";
+import type { StateOptions } from "../../commands/stopped-state.js";
+import type { Io } from "../../io.js";
+import type { SettingsOptions } from "../../settings.js";
+
+export interface DoctorOptions extends SettingsOptions, StateOptions, ClientOptions {
+  readonly yes?: boolean | undefined;
+  /** The nodes or regions that the operator declares permanently lost. */
+  readonly lost?: readonly string[] | undefined;
+  /** The side of a conflict whose writes the operator keeps. */
+  readonly keep?: string | undefined;
+}
+
+export interface Context {
+  readonly options: DoctorOptions;
+  readonly loaded: LoadedConfig;
+  readonly io: Io;
+  /** Whether the check of the backup has found one that can be restored. */
+  readonly hasBackup: boolean;
+}
+
+export interface RunningNode extends Context {
+  readonly client: Client;
+  /** The `replication` object of `/health`. */
+  readonly health: { readonly [field: string]: unknown };
+  /** Whether the configured data directory is this node's. */
+  readonly isLocal: boolean;
+}

@@ -1,0 +1,43 @@
+import { rmSync } from "node:fs";
+import { EXIT } from "../../../exit-codes.js";
+import { toFailure } from "../../failure.js";
+import type { CommandResult } from "../../output.js";
+import type { Context } from "./context.js";
+import { interimSnapshot } from "./corruption.js";
+import { endpointOf } from "./diagnose.js";
+import { commandLine, type Step } from "./plan.js";
+
+/** Runs a `nornicctl` command line in this process. */
+export type RunCommand = (args: readonly string[]) => Promise<CommandResult>;
+
+/** Runs the steps in order, up to the first one that fails. */
+export async function execute(
+  context: Context,
+  steps: readonly Step[],
+  run: RunCommand,
+): Promise<readonly CommandResult[]> {
+  const results: CommandResult[] = [];
+  for (const step of steps) {
+    const result = await run([...step.args, ...flagsOf(context, step)]).catch((error: unknown) => {
+      const failure = toFailure(error);
+      const position = `step ${results.length + 1} of ${steps.length}, ${commandLine(step)}`;
+      throw failure.withMessage(`${position}: ${failure.message}`);
+    });
+    results.push({ ...result, text: `\n$ ${commandLine(step)}\n${result.text}` });
+    if (result.exit !== EXIT.ok) return results;
+  }
+  const interim = interimSnapshot(context);
+  if (steps.some(({ args }) => args.includes(interim))) rmSync(interim);
+  return results;
+}
+
+function flagsOf(context: Context, { via }: Step): readonly string[] {
+  const { config, dataDir, token, caFile } = context.options;
+  const flags =
+    via === "files"
+      ? { config, "data-dir": dataDir }
+      : { endpoint: endpointOf(context), token, "ca-file": caFile };
+  return Object.entries(flags).flatMap(([name, value]) =>
+    value === undefined ? [] : `--${name}=${value}`,
+  );
+}

@@ -1,0 +1,34 @@
+import { formatList } from "../../../../pkg/base/index.js";
+import { describeConflict } from "../../../../pkg/replication/history/index.js";
+import { ownText, type Sides } from "../../commands/rejoin/sides.js";
+import { rangeText } from "../../output.js";
+import { NOTHING, onFiles, type Plan, type Remedy } from "./plan.js";
+
+export const REJOIN = onFiles("rejoin", "--yes");
+
+/**
+ * Plans the end of a conflict between log histories.
+ * @param doesOnlyOtherLead - true on at most one side, so that two sides never yield to each other
+ */
+export function planFork({ node, conflicts, own }: Sides, doesOnlyOtherLead: boolean): Plan {
+  const peers = conflicts.map(({ peer }) => peer).sort();
+  const hasWrites = own === null || own.writes > 0 || own.compacted > 0;
+  const yielding: Remedy = {
+    steps: [REJOIN],
+    loses: hasWrites ? `what only ${node} has, which is set aside: ${ownText(own)}` : NOTHING,
+    next: "do the same on the other nodes of this side, stop all of them, then start them",
+  };
+  const theirs = conflicts.map(
+    ({ peer, commonIndex, peerIndex }) =>
+      `entries ${rangeText(commonIndex + 1, peerIndex)} of ${peer}`,
+  );
+  const prevailing: Remedy = {
+    loses: `the writes in ${formatList(theirs)}, which doctor counts there`,
+    next: `on ${formatList(peers)}, run nornicctl doctor --keep ${node} --yes; if no node leads afterwards, run here: nornicctl doctor --lost ${peers.join()}`,
+  };
+  return {
+    problem: conflicts.map(describeConflict).join("; "),
+    sides: { [node]: prevailing, ...Object.fromEntries(peers.map((peer) => [peer, yielding])) },
+    ...(!hasWrites && doesOnlyOtherLead && yielding),
+  };
+}

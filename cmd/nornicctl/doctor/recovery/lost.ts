@@ -1,0 +1,118 @@
+/** The plans for `--lost`. No node can tell a lost peer from an unreachable one. */
+
+import { formatList } from "../../../../pkg/base/index.js";
+import type { RecoveryInfo } from "../../../../pkg/replication/raft/force-recovery.js";
+import type { MemberReport } from "../../../../pkg/wiring/survey-members.js";
+import type { Json } from "../../client.js";
+import { list, show } from "../../response-fields.js";
+import type { RunningNode } from "./context.js";
+import { readHints } from "./hints.js";
+import { NOTHING, onFiles, online, type Plan, refusal, requireKnown, START } from "./plan.js";
+
+const problemOf = (lost: readonly string[]): string => `declared lost: ${formatList(lost)}`;
+
+function requireSilent(responding: readonly string[]): void {
+  if (responding.length === 0) return;
+  const names = formatList(responding);
+  throw refusal(`--lost names ${names}, which still responds`, `stop ${names}, or correct --lost`);
+}
+
+export function planLossOnline({ health }: RunningNode, lost: readonly string[]): Plan {
+  const peers = list(health.peers);
+  const regions = list(health.regions);
+  const nameOf = ({ id, region }: Json): string => show(id ?? region);
+  const isLost = (one: Json): boolean => lost.includes(nameOf(one));
+  requireKnown(lost, [...peers, ...regions].map(nameOf));
+  if (health.mode === "ha_standby") return planPromotion(health, lost);
+  const problem = problemOf(lost);
+  if (health.leader_id === null)
+    return {
+      problem,
+      next: "stop this node, keep the other survivors running, and repeat this command",
+    };
+  const responding = [
+    ...peers.filter(({ healthy }) => healthy),
+    ...regions.filter(({ state }) => state !== "asking" && state !== "given_up"),
+  ];
+  requireSilent(responding.filter(isLost).map(nameOf));
+  const steps = [
+    ...peers.filter(isLost).map((one) => online("member", "remove", nameOf(one))),
+    ...regions.filter(isLost).map((one) => online("region", "give-up", nameOf(one))),
+  ];
+  if (!regions.some(isLost)) return { problem, steps, loses: NOTHING, next: "add a replacement" };
+  const loses = "the writes that a lost region has not sent, unless it returns and is readmitted";
+  return { problem, steps, loses, next: "do the same in every remaining region" };
+}
+
+function planPromotion(health: Json, lost: readonly string[]): Plan {
+  const problem = problemOf(lost);
+  const peers = list(health.peers);
+  const named = peers.filter(({ id }) => lost.includes(show(id)));
+  // A peer that has returned with an empty disk responds. The node then names this command itself.
+  const isAdvised = readHints(show(health.reason), []).some(({ flags }) =>
+    flags.includes("--force"),
+  );
+  if (!isAdvised)
+    requireSilent(named.filter(({ state }) => state !== "unreachable").map(({ id }) => show(id)));
+  const next = "start a replacement, which copies the primary's data";
+  if (health.is_leader && health.healthy) return { problem, next, isOptional: true };
+  // Another survivor may have newer writes, which an unforced promotion checks.
+  if (named.length < peers.length)
+    return { problem, steps: [online("promote")], loses: NOTHING, next };
+  const loses =
+    health.role === "primary"
+      ? NOTHING
+      : `the writes that only ${formatList(lost)} had, if any; this node has those up to entry ${show(health.commit_index)}`;
+  return { problem, steps: [online("promote", "--force", "--others-stopped")], loses, next };
+}
+
+/** NC-57: plans a forced recovery only on the survivor with the newest log. */
+export function planQuorumLoss(
+  self: string,
+  { last, members }: RecoveryInfo,
+  reports: readonly MemberReport[],
+  lost: readonly string[],
+): Plan {
+  const { voters = [], outgoing = [], learners = [] } = members?.membership ?? {};
+  const ids = new Set<string>([...voters, ...outgoing, ...learners].map(({ id }) => id));
+  const others = [...ids].filter((id) => id !== self);
+  requireKnown(lost, others);
+  // The first entry holds only the initial membership.
+  const withData = reports.filter(({ lastIndex }) => lastIndex > 1);
+  requireSilent(withData.map(({ nodeId }) => nodeId).filter((id) => lost.includes(id)));
+  const problem = problemOf(lost);
+  const hasQuorum = [voters, outgoing].every(
+    (set) => set.length === 0 || 2 * set.filter(({ id }) => !lost.includes(id)).length > set.length,
+  );
+  if (hasQuorum || reports.some(({ isLeader }) => isLeader))
+    return { problem, next: `the cluster has a quorum: ${START}, and run doctor again` };
+  const survivors = others.filter((id) => !lost.includes(id));
+  const silent = survivors.filter((id) => !reports.some(({ nodeId }) => nodeId === id));
+  if (silent.length > 0)
+    return {
+      problem,
+      next: `start ${formatList(silent)}, whose log may be newer, or add it to --lost`,
+    };
+  const unknown = withData.find(({ lastTerm }) => lastTerm === undefined);
+  if (unknown !== undefined)
+    return {
+      problem,
+      next: `${unknown.nodeId} does not report its last term; nornicctl recover says how to compare the logs`,
+    };
+  const newer = withData.find(
+    ({ lastTerm = 0, lastIndex }) => (lastTerm - last.term || lastIndex - last.index) > 0,
+  );
+  if (newer !== undefined) {
+    const { nodeId } = newer;
+    return {
+      problem,
+      next: `${nodeId} has a newer log: start this node, stop ${nodeId}, and run this command there`,
+    };
+  }
+  return {
+    problem,
+    steps: [onFiles("recover", "--yes")],
+    loses: `the writes after entry ${last.index} that only ${formatList(lost)} had, if any`,
+    next: survivors.length === 0 ? START : `${START}, then run doctor on ${formatList(survivors)}`,
+  };
+}

@@ -1,0 +1,70 @@
+import { formatList } from "../../../../pkg/base/index.js";
+import { EXIT } from "../../../exit-codes.js";
+import { Failure, usageError } from "../../failure.js";
+import { table } from "../../output.js";
+
+/** A `nornicctl` command, which works on the node's files or calls the running node. */
+export interface Step {
+  readonly via: "files" | "endpoint";
+  readonly args: readonly string[];
+}
+
+export const onFiles = (...args: string[]): Step => ({ via: "files", args });
+export const online = (...args: string[]): Step => ({ via: "endpoint", args });
+
+export interface Remedy {
+  /** Absent if only the operator can act. */
+  readonly steps?: readonly Step[] | undefined;
+  readonly loses?: string | undefined;
+  /** What the operator does after the steps. */
+  readonly next?: string | undefined;
+}
+
+export interface Plan extends Remedy {
+  readonly problem: string;
+  /** The state may be intended, so it does not affect the exit code. */
+  readonly isOptional?: boolean;
+  /** NC-56: where two sides have acknowledged writes, the remedy that keeps each side. */
+  readonly sides?: Readonly<Record<string, Remedy>> | undefined;
+}
+
+export const NOTHING = "nothing";
+export const START = "start the node";
+
+export function refusal(cause: string, next: string): Failure {
+  return new Failure(EXIT.failed, "CONFLICT", `nothing was changed: ${cause}`, next);
+}
+
+/** @throws Failure `USAGE` unless every name of `--lost` is among `known` */
+export function requireKnown(lost: readonly string[], known: readonly string[]): void {
+  const unknown = lost.filter((name) => !known.includes(name));
+  if (unknown.length === 0) return;
+  throw usageError(
+    `nothing was changed: --lost names ${formatList(unknown)}, which is no peer of this node`,
+    known.length === 0 ? "omit --lost" : `choose among ${formatList(known)}`,
+  );
+}
+
+/** Applies the operator's `--keep`. */
+export function chooseSide(plan: Plan | undefined, keep: string): Plan {
+  const names = Object.keys(plan?.sides ?? {});
+  if (plan !== undefined && names.includes(keep))
+    return { problem: plan.problem, ...plan.sides?.[keep] };
+  throw usageError(
+    `nothing was changed: --keep ${keep} names no side of a conflict on this node`,
+    names.length === 0 ? "omit --keep" : `choose among ${formatList(names)}`,
+  );
+}
+
+export const commandLine = ({ args }: Step): string => ["nornicctl", ...args].join(" ");
+
+export function planText({ problem, steps = [], loses, next, sides = {} }: Plan): string {
+  const choices = steps.length > 0 ? [] : Object.entries(sides);
+  return table([
+    ["problem", problem],
+    ...steps.map((step, at) => [`step ${at + 1}`, commandLine(step)]),
+    ...(loses === undefined ? [] : [["loses", loses]]),
+    ...choices.map(([name, side]) => [`--keep ${name}`, `loses ${side.loses}`]),
+    ...(next === undefined ? [] : [[steps.length > 0 ? "then" : "next", next]]),
+  ]);
+}

@@ -1,0 +1,37 @@
+import { expect, it } from "vitest";
+import { runsOf } from "../../support/lane-sampling.js";
+import { CONFIGURATIONS } from "./layout.js";
+import { runOperationsSeed } from "./run.js";
+
+const FIRST = Number(process.env.SIM_SEED ?? 1);
+const COUNT = runsOf(16);
+
+it.each(CONFIGURATIONS)(
+  `the printed hints restore service in ${COUNT} runs of %s`,
+  async (name) => {
+    for (let seed = FIRST; seed < FIRST + COUNT; seed += 1) {
+      const { violations, ledger } = await runOperationsSeed(name, seed);
+      expect(
+        violations,
+        `npm run accidents -- --operations --trace --seed ${seed} ${name}`,
+      ).toEqual([]);
+      expect(ledger.acknowledged.size).toBeGreaterThan(0);
+    }
+  },
+);
+
+it.each([
+  ["raft", "fault: interrupted conversion from ha_standby", 9],
+  ["raft", "command: member add", 1],
+  ["pair-witness", "command: correct a setting", 3],
+  ["pair-witness", "command: promote", 25],
+  ["regions", "command: region readmit", 2],
+] as const)("%s recovers in a run with the %s", async (name, tag, first) => {
+  // A change of the protocol can move the case to a later seed.
+  for (let seed = first; seed < first + 500; seed += 1) {
+    const { violations, tags } = await runOperationsSeed(name, seed);
+    expect(violations, `seed ${seed}`).toEqual([]);
+    if (tags.has(tag)) return;
+  }
+  expect.fail("no such run in 500 seeds");
+});
