@@ -19,7 +19,7 @@ const handovers = ({ events }: ConfiguredNodes) =>
 describe.each([
   ["raft", ["a", "b", "c"], () => startRaft()],
   ["a pair", ["a", "b"], () => startPair()],
-])("DR-21 in %s", (_name, hosts, start) => {
+])("DR-22 in %s", (_name, hosts, start) => {
   it("a leader whose syncs take 1 s hands over, and writes are fast again", async () => {
     const nodes = await start();
     nodes.disk("a").syncDelayMs = 1_000;
@@ -52,7 +52,7 @@ describe.each([
 });
 
 it.each([{ HA_SYNC_MODE: "sync" }, { HA_AUTO_FAILOVER: "false" }])(
-  "DR-21 a slow primary stays with %o",
+  "DR-22 a slow primary stays with %o",
   async (settings) => {
     const nodes = await startPair(settings);
     nodes.disk("a").syncDelayMs = 400;

@@ -27,7 +27,7 @@ export interface SlowLeaderDeps {
   handOver(to: NodeId): Promise<AdminResult>;
 }
 
-/** DR-21: moves leadership away from a node whose syncs are persistently slower than a peer's. */
+/** DR-22: moves leadership away from a node whose syncs are persistently slower than a peer's. */
 export class SlowLeader {
   readonly #deps: SlowLeaderDeps;
   readonly #syncsMs: number[] = new Array(SAMPLES).fill(0);
@@ -77,7 +77,7 @@ export class SlowLeader {
     if (ownMs < Math.max(SLOW_SYNC_MS, ADVANTAGE_MIN * successorMs)) return;
     if (!successors().includes(id)) return;
     this.#nextSearchMs = clock.monotonicMs() + RETRY_MS;
-    const text = `Handing over to ${nameOf(id)}: a sync of the log takes ${ownMs} ms here and ${successorMs} ms there; check the device of the data directory`;
+    const text = `Handing over to ${nameOf(id)}: a sync of the log takes ${ownMs / 1_000} s here and ${successorMs / 1_000} s there; check the device of the data directory`;
     logger.log("warn", "slow_leader", text);
     if ((await handOver(id)) instanceof ReplicationError) return;
     // Slowness that comes with the role would otherwise pass leadership around in a circle.
