@@ -61,7 +61,7 @@ it.for(scaled(STARTS.slice(0, 1), STARTS))(
   },
 );
 
-it("UP-4 the first statements of regions that have never met merge exactly", async () => {
+it("UP-4 MR-68 regions that have never met merge by the newest rules", async () => {
   const folder = mkdtempSync(path.join(tmpdir(), "initial-level-"));
   const cluster = await RegionsCluster.make(folder, { nodes: { eu: 1, us: 1 } });
   onTestFinished(async () => {
@@ -80,4 +80,13 @@ it("UP-4 the first statements of regions that have never met merge exactly", asy
   cluster.heal();
   await cluster.converged();
   expect(await query(eu, "MATCH (p:Page) RETURN p.n")).toEqual([[20]]);
+  expect(await cluster.conflicts("eu1")).toEqual([]);
+
+  cluster.cut();
+  for (const url of [eu, us])
+    await query(url, "MATCH (p:Page), (v {x: 2.0}) WHERE p.n > 0 SET p.n = p.n - 10 DELETE v");
+  cluster.heal();
+  await cluster.converged();
+  const fields = (await cluster.conflicts("eu1")).map(({ field }) => field);
+  expect(fields.sort()).toEqual(["consumed", "consumed", "consumed:property:n"]);
 });

@@ -27,6 +27,10 @@ export interface QueryContext {
   readonly mergeIdentity?: "entity" | "pattern" | "canonical" | undefined;
   /** Whether the entries of the write set get their `Annotations`. */
   readonly recordsIntents?: boolean | undefined;
+  /** Whether the annotations include what a statement depends on. */
+  readonly recordsDependencies?: boolean | undefined;
+  /** Those of the running statement. The engine sets them. */
+  readonly dependencies?: Dependencies | undefined;
   /** Called with each entity that MERGE creates, so that its pattern can be locked. */
   readonly onMerge?: (entity: NodeValue | EdgeValue) => void;
   /** Requests a lock that keeps other transactions from writing the entity. */
@@ -137,4 +141,12 @@ export interface ProcedureField {
   readonly type: string;
   /** Makes an argument optional. */
   readonly default?: Value;
+}
+
+/** What a statement both depends on and writes. */
+export interface Dependencies {
+  /** By the offset of a SET or REMOVE item, those of its fields that the statement also reads. */
+  readonly tested: ReadonlyMap<number, readonly string[]>;
+  /** It deletes several variables, so that each deletion depends on the other entities. */
+  readonly deletesJointly: boolean;
 }

@@ -1,5 +1,7 @@
+import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import { type Binder, pipeline } from "./binder/binder.js";
 import { bindOptions, withArguments } from "./binder/command-arguments.js";
+import { dependenciesOf } from "./binder/dependencies.js";
 import { describesServer, listsUsers, worksOnSystem } from "./binder/graph-access.js";
 import {
   bindQuery,
@@ -9,7 +11,7 @@ import {
   listsTransactions,
 } from "./binder/queries.js";
 import { Frame, Scope } from "./binder/scope.js";
-import type { QueryContext } from "./context.js";
+import type { Dependencies, QueryContext } from "./context.js";
 import type { CsvReads } from "./csv-notices.js";
 import { CypherError, positionOf } from "./errors.js";
 import { Execution } from "./execution.js";
@@ -117,6 +119,7 @@ export class PreparedQuery {
   /** Warnings that do not depend on the graph. */
   readonly #warnings: readonly Notice[];
   readonly #commandArguments: CommandArguments;
+  #dependencies: Dependencies | undefined;
 
   constructor(
     readonly text: string,
@@ -189,8 +192,15 @@ export class PreparedQuery {
     const { statistics } = context.writeSet.source.keyed;
     return located(
       this.text,
-      () => new Execution(this, this.#plans.planFor(statistics, retried), context),
+      () =>
+        new Execution(this, this.#plans.planFor(statistics, retried), this.#ownContext(context)),
     );
+  }
+
+  #ownContext(context: QueryContext): QueryContext {
+    if (!context.recordsDependencies || !this.writes || this.#query === undefined) return context;
+    this.#dependencies ??= dependenciesOf(this.#query);
+    return { ...STABLE_SHAPE, ...context, dependencies: this.#dependencies };
   }
 
   /** Returns warnings about likely mistakes in the query, given the graph it ran on. */

@@ -30,7 +30,7 @@ const PROTECTIONS: readonly LevelProtection[] = [
   {
     level: 9,
     modes: REGIONS,
-    text: "conflicts between deletions: two regions can consume the same entity, with no conflict listed",
+    text: "consumption conflicts: two regions can consume the same entity, label or count, with no conflict listed",
   },
   {
     level: 9,

@@ -78,8 +78,8 @@ export const FEATURE_LEVELS = {
   writeIntents: 8,
   /** A command that only creates entities may have a compact form, without results. */
   creationBatches: 8,
-  /** A deletion on which other writes of its transaction depend conflicts with a concurrent one. */
-  guardedDeletes: 9,
+  /** Regions list a conflict if two of them consume the same entity, label or count. */
+  consumption: 9,
   /** A region merges the state of another that no longer retains the changes which it lacks. */
   stateMerge: 9,
 } as const;

@@ -55,6 +55,7 @@ export type Operation =
       readonly op: "delete_node";
       readonly id: string;
       readonly detach?: boolean;
+      readonly intent?: WriteIntent;
       readonly if?: Precondition;
     }
   | PutEdge
@@ -65,7 +66,12 @@ export type Operation =
       readonly if?: Precondition;
       readonly intent?: WriteIntent;
     }
-  | { readonly op: "delete_edge"; readonly id: string; readonly if?: Precondition }
+  | {
+      readonly op: "delete_edge";
+      readonly id: string;
+      readonly if?: Precondition;
+      readonly intent?: WriteIntent;
+    }
   | Increment<"increment_node">
   | Increment<"increment_edge">
   | Touch<"touch_node">

@@ -14,7 +14,7 @@ import { STORAGE_LIMITS } from "../limits.js";
 import type { Operation, Precondition, Properties } from "./graph.js";
 import { OPERATION_FIELDS } from "./operation-fields.js";
 import { isPlainMap, plainCreationChars } from "./plain-creation.js";
-import { isWriteIntent, takesIntent } from "./write-intent.js";
+import { isWriteIntent, namesDependencies, takesIntent } from "./write-intent.js";
 
 const UNPRINTABLE = /[\p{Cc}\p{Cs}]/u;
 const FORBIDDEN_KEYS = new Set(["__proto__", "constructor", "prototype"]);
@@ -102,9 +102,12 @@ function validateOperation(input: unknown, position: number, budget: Budget): vo
     if (field === "op" || needs.includes(field)) continue;
     if (may.includes(field) && (op !== "create_schema" || allows(budget, featureOf(field))))
       continue;
-    if (field !== "intent" || !takesIntent(op) || !allows(budget, "writeIntents"))
+    const feature = op.startsWith("delete_") ? "consumption" : "writeIntents";
+    if (field !== "intent" || !takesIntent(op) || !allows(budget, feature))
       throw invalid(at(field), `is not a field of ${op}`);
-    if (!isWriteIntent(input.intent)) throw invalid(at(field), "is not a valid write intent");
+    const { intent } = input;
+    if (!isWriteIntent(intent) || (namesDependencies(intent) && !allows(budget, "consumption")))
+      throw invalid(at(field), "is not a valid write intent");
   }
   if (op === "create_index" || op === "drop_index") {
     checkName(input.label, at, "label", budget);

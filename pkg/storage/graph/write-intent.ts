@@ -21,6 +21,10 @@ export interface WriteIntent {
   readonly onCreate?: readonly string[] | undefined;
   /** Creating the entity twice differs from creating it and then matching it. */
   readonly once?: true | undefined;
+  /** Each incremented `property:NAME` and written `label:NAME` that the statement also reads. */
+  readonly tested?: readonly string[] | undefined;
+  /** The deletion depends on the other entities that the command deletes. */
+  readonly joint?: true | undefined;
 }
 
 const isNames = (value: unknown): boolean =>
@@ -40,9 +44,14 @@ const CHECKS: Readonly<Record<keyof WriteIntent, (value: unknown) => boolean>> =
   undirected: isTrue,
   onCreate: isNames,
   once: isTrue,
+  tested: isNames,
+  joint: isTrue,
 };
 
-export const takesIntent = (op: string): boolean => /^(put|patch|touch)_/.test(op);
+export const takesIntent = (op: string): boolean => /^(put|patch|touch|delete)_/.test(op);
+
+export const namesDependencies = (intent: WriteIntent): boolean =>
+  "tested" in intent || "joint" in intent;
 
 export function isWriteIntent(input: unknown): input is WriteIntent {
   if (typeof input !== "object" || input === null || Array.isArray(input)) return false;

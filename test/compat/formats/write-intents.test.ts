@@ -42,3 +42,28 @@ it("format level 8 pins MERGE ids, write intents, their changes and their metada
   for (const region of regions) region.connection.close();
   expectFixture("region-write-intents", cases);
 });
+
+it("format level 9 pins claims, their conflicts and their resolution", () => {
+  const regions = openRegions(2, "manual");
+  const [eu, us] = regions as [Region, Region];
+  for (const region of regions) region.store.rules.level = 9;
+  eu.execute({ cypher: "MERGE (:V)-[:R]->(:A:New {n: 1}) MERGE (:X) MERGE (:Y)" });
+  exchange(regions, true);
+  const cases: Cases = {};
+  for (const [name, cypher] of Object.entries({
+    consumption:
+      "MATCH (v:V)-->(a:New) WHERE a.n > 0 SET a.n = a.n - 1 REMOVE a:New DETACH DELETE v",
+    joint: "MATCH (x:X), (y:Y) DELETE x, y",
+  })) {
+    cases[`${name} operations`] = JSON.stringify(eu.execute({ cypher }));
+    us.execute({ cypher });
+  }
+  eu.pull(us);
+  cases.conflicts = JSON.stringify(eu.conflicts());
+  for (const conflict of eu.conflicts()) eu.resolve(conflict, "us");
+  cases.changes = eu.changesAfter(1).join();
+  const rows = eu.connection.prepare("SELECT * FROM region_things ORDER BY key").raw().all();
+  cases.metadata = (rows as string[][]).map(([key, text]) => `${key} ${text}`).join(" ");
+  for (const region of regions) region.connection.close();
+  expectFixture("region-claims", cases);
+});

@@ -41,6 +41,10 @@ export function withAttached(places: Places = [], { attached }: History): Places
 const effectsOf = (one: Footprint, history: History): Places =>
   union(writesOf(one), withAttached(one.deletes, history));
 
+/** No exception covers a dependency on something that the statement also writes or removes. */
+const onlyRead = (places: Places | undefined, one: Footprint): Places =>
+  (places ?? []).filter((place) => !overlap([place], writesOf(one)));
+
 type Rule = (one: Footprint, concurrent: Footprint, history: History) => Places;
 
 /** The rows of the table in docs/operations/regions.md. */
@@ -51,7 +55,8 @@ export const EXCEPTIONS = {
       common(one.replaces, other.assigns),
     ),
   "write skew": (one, other, history) =>
-    overlap(one.reads, writesOf(other)) || overlap(one.binds, other.deletes)
+    overlap(onlyRead(one.reads, one), writesOf(other)) ||
+    overlap(onlyRead(one.binds, one), other.deletes)
       ? effectsOf(one, history)
       : [],
   // The increment operation, unlike Cypher, refuses a float.
@@ -90,8 +95,8 @@ export function placesOfException(name: Exception, history: History): Places {
 /** A conflict on a field accounts for that field. Any other accounts for the statements involved. */
 export function placesOfConflict({ key, field }: Conflict, history: History): Places {
   const subject = history.subjects.get(key) as string;
-  if (/^(property|label):/.test(field))
-    return [`${subject} ${field.replace(/^property:|^label/, "")}`];
+  if (/^(consumed:)?(property|label):/.test(field))
+    return [`${subject} ${field.replace(/^(consumed:)?(property:|label)/, "")}`];
   const involved = history.executed.filter(({ statement }) =>
     overlap([subject], union(writesOf(statement), statement.binds)),
   );

@@ -94,6 +94,74 @@ describe.each(STRATEGIES)("%s", (strategy) => {
   );
 });
 
+const C = "MATCH (c) WHERE elementId(c) = 'c'";
+const R = `${C} ${A} MATCH (a)-[r]->(b)`;
+const REDEEM = `${A} ${C} SET c.x = c.x + a.x DETACH DELETE a`;
+const UNLIKE = `${R} DELETE r SET b.x = b.x - 1`;
+const SELL = `${A} AND a.x > 0 SET a.x = a.x - 1`;
+
+describe.each(STRATEGIES)("MR-68 %s", (strategy) => {
+  it.each<[string, string, string?]>([
+    ["n:a/consumed", REDEEM],
+    ["n:a/consumed", REDEEM, `${A} DETACH DELETE a`],
+    ["e:r/consumed", UNLIKE],
+    ["e:r/consumed", UNLIKE, `${R} SET b.x = b.x - 1 DETACH DELETE a`],
+    ["e:r/consumed", `${R} DELETE r CREATE (a)-[:R]->(c)`, `${R} DELETE r CREATE (a)-[:R]->(a)`],
+    ["n:c/consumed", `${R} DETACH DELETE a, c`, `${R} DETACH DELETE b, c`],
+    ["n:a/consumed:label:On", `${R} WHERE a:On REMOVE a:On SET c.x = c.x + 1`],
+    ["n:a/consumed:property:x", SELL],
+    ["n:a/consumed:property:x", SELL, `${A} SET a.x = 0`],
+    ["n:a/consumed:property:x", `${A} SET a.x = a.x + 1 CREATE (:Item {k: a.x})`],
+    [
+      "n:a/consumed:property:x",
+      `${R} WHERE a.x > 0 WITH a AS n, b SET n.x = n.x - 1, b.x = b.x + 1`,
+    ],
+  ])("%s is listed until it is resolved: %s", (id, inEu, inUs = inEu) => {
+    const { eu, us, race } = open(strategy);
+    const { facts, open: conflicts } = race([inEu], [inUs]);
+    expect(conflicts.map(({ key, field }) => `${key}/${field}`)).toEqual([id]);
+    eu.collect();
+    expect(race().open).toEqual(conflicts);
+    for (const region of [eu, us]) region.resolve(conflicts[0] as Conflict, region.name);
+    eu.collect();
+    const after = race();
+    expect([after.facts, after.open, after.ended[0]?.id]).toEqual([facts, [], conflicts[0]?.id]);
+    expect(eu.collect() || id.includes("consumed:")).toBe(true);
+  });
+});
+
+it.each<[string, string?]>([
+  [`${A} DETACH DELETE a`],
+  [`${R} DETACH DELETE a, c`],
+  [`${R} DETACH DELETE a, c`, `${A} DETACH DELETE a`],
+  ["MATCH (n) OPTIONAL MATCH (n)-[r]-() DELETE r, n", "MATCH (n)-[r]->() DETACH DELETE r, n"],
+  [`${A} REMOVE a:On`],
+  [`${A} SET a.x = a.x - 1 RETURN a.x`],
+  [SELL, `${A} SET a.x = a.x + 5`],
+])("MR-68 nothing is consumed twice: %s", (inEu, inUs = inEu) => {
+  expect(open("manual").race([inEu], [inUs]).fields).toEqual([]);
+});
+
+it("MR-68 tested increments still add up, and a later assignment ends their conflict", () => {
+  const { race } = open();
+  expect(race([SELL], [SELL]).facts["a x"]).toBe("a=-1");
+  expect(race([`${A} SET a.x = 5`]).fields).toEqual([]);
+  expect(race([], [SELL]).fields).toEqual([]);
+});
+
+it("MR-68 format level 8 neither makes nor accepts claims", () => {
+  const { eu, us, race } = open();
+  for (const region of [eu, us]) region.store.rules.level = 8;
+  expect(race([SELL, UNLIKE], [SELL, UNLIKE]).fields).toEqual([]);
+  eu.store.rules.level = 9;
+  eu.execute({ cypher: REDEEM });
+  expect(() => us.pull(eu)).toThrow("INVALID");
+  const validate = (op: string, intent: object) => () =>
+    validateOperations([{ op, id: "a", intent }], 8);
+  expect(validate("delete_node", {})).toThrow("is not a field of delete_node");
+  expect(validate("touch_node", { tested: [] })).toThrow("is not a valid write intent");
+});
+
 it("MR-6 a sum is a float if any region added a float", () => {
   const { eu, us, race } = open();
   race([`${A} SET a.x = a.x + 1.0, a.y = a.y + 1`], [`${A} SET a.x = a.x + 1, a.y = a.y + 1`]);

@@ -96,7 +96,8 @@ export class SerialOracle {
   #checkSides(regions: readonly Region[], open: readonly Conflict[], history: History): void {
     const [first, second] = history.executed as [Executed, Executed];
     const conflict = open[0] as Conflict;
-    // Keeping a side cannot run ON MATCH or recompute a value.
+    // Keeping a side cannot run ON MATCH, recompute a value or undo a consumption.
+    if (conflict.field === "consumed") return;
     if (first.statement.merges || first.statement.reads || second.statement.reads) return;
     const places = withAttached([history.subjects.get(conflict.key) as string], history);
     for (const [at, kept] of [first, second].entries()) {

@@ -126,6 +126,8 @@ export class Replica<Rules extends StateRules = StateRules> {
       const writeSet = new WriteSet(source, { tracking: false });
       const skipped = new Set<string>();
       const execution = engine.prepare(cypher).start({
+        recordsDependencies:
+          isMultiRegion && isFeatureEnabled("consumption", this.store.rules.level ?? 0),
         writeSet,
         parameters: fromStoredMap(parameters),
         clock: { statement: 0n, transaction: 0n },

@@ -36,6 +36,14 @@ const BUGS: Readonly<Record<string, PlantedBug>> = {
   "an unchanged assignment is not replicated": without("assigned"),
   "a skipped ON MATCH is not listed": without("once"),
   "a replacement keeps concurrent properties": without("replaces"),
+  "a tested count or label is not claimed": without("tested"),
+  "joint deletions are not claimed": without("joint"),
+  "a deletion is apart from the writes that depend on it": {
+    commands: (all) => [
+      all.filter(({ op }) => !op.startsWith("delete")),
+      all.filter(({ op }) => op.startsWith("delete")),
+    ],
+  },
   "relationships are deleted apart from their node": {
     commands: (all) => [
       all.filter(({ op }) => op === "delete_edge"),

@@ -11,13 +11,13 @@ export interface Footprint {
   readonly merges?: readonly string[];
   readonly creates?: readonly string[];
   readonly deletes?: readonly string[];
-  /** Values that it depends on and does not assign. */
+  /** Values that it depends on, other than the old value of a property that it assigns. */
   readonly reads?: readonly string[];
   /** Subjects of which it writes every entity that it finds. */
   readonly scans?: readonly string[];
   /** Properties that it found absent, and therefore did not increment. */
   readonly misses?: readonly string[];
-  /** Nodes that it needs and does not write. */
+  /** Entities that it needs. */
   readonly binds?: readonly string[];
 }
 
@@ -198,6 +198,46 @@ function decisions(random: SeededRandom): readonly Statement[] {
   ];
 }
 
+/** Statements that take effect once, because they remove or change what they look for. */
+function consumption(random: SeededRandom): readonly Statement[] {
+  const n = random.pick(["a", "a", "b"]);
+  const cypher = cypherWith({ n, m: "c" });
+  const onEdge = cypherWith({ n: "r", m: random.pick(["b", "c"]) });
+  const credit = "SET m.credit = coalesce(m.credit, 0) + 1";
+  const credits = { increments: ["c credit"], binds: [n, "c"] };
+  const edge = "MATCH (f)-[n]->() WHERE elementId(n) = $n MATCH (m) WHERE elementId(m) = $m";
+  return [
+    cypher(`${PAIR} ${credit} DETACH DELETE n`, { ...credits, deletes: [n] }),
+    cypherWith({ n: "r", m: "c" })(`${edge} DELETE n ${credit}`, {
+      increments: ["c credit"],
+      deletes: ["r"],
+      binds: ["r", "c"],
+    }),
+    onEdge(`${edge} DELETE n CREATE (f)-[:LIKES]->(m)`, {
+      deletes: ["r"],
+      creates: ["LIKES"],
+      binds: ["r"],
+    }),
+    cypher(`${PAIR} AND n:On REMOVE n:On ${credit}`, {
+      ...credits,
+      assigns: [`${n} :On`],
+      reads: [`${n} :On`],
+    }),
+    cypher(`${PAIR} AND NOT n:Off SET n:Off ${credit}`, {
+      ...credits,
+      assigns: [`${n} :Off`],
+      reads: [`${n} :Off`],
+    }),
+    cypher(`${PAIR} AND n.x > 0 SET n.x = n.x - 1 ${credit}`, {
+      ...credits,
+      increments: [`${n} x`, "c credit"],
+      reads: [`${n} x`],
+    }),
+    cypher(`${NODE} DETACH DELETE n`, { deletes: [n] }),
+    onEdge(`${EDGE} DELETE n`, { deletes: ["r"] }),
+  ];
+}
+
 export const THEMES: readonly Theme[] = [
   properties,
   properties,
@@ -207,6 +247,7 @@ export const THEMES: readonly Theme[] = [
   pages,
   paths,
   decisions,
+  consumption,
 ];
 
 /** Statements that commute with those of every other region, and must therefore list no conflict. */
@@ -224,6 +265,8 @@ export function commuting(random: SeededRandom, region: number): readonly Statem
     write({ op: "patch_edge", id: "r", properties: { [own]: v } }, {}),
     write({ op: "increment_node", id: "a", property: "y", by: v }, {}),
     write({ op: "put_node", id: own, properties: { v } }, {}),
+    cypherWith({ n: "s" })(`${EDGE} DELETE n`, {}),
+    write({ op: "delete_node", id: "c", detach: true }, {}),
     ...paths(random).slice(0, -1),
   ];
 }

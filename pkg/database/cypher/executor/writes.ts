@@ -56,6 +56,13 @@ export function entryOf(
   return kind === "node" ? writeSet.nodeEntry(key) : writeSet.edgeEntry(key);
 }
 
+/** Annotates the entry that the SET or REMOVE item at an offset is about to write. */
+export function withTested<T extends Entry>(entry: T, at: number, run: ExecutionState): T {
+  const fields = run.context.dependencies?.tested.get(at);
+  if (fields === undefined) return entry;
+  return { ...STABLE_SHAPE, ...entry, tested: [...new Set([...(entry.tested ?? []), ...fields])] };
+}
+
 export function patchProperties(
   entry: Entry,
   patch: ValueMap,
@@ -113,7 +120,8 @@ export function changeLabels(
 
 export function deleteEntity(entry: Entry, run: ExecutionState): void {
   run.counters["source" in entry ? "relationshipsDeleted" : "nodesDeleted"] += 1;
-  run.writeSet.delete(entry);
+  const isJoint = run.context.dependencies?.deletesJointly;
+  run.writeSet.delete(isJoint ? { ...STABLE_SHAPE, ...entry, joint: true } : entry);
   account(run, NOTHING, entry.base?.properties.length);
 }
 

@@ -21,6 +21,9 @@ export interface Annotations {
   readonly origin?: MergeOrigin | undefined;
   /** All properties were assigned at once. */
   readonly isReplaced?: true | undefined;
+  /** See `WriteIntent`. */
+  readonly tested?: readonly string[] | undefined;
+  readonly joint?: true | undefined;
 }
 
 /** A node in the write set. Entries are immutable, because the undo log refers to old ones. */

@@ -382,6 +382,8 @@ export class HostedTransaction {
       mergedId: writeMode && derivedIds(writeMode, () => this.#latestSnapshot().source, skipped),
       mergeIdentity: writeMode && mergeIdentityOf(writeMode),
       recordsIntents: writeMode?.recordsIntents,
+      recordsDependencies:
+        writeMode?.recordsIntents && isFeatureEnabled("consumption", writeSet.source.formatLevel()),
       onMerge: (entity) => locks.onMerge(entity),
       lockShared: (entity) => locks.lockShared(entity),
       isFilling: (index, secondsMax) => wait.isFilling(index, secondsMax),

@@ -20,6 +20,11 @@ export function withIntent(operation: Operation, { nodes, edges }: Entries): Ope
       const isNeeded = entry.origin !== undefined || Object.values(intent).some(Boolean);
       return isNeeded ? { ...operation, intent } : operation;
     }
+    case "delete_node":
+    case "delete_edge": {
+      const joint = (operation.op === "delete_node" ? nodes : edges).get(operation.id)?.joint;
+      return joint ? { ...operation, intent: { joint } } : operation;
+    }
     default:
       return operation;
   }
@@ -45,6 +50,7 @@ function intentOf(entry: Entry, sent: Properties): WriteIntent {
     )
       computed.push(name);
   }
+  const tested = entry.tested && nonEmpty(testedOf(entry));
   return {
     assigned: nonEmpty(assigned),
     labels: "labels" in entry && entry.labels.size > 0 ? [...entry.labels.keys()] : undefined,
@@ -54,7 +60,17 @@ function intentOf(entry: Entry, sent: Properties): WriteIntent {
     undirected: origin?.isUndirected || undefined,
     onCreate: origin?.onCreate,
     once: origin?.once,
+    ...(tested && { tested }),
   };
+}
+
+/** An assigned property needs no entry, because its version is guarded. */
+function testedOf({ tested = [], incremented = new Set() }: Entry): readonly string[] {
+  const counters = [...incremented].filter((key) => tested.includes(`property:${key}`));
+  return [
+    ...tested.filter((field) => field.startsWith("label:")),
+    ...counters.map((key) => `property:${storedName(key)}`),
+  ];
 }
 
 function differ(one: ValueMap, other: ValueMap, key: string): boolean {

@@ -50,6 +50,7 @@ import {
   type TextRecord,
 } from "../store/region-store.js";
 import { writePages } from "../store/staged-pages.js";
+import { withClaims } from "./claim-writes.js";
 import { type CommandResult, type EncodedChange, encodeLocalChange } from "./command-result.js";
 import { toCommandWrites } from "./command-writes.js";
 import type { GcRange } from "./entity-write-set.js";
@@ -261,8 +262,11 @@ export class RegionalRules implements StateRules {
   }
 
   #writesOf({ operations }: DecodedCommand, writeSet: WriteSet, session: Session): EntityWrite[] {
-    if (isFeatureEnabled("writeIntents", this.level))
-      return toCommandWrites(operations, writeSet, session);
+    if (isFeatureEnabled("writeIntents", this.level)) {
+      const whole = toCommandWrites(operations, writeSet, session);
+      const hasClaims = isFeatureEnabled("consumption", this.level);
+      return hasClaims ? withClaims(whole, operations, writeSet, session) : whole;
+    }
     const writes = toEntityWrites(writeSet, session);
     return isFeatureEnabled("guardedWrites", this.level) ? markGuarded(writes, operations) : writes;
   }

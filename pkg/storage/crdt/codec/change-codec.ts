@@ -9,7 +9,7 @@ import type { ClosedConflict, ConflictVersion } from "../conflicts/conflict.js";
 import type { Change, EntityChange, IntentWrite, PropertyWrite } from "../merge/change.js";
 import { isEdgeKey, isUserKey } from "../merge/entity.js";
 import { COUNTER_MAX, parseHlc } from "../merge/hlc.js";
-import { Intent } from "../merge/intents.js";
+import { Intent, isClaim } from "../merge/intents.js";
 import type { CounterRun } from "../merge/register.js";
 import { type VersionVector, vectorPairs } from "../merge/version-vector.js";
 
@@ -147,7 +147,10 @@ function toEntityChange(data: unknown, keys: RegExp, level: number): EntityChang
         ? guarded
         : toNames(computed, "computed"),
     rankedLabels: toNames(ranked, "ranked"),
-    intents: intents === undefined ? undefined : nonEmpty(toList(intents, "intents").map(toIntent)),
+    intents:
+      intents === undefined
+        ? undefined
+        : nonEmpty(toList(intents, "intents").map((one) => toIntent(one, level))),
     shape: shape as JsonValue | undefined,
     labels: addAll([], labels, "labels", toLabel),
     properties: addAll(addAll([], put, "put", parsePut), gone, "gone", toRemoval),
@@ -176,9 +179,11 @@ function toNames(data: unknown, field: string): ReadonlySet<string> | undefined 
   return new Set(data as readonly string[]);
 }
 
-function toIntent(data: unknown): IntentWrite {
+function toIntent(data: unknown, level: number): IntentWrite {
   const [name, , isGuarded = false] = toList(data, "intents[]");
-  check(INTENTS.includes(name) && typeof isGuarded === "boolean", "intents[]");
+  const isKnown =
+    INTENTS.includes(name) || (isClaim(name) && isFeatureEnabled("consumption", level));
+  check(isKnown && typeof isGuarded === "boolean", "intents[]");
   return data as IntentWrite;
 }
 

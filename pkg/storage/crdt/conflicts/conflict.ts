@@ -1,4 +1,5 @@
 import type { JsonValue, RegionId } from "../../../base/index.js";
+import { claimOf, contestsOf } from "../merge/claims.js";
 import { type Entity, existenceOf, isDetached, isUserKey } from "../merge/entity.js";
 import { formatHlc, type HlcTimestamp } from "../merge/hlc.js";
 import { Intent, isUndirected, withImpliedRemovals } from "../merge/intents.js";
@@ -43,7 +44,8 @@ export interface Conflict {
   /**
    * The subject of the conflict: `property:NAME`, `shape` (an edge's endpoints and type, or a
    * schema definition), `life` (update against delete), `end:NODE` (deleted endpoint),
-   * `label:NAME`, `merge` (ON CREATE ran in several regions) or `constraint:NAME`.
+   * `label:NAME`, `merge` (ON CREATE ran in several regions), `consumed` or `consumed:FIELD`
+   * (a write depended on what another region also removed or changed) or `constraint:NAME`.
    */
   readonly field: string;
   readonly kind:
@@ -68,7 +70,8 @@ export interface ClosedConflict extends Conflict {
 
 /**
  * Returns the conflicts between concurrent versions of the entity's fields. An entity deleted
- * without a concurrent update has none, because a delete resolves all conflicts that its writer had
+ * without a concurrent update has no others than `consumed`, because
+ * a delete resolves all conflicts that its writer had
  * observed. Nor has a user, whose versions merge by a fixed rule and must stay secret.
  */
 export function conflictsOf(
@@ -79,6 +82,7 @@ export function conflictsOf(
   const found: Conflict[] = [];
   const existence = existenceConflict(entity, conflictResolver);
   if (existence !== undefined) found.push(existence);
+  found.push(...consumptionConflicts(entity, conflictResolver));
   if (existence === undefined && !conflictResolver.isAlive(entity)) return found;
   const shape = valueConflict(entity.key, "shape", entity.shape, conflictResolver);
   if (shape !== undefined && !isUndirected(entity)) found.push(shape);
@@ -100,8 +104,25 @@ export function conflictsOf(
   return found;
 }
 
+/** Both sides have taken effect, so the strategy decides only which is shown first. */
+export function consumptionConflicts(
+  entity: Entity,
+  resolver: ConflictResolver,
+): readonly Conflict[] {
+  const { key } = entity;
+  return contestsOf(entity).map(({ field, versions }) => {
+    const [winner, ...losers] = resolver
+      .ranked({ versions })
+      .map((one) => toConflictVersion(one, Object(one.value).result ?? one.value));
+    const id = idOf(key, field, versions);
+    return { id, key, field, kind: "value", winner: winner as ConflictVersion, losers };
+  });
+}
+
 /** The register behind `Conflict.field`, for the kinds `value` and `increment`. */
 export function registerOf(entity: Entity, field: string): Register | undefined {
+  const claim = claimOf(field);
+  if (claim !== undefined) return entity.intents?.get(claim);
   if (field === "shape") return entity.shape;
   if (field === "merge") return entity.intents?.get(Intent.merge);
   if (field.startsWith("label:")) return entity.labels.get(field.slice("label:".length));
@@ -116,7 +137,7 @@ export function registerOf(entity: Entity, field: string): Register | undefined 
  */
 export function hasConflicts(entity: Entity, conflictResolver: ConflictResolver): boolean {
   if (isUserKey(entity.key)) return false;
-  if (disagrees(existenceOf(entity))) return true;
+  if (disagrees(existenceOf(entity)) || contestsOf(entity).length > 0) return true;
   if (!conflictResolver.isAlive(entity)) return false;
   if (disagrees(entity.shape)) return true;
   const { labels, properties, intents } = withImpliedRemovals(entity);

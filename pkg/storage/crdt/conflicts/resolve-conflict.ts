@@ -1,4 +1,5 @@
 import type { JsonValue } from "../../../base/index.js";
+import { claimOf } from "../merge/claims.js";
 import { Intent } from "../merge/intents.js";
 import { isSameDot } from "../merge/version-vector.js";
 import type { EntityWrite } from "../merge/write-change.js";
@@ -56,11 +57,12 @@ export function withRelatedFields(
     return (isRelated && chosen !== undefined && writeField(key, field, chosen.value)) || [];
   });
   const all = [write, ...related];
+  const intents = all.flatMap((one) => one.intents ?? []);
   const labels = new Map(all.flatMap((one) => [...(one.labels ?? [])]));
   return {
     ...write,
     shape: all.find(({ shape }) => shape !== undefined)?.shape,
-    intents: all.find(({ intents }) => intents !== undefined)?.intents,
+    intents: intents.length === 0 ? undefined : intents,
     labels,
     rankedLabels: labels.size === 0 ? undefined : new Set(labels.keys()),
     properties: new Map(all.flatMap((one) => [...(one.properties ?? [])])),
@@ -72,6 +74,10 @@ function writeField(
   field: string,
   value: JsonValue | undefined,
 ): EntityWrite | undefined {
+  const claim = claimOf(field);
+  // This only acknowledges the conflict: the entity stays as it is, also if it is deleted.
+  if (claim !== undefined)
+    return { key, existence: true, revive: true, keepsExistence: true, intents: [[claim]] };
   if (field === "merge") return { key, existence: true, intents: [[Intent.merge, value ?? null]] };
   if (field.startsWith("label:"))
     return {

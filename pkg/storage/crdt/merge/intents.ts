@@ -14,6 +14,16 @@ export const Intent = {
   merge: "m",
 } as const;
 
+/**
+ * From format level 9, the intent `c` claims the entity, and `c:FIELD` one of its fields: the write
+ * depended on it and removed or changed it. A version without a value ends the claims that it saw.
+ */
+export const CLAIM = "c";
+
+export function isClaim(name: unknown): name is string {
+  return typeof name === "string" && /^c($|:property:|:label:)/.test(name);
+}
+
 type Registers = ReadonlyMap<string, Register>;
 
 /** Whether concurrent writes have the same intent, so that it can affect the merged entity. */

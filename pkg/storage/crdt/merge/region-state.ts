@@ -19,6 +19,7 @@ import {
   type ClosedConflict,
   type Conflict,
   conflictsOf,
+  consumptionConflicts,
   endpointConflict,
 } from "../conflicts/conflict.js";
 import { ConflictResolver, type Image, type Strategy } from "../conflicts/conflict-resolver.js";
@@ -274,7 +275,8 @@ export class RegionState {
   }
 
   #fieldConflicts(entity: Entity): readonly Conflict[] {
-    if (isDetached(entity) && this.image(entity.key) === undefined) return [];
+    if (isDetached(entity) && this.image(entity.key) === undefined)
+      return consumptionConflicts(entity, this.conflictResolver);
     return conflictsOf(entity, this.conflictResolver);
   }
 

@@ -1,4 +1,6 @@
+import { contestsOf } from "./claims.js";
 import { type Entity, isDetached } from "./entity.js";
+import { CLAIM } from "./intents.js";
 import { isConflicted, isContained, type Register } from "./register.js";
 import type { RegionRules } from "./rules.js";
 import { meet, type VersionVector } from "./version-vector.js";
@@ -40,6 +42,7 @@ export function withoutStableTombstones(
   retention: GcCriteria,
   isReferenced: () => boolean,
 ): Entity | undefined {
+  if (contestsOf(entity).length > 0) return entity;
   if (isStablyDeleted(entity, retention) && !isDetached(entity) && !isReferenced())
     return undefined;
   const labels = retain(entity.labels, false, retention);
@@ -50,12 +53,14 @@ export function withoutStableTombstones(
 }
 
 /** Whether every version of the entity's existence deletes or detaches it, and can be collected. */
-export function isStablyDeleted(
-  { existence: { versions } }: Entity,
-  { stable, beforeMs, rules }: GcCriteria,
-): boolean {
+export function isStablyDeleted(entity: Entity, { stable, beforeMs, rules }: GcCriteria): boolean {
+  const { versions } = entity.existence;
+  // The resolution of a conflict between claims writes no version of the existence.
+  const claims = entity.intents?.get(CLAIM)?.versions ?? [];
   return (
     versions.length > 0 &&
+    claims.every((one) => rules.mayForget(stable, one)) &&
+    contestsOf(entity).length === 0 &&
     versions.every((one) => one.value !== true && one.ms < beforeMs && rules.mayForget(stable, one))
   );
 }

@@ -3,10 +3,17 @@ import { canonicalText } from "../../canonical.js";
 import type { ClosedConflict, Conflict } from "../conflicts/conflict.js";
 import type { ConflictResolver, Image } from "../conflicts/conflict-resolver.js";
 import type { Change, EntityChange, PropertyWrite } from "./change.js";
+import { claimOf, contestsOf, LABEL_CLAIM, PROPERTY_CLAIM } from "./claims.js";
 import { type Entity, emptyEntity } from "./entity.js";
 import type { ClockReading } from "./hlc.js";
-import { Intent } from "./intents.js";
-import { type CounterRun, EMPTY_REGISTER, isContained, type Register } from "./register.js";
+import { CLAIM, Intent, isClaim } from "./intents.js";
+import {
+  type CounterRun,
+  EMPTY_REGISTER,
+  isConflicted,
+  isContained,
+  type Register,
+} from "./register.js";
 import type { Dot, VersionVector } from "./version-vector.js";
 
 /** A local command's write to one entity. It lists only the fields that are written. */
@@ -83,8 +90,9 @@ export interface WriteContext {
 export function makeChange(writes: readonly EntityWrite[], context: WriteContext): Change {
   const closed: ClosedConflict[] = [];
   const { how, resolves } = context;
-  const entities = writes.map((write) => {
-    const entity = context.getEntity(write.key) ?? emptyEntity(write.key);
+  const entities = writes.map((given) => {
+    const entity = context.getEntity(given.key) ?? emptyEntity(given.key);
+    const write = endingClaims(given, entity, context);
     for (const conflict of context.conflictsOf(entity)) {
       if (!closesConflict(write, conflict.field)) continue;
       const isRelated = resolves !== undefined && resolves !== conflict.id;
@@ -98,9 +106,41 @@ export function makeChange(writes: readonly EntityWrite[], context: WriteContext
   return { origin: dot.origin, seq: dot.seq, ms, counter, seen, entities, closed };
 }
 
-/** Whether the write ends a conflict on `field`. A delete ends all conflicts of the entity. */
+/**
+ * A write ends the claims on what it overwrites. An update of a living entity does not end a conflict
+ * between two claims of the entity, whose other writes remain to be corrected.
+ */
+function endingClaims(write: EntityWrite, entity: Entity, context: WriteContext): EntityWrite {
+  if (entity.intents === undefined) return write;
+  let { intents } = write;
+  for (const [name, register] of entity.intents) {
+    if (!isClaim(name) || intents?.some(([written]) => written === name)) continue;
+    if (register.versions.every(({ value }) => value === undefined)) continue;
+    let isEnded =
+      !write.keepsExistence && (isFresh(write, entity, context) || !isConflicted(register));
+    if (name.startsWith(PROPERTY_CLAIM))
+      isEnded = write.properties?.has(name.slice(PROPERTY_CLAIM.length)) === true;
+    else if (name !== CLAIM) isEnded = write.labels?.has(name.slice(LABEL_CLAIM.length)) === true;
+    if (isEnded && (name.startsWith(PROPERTY_CLAIM) || isContested(entity, name)))
+      intents = [...(intents ?? []), [name]];
+  }
+  return intents === write.intents ? write : { ...write, intents };
+}
+
+function isContested(entity: Entity, name: string): boolean {
+  return contestsOf(entity).some(({ field }) => claimOf(field) === name);
+}
+
+function isFresh(write: EntityWrite, entity: Entity, { conflictResolver }: WriteContext): boolean {
+  if (!write.existence) return false;
+  return write.fresh === true || (write.revive !== true && !conflictResolver.isAlive(entity));
+}
+
+/** Whether the write ends a conflict on `field`. A delete ends those of all fields. */
 function closesConflict(write: EntityWrite, field: string): boolean {
-  if (!write.existence) return true;
+  const claim = claimOf(field);
+  if (!write.existence && claim !== CLAIM) return true;
+  if (claim !== undefined) return write.intents?.some(([name]) => name === claim) ?? false;
   if (field === "life") return write.keepsExistence !== true;
   if (field === "merge") return write.intents?.some(([name]) => name === Intent.merge) ?? false;
   if (field.startsWith("label:")) return write.labels?.has(field.slice("label:".length)) ?? false;
@@ -109,11 +149,10 @@ function closesConflict(write: EntityWrite, field: string): boolean {
 }
 
 function toEntityChange(write: EntityWrite, entity: Entity, context: WriteContext): EntityChange {
-  const { key, existence } = write;
+  const { key, existence, detached, intents } = write;
   if (!existence)
-    return { key, existence, detached: write.detached, labels: [], properties: [], runs: [] };
-  const fresh =
-    write.fresh === true || (write.revive !== true && !context.conflictResolver.isAlive(entity));
+    return { key, existence, detached, intents, labels: [], properties: [], runs: [] };
+  const fresh = isFresh(write, entity, context);
   const properties: PropertyWrite[] = [];
   for (const [name, value] of write.properties ?? []) {
     const contains = entity.properties.get(name)?.runs;
@@ -131,7 +170,7 @@ function toEntityChange(write: EntityWrite, entity: Entity, context: WriteContex
     keepsExistence: write.keepsExistence,
     guarded: write.guarded,
     rankedLabels: write.rankedLabels,
-    intents: write.intents,
+    intents,
     shape: write.shape,
     labels: [...(write.labels ?? [])],
     properties,

@@ -16,7 +16,13 @@ import { compileLabelList } from "../expressions/entities.js";
 import { checkedProperties, checkProperty } from "../property-values.js";
 import { eagerly } from "../row-buffer.js";
 import type { ExecutionState } from "../state.js";
-import { changeLabels, entryOf, patchProperties, replaceProperties } from "../writes.js";
+import {
+  changeLabels,
+  entryOf,
+  patchProperties,
+  replaceProperties,
+  withTested,
+} from "../writes.js";
 
 type Write = (run: ExecutionState) => void;
 
@@ -52,7 +58,8 @@ function compileOne(update: Update, c: Compiler): Write {
     return (run) => {
       const [held, labels] = [stored(run.row, run), labelsOf(run.row, run)];
       const entry = held === null ? undefined : entryFor(held, run);
-      if (entry !== undefined) changeLabels(entry as NodeEntry, labels, update.isAdded, run);
+      if (entry !== undefined)
+        changeLabels(withTested(entry as NodeEntry, at, run), labels, update.isAdded, run);
     };
   }
   if (update.kind === "property") {
@@ -66,7 +73,13 @@ function compileOne(update: Update, c: Compiler): Write {
         // Each write replaces the entry.
         const entry = entryFor(held, run);
         if (entry === undefined) return;
-        patchProperties(entry, patches[index] as ValueMap, run, items[index]?.role);
+        const item = items[index] as PropertyAssignment;
+        patchProperties(
+          withTested(entry, item.at, run),
+          patches[index] as ValueMap,
+          run,
+          item.role,
+        );
       }
     };
   }
