@@ -64,7 +64,7 @@ export class RegionAdminCommands {
   }
 
   #other(from: JsonValue | undefined): RegionId {
-    const { others } = this.#deps.settings;
+    const { others } = this.#deps.info() ?? this.#deps.settings;
     const region = others.find((other) => other === from);
     if (region !== undefined) return region;
     throw new ReplicationError(

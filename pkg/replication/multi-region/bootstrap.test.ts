@@ -10,6 +10,7 @@ test("MR-43 a settings proposal refused synchronously is retried at the next pol
   const bootstrap = new RegionBootstrap({
     settings: { self: EU, others: [US], strategy: "manual", driftMsMax: 0 },
     objection: async () => undefined,
+    unconfirmed: () => [],
     append: () => {},
     propose: (_operation, done) => {
       asked += 1;

@@ -5,10 +5,15 @@ import type { RegionInfo } from "../ports/index.js";
 import type { RegionSettings } from "./operations.js";
 import type { Propose } from "./region-proposals.js";
 
+const STRATEGY_KEY = "cluster.conflict_strategy";
+const REGIONS_KEY = "cluster.remote_regions";
+
 export interface RegionBootstrapDeps {
   readonly settings: RegionSettings;
   /** Returns the reason why the region cannot be bootstrapped yet, if any. */
   objection(): Promise<string | undefined>;
+  /** The members that are not known to have this node's value of a setting. */
+  unconfirmed(key: string): readonly string[];
   /** Passes writes to the Raft core. */
   append(writes: readonly Write[]): void;
   readonly propose: Propose;
@@ -27,7 +32,7 @@ export interface RegionBootstrapDeps {
  * - `looking`: waiting to read the stored region settings.
  * - `asking`: checking that all members run in `multi_region` mode.
  * - `settling`: the configured settings are being committed.
- * - `open`: the stored settings match the configuration.
+ * - `open`: the stored settings are up to date.
  * - `closed`: writes are refused until an operator corrects the mismatch.
  */
 type Phase = "following" | "looking" | "asking" | "settling" | "open" | "closed";
@@ -51,7 +56,7 @@ export class RegionBootstrap {
   }
 
   /**
-   * Whether the stored settings match the configuration, so that this leader may exchange changes
+   * Whether the stored settings are up to date, so that this leader may exchange changes
    * and accept client writes.
    */
   get isOpen(): boolean {
@@ -107,11 +112,42 @@ export class RegionBootstrap {
     const { settings } = this.#deps;
     if (info !== undefined && info.self !== settings.self) this.#close(foreign(info, settings));
     else if (info === undefined) void this.#bootstrap();
-    else if (!isSame(info, settings)) this.#proposeSettings();
+    else if (this.isOutdated(info)) this.#proposeSettings(this.#wanted(info));
     else {
       this.#phase = "open";
       this.#flush();
     }
+  }
+
+  /** Whether the leader has to change the stored settings. */
+  isOutdated(info: RegionInfo): boolean {
+    return !isSame(info, this.#wanted(info));
+  }
+
+  /** Describes a configured value that this leader does not put into force yet. */
+  deferral(info: RegionInfo): string | undefined {
+    const { settings, unconfirmed } = this.#deps;
+    const { strategy, others } = this.#wanted(info);
+    const text = (key: string, value: string): string =>
+      `${key} stays ${value} until all members are running with the same value (waiting for ${unconfirmed(key).join(", ")})`;
+    if (strategy !== settings.strategy) return text(STRATEGY_KEY, strategy);
+    if (others.length === settings.others.length) return undefined;
+    return text(REGIONS_KEY, `[${others.join(", ")}]`);
+  }
+
+  /**
+   * MR-69: another strategy, or the removal of a region, stops replication. Both need every member,
+   * so that a failover to a node with stale settings causes neither.
+   */
+  #wanted(info: RegionInfo): RegionSettings {
+    const { settings, unconfirmed } = this.#deps;
+    const source = (key: string) => (unconfirmed(key).length === 0 ? settings : info);
+    if (isSame(info, settings)) return settings;
+    return {
+      ...settings,
+      strategy: source(STRATEGY_KEY).strategy as RegionSettings["strategy"],
+      others: [...new Set([...settings.others, ...source(REGIONS_KEY).others])].sort(),
+    };
   }
 
   /**
@@ -124,15 +160,15 @@ export class RegionBootstrap {
     if (this.#phase !== "asking") return;
     const isNews = objection !== this.#waitsFor;
     this.#waitsFor = objection;
-    if (objection === undefined) this.#proposeSettings();
+    if (objection === undefined) this.#proposeSettings(this.#deps.settings);
     else {
       this.#phase = "looking";
       if (isNews) this.#deps.note("region_waits", objection);
     }
   }
 
-  #proposeSettings(): void {
-    const { settings, propose } = this.#deps;
+  #proposeSettings(settings: RegionSettings): void {
+    const { propose } = this.#deps;
     this.#phase = "settling";
     propose({ op: "settle", settings }, (outcome) => {
       if (this.#phase !== "settling") return;

@@ -3,6 +3,7 @@ import type { RegionHealth } from "../replicator.js";
 import type { RegionLag } from "./core/index.js";
 import { givenUpByText, type HistoryProblem } from "./history/describe.js";
 import type { RegionLinks } from "./links.js";
+import { REFUSAL_TEXTS } from "./refusals.js";
 
 export interface RegionHealthInput {
   readonly self: RegionId;
@@ -15,7 +16,7 @@ export interface RegionHealthInput {
    */
   readonly changeBytes: number | undefined;
   /** On an idle stream, only the connection state shows that a region is down. */
-  readonly links: Pick<RegionLinks, "isConnected" | "addressOf" | "kindConflict">;
+  readonly links: Pick<RegionLinks, "isConnected" | "addressOf" | "refusal">;
   clockAheadMs(region: RegionId): number;
   problemWith(region: RegionId): HistoryProblem | undefined;
   /** The number of entities that are known to differ from the region's. */
@@ -35,7 +36,9 @@ export function regionsHealth(deps: RegionHealthInput): readonly RegionHealth[] 
     const isGivenUp = doing === "given_up" || reason === "lost";
     const problem = isGivenUp ? undefined : deps.problemWith(region);
     const differences = deps.differences(region);
-    const streamState = isGone ? "asking" : doing;
+    const linkState = isGone ? "asking" : doing;
+    const refusal = isLeading && linkState === "asking" ? links.refusal(region) : undefined;
+    const streamState = refusal === undefined ? linkState : "refused";
     const known = problem === undefined ? streamState : (problem.state ?? "refused");
     const state = isLeading || known === "given_up" ? known : "unknown";
     return {
@@ -44,7 +47,7 @@ export function regionsHealth(deps: RegionHealthInput): readonly RegionHealth[] 
       reason:
         problem?.reason ??
         objection(region) ??
-        (state === "asking" ? links.kindConflict(region) : undefined) ??
+        refusal ??
         (doing === "given_up" ? givenUpText(region) : undefined) ??
         (reason === "lost" ? givenUpByText(region, deps.self) : undefined) ??
         REASONS[reason ?? state] ??
@@ -78,8 +81,6 @@ const REASONS: Readonly<Record<string, string>> = {
   asking: "it does not answer, or has no leader",
   waiting: "it lacks changes of a third region that these changes depend on",
   needs_copy: "the changes it lacks are no longer retained: it needs a copy of this region",
-  stranger: "it does not have this region in its list",
-  settings: "it has another strategy or another list of regions",
-  history: "the histories of the two regions are being compared",
+  ...REFUSAL_TEXTS,
   ahead: "it has changes of this region that this region does not know: this is an old copy",
 };

@@ -2,13 +2,9 @@ import type { RegionId } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
 import type { Clock, Timers } from "../../runtime/index.js";
 import { delay } from "../../runtime/index.js";
-import {
-  type FormatInfo,
-  kindConflictOf,
-  type PeerConnection,
-  type Transport,
-} from "../ports/index.js";
+import type { FormatInfo, PeerConnection, Transport } from "../ports/index.js";
 import type { ChangesMessage, ChangesResponse, Vector } from "./core/index.js";
+import { handshakeRefusal, REFUSAL_TEXTS, RefusedError } from "./refusals.js";
 import type { RegionFormats } from "./region-formats.js";
 import {
   type MessageMetadata,
@@ -38,7 +34,7 @@ export interface RegionReply extends ResponseExtras {
 }
 
 /** The other region refuses a request because it has given this one up. */
-export class GivenUpError extends Error {}
+export class GivenUpError extends RefusedError {}
 
 /** Total timeout for fetching another region's version vector, including retries. */
 const PROBE_MS_MAX = 3_000;
@@ -57,8 +53,8 @@ interface Link {
    */
   isTried: boolean;
   connection: PeerConnection | undefined;
-  /** Set if the last call reached a node with another kind of state. */
-  kindConflict?: string | undefined;
+  /** Set if the last call failed in the handshake. */
+  refusal?: string | undefined;
 }
 
 /**
@@ -96,7 +92,7 @@ export class RegionLinks {
     } as const;
     try {
       const { payload } = await link.connection.call(frame, options);
-      link.kindConflict = undefined;
+      link.refusal = undefined;
       const answer = readResponseFrame(payload);
       formats.heard(
         region,
@@ -105,7 +101,7 @@ export class RegionLinks {
       );
       return { answer, ...readResponseExtras(payload) };
     } catch (error) {
-      link.kindConflict = kindConflictOf(error);
+      link.refusal = handshakeRefusal(error);
       throw error;
     }
   }
@@ -195,20 +191,21 @@ export class RegionLinks {
       if (typeof reply?.result === "string") throw new Error(reply.result);
       if (answer?.kind === "refused" && answer.reason === "lost")
         throw new GivenUpError("it has given this region up");
-      if (answer?.kind === "refused") throw new Error(`it refuses this region: ${answer.reason}`);
+      if (answer?.kind === "refused") throw new RefusedError(REFUSAL_TEXTS[answer.reason]);
       if (answer !== undefined) reason = `it answered ${answer.kind}`;
       this.retarget(region, answer?.kind === "not_leader" ? answer.leader : null);
       await delay(timers, PROBE_RETRY_MS);
     }
-    throw new Error(reason);
+    const refusal = this.refusal(region);
+    throw refusal === undefined ? new Error(reason) : new RefusedError(refusal);
   }
 
   addressOf(region: RegionId): string | null {
     return this.#links.get(region)?.address ?? null;
   }
 
-  kindConflict(region: RegionId): string | undefined {
-    return this.#links.get(region)?.kindConflict;
+  refusal(region: RegionId): string | undefined {
+    return this.#links.get(region)?.refusal;
   }
 
   isConnected(region: RegionId): boolean {

@@ -36,6 +36,9 @@ export interface MultiRegionDeps extends Omit<RegionLinksDeps, "metadata" | "for
 }
 
 /** All regions, including this one, sorted. */
-export function allRegions({ self, others }: RegionSettings): readonly RegionId[] {
+export function allRegions({
+  self,
+  others,
+}: Pick<RegionSettings, "self" | "others">): readonly RegionId[] {
   return [self, ...others].sort();
 }

@@ -95,6 +95,7 @@ export class MultiRegionMode extends RaftMode {
     this.#propose = propose;
     this.#bootstrap = new RegionBootstrap({
       settings,
+      unconfirmed: (key) => this.sharedSettings.unconfirmed(key),
       objection: () => checkMemberModes(this.admin),
       propose,
       append: (writes) => this.initialLevel.pass(writes, (passed) => this.#admitByHistory(passed)),
@@ -397,7 +398,7 @@ export class MultiRegionMode extends RaftMode {
     const nowMs = this.#deps.clock.monotonicMs();
     if (nowMs - this.#lastMaintenanceMs < MAINTENANCE_MS) return;
     this.#lastMaintenanceMs = nowMs;
-    if (!this.#bootstrap.isOpen) {
+    if (!this.#bootstrap.isOpen || this.#bootstrap.isOutdated(this.#info as RegionInfo)) {
       this.#poller.invalidate();
       return;
     }
@@ -449,8 +450,18 @@ export class MultiRegionMode extends RaftMode {
     });
   }
 
-  #metadata(region: RegionId): MessageMetadata {
+  #settingsInForce(): Pick<RegionInfo, "self" | "others" | "strategy"> {
     const { settings } = this.#deps;
+    return this.#info?.self === settings.self ? this.#info : settings;
+  }
+
+  protected override settingsWarning(): string | undefined {
+    const deferral = this.#bootstrap.isOpen && this.#info && this.#bootstrap.deferral(this.#info);
+    return [super.settingsWarning(), deferral].filter(Boolean).join("; ") || undefined;
+  }
+
+  #metadata(region: RegionId): MessageMetadata {
+    const settings = this.#settingsInForce();
     const agreement = { strategy: settings.strategy, regions: allRegions(settings) };
     const format = this.#deps.level?.current;
     const history = this.#leadership?.gate.reportFor(region);
@@ -474,7 +485,7 @@ export class MultiRegionMode extends RaftMode {
   }
 
   #linkedRegions(): readonly RegionId[] {
-    return this.#deps.settings.others.filter((region) => this.#info?.lost.has(region) !== true);
+    return this.#settingsInForce().others.filter((region) => this.#info?.lost.has(region) !== true);
   }
 
   #survey(region: RegionId, timeoutMs: number): Promise<FormatInfo | ReplicationError> {

@@ -7,6 +7,7 @@ import type {
   Promotion,
   RegionInfo,
 } from "../ports/index.js";
+import { type Disagreement, findDisagreement } from "./agreement.js";
 import type { ChangesMessage, ChangesResponse } from "./core/index.js";
 import type { Leadership } from "./leadership.js";
 import type { RegionReply } from "./links.js";
@@ -39,7 +40,8 @@ export interface RequestHandlerDeps {
 export class RequestHandler {
   readonly #deps: RequestHandlerDeps;
   readonly #reported = new Map<RegionId, number>();
-  readonly #objections = new Map<RegionId, string>();
+  readonly #objections = new Map<RegionId, Disagreement | undefined>();
+  readonly #agreements = new Map<RegionId, RegionAgreement>();
 
   constructor(deps: RequestHandlerDeps) {
     this.#deps = deps;
@@ -50,9 +52,9 @@ export class RequestHandler {
     return this.#reported.get(region);
   }
 
-  /** The settings mismatch for which the region's changes are refused, if any. */
+  /** How the region's settings differ from the local ones, if they do. */
   objection(region: RegionId): string | undefined {
-    return this.#objections.get(region);
+    return this.#objections.get(region)?.reason;
   }
 
   /**
@@ -84,7 +86,7 @@ export class RequestHandler {
     if (query === undefined) this.#reported.set(from, contains.get(from) ?? 0);
     this.#deps.promoted(promotion);
     if (format !== undefined) this.#deps.followFormat(format.level);
-    if (this.#disagrees(from, info, agreement))
+    if (this.#isRefused(message, info, agreement))
       return { answer: { kind: "refused", reason: "settings" } };
     const isReadmission = query?.kind === "readmit" && query.region === from;
     if (info.lost.has(from) && !isReadmission)
@@ -102,31 +104,18 @@ export class RequestHandler {
     }
   }
 
-  /**
-   * MR-49: whether the other region's settings differ from the local ones. Regions that merge under
-   * different settings would diverge permanently.
-   */
-  #disagrees(region: RegionId, info: RegionInfo, theirs: RegionAgreement | undefined): boolean {
-    const reason = theirs && difference(info, theirs);
-    if (reason === undefined) this.#objections.delete(region);
-    else if (this.#objections.get(region) !== reason) {
-      this.#objections.set(region, reason);
-      this.#deps.note(region, reason);
-    }
-    return reason !== undefined;
+  #isRefused(
+    message: ChangesMessage,
+    info: RegionInfo,
+    theirs: RegionAgreement | undefined,
+  ): boolean {
+    const { from } = message;
+    if (theirs !== undefined) this.#agreements.set(from, theirs);
+    const found = findDisagreement(info, message, this.#agreements);
+    const before = this.#objections.get(from);
+    this.#objections.set(from, found);
+    if (!found?.isRefused) return false;
+    if (!before?.isRefused || before.reason !== found.reason) this.#deps.note(from, found.reason);
+    return true;
   }
-}
-
-function difference(
-  { self, others, strategy }: RegionInfo,
-  theirs: RegionAgreement,
-): string | undefined {
-  if (theirs.strategy !== strategy) {
-    return `NORNICDB_CLUSTER_CONFLICT_STRATEGY is ${theirs.strategy} there and ${strategy} here`;
-  }
-  const [here, there] = [[self, ...others], theirs.regions].map((all) =>
-    [...all].sort().join(", "),
-  );
-  if (here === there) return undefined;
-  return `its regions are ${there}; here they are ${here} (NORNICDB_CLUSTER_REMOTE_REGIONS)`;
 }

@@ -6,6 +6,7 @@ import type { Config, Secret } from "../../config/index.js";
 import type { StoredIdentity } from "../../data-dir/identity.js";
 import { walDirectory } from "../../data-dir/layout.js";
 import type { ArbiterSettings } from "../../replication/arbiter/index.js";
+import type { SettingValues } from "../../replication/driver/peers/shared-settings.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { HaSettings } from "../../replication/ha-standby/index.js";
 import type { PeerCredentials } from "../../replication/index.js";
@@ -13,6 +14,7 @@ import type { MultiRegionSettings } from "../../replication/multi-region/index.j
 import type { RaftSettings } from "../../replication/raft/index.js";
 import type { Address, TlsOptions } from "../../runtime/index.js";
 import { type BackupSetup, toBackupSetup } from "../backup/backup-setup.js";
+import { sharedSettingsOf } from "./shared-settings.js";
 
 /** The cluster listen address and the credentials that authenticate peers. */
 export interface ClusterPort extends PeerCredentials {
@@ -47,6 +49,7 @@ export interface NodeSetup {
   /** Directory of the state machine's files. */
   readonly dataDirectory: string;
   readonly setAsideBytesMax: number | undefined;
+  readonly sharedSettings?: SettingValues | undefined;
   /** The Raft setup. Set only for a Raft member; a standalone node has neither `raft` nor `ha`. */
   readonly raft?: RaftSetup | undefined;
   /** The primary/standby setup. Set only in mode `ha_standby`. */
@@ -63,7 +66,7 @@ export interface NodeSetup {
  * @throws ReplicationError `INVALID` if a configured file is unreadable
  */
 export function toNodeSetup(config: Config, identity: StoredIdentity, resolves = false): NodeSetup {
-  const common = commonSetup(config, identity);
+  const common = commonSetup(config, identity, resolves);
   if (config.mode === "standalone") return common;
   const raft = { settings: raftSettings(config, identity), port: toPort(config) };
   if (config.mode !== "multi_region") return { ...common, raft };
@@ -72,7 +75,7 @@ export function toNodeSetup(config: Config, identity: StoredIdentity, resolves =
   return { ...common, raft: { ...raft, region: { ...region, strategy: "resolver" } } };
 }
 
-export function commonSetup(config: Config, identity: StoredIdentity): NodeSetup {
+export function commonSetup(config: Config, identity: StoredIdentity, resolves = false): NodeSetup {
   const directory = config.cluster.dataDir;
   return {
     identity,
@@ -80,6 +83,7 @@ export function commonSetup(config: Config, identity: StoredIdentity): NodeSetup
     logDirectory: walDirectory({ replicationDir: directory }),
     dataDirectory: config.dataDir,
     setAsideBytesMax: config.setAsideMaxBytes,
+    sharedSettings: sharedSettingsOf(config, resolves),
     backup: toBackupSetup(config, identity),
   };
 }

@@ -30,7 +30,8 @@ export interface OpenModeDeps {
 export function peerDepsOf(deps: OpenModeDeps, log: LogStore) {
   const { setup, system, stateMachine, setAside, evidence, level, logger, metrics } = deps;
   const { nodeId, clusterId, diskId } = setup.identity;
-  const ofNode = { nodeId, clusterId, diskId, directory: setup.directory };
+  const { directory, sharedSettings } = setup;
+  const ofNode = { nodeId, clusterId, diskId, directory, sharedSettings };
   return { ...system, ...ofNode, log, stateMachine, setAside, evidence, level, logger, metrics };
 }
 

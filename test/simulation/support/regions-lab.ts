@@ -48,6 +48,7 @@ const TICKS_MAX = 2_000_000;
 type Storage = Awaited<ReturnType<typeof openStorage>>;
 export type NodeSettings = Partial<Omit<MultiRegionSettings, "self">> & {
   readonly skewMs?: number;
+  readonly clusterId?: string;
   /** Gives the node other random numbers than its namesake in another lab. */
   readonly seed?: string;
   /** The highest format level that the node supports. By default it stays at level 1. */
@@ -129,7 +130,7 @@ export class LabNode extends SimNode {
       BIND_ADDR: at(innerName ?? this.name),
       INSECURE: "true",
       ...(verifyIntervalMs !== undefined && { VERIFY_INTERVAL: `${verifyIntervalMs}ms` }),
-      RAFT_CLUSTER_ID: CLUSTER,
+      RAFT_CLUSTER_ID: given.clusterId ?? CLUSTER,
       RAFT_BOOTSTRAP: "true",
       RAFT_PEERS: members.map(({ id, name }) => `${id}:${at(innerName ?? name)}`).join(),
       RAFT_ELECTION_TIMEOUT: "200ms",

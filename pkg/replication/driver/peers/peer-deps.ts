@@ -4,6 +4,7 @@ import type { LogStore, StateMachine, Transport } from "../../ports/index.js";
 import type { SetAside } from "../../set-aside/index.js";
 import type { FormatLevelCache } from "../../upgrade/index.js";
 import type { EvidenceDeps } from "../../verification/evidence.js";
+import type { SettingValues } from "./shared-settings.js";
 
 export const VERIFY_INTERVAL_MS = 30_000;
 
@@ -24,6 +25,7 @@ export interface PeerDeps<Settings extends PeerSettings = PeerSettings> extends 
   /** Identifies the data directory. A wipe changes it, so that peers can detect the data loss. */
   readonly diskId: string;
   readonly settings: Settings;
+  readonly sharedSettings?: SettingValues | undefined;
   /** The replication directory. */
   readonly directory: string;
   readonly log: LogStore;

@@ -46,6 +46,7 @@ import { AdminRouter } from "./admin-router.js";
 import { callLeaderCommand, handleAdminCommand } from "./admin-rpc.js";
 import { CALL_MEMBERS, callMembers, MEMBER_REQUEST, type MemberCall } from "./member-requests.js";
 import { type PeerDeps, type PeerTiming, VERIFY_INTERVAL_MS } from "./peer-deps.js";
+import { SHARED_SETTINGS_ACTION, SharedSettings } from "./shared-settings.js";
 import { SlowLeader, SYNC_LATENCY_ACTION } from "./slow-leader.js";
 import { TickClock } from "./tick-clock.js";
 
@@ -95,6 +96,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
   protected readonly verification: Verification;
   protected readonly upgrade: Upgrade;
   protected readonly initialLevel: InitialLevel;
+  protected readonly sharedSettings: SharedSettings;
   protected readonly admin: AdminRouter;
   protected abstract readonly writes: WriteRouter;
   /** The admin action that transfers leadership. */
@@ -138,6 +140,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
       sampleRatio: settings.verifySampleRatio,
     };
     this.verification = new Verification(verificationDeps, this.#verificationHost());
+    this.sharedSettings = this.#openSharedSettings();
     this.initialLevel = new InitialLevel({
       ...this.founding(),
       clock,
@@ -152,6 +155,20 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
       others: (command) => this.admin.atOthers(command),
       neighbours: (timeoutMs) => this.linkedFormats(timeoutMs),
       append: (write) => this.append([write]),
+    });
+  }
+
+  #openSharedSettings(): SharedSettings {
+    const { sharedSettings = {}, own, logger } = this.#deps;
+    return new SharedSettings({
+      own: sharedSettings,
+      self: own.id,
+      logger,
+      term: () => this.host.state().hard.term,
+      leader: () => this.leader(),
+      otherMembers: () => this.otherMembers(),
+      nameOf: (id) => this.nameOf(id),
+      request: (to, command) => this.admin.at(to, command),
     });
   }
 
@@ -205,13 +222,24 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
       ({ address }) => address !== null || log.last.index === 0,
     );
     const [first] = conflicts;
-    if (first === undefined) return health;
+    if (first === undefined) return this.#withSettingsWarning(health);
     const peers = health.peers.map((peer) =>
       conflicts.some(({ address }) => address === peer.address)
         ? { ...peer, healthy: false, state: "wrong_kind" }
         : peer,
     );
     return { ...health, peers, ...(this.leader() === null && { condition: first }) };
+  }
+
+  protected settingsWarning(): string | undefined {
+    return this.sharedSettings.difference;
+  }
+
+  /** Any other reason is more urgent. */
+  #withSettingsWarning(health: ModeHealth): ModeHealth {
+    if (health.condition || health.catchingUp || this.host.view().reason) return health;
+    const reason = this.settingsWarning();
+    return reason === undefined ? health : { ...health, condition: { reason, isAdvisory: true } };
   }
 
   /** RB-15: why this node's state is not recent enough to serve clients; null when it is. */
@@ -322,6 +350,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
         this.onSlowTick(nowMs);
         this.#checkForwarding(nowMs);
         this.verification.tick();
+        this.sharedSettings.tick(nowMs);
         this.#slowLeader.tick(nowMs);
         this.upgrade.tick(this.host.view().isLeader, nowMs);
       }
@@ -399,6 +428,8 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
         return async () => this.failovers.list() as never;
       case SYNC_LATENCY_ACTION:
         return async () => (host.health().reason === null ? this.#slowLeader.report() : {});
+      case SHARED_SETTINGS_ACTION:
+        return async () => this.sharedSettings.respond();
       case FRONT_ENDS:
         return async () => this.#frontEnds;
       case DIAGNOSTICS_ACTION:

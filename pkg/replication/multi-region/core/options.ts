@@ -19,7 +19,7 @@ export interface RegionCoreOptions {
   readonly backoffTicks: number;
   readonly backoffTicksMax: number;
   /**
-   * If a receiver lacks a change from a third region that later changes depend on, this region
+   * If a receiver lacks a change from a third region, this region
    * waits this long for it to arrive directly, then relays it.
    */
   readonly relayTicks: number;

@@ -5,6 +5,12 @@ import { note, senderOf, setSender, type Turn, takeTicket } from "./turn.js";
 import { includes, join, seqOf } from "./vectors.js";
 import { releaseWaits } from "./waits.js";
 
+/** The changes of `origin` after a sequence number. */
+interface Remainder {
+  readonly origin: RegionId;
+  readonly after: number;
+}
+
 /**
  * Advances the stream to one region: requests that region's version vector, reads the next changes
  * to send, or reports the local version vector.
@@ -29,7 +35,8 @@ export function advanceSender(turn: Turn, region: RegionId): void {
   }
   if (sender.inFlight.length > 0) return;
   const orphan = orphanOf(turn, sender.position);
-  const stranded = strandedOf(turn, region, sender.position);
+  const stranded =
+    strandedOf(turn, region, sender.position) ?? overdueOf(turn, region, sender.position);
   if (orphan !== undefined) relay(turn, region, orphan, seqOf(sender.position, orphan));
   else if (stranded !== undefined) relay(turn, region, stranded.origin, stranded.after);
   else if (
@@ -48,16 +55,35 @@ function orphanOf({ s }: Turn, position: Vector): RegionId | undefined {
 }
 
 /** Returns a recovering region whose last changes are retained here and the receiver lacks. */
-function strandedOf(
-  { s }: Turn,
-  region: RegionId,
-  position: Vector,
-): { readonly origin: RegionId; readonly after: number } | undefined {
+function strandedOf({ s }: Turn, region: RegionId, position: Vector): Remainder | undefined {
   for (const [origin, { isRecovering }] of s.senders) {
     if (!isRecovering || origin === region) continue;
     const after = Math.max(seqOf(position, origin), seqOf(s.view.floor, origin));
     if (seqOf(s.view.have, origin) > after) return { origin, after };
   }
+  return undefined;
+}
+
+/**
+ * MR-35: returns a third region whose changes the receiver has lacked for `relayTicks`, presumably
+ * because their link is cut. Starts that wait if the receiver lacks newer ones.
+ */
+function overdueOf(turn: Turn, region: RegionId, position: Vector): Remainder | undefined {
+  const { s, options } = turn;
+  const known = s.view.known.get(region) ?? EMPTY_VECTOR;
+  const lackedOf = (have: Vector): Remainder | undefined => {
+    for (const origin of s.view.known.keys()) {
+      const after = Math.max(seqOf(position, origin), seqOf(known, origin));
+      const isRetained = after >= seqOf(s.view.floor, origin);
+      if (origin !== region && isRetained && after < seqOf(have, origin)) return { origin, after };
+    }
+    return undefined;
+  };
+  const { awaited } = senderOf(turn, region);
+  const lacked = awaited && lackedOf(awaited.have);
+  if (lacked) return s.now - awaited.since >= options.relayTicks ? lacked : undefined;
+  if (lackedOf(s.view.have))
+    setSender(turn, region, { awaited: { have: s.view.have, since: s.now } });
   return undefined;
 }
 
@@ -300,6 +326,7 @@ function backOff(turn: Turn, region: RegionId, change: Partial<Sender>): void {
     inFlight: [],
     loading: null,
     held: null,
+    awaited: null,
     failures: failures + 1,
     retryAt: turn.s.now + pause,
     ...change,

@@ -50,6 +50,8 @@ export interface Sender {
    * lacks. Holds those missing dependencies and the tick at which the stream became blocked.
    */
   readonly held: { readonly missing: Vector; readonly since: number } | null;
+  /** The local version vector at a tick at which the receiver lacked a third region's changes. */
+  readonly awaited: { readonly have: Vector; readonly since: number } | null;
   /** This region's version vector as the receiver last recorded it. */
   readonly reported: Vector;
   readonly reportedAt: number;
@@ -126,6 +128,7 @@ export const NEW_SENDER: Sender = {
   failures: 0,
   waitingSince: null,
   held: null,
+  awaited: null,
   reported: EMPTY_VECTOR,
   reportedAt: 0,
   needsCopy: false,

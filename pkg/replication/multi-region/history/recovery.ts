@@ -8,8 +8,8 @@ import {
 } from "../../ports/index.js";
 import { includes, seqOf } from "../core/index.js";
 import { REGION_STREAM_LIMITS } from "../limits.js";
-import { GivenUpError } from "../links.js";
 import type { RegionEvent } from "../notes.js";
+import { RefusedError } from "../refusals.js";
 import type { RegionAccess } from "../region-access.js";
 import { copyContent } from "./copy.js";
 import type { Contact, RegionGate } from "./gate.js";
@@ -71,7 +71,7 @@ export class Recovery {
         const { report } = await access
           .request(region, { kind: "report" })
           .catch((error: Error) => {
-            if (error.cause instanceof GivenUpError) throw error;
+            if (error.cause instanceof RefusedError) throw error;
             error.message += `; start it, or if it is lost, run nornicctl region give-up ${region}`;
             throw error;
           });
