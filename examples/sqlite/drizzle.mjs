@@ -2,7 +2,7 @@
 import { eq, sql } from "drizzle-orm";
 import { integer, sqliteTable, text } from "drizzle-orm/sqlite-core";
 import { drizzle } from "drizzle-orm/sqlite-proxy";
-import { drizzleCallbacks, openSqlite } from "nornic-replication/sqlite";
+import { drizzleDatabase, openSqlite } from "nornic-replication/sqlite";
 
 const accounts = sqliteTable("accounts", {
   id: integer().primaryKey(),
@@ -17,17 +17,19 @@ const db = await openSqlite({
   ],
 });
 await db.ready();
-const orm = drizzle(...drizzleCallbacks(db), { schema: { accounts } });
+const orm = drizzleDatabase(db, (...callbacks) => drizzle(...callbacks, { schema: { accounts } }));
 
 const ada = await orm.insert(accounts).values({ owner: "Ada", balance: 100 }).returning().get();
 const bob = await orm.insert(accounts).values({ owner: "Bob", balance: 0 }).returning().get();
-const add = ({ id }, amount) =>
-  orm
+const add = (tx, { id }, amount) =>
+  tx
     .update(accounts)
     .set({ balance: sql`balance + ${amount}` })
     .where(eq(accounts.id, id));
 
-// A batch is one transaction.
-await orm.batch([add(ada, -30), add(bob, 30)]);
+await orm.transaction(async (tx) => {
+  await add(tx, ada, -30);
+  await add(tx, bob, 30);
+});
 for (const { owner, balance } of await orm.query.accounts.findMany()) console.log(owner, balance);
 await db.close();

@@ -15,17 +15,17 @@ const open = (owner, balance) =>
   orm.insertInto("accounts").values({ owner, balance }).returningAll().executeTakeFirst();
 const ada = await open("Ada", 100);
 const bob = await open("Bob", 0);
-const add = ({ id }, amount) =>
-  orm
+const add = (tx, { id }, amount) =>
+  tx
     .updateTable("accounts")
     .set((eb) => ({ balance: eb("balance", "+", amount) }))
     .where("id", "=", id)
-    .compile();
+    .execute();
 
-// A batch of compiled queries is one transaction.
-await db.batch(
-  [add(ada, -30), add(bob, 30)].map(({ sql, parameters }) => ({ sql, params: parameters })),
-);
+await orm.transaction().execute(async (tx) => {
+  await add(tx, ada, -30);
+  await add(tx, bob, 30);
+});
 for (const { owner, balance } of await orm.selectFrom("accounts").selectAll().execute())
   console.log(owner, balance);
 await db.close();

@@ -3,9 +3,9 @@
 export { ReplicationError } from "../replication/errors.js";
 export type { StatementResult } from "../sqlite/command.js";
 export { SqliteError } from "../sqlite/errors.js";
-export { drizzleCallbacks } from "../sqlite/orm/drizzle.js";
+export { drizzleCallbacks, drizzleDatabase } from "../sqlite/orm/drizzle.js";
 export { kyselyDialect } from "../sqlite/orm/kysely.js";
-export type { OrmOptions } from "../sqlite/orm/route.js";
+export type { OrmOptions } from "../sqlite/orm/options.js";
 export type {
   ConnectionOptions,
   ConnectionResult,

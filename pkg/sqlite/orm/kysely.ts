@@ -1,7 +1,11 @@
-import { notReplicable } from "../errors.js";
-import { NO_INTERACTIVE_TRANSACTIONS } from "../sql/classify.js";
+import { systemRandom } from "../../runtime/node/random.js";
+import { systemTimers } from "../../runtime/node/time.js";
+import { invalid, notReplicable } from "../errors.js";
 import { INTERNAL_PREFIX } from "../sql/local-state.js";
-import { checkOrmOptions, type OrmDatabase, type OrmOptions, route } from "./route.js";
+import { quoteName } from "../sql/tokens.js";
+import { type LockRow, lockMigrations } from "./migration-lock.js";
+import { checkOrmOptions, type OrmDatabase, type OrmOptions } from "./options.js";
+import { type OrmInstance, OrmSession } from "./session.js";
 
 interface Introspector {
   getTables(options?: never): Promise<{ readonly name: string }[]>;
@@ -15,10 +19,21 @@ interface KyselyConnection {
   streamQuery(): never;
 }
 
-type KyselyDriver = { acquireConnection(): Promise<KyselyConnection> } & Record<
-  "init" | "destroy" | "releaseConnection" | `${"begin" | "commit" | "rollback"}Transaction`,
-  () => Promise<void>
->;
+interface KyselyDriver {
+  init(): Promise<void>;
+  destroy(): Promise<void>;
+  acquireConnection(): Promise<KyselyConnection>;
+  releaseConnection(connection?: object): Promise<void>;
+  beginTransaction(
+    connection?: object,
+    settings?: { readonly accessMode?: string; readonly isolationLevel?: string },
+  ): Promise<void>;
+  commitTransaction(connection?: object): Promise<void>;
+  rollbackTransaction(connection?: object): Promise<void>;
+  savepoint(connection: object, name: string): Promise<void>;
+  rollbackToSavepoint(connection: object, name: string): Promise<void>;
+  releaseSavepoint(connection: object, name: string): Promise<void>;
+}
 
 /**
  * A dialect for `new Kysely({ dialect })`. Kysely's `destroy()` leaves the database open.
@@ -38,15 +53,17 @@ export function kyselyDialect<Adapter extends object, Compiler, Db, Tables exten
   createQueryCompiler(): Compiler;
   createIntrospector(db: Db): Tables;
 } {
-  const acquireMigrationLock = async (): Promise<never> => {
-    throw notReplicable(
-      "Kysely's Migrator",
-      'it cannot lock out other nodes; use the option "migrations"',
-    );
+  const unlocks = new WeakMap<object, () => Promise<void>>();
+  const locking = {
+    async acquireMigrationLock(db: object, row: LockRow): Promise<void> {
+      const deps = { timers: systemTimers, random: systemRandom };
+      unlocks.set(db, await lockMigrations(database, row, deps));
+    },
+    releaseMigrationLock: async (db: object): Promise<void> => unlocks.get(db)?.(),
   };
   return {
     createDriver: () => createDriver(database, checkOrmOptions(given)),
-    createAdapter: () => Object.assign(new kysely.SqliteAdapter(), { acquireMigrationLock }),
+    createAdapter: () => Object.assign(new kysely.SqliteAdapter(), locking),
     createQueryCompiler: () => new kysely.SqliteQueryCompiler(),
     createIntrospector(db) {
       const all = new kysely.SqliteIntrospector(db);
@@ -57,29 +74,39 @@ export function kyselyDialect<Adapter extends object, Compiler, Db, Tables exten
   };
 }
 
+class Connection extends OrmSession implements KyselyConnection {
+  async executeQuery<R>({ sql, parameters }: Parameters<KyselyConnection["executeQuery"]>[0]) {
+    const { rows, changes, lastInsertRowid = 0 } = await this.execute<R>(sql, parameters);
+    if (changes === undefined) return { rows };
+    return { rows, insertId: BigInt(lastInsertRowid), numAffectedRows: BigInt(changes) };
+  }
+
+  streamQuery(): never {
+    throw notReplicable("stream()", "read in pages with ORDER BY and LIMIT");
+  }
+}
+
 function createDriver(database: OrmDatabase, options: OrmOptions): KyselyDriver {
-  const connection: KyselyConnection = {
-    async executeQuery<R>({ sql, parameters }: Parameters<KyselyConnection["executeQuery"]>[0]) {
-      const result = await route<R>(database, { sql, params: parameters }, options, "object");
-      const { rows, changes, lastInsertRowid = 0 } = result;
-      if (changes === undefined) return { rows };
-      return { rows, insertId: BigInt(lastInsertRowid), numAffectedRows: BigInt(changes) };
-    },
-    streamQuery() {
-      throw notReplicable("stream()", "read in pages with ORDER BY and LIMIT");
-    },
-  };
-  const nothing = async (): Promise<void> => {};
-  const reject = async (): Promise<void> => {
-    throw notReplicable("transaction()", NO_INTERACTIVE_TRANSACTIONS);
+  const instance: OrmInstance = { database, options, rowMode: "object", pragmas: new Map() };
+  const run = async (connection: unknown, sql: string): Promise<void> => {
+    await (connection as Connection).execute(sql);
   };
   return {
-    init: nothing,
-    destroy: nothing,
-    acquireConnection: async () => connection,
-    releaseConnection: nothing,
-    beginTransaction: reject,
-    commitTransaction: reject,
-    rollbackTransaction: reject,
+    init: async () => {},
+    destroy: async () => {},
+    acquireConnection: async () => new Connection(instance),
+    async releaseConnection(connection) {
+      if (await (connection as Connection | undefined)?.close())
+        throw invalid(
+          "an open transaction was rolled back: use transaction(), or commit within connection()",
+        );
+    },
+    beginTransaction: (connection, settings) =>
+      run(connection, settings?.accessMode === "read only" ? "BEGIN READONLY" : "BEGIN IMMEDIATE"),
+    commitTransaction: (connection) => run(connection, "COMMIT"),
+    rollbackTransaction: (connection) => (connection as Connection).rollback(),
+    savepoint: (connection, name) => run(connection, `SAVEPOINT ${quoteName(name)}`),
+    rollbackToSavepoint: (connection, name) => run(connection, `ROLLBACK TO ${quoteName(name)}`),
+    releaseSavepoint: (connection, name) => run(connection, `RELEASE ${quoteName(name)}`),
   };
 }

@@ -42,9 +42,6 @@ export interface StatementInfo {
   readonly forbidsClock: boolean;
 }
 
-export const NO_INTERACTIVE_TRANSACTIONS =
-  "there are no interactive transactions; use batch(), or a transaction function to read and then write";
-
 const UNSUPPORTED = new Map<string, string>([
   ...["begin", "commit", "end", "rollback", "savepoint", "release"].map(
     (verb) =>

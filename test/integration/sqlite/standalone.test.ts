@@ -239,7 +239,6 @@ describe("one database", () => {
       { id: 60 },
     ]);
     expect(await orm.introspection.getTables()).toMatchObject([{ name: "t" }]);
-    await expect(orm.transaction().execute(async () => {})).rejects.toThrow("use batch()");
   });
 });
 

@@ -1,0 +1,22 @@
+import { OptionChecker } from "../../replication/options/checker.js";
+import { OBJECT } from "../../replication/options/rules.js";
+import { warningLogger } from "../../runtime/node/warning-logger.js";
+import type { ExecuteOptions, QueryOptions, SqliteDatabase } from "../types.js";
+
+export type OrmDatabase = Pick<SqliteDatabase, "query" | "execute" | "batch"> &
+  Partial<Pick<SqliteDatabase, "connect">>;
+
+/** The options of every read and every write through an ORM. */
+export interface OrmOptions {
+  readonly read?: Omit<QueryOptions, "rowMode"> | undefined;
+  readonly write?: Omit<ExecuteOptions, "rowMode"> | undefined;
+}
+
+const ORM_OPTIONS = new OptionChecker<OrmOptions>({
+  read: OBJECT,
+  write: { ...OBJECT, resembles: /^(durability|term)$/ },
+});
+
+export function checkOrmOptions(given: OrmOptions | undefined): OrmOptions {
+  return ORM_OPTIONS.check(given, warningLogger());
+}
