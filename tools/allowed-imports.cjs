@@ -26,8 +26,9 @@ module.exports = {
   "pkg/state-machine": "runtime runtime/node replication threads",
   "pkg/sqlite": "runtime runtime/node replication threads state-machine",
   "pkg/admin": "runtime runtime/node replication config",
+  "pkg/hrana": "runtime replication/errors sqlite admin",
   "pkg/wiring": `runtime runtime/node replication wal transport config backup data-dir threads
-    state-machine sqlite admin`,
+    state-machine sqlite admin hrana`,
 
   // The built-in state machines
   "pkg/storage/values": "",

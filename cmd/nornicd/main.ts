@@ -24,6 +24,17 @@ function buildProgram(): Command {
     .action((_options, command: Command) =>
       serve(() => withFilesChecked(configFromCommand(command))),
     );
+  program
+    .command("sqlite")
+    .description("runs a replicated SQLite database for libSQL clients (NORNICDB_HRANA_ADDR)")
+    .option("--from <file>", "SQLite file from which a new database starts")
+    .configureHelp({ showGlobalOptions: true })
+    .action(({ from }: { from?: string }, command: Command) =>
+      serve(
+        () => withFilesChecked(configFromCommand(command)),
+        async (loaded, logger) => (await import("./sqlite.js")).startSqlite(loaded, logger, from),
+      ),
+    );
   const config = program.command("config").description("shows and checks the settings");
   config
     .command("show")

@@ -23,7 +23,7 @@ const SHUTDOWN_TIMEOUT_MS = 10_000;
  * by a dependency cannot keep the process alive.
  * @param load reads the current settings; called again for each reload
  */
-export async function serve(load: () => LoadedConfig): Promise<never> {
+export async function serve(load: () => LoadedConfig, open = start): Promise<never> {
   const started = load();
   const { config, origins, warnings } = started;
   const { level } = config.log;
@@ -41,7 +41,7 @@ export async function serve(load: () => LoadedConfig): Promise<never> {
   const signalled = onceSignalled(logger);
   process.on("SIGHUP", () => {}); // the default action would terminate the process
   const digests = secretDigests(config);
-  const server = await start(config, logger).catch((error: unknown) => {
+  const server = await open(started, logger).catch((error: unknown) => {
     logger.log("error", "start_failed", describeError(error));
     if (!(error instanceof ReplicationError) || error.code !== "INVALID") return EXIT.failed;
     // A supervisor does not restart after a configuration error, and this address may come up late.
@@ -115,8 +115,11 @@ function listeningLine(server: RunningServer, config: Config): string {
 }
 
 /** The address to open in a browser, which cannot connect to a wildcard address. */
-function consoleUrlOf({ httpUrl }: RunningServer, { http, witness }: Config): string | null {
-  if (httpUrl === null || witness || !http.console) return null;
+function consoleUrlOf(
+  { httpUrl, hasConsole = true }: RunningServer,
+  { http, witness }: Config,
+): string | null {
+  if (httpUrl === null || witness || !hasConsole || !http.console) return null;
   const url = new URL(httpUrl);
   if (isWildcard(http.address.host)) url.hostname = "localhost";
   return url.href;
@@ -140,7 +143,7 @@ function banner(server: RunningServer, config: Config): string {
  * Starts a database server or a witness, which arbitrates failover and stores no data. Each is
  * imported on demand, so that neither loads the other's code.
  */
-async function start(config: Config, logger: Logger): Promise<RunningServer> {
+async function start({ config }: LoadedConfig, logger: Logger): Promise<RunningServer> {
   if (config.witness) return (await import("./witness.js")).startWitness(config, logger);
   return (await import("../../pkg/database/server/server.js")).startServer(config, logger, {
     ownsProcess: true,

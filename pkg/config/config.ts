@@ -194,6 +194,8 @@ export interface Config {
   readonly setAsideMaxBytes?: number | undefined;
   /** The admin listener; absent unless `admin.addr` is set. */
   readonly admin?: EndpointConfig | undefined;
+  /** The listener for libSQL clients; absent unless `hrana.addr` is set. */
+  readonly hrana?: Pick<EndpointConfig, "address"> | undefined;
   readonly http: HttpConfig;
   readonly scrubIntervalMs: number;
   readonly bolt: BoltConfig;
@@ -316,6 +318,7 @@ export function buildConfig(v: Values, derived: Derived): Config {
     diskReserveBytes: v.disk_reserve_bytes,
     setAsideMaxBytes: v.set_aside_max_bytes,
     ...adminConfig(v),
+    ...(v["hrana.addr"] && { hrana: { address: v["hrana.addr"] } }),
     http: httpConfig(v),
     scrubIntervalMs: v.scrub_interval,
     bolt: { ...endpoint(v, "bolt"), tlsLevel: v["bolt.tls_level"] },

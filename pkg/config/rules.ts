@@ -26,6 +26,7 @@ export function checkRules(v: Values): Violation[] {
   const mode = v["cluster.mode"];
   checkFrontends(v, report);
   checkAdmin(v, report);
+  checkHrana(v, report);
   checkSecrets(v, report);
   checkBackup(v, report);
   if (v.witness) {
@@ -139,6 +140,17 @@ function checkAdmin(v: Values, report: Report): void {
       "admin.addr",
       `conflicts with the address of ${name("cluster.bind_addr")}; use different addresses`,
     );
+  }
+}
+
+function checkHrana(v: Values, report: Report): void {
+  const address = v["hrana.addr"];
+  if (address === null) return;
+  if (v.witness) {
+    report("hrana.addr", "has no effect on a witness: set it on the nodes", true);
+  } else if (v.auth.kind === "none" && v.auth_tokens_file === null && !isLoopback(address.host)) {
+    const remedy = `set ${name("auth")} or ${name("auth_tokens_file")}, or listen on 127.0.0.1`;
+    report("hrana.addr", `would accept remote connections without authentication; ${remedy}`);
   }
 }
 

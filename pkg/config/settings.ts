@@ -90,7 +90,7 @@ export const SETTINGS = {
   auth: setting(
     auth,
     "none",
-    "Requires authentication for HTTP, Bolt and SQL, and defines an administrator: `none` or `user:password`.",
+    "Requires authentication for HTTP, Bolt, SQL and Hrana, and defines an administrator: `none` or `user:password`.",
     {
       secret: true,
       live: true,
@@ -236,6 +236,10 @@ export const SETTINGS = {
     remoteAddress,
     "Address by which other members' consoles link to the admin listener. Defaults to the listen address.",
   ),
+  "hrana.addr": optional(
+    listenAddress,
+    "Listen address for libSQL clients, on a SQLite node. Requires authentication unless it is a loopback address.",
+  ),
   "http.enabled": setting(bool, "true", "Serve HTTP."),
   "http.console": setting(bool, "true", "Serve the web console to browsers at /."),
   "http.addr": setting(
@@ -288,7 +292,7 @@ export const SETTINGS = {
     "SQL address advertised to clients by `GET /`. Defaults to the listen address.",
   ),
 
-  "tls.enabled": setting(bool, "false", "Enable TLS for HTTP, Bolt and SQL clients."),
+  "tls.enabled": setting(bool, "false", "Enable TLS for HTTP, Bolt, SQL and Hrana clients."),
   "tls.cert_file": optional(
     path,
     "PEM server certificate, followed by its intermediate certificates.",

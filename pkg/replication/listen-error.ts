@@ -3,6 +3,7 @@ import { ReplicationError } from "./errors.js";
 const LISTENERS = {
   admin: ["The admin listener", "NORNICDB_ADMIN_ADDR"],
   bolt: ["Bolt", "NORNICDB_BOLT_ADDR"],
+  hrana: ["The Hrana listener", "NORNICDB_HRANA_ADDR"],
   http: ["HTTP", "NORNICDB_HTTP_ADDR"],
   sql: ["SQL", "NORNICDB_SQL_ADDR"],
   cluster: ["Replication", "NORNICDB_CLUSTER_BIND_ADDR"],

@@ -67,7 +67,7 @@ const CONNECTION_OPTIONS = new OptionChecker<ConnectionOptions>({
   write: { ...OBJECT, resembles: /^(durability|term)$/ },
 });
 
-type TransactionBody<T> = string | ((tx: InteractiveTransaction) => T | PromiseLike<T>);
+export type TransactionBody<T> = string | ((tx: InteractiveTransaction) => T | PromiseLike<T>);
 
 export class SqliteNode extends BaseNode<SqliteWrites> implements SqliteDatabase {
   readonly path: string;
@@ -231,15 +231,7 @@ export class SqliteNode extends BaseNode<SqliteWrites> implements SqliteDatabase
     this.#watchers.open(options, changeCodec(this.#deps.machine));
 
   protected leaderWrites(fence: Fence): SqliteWrites {
-    return {
-      execute: async (sql, params, given) =>
-        this.execute(sql, params, fence(EXECUTE_OPTIONS, given)),
-      batch: async (statements, given) => this.batch(statements, fence(EXECUTE_OPTIONS, given)),
-      transaction: async <T>(name: TransactionBody<T>, args?: unknown, given?: CommandOptions) =>
-        typeof name === "function"
-          ? this.transaction(name, fence(TRANSACTION_OPTIONS, args ?? given))
-          : this.transaction<T>(name, args, fence(WRITE_OPTIONS, given)),
-    };
+    return fencedWrites(this, fence);
   }
 
   override async health(): Promise<Health> {
@@ -335,6 +327,20 @@ export class SqliteNode extends BaseNode<SqliteWrites> implements SqliteDatabase
       hint: "start the other nodes, and await ready()",
     });
   }
+}
+
+export function fencedWrites(
+  node: Pick<SqliteNode, keyof SqliteWrites>,
+  fence: Fence,
+): SqliteWrites {
+  return {
+    execute: async (sql, params, given) => node.execute(sql, params, fence(EXECUTE_OPTIONS, given)),
+    batch: async (statements, given) => node.batch(statements, fence(EXECUTE_OPTIONS, given)),
+    transaction: async <T>(name: TransactionBody<T>, args?: unknown, given?: CommandOptions) =>
+      typeof name === "function"
+        ? node.transaction(name, fence(TRANSACTION_OPTIONS, args ?? given))
+        : node.transaction<T>(name, args, fence(WRITE_OPTIONS, given)),
+  };
 }
 
 function checkStatement(statement: SqlStatement | string): readonly [string, SqlParams] {

@@ -37,6 +37,8 @@ export interface SqliteMachineDeps extends WriterSetup {
   /** The bundle of `sqlite-worker.ts`. */
   readonly program: URL;
   readonly functions: TransactionFunctions;
+  /** Passes the calls of `functions` to the thread that has them, if that is another one. */
+  readonly relayFunctions?: ((writer: BlockingPort) => (message: FromWriter) => void) | undefined;
   readonly logger: Logger;
   readonly onClosed?: (() => void) | undefined;
 }
@@ -53,6 +55,7 @@ export class SqliteMachine implements StateMachine {
   readonly #deps: SqliteMachineDeps;
   readonly #writer: Thread<"writer">;
   readonly #port: BlockingPort;
+  readonly #relay: ((message: FromWriter) => void) | undefined;
   #status: WriterStatus;
   #reader: Reader | undefined;
   #runner: FunctionRunner | undefined;
@@ -80,6 +83,7 @@ export class SqliteMachine implements StateMachine {
     this.#deps = deps;
     this.#writer = writer;
     this.#port = port;
+    this.#relay = deps.relayFunctions?.(port);
     this.#status = status;
     port.port.on("message", (message: FromWriter) => this.#onMessage(message));
     port.port.on("close", () => this.#resume());
@@ -236,8 +240,11 @@ export class SqliteMachine implements StateMachine {
 
   #onMessage(message: FromWriter): void {
     const { logger, functions } = this.#deps;
-    if (message.kind === "call") {
-      if (message.expected === UNKNOWN_OUTCOME) this.#logUnchecked(message.context.index);
+    if (message.kind === "call" && message.expected === UNKNOWN_OUTCOME)
+      this.#logUnchecked(message.context.index);
+    if (this.#relay && (message.kind === "call" || message.kind === "response"))
+      this.#relay(message);
+    else if (message.kind === "call") {
       this.#runner = new FunctionRunner(this.#port, functions, message, this.#awaitProgram);
       this.#runner.run();
     } else if (message.kind === "response") this.#runner?.run(message.completion);

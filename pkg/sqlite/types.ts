@@ -101,6 +101,8 @@ export interface SqliteDatabase<Functions extends TransactionFunctions = Transac
     NodeHandle<SqliteWrites<Functions>> {
   /** This node's SQLite file. Other programs may read it, and must not write it. */
   readonly path: string;
+  /** The URL for libSQL clients; undefined unless `hrana.addr` is set. */
+  readonly hranaUrl?: string | undefined;
   /** The version of the transaction functions that is in force. */
   readonly version: number;
   /** Runs a read-only statement on this node's file, in the calling thread. */

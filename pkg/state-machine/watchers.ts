@@ -61,7 +61,7 @@ export interface WatchCodec<State, Command, Result> {
 
 type CheckedOptions<State, View> = WatchOptions<State, View> & { readonly after?: Cursor };
 
-const WATCH_OPTIONS = new OptionChecker<WatchOptions<never, unknown>>({
+export const WATCH_OPTIONS = new OptionChecker<WatchOptions<never, unknown>>({
   // A stream that ignored its start would skip commands.
   after: { ...READ_RULES.after, resembles: /^(from|since|start|cursor|resume|index)/ },
   read: strict(FUNCTION),

@@ -101,7 +101,7 @@ export function createReplicatorOn(
     ...options.limits,
   };
   checkLimits(limits);
-  warnOfSnapshotSettings(config, kind, options.logger);
+  warnOfIneffectiveSettings(config, kind, options.logger);
   const { clock, timers, random } = system;
   const { server, logger = silentLogger } = options;
   const hasServer = server !== undefined;
@@ -199,14 +199,19 @@ const APPLY_TIMEOUT_MS = 20_000;
 const APPLY_BATCH_ENTRIES_MAX = 512;
 
 /**
- * Warns about snapshot settings that have no effect on this store. Configuration validation cannot
+ * Warns about settings that have no effect on this store. Configuration validation cannot
  * do so, because it does not know the type of the state machine.
  */
-function warnOfSnapshotSettings(
-  { logKeeping }: Config,
-  { unsupported }: StateKind,
+function warnOfIneffectiveSettings(
+  { logKeeping, hrana }: Config,
+  { unsupported, servesHrana }: StateKind,
   logger: Logger | undefined,
 ): void {
+  if (hrana !== undefined && !servesHrana) {
+    const text =
+      "hrana.addr has no effect: only openSqlite and nornicd sqlite serve libSQL clients";
+    logger?.log("warn", "setting_without_effect", text, { setting: "hrana.addr" });
+  }
   if (unsupported.snapshotSettings === undefined) return;
   const values = [
     ["cluster.raft.snapshot_interval", logKeeping.snapshotIntervalMs],

@@ -10,6 +10,7 @@ import { QUERY_LIMITS as query } from "../../pkg/database/session/limits.js";
 import { SQL_LIMITS as sql } from "../../pkg/database/session/sql/limits.js";
 import { TRANSFER_LIMITS as transfer } from "../../pkg/database/transfer/limits.js";
 import { TXN_LIMITS } from "../../pkg/database/txn/index.js";
+import { HRANA_LIMITS as hrana } from "../../pkg/hrana/limits.js";
 import { DEFAULT_LIMITS as replication } from "../../pkg/replication/limits.js";
 import { MEMBERS_MAX } from "../../pkg/replication/raft/core/membership.js";
 import { SET_ASIDE_ITEMS_MAX } from "../../pkg/replication/set-aside/index.js";
@@ -148,6 +149,14 @@ const SECTIONS: Readonly<Record<string, readonly Row[]>> = {
     ["SQL connections", count(postgres.connectionsMax), "`53300`"],
     ["idle time of an HTTP connection", seconds(http.keepAliveTimeoutMs), "it is closed"],
     ["idle time of a Bolt connection", seconds(bolt.idleTimeoutMs), "it is closed"],
+  ],
+  "libSQL clients": [
+    ["request", bytes(hrana.bodyBytesMax), "`TOO_LARGE`; a WebSocket is closed"],
+    ["request with its response in JSON", bytes(hrana.responseBytesMax), "`TOO_LARGE`"],
+    ["requests and unsent responses of all clients", bytes(hrana.memoryBytesMax), "`OVERLOADED`"],
+    ["open streams", count(hrana.streamsMax), "`OVERLOADED`"],
+    ["idle time of a transaction", seconds(hrana.streamIdleMs), "`STREAM_EXPIRED`"],
+    ["time in which a client reads nothing", seconds(hrana.streamStallMs), "disconnected"],
   ],
   Users: [
     ["stored users", count(users.usersMax), "`TOO_LARGE`"],

@@ -1,5 +1,5 @@
-import { createServer, type RequestListener, type Server, type ServerOptions } from "node:http";
-import { createServer as createTlsServer, type Server as TlsServer } from "node:https";
+import type { RequestListener, Server } from "node:http";
+import type { Server as TlsServer } from "node:https";
 import type { Duplex } from "node:stream";
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
 import { deferred } from "../../base/index.js";
@@ -18,6 +18,7 @@ import { addCorsHeaders, addPreflightHeaders } from "./cors.js";
 import { dialectOf } from "./dialect.js";
 import { readJsonBody } from "./json-body.js";
 import { HTTP_LIMITS, type HttpLimits } from "./limits.js";
+import { makeServer } from "./make-server.js";
 import { OpenSockets } from "./open-sockets.js";
 import { isBrowserNavigation, OriginGuard, type OriginPolicy } from "./origin-guard.js";
 import { PathTable } from "./path-table.js";
@@ -246,23 +247,6 @@ class FastifyHttpServer implements HttpServer {
     step();
     return () => cancel();
   }
-}
-
-function makeServer(listener: RequestListener, limits: HttpLimits, tls?: ClientTls) {
-  const options: ServerOptions = {
-    headersTimeout: limits.headersTimeoutMs,
-    requestTimeout: limits.requestTimeoutMs,
-    keepAliveTimeout: limits.keepAliveTimeoutMs,
-    connectionsCheckingInterval: Math.min(5000, limits.headersTimeoutMs),
-    noDelay: true,
-    keepAlive: true,
-  };
-  const server = tls
-    ? createTlsServer({ ...options, ...tlsOptions(tls) }, listener)
-    : createServer(options, listener);
-  server.maxConnections = limits.connectionsMax;
-  server.timeout = limits.connectionTimeoutMs;
-  return server;
 }
 
 /** Calls `done` synchronously, unless the body is compressed or waits for memory. */

@@ -30,6 +30,8 @@ import { memoryPlanOf, NodeMemory, type NodeMemoryDeps } from "./node-memory.js"
 export interface RunningServer {
   readonly nodeId: NodeId;
   readonly httpUrl: string | null;
+  /** False if `httpUrl` never serves the web console. */
+  readonly hasConsole?: boolean;
   readonly boltUrl: string | null;
   readonly sqlUrl: string | null;
   /** The advertised cluster address; null for a standalone node. */

@@ -14,6 +14,7 @@ export const SQLITE_KIND: StateKind = {
   protections: [
     { level: 9, text: "execution before logging: one failing write can stop every node" },
   ],
+  servesHrana: true,
   commandRules: {
     url: () => threadProgram("sqlite-command-rules", import.meta.url),
     load: () => import("../../sqlite/sqlite-command-rules.js"),

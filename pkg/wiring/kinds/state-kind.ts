@@ -34,6 +34,8 @@ export interface KindTraits extends StoredKind {
 
 /** WI-22: everything in which kinds of state differ. Other code never tests for a kind. */
 export interface StateKind extends KindTraits {
+  /** Whether the setting `hrana.addr` opens a listener. */
+  readonly servesHrana?: boolean;
   readonly commandRules?: RulesModule | undefined;
   /** The names under which earlier releases may have recorded this kind. */
   readonly formerNames?: readonly string[] | undefined;

@@ -243,7 +243,8 @@ export function toConfig(given: NodeArguments, kind?: StateKind): Config {
   const loaded = loadSources(given);
   if (kind) checkMode(kind, loaded.config.mode);
   const reason = "only openGraph and nornicd serve and authenticate clients";
-  if (loaded.config.admin === undefined) {
+  const servesHrana = loaded.config.hrana !== undefined && kind?.servesHrana === true;
+  if (loaded.config.admin === undefined && !servesHrana) {
     const remedy = "for health routes, metrics and nornicctl, set NORNICDB_ADMIN_ADDR";
     warnOfUnused(loaded, /^(auth|import_dir|(http|bolt|sql|tls)\.)/, `${reason}; ${remedy}`, given);
   } else {

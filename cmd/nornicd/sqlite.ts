@@ -1,0 +1,62 @@
+import { isDeepStrictEqual } from "node:util";
+import { deferred } from "../../pkg/base/index.js";
+import { type Config, formatHostPort, type LoadedConfig } from "../../pkg/config/index.js";
+import type { RunningServer } from "../../pkg/database/server/index.js";
+import { ReplicationError } from "../../pkg/replication/errors.js";
+import type { Logger } from "../../pkg/runtime/index.js";
+import { checkMode } from "../../pkg/wiring/kinds/check-kind.js";
+import { SQLITE_KIND } from "../../pkg/wiring/kinds/sqlite.js";
+import { warnOfUnused } from "../../pkg/wiring/settings/config-sources.js";
+import { openInThisThread } from "../../pkg/wiring/sqlite/open-in-this-thread.js";
+import { packConfig } from "../../pkg/wiring/sqlite/thread-messages.js";
+
+/** The port of libSQL's own server. */
+const DEFAULT_ADDRESS = { host: "127.0.0.1", port: 8080 };
+const UNUSED =
+  /^(import_dir|memory_bytes|read_cache_bytes|http\.(enabled|(advertise_)?addr)|(bolt|sql|query)\.)/;
+
+/** Starts a SQLite node that has no program, and serves libSQL clients. */
+export async function startSqlite(
+  loaded: LoadedConfig,
+  logger: Logger,
+  from: string | undefined,
+): Promise<RunningServer> {
+  const { config } = loaded;
+  checkMode(SQLITE_KIND, config.mode);
+  warnOfUnused(loaded, UNUSED, "it applies only to the graph database", { logger });
+  const failed = deferred<string>();
+  const node = await openInThisThread(
+    { hrana: { address: DEFAULT_ADDRESS }, ...config },
+    { from, baseline: undefined, migrations: [], transactions: {}, version: 1 },
+    {
+      logger,
+      onCreated: ({ replicator }) =>
+        replicator.onEvent((event) => {
+          if (event.kind === "state" && event.state === "failed")
+            failed.resolve(String(event.reason));
+        }),
+      onStopped: () => failed.resolve("the node has stopped"),
+    },
+  );
+  return {
+    nodeId: node.replicator.nodeId(),
+    httpUrl: node.hranaUrl ?? null,
+    hasConsole: false,
+    boltUrl: null,
+    sqlUrl: null,
+    clusterAddress: config.mode === "standalone" ? null : formatHostPort(config.cluster.advertise),
+    failed: failed.promise,
+    // The node rereads its token, secret and certificate files by itself.
+    async reload(next: Config): Promise<void> {
+      if (isDeepStrictEqual(packConfig({ ...next, log: config.log }), packConfig(config))) return;
+      throw new ReplicationError(
+        "INVALID",
+        "a SQLite node reloads only its log level and secret files",
+        {
+          hint: "restart the node to change other settings",
+        },
+      );
+    },
+    close: () => node.close(),
+  };
+}

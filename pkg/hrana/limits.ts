@@ -1,0 +1,26 @@
+import { HTTP_LIMITS } from "../admin/http/limits.js";
+
+const MIB = 1024 * 1024;
+
+/** Sizes of requests, numbers of connections and timeouts are those of the other HTTP listeners. */
+export const HRANA_LIMITS = {
+  ...HTTP_LIMITS,
+  /** Requests, stored SQL and unsent responses of all clients. Beyond it: `OVERLOADED`. */
+  memoryBytesMax: 256 * MIB,
+  /** One request with its encoded response. Beyond it: `TOO_LARGE`. */
+  responseBytesMax: 128 * MIB,
+  /** Open streams of all clients. Beyond it: `OVERLOADED`. */
+  streamsMax: 4_096,
+  /** An HTTP stream, or any stream in a transaction, is closed after this long without a request. */
+  streamIdleMs: 60_000,
+  /** A WebSocket is not read while it has this many unanswered requests. */
+  socketRequestsMax: 4_096,
+  /** The requests of a WebSocket wait while it has this much to send. */
+  socketUnsentBytesMax: MIB,
+  /** What a WebSocket may buffer before it has authenticated. */
+  helloBytesMax: MIB,
+  /** A client must read this much of a response within `streamStallMs`. */
+  chunkBytes: 256 * 1024,
+};
+
+export type HranaLimits = Readonly<typeof HRANA_LIMITS>;

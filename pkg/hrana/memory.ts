@@ -1,0 +1,53 @@
+import { ReplicationError } from "../replication/errors.js";
+import type { HranaLimits } from "./limits.js";
+
+/** The rest is for small requests, which stalled downloads therefore cannot lock out. */
+const LARGE_SHARE = 0.75;
+/** The size of a decoded request, relative to its JSON text. */
+export const DECODED_FACTOR = 3;
+
+/** The memory that all clients of a listener hold. */
+export interface MemoryPool {
+  readonly limits: HranaLimits;
+  usedBytes: number;
+}
+
+/** The part of the pool that one request, or one client's stored state, holds. */
+export class Allocation {
+  readonly #pool: MemoryPool;
+  #bytes = 0;
+
+  constructor(pool: MemoryPool) {
+    this.#pool = pool;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** @throws ReplicationError `TOO_LARGE` or `OVERLOADED`, having reserved nothing */
+  reserve(bytes: number): void {
+    const { memoryBytesMax, responseBytesMax, largeBodyBytes } = this.#pool.limits;
+    const total = this.#bytes + bytes;
+    if (total > responseBytesMax) {
+      const message = `the request and its response exceed ${responseBytesMax} bytes`;
+      throw new ReplicationError("TOO_LARGE", message, { hint: "read in pages, with LIMIT" });
+    }
+    const share = total > largeBodyBytes ? LARGE_SHARE : 1;
+    if (this.#pool.usedBytes + bytes > memoryBytesMax * share) {
+      const message = "other requests and unread responses hold the listener's memory";
+      throw new ReplicationError("OVERLOADED", message);
+    }
+    this.add(bytes);
+  }
+
+  /** Counts memory that can no longer be refused. */
+  add(bytes: number): void {
+    this.#bytes += bytes;
+    this.#pool.usedBytes += bytes;
+  }
+
+  release(bytes: number = this.#bytes): void {
+    this.add(-Math.min(bytes, this.#bytes));
+  }
+}

@@ -1,0 +1,88 @@
+/** Hrana binds by SQLite's parameter numbers and full names. better-sqlite3 exposes neither. */
+
+import { SqliteError } from "../sqlite/errors.js";
+import type { Token } from "../sqlite/sql/tokens.js";
+import type { SqlParams, SqlValue } from "../sqlite/values.js";
+import type { Statement } from "./requests.js";
+
+/** `SQLITE_MAX_VARIABLE_NUMBER` */
+const PARAMETERS_MAX = 32_766;
+const PREFIXES = [":", "@", "$", "?"];
+
+interface Parameters {
+  /** By index, from 0. Null for `?`, and for a number that the statement does not use. */
+  readonly names: readonly (string | null)[];
+  readonly indexes: ReadonlyMap<string, number>;
+  readonly uses: readonly {
+    readonly start: number;
+    readonly end: number;
+    readonly index: number;
+  }[];
+}
+
+export function parametersOf(sql: string, tokens: readonly Token[]): Parameters {
+  const names: (string | null)[] = [];
+  const indexes = new Map<string, number>();
+  const uses: Parameters["uses"][number][] = [];
+  const numbered = /\?\d*/y;
+  for (const { word, start, end } of tokens) {
+    if (!/^(\?|[:@$#].)/.test(word)) continue;
+    numbered.lastIndex = start;
+    const name = numbered.exec(sql)?.[0] ?? sql.slice(start, end);
+    const index = /^\?\d/.test(name)
+      ? Number(name.slice(1)) - 1
+      : (indexes.get(name) ?? names.length);
+    if (index < 0 || index >= PARAMETERS_MAX)
+      throw new SqliteError(
+        "SQLITE_ERROR",
+        `SQL variables are numbered from 1 to ${PARAMETERS_MAX}`,
+      );
+    while (names.length <= index) names.push(null);
+    uses.push({ start, end: start + name.length, index });
+    if (name === "?") continue;
+    names[index] ??= name;
+    indexes.set(name, index);
+  }
+  return { names, indexes, uses };
+}
+
+/** Returns the statement and its arguments in a form that better-sqlite3 binds. */
+export function bindArguments(
+  sql: string,
+  tokens: readonly Token[],
+  statement: Statement,
+): readonly [string, SqlParams] {
+  const parameters = parametersOf(sql, tokens);
+  const { names, indexes, uses } = parameters;
+  const values = valuesOf(parameters, statement);
+  if (indexes.size === 0) return [sql, values];
+  const named = new Map(names.map((name, index) => [name?.slice(1), values[index]]));
+  if (named.size === names.length && !named.has(undefined)) return [sql, Object.fromEntries(named)];
+  // Only as a last resort, because the text of an expression is also the name of its column.
+  const pieces = uses.map(({ start }, at) => sql.slice(uses[at - 1]?.end ?? 0, start));
+  return [
+    [...pieces, sql.slice(uses.at(-1)?.end)].join("?"),
+    uses.map(({ index }) => values[index]),
+  ];
+}
+
+function valuesOf(
+  { names, indexes, uses }: Parameters,
+  { args, namedArgs }: Statement,
+): SqlValue[] {
+  if (args.length > names.length)
+    throw mismatch(`the statement has ${names.length} parameters, but ${args.length} arguments`);
+  const values = [...args];
+  for (const [name, value] of namedArgs) {
+    const matches = ["", ...PREFIXES].flatMap((prefix) => indexes.get(prefix + name) ?? []);
+    if (matches.length === 0) throw mismatch(`the statement has no parameter named ${name}`);
+    for (const index of matches) values[index] = value;
+  }
+  const missing = uses.find(({ index }) => values[index] === undefined);
+  if (missing === undefined) return values;
+  throw mismatch(`parameter ${names[missing.index] ?? missing.index + 1} has no argument`);
+}
+
+function mismatch(message: string): SqliteError {
+  return new SqliteError("SQLITE_RANGE", message);
+}

@@ -1,0 +1,167 @@
+import type { Cancel } from "../runtime/index.js";
+import { invalid } from "../sqlite/errors.js";
+import type { Client } from "./access.js";
+import type { HranaContext } from "./context.js";
+import { Allocation } from "./memory.js";
+import { asInteger, decodeBatch, decodeRequest, type Fields } from "./requests.js";
+import { StoredSql } from "./stored-sql.js";
+import { Stream } from "./stream.js";
+
+/** An id stays in use even if its stream or cursor failed to open. */
+const ID_BYTES = 256;
+
+interface Slot {
+  readonly stream: Promise<Stream>;
+  /** Settles after the last queued request. */
+  tail: Promise<unknown>;
+  cancelExpiry?: Cancel;
+  cursorId?: number | undefined;
+}
+
+interface Cursor {
+  readonly slot: Slot;
+  readonly entries: Promise<Iterator<string, void>>;
+  readonly memory: Allocation;
+}
+
+/** The streams, cursors and stored SQL of one WebSocket. Each stream runs its requests in order. */
+export class SocketStreams {
+  readonly #context: HranaContext;
+  readonly #client: Client;
+  readonly #writable: () => Promise<void>;
+  readonly #slots = new Map<number, Slot>();
+  readonly #cursors = new Map<number, Cursor>();
+  /** Includes the streams whose `close_stream` is still queued. */
+  readonly #open = new Set<Stream>();
+  readonly #storedSql: StoredSql;
+  readonly #ids: Allocation;
+
+  /** @param writable - resolves when the client has read enough for another request to run */
+  constructor(context: HranaContext, client: Client, writable: () => Promise<void>) {
+    this.#context = context;
+    this.#client = client;
+    this.#writable = writable;
+    this.#storedSql = new StoredSql(context);
+    this.#ids = new Allocation(context);
+  }
+
+  /** Throws for a violation of the protocol, and rejects if only this request fails. */
+  handle(fields: Fields, memory: Allocation): Promise<string> {
+    const done = (): string => `{"type":"${fields.type}"}`;
+    const streamId = (): number => asInteger(fields.stream_id, "stream_id");
+    const cursorId = (): number => asInteger(fields.cursor_id, "cursor_id");
+    switch (fields.type) {
+      case "open_stream":
+        return this.#openStream(streamId()).then(done);
+      case "close_stream":
+        return this.#closeStream(streamId()).then(done);
+      case "open_cursor":
+        return this.#openCursor(this.#idleSlot(streamId()), cursorId(), fields, memory).then(done);
+      case "close_cursor":
+        return this.#closeCursor(cursorId()).then(done);
+      case "fetch_cursor":
+        return this.#fetch(cursorId(), asInteger(fields.max_count, "max_count"), memory);
+    }
+    const response = this.#storedSql.handle(fields);
+    if (response !== undefined) return Promise.resolve(response);
+    const request = decodeRequest(fields, this.#storedSql.lookupFor(memory));
+    return this.#enqueue(this.#idleSlot(streamId()), (stream) => stream.respond(request, memory));
+  }
+
+  close(): void {
+    for (const stream of this.#open) void stream.close();
+    for (const slot of this.#slots.values()) slot.cancelExpiry?.();
+    for (const id of this.#cursors.keys()) void this.#closeCursor(id);
+    this.#storedSql.clear();
+    this.#ids.release();
+  }
+
+  #idleSlot(id: number): Slot {
+    const slot = this.#slots.get(id);
+    if (slot === undefined) throw invalid(`stream ${id} is not open`);
+    if (slot.cursorId !== undefined) throw invalid(`stream ${id} has an open cursor`);
+    return slot;
+  }
+
+  #enqueue<T>(slot: Slot, run: (stream: Stream) => Promise<T>): Promise<T> {
+    const { timers, limits } = this.#context;
+    const result = slot.tail.then(this.#writable).then(async () => {
+      const stream = await slot.stream;
+      slot.cancelExpiry?.();
+      return run(stream).finally(() => {
+        // An abandoned transaction would keep the WAL file growing.
+        if (stream.isAutocommit || stream.isClosed) return;
+        slot.cancelExpiry = timers.after(limits.streamIdleMs, () => stream.expire());
+      });
+    });
+    slot.tail = result.then(ignore, ignore);
+    return result;
+  }
+
+  #openStream(id: number): Promise<Stream> {
+    if (this.#slots.has(id)) throw invalid(`stream ${id} is already open`);
+    this.#ids.reserve(ID_BYTES);
+    const stream = this.#connect();
+    this.#slots.set(id, { stream, tail: Promise.resolve() });
+    return stream;
+  }
+
+  async #connect(): Promise<Stream> {
+    const stream = new Stream(this.#context, this.#client);
+    this.#open.add(stream);
+    return stream;
+  }
+
+  async #closeStream(id: number): Promise<void> {
+    const slot = this.#slots.get(id);
+    if (slot === undefined) return;
+    this.#slots.delete(id);
+    this.#ids.release(ID_BYTES);
+    if (slot.cursorId !== undefined) void this.#closeCursor(slot.cursorId);
+    await this.#enqueue(slot, (stream) => {
+      this.#open.delete(stream);
+      return stream.close();
+    }).catch(ignore);
+  }
+
+  #openCursor(slot: Slot, id: number, { batch }: Fields, request: Allocation): Promise<unknown> {
+    if (this.#cursors.has(id)) throw invalid(`cursor ${id} is already open`);
+    const steps = decodeBatch(batch, this.#storedSql.lookupFor(request));
+    const memory = new Allocation(this.#context);
+    const entries = this.#enqueue(slot, (stream) => stream.openCursor(steps, memory));
+    slot.cursorId = id;
+    this.#cursors.set(id, { slot, entries, memory });
+    return entries;
+  }
+
+  async #closeCursor(id: number): Promise<void> {
+    const cursor = this.#cursors.get(id);
+    if (cursor === undefined) return;
+    this.#cursors.delete(id);
+    cursor.slot.cursorId = undefined;
+    await cursor.slot.tail;
+    cursor.memory.release();
+  }
+
+  async #fetch(id: number, countMax: number, memory: Allocation): Promise<string> {
+    const cursor = this.#cursors.get(id);
+    if (cursor === undefined) throw invalid(`cursor ${id} is not open`);
+    return this.#enqueue(cursor.slot, async () => {
+      const entries = await cursor.entries;
+      const page: string[] = [];
+      const bytesMax = memory.bytes + this.#context.limits.chunkBytes;
+      let isDone = false;
+      while (!isDone && page.length < countMax && memory.bytes < bytesMax) {
+        const next = entries.next();
+        if (next.done) isDone = true;
+        else {
+          page.push(next.value);
+          memory.add(next.value.length);
+        }
+      }
+      return `{"type":"fetch_cursor","entries":[${page.join()}],"done":${isDone}}`;
+    });
+  }
+}
+
+function ignore(): void {}

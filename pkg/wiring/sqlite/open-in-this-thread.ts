@@ -1,0 +1,81 @@
+import { existsSync, statSync } from "node:fs";
+import path from "node:path";
+import type { Config } from "../../config/index.js";
+import { sqliteFile } from "../../data-dir/layout.js";
+import { threadProgram } from "../../runtime/node/threads.js";
+import { SqliteNode, type SqliteNodeDeps } from "../../sqlite/database.js";
+import type { CheckedDefinition } from "../../sqlite/definition.js";
+import { invalid } from "../../sqlite/errors.js";
+import { SqliteMachine, type SqliteMachineDeps } from "../../sqlite/machine.js";
+import type { SqliteDatabase } from "../../sqlite/types.js";
+import { checkStateKind } from "../kinds/check-kind.js";
+import { SQLITE_KIND } from "../kinds/sqlite.js";
+import { openNode, withReplica } from "../open-node.js";
+import type { NodeArguments } from "../settings/config-sources.js";
+
+interface LocalOptions extends NodeArguments, Pick<SqliteMachineDeps, "relayFunctions"> {
+  /** Called before the node starts. */
+  readonly onCreated?: (node: SqliteDatabase, machine: SqliteMachine) => void;
+  readonly onStopped?: () => void;
+}
+
+/** Starts a SQLite node whose state machine, queries and listeners run in the calling thread. */
+export async function openInThisThread(
+  config: Config,
+  definition: CheckedDefinition,
+  options: LocalOptions,
+): Promise<SqliteDatabase> {
+  const { logger, relayFunctions } = options;
+  if (existsSync(config.dataDir) && statSync(config.dataDir).isFile())
+    throw invalid(
+      `${config.dataDir} is a file, not a data directory: pass { dataDir, from: FILE }`,
+    );
+  return openNode(config, options, async (system, unlock) => {
+    checkStateKind(config, SQLITE_KIND, system.fileSystem);
+    const machine = await SqliteMachine.open({
+      file: replicaFile(config, definition.from),
+      program: threadProgram("sqlite-worker", import.meta.url),
+      newestVersion: definition.version,
+      functions: definition.transactions,
+      node: {
+        replicationDir: config.cluster.dataDir,
+        isStandalone: config.mode === "standalone",
+      },
+      logger,
+      relayFunctions,
+      onClosed() {
+        unlock();
+        options.onStopped?.();
+      },
+    });
+    const all = { ...options, kind: SQLITE_KIND, gatePort: machine.gatePort };
+    return withReplica(system, config, machine, all, async ({ replicator }) => {
+      const deps = {
+        ...system,
+        replicator,
+        machine,
+        definition,
+        logger,
+        readLevel: config.cluster.readConsistency,
+        hasLagLimit: config.cluster.maxLagEntries !== null,
+        commitTimeoutMs: config.logKeeping.commitTimeoutMs,
+      };
+      const node = await createNode(deps, config);
+      options.onCreated?.(node, machine);
+      await node.start();
+      return node;
+    });
+  });
+}
+
+function replicaFile(config: Config, from: string | undefined): string {
+  const file = path.resolve(sqliteFile(config));
+  if (from === undefined || path.dirname(path.resolve(from)) !== path.dirname(file)) return file;
+  throw invalid(`${from} is in the replica's own directory: move it elsewhere`);
+}
+
+async function createNode(deps: SqliteNodeDeps, config: Config): Promise<SqliteNode> {
+  if (config.hrana === undefined) return new SqliteNode(deps);
+  const { ServingNode } = await import("./serving-node.js");
+  return new ServingNode(deps, config, config.hrana.address);
+}

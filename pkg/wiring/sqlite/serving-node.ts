@@ -1,0 +1,84 @@
+import { authenticationOf } from "../../admin/listeners/authentication.js";
+import { clientTlsOf } from "../../admin/listeners/client-tls.js";
+import { originPolicyOf } from "../../admin/listeners/origin-policy.js";
+import { formatHostPort, isLoopback } from "../../config/address.js";
+import type { Config } from "../../config/index.js";
+import { HranaServer } from "../../hrana/server.js";
+import { ReplicationError } from "../../replication/errors.js";
+import { explainAddressError } from "../../replication/listen-error.js";
+import type { Address } from "../../runtime/index.js";
+import { SqliteNode, type SqliteNodeDeps } from "../../sqlite/database.js";
+import { type SecretWatcher, secretDigests, watchSecretFiles } from "../settings/secret-files.js";
+
+/** A SQLite node with a Hrana listener in the same thread. */
+export class ServingNode extends SqliteNode {
+  hranaUrl: string | undefined;
+  readonly #deps: SqliteNodeDeps;
+  readonly #config: Config;
+  readonly #address: Address;
+  #server: HranaServer | undefined;
+  #watcher: SecretWatcher | undefined;
+  #listenerClosed: Promise<void> | undefined;
+
+  constructor(deps: SqliteNodeDeps, config: Config, address: Address) {
+    super(deps);
+    this.#deps = deps;
+    this.#config = config;
+    this.#address = address;
+  }
+
+  /** Listens first, so that an unusable address fails the start before the setup changes anything. */
+  override async start(): Promise<void> {
+    const { feed } = this.#deps.machine;
+    // The node also stops without `close`: in a failed start, and through its replicator.
+    feed.listeners.add(() => feed.isClosed && void this.#closeListener());
+    await this.#listen();
+    await super.start();
+  }
+
+  override async close(): Promise<void> {
+    await this.#closeListener();
+    await super.close();
+  }
+
+  async #listen(): Promise<void> {
+    const config = this.#config;
+    const address = this.#address;
+    const digests = secretDigests(config);
+    const authentication = authenticationOf(config);
+    // `loadConfig` checks this too, but a program can change the configuration that it returns.
+    if (authentication.kind === "none" && !isLoopback(address.host)) {
+      const message = "the Hrana listener would accept remote connections without authentication";
+      const hint = "set NORNICDB_AUTH or NORNICDB_AUTH_TOKENS_FILE, or listen on 127.0.0.1";
+      throw new ReplicationError("INVALID", message, { field: "NORNICDB_HRANA_ADDR", hint });
+    }
+    const tls = clientTlsOf(config);
+    const server = new HranaServer({
+      ...this.#deps,
+      ...originPolicyOf(config),
+      source: this,
+      address,
+      authentication,
+      tls,
+      nodeId: config.nodeId ?? "this node",
+      trustedProxies: config.http.trustedProxies,
+    });
+    const bound = await server.listen().catch(explainAddressError("hrana"));
+    const url = `${tls ? "https" : "http"}://${formatHostPort(bound)}`;
+    this.#server = server;
+    this.hranaUrl = url;
+    const logger = this.#deps.logger.child({ component: "hrana" });
+    this.#watcher = watchSecretFiles(config, { ...this.#deps, logger, digests }, () =>
+      server.reload(authenticationOf(config), clientTlsOf(config)),
+    );
+    logger.log("info", "hrana_listening", "The listener for libSQL clients is open", {
+      url,
+    });
+  }
+
+  #closeListener(): Promise<void> | undefined {
+    this.#watcher?.close();
+    this.#listenerClosed ??= this.#server?.close();
+    return this.#listenerClosed;
+  }
+}

@@ -1,0 +1,55 @@
+import { writeFileSync } from "node:fs";
+import path from "node:path";
+import Database from "better-sqlite3";
+import { Agent, fetch } from "undici";
+import { expect, it, onTestFinished } from "vitest";
+import { spawnServer } from "../../../cmd/testing/launcher/index.js";
+import { loadConfig } from "../../../pkg/config/load.js";
+import { issueCertificate, makeAuthority } from "../../harness/certificates.js";
+import { NORNICD } from "../../harness/nornicd.js";
+import { until } from "../../harness/until.js";
+import { scratchDirectory } from "../../support/sqlite/cluster.js";
+import { execute } from "../../support/sqlite/hrana.js";
+
+it("nornicd sqlite serves an existing file over TLS, and rereads its tokens", async () => {
+  const cwd = scratchDirectory();
+  const write = (name: string, text: string) => writeFileSync(path.join(cwd, name), text);
+  const authority = await makeAuthority("test");
+  const { certificate, key } = await issueCertificate(authority, "a");
+  write("cert", certificate);
+  write("key", key);
+  write("tokens", "read app the-first-long-token");
+  new Database(path.join(cwd, "app.db")).exec("CREATE TABLE t AS SELECT 'kept' AS v").close();
+  const server = spawnServer({
+    program: NORNICD,
+    args: ["sqlite", "--data-dir", "data", "--from", "app.db"],
+    cwd,
+    environment: {
+      NORNICDB_HRANA_ADDR: "127.0.0.1:0",
+      NORNICDB_AUTH_TOKENS_FILE: "tokens",
+      NORNICDB_TLS_ENABLED: "true",
+      NORNICDB_TLS_CERT_FILE: "cert",
+      NORNICDB_TLS_KEY_FILE: "key",
+    },
+  });
+  onTestFinished(async () => void (await server.kill("SIGKILL")));
+  const { url } = await server.ready;
+  const dispatcher = new Agent({ connect: { ca: authority.cert } });
+  const read = async (token: string) => {
+    const headers = { authorization: `Bearer the-${token}-long-token` };
+    const body = JSON.stringify(execute("SELECT v FROM t"));
+    return (await fetch(`${url}/v1/execute`, { method: "POST", headers, body, dispatcher })).text();
+  };
+  expect(url).toMatch(/^https:/);
+  expect(await read("first")).toContain('"kept"');
+  write("tokens", "read app the-second-long-token");
+  await until("the token is revoked", async () => /UNAUTHENTICATED/.test(await read("first")));
+  expect(await read("second")).toContain('"kept"');
+  expect(await server.kill("SIGTERM")).toEqual({ code: 0, signal: null });
+});
+
+it("refuses to serve other machines without authentication", () => {
+  expect(() => loadConfig({ env: { NORNICDB_HRANA_ADDR: ":8080" } })).toThrow(
+    "without authentication",
+  );
+});

@@ -1,0 +1,108 @@
+import { createClient } from "@libsql/client";
+import Libsql from "libsql";
+import { expect, it } from "vitest";
+import type { RaftReplicator } from "../../../pkg/api/index.js";
+import type { Transaction } from "../../../pkg/api/sqlite.js";
+import { clusterEnvironments } from "../../harness/embedded-cluster.js";
+import { until } from "../../harness/until.js";
+import { open, scratchDirectory, sqlite, type TestDatabase } from "../../support/sqlite/cluster.js";
+
+const settings = { "hrana.addr": "127.0.0.1:0" };
+const migrations = ["CREATE TABLE t (v UNIQUE)"];
+const INSERT = "INSERT INTO t VALUES (?) RETURNING v";
+const transactions = { add: (tx: Transaction, v: string) => tx.execute(INSERT, [v]).rows };
+
+it("serves a synchronous driver that blocks the application's thread of every node", async () => {
+  const environments = await clusterEnvironments("raft", { NORNICDB_AUTH: "ada:secret" });
+  const nodes = await Promise.all(
+    environments.map((env) => open({ env, settings, migrations, transactions })),
+  );
+  const leader = await until("a node leads", async () =>
+    nodes.find((db) => db.replicator.isLeader()),
+  );
+  const follower = nodes.find((db) => db !== leader) as TestDatabase;
+  const driver = new Libsql(String(follower.hranaUrl), { authToken: "ada:secret" } as object);
+  const insert = driver.prepare("INSERT INTO t VALUES (?)");
+  driver.exec("BEGIN");
+  expect(() => insert.run("lost")).toThrow("prepare the statement inside the transaction");
+  driver.transaction(() =>
+    ["a", "b"].map((v) => driver.prepare("INSERT INTO t VALUES (?)").run(v)),
+  )();
+  expect(driver.prepare("SELECT v FROM t").all()).toEqual([{ v: "a" }, { v: "b" }]);
+
+  const call = follower.transaction("add", "never");
+  driver.prepare("SELECT 1").all();
+  insert.run("c");
+  await expect(call).rejects.toThrow("application thread is blocked");
+  expect((await follower.transaction("add", "d")).result).toEqual([{ v: "d" }]);
+
+  const led = new Promise((resolve) =>
+    follower.whileLeader((task) => resolve(task.execute(INSERT, ["e"]))),
+  );
+  await (leader.replicator as RaftReplicator).transferLeadership({
+    to: follower.replicator.nodeId(),
+  });
+  await led;
+  expect(driver.prepare("SELECT group_concat(v, '') AS v FROM t").all()).toEqual([{ v: "abcde" }]);
+});
+
+async function useHandle(db: TestDatabase): Promise<unknown[]> {
+  const failure = (error: Error & { code: string }) => [
+    error.constructor,
+    error.code,
+    error.message,
+  ];
+  const controller = new AbortController();
+  const { replicator } = db;
+  const watch = db.watch({
+    read: ({ query }) => query("SELECT x'01' AS v"),
+    signal: controller.signal,
+  });
+  const seen: unknown[] = [(await watch.next()).value.state, db.version, replicator.constructor];
+  seen.push(
+    (await db.execute(INSERT, [Buffer.from("a")])).rows,
+    (await watch.next()).value.command,
+    (await db.transaction("add", 2n ** 60n)).result,
+    (await watch.next()).value.result,
+  );
+  const waiting = watch.next();
+  controller.abort();
+  seen.push(
+    await waiting,
+    (await db.transaction((tx) => tx.query(INSERT, ["b"]))).result,
+    await db.batch([{ sql: INSERT, params: ["b"] }]).catch(failure),
+    await db.execute(INSERT, ["c"], { signal: controller.signal }).catch(failure),
+    await db.query("SELECT v, :signal FROM t", { signal: 1 }, { rowMode: "array" }),
+    [replicator.isLeader(), replicator.mode(), (await db.health()).healthy],
+  );
+  const snapshot = await replicator.snapshot();
+  let missing = snapshot.sizeBytes;
+  for await (const chunk of snapshot.chunks()) missing -= chunk.length;
+  await snapshot.close();
+  const unfinished = db.watch().next();
+  await db.close();
+  return [...seen, missing, await unfinished, await db.query("SELECT 1").catch(({ code }) => code)];
+}
+
+it("keeps the behaviour of the handle when the node has its own thread", async () => {
+  const definition = { migrations, transactions, version: 3 };
+  const dataDir = scratchDirectory();
+  const db = await open({ ...definition, dataDir, settings });
+  const url = String(db.hranaUrl);
+  await expect(open({ dataDir })).rejects.toThrow(/lock|in use/);
+  const taken = open({
+    dataDir: scratchDirectory(),
+    settings: { "hrana.addr": new URL(url).host },
+  });
+  await expect(taken).rejects.toMatchObject({ details: { field: "NORNICDB_HRANA_ADDR" } });
+  const plain = await open({ ...definition, dataDir: scratchDirectory() });
+  expect(await useHandle(db)).toEqual(await useHandle(plain));
+  await expect(createClient({ url }).execute("SELECT 1")).rejects.toThrow("fetch failed");
+  const failing = open({
+    ...definition,
+    dataDir,
+    settings,
+    migrations: [...migrations, "DROP TABLE x"],
+  });
+  await expect(failing).rejects.toThrow(sqlite.SqliteError);
+});
