@@ -224,7 +224,7 @@ describe("one database", () => {
     expect(await orm.delete(t).where(eq(t.id, 50))).toMatchObject({ changes: 1 });
     expect(await find(50)).toBeUndefined();
     const error = await orm.transaction(async () => {}).catch((thrown) => thrown);
-    expect(error.cause.message).toContain("connect()");
+    expect(error.cause.message).toContain("drizzleDatabase(");
   });
 
   it("serves Kysely", async () => {
