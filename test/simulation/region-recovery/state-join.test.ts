@@ -212,3 +212,22 @@ test("MR-70 merging states gives the content and conflicts of delivering every c
     ]),
   );
 });
+
+test("MR-70 a merge lists a voucher that both regions have redeemed", async () => {
+  const oracles = openRegions(2, "manual");
+  const all = openRegions(2, "manual").map((one, at) => new Twins(one, oracles[at] as Region));
+  const [eu, us] = all as [Twins, Twins];
+  const create = "CREATE (:Voucher {worth: 10}), (:Account {n: 0})";
+  eu.write((one) => one.execute({ cypher: create }, idsOfStep(0)));
+  us.subject.pull(eu.subject);
+  us.check(all, "before");
+  const cypher = "MATCH (v:Voucher), (a:Account) SET a.n = a.n + v.worth DELETE v";
+  for (const twins of all) twins.write((one) => one.execute({ cypher }));
+  await eu.stage(us);
+  await us.stage(eu);
+  for (const twins of all) {
+    twins.merge();
+    twins.check(all, "after");
+    expect(twins.subject.conflicts()).toMatchObject([{ field: "consumed" }]);
+  }
+});
