@@ -201,6 +201,8 @@ test("MR-61 clusters that were converted with different data are not merged", as
     await plain.close();
   }
   await lab.start(lab.nodes);
+  await lab.time.advance(1_000);
+  await lab.eu.order("finish upgrade");
   await lab.time.advance(4_000);
   expect(await lab.run(lab.eu.regionHealth(US))).toMatchObject({ history: "foreign" });
   expect(lab.nodes.map(idsOf)).toEqual([["eu"], ["us"]]);

@@ -18,11 +18,12 @@ import { type SeededRandom, seededRandom } from "../../support/index.js";
 import { runsOf } from "../../support/lane-sampling.js";
 import { randomOperations } from "../regions/random-operations.js";
 import { STRATEGIES } from "../regions-serial/program.js";
-import { openRegions, type Region } from "../regions-serial/region.js";
+import { openRegions, Region } from "../regions-serial/region.js";
 import { SETUP, THEMES } from "../regions-serial/statements.js";
 import { schemaOperations, userOperations } from "./merge-workload.js";
 
 const STEPS = 60;
+const OBSERVER = "observer" as RegionId;
 const byId = (a: { id: string }, b: { id: string }): number => (a.id < b.id ? -1 : 1);
 
 /** A region that merges states, and its oracle, which receives the same writes as changes. */
@@ -43,8 +44,10 @@ class Twins {
 
   write(body: (region: Region) => void): void {
     body(this.subject);
-    body(this.oracle);
-    this.changes.push(...this.oracle.changesAfter(this.changes.length));
+    const isObserved = this.oracle.name === OBSERVER;
+    if (!isObserved) body(this.oracle);
+    const writer = isObserved ? this.subject : this.oracle;
+    this.changes.push(...writer.changesAfter(this.changes.length));
   }
 
   async stage({ subject: source }: Twins): Promise<void> {
@@ -81,7 +84,7 @@ class Twins {
     const { have } = this.subject.meta;
     for (let round = 0; round < STEPS && !includes(this.oracle.meta.have, have); round += 1) {
       for (const {
-        oracle: { name: from },
+        subject: { name: from },
         changes,
       } of all) {
         const texts = changes.slice(this.oracle.meta.have.get(from) ?? 0, have.get(from) ?? 0);
@@ -150,10 +153,15 @@ async function run(seed: number): Promise<readonly string[]> {
   const random = seededRandom(`state-join/${seed}`);
   const count = 2 + random.below(2);
   const strategy = random.pick(STRATEGIES);
-  const oracles = openRegions(count, strategy);
-  const all = openRegions(count, strategy).map((one, at) => new Twins(one, oracles[at] as Region));
-  // The ids that MERGE derives depend on tombstones, which only the subjects collect.
   const theme = random.chance(1, 2) ? random.pick(THEMES) : undefined;
+  // The change that recreates an entity depends on whether its tombstone is still there. If the
+  // subjects collect tombstones, the oracles therefore apply their changes instead of writing too.
+  const collects = seed % 2 === 1;
+  const subjects = openRegions(count, strategy);
+  const names = subjects.map(({ name }) => name);
+  const all = subjects.map(
+    (one) => new Twins(one, new Region(collects ? OBSERVER : one.name, names, strategy)),
+  );
   const kinds: string[] = [];
   Object.assign(REGION_LIMITS, { mergeEntitiesMax: random.pick([1, 10_000]) });
   const heal = async (): Promise<void> => {
@@ -180,7 +188,7 @@ async function run(seed: number): Promise<readonly string[]> {
     else if (kind < 8) await twins.stage(other);
     else if (kind < 10) twins.merge();
     else twins.subject.pull(other.subject);
-    if (kind >= 10 && theme === undefined) twins.subject.collect();
+    if (kind >= 10 && collects) twins.subject.collect();
     if (kind >= 8) kinds.push(...twins.check(all, `seed ${seed}, step ${step}`));
   }
   await heal();
