@@ -210,6 +210,8 @@ test("MR-70 merging states gives the content and conflicts of delivering every c
   const kinds = new Set<string>();
   for (let seed = first; seed < first + runsOf(96); seed += 1)
     for (const kind of await run(seed)) kinds.add(kind);
+  // The replay of a few seeds cannot produce every kind.
+  if (process.env.SIM_SEED !== undefined) return;
   expect([...kinds]).toEqual(
     expect.arrayContaining([
       "value",
