@@ -18,7 +18,7 @@ import type { Sender } from "./sender.js";
 import { adoptionConflict, isAdoptable } from "./writer/adopt.js";
 
 /** How long a node with an empty file waits for another node to send one with data. */
-const EMPTY_SOURCE_WAIT_MS = 10_000;
+const EMPTY_SOURCE_WAIT_MS = 20_000;
 /** A larger source does not delay a restart: it is compared in the background. */
 const AWAITED_BYTES_MAX = 64 * 1024 * 1024;
 

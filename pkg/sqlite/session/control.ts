@@ -24,7 +24,8 @@ export function parseControl(sql: string): Control | undefined {
 
 function parse(tokens: readonly Token[]): Control | undefined {
   const verb = tokens[0]?.word ?? "";
-  const pragma = verb === "pragma" ? pragmaOf(tokens) : undefined;
+  const pragma =
+    verb === "pragma" ? pragmaOf(tokens.filter(({ word }) => word !== "+")) : undefined;
   if (pragma !== undefined && isConnectionPragma(pragma.name)) return { kind: "pragma", pragma };
   if (!VERBS.includes(verb)) return undefined;
   const text = tokens.map(({ word }) => word || "name").join(" ");

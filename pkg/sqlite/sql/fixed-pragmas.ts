@@ -28,7 +28,7 @@ export function isConnectionPragma(name: string): boolean {
 
 /** SQLite reads any other word as false. */
 export function isOn(argument: string): boolean {
-  return /^(on|yes|true|0*[1-9]\d*)$/.test(argument);
+  return /^(on|yes|true|0*[1-9]\d*|0x0*[1-9a-f][\da-f]*)$/.test(argument);
 }
 
 /** @returns a query with the pragma's result; undefined if the pragma would change a result */
@@ -38,7 +38,10 @@ export function fixedPragma(name: string, argument: string | undefined): string 
   if (name === "shrink_memory") return NO_ROWS;
   if (argument === undefined) {
     if (name === "synchronous") return "SELECT 2 AS synchronous";
-    return name !== "page_size" && TUNING.includes(name) ? `PRAGMA ${name}` : undefined;
+    const isReported =
+      TUNING.includes(name) ||
+      /^(automatic_index|secure_delete|trusted_schema|locking_mode)$/.test(name);
+    return name !== "page_size" && isReported ? `PRAGMA ${name}` : undefined;
   }
   // Like SQLite when it cannot change the mode, these return the mode in force.
   if (name === "journal_mode") return "SELECT 'wal' AS journal_mode";

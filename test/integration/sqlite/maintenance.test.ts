@@ -69,6 +69,14 @@ it("runs maintenance statements and unusual values as SQLite does", async () => 
     "DELETE FROM t WHERE b IN ('sqlite_stat1', 'pragma_optimize')",
   );
   expect((await db.execute("PRAGMA wal_checkpoint")).rows).toMatchObject([{ busy: 1 }]);
+  await expectEqual("PRAGMA secure_delete");
+  const connection = db.connect();
+  for (const value of ["+1", "0x0", "0x1"]) {
+    await connection.execute(`PRAGMA foreign_keys = ${value}`);
+    plain.pragma(`foreign_keys = ${value}`);
+    const { rows } = await connection.execute("PRAGMA foreign_keys");
+    expect(rows).toEqual(plain.prepare("PRAGMA foreign_keys").raw().safeIntegers().all());
+  }
   await expectEqual("SELECT * FROM t");
   await expectEqual("SELECT name FROM sqlite_master");
   await expect(db.execute("UPDATE t SET a = ?", [Buffer.alloc(13 * 2 ** 20)])).rejects.toThrow(

@@ -43,7 +43,7 @@ export function localTransactions(storage: SqliteStorage, log: readonly Entry[])
   const transactions = new TransactionManager({
     replicator: {
       read: async (level) => {
-        barriers.push(level);
+        barriers.push(level as ReadLevel);
         return storage.getWALPosition();
       },
       order: (_, { request }) =>

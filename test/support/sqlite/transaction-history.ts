@@ -23,7 +23,7 @@ interface Attempt {
   readonly plan: Plan;
   /** `committed`, `unknown`, or the code of a refusal. */
   outcome: string;
-  receipt?: Awaited<ReturnType<Client>>;
+  receipt?: Awaited<ReturnType<Client>> | undefined;
 }
 
 export class TransactionHistory {
