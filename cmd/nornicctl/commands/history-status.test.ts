@@ -14,6 +14,13 @@ it.each(["forked", "foreign"])("status of a healthy node reports a %s region", a
   expect(await node.ctl("status")).toMatchObject({ exit: 2 });
 });
 
+it("status of a healthy node says why a region refuses it", async () => {
+  const regions = [{ region: "us", state: "refused", reason: "another cluster id" }];
+  const node = await stubNode({ status: "ok", region: "eu", regions });
+  const out = expect.stringContaining("region us: another cluster id");
+  expect(await node.ctl("status")).toMatchObject({ exit: 2, out });
+});
+
 it("status lists once a conflict that both the node and its leader report", async () => {
   const history = { conflicts: [{ peer: "a", relation: "forked", common_index: 7 }] };
   const replication = { node_id: "b", history };

@@ -45,10 +45,13 @@ export function regionsText(report: unknown): string {
   return list(regions).map(comparisonText).join("");
 }
 
-/** One line for each region whose history or content disagrees with this one's. */
+/** One line for each region whose settings, history or content disagree with this one's. */
 export function regionProblemsText(regions: unknown): string {
   return list(regions)
-    .filter(({ history, differences }) => history !== undefined || differences !== undefined)
+    .filter(
+      ({ state, history, differences }) =>
+        state === "refused" || history !== undefined || differences !== undefined,
+    )
     .map(({ region, reason }) => `region ${show(region)}: ${show(reason)}\n`)
     .join("");
 }

@@ -52,10 +52,13 @@ const BUGS: Readonly<Record<string, PlantedBug>> = {
   },
 };
 
+/** Shortens the search for a bug that few programs expose. */
+const FIRST_SEEDS: Readonly<Record<string, number>> = { "joint deletions are not claimed": 1522 };
+
 it.each(Object.keys(BUGS))(
   "finds the planted bug: %s",
   (name) => {
-    let seed = 0;
+    let seed = FIRST_SEEDS[name] ?? 0;
     expect(() => {
       for (; seed < 5_000; seed += 1) oracle.check(seed, BUGS[name]);
     }).toThrow(Violation);
