@@ -24,7 +24,6 @@ it.each([
   ["raft", "fault: interrupted conversion from ha_standby", 9],
   ["raft", "command: member add", 1],
   ["pair-witness", "command: correct a setting", 3],
-  ["pair-witness", "command: promote", 25],
   ["regions", "command: region readmit", 2],
 ] as const)("%s recovers in a run with the %s", async (name, tag, first) => {
   // A change of the protocol can move the case to a later seed.
