@@ -1,4 +1,3 @@
-import { createSecureContext } from "node:tls";
 import { once } from "../base/index.js";
 import type { Config } from "../config/index.js";
 import type { Receipt, ReplicatorClient } from "../replication/index.js";
@@ -10,7 +9,7 @@ import { type AdminServiceDeps, NodeAdminService } from "./admin-service.js";
 import { clusterDeps } from "./cluster-deps.js";
 import { FrontEndAddresses } from "./front-end-addresses.js";
 import { authenticationOf } from "./listeners/authentication.js";
-import { clientTlsOf } from "./listeners/client-tls.js";
+import { checkClientTls, clientTlsOf } from "./listeners/client-tls.js";
 import { listenAdmin } from "./listeners/listen-http.js";
 import { Monitoring } from "./monitoring/monitoring.js";
 
@@ -88,7 +87,7 @@ export async function openAdminListener(node: AdminListenerDeps): Promise<AdminL
       prepareReload() {
         const policy = authenticationOf(config);
         const renewed = clientTlsOf(config);
-        if (renewed !== undefined) createSecureContext(renewed);
+        checkClientTls(renewed);
         return () => {
           service.authenticator.reload(policy);
           if (renewed !== undefined) http?.reloadTls(renewed);

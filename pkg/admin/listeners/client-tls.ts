@@ -1,4 +1,5 @@
 import { readFileSync } from "node:fs";
+import { createSecureContext } from "node:tls";
 import type { Config } from "../../config/index.js";
 
 /** PEM-encoded TLS material. With `ca`, clients must present a certificate signed by it. */
@@ -18,6 +19,11 @@ export function clientTlsOf({ clientTls }: Config): ClientTls | undefined {
     key: readFileSync(keyFile, "utf8"),
     minVersion: `TLSv${minVersion}`,
   };
+}
+
+/** @throws Error if the files are not usable together, as in the middle of a renewal */
+export function checkClientTls(tls: ClientTls | undefined): void {
+  if (tls !== undefined) createSecureContext(tls);
 }
 
 export function tlsOptions({ cert, key, ca, minVersion }: ClientTls) {

@@ -1,10 +1,9 @@
-import { createSecureContext } from "node:tls";
 import { clusterDeps } from "../../admin/cluster-deps.js";
 import { FrontEndAddresses } from "../../admin/front-end-addresses.js";
 import type { ListenerDeps } from "../../admin/http/listener.js";
 import { advertised, publicUrl } from "../../admin/listeners/advertised.js";
 import { authenticationOf } from "../../admin/listeners/authentication.js";
-import { type ClientTls, clientTlsOf } from "../../admin/listeners/client-tls.js";
+import { type ClientTls, checkClientTls, clientTlsOf } from "../../admin/listeners/client-tls.js";
 import { type HttpListener, listenAdmin, listenHttp } from "../../admin/listeners/listen-http.js";
 import type { Monitoring } from "../../admin/monitoring/monitoring.js";
 import { closeAllInOrder, type NodeId, once } from "../../base/index.js";
@@ -133,7 +132,7 @@ function checkCredentials(config: Config): void {
   if (!servesClients(config)) return;
   authenticationOf(config);
   const tls = clientTlsOf(config);
-  if (tls !== undefined) createSecureContext(tls);
+  checkClientTls(tls);
 }
 
 function requiredListeners(config: Config, options: ServerOptions) {

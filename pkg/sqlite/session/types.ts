@@ -1,6 +1,5 @@
-import type { StateReadOptions } from "../../replication/replicator.js";
+import type { Receipt, StateReadOptions } from "../../replication/replicator.js";
 import type { CommandOptions } from "../../state-machine/replicated-state-machine.js";
-import type { WriteReceipt } from "../types.js";
 import type { SqlParams, SqlValue } from "../values.js";
 
 export interface Column {
@@ -49,7 +48,7 @@ export interface ConnectionSource {
 }
 
 export type TransactionMode = "immediate" | "deferred" | "read";
-export type Committed = WriteReceipt & { readonly result: unknown };
+export type Committed = Omit<Receipt, "result"> & { readonly result: unknown };
 
 /** BEGIN and COMMIT with the results that `transaction()` needs. */
 export interface TransactionConnection extends SqlConnection {
