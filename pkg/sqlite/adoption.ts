@@ -101,18 +101,16 @@ export class Adoption {
     return replicator.isLeader() ? 0 : SQLITE_LIMITS.senderWaitMs;
   }
 
-  /** A database in use has writes of its own, so a changed source must not stop it. */
+  /** Earlier releases ignored the source after its adoption, so a changed one never stops a start. */
   async #checkUnchanged(from: string): Promise<void> {
-    const { logger, read } = this.#deps;
+    const { logger } = this.#deps;
     if (!existsSync(from)) return;
-    const isInUse = await read(hasBeenUsed);
     const compared = this.#compare(from).then((problem) => {
       if (problem === undefined) return;
-      if (!isInUse) throw new ReplicationError("CONFLICT", problem);
       this.defect = problem;
       logger.log("error", "sqlite_source_differs", `[sqlite] ${problem}`);
     });
-    if (!isInUse || statSync(from).size <= AWAITED_BYTES_MAX) await compared;
+    if (statSync(from).size <= AWAITED_BYTES_MAX) await compared;
   }
 
   async #compare(from: string): Promise<string | undefined> {
@@ -190,11 +188,6 @@ export class Adoption {
     }
     await commit(["adopt", checksum, chunks]);
   }
-}
-
-/** The last step of the setup declares the functions, and no statement runs before it. */
-function hasBeenUsed(connection: Connection): boolean {
-  return !isAdoptable(connection) && Object.keys(readMetadata(connection).functions).length > 0;
 }
 
 /** @throws ReplicationError `CONFLICT` if the database was started without a file */

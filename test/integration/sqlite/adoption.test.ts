@@ -36,11 +36,12 @@ it("adopts nothing if a migration fails, and reports a source that changes later
   expect(await start()).toContain("differs from the file that was adopted");
 });
 
-it("does not serve an empty database in place of the source", async () => {
+it("starts, and reports it, if the adopted source was empty and now has data", async () => {
   const options = { dataDir: scratchDirectory(), from: write("") };
   await (await open(options)).close();
   write(TABLE, options.from);
-  await expect(open(options)).rejects.toThrow("differs from the file that was adopted");
+  const db = await open(options);
+  expect((await db.health()).reason).toContain("differs from the file that was adopted");
 });
 
 it("prefers one node's data to the empty files of the others", async () => {
