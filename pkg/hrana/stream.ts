@@ -39,7 +39,8 @@ export class Stream {
   readonly #pragmas = new ConnectionPragmas(0);
   #isClosed = false;
   #isExpired = false;
-  #lacksCounters: boolean;
+  /** The functions whose values were lost with the stream that this one replaces. */
+  readonly #lostCounters: Set<string>;
   /** `carried`: the pragma ended its request, so the client means it for later requests. */
   #foreignKeys: "unset" | "set" | "carried" = "unset";
   /** The memory of the request that set it, which identifies that request. */
@@ -56,7 +57,7 @@ export class Stream {
     this.#context = context;
     this.#client = client;
     this.#connection = context.source.connect({ isReadOnly: !mayWrite(client.principal) });
-    this.#lacksCounters = isReopened;
+    this.#lostCounters = new Set(isReopened ? ["last_insert_rowid", "changes"] : []);
     context.openStreams += 1;
   }
 
@@ -197,7 +198,7 @@ export class Stream {
     this.#checkOpen();
     // Migration tools send the comments between their statements.
     if (tokens.every(({ word }) => word === ";")) return NO_RESULT;
-    if (this.#lacksCounters && readsCounters(tokens)) throw streamExpired();
+    if (callsAny(tokens, this.#lostCounters)) throw streamExpired();
     const isPragma = tokens[0]?.word === "pragma";
     if (!isPragma && request === this.#foreignKeysRequest) this.#foreignKeys = "set";
     const isGuarded =
@@ -207,7 +208,8 @@ export class Stream {
       const result = await (isGuarded ? runWithoutCascade(this.#connection, tokens, run) : run());
       const control = isPragma ? parseControl(sql) : undefined;
       if (control?.kind === "pragma") await this.#trackPragma(control.pragma, request);
-      if (result.changes > 0) this.#lacksCounters = false;
+      if (result.changes > 0) this.#lostCounters.delete("changes");
+      if (result.lastInsertRowid !== 0n) this.#lostCounters.delete("last_insert_rowid");
       return result;
     } catch (error) {
       if (sqliteCodeOf(error) === "SQLITE_READONLY")
@@ -245,11 +247,8 @@ function resolve(sql: SqlText): string {
   throw invalid(`sql_id ${sql} is not stored: send store_sql first`);
 }
 
-function readsCounters(tokens: readonly Token[]): boolean {
-  return tokens.some(
-    ({ name }, at) =>
-      /^(last_insert_rowid|(total_)?changes)$/.test(name) && tokens[at + 1]?.word === "(",
-  );
+function callsAny(tokens: readonly Token[], functions: ReadonlySet<string>): boolean {
+  return tokens.some(({ name }, at) => functions.has(name) && tokens[at + 1]?.word === "(");
 }
 
 export function streamExpired(): HranaError {

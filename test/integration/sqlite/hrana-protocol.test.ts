@@ -213,6 +213,29 @@ it("runs nothing of a malformed request, serves cursors, and expires idle transa
   expect(await db.query("SELECT id FROM p")).toEqual([{ id: 1 }]);
 });
 
+it("knows last_insert_rowid() of a reopened stream only after an insert", async () => {
+  const { url, fire } = await serve();
+  const insert = execute("INSERT INTO p DEFAULT VALUES");
+  const rowid = execute("SELECT last_insert_rowid()");
+  const { baton } = await pipeline(url, { requests: [insert] });
+  fire(HRANA_LIMITS.streamIdleMs);
+  const requests = [
+    execute("UPDATE p SET v = 1"),
+    execute("SELECT changes()"),
+    rowid,
+    insert,
+    rowid,
+  ];
+  const row = (value: string) => ({ response: { result: { rows: [[{ value }]] } } });
+  expect((await pipeline(url, { baton, requests })).results).toMatchObject([
+    { type: "ok" },
+    row("1"),
+    { error: { code: "STREAM_EXPIRED" } },
+    { type: "ok" },
+    row("2"),
+  ]);
+});
+
 it("bounds what stalled clients and large results hold, and serves small requests meanwhile", async () => {
   const limits = {
     memoryBytesMax: 64 * MIB,
