@@ -1,5 +1,6 @@
 import { NO_POSITION } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
+import { KEY_REUSED } from "../../state-machine/idempotency-cache.js";
 import type { PackedResult } from "../command.js";
 import { fromRejection, SqliteError, sqliteCodeOf } from "../errors.js";
 import type { ConnectionState } from "../execution.js";
@@ -95,7 +96,7 @@ export class ReplicatedConnection implements TransactionConnection {
   }
 
   begin(mode: TransactionMode): Promise<boolean> {
-    return this.#inOrder(() => this.#begin(mode));
+    return this.#inOrder(() => this.#begin(mode, true));
   }
 
   commit(result?: unknown): Promise<Committed> {
@@ -187,13 +188,13 @@ export class ReplicatedConnection implements TransactionConnection {
     return NO_RESULT;
   }
 
-  async #begin(mode: TransactionMode): Promise<boolean> {
+  async #begin(mode: TransactionMode, mayBeDuplicate = false): Promise<boolean> {
     if (this.#open !== undefined) throw misuse("cannot start a transaction within a transaction");
     this.#open = { mode, savepoints: [] };
     if (mode !== "immediate" || this.#options.isReadOnly) return false;
     try {
       this.#checkWritable();
-      return await this.#lock(this.#open);
+      return await this.#lock(this.#open, mayBeDuplicate);
     } catch (error) {
       this.#end();
       throw error;
@@ -201,11 +202,13 @@ export class ReplicatedConnection implements TransactionConnection {
   }
 
   /** @returns true if the connection's request id has been applied */
-  async #lock(open: OpenTransaction): Promise<boolean> {
+  async #lock(open: OpenTransaction, mayBeDuplicate = false): Promise<boolean> {
     const leader = new LeaderTransaction(this.#deps, this.#options.write ?? {});
     open.leader = leader;
     try {
       const { commandIndex, isDuplicate } = await leader.begin(this.#state(), this.#pragmas.busyMs);
+      // Its statements would run, and COMMIT would discard them and report success.
+      if (isDuplicate && !mayBeDuplicate) throw fromRejection(KEY_REUSED);
       if ((await open.snapshot?.isCurrent(leader, commandIndex)) === false) {
         throw new SqliteError(
           "SQLITE_BUSY_SNAPSHOT",

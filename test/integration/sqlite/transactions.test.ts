@@ -133,6 +133,19 @@ it.each(["raft", "ha_standby"] as const)(
   },
 );
 
+it.each(["BEGIN", "BEGIN IMMEDIATE"])("%s rejects a request id that was used", async (begin) => {
+  const db = await open({ dataDir: scratchDirectory(), migrations });
+  const connection = db.connect({ write: { ...PATIENT, requestId: "once" } });
+  const insert = async (value: number) => {
+    for (const sql of [begin, `INSERT INTO r VALUES (${value})`, "COMMIT"])
+      await connection.execute(sql);
+  };
+  await insert(1);
+  await expect(insert(2)).rejects.toMatchObject({ code: "KEY_REUSED" });
+  await db.execute("INSERT INTO r VALUES (3)", [], PATIENT);
+  expect(await db.query("SELECT v FROM r")).toEqual([{ v: 1 }, { v: 3 }]);
+});
+
 it("isolates connections, and takes the lock from an idle one", async () => {
   const db = await open({ dataDir: scratchDirectory(), migrations });
   const one = db.connect();
