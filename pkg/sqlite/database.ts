@@ -40,9 +40,9 @@ import type {
   ExecuteOptions,
   ExecuteResult,
   InteractiveTransaction,
+  InteractiveWrites,
   QueryOptions,
-  SqliteDatabase,
-  SqliteWrites,
+  SqliteHandle,
   SqlStatement,
   WriteReceipt,
 } from "./types.js";
@@ -69,7 +69,7 @@ const CONNECTION_OPTIONS = new OptionChecker<ConnectionOptions>({
 
 export type TransactionBody<T> = string | ((tx: InteractiveTransaction) => T | PromiseLike<T>);
 
-export class SqliteNode extends BaseNode<SqliteWrites> implements SqliteDatabase {
+export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHandle {
   readonly path: string;
   readonly #deps: SqliteNodeDeps;
   readonly #sender: Sender;
@@ -227,10 +227,10 @@ export class SqliteNode extends BaseNode<SqliteWrites> implements SqliteDatabase
     return this.#write(["call", name, args], options);
   }
 
-  readonly watch: SqliteDatabase["watch"] = (options = {}) =>
+  readonly watch: SqliteHandle["watch"] = (options = {}) =>
     this.#watchers.open(options, changeCodec(this.#deps.machine));
 
-  protected leaderWrites(fence: Fence): SqliteWrites {
+  protected leaderWrites(fence: Fence): InteractiveWrites {
     return fencedWrites(this, fence);
   }
 
@@ -330,9 +330,9 @@ export class SqliteNode extends BaseNode<SqliteWrites> implements SqliteDatabase
 }
 
 export function fencedWrites(
-  node: Pick<SqliteNode, keyof SqliteWrites>,
+  node: Pick<SqliteNode, keyof InteractiveWrites>,
   fence: Fence,
-): SqliteWrites {
+): InteractiveWrites {
   return {
     execute: async (sql, params, given) => node.execute(sql, params, fence(EXECUTE_OPTIONS, given)),
     batch: async (statements, given) => node.batch(statements, fence(EXECUTE_OPTIONS, given)),

@@ -70,6 +70,16 @@ export interface SqliteWrites<Functions extends TransactionFunctions = Transacti
     statements: readonly (SqlStatement | string)[],
     options?: ExecuteOptions,
   ): Promise<ExecuteResult<R>[]>;
+  /** Runs one of the `transactions` as one transaction. */
+  transaction<Name extends keyof Functions & string>(
+    name: Name,
+    args?: Parameters<Functions[Name]>[1],
+    options?: CommandOptions,
+  ): Promise<WriteReceipt & { readonly result: ReturnType<Functions[Name]> }>;
+}
+
+export interface InteractiveWrites<Functions extends TransactionFunctions = TransactionFunctions>
+  extends SqliteWrites<Functions> {
   /** Runs the callback once. The transaction commits if it resolves, and rolls back if it rejects. */
   transaction<T>(
     callback: (tx: InteractiveTransaction) => T | PromiseLike<T>,
@@ -97,7 +107,6 @@ export type SqliteChange =
 /** One running node of a replicated SQLite database; see `openSqlite`. */
 export interface SqliteDatabase<Functions extends TransactionFunctions = TransactionFunctions>
   extends SqliteWrites<Functions>,
-    ConnectionSource,
     NodeHandle<SqliteWrites<Functions>> {
   /** This node's SQLite file. Other programs may read it, and must not write it. */
   readonly path: string;
@@ -116,4 +125,12 @@ export interface SqliteDatabase<Functions extends TransactionFunctions = Transac
   watch<View = undefined>(
     options?: WatchOptions<Pick<Transaction, "query">, View>,
   ): AsyncIterableIterator<WatchEvent<SqliteChange, unknown, View>>;
+}
+
+/** What `openSqlite` returns. Programs implement `SqliteDatabase`, so it gains no required members. */
+export interface SqliteHandle<Functions extends TransactionFunctions = TransactionFunctions>
+  extends SqliteDatabase<Functions>,
+    ConnectionSource {
+  transaction: InteractiveWrites<Functions>["transaction"];
+  whileLeader: NodeHandle<InteractiveWrites<Functions>>["whileLeader"];
 }

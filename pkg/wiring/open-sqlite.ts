@@ -1,7 +1,7 @@
 import { ANY } from "../replication/options/rules.js";
 import { checkDefinition } from "../sqlite/definition.js";
 import type { TransactionFunctions } from "../sqlite/transactions.js";
-import type { SqliteDatabase, SqliteDefinition } from "../sqlite/types.js";
+import type { SqliteDefinition, SqliteHandle } from "../sqlite/types.js";
 import { SQLITE_KIND } from "./kinds/sqlite.js";
 import {
   type NodeSource,
@@ -35,18 +35,18 @@ const RULES = {
 export async function openSqlite<Functions extends TransactionFunctions = Record<never, never>>(
   source?: NodeSource<Inferred<Functions>>,
   more?: Inferred<Functions>,
-): Promise<SqliteDatabase<Functions>> {
+): Promise<SqliteHandle<Functions>> {
   const options = readArguments<SqliteDefinition>(source, more, RULES);
   const definition = checkDefinition(options);
   const config = toConfig(options, SQLITE_KIND);
   if (config.hrana !== undefined) {
     if (options.network === undefined) {
       const { openInWorker } = await import("./sqlite/open-in-worker.js");
-      return (await openInWorker(config, definition, options)) as SqliteDatabase<Functions>;
+      return (await openInWorker(config, definition, options)) as SqliteHandle<Functions>;
     }
     const text =
       "With the option network, the Hrana listener runs in this thread, so a synchronous driver must run in another";
     options.logger.log("warn", "configuration_doubtful", text);
   }
-  return (await openInThisThread(config, definition, options)) as SqliteDatabase<Functions>;
+  return (await openInThisThread(config, definition, options)) as SqliteHandle<Functions>;
 }

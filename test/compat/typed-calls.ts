@@ -13,7 +13,7 @@ import {
   type Position,
   type ReplicatorNode,
 } from "../../pkg/api/index.js";
-import { openSqlite } from "../../pkg/api/sqlite.js";
+import { openSqlite, type SqliteDatabase, type SqliteWrites } from "../../pkg/api/sqlite.js";
 import { openObjectCatalogue } from "../../pkg/api/storage.js";
 
 declare const command: Command;
@@ -64,3 +64,9 @@ type Commands = CommandsNode<object, { one: () => 1 }>;
 double<Application, Members>() satisfies Application;
 double<Commands, Members>() satisfies Commands;
 double<ReplicatorNode, Common | "storage" | "config">() satisfies ReplicatorNode;
+type SqliteMembers = Exclude<Members, "apply" | "read"> | "path" | "query" | "ready";
+double<SqliteDatabase, SqliteMembers | keyof SqliteWrites>() satisfies SqliteDatabase;
+declare function callByName(name: string): Promise<never>;
+callByName satisfies SqliteWrites["transaction"];
+first satisfies SqliteDatabase<{ one: () => number }>;
+first.whileLeader(({ transaction }) => transaction((tx) => tx.query("SELECT 1")));

@@ -1,10 +1,10 @@
 import { OptionChecker } from "../../replication/options/checker.js";
 import { OBJECT } from "../../replication/options/rules.js";
 import { warningLogger } from "../../runtime/node/warning-logger.js";
-import type { ExecuteOptions, QueryOptions, SqliteDatabase } from "../types.js";
+import type { ExecuteOptions, QueryOptions, SqliteHandle } from "../types.js";
 
-export type OrmDatabase = Pick<SqliteDatabase, "query" | "execute" | "batch"> &
-  Partial<Pick<SqliteDatabase, "connect">>;
+export type OrmDatabase = Pick<SqliteHandle, "query" | "execute" | "batch"> &
+  Partial<Pick<SqliteHandle, "connect">>;
 
 /** The options of every read and every write through an ORM. */
 export interface OrmOptions {

@@ -1,7 +1,7 @@
 import { type BlockingPort, receive, send } from "../blocking-port.js";
 import { closedError } from "../thread.js";
 import type { Transaction } from "../transactions.js";
-import type { SqliteDatabase } from "../types.js";
+import type { SqliteHandle } from "../types.js";
 import {
   type Call,
   DATABASE,
@@ -15,14 +15,14 @@ import {
 
 /** In the node's thread: runs the calls of the application's handle. */
 export class NodeServer {
-  readonly #database: SqliteDatabase;
+  readonly #database: SqliteHandle;
   readonly #post: (message: FromNodeThread) => void;
   readonly #objects = new Map<number, object>();
   readonly #controllers = new Map<number, AbortController>();
   #published = "";
   #nodeId: string | undefined;
 
-  constructor(database: SqliteDatabase, post: (message: FromNodeThread) => void) {
+  constructor(database: SqliteHandle, post: (message: FromNodeThread) => void) {
     this.#database = database;
     this.#post = post;
     this.#objects.set(DATABASE, database).set(REPLICATOR, database.replicator);

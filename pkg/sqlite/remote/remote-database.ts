@@ -12,7 +12,7 @@ import { WATCH_OPTIONS } from "../../state-machine/watchers.js";
 import { fencedWrites, type TransactionBody } from "../database.js";
 import { runTransaction, TRANSACTION_OPTIONS } from "../session/interactive.js";
 import type { ConnectionOptions, TransactionConnection } from "../session/types.js";
-import type { SqliteDatabase, SqliteWrites, WriteReceipt } from "../types.js";
+import type { InteractiveWrites, SqliteHandle, WriteReceipt } from "../types.js";
 import type { NodeClient } from "./node-client.js";
 import { DATABASE, unwrap } from "./protocol.js";
 import { RemoteWatch } from "./remote-watch.js";
@@ -23,7 +23,7 @@ interface RemoteDeps extends NodeHandleDeps {
 }
 
 /** The application's handle of a node that runs in a thread of its own. */
-export class RemoteDatabase extends BaseNode<SqliteWrites> implements SqliteDatabase {
+export class RemoteDatabase extends BaseNode<InteractiveWrites> implements SqliteHandle {
   readonly path: string;
   readonly #client: NodeClient;
   readonly #logger: Logger;
@@ -43,13 +43,13 @@ export class RemoteDatabase extends BaseNode<SqliteWrites> implements SqliteData
     return this.#client.status.hranaUrl ?? undefined;
   }
 
-  readonly query: SqliteDatabase["query"] = (...args) =>
+  readonly query: SqliteHandle["query"] = (...args) =>
     this.#client.call(DATABASE, "query", ...args);
-  readonly execute: SqliteDatabase["execute"] = (...args) =>
+  readonly execute: SqliteHandle["execute"] = (...args) =>
     this.#client.call(DATABASE, "execute", ...args);
-  readonly batch: SqliteDatabase["batch"] = (...args) =>
+  readonly batch: SqliteHandle["batch"] = (...args) =>
     this.#client.call(DATABASE, "batch", ...args);
-  readonly watch: SqliteDatabase["watch"] = (options = {}) =>
+  readonly watch: SqliteHandle["watch"] = (options = {}) =>
     new RemoteWatch(this.#client, WATCH_OPTIONS.check(options, this.#logger) as typeof options);
 
   async transaction<T>(
@@ -93,7 +93,7 @@ export class RemoteDatabase extends BaseNode<SqliteWrites> implements SqliteData
     return this.#client.call(DATABASE, "health");
   }
 
-  protected leaderWrites(fence: Fence): SqliteWrites {
+  protected leaderWrites(fence: Fence): InteractiveWrites {
     return fencedWrites(this, fence);
   }
 }

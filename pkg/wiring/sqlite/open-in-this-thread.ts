@@ -7,7 +7,7 @@ import { SqliteNode, type SqliteNodeDeps } from "../../sqlite/database.js";
 import type { CheckedDefinition } from "../../sqlite/definition.js";
 import { invalid } from "../../sqlite/errors.js";
 import { SqliteMachine, type SqliteMachineDeps } from "../../sqlite/machine.js";
-import type { SqliteDatabase } from "../../sqlite/types.js";
+import type { SqliteHandle } from "../../sqlite/types.js";
 import { checkStateKind } from "../kinds/check-kind.js";
 import { SQLITE_KIND } from "../kinds/sqlite.js";
 import { openNode, withReplica } from "../open-node.js";
@@ -15,7 +15,7 @@ import type { NodeArguments } from "../settings/config-sources.js";
 
 interface LocalOptions extends NodeArguments, Pick<SqliteMachineDeps, "relayFunctions"> {
   /** Called before the node starts. */
-  readonly onCreated?: (node: SqliteDatabase, machine: SqliteMachine) => void;
+  readonly onCreated?: (node: SqliteHandle, machine: SqliteMachine) => void;
   readonly onStopped?: () => void;
 }
 
@@ -24,7 +24,7 @@ export async function openInThisThread(
   config: Config,
   definition: CheckedDefinition,
   options: LocalOptions,
-): Promise<SqliteDatabase> {
+): Promise<SqliteHandle> {
   const { logger, relayFunctions } = options;
   if (existsSync(config.dataDir) && statSync(config.dataDir).isFile())
     throw invalid(

@@ -16,7 +16,7 @@ import { DATABASE, type Response, toFailure, unwrap } from "../../sqlite/remote/
 import { RemoteDatabase } from "../../sqlite/remote/remote-database.js";
 import { remoteReplicator } from "../../sqlite/remote/remote-replicator.js";
 import { closedError } from "../../sqlite/thread.js";
-import type { SqliteDatabase } from "../../sqlite/types.js";
+import type { SqliteHandle } from "../../sqlite/types.js";
 import { recorderOf } from "../forwarding-metrics.js";
 import type { NodeArguments } from "../settings/config-sources.js";
 import { type NodeThreadData, type NodeThreadMessage, packConfig } from "./thread-messages.js";
@@ -26,7 +26,7 @@ export async function openInWorker(
   config: Config,
   { transactions, ...definition }: CheckedDefinition,
   options: NodeArguments,
-): Promise<SqliteDatabase> {
+): Promise<SqliteHandle> {
   const { logger, limits, metrics } = options;
   const [own, functionPort] = blockingChannel();
   const workerData: NodeThreadData = {

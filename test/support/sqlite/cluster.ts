@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { onTestFinished } from "vitest";
-import type { SqliteDatabase, SqliteOptions } from "../../../pkg/api/sqlite.js";
+import type { SqliteHandle, SqliteOptions } from "../../../pkg/api/sqlite.js";
 import { type LogLine, recordingLogger } from "../../harness/embedded-cluster.js";
 
 export const BUILT = new URL("../../../dist/lib/", import.meta.url);
@@ -18,7 +18,7 @@ export function scratchDirectory(): string {
 }
 
 // biome-ignore lint/suspicious/noExplicitAny: tests pass any arguments
-export type TestDatabase = SqliteDatabase<Record<string, (tx: unknown, args: any) => unknown>>;
+export type TestDatabase = SqliteHandle<Record<string, (tx: unknown, args: any) => unknown>>;
 
 /** Opens a node that is closed after the test. */
 export async function open(options: SqliteOptions, lines: LogLine[] = []): Promise<TestDatabase> {
