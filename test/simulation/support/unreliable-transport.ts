@@ -46,6 +46,8 @@ interface Deps {
 /** Wraps a real transport, and drops, duplicates and reorders its calls. */
 export class UnreliableTransport implements Transport {
   readonly #deps: Deps;
+  /** The transport has one connection per peer, and callers compare connections by identity. */
+  readonly #wrappers = new WeakMap<PeerConnection, PeerConnection>();
 
   constructor(deps: Deps) {
     this.#deps = deps;
@@ -57,13 +59,15 @@ export class UnreliableTransport implements Transport {
 
   connect(peer: Parameters<Transport["connect"]>[0]): PeerConnection {
     const connection = this.#deps.transport.connect(peer);
-    return {
+    const wrapper = this.#wrappers.get(connection) ?? {
       address: connection.address,
       isConnected: () => connection.isConnected(),
       isRefused: () => connection.isRefused?.() ?? false,
       call: (message, options) => this.#call(connection, message, options),
       close: () => connection.close(),
     };
+    this.#wrappers.set(connection, wrapper);
+    return wrapper;
   }
 
   close(): Promise<void> {
