@@ -137,10 +137,10 @@ export function parseReplacementName(name: string): string | undefined {
 }
 
 /** A successor has `requested` the end of a timeline, or its writer has `released` it. */
-export const handoverName = (id: string, stage: "requested" | "released"): string =>
+export const handoverName = (id: string, stage: "requested" | "accepted" | "released"): string =>
   `handover-${id}-${stage}`;
 
-const HANDOVER = new RegExp(`^handover-(${ID})-(requested|released)$`);
+const HANDOVER = new RegExp(`^handover-(${ID})-(requested|accepted|released)$`);
 
 /** @returns the id of the timeline */
 export function parseHandoverName(name: string): string | undefined {

@@ -41,7 +41,7 @@ export interface SetupDeps {
 export class Setup {
   /** Why the setup has not finished. */
   reason = "no leader has responded";
-  /** True if the last attempt failed for want of other nodes. */
+  /** True if the last attempt failed for want of other nodes, or of their handover. */
   lacksPeers = false;
   readonly #deps: SetupDeps;
   readonly adoption: Adoption;
@@ -76,7 +76,10 @@ export class Setup {
       } catch (error) {
         if (!(error instanceof ReplicationError && RETRIED.includes(error.code))) throw error;
         this.reason = error.message;
-        this.lacksPeers = error.code === "NO_STANDBY" || error.code === "NO_QUORUM";
+        // A standalone node refuses writes until it has taken its backup over.
+        const lacksBackup =
+          error.code === "NO_LEADER" && this.#deps.replicator.mode() === "standalone";
+        this.lacksPeers = lacksBackup || error.code === "NO_STANDBY" || error.code === "NO_QUORUM";
       }
       await delay(this.#deps.timers, SQLITE_LIMITS.retryMs);
     }

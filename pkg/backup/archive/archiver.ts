@@ -4,6 +4,7 @@ import type { Cancel, Logger, Random, Timers } from "../../runtime/index.js";
 import { type Catalog, isUnused, newestTimelineId } from "../catalog.js";
 import { describeFailure } from "../errors.js";
 import { Handover } from "../handover/handover.js";
+import { PendingRequest } from "../handover/request.js";
 import { encodeIdentity, type Identity } from "../identity.js";
 import { BACKUP_LIMITS } from "../limits.js";
 import { identityName, type Point, sequenceOf, timelineId } from "../names.js";
@@ -54,6 +55,7 @@ export interface ArchiverDeps extends OwnershipDeps {
 export class Archiver {
   #deps: ArchiverDeps;
   #handover: Handover | undefined;
+  #request: PendingRequest | undefined;
   #writer: TimelineWriter | undefined;
   #housekeeper: Housekeeper | undefined;
   #identity: Identity | undefined;
@@ -160,6 +162,8 @@ export class Archiver {
       const reason = describeFailure(error);
       const wasRefused = this.#isRefused;
       this.#isRefused = error instanceof NotOwner;
+      // The owner's silence proves nothing while the store is unavailable.
+      if (!this.#isRefused) this.#request = undefined;
       this.#disowned = this.#isRefused ? reason : (this.#disowned ?? null);
       if (this.#roundError === null || (this.#isRefused && !wasRefused)) {
         const text = `The backup is failing and will be retried: ${reason}`;
@@ -324,9 +328,26 @@ export class Archiver {
     return { ...admission, found };
   }
 
+  /**
+   * BK-17: keeps a node that has started without a handover from superseding a running owner.
+   * @throws NotOwner
+   */
+  async #requireHandover(ownership: Ownership): Promise<void> {
+    const takeover = this.#handover?.takeover;
+    if (!takeover?.awaitsOwner) return;
+    // A node with outdated data is refused here, before it can interrupt the owner.
+    if ((await ownership.admit(true, takeover)).right === "command") return;
+    this.#request ??= new PendingRequest(this.#deps, takeover.timeline);
+    if (await this.#request.poll()) return;
+    throw new NotOwner(
+      `the writer of timeline ${takeover.timeline} may still be running, and has not handed the backup over. Stop that node, or set another NORNICDB_BACKUP_URL to use this one as a copy`,
+    );
+  }
+
   async #openTimeline(ownership: Ownership): Promise<TimelineWriter> {
     const { repository, logger, modifiedAt } = this.#deps;
     const { term } = ownership;
+    await this.#requireHandover(ownership);
     const admission = await this.#admit(ownership, true);
     const { catalog, identity, manifest, found } = admission;
     if (admission.right === "command") await this.#handover?.confirm();

@@ -83,6 +83,9 @@ export class Handover {
     if (timeline === undefined || this.takeover !== undefined) return undefined;
     const found = await unlessUnreadable(repository.readPlain(handoverName(timeline, "requested")));
     if (found === undefined || timeline !== this.timeline) return undefined;
+    // Without this record the successor only waits less long.
+    await repository.writePlain(handoverName(timeline, "accepted"), {}).catch(() => {});
+    if (timeline !== this.timeline) return undefined;
     const text = "Another instance takes the backup over; this node refuses writes from now on";
     logger.log("warn", "backup_handover", text, { timeline });
     const holdMs = Number(found.holdMs);

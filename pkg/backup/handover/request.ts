@@ -2,7 +2,7 @@
 
 import { delay, type Random, type RuntimeDeps } from "../../runtime/index.js";
 import { type Catalog, type History, newestTimelineId } from "../catalog.js";
-import { BackupError, unlessUnreadable } from "../errors.js";
+import { unlessUnreadable } from "../errors.js";
 import { BACKUP_LIMITS } from "../limits.js";
 import { handoverName } from "../names.js";
 import { PROBE_PREFIX, readWriter, writeWriter } from "../ownership/writer-record.js";
@@ -13,7 +13,16 @@ interface RequestDeps extends Pick<RuntimeDeps, "clock" | "timers" | "logger"> {
   readonly repository: Repository;
 }
 
+/** What a running writer changes within `silenceMs`. */
+interface Probe {
+  readonly writer: string;
+  readonly uploadedAtMs: number | undefined;
+  readonly untilMs: number;
+}
+
 const POLL_MS = 200;
+/** How long a start waits for a running writer that ignores the request. */
+const IGNORED_MS = 20_000;
 /** Twice the longest interval between the rounds of a running writer. */
 const ABANDONED_MS = 7_200_000;
 /** A pessimistic estimate of the time for a restore and the upload of the next snapshot. */
@@ -22,52 +31,96 @@ const RESTORE_MS = { base: 60_000, perByte: 0.002, perSegment: 50, perCommand: 2
 /**
  * BK-17: asks the backup's writer to upload its last writes and accept no more, and waits until it
  * has done so or has stopped.
- * @returns the final catalog
- * @throws BackupError `BACKUP_TARGET` if the writer keeps running
+ * @returns the final catalog, or undefined if the writer keeps running
  */
-export async function requestHandover(deps: RequestDeps, first: Catalog): Promise<Catalog> {
-  const { repository, clock, random, logger } = deps;
+export async function requestHandover(
+  deps: RequestDeps,
+  first: Catalog,
+): Promise<Catalog | undefined> {
+  const { repository, clock, timers, logger } = deps;
   const [current] = first.histories;
   if (current === undefined) return first;
-  const holdMs = restoreMsOf(current);
-  const deadlineMs = clock.monotonicMs() + holdMs;
-  for (let catalog = first; clock.monotonicMs() < deadlineMs; ) {
+  const beganMs = clock.monotonicMs();
+  let waitMs = restoreMsOf(current);
+  let probe: Probe | undefined;
+  for (let catalog = first; clock.monotonicMs() < beganMs + waitMs; ) {
     const newest = newestTimelineId(catalog);
-    await writeWriter(repository, PROBE_PREFIX + Buffer.from(random.bytes(4)).toString("hex"));
-    for (const id of new Set([newest, catalog.histories[0]?.id ?? newest])) {
-      const name = handoverName(id, "requested");
-      if (!catalog.handovers.includes(name)) await repository.writePlain(name, { holdMs });
-    }
+    probe = await sendRequest(deps, catalog, newest, probe !== undefined);
     if (clock.wallMs() - current.end.timeMs > ABANDONED_MS) return catalog;
-    if (!catalog.handovers.includes(handoverName(newest, "released"))) {
+    let isReleased = await hasReleased(repository, newest);
+    if (!isReleased) {
       const text = `Waiting until the writer of timeline ${newest} hands the backup over or stops`;
       logger.log("info", "backup_awaited", text, { url: repository.store.url });
     }
-    const isReleased = await awaitRelease(deps, newest);
-    const before = catalog.histories[0]?.end;
+    while (!isReleased && clock.monotonicMs() < probe.untilMs) {
+      await delay(timers, POLL_MS);
+      isReleased = await hasReleased(repository, newest);
+    }
     catalog = await repository.catalog();
     if (newestTimelineId(catalog) !== newest) continue;
-    if (isReleased) return catalog;
-    const hasUploaded = catalog.histories[0]?.end.timeMs !== before?.timeMs;
-    if (!hasUploaded && (await readWriter(repository)).startsWith(PROBE_PREFIX)) return catalog;
+    if (isReleased || (await isUnanswered(repository, catalog, probe))) return catalog;
+    const isAccepted = catalog.handovers.includes(handoverName(newest, "accepted"));
+    waitMs = isAccepted ? restoreMsOf(current) : IGNORED_MS;
   }
-  throw new BackupError(
-    "BACKUP_TARGET",
-    "a running node writes to it, and has not handed it over",
-    "stop that node first. For a copy, run nornicctl restore and set another NORNICDB_BACKUP_URL",
-  );
+  return undefined;
 }
 
-async function awaitRelease(
-  { repository, clock, timers }: RequestDeps,
-  id: string,
-): Promise<boolean> {
-  const untilMs = clock.monotonicMs() + BACKUP_LIMITS.silenceMs;
-  while (!(await unlessUnreadable(repository.readPlain(handoverName(id, "released"))))) {
-    if (clock.monotonicMs() >= untilMs) return false;
-    await delay(timers, POLL_MS);
+/** The request of a node that has started without a handover. It never blocks a round. */
+export class PendingRequest {
+  readonly #deps: RequestDeps;
+  readonly #timeline: string;
+  #probe: Probe | undefined;
+
+  constructor(deps: RequestDeps, timeline: string) {
+    this.#deps = deps;
+    this.#timeline = timeline;
   }
-  return true;
+
+  /** @returns whether the timeline's writer has handed the backup over or has stopped */
+  async poll(): Promise<boolean> {
+    const { repository, clock } = this.#deps;
+    const probe = this.#probe;
+    if (probe === undefined || clock.monotonicMs() >= probe.untilMs) {
+      const catalog = await repository.catalog();
+      if (probe && (await isUnanswered(repository, catalog, probe))) return true;
+      this.#probe = await sendRequest(this.#deps, catalog, this.#timeline, probe !== undefined);
+    }
+    return hasReleased(repository, this.#timeline);
+  }
+}
+
+async function sendRequest(
+  { repository, clock, random }: RequestDeps,
+  { histories: [current], handovers }: Catalog,
+  newest: string,
+  isRepeated: boolean,
+): Promise<Probe> {
+  // Successors share a probe, because each would take the other's for the writer's response.
+  let writer = isRepeated ? await readWriter(repository) : "";
+  if (!writer.startsWith(PROBE_PREFIX)) {
+    writer = PROBE_PREFIX + Buffer.from(random.bytes(4)).toString("hex");
+    await writeWriter(repository, writer);
+  }
+  const holdMs = current ? restoreMsOf(current) : RESTORE_MS.base;
+  for (const id of current && current.id < newest ? [newest, current.id] : [newest]) {
+    const name = handoverName(id, "requested");
+    if (!handovers.includes(name)) await repository.writePlain(name, { holdMs });
+  }
+  const untilMs = clock.monotonicMs() + BACKUP_LIMITS.silenceMs;
+  return { writer, uploadedAtMs: current?.end.timeMs, untilMs };
+}
+
+async function isUnanswered(
+  repository: Repository,
+  catalog: Catalog,
+  probe: Probe,
+): Promise<boolean> {
+  if (catalog.histories[0]?.end.timeMs !== probe.uploadedAtMs) return false;
+  return (await readWriter(repository)) === probe.writer;
+}
+
+async function hasReleased(repository: Repository, id: string): Promise<boolean> {
+  return (await unlessUnreadable(repository.readPlain(handoverName(id, "released")))) !== undefined;
 }
 
 function restoreMsOf({ snapshots, segments }: History): number {

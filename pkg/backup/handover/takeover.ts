@@ -11,6 +11,8 @@ export interface Takeover {
   readonly index: number;
   /** The random part of the ids of the timelines that the node opens under this claim. */
   readonly suffix: string;
+  /** Whether the node was restored while that timeline's writer could still acknowledge writes. */
+  readonly awaitsOwner?: boolean;
 }
 
 export function newTakeover(timeline: string, index: number, random: Random): Takeover {

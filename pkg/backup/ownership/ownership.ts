@@ -130,6 +130,11 @@ export class Ownership {
     const rival = rivalOf(takeover, catalog);
     if (rival === undefined) return;
     const cause = `another instance has continued it in timeline ${rival}`;
+    // This node has acknowledged nothing, and `backup replace` would discard the owner's writes.
+    if (takeover.awaitsOwner)
+      throw new NotOwner(
+        `${cause}, so this node's data is outdated. Stop both, then start this node on a new data directory or run nornicctl restore --force. To use it as a copy, set another NORNICDB_BACKUP_URL`,
+      );
     await this.#refuse(cause, await this.#deps.source.history());
   }
 

@@ -98,7 +98,8 @@ export async function withBackup(
 }
 
 /**
- * Waits until the backup's writer has finished, and plans the restore.
+ * Waits until the backup's writer has finished, and plans the restore. A standalone node also
+ * restores without a handover; its claim then makes it refuse writes.
  * @returns `claim` records in a replication directory that its node may continue the backup
  */
 export async function takeBackupOver(
@@ -113,14 +114,30 @@ export async function takeBackupOver(
   // A node with a wrong key, kind or cluster id must not interrupt the running one.
   await latestState(repository, before, config, kind);
   const records = config.backup.appendOnly ? repository.writeOnce() : repository;
-  const catalog = await requestHandover({ ...system, repository: records, logger }, before);
+  const isStandalone = config.mode === "standalone";
+  const deps = { ...system, repository: records, logger };
+  const final = await requestHandover(deps, before).catch((error: unknown) => {
+    // The archiver repeats the request, and reports its failure.
+    if (isStandalone && error instanceof BackupError) return undefined;
+    throw error;
+  });
+  if (final === undefined && !isStandalone)
+    throw new BackupError(
+      "BACKUP_TARGET",
+      "a running node writes to it, and has not handed it over",
+      "stop that node first. For a copy, run nornicctl restore and set another NORNICDB_BACKUP_URL",
+    );
+  const catalog = final ?? (await repository.catalog());
   const found = await latestState(repository, catalog, config, kind);
   if (found === undefined) {
     const text = `The backup at ${url} has no data; starting a new database`;
     logger.log("warn", "backup_empty", text, { url });
   } else logger.log("info", "backup_restoring", `The node is empty; restoring ${url}`, { url });
   const index = catalog.histories[0]?.end.index ?? 0;
-  const takeover = newTakeover(newestTimelineId(catalog), index, system.random);
+  const takeover = {
+    ...newTakeover(newestTimelineId(catalog), index, system.random),
+    awaitsOwner: final === undefined,
+  };
   const claim = (directory: string): Promise<void> =>
     new TakeoverFile(system.fileSystem, directory, url).write(takeover);
   return { found, claim };

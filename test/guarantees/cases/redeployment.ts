@@ -1,4 +1,4 @@
-import { mkdirSync, readdirSync, renameSync, rmdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, renameSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
@@ -72,6 +72,21 @@ export class Service {
     this.#node = next;
     await this.write();
     await former.stop();
+  }
+
+  async startWithoutWriteAccess(): Promise<void> {
+    await this.stop();
+    // Unlike permissions, a directory in the object's place also stops root.
+    const record = path.join(this.#mount, "nornic", "main", "writer");
+    rmSync(record);
+    mkdirSync(record);
+    this.#node = this.#cluster.newNode(this.#settings, this.#driver);
+    await this.start();
+    expect(await this.#node.read()).toEqual(this.#model);
+    await expectRefusal(this.write(), "NO_LEADER", "does not own its backup");
+    expect((await this.#node.handle.health()).reason).toContain("EISDIR");
+    rmdirSync(record);
+    await expect.poll(async () => (await this.#node.handle.health()).state).toBe("ready");
   }
 
   async upgradeOnEmptyDisk(): Promise<void> {
@@ -198,6 +213,23 @@ async function runSequence(cluster: Cluster, seed: number): Promise<void> {
 }
 
 export const redeployment: readonly Guarantee[] = [
+  {
+    title: "BK-17 an empty node serves reads until it can write to its backup",
+    setup: SINGLE_THREAD,
+    modes: ["standalone"],
+    async run(cluster) {
+      const service = new Service(cluster);
+      try {
+        await service.start();
+        await service.write();
+        await service.startWithoutWriteAccess();
+        await service.write();
+        await service.expectRestorable("write access");
+      } finally {
+        await service.stop();
+      }
+    },
+  },
   {
     title:
       "BK-17 BK-18 BK-19 a healthy backup restores after redeployments, upgrades and changes of its setup",

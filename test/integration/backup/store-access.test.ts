@@ -62,8 +62,12 @@ it("reaches a bucket with a private CA, directly and through a proxy", async () 
     list({ NORNICDB_BACKUP_S3_PROXY: `http://${user}@127.0.0.1:${proxyPort}` });
   expect(await list({})).toContain("NORNICDB_BACKUP_S3_CA_FILE");
   expect(await list({ NORNICDB_BACKUP_S3_CA_FILE: ca })).toEqual([]);
-  vi.stubEnv("AWS_CA_BUNDLE", ca);
   onTestFinished(() => void vi.unstubAllEnvs());
+  for (const unusable of [`${ca}.missing`, path.dirname(ca), "package.json"]) {
+    vi.stubEnv("AWS_CA_BUNDLE", unusable);
+    expect(await list({})).toContain("NORNICDB_BACKUP_S3_CA_FILE");
+  }
+  vi.stubEnv("AWS_CA_BUNDLE", ca);
   expect(await through("ann:wrong")).toBe("check NORNICDB_BACKUP_S3_PROXY");
   expect([await through("ann:p%40ss"), tunnels]).toEqual([[], [`127.0.0.1:${port}`]]);
 });

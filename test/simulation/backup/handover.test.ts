@@ -34,11 +34,12 @@ async function successor(shared: SharedBucket): Promise<Deployment> {
   const { time, random } = node;
   const repository = shared.repository();
   const deps = { repository, clock: time, timers: time, random, logger: silentLogger };
-  const catalog = await time.run(requestHandover(deps, await repository.catalog()), LIMIT);
+  const final = await time.run(requestHandover(deps, await repository.catalog()), LIMIT);
+  const catalog = final ?? (await repository.catalog());
   await node.restore(await shared.source());
   const takeover = newTakeover(newestTimelineId(catalog), catalog.histories[0]!.end.index, random);
   const file = new TakeoverFile(node.machines[0]!.files.disk, "/replication", "file:///backup");
-  await time.run(file.write(takeover), LIMIT);
+  await time.run(file.write({ ...takeover, awaitsOwner: final === undefined }), LIMIT);
   return node;
 }
 
@@ -95,9 +96,40 @@ it("BK-17 an owner that was cut off yields, and its last writes stay in its own 
 it("BK-17 an idle owner without the setting keeps its backup until it stops", async () => {
   const { shared, first } = await open({});
   await shared.time.advance(70_000);
-  await expect(successor(shared)).rejects.toThrow("has not handed it over");
+  const waiting = await successor(shared);
+  expect((await waiting.write()).error).toContain("Stop that node");
+  waiting.kill();
+  await waiting.write();
+  await shared.time.advance(40_000);
+  expect(await acknowledges(waiting, "x")).toBe(false);
+  first.kill();
+  await shared.time.advance(30_000);
+  expect(await acknowledges(waiting, "b")).toBe(true);
+  await waiting.write();
+  expect(await shared.restored()).toEqual(["a", "b"]);
+});
+
+it("BK-17 a successor does not take another's probe for the silence of the owner", async () => {
+  const { shared, first } = await open({});
+  const { time, random } = first;
+  await time.advance(70_000);
+  const repository = shared.repository();
+  const deps = { repository, clock: time, timers: time, random, logger: silentLogger };
+  const earlier = requestHandover(deps, await repository.catalog());
+  await time.advance(9_990);
+  const later = requestHandover(deps, await repository.catalog());
+  expect(await time.run(Promise.all([earlier, later]), LIMIT)).toEqual([undefined, undefined]);
+});
+
+it("BK-17 a node that started without a handover never supersedes later writes", async () => {
+  const { shared, first } = await open({});
+  const outdated = await successor(shared);
+  await outdated.write();
   await first.write("b");
   first.kill();
+  await shared.time.advance(30_000);
+  expect((await outdated.write()).error).toContain("on a new data directory");
+  expect(await acknowledges(outdated, "x")).toBe(false);
   await (await successor(shared)).write("c");
   expect(await shared.restored()).toEqual(["a", "b", "c"]);
 });
