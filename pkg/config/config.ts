@@ -365,19 +365,23 @@ export function buildConfig(v: Values, derived: Derived): Config {
     },
     raft: buildRaft(v),
     ha: buildHa(v),
-    region: {
-      id: v["cluster.region_id"],
-      remotes: v["cluster.remote_regions"],
-      mode: v["cluster.cross_region_mode"],
-      batchSize: v["cluster.cross_region_batch_size"],
-      batchTimeoutMs: v["cluster.cross_region_batch_timeout"],
-      conflictStrategy: v["cluster.conflict_strategy"],
-      keptChangesMax: v["cluster.cross_region_kept_changes"],
-      clockDriftMs: v["cluster.region_clock_drift"],
-      tombstoneMs: v["cluster.tombstone_retention"],
-    },
+    region: buildRegion(v),
     tls: buildTls(v),
   });
+}
+
+function buildRegion(v: Values): Config["region"] {
+  return {
+    id: v["cluster.region_id"],
+    remotes: v["cluster.remote_regions"],
+    mode: v["cluster.cross_region_mode"],
+    batchSize: v["cluster.cross_region_batch_size"],
+    batchTimeoutMs: v["cluster.cross_region_batch_timeout"],
+    conflictStrategy: v["cluster.conflict_strategy"],
+    keptChangesMax: v["cluster.cross_region_kept_changes"],
+    clockDriftMs: v["cluster.region_clock_drift"],
+    tombstoneMs: v["cluster.tombstone_retention"],
+  };
 }
 
 function buildRaft(v: Values): RaftConfig {

@@ -6,6 +6,7 @@ import { WITNESS } from "../../../pkg/simulation/topology.js";
 import { LEVEL_NEWEST } from "../../../pkg/storage/apply/format-level.js";
 import type { Storage } from "../../../pkg/storage/index.js";
 import { MemoryStorage } from "../../../pkg/storage/memory/memory-storage.js";
+import { drainMicrotasks } from "../../harness/microtasks.js";
 import { type SeededRandom, SimNetwork, VirtualTime } from "../../support/index.js";
 import { SimNode } from "../../support/sim-node.js";
 import { openRegionStore, type Store } from "../accidents/stores.js";
@@ -18,9 +19,6 @@ export type Trace = (line: string) => void;
 /** More than a run writes. The default allocates megabytes. */
 const REMEMBERED_REQUESTS = 1_000;
 const CHECK_LIMITS = { checkTimeoutMs: 1_000, diskFreeBytesMin: 0 };
-
-/** From a microtask, this waits for all other microtasks, at a fraction of a message's cost. */
-const settle = (): Promise<void> => new Promise((resolve) => process.nextTick(resolve));
 
 /** A node with data. A region's store survives every crash; the others are rebuilt from the log. */
 export class Member extends SimNode {
@@ -76,7 +74,7 @@ export class Member extends SimNode {
 
 /** The machines and the network of one run, and its findings. */
 export class Deployment {
-  readonly time = new VirtualTime({ settle });
+  readonly time = new VirtualTime({ settle: drainMicrotasks });
   readonly layout: Layout;
   readonly random: SeededRandom;
   readonly trace: Trace | undefined;
