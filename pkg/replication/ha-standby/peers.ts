@@ -189,7 +189,8 @@ export class HaPeers {
     const { log, callTimeoutMs } = this.#deps;
     const message = helloMessage(this.#sender(to), log.last.index);
     try {
-      const options = { timeoutMs: callTimeoutMs, priority: "urgent" as const };
+      // A NornicDB peer is recognized only when the handshake has timed out, after one call timeout.
+      const options = { timeoutMs: 2 * callTimeoutMs, priority: "urgent" as const };
       const response = await connection.call(message, options);
       if (this.#closed) return;
       this.#authenticatedName(to, senderOf(response));

@@ -50,6 +50,7 @@ describe("a NornicDB node that speaks only codes 5 to 12, without correlation id
     await peer.listen(pair.port("b"));
     await pair.start("a", "primary");
     await until("the primary has heard it", async () => peer.seen.includes(7));
+    await pair.leads("a");
     const ids = Array.from({ length: 40 }, (_, n) => `x${n}`);
     for (const id of ids) {
       const url = `${pair.node("a").url}/nodes/${id}`;

@@ -17,6 +17,14 @@ describe("bootstrap", () => {
     return cluster.view("a").role === "primary";
   }
 
+  it("HA-17 an event loop stall does not make the first primary wait for the failover timeout", () => {
+    const cluster = new TestCluster(["a", "b"], { ticks: { ...TICKS, failoverTicks: 10 * LONG } });
+    for (const id of ["a", "b"]) cluster.boot(id);
+    cluster.input("a", { kind: "stalled" });
+    cluster.tick(LONG);
+    expect(cluster.view("a").isLeader).toBe(true);
+  });
+
   it("HA-17 the configured role does not override a stored epoch", () => {
     expect(followsConfiguredRole({})).toBe(false);
     expect(followsConfiguredRole({ startsAsPrimary: (configured) => configured })).toBe(true);
