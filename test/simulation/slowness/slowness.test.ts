@@ -39,18 +39,15 @@ it.each([
     fault: "false hint in stages",
     plant: () => override(PAIR_RULES, { hasPromiseExpired: () => true }),
   },
-] as const)(
-  "RA-48 HA-20 a stale read exposes $title",
-  async ({ mode, fault, plant }) => {
-    const restore = plant();
-    onTestFinished(restore);
-    for (let seed = 1; seed <= SEARCH_SEEDS; seed += 1) {
-      const { violations } = await runSeed(mode, seed, { fault });
-      if (!violations.some(({ invariant }) => invariant === "linearizability")) continue;
-      restore();
-      expect((await runSeed(mode, seed, { fault })).violations).toEqual([]);
-      return;
-    }
-    expect.fail(`no violation in ${SEARCH_SEEDS} seeds`);
-  },
-);
+] as const)("RA-48 HA-20 a stale read exposes $title", async ({ mode, fault, plant }) => {
+  const restore = plant();
+  onTestFinished(restore);
+  for (let seed = 1; seed <= SEARCH_SEEDS; seed += 1) {
+    const { violations } = await runSeed(mode, seed, { fault });
+    if (!violations.some(({ invariant }) => invariant === "linearizability")) continue;
+    restore();
+    expect((await runSeed(mode, seed, { fault })).violations).toEqual([]);
+    return;
+  }
+  expect.fail(`no violation in ${SEARCH_SEEDS} seeds`);
+});
