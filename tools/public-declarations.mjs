@@ -41,12 +41,15 @@ function withDirectImports(file) {
   );
 }
 
+/** The compiler indents by four spaces, which add up in the package. */
+const withTabs = (text) => text.replace(/^( {4})+/gm, (indent) => "\t".repeat(indent.length / 4));
+
 /** @param {readonly string[]} entries - absolute paths of declaration files in `folder` */
 export function keepPublicDeclarations(folder, entries) {
   const kept = new Set(entries);
   for (const file of kept) {
     const text = withDirectImports(file);
-    writeFileSync(file, text);
+    writeFileSync(file, withTabs(text));
     for (const [, target] of text.matchAll(RELATIVE)) kept.add(resolve(file, target));
   }
   for (const name of readdirSync(folder, { recursive: true })) {
