@@ -177,6 +177,8 @@ async function stranded() {
   await using lab = await Deployment.open([EU, US, AP]);
   const snapshot = await lab.eu.snapshot();
   lab.cut(EU, US);
+  // Otherwise ap would relay the changes to us, and then drop them.
+  lab.cut(AP, US);
   const lost = await writeNodes(lab.eu, "lost", 3);
   await lab.expectSoon(() => expect(idsOf(lab.ap)).toEqual(lost));
   await lab.eu.replaceDisk(snapshot);
@@ -184,6 +186,7 @@ async function stranded() {
     expect((await lab.eu.health()).reason).toContain("nornicctl region give-up us");
   });
   lab.cut(EU, US, false);
+  lab.cut(AP, US, false);
   expect(await lab.converged()).toEqual(lost);
   expect(lab.us.countLogged("region_is_ahead")).toBe(0);
 }
