@@ -11,19 +11,26 @@ const WAIT = { timeout: 60_000, interval: 50 };
 async function open(program: string, env: Environment) {
   const url = new URL("../../lib/index.js", pathToFileURL(await buildReleased("37652fb")));
   const library: typeof current = program.startsWith("released") ? await import(url.href) : current;
-  const { replicator } = await (program.endsWith("graph")
+  const node = await (program.endsWith("graph")
     ? library.openReplicator({ env })
     : library.openStateMachine(store, { env }));
-  onTestFinished(() => replicator.shutdown());
-  return replicator;
+  onTestFinished(() => node.close());
+  return node;
 }
 
 async function join(joining: string, leading: string) {
   const environments = await clusterEnvironments("raft", { NORNICDB_CLUSTER_THREADS: "single" });
   const [first, second] = environments.map(({ NORNICDB_CLUSTER_RAFT_PEERS: _, ...env }) => env);
-  const leader = await open(leading, { ...first, NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "true" });
+  const founding = { ...first, NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "true" };
+  if (leading === "current graph") {
+    // A cluster that this release founds has a format level that excludes the released one.
+    const founder = await open("released graph", founding);
+    await expect.poll(() => founder.replicator.upgradeStatus(), WAIT).toMatchObject({ level: 8 });
+    await founder.close();
+  }
+  const { replicator: leader } = await open(leading, founding);
   await expect.poll(() => leader.isLeader(), WAIT).toBe(true);
-  const joiner = await open(joining, {
+  const { replicator: joiner } = await open(joining, {
     ...second,
     NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "false",
     NORNICDB_CLUSTER_RAFT_JOIN: (await leader.health()).address as string,
