@@ -24,6 +24,8 @@ import { RegionVerifier } from "./verify/verifier.js";
 import type { PeerQuery } from "./wire/index.js";
 
 export interface LeadershipDeps extends RegionAccessDeps {
+  /** Whether the Raft lease rules out another leader in this region. */
+  hasLease(): boolean;
   readonly links: RegionLinks;
   readonly streamer: Pick<RegionStreamer, "input" | "request">;
   readonly clock: Clock;
@@ -92,7 +94,12 @@ export class Leadership {
   }
 
   get refusal(): ReplicationError | undefined {
-    return historyRefusal(this.#deps.info(), this.gate.isSuspect, this.#recovery.delay);
+    const info = this.#deps.info();
+    const { isSuspect } = this.gate;
+    // A deposed leader also finds other regions ahead of it: they have its successor's changes.
+    if (isSuspect && conditionOf(info) === "open" && !this.#deps.hasLease())
+      return new ReplicationError("NO_LEADER", "this node may no longer lead its region");
+    return historyRefusal(info, isSuspect, this.#recovery.delay);
   }
 
   problemWith(region: RegionId): HistoryProblem | undefined {

@@ -195,6 +195,7 @@ export class MultiRegionMode extends RaftMode {
       streamer: this.#streamer,
       metrics: this.#metrics,
       isFirstLeader: this.#isFirstLeader,
+      hasLease: () => this.core.view(this.host.state()).hasLease(),
       info: () => this.#info as RegionInfo,
       applied: () => this.host.applied().index,
       propose: this.#propose,

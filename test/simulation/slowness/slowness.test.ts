@@ -26,6 +26,10 @@ describe.each(MODES)("slow and failed parts in %s", (mode) => {
   });
 });
 
+it("a deposed leader does not take its successor's changes for a loss of data", async () => {
+  expect((await runSeed("multi_region", 64)).violations).toEqual([]);
+});
+
 it.each([
   {
     title: "voters that skip the leader's lease",
