@@ -104,7 +104,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: "MR-14 a tombstone is collected by age alone",
-    seed: 9,
+    seed: 20,
     machine: { mayForget: always },
   },
 ];
