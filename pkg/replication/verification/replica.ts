@@ -13,6 +13,7 @@ import {
 } from "../ports/index.js";
 import type { Divergence } from "../replicator.js";
 import type { KeptCopy, SetAside } from "../set-aside/index.js";
+import { awaitsVersion } from "../upgrade/application-rules.js";
 import { majorityChecksums, NO_CHECKSUM, placeholderChecksum } from "./core/judge.js";
 import { VERIFY_LIMITS } from "./core/limits.js";
 import type { Marker, VerifyAnswers, VerifyQuery, VerifyReply } from "./core/messages.js";
@@ -90,6 +91,8 @@ interface Waiting {
 export class Replica {
   readonly #deps: ReplicaDeps;
   #pinned: PinnedContent | undefined;
+  /** The last marker at which a migration was pending. It may run before the leader asks. */
+  #unmigratedMarker: LogIndex | undefined;
   #waiting: Waiting[] = [];
   readonly #divergence: DivergenceDiagnosis;
   #idle: Cancel | undefined;
@@ -228,6 +231,7 @@ export class Replica {
     let content = false;
     const digest = await this.#digest();
     this.resultsShard = digest?.resultsShard;
+    if (awaitsVersion(this.#deps.evidence?.level.current)) this.#unmigratedMarker = index;
     try {
       content = (await stateMachine.content?.fix())?.index === index;
     } catch (error) {
@@ -332,7 +336,8 @@ export class Replica {
   #evidence(index: LogIndex): VerifyAnswers["outcomes"] {
     const { evidence } = this.#deps;
     if (evidence === undefined) throw new Error("this state machine records no outcomes");
-    return readEvidence(evidence, index);
+    const found = readEvidence(evidence, index);
+    return this.#unmigratedMarker === index ? { ...found, awaitsVersion: true } : found;
   }
 
   /** A diverged replica stays listed while it is unreachable. */
