@@ -108,7 +108,7 @@ export class InitialLevel {
     this.#release();
   }
 
-  /** Each term chooses anew, because the entry of an earlier one may have been truncated. */
+  /** Each term chooses again, because the entry of an earlier one may have been truncated. */
   #current(): Choice | undefined {
     const term = this.#deps.term();
     if (term === (this.#choice?.term ?? null)) return this.#choice;

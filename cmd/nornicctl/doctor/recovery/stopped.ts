@@ -67,11 +67,11 @@ export async function planStopped(context: Context): Promise<Plan | undefined> {
   if (lost !== undefined)
     return planQuorumLoss(sides.node, info(), (await survey(context, info())) ?? [], lost);
   if (sides.conflicts.length > 0) {
-    const rivals = sides.conflicts.map(({ peer }) => peer);
+    const conflictingPeers = sides.conflicts.map(({ peer }) => peer);
     const reports = (await survey(context, info())) ?? [];
     return planFork(
       sides,
-      reports.some(({ nodeId, isLeader }) => isLeader && rivals.includes(nodeId)),
+      reports.some(({ nodeId, isLeader }) => isLeader && conflictingPeers.includes(nodeId)),
     );
   }
   return (

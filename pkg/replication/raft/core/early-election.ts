@@ -18,7 +18,7 @@ export function requestedPromiseMs({ options }: Turn): number {
   return Math.ceil((leaseMs * electionTicks) / (electionTicks - driftTicks));
 }
 
-/** RA-5, RA-48: the ticks after the last leader contact during which this node elects nobody. */
+/** RA-5, RA-48: the ticks after the last leader contact during which this node refuses votes. */
 export function stickinessTicks({ s, options, rules }: Turn): number {
   const { electionTicks, heartbeatTicks } = options.ticks;
   if (s.suspicion === null || s.promiseMs === null) return electionTicks;

@@ -42,11 +42,13 @@ function contestants(entity: Entity, name: string, register: Register): readonly
   if (isConflicted(register)) return register.versions;
   const claim = register.versions.find(({ guarded }) => guarded);
   if (claim === undefined) return [];
-  const rivals = rivalsOf(entity, name, claim).filter(({ origin }) => origin !== claim.origin);
-  return byOrigin([claim, ...rivals.map((one) => ({ ...one, value: undefined }))]);
+  const competing = competingWith(entity, name, claim).filter(
+    ({ origin }) => origin !== claim.origin,
+  );
+  return byOrigin([claim, ...competing.map((one) => ({ ...one, value: undefined }))]);
 }
 
-function rivalsOf(entity: Entity, name: string, claim: Version): readonly Version[] {
+function competingWith(entity: Entity, name: string, claim: Version): readonly Version[] {
   if (name.startsWith(PROPERTY_CLAIM)) {
     // An increment replaces no version, so its claim records the assignments that it saw.
     const seen = (claim.value as JsonObject | null)?.seen as JsonObject | undefined;
