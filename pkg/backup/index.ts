@@ -7,7 +7,7 @@
  * the object names, loads its last snapshot before the target and replays the segments after it.
  * `ownership` decides which writer may open a timeline.
  *
- * Only `stores` touches the machine. See docs/architecture/wal.md for the rules.
+ * Only `stores` touches the machine. See docs/architecture/wal.md for the design.
  */
 
 export { Archiver, type ArchiveSchedule } from "./archive/archiver.js";

@@ -26,6 +26,7 @@ const pages = [
   "README.md",
   "CHANGELOG.md",
   ...files("pkg", /\.md$/),
+  ...files("cmd", /\.md$/),
   ...files("test", /\.md$/),
   ...files("docs", /\.md$/),
   ...files("examples", /\.md$/),

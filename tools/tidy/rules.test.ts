@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { readSources } from "./sources.js";
 
-/** A rule is a list item `- **LG-4** …` in a chapter of docs/architecture. */
+/** A rule is a list item `- **LG-4** …` in the SPEC.md beside a package. */
 const DEFINITION = /(?<=^- \*\*)[A-Z]{2}-\d+(?=\*\*)/gm;
 /** The title of a rule's test begins with one or more ids. */
 const TITLE = /(?<=[`"'])[A-Z]{2}-\d+\b[^`"'\n]*/g;
@@ -13,7 +13,7 @@ const CITATION = /\b(?:(?!FC-)[A-Z]{2}-\d+|D\d{1,2})\b/g;
 
 const idsIn = (text: string): string[] => text.match(CITATION) ?? [];
 
-const rules = readSources(["docs/architecture"], /\.md$/).flatMap(
+const rules = readSources(["pkg", "cmd", "test"], /SPEC\.md$/).flatMap(
   ({ text }): string[] => text.match(DEFINITION) ?? [],
 );
 const defined = new Set(rules);

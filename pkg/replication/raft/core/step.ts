@@ -28,7 +28,7 @@ import { onDisk, onPropose, onStop } from "./writes.js";
 
 /**
  * Raft as a pure function of state and input. It implements rules RA-1 to RA-28 of
- * `docs/architecture/raft.md`.
+ * `../SPEC.md`.
  */
 export interface RaftCore {
   readonly initial: RaftState;
