@@ -120,18 +120,17 @@ it(`${PAGE}: explain identifies a slow disk`, requires("curl", "strace"), async 
 });
 
 it("docs/operations/upgrade.md: its commands work on a single node", requires("curl"), async () => {
-  for (const [, step] of upgrading.steps((one) => upgrading.titleOf(one) !== "Downgrade"))
-    await upgrading.follow(step);
+  for (const [, step] of upgrading.steps()) await upgrading.follow(step);
 });
 
-it("docs/operations/upgrade.md: the downgrade reverts a converted store", async () => {
+it("docs/releases/0.3.0.md: the downgrade reverts a converted store", async () => {
   const dataDir = unpackReleased("12f5ee3", "standalone", path.join(folder, "released"));
   const format = () => Number(storeFormat(path.join(dataDir, "graph.db")));
   const released = format();
   await (await startNornicd({ dataDir })).kill("SIGTERM");
   expect(format()).toBe(200 + released);
   const shells = () => [{ substitutions: [["DIR", dataDir] as const] }];
-  const page = new Runbook("docs/operations/upgrade.md", { cwd: folder, shells });
+  const page = new Runbook("docs/releases/0.3.0.md", { cwd: folder, shells });
   for (const [, step] of page.steps((one) => page.titleOf(one) === "Downgrade"))
     await page.follow(step);
   expect(format()).toBe(released);
