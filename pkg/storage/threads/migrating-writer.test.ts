@@ -3,6 +3,7 @@ import { Entries } from "../../../test/contract/entries.js";
 import { VirtualTime } from "../../../test/support/index.js";
 import { deferred } from "../../base/index.js";
 import { type Entry, type StateMachine, StateMachineError } from "../../replication/ports/index.js";
+import { nextTick, systemTimers } from "../../runtime/node/time.js";
 import { createMemoryStorage, type MemoryStorage } from "../memory/memory-storage.js";
 import { MigratingWriter } from "./migrating-writer.js";
 
@@ -30,6 +31,7 @@ beforeEach(async () => {
   migrationError = undefined;
   writer = new MigratingWriter({
     timers: time,
+    clock: time,
     later: (run) => void time.soon(run),
     local: () => writerIn("here"),
     worker: () => writerIn("apart"),
@@ -100,6 +102,28 @@ describe("a writer that shares its thread", () => {
     expect(history).toEqual(["here opens"]);
     expect(await time.run(applying, LIMIT)).toHaveLength(2);
     expect(history).toEqual(["here opens", "here 1,2"]);
+  });
+
+  it("WI-3 yields to the event loop during a backlog of short batches, and keeps their order", async () => {
+    writer = new MigratingWriter({
+      timers: systemTimers,
+      // Each batch takes 4 ms.
+      clock: { monotonicMs: () => 4 * history.length },
+      later: nextTick,
+      local: () => writerIn("here"),
+      worker: () => writerIn("apart"),
+      reader: () => ({ content: {} as never, snapshot: () => storage.snapshot() }),
+    });
+    writer.share();
+    const applied: number[] = [];
+    const atNextTurn = new Promise((resolve) => setImmediate(() => resolve(applied.length)));
+    const drain = async () => {
+      for (let left = 20; left > 0; left -= 1)
+        for (const { index } of await apply(entries(1))) applied.push(index);
+    };
+    await Promise.all([drain(), drain()]);
+    expect(await atNextTurn).toBe(3);
+    expect(applied).toEqual(Array.from({ length: 40 }, (_, at) => at + 1));
   });
 
   it("ST-78 migrates before a long batch, and keeps batches in order", async () => {

@@ -6,7 +6,7 @@ import {
   type StateMachine,
   StateMachineError,
 } from "../../replication/ports/index.js";
-import type { Cancel, Timers } from "../../runtime/index.js";
+import type { Cancel, Clock, Timers } from "../../runtime/index.js";
 import { APPLY_AHEAD_MAX } from "../../state-machine/state-machine-port.js";
 import type { Slices } from "../apply/slices.js";
 import type { CachedRequest } from "../apply/state-engine.js";
@@ -20,6 +20,8 @@ import type { BackgroundReader, StorageWriter } from "./local-writer.js";
 const RETURN_DELAY_MS = 10_000;
 /** The delay doubles with each migration, up to this limit. */
 const RETURN_DELAY_MS_MAX = 640_000;
+/** Time after which consecutive short batches yield to the event loop. */
+const INLINE_MS_MAX = 10;
 
 type Results = readonly ApplyResult[];
 
@@ -40,6 +42,7 @@ export interface WriterFactory {
    */
   reader(commit: () => Awaitable<Position>): Pick<BackgroundReader, "content" | "snapshot">;
   readonly timers: Timers;
+  readonly clock: Pick<Clock, "monotonicMs">;
   /** Runs a callback after the thread's other queued work. */
   later(run: () => void): void;
 }
@@ -59,7 +62,7 @@ export class MigratingWriter implements StorageWriter {
   #local: InlineWriter | undefined;
   #worker: DetachableWriter | undefined;
   #isShared = false;
-  /** Resolves when the migration or incrementally applied batch in progress ends. Never rejects. */
+  /** Resolves when the migration, incremental batch or yield in progress ends. Never rejects. */
   #busy: Promise<void> | undefined;
   /** Calls in flight. The writer does not migrate until they finish. */
   #callsInFlight = 0;
@@ -71,6 +74,8 @@ export class MigratingWriter implements StorageWriter {
   #longCallsInFlight = 0;
   /** The worker has received a large entry during this delay. A migration would lose its caches. */
   #isLoading = false;
+  /** Time spent on short batches since the writer last yielded. */
+  #inlineMs = 0;
   #returnDelayMs = RETURN_DELAY_MS;
   #cancelReturn: Cancel | undefined;
 
@@ -148,14 +153,33 @@ export class MigratingWriter implements StorageWriter {
     const call: WriterCall<Results> = ({ machine }) => machine.applyBatch(entries);
     this.#isLoading ||= this.#local === undefined && hasBulkEntry(entries);
     if (!this.#isShared || this.#local === undefined) return this.#invoke(call);
+    const startMs = this.#factory.clock.monotonicMs();
     const applied = this.#local.applyIfShort(entries);
     if (applied === undefined) return this.#runLong(call);
-    return "next" in applied ? await this.#exclusively(() => this.#slice(applied)) : applied;
+    if ("next" in applied) return await this.#exclusively(() => this.#slice(applied));
+    this.#inlineMs += this.#factory.clock.monotonicMs() - startMs;
+    if (this.#inlineMs >= INLINE_MS_MAX) this.#yield();
+    return applied;
+  }
+
+  /**
+   * The result of one batch triggers the next without a turn of the event loop, so a backlog would
+   * otherwise delay heartbeats until all of it was applied.
+   */
+  #yield(): void {
+    this.#inlineMs = 0;
+    this.#busy = this.#nextTurn().then(() => {
+      this.#busy = undefined;
+    });
+  }
+
+  #nextTurn(): Promise<void> {
+    return new Promise((resolve) => void this.#factory.timers.soon(resolve));
   }
 
   async #slice(slices: Slices<Results>): Promise<Results> {
     for (;;) {
-      await new Promise<void>((resolve) => void this.#factory.timers.soon(resolve));
+      await this.#nextTurn();
       const next = slices.next();
       if (next.done) return next.value;
     }

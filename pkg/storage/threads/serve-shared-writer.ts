@@ -1,6 +1,6 @@
 import type { MessagePort } from "node:worker_threads";
 import type { StateMachine } from "../../replication/ports/index.js";
-import { nextTick, systemTimers } from "../../runtime/node/time.js";
+import { nextTick, systemClock, systemTimers } from "../../runtime/node/time.js";
 import { BackgroundReader, LocalWriter } from "./local-writer.js";
 import { MigratingWriter } from "./migrating-writer.js";
 import { serveWriter, toWriterDeps } from "./serve-writer.js";
@@ -23,6 +23,7 @@ export function serveSharedWriter<Setup>(
     worker: () => new WorkerWriter(deps),
     reader: (commit) => new BackgroundReader(deps, commit),
     timers: systemTimers,
+    clock: systemClock,
     later: nextTick,
   });
   serveWriter(data.control, writer, {
