@@ -30,6 +30,10 @@ it("a deposed leader does not take its successor's changes for a loss of data", 
   expect((await runSeed("multi_region", 64)).violations).toEqual([]);
 });
 
+it("HA-46 earlier failed promotions do not prolong the wait for a primary that cannot dial", async () => {
+  expect((await runSeed("ha_standby", 1679)).violations).toEqual([]);
+});
+
 it.each([
   {
     title: "voters that skip the leader's lease",

@@ -186,12 +186,16 @@ export function advancePromotion(turn: Turn): void {
 function backOff(turn: Turn, attempt: PromotionAttempt): void {
   const { s, options } = turn;
   const nodes = options.peers.length + 1;
-  s.claimAfter = s.now + options.ticks.failoverTicks * (1 + s.failedClaims) + 2 * nodes;
-  if (options.arbiter !== "lease" || s.follow === null || !attempt.fenced.has(s.follow.primary))
-    return;
-  s.follow = { ...s.follow, wasDeferredTo: true };
+  const { follow } = s;
+  const defersToPrimary =
+    options.arbiter === "lease" && follow !== null && attempt.fenced.has(follow.primary);
+  // The primary is prompted to resume, so earlier failed attempts are no reason to wait longer.
+  const timeouts = defersToPrimary && follow.wasDeferredTo !== true ? 2 : 1 + s.failedClaims;
+  s.claimAfter = s.now + options.ticks.failoverTicks * timeouts + 2 * nodes;
+  if (!defersToPrimary) return;
+  s.follow = { ...follow, wasDeferredTo: true };
   // HA-39: a query in the granted epoch lets the fenced primary reacquire the lease at once.
-  send(turn, s.follow.primary, { kind: "position_query", epoch: s.hard.term, id: attempt.id });
+  send(turn, follow.primary, { kind: "position_query", epoch: s.hard.term, id: attempt.id });
 }
 
 function fence(turn: Turn, attempt: PromotionAttempt, promotionReason: PromotionReason): void {
