@@ -3,6 +3,12 @@ import type { LogIndex, Term } from "../../base/index.js";
 /** A follower that lags and applies nothing for this long is stalled, in milliseconds. */
 const STALL_MS = 5_000;
 
+/**
+ * A connection that outlasts a partition first delivers the heartbeats that were queued during it,
+ * with old commit indexes. This is the time allowed for them to drain, in milliseconds.
+ */
+const DRAIN_MS = 200;
+
 /** A node's position relative to its leader. */
 export interface ReplicaPosition {
   readonly term: Term;
@@ -28,6 +34,10 @@ export class CatchUp {
   #contactTerm: Term | null = null;
   #target: LogIndex | null = null;
   #progressMs = 0;
+  #lastContactTerm: Term | null = null;
+  #drainedMs = Number.NEGATIVE_INFINITY;
+  /** The leader's commit index after the queued heartbeats were received. */
+  #drainedCommit = 0;
 
   /** Records the node's current position. Called after every step of the replication protocol. */
   observe(position: ReplicaPosition, nowMs: number): void {
@@ -35,7 +45,14 @@ export class CatchUp {
     const before = this.#position;
     const wasLagging = before !== undefined && before.applied < (before.leaderCommit ?? 0);
     if (!wasLagging || applied !== before.applied) this.#progressMs = nowMs;
-    if (leaderCommit !== null && term !== this.#contactTerm) this.#target = leaderCommit;
+    if (leaderCommit !== null && term !== this.#contactTerm) {
+      const isResumed = term === this.#lastContactTerm && !position.leads;
+      this.#target = leaderCommit;
+      this.#lastContactTerm = term;
+      this.#drainedMs = isResumed ? nowMs + DRAIN_MS : nowMs;
+      this.#drainedCommit = leaderCommit;
+    }
+    if (leaderCommit !== null && nowMs < this.#drainedMs) this.#drainedCommit = leaderCommit;
     this.#contactTerm = leaderCommit === null ? null : term;
     this.#position = position;
   }
@@ -59,6 +76,8 @@ export class CatchUp {
       const seconds = Math.floor(idleMs / 1_000);
       return `stalled at entry ${applied} for ${seconds} s; the leader has committed ${leaderCommit}`;
     }
-    return applied < this.#target ? `catching up: applied ${applied} of ${this.#target}` : null;
+    if (applied < this.#drainedCommit)
+      return `catching up: applied ${applied} of ${this.#drainedCommit}`;
+    return nowMs < this.#drainedMs ? "catching up: contact with the leader has just resumed" : null;
   }
 }

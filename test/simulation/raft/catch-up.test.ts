@@ -39,21 +39,23 @@ describe("a follower that catches up", () => {
     ["emptied", "a snapshot", { segmentBytesMax: 2_048 }],
     ["restarted", "the log", WHOLE_LOG],
     ["partitioned", "the log", WHOLE_LOG],
+    ["partitioned with its connection open", "the log", WHOLE_LOG],
   ])("RB-15 %s, from %s: is not ready before it has the leader's commit", async (how, _, swarm) => {
     const script = new Script(swarm);
     const { leader, followers } = await script.start();
     const follower = followers[0] as Machine;
-    if (how === "partitioned") script.cutOff(follower);
+    const isPartitioned = how.startsWith("partitioned");
+    const hasOldHeartbeats = how.endsWith("open");
+    if (isPartitioned) script.cutOff(follower);
     else follower.end("kill");
     await load(script, leader);
     await script.elections(4);
     const committed = stateOf(leader)?.hard.commit as number;
     if (how === "emptied") follower.wipe();
-    // An open connection would first deliver old heartbeats, with an old commit index.
-    script.network.reset(leader.id, follower.id);
+    if (!hasOldHeartbeats) script.network.reset(leader.id, follower.id);
     script.heal();
     follower.disk.syncDelayMs = 20;
-    if (how !== "partitioned") await restart(script, follower);
+    if (!isPartitioned) await restart(script, follower);
     let behind = 0;
     for (let ms = 0; ; ms += 2) {
       expect(ms).toBeLessThan(20_000);
@@ -62,7 +64,9 @@ describe("a follower that catches up", () => {
       if (seen.appliedIndex < committed && seen.leaderId !== null) {
         behind += 1;
         expect(seen).toMatchObject({ ready: false, healthy: false });
-        expect(seen.lagEntries).toBeGreaterThanOrEqual(committed - seen.appliedIndex);
+        // Lag is measured against the last heartbeat received.
+        if (!hasOldHeartbeats)
+          expect(seen.lagEntries).toBeGreaterThanOrEqual(committed - seen.appliedIndex);
       }
       await script.time.advance(2);
     }
