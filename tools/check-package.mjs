@@ -1,4 +1,4 @@
-// Checks what would be published: the file list, the entry points, their types and the links.
+// Checks what would be published: the file list, the entry points, the links and the examples.
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import path from "node:path";
@@ -6,6 +6,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { publint } from "publint";
 import { formatMessage } from "publint/utils";
 import { brokenLinks } from "./broken-links.mjs";
+import { exampleErrors } from "./manual-examples.mjs";
 import { npmCommand } from "./programs.mjs";
 import { tryPackedConsole } from "./try-console.mjs";
 
@@ -30,7 +31,8 @@ for (const file of files) {
   if (!expected.test(file) || /\.test\./.test(file)) problems.push(`stray file: ${file}`);
 }
 
-problems.push(...brokenLinks(files, (file) => readFileSync(path.join(root, file), "utf8")));
+const read = (file) => readFileSync(path.join(root, file), "utf8");
+problems.push(...brokenLinks(files, read), ...exampleErrors(root, files, read));
 
 /** The files of one `exports` entry, under all its conditions. */
 const filesOf = (entry) =>
