@@ -1,3 +1,4 @@
+import { isError } from "../base/built-ins.js";
 import type { Clock } from "../runtime/index.js";
 import type { VerificationState, VerifyReport } from "./admin-api.js";
 
@@ -44,7 +45,7 @@ export class VerificationRunner {
       this.#last = { running: false, report };
       return report;
     } catch (error) {
-      this.#last = { running: false, error: error instanceof Error ? error.message : "failed" };
+      this.#last = { running: false, error: isError(error) ? error.message : "failed" };
       throw error;
     } finally {
       this.#current = undefined;

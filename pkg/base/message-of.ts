@@ -1,4 +1,6 @@
+import { isError } from "./built-ins.js";
+
 /** The message of a caught value, which need not be an `Error`. */
 export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
+  return isError(error) ? error.message : String(error);
 }

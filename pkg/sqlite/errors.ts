@@ -1,3 +1,4 @@
+import { isError } from "../base/built-ins.js";
 import { type ErrorCode, ReplicationError } from "../replication/errors.js";
 import { StateMachineError } from "../replication/ports/state-machine.js";
 
@@ -33,7 +34,7 @@ export function sqliteCodeOf(error: unknown): string | undefined {
 
 /** Converts better-sqlite3's error for a faulty statement. Other errors are returned unchanged. */
 export function toStatementError(error: unknown): unknown {
-  if (!(error instanceof Error)) return error;
+  if (!isError(error)) return error;
   const code = sqliteCodeOf(error);
   if (code !== undefined && DETERMINISTIC.test(code)) return new SqliteError(code, error.message);
   const isBinding = /^(Too (few|many) parameter|Missing named parameter)/.test(error.message);
@@ -55,7 +56,7 @@ export function toRejection(thrown: unknown): Rejection | undefined {
 export function fromRejection(rejection: Rejection): Error {
   const [prefix, code] = /^(SQLITE_[A-Z_]+): /.exec(rejection.message) ?? [""];
   if (code !== undefined) return new SqliteError(code, rejection.message.slice(prefix.length));
-  if (rejection instanceof Error) return rejection;
+  if (isError(rejection)) return rejection;
   return new ReplicationError(rejection.code, rejection.message);
 }
 

@@ -1,3 +1,4 @@
+import { isError } from "../base/built-ins.js";
 import { deferred } from "../base/index.js";
 import { ReplicationError } from "../replication/errors.js";
 import type { Replicator, ReplicatorEvent } from "../replication/replicator.js";
@@ -120,7 +121,7 @@ export class LeaderTasks {
       error instanceof ReplicationError &&
       ["NOT_LEADER", "NO_LEADER", "NO_STANDBY", "COMMIT_UNKNOWN"].includes(error.code);
     const text = `A leader task failed, and restarts in 1 s if this node still leads: ${error}`;
-    const stack = error instanceof Error ? error.stack : undefined;
+    const stack = isError(error) ? error.stack : undefined;
     this.#deps.logger.log(isFailover ? "warn" : "error", "leader_task_failed", text, {
       term,
       stack,

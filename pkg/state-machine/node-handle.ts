@@ -1,3 +1,4 @@
+import { isError } from "../base/built-ins.js";
 import type { AnyReplicator } from "../replication/client/index.js";
 import { ReplicationError } from "../replication/errors.js";
 import { WAIT_OPTIONS } from "../replication/options/call-options.js";
@@ -105,7 +106,7 @@ export abstract class BaseNode<Writes> implements NodeHandle<Writes> {
     const health = await this.replicator.health().catch((error: ReplicationError) => error);
     const setup = this.pendingSetup();
     if (this.#closing !== undefined) throw stopped();
-    if (!(health instanceof Error)) return whyNotServing(health) ?? setup;
+    if (!isError(health)) return whyNotServing(health) ?? setup;
     // The node is still replaying its log, or its thread is busy.
     if (health.code === "NO_LEADER" || health.code === "LAGGING") return setup ?? health.message;
     throw health;

@@ -1,3 +1,4 @@
+import { isError } from "../base/built-ins.js";
 import { type Awaitable, andThen, isPromiseLike } from "../base/index.js";
 import { ReplicationError } from "../replication/errors.js";
 import { warnOnce } from "../replication/options/checker.js";
@@ -54,7 +55,7 @@ function outputOf({ value, issues }: SchemaResult): unknown {
 
 function accept(command: unknown, verdict: unknown): unknown {
   if (verdict === false) throw new Error("validate() returned false");
-  if (verdict instanceof Error) throw verdict;
+  if (isError(verdict)) throw verdict;
   if (typeof verdict === "string" && verdict !== command) throw new Error(verdict);
   if (typeof verdict === "object" && verdict !== null) checkReport(verdict, Object(command));
   return command;
@@ -66,7 +67,7 @@ function accept(command: unknown, verdict: unknown): unknown {
  */
 function checkReport(report: object, command: object): void {
   const { error, issues } = report as SchemaResult & { readonly error?: unknown };
-  if (error instanceof Error) throw error;
+  if (isError(error)) throw error;
   const shared = Object.keys(report).filter((key) => key in command);
   const isCopy = shared.some((key) => !REPORT_FIELDS.includes(key));
   if (isCopy) return;
@@ -83,7 +84,7 @@ function refuse(cause: unknown): never {
   const rejection = rejectionOf(cause);
   if (rejection !== undefined)
     throw new ReplicationError(rejection.code, rejection.message, details);
-  const reason = cause instanceof Error ? cause.message : String(cause);
+  const reason = isError(cause) ? cause.message : String(cause);
   const message = `the command is invalid and was not sent: ${reason}`;
   throw new ReplicationError("INVALID", message, details, { cause });
 }

@@ -1,5 +1,6 @@
 import type { Duplex } from "node:stream";
 import type { FastifyReply, FastifyRequest } from "fastify";
+import { isError } from "../../base/built-ins.js";
 import { InvariantViolation, withCanonicalIntegers } from "../../base/index.js";
 import { ClientDisconnected } from "./connection-signals.js";
 import type { AdminContext } from "./context.js";
@@ -51,7 +52,7 @@ export function sendProblem(
   if (!isExpected && error.cause !== undefined) {
     context.logger.log("error", "http_unexpected", "An HTTP request failed unexpectedly", {
       method: request.method,
-      reason: thrown instanceof Error ? (thrown.stack ?? thrown.message) : String(thrown),
+      reason: isError(thrown) ? (thrown.stack ?? thrown.message) : String(thrown),
     });
   }
   if (reply.sent) return;

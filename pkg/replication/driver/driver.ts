@@ -1,3 +1,4 @@
+import { isError } from "../../base/built-ins.js";
 import { InvariantViolation, invariant, type Position } from "../../base/index.js";
 import { ReplicationError } from "../errors.js";
 import {
@@ -281,7 +282,7 @@ export class Driver<
 
   #fail(error: unknown): void {
     if (this.#failure !== undefined || this.#ended) return;
-    this.#failure = error instanceof Error ? error : new Error(String(error));
+    this.#failure = isError(error) ? error : new Error(String(error));
     this.#inputs.length = 0;
     this.#results = [];
     this.applier.cancelDelayedBatch();

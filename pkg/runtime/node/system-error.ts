@@ -1,3 +1,5 @@
+import { isError } from "../../base/built-ins.js";
+
 /** Creates an error with a `code`, like Node's system errors. */
 export function systemError(code: string, message: string, cause?: unknown): Error {
   return Object.assign(new Error(message, cause === undefined ? {} : { cause }), { code });
@@ -33,6 +35,6 @@ export function hasCode(error: unknown, code: string): boolean {
 }
 
 export function codeOf(error: unknown): string | undefined {
-  if (!(error instanceof Error) || !("code" in error)) return undefined;
+  if (!isError(error) || !("code" in error)) return undefined;
   return typeof error.code === "string" ? error.code : undefined;
 }

@@ -3,6 +3,7 @@
  * are valid at every format level.
  */
 
+import { isPlainObject } from "../../base/built-ins.js";
 import { STORAGE_LIMITS } from "../limits.js";
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -13,8 +14,7 @@ const PLAIN_KEY = /^(?!\$|__proto__$|constructor$|prototype$)[ -~]+$/;
 
 export function isPlainMap(value: unknown): value is Fields {
   if (typeof value !== "object" || value === null || Array.isArray(value)) return false;
-  const prototype = Object.getPrototypeOf(value);
-  return prototype === null || prototype === Object.prototype;
+  return isPlainObject(value);
 }
 
 /** The characters that such a creation counts toward the size of its command; otherwise NaN. */

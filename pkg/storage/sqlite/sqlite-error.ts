@@ -1,4 +1,5 @@
 import { closeSync, openSync, unlinkSync, writeFileSync } from "node:fs";
+import { isError } from "../../base/built-ins.js";
 import { isNoSpace } from "../../base/index.js";
 import { StateMachineError } from "../../replication/ports/index.js";
 import { isSqliteCorruption } from "../integrity/corruption.js";
@@ -16,7 +17,7 @@ export function toStateMachineError(
   if (typeof code !== "string" || !code.startsWith("SQLITE_")) return error;
   const isFull =
     code === "SQLITE_FULL" || (code.startsWith("SQLITE_IOERR") && isDiskFull(path, write));
-  const message = `${path}: ${error instanceof Error ? error.message : code} (${code})`;
+  const message = `${path}: ${isError(error) ? error.message : code} (${code})`;
   const otherCode = isSqliteCorruption(error) ? "STORAGE_DAMAGED" : "STORAGE_FAILED";
   return new StateMachineError(isFull ? "STORAGE_FULL" : otherCode, message, { cause: error });
 }

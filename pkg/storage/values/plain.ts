@@ -1,3 +1,4 @@
+import { isMap as isAnyMap, isDate, isPlainObject } from "../../base/built-ins.js";
 import { ValueError } from "./error.js";
 import { Float, integer } from "./numbers.js";
 import { PointValue } from "./point.js";
@@ -102,12 +103,11 @@ function fromObject(plain: object, path: string, depth: number): Value {
   const map = new Map<string, Value>();
   const add = (key: string, item: unknown): unknown =>
     map.set(key, isSimple(item) ? item : fromPlain(item, `${path}.${key}`, depth));
-  const prototype: unknown = Object.getPrototypeOf(plain);
-  if (prototype === Object.prototype || prototype === null)
+  if (isPlainObject(plain))
     for (const key of Object.keys(plain)) add(key, (plain as Record<string, unknown>)[key]);
   else if (CLASSES.some((known) => plain instanceof known)) return plain as Value;
-  else if (plain instanceof Date) return fromDate(plain, path);
-  else if (plain instanceof Map) for (const [key, item] of plain) add(String(key), item);
+  else if (isDate(plain)) return fromDate(plain, path);
+  else if (isAnyMap(plain)) for (const [key, item] of plain) add(String(key), item);
   else
     throw new ValueError(
       "TYPE",

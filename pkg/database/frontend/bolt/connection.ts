@@ -1,4 +1,5 @@
 import type { Duplex } from "node:stream";
+import { isError } from "../../../base/built-ins.js";
 import { BoundedQueue, type Deferred, deferred, InvariantViolation } from "../../../base/index.js";
 import type { RuntimeDeps } from "../../../runtime/index.js";
 import type { ReplicationError, RequestMemory } from "../../service/index.js";
@@ -291,7 +292,7 @@ export class BoltConnection {
         throw error;
       });
     this.#deps.logger.log("error", "bolt_failed", "A Bolt request failed unexpectedly", {
-      reason: error instanceof Error ? (error.stack ?? error.message) : String(error),
+      reason: isError(error) ? (error.stack ?? error.message) : String(error),
     });
   }
 

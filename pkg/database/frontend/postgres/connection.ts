@@ -1,4 +1,5 @@
 import type { Duplex } from "node:stream";
+import { isError } from "../../../base/built-ins.js";
 import { type Deferred, deferred, InvariantViolation } from "../../../base/index.js";
 import type { Cancel, Random, RuntimeDeps } from "../../../runtime/index.js";
 import {
@@ -182,7 +183,7 @@ export class PostgresConnection {
       this.#deps.timers.soon(() => {
         throw error;
       });
-    const reason = error instanceof Error ? (error.stack ?? error.message) : String(error);
+    const reason = isError(error) ? (error.stack ?? error.message) : String(error);
     this.#deps.logger.log("error", "postgres_failed", "An SQL request failed unexpectedly", {
       reason,
     });

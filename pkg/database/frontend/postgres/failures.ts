@@ -1,3 +1,4 @@
+import { isError } from "../../../base/built-ins.js";
 import { type ErrorCode, ReplicationError } from "../../service/index.js";
 import { SqlError, type SqlErrorDetails } from "../../session/sql/index.js";
 
@@ -38,7 +39,7 @@ const SQLSTATE = /^[0-9A-Z]{5}$/;
 
 /** Returns the SQLSTATE and message for an error, or undefined if the error is unexpected. */
 export function toFailure(error: unknown): Failure | undefined {
-  if (!(error instanceof Error)) return undefined;
+  if (!isError(error)) return undefined;
   if (error instanceof ReplicationError) {
     const { hint } = error.details;
     return { code: REPLICATION_ERROR_CODES[error.code], message: error.message, hint };

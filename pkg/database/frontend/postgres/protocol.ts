@@ -1,3 +1,4 @@
+import { isError } from "../../../base/built-ins.js";
 import { MEMORY_LIMITS } from "../../service/index.js";
 import type {
   SqlAction,
@@ -693,7 +694,7 @@ class PostgresProtocol {
     try {
       return yield* perform({ kind: "next", result: (opened as OpenResult).result, rowsMax });
     } catch (error) {
-      throw isCommitted && error instanceof Error ? failedAfterCommit(tag, error) : error;
+      throw isCommitted && isError(error) ? failedAfterCommit(tag, error) : error;
     }
   }
 

@@ -1,5 +1,6 @@
 /** Errors as Neo4j's clients expect them, on Bolt and on the Query API. */
 
+import { isError } from "../../../base/built-ins.js";
 import { ValueError, type ValueErrorCode } from "../../../storage/values/index.js";
 import { type ErrorCode, ReplicationError } from "../../service/index.js";
 import { withNeo4jWording } from "./violation-wording.js";
@@ -62,7 +63,7 @@ export interface Failure {
 
 /** Returns undefined if the error is unexpected. */
 export function toFailure(error: unknown): Failure | undefined {
-  if (!(error instanceof Error)) return undefined;
+  if (!isError(error)) return undefined;
   if (error instanceof ReplicationError) {
     const { hint, field } = error.details;
     const message =

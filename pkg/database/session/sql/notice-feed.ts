@@ -1,3 +1,4 @@
+import { isError } from "../../../base/built-ins.js";
 import type { Position } from "../../../base/index.js";
 import type { NotificationEffect } from "../../../storage/graph/graph.js";
 import type { Change } from "../../../storage/index.js";
@@ -87,7 +88,7 @@ export class NoticeFeed {
   /** Called when a snapshot has replaced unread changes, or the node stops. */
   #lose(ending: AbortController, error: unknown): void {
     if (this.#ending !== ending) return;
-    const reason = error instanceof Error ? error.message : "the node stops";
+    const reason = isError(error) ? error.message : "the node stops";
     const lost = [...this.#listeners];
     this.#listeners.clear();
     this.#end();

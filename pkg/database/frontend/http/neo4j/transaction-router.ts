@@ -2,6 +2,7 @@ import { idempotencyKey, singleHeader } from "../../../../admin/http/headers.js"
 import { principalOf } from "../../../../admin/http/principal.js";
 import { toReplicationError } from "../../../../admin/http/problem.js";
 import type { RouteCall } from "../../../../admin/http/route.js";
+import { isError } from "../../../../base/built-ins.js";
 import {
   type ErrorData,
   fromErrorData,
@@ -133,7 +134,7 @@ export class TransactionRouter {
       const known = toHttpError(thrown);
       const error = toReplicationError(known, true);
       if (error !== known) {
-        const reason = thrown instanceof Error ? (thrown.stack ?? thrown.message) : String(thrown);
+        const reason = isError(thrown) ? (thrown.stack ?? thrown.message) : String(thrown);
         const message = "An HTTP request failed unexpectedly";
         this.#context.logger.log("error", "http_unexpected", message, { method: "POST", reason });
       }
