@@ -4,6 +4,7 @@ import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import path from "node:path";
 import { build } from "esbuild";
+import { buildCommonJs } from "./common-js.mjs";
 import { licensesOf } from "./licenses.mjs";
 import { loadOnDemand } from "./load-on-demand.mjs";
 import { sbomOf } from "./sbom.mjs";
@@ -18,6 +19,7 @@ const PUBLISHED = {
   sqlite: "pkg/api/sqlite.ts",
   contract: "test/contract/index.ts",
   testing: "cmd/testing/index.ts",
+  "run-seed": "cmd/testing/simulator/run-seed.ts",
   "serve-node": "cmd/testing/serve-node.ts",
   "node-process": "cmd/testing/node-process.ts",
   "nornic-replication": "cmd/testing/main.ts",
@@ -165,34 +167,6 @@ function buildConsole(dist, root) {
     format: "esm",
     target: ["chrome123", "firefox120", "safari17.5"],
     banner: { js: "/* The licences of the bundled libraries are in dist/lib/LICENSES.txt. */" },
-    metafile: true,
-    logLevel: "warning",
-  });
-}
-
-/** Loaded on demand for settings that a simulated node never has. */
-const NOT_SIMULATED = ["../admin/admin-listener.js", "./restore/restore-if-empty.js"];
-
-/**
- * On most versions of Node, Jest loads only CommonJS. The server stays an ES module: this bundle
- * imports or spawns it by its relative path.
- */
-function buildCommonJs(dist, root) {
-  return build({
-    absWorkingDir: root,
-    entryPoints: ["cmd/testing/index.ts"],
-    outfile: path.join(dist, "lib/testing.cjs"),
-    bundle: true,
-    format: "cjs",
-    // It is a second copy of the replication code, which the simulator runs.
-    minify: true,
-    keepNames: true,
-    lineLimit: 200,
-    platform: "node",
-    target: "node20.19",
-    external: [...EXTERNAL, ...NOT_SIMULATED, "./serve-node.js"],
-    banner: { js: 'const ownUrl = require("node:url").pathToFileURL(__filename).href;' },
-    define: { "import.meta.url": "ownUrl" },
     metafile: true,
     logLevel: "warning",
   });

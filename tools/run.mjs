@@ -85,7 +85,7 @@ const BUILT = ["pkg", "cmd", "console", "examples", "test/contract", "test/harne
 async function build() {
   const sources = [
     ...BUILT.map((folder) => newestMs(at(folder))),
-    modifiedMs(at("tools/bundle.mjs")),
+    ...["bundle", "common-js", "load-on-demand"].map((name) => modifiedMs(at(`tools/${name}.mjs`))),
     modifiedMs(at("package-lock.json")),
   ];
   if (modifiedMs(at("dist/.built")) > Math.max(...sources)) return;

@@ -51,8 +51,8 @@ async function startChild(request: NodeRequest) {
 
 /**
  * Detects a test runner such as Jest that runs tests in a separate realm, where errors thrown by
- * Node.js are not instances of `Error`. The server relies on `instanceof Error`, so under such a
- * runner it is started in a child process.
+ * Node.js are not instances of `Error`. Such a runner may not support `import()`, so the server is
+ * started in a child process.
  */
 function isSandbox(): boolean {
   try {

@@ -37,7 +37,11 @@ export async function simulate<State extends object, Command, Result, Snapshot>(
   };
   let trace = "";
   for (let seed = first; seed < first + seeds; seed += 1) {
-    const run = await runSeed({ ...options, mode, commands, seed }, totals, trace);
+    const run = await runSeed(
+      { ...options, mode, commands, seed, globals: globalThis },
+      totals,
+      trace,
+    );
     if (run.failure !== undefined) {
       const { kind, description, cause } = run.failure;
       throw new SimulationError(kind, seed, description, cause === undefined ? {} : { cause });

@@ -37,12 +37,16 @@ export class Instance {
     );
   }
 
-  static initial({ time, random }: RunContext, definition: Definition, offsetMs = 0): Instance {
+  static initial(
+    { time, random, options }: RunContext,
+    definition: Definition,
+    offsetMs = 0,
+  ): Instance {
     const clock = {
       wallMs: () => time.wallMs() + offsetMs,
       monotonicMs: () => time.monotonicMs() + offsetMs,
     };
-    const sandbox = createSandbox(clock, random.fork(`replay-${offsetMs}`));
+    const sandbox = createSandbox(options.globals, clock, random.fork(`replay-${offsetMs}`));
     return new Instance(definition, sandbox, FIRST_VERSION);
   }
 

@@ -1,3 +1,4 @@
+import { isPromise } from "../../../pkg/base/built-ins.js";
 import { hashApplication } from "../../../pkg/state-machine/application-state.js";
 import { atVersion, FIRST_VERSION } from "../../../pkg/state-machine/at-version.js";
 import type {
@@ -104,7 +105,7 @@ export class Recording {
     try {
       const verdict = context.options.invariant?.(state, version);
       if (verdict === false) context.fail("invariant", failed());
-      if (verdict instanceof Promise) {
+      if (isPromise(verdict)) {
         verdict.catch(() => {});
         context.fail("exception", "the invariant must be synchronous");
       }

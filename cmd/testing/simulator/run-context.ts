@@ -8,6 +8,8 @@ export interface RunOptions extends SimulationOptions<object, unknown, unknown> 
   readonly seed: number;
   readonly mode: "raft" | "ha_standby" | "standalone";
   readonly commands: number;
+  /** The global object of the application, which under Jest is not that of the simulator. */
+  readonly globals: typeof globalThis;
 }
 
 export interface Failure {

@@ -82,7 +82,7 @@ export class SimHost {
     const definition = recording.instrument(
       this.name,
       this.#release,
-      createSandbox(clock, random.fork("app")),
+      createSandbox(context.options.globals, clock, random.fork("app")),
     );
     context.log(`${this.name} starts`);
     openStateMachineOn(system, definition, this.#config, { logger: this.#logger(process) }).then(

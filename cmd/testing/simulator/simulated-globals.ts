@@ -7,18 +7,18 @@ export type Sandbox = <T>(run: () => T) => T;
  * This reliably detects a state machine that reads the clock. With the real clock, replicas would
  * often read the same millisecond, and a failure could not be reproduced from its seed.
  */
-export function createSandbox(clock: Clock, random: Random): Sandbox {
+export function createSandbox(globals: typeof globalThis, clock: Clock, random: Random): Sandbox {
   const wallMs = () => clock.wallMs();
-  const simulatedDate = new Proxy(Date, {
+  const simulatedDate = new Proxy(globals.Date, {
     apply: (real) => new real(wallMs()).toString(),
     construct: (real, args, target) =>
       Reflect.construct(real, args.length === 0 ? [wallMs()] : args, target),
     get: (real, name) => (name === "now" ? wallMs : Reflect.get(real, name)),
   });
   const replacements: readonly (readonly [object, string, unknown])[] = [
-    [globalThis, "Date", simulatedDate],
-    [performance, "now", () => clock.monotonicMs()],
-    [Math, "random", () => random.below(2 ** 32) / 2 ** 32],
+    [globals, "Date", simulatedDate],
+    [globals.performance, "now", () => clock.monotonicMs()],
+    [globals.Math, "random", () => random.below(2 ** 32) / 2 ** 32],
   ];
   return (run) => {
     const originals = replacements.map(([owner, name, value]) => {

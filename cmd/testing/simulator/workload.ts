@@ -30,7 +30,7 @@ export class Workload {
     this.#context = context;
     this.#hosts = hosts;
     const random = context.random.fork("commands");
-    const sandbox = createSandbox(context.time, random);
+    const sandbox = createSandbox(context.options.globals, context.time, random);
     this.#generate = () => sandbox(() => context.options.command(random, this.version));
     this.#version = versionOf(context.options.previous ?? context.options.machine);
   }

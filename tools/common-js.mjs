@@ -1,0 +1,58 @@
+// Builds the entry points for Jest, whose `require` cannot load an ES module on most versions of
+// Node.js. They hand the ES modules to Node's own loader, so the package has one copy of its code.
+import { writeFileSync } from "node:fs";
+import path from "node:path";
+import { build } from "esbuild";
+
+const FORWARDED = ["index", "storage", "sqlite", "contract"];
+
+const LOADER = `// A test runner's sandbox replaces "process" and "node:module". The main context has the real ones.
+const main = require("node:vm").runInThisContext("globalThis");
+exports.isSandbox = main !== globalThis;
+exports.load = (file) => main.process.getBuiltinModule("module").createRequire(__filename)(file);
+exports.loadAsync = (file) => exports.isSandbox ? exports.load(__filename).loadAsync(file) : import(file);
+`;
+
+/** The plain `require` also lets bundlers and file tracers find the module. */
+const forwarderOf = (name) => `const { isSandbox, load } = require("./node-loader.cjs");
+module.exports = isSandbox ? load("./${name}.js") : require("./${name}.js");
+`;
+
+const SIMULATOR = `const { loadAsync } = require("./node-loader.cjs");
+export const runSeed = async (...args) => (await loadAsync("./run-seed.js")).runSeed(...args);`;
+
+/** The simulator would bring all the replication code with it. */
+const forwardSimulator = {
+  name: "forward-simulator",
+  setup: ({ onLoad }) => onLoad({ filter: /run-seed\.ts$/ }, () => ({ contents: SIMULATOR })),
+};
+
+/**
+ * The front of the testing entry point stays inside the sandbox, because the simulator must replace
+ * the clock of the test's own realm.
+ * @param {string} dist - the output directory
+ * @param {string} root - the checkout
+ */
+export function buildCommonJs(dist, root) {
+  writeFileSync(path.join(dist, "lib/node-loader.cjs"), LOADER);
+  for (const name of FORWARDED)
+    writeFileSync(path.join(dist, `lib/${name}.cjs`), forwarderOf(name));
+  return build({
+    absWorkingDir: root,
+    entryPoints: { testing: "cmd/testing/index.ts" },
+    outdir: path.join(dist, "lib"),
+    outExtension: { ".js": ".cjs" },
+    bundle: true,
+    format: "cjs",
+    minifyWhitespace: true,
+    lineLimit: 200,
+    platform: "node",
+    target: "node20.19",
+    external: ["./node-loader.cjs", "./serve-node.js"],
+    plugins: [forwardSimulator],
+    banner: { js: 'const ownUrl = require("node:url").pathToFileURL(__filename).href;' },
+    define: { "import.meta.url": "ownUrl" },
+    metafile: true,
+    logLevel: "warning",
+  });
+}
