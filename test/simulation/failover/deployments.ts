@@ -38,6 +38,11 @@ export async function startRaft(
   const settings = { RAFT_BOOTSTRAP: "once", RAFT_PEERS: "a:a:7688,b:b:7688,c:c:7688", ...more };
   await nodes.start(["a"], settings, leader);
   await nodes.start(["b", "c"], settings);
+  await transferToA(nodes);
+  return nodes;
+}
+
+async function transferToA(nodes: ConfiguredNodes): Promise<void> {
   const first = await nodes.leader();
   await nodes.time.advance(1_000);
   if (first !== "a")
@@ -45,24 +50,44 @@ export async function startRaft(
       (nodes.node(first).replicator as RaftReplicator).transferLeadership({ target: "a" }),
     );
   await nodes.time.advance(2_000);
-  return nodes;
 }
 
 /** Starts the regions `a` and `b`, each with one node of that name. */
 export async function startRegions(nodes = new ConfiguredNodes()): Promise<ConfiguredNodes> {
   for (const [host, other] of Object.entries({ a: "b", b: "a" })) {
-    const store = await openRegionStore(new Map(), "nornicdb", nodes.time.clock({}));
-    onTestFinished(() => store.dispose());
     const settings = {
-      MODE: "multi_region",
       RAFT_BOOTSTRAP: "true",
       REGION_ID: host,
       REMOTE_REGIONS: `${other}:${other}:7688`,
     };
-    await nodes.start([host], settings, { storage: store.storage as MemoryStorage });
+    await startRegionNode(nodes, host, settings);
   }
   await nodes.time.advance(3_000);
   return nodes;
+}
+
+/** Starts a region of `a`, `b` and `c`, led by `a`, and a second region of one node. */
+export async function startReplicatedRegion(): Promise<ConfiguredNodes> {
+  const nodes = new ConfiguredNodes();
+  const us = {
+    REGION_ID: "us",
+    REMOTE_REGIONS: "eu:e:7688",
+    RAFT_BOOTSTRAP: "once",
+    RAFT_PEERS: "a:a:7688,b:b:7688,c:c:7688",
+  };
+  for (const host of ["a", "b", "c"]) await startRegionNode(nodes, host, us);
+  await transferToA(nodes);
+  const eu = { REGION_ID: "eu", REMOTE_REGIONS: "us:a:7688", RAFT_BOOTSTRAP: "true" };
+  await startRegionNode(nodes, "e", eu);
+  await nodes.time.advance(3_000);
+  return nodes;
+}
+
+async function startRegionNode(nodes: ConfiguredNodes, host: string, settings: Settings) {
+  const store = await openRegionStore(new Map(), "nornicdb", nodes.time.clock({}));
+  onTestFinished(() => store.dispose());
+  const storage = store.storage as MemoryStorage;
+  await nodes.start([host], { MODE: "multi_region", ...settings }, { storage });
 }
 
 export async function startStandalone(): Promise<ConfiguredNodes> {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import type { ConfiguredNodes } from "../raft/configured-nodes.js";
-import { create, startPair, startRaft } from "./deployments.js";
+import { create, startPair, startRaft, startReplicatedRegion } from "./deployments.js";
 
 /** Writes twice a second through `b`, and requires that every write succeeds. */
 async function writeFor(nodes: ConfiguredNodes, seconds: number, before = () => {}) {
@@ -18,6 +18,7 @@ const handovers = ({ events }: ConfiguredNodes) =>
 
 describe.each([
   ["raft", ["a", "b", "c"], () => startRaft()],
+  ["a region", ["a", "b", "c"], () => startReplicatedRegion()],
   ["a pair", ["a", "b"], () => startPair()],
 ])("DR-22 in %s", (_name, hosts, start) => {
   it("a leader whose syncs take 1 s hands over, and writes are fast again", async () => {
