@@ -10,7 +10,6 @@ import { type Token, textOf, tokenize } from "../sqlite/sql/tokens.js";
 import type { SqlParams } from "../sqlite/values.js";
 import type { Client } from "./access.js";
 import type { HranaContext } from "./context.js";
-import { runWithoutCascade } from "./foreign-keys.js";
 import type { Allocation } from "./memory.js";
 import { bindArguments, parametersOf } from "./parameters.js";
 import type { Condition, SqlText, Statement, Step, StreamRequest } from "./requests.js";
@@ -205,7 +204,9 @@ export class Stream {
       this.#foreignKeys === "unset" && this.#context.discardedPragmas.has(this.#client);
     const run = (): Promise<ConnectionResult> => this.#connection.execute(sql, params);
     try {
-      const result = await (isGuarded ? runWithoutCascade(this.#connection, tokens, run) : run());
+      const result = await (isGuarded
+        ? this.#context.discardedPragmas.run(this.#client, this.#connection, tokens, run)
+        : run());
       const control = isPragma ? parseControl(sql) : undefined;
       if (control?.kind === "pragma") await this.#trackPragma(control.pragma, request);
       if (result.changes > 0) this.#lostCounters.delete("changes");
@@ -227,7 +228,7 @@ export class Stream {
     if (name !== "foreign_keys" || !this.isAutocommit) return;
     this.#foreignKeys = "carried";
     this.#foreignKeysRequest = request;
-    if (this.#pragmas.get(name) === 1) this.#context.discardedPragmas.delete(this.#client);
+    if (this.#pragmas.get(name) === 1) this.#context.discardedPragmas.turnOn(this.#client);
   }
 
   async #describe(sql: string, memory: Allocation): Promise<string> {

@@ -119,6 +119,20 @@ describe.each(["http", "ws"])("over %s", (scheme) => {
   });
 });
 
+it.each(["another process", "a pause"])("does not let %s make a rebuild cascade", async (cause) => {
+  const { db, connect, fire } = await serve();
+  const client = connect("http");
+  await db.batch(["INSERT INTO p VALUES (1, 'a')", "INSERT INTO c VALUES (1)"]);
+  await client.execute("PRAGMA foreign_keys = OFF");
+  if (cause === "a pause") fire(600_000);
+  else await connect("http").execute("PRAGMA foreign_keys = ON");
+  await client.execute("CREATE TABLE n AS SELECT * FROM main.p");
+  await expect(client.execute("DROP TABLE p")).rejects.toThrow("would cascade from p");
+  expect(await db.query("SELECT p FROM c")).toEqual([{ p: 1 }]);
+  await client.executeMultiple("PRAGMA foreign_keys = ON; DROP TABLE p");
+  expect(await db.query("SELECT p FROM c")).toEqual([]);
+});
+
 it("checks tokens, roles and origins, and ends the transactions of a revoked token", async () => {
   const token = (role: string) => role.padEnd(16, "x");
   const tokens = ["monitor", "read", "write"].map((role) => `${role} ${role} ${token(role)}`);
