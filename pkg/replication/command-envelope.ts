@@ -56,9 +56,16 @@ export function envelopeTail(timestamp: string, quotedId: string): string {
 /** Returns a payload with another type and data, and the same timestamp and request id. */
 export function replaceCommand(payload: Uint8Array, { type, data }: Command): Buffer {
   // Replacing text keeps the exact encoding of the other fields.
-  const text = asText(payload)
+  const given = asText(payload);
+  const base64 = asBuffer(data).toString("base64");
+  const head = CANONICAL_HEAD.exec(given)?.[0];
+  if (head !== undefined)
+    return Buffer.from(
+      `${envelopeHead(type)}"${base64}${given.slice(given.indexOf('"', head.length))}`,
+    );
+  const text = given
     .replace(/("Type"\s*:\s*)\d+/, (_, key: string) => `${key}${type}`)
-    .replace(/("Data"\s*:\s*)("[^"]*"|null)/, `$1"${asBuffer(data).toString("base64")}"`);
+    .replace(/("Data"\s*:\s*)("[^"]*"|null)/, `$1"${base64}"`);
   return Buffer.from(text);
 }
 

@@ -5,6 +5,7 @@
 
 import { crc32 } from "node:zlib";
 import { isSafeCount } from "../base/index.js";
+import type { Rejection } from "./errors.js";
 import {
   type ConnectionState,
   decodeExecution,
@@ -16,7 +17,7 @@ import { narrow, parse, type Row, type SqlParams, type SqlValue, stringify } fro
 
 export const SQLITE_COMMAND = 129;
 export const SEED_BYTES = 16;
-const HEADER_BYTES = SEED_BYTES + 4;
+export const HEADER_BYTES = SEED_BYTES + 4;
 const COMMIT_PREFIX = '["commit"';
 const CALL_PREFIX = '["call"';
 
@@ -25,6 +26,7 @@ export type CommandBody =
   | readonly [kind: "statement", sql: string, params: SqlParams, state: ConnectionState]
   | readonly [kind: "commit", result: unknown]
   | readonly [kind: "call", name: string, args: unknown]
+  | readonly [kind: "part", number: number]
   | readonly [kind: "migrate", number: number, script: string]
   | readonly [kind: "declare", version: number, functions: readonly string[], replaces: boolean]
   | readonly [kind: "chunk", checksum: string, number: number]
@@ -45,6 +47,8 @@ export type PackedResult = readonly [
   columns?: readonly string[],
   rows?: SqlValue[][],
   declaredTypes?: readonly (string | null)[],
+  /** The statement has failed under the FAIL resolution, which keeps its earlier changes. */
+  failure?: Rejection,
 ];
 
 export interface StatementResult<R = Row> {
@@ -125,7 +129,7 @@ function decodeExecuted(bytes: Buffer): SqliteCommand | undefined {
   // The entry of a very large command that has failed omits the command.
   if (data.length === 0) return { body: ["sql", []], data, chunk: undefined, execution };
   const command = decodeCommand(SQLITE_COMMAND, data);
-  return command && { body: command.body, data, chunk: undefined, execution };
+  return command && { body: command.body, data, chunk: command.chunk, execution };
 }
 
 /** The statements of a command, as far as its entry shows them. */
@@ -149,6 +153,8 @@ function isBody(body: unknown, hasChunk: boolean): body is CommandBody {
       return typeof first === "string" && Array.isArray(Object(third).toggled);
     case "call":
       return typeof first === "string";
+    case "part":
+      return isSafeCount(first) && hasChunk;
     case "migrate":
       return isSafeCount(first) && first > 0 && typeof second === "string";
     case "declare":

@@ -33,9 +33,11 @@ import { Sender } from "./sender.js";
 import { ReplicatedConnection } from "./session/connection.js";
 import type { ConnectionDeps } from "./session/deps.js";
 import { runTransaction, TRANSACTION_OPTIONS } from "./session/interactive.js";
+import type { Readers } from "./session/readers.js";
 import type { ConnectionOptions, TransactionConnection } from "./session/types.js";
 import { Setup } from "./setup.js";
 import { checkLasting, classifyWrite, needsUpgrade } from "./sql/classify.js";
+import { closedError } from "./thread.js";
 import type {
   ExecuteOptions,
   ExecuteResult,
@@ -207,6 +209,20 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
     });
   }
 
+  /** A connection whose queries run on `readers`. One that a snapshot interrupts runs again. */
+  protected connectWith(readers: Readers, options: ConnectionOptions = {}): TransactionConnection {
+    const { machine } = this.#deps;
+    const withReaders: ConnectionDeps["withReaders"] = (level, read) =>
+      this.#afterBarrier(level, () => {
+        if (machine.feed.isClosed) throw closedError();
+        return read(readers).catch((error: unknown) => {
+          if (machine.replacing === undefined) throw error;
+          return withReaders(level, read);
+        });
+      });
+    return new ReplicatedConnection({ ...this.#connectionDeps, withReaders }, options);
+  }
+
   async transaction<T>(
     name: TransactionBody<T>,
     args?: unknown,
@@ -248,7 +264,7 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
     return super.close().finally(() => this.#setupError && this.#deps.machine.close());
   }
 
-  async #afterBarrier<T>(options: QueryOptions, read: () => T): Promise<T> {
+  async #afterBarrier<T>(options: QueryOptions, read: () => T | Promise<T>): Promise<T> {
     const { machine } = this.#deps;
     if (this.#waiting !== undefined || !this.#isLocal(options) || machine.replacing)
       await this.#afterSetup(options, () => this.replicator.read(options));

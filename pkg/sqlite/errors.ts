@@ -2,7 +2,7 @@ import { isError } from "../base/built-ins.js";
 import { type ErrorCode, ReplicationError } from "../replication/errors.js";
 import { StateMachineError } from "../replication/ports/state-machine.js";
 
-/** SQLite failed a statement. The call had no effect. */
+/** SQLite failed a statement. The call had no effect, except under `OR FAIL` on a connection. */
 export class SqliteError extends Error {
   override readonly name = "SqliteError";
   readonly outcome = "not_applied";
@@ -12,6 +12,17 @@ export class SqliteError extends Error {
     message: string,
   ) {
     super(message);
+  }
+}
+
+/** A connection's write has failed while it ran, which changes the connection's counters. */
+export class FailedStatement extends SqliteError {
+  constructor(
+    code: string,
+    message: string,
+    readonly session: { readonly changes: number; readonly lastInsertRowid: bigint },
+  ) {
+    super(code, message);
   }
 }
 
@@ -26,6 +37,8 @@ export interface Rejection {
  * machine. FTS5 gives `SQLITE_CORRUPT_VTAB` for an external content table that is out of step.
  */
 const DETERMINISTIC = /^SQLITE_(ERROR|CONSTRAINT|MISMATCH|RANGE|TOOBIG|LOCKED|CORRUPT_VTAB)/;
+/** How a rejection's message carries SQLite's code, and the counters of a `FailedStatement`. */
+const CODE_PREFIX = /^(SQLITE_[A-Z_]+)(?:\((\d+),(-?\d+)\))?: /;
 
 export function sqliteCodeOf(error: unknown): string | undefined {
   const { code } = Object(error) as { readonly code?: unknown };
@@ -34,7 +47,7 @@ export function sqliteCodeOf(error: unknown): string | undefined {
 
 /** Converts better-sqlite3's error for a faulty statement. Other errors are returned unchanged. */
 export function toStatementError(error: unknown): unknown {
-  if (!isError(error)) return error;
+  if (!isError(error) || error instanceof FailedStatement) return error;
   const code = sqliteCodeOf(error);
   if (code !== undefined && DETERMINISTIC.test(code)) return new SqliteError(code, error.message);
   const isBinding = /^(Too (few|many) parameter|Missing named parameter)/.test(error.message);
@@ -47,16 +60,30 @@ export function toRejection(thrown: unknown): Rejection | undefined {
   const error = toStatementError(thrown);
   if (error instanceof SqliteError) {
     const code = error.code.startsWith("SQLITE_CONSTRAINT") ? "CONSTRAINT_VIOLATED" : "INVALID";
-    return { code, message: `${error.code}: ${error.message}` };
+    const session = error instanceof FailedStatement ? error.session : undefined;
+    const counters = session ? `(${session.changes},${session.lastInsertRowid})` : "";
+    return { code, message: `${error.code}${counters}: ${error.message}` };
   }
   if (!(error instanceof ReplicationError) || error.code === "STORAGE_FAILED") return undefined;
   return { code: error.code, message: error.message };
 }
 
 export function fromRejection(rejection: Rejection): Error {
+<<<<<<< HEAD
   const [prefix, code] = /^(SQLITE_[A-Z_]+): /.exec(rejection.message) ?? [""];
   if (code !== undefined) return new SqliteError(code, rejection.message.slice(prefix.length));
   if (isError(rejection)) return rejection;
+=======
+  const [prefix, code, changes, rowid] = CODE_PREFIX.exec(rejection.message) ?? [""];
+  const message = rejection.message.slice(prefix.length);
+  if (code !== undefined && rowid !== undefined)
+    return new FailedStatement(code, message, {
+      changes: Number(changes),
+      lastInsertRowid: BigInt(rowid),
+    });
+  if (code !== undefined) return new SqliteError(code, message);
+  if (rejection instanceof Error) return rejection;
+>>>>>>> 320de5e6 (Close the gaps between replicated SQLite, SQLite and 0.4.0)
   return new ReplicationError(rejection.code, rejection.message);
 }
 

@@ -1,7 +1,7 @@
 /**
  * The format of a command that the leader has executed before logging it. Its data is one byte that
- * says whether the `Execution` is deflated, its length in four bytes, the `Execution` as JSON, and
- * the data of the client's command.
+ * says whether the rest is deflated, the length of the `Execution` in four bytes, the `Execution` as
+ * JSON, and the data of the client's command.
  */
 
 import { deflateRawSync, inflateRawSync } from "node:zlib";
@@ -28,16 +28,23 @@ export const FLAG_DEFAULTS = {
 
 export type Flag = keyof typeof FLAG_DEFAULTS;
 
+/** The values of `last_insert_rowid()` and `changes()`. */
+export type Counters = { readonly lastInsertRowid: string; readonly changes: number };
+
 /** The part of a connection's state that a write depends on. */
-export type ConnectionState = {
-  readonly lastInsertRowid: string;
-  readonly changes: number;
+export type ConnectionState = Counters & {
   /** The flags that differ from their defaults. */
   readonly toggled: readonly Flag[];
 };
 
 /** A statement of a transaction. `ordinal` selects its random numbers, and counts reads too. */
-export type Step = readonly [sql: string, params: SqlParams, ordinal: number, timeMs: number];
+export type Step = readonly [
+  sql: string,
+  params: SqlParams,
+  ordinal: number,
+  timeMs: number,
+  afterFailure?: Counters,
+];
 
 /** The statements of a function or an interactive transaction, without reads and failed ones. */
 export interface Transcript {
@@ -61,6 +68,8 @@ export interface Execution {
   readonly transcript?: Transcript | undefined;
   /** The encoded return value that goes with the transcript. */
   readonly result?: string | undefined;
+  /** This many preceding entries hold the result and the steps; see `transcript-parts.ts`. */
+  readonly parts?: number;
   /** The command failed, and replicas only record that. */
   readonly error?: Rejection;
 }
@@ -74,21 +83,27 @@ export const DISPLACED: Rejection = {
 };
 
 export function encodeExecution(execution: Execution, data: Uint8Array): Buffer {
-  const json = Buffer.from(JSON.stringify(execution));
-  const isDeflated = json.length >= DEFLATE_BYTES_MIN;
-  const body = isDeflated ? deflateRawSync(json, { level: 1 }) : json;
-  const prefix = Buffer.allocUnsafe(PREFIX_BYTES);
-  prefix.writeUInt8(Number(isDeflated));
-  prefix.writeUInt32BE(body.length, 1);
-  return Buffer.concat([prefix, body, data]);
+  const json = JSON.stringify(execution);
+  const jsonBytes = Buffer.byteLength(json);
+  const plain = Buffer.allocUnsafe(PREFIX_BYTES + jsonBytes + data.length);
+  const isDeflated = jsonBytes >= DEFLATE_BYTES_MIN || plain.length > COMMAND_DATA_BYTES_MAX;
+  plain[0] = Number(isDeflated);
+  plain.writeUInt32BE(jsonBytes, 1);
+  plain.write(json, PREFIX_BYTES);
+  plain.set(data, PREFIX_BYTES + jsonBytes);
+  if (!isDeflated) return plain;
+  return Buffer.concat([plain.subarray(0, 1), deflateRawSync(plain.subarray(1), { level: 1 })]);
 }
 
 /** @returns undefined if the data is malformed */
-export function decodeExecution(data: Buffer): { execution: Execution; data: Buffer } | undefined {
+export function decodeExecution(bytes: Buffer): { execution: Execution; data: Buffer } | undefined {
   try {
+    const data =
+      bytes[0] === 1
+        ? Buffer.concat([bytes.subarray(0, 1), inflateRawSync(bytes.subarray(1))])
+        : bytes;
     const end = PREFIX_BYTES + data.readUInt32BE(1);
-    const body = data.subarray(PREFIX_BYTES, end);
-    const execution: Execution = JSON.parse(String(data[0] === 1 ? inflateRawSync(body) : body));
+    const execution: Execution = JSON.parse(data.toString("utf8", PREFIX_BYTES, end));
     return isSafeCount(execution.index) ? { execution, data: data.subarray(end) } : undefined;
   } catch {
     return undefined;
@@ -99,6 +114,6 @@ export function decodeExecution(data: Buffer): { execution: Execution; data: Buf
 export function withoutEffect(payload: Uint8Array, execution: Execution, original: Buffer): Buffer {
   const whole = encodeExecution(execution, original);
   const fits = whole.length <= COMMAND_DATA_BYTES_MAX;
-  const data = fits ? whole : whole.subarray(0, whole.length - original.length);
+  const data = fits ? whole : encodeExecution(execution, Buffer.alloc(0));
   return replaceCommand(payload, { type: EXECUTED_COMMAND, data });
 }

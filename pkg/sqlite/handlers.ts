@@ -67,6 +67,7 @@ function gateHandlers(writer: Writer) {
       writer.speculate((speculation) => ({
         entries: packEntries(speculation.execute(unpackEntries(packed), transaction)),
         isLocked: speculation.isLocked,
+        parts: speculation.parts,
       })),
     begin: (request: BeginRequest) => writer.speculate((one) => one.begin(request)),
     statement: (request: StatementRequest) => writer.speculate((one) => one.statement(request)),

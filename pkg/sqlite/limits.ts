@@ -56,10 +56,20 @@ export const SQLITE_LIMITS = {
   silentMs: 3_000,
   keepaliveMs: 500,
   transcriptCharsMax: 128 * MIB,
+  /** The statements of a function are held in the writer's heap, and logged in parts. */
+  functionCharsMax: 1024 * MIB,
+  partBytes: MIB,
   /** The reads of a deferred transaction that the leader repeats at its first write. */
   repeatedReadsMax: 100,
   readersMax: 256,
   idleReadersMax: 4,
+  /** The processes that run the queries of remote clients. Further queries wait. */
+  readerProcessesMax: 4,
+  /** A query that runs this long makes others use another process. */
+  slowQueryMs: 250,
+  /** How long a query may run once its connection has closed, and while it delays another. */
+  abandonedQueryMs: 1_000,
+  contendedQueryMs: 20_000,
   /** Size of the result of a connection's local read. */
   readBytesMax: 128 * MIB,
   progressMs: 100,

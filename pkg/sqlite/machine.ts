@@ -51,6 +51,8 @@ export class SqliteMachine implements StateMachine {
   readonly feed: CommandFeed;
   /** Connects the write gate to the writer thread. */
   readonly gatePort: MessagePort;
+  /** Readers in other processes, which must close the file before it is replaced or closed. */
+  otherReaders: { closeAll(): Promise<void> } | undefined;
   readonly #readers: ReaderPool;
   readonly #deps: SqliteMachineDeps;
   readonly #writer: Thread<"writer">;
@@ -230,7 +232,7 @@ export class SqliteMachine implements StateMachine {
     this.feed.close();
     this.#closeReader();
     try {
-      await this.content.close();
+      await Promise.all([this.content.close(), this.otherReaders?.closeAll()]);
       await this.#writer.calls.call("close", []);
     } finally {
       await this.#writer.stop();
@@ -277,7 +279,7 @@ export class SqliteMachine implements StateMachine {
   async #suspend(): Promise<void> {
     this.#replacing = deferred();
     this.#closeReader();
-    await this.content.interrupt();
+    await Promise.all([this.content.interrupt(), this.otherReaders?.closeAll()]);
     send<ToWriter>(this.#port, { kind: "suspended" });
   }
 

@@ -71,6 +71,9 @@ export class Setup {
         if (isRetry) await this.#deps.replicator.read("QUORUM");
         await this.#settleFirstVersion();
         await this.adoption.run();
+        // The first command of a standalone log raises its level, and so is logged before it runs.
+        if (this.#deps.replicator.mode() === "standalone" && this.#deps.machine.format().isEmpty)
+          await this.#declare();
         await this.#migrate();
         return await this.#declare();
       } catch (error) {

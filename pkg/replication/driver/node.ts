@@ -656,6 +656,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     }
     const stall = this.#gate?.stall ?? watchdog?.stall;
     if (stall === undefined || clock.monotonicMs() < this.#nextStepDownMs) return;
+    if (this.#gate?.toleratesStall) return;
     const view = this.#driver.view();
     // Detect leadership by node id, because `isLeader` stays false on a new leader until it has
     // applied its first entry.

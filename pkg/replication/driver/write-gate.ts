@@ -36,6 +36,8 @@ export interface WriteGate {
   health?(): { readonly clockSkewMs: number };
   /** Set while the gate is stuck. The node is then unhealthy, and steps down. */
   readonly stall?: string | undefined;
+  /** True while the node should keep leading despite `stall`. */
+  readonly toleratesStall?: boolean;
   /** Called before the node stops accepting proposals, to append or refuse the queued writes. */
   drain?(timeoutMs: number): Promise<void>;
 }

@@ -1,4 +1,5 @@
 import { type Deferred, deferred, type JsonValue, toLogIndex } from "../../base/index.js";
+import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import { decodeEnvelope } from "../../replication/command-envelope.js";
 import type { WriteResult } from "../../replication/driver/tickets.js";
 import type {
@@ -21,11 +22,14 @@ import { WriterCalls } from "./writer-calls.js";
 
 interface Queued extends WriteClaim {
   readonly write: GatedWrite;
+  readonly arrivedMs: number;
   /** When it stops waiting for the write lock. */
   readonly deadlineMs: number;
 }
 
 const LOCK_CHECK_MS = 50;
+/** A part of a large call has no caller. If the log refuses it, the call is displaced. */
+const PART: GatedWrite = { payload: new Uint8Array(), onResult: () => {} };
 
 /**
  * Has the leader's writer execute each write before it is logged. SQLite cannot commit a part of a
@@ -39,6 +43,8 @@ export class ExecutionGate implements WriteGate {
   readonly #lock: WriteLock;
   #append: (writes: readonly GatedWrite[]) => void = () => {};
   #queue: Queued[] = [];
+  /** The writes that the writer is executing, while they can still be logged. */
+  #executing: readonly GatedWrite[] = [];
   /** The term in which the queued work was accepted. */
   #term = 0;
   /** The last group, which the log may not show yet. */
@@ -62,6 +68,24 @@ export class ExecutionGate implements WriteGate {
     return this.#calls.stall;
   }
 
+  /**
+   * A slow write cannot be told from an endless one, and is lost if the node steps down. It may
+   * therefore finish while it delays no other write, or while its caller keeps retrying it.
+   */
+  get toleratesStall(): boolean {
+    if (this.stall === undefined || this.#executing.length === 0) return false;
+    const { clock, applyTimeoutMs, commitTimeoutMs } = this.#deps;
+    const idOf = ({ payload }: GatedWrite): string => decodeEnvelope(payload).requestId;
+    const ids = new Set(this.#executing.map(idOf).filter(Boolean));
+    const waiting = this.#queue.filter(({ write }) => write.kind === undefined);
+    const retries = waiting.filter(({ write }) => ids.has(idOf(write)));
+    if (retries.length === waiting.length && !this.#lock.hasWaiters) return true;
+    return retries.some(
+      ({ arrivedMs, timeoutMs = commitTimeoutMs }) =>
+        clock.monotonicMs() - arrivedMs < timeoutMs + applyTimeoutMs,
+    );
+  }
+
   admit<W extends GatedWrite>(writes: readonly W[], append: (writes: readonly W[]) => void): void {
     const { clock, commitTimeoutMs } = this.#deps;
     this.#append = append as (writes: readonly GatedWrite[]) => void;
@@ -74,7 +98,14 @@ export class ExecutionGate implements WriteGate {
       const claim = write.claim as WriteClaim | undefined;
       const waitMs = claim?.waitMs ?? lockWaitMs(claim?.timeoutMs ?? commitTimeoutMs);
       if (this.#drained !== undefined) write.onResult({ refused: stopping() });
-      else this.#queue.push({ ...claim, write, deadlineMs: nowMs + waitMs });
+      else
+        this.#queue.push({
+          ...STABLE_SHAPE,
+          ...claim,
+          write,
+          arrivedMs: nowMs,
+          deadlineMs: nowMs + waitMs,
+        });
     }
     this.stepped();
   }
@@ -121,7 +152,8 @@ export class ExecutionGate implements WriteGate {
     inner.tick();
     this.#calls.tick();
     // The sender must have the error before the node steps down, or it would forward the write again.
-    if (this.stall !== undefined && this.#host.isReplicated) this.#calls.abandon(notLeading());
+    if (this.stall !== undefined && this.#host.isReplicated && !this.toleratesStall)
+      this.#calls.abandon(notLeading());
     const isOverdue = clock.monotonicMs() - this.#inFlight.sinceMs >= SQLITE_LIMITS.slowStatementMs;
     // The protocol knows why the log does not advance, such as a full disk, and refuses them.
     if (isOverdue && !this.#isApplied() && this.#host.view().state !== "ready")
@@ -237,16 +269,18 @@ export class ExecutionGate implements WriteGate {
       };
       const packed = packEntries(stamped.map(toEntry));
       const transfer = [packed.bytes.buffer as ArrayBuffer];
+      this.#executing = writes;
       this.#calls.watch(
         this.#writer.call("execute", [packed, this.#lock.holder?.id], transfer),
         Math.max(...group.map(({ timeoutMs = 0 }) => timeoutMs)),
-        ({ entries, isLocked }) => {
+        ({ entries, isLocked, parts }) => {
+          this.#executing = [];
           if (!isLocked) this.#lock.holder = undefined;
           const executed = unpackEntries(entries);
-          this.#queue.unshift(...group.slice(executed.length));
-          this.#appendGroup(
-            executed.map(({ payload }, at) => ({ ...(writes[at] as GatedWrite), payload })),
-          );
+          const logged = writes.slice(0, executed.length - parts);
+          this.#queue.unshift(...group.slice(logged.length));
+          logged.splice(-1, 0, ...new Array<GatedWrite>(parts).fill(PART));
+          this.#appendGroup(logged, executed);
         },
         (error) => this.#onFailure(writes, error),
       );
@@ -254,6 +288,7 @@ export class ExecutionGate implements WriteGate {
   }
 
   #onFailure(writes: readonly GatedWrite[], error: Error): void {
+    this.#executing = [];
     this.#lock.holder = undefined;
     this.#writer.tell("discard", []);
     if (error instanceof ReplicationError) {
@@ -264,7 +299,7 @@ export class ExecutionGate implements WriteGate {
     this.#appendUnexecuted(writes);
   }
 
-  #appendGroup(writes: readonly GatedWrite[]): void {
+  #appendGroup(writes: readonly GatedWrite[], executed: readonly Entry[] = []): void {
     const { clock } = this.#deps;
     const lastIndex = this.#lastIndex() + writes.length;
     const group = { lastIndex, unanswered: writes.length, sinceMs: clock.monotonicMs() };
@@ -276,8 +311,9 @@ export class ExecutionGate implements WriteGate {
         this.#ungroupedUntilMs = clock.monotonicMs() + SQLITE_LIMITS.ungroupedMs;
     };
     this.#append(
-      writes.map((write) => ({
+      writes.map((write, at) => ({
         ...write,
+        payload: (executed[at] ?? write).payload,
         onResult: (outcome: WriteResult) => {
           observe(outcome);
           write.onResult(outcome);

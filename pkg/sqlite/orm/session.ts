@@ -37,7 +37,7 @@ export class OrmSession {
     const control = parseControl(sql);
     const isRead = control === undefined && classify(sql).isReadOnly;
     if (control === undefined && this.#connection === undefined) {
-      if (isRead)
+      if (isRead && (pragmas.size === 0 || !/pragma_/i.test(sql)))
         return { rows: await database.query<R>(sql, params, { ...options.read, rowMode }) };
       if (pragmas.size === 0)
         return database.execute<R>(sql, params, { ...options.write, rowMode });

@@ -1,8 +1,8 @@
-import { NO_POSITION } from "../../base/index.js";
+import { type Awaitable, isPromiseLike, NO_POSITION } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { KEY_REUSED } from "../../state-machine/idempotency-cache.js";
 import type { PackedResult } from "../command.js";
-import { fromRejection, SqliteError, sqliteCodeOf } from "../errors.js";
+import { FailedStatement, fromRejection, SqliteError, sqliteCodeOf } from "../errors.js";
 import type { ConnectionState } from "../execution.js";
 import { LOCKED, lockWaitMs } from "../gate/protocol.js";
 import {
@@ -21,7 +21,7 @@ import type { ConnectionDeps } from "./deps.js";
 import { LeaderTransaction } from "./leader-transaction.js";
 import { ConnectionPragmas } from "./pragmas.js";
 import { ReadSnapshot } from "./read-snapshot.js";
-import type { PooledReader } from "./reader-pool.js";
+import type { BorrowedReader } from "./readers.js";
 import type {
   Column,
   Committed,
@@ -116,6 +116,7 @@ export class ReplicatedConnection implements TransactionConnection {
       try {
         return await call();
       } catch (thrown) {
+        if (thrown instanceof FailedStatement) this.#session = thrown.session;
         const error = toSqliteError(thrown);
         if (this.#open?.leader?.hasEnded) this.#end();
         if (this.#open !== undefined && sqliteCodeOf(error) === "SQLITE_ABORT_ROLLBACK") {
@@ -130,7 +131,7 @@ export class ReplicatedConnection implements TransactionConnection {
   }
 
   async #run(info: StatementInfo, params: SqlParams): Promise<PackedResult> {
-    if (info.isReadOnly) return this.#read(hideInternal(info), params);
+    if (info.isReadOnly) return this.#read(this.#pragmas.showIn(hideInternal(info)), params);
     const { sql } = classifyWrite(info.sql);
     const open = this.#open;
     this.#checkWritable();
@@ -139,6 +140,7 @@ export class ReplicatedConnection implements TransactionConnection {
       this.#autocommit(info, params));
     const changes = info.kind === "dml" ? packed[0] : this.#session.changes;
     this.#session = { changes, lastInsertRowid: BigInt(packed[1]) };
+    if (packed[5] !== undefined) throw fromRejection(packed[5]);
     return packed;
   }
 
@@ -146,18 +148,19 @@ export class ReplicatedConnection implements TransactionConnection {
     const open = this.#open;
     if (open === undefined) return this.#withReader((one) => one.read(info, params, this.#session));
     if (open.leader !== undefined) return open.leader.execute("statement", info.sql, params);
-    open.snapshot ??= await this.#deps.withReaders(
-      this.#options.read ?? {},
-      (readers) => new ReadSnapshot(readers, open.mode !== "read"),
+    open.snapshot ??= await this.#deps.withReaders(this.#options.read ?? {}, (readers) =>
+      ReadSnapshot.open(readers, open.mode !== "read", () => this.#isClosed),
     );
     return open.snapshot.read(info, params, this.#session);
   }
 
-  #withReader(read: (reader: PooledReader) => PackedResult): Promise<PackedResult> {
-    return this.#deps.withReaders(this.#options.read ?? {}, (readers) => {
-      const reader = readers.acquire();
+  #withReader(read: (reader: BorrowedReader) => Awaitable<PackedResult>): Promise<PackedResult> {
+    return this.#deps.withReaders(this.#options.read ?? {}, async (readers) => {
+      const reader = readers.acquire(() => this.#isClosed);
       try {
-        return read(reader);
+        const result = read(reader);
+        // A reader in this thread is released before concurrent statements need one each.
+        return isPromiseLike(result) ? await result : result;
       } finally {
         readers.release(reader);
       }
@@ -295,6 +298,7 @@ function columnsOf([, , names = [], , types]: PackedResult): Column[] {
 }
 
 function toSqliteError(error: unknown): unknown {
+  if (error instanceof FailedStatement) return new SqliteError(error.code, error.message);
   if (!(error instanceof ReplicationError)) return error;
   if (error.details.verdict === LOCKED) return new SqliteError("SQLITE_BUSY", error.message);
   return fromRejection(error);

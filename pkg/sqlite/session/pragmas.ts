@@ -1,5 +1,7 @@
 import { FLAG_DEFAULTS, type Flag } from "../execution.js";
-import { isFlag, isOn } from "../sql/fixed-pragmas.js";
+import { type StatementInfo, statementsOf } from "../sql/classify.js";
+import { isConnectionPragma, isFlag, isOn, WRITER_PRAGMAS } from "../sql/fixed-pragmas.js";
+import { withShadows } from "../sql/shadow-tables.js";
 
 /** A longer timer would overflow. */
 const BUSY_MS_MAX = 2 ** 30;
@@ -17,6 +19,20 @@ export class ConnectionPragmas {
   get(name: string): number {
     if (isFlag(name)) return Number(FLAG_DEFAULTS[name] !== this.toggled.has(name));
     return name === "query_only" ? Number(this.isQueryOnly) : Math.round(this.busyMs);
+  }
+
+  /** Makes tables such as `pragma_foreign_keys` show these values, wherever the query runs. */
+  showIn(info: StatementInfo): StatementInfo {
+    if (!/pragma_/i.test(info.sql)) return info;
+    const [tokens = []] = statementsOf(info.sql);
+    const shadows = new Map<string, string>();
+    for (const token of tokens) {
+      const name = /^pragma_(.+)/.exec(token.name)?.[1] ?? "";
+      const value = isConnectionPragma(name) ? this.get(name) : WRITER_PRAGMAS.get(name);
+      const column = name === "busy_timeout" ? "timeout" : name;
+      if (value !== undefined) shadows.set(token.name, `SELECT ${value} AS ${column}`);
+    }
+    return withShadows(info, tokens, shadows);
   }
 
   set(name: string, argument: string): void {

@@ -2,11 +2,12 @@ import { createHash } from "node:crypto";
 import type { Position } from "../../base/index.js";
 import type { PackedResult } from "../command.js";
 import { SQLITE_LIMITS } from "../limits.js";
+import type { Metadata } from "../metadata.js";
 import type { StatementInfo } from "../sql/classify.js";
 import { type SqlParams, stringify } from "../values.js";
 import type { Session } from "../writer/executor.js";
 import type { LeaderTransaction } from "./leader-transaction.js";
-import type { PooledReader, ReaderPool } from "./reader-pool.js";
+import type { BorrowedReader, Readers } from "./readers.js";
 
 interface PastRead {
   readonly sql: string;
@@ -17,31 +18,39 @@ interface PastRead {
 /** The local snapshot that a transaction reads until its first write. */
 export class ReadSnapshot {
   readonly position: Position;
-  readonly #pool: ReaderPool;
-  readonly #reader: PooledReader;
+  readonly #pool: Readers;
+  readonly #reader: BorrowedReader;
   readonly #commandIndex: number;
   /** Undefined if the reads cannot be repeated on the leader. */
   #reads: PastRead[] | undefined;
 
-  constructor(pool: ReaderPool, mayWrite: boolean) {
+  private constructor(pool: Readers, reader: BorrowedReader, pinned: Metadata, mayWrite: boolean) {
+    this.position = pinned.position;
     this.#pool = pool;
-    this.#reader = pool.acquire();
+    this.#reader = reader;
+    this.#commandIndex = pinned.commandIndex;
     this.#reads = mayWrite ? [] : undefined;
+  }
+
+  static async open(
+    pool: Readers,
+    mayWrite: boolean,
+    isAbandoned: () => boolean,
+  ): Promise<ReadSnapshot> {
+    const reader = pool.acquire(isAbandoned);
     try {
-      const { position, commandIndex } = this.#reader.pin();
-      this.position = position;
-      this.#commandIndex = commandIndex;
+      return new ReadSnapshot(pool, reader, await reader.pin(), mayWrite);
     } catch (error) {
-      this.release();
+      pool.release(reader);
       throw error;
     }
   }
 
-  read(info: StatementInfo, params: SqlParams, session: Session): PackedResult {
+  async read(info: StatementInfo, params: SqlParams, session: Session): Promise<PackedResult> {
     // An error reveals something about the data too, and leaves `#reads` undefined.
     const reads = this.#reads;
     this.#reads = undefined;
-    const result = this.#reader.read(info, params, session);
+    const result = await this.#reader.read(info, params, session);
     if (reads === undefined || reads.length >= SQLITE_LIMITS.repeatedReadsMax) return result;
     reads.push({ sql: info.sql, params, digest: digestOf(result) });
     this.#reads = reads;

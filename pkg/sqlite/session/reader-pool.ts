@@ -10,9 +10,9 @@ import type { StatementInfo } from "../sql/classify.js";
 import { StatementCache } from "../sql/statement-cache.js";
 import type { SqlParams } from "../values.js";
 import type { Session } from "../writer/executor.js";
+import { type BorrowedReader, checkReaderCount, FILE_CLOSED, type Readers } from "./readers.js";
 
-/** A read-only SQLite connection, which one statement or one transaction borrows. */
-export class PooledReader {
+export class PooledReader implements BorrowedReader {
   readonly connection: Connection;
   readonly #statements = new StatementCache<Statement>();
   #session: Session = { lastInsertRowid: 0n, changes: 0 };
@@ -26,7 +26,6 @@ export class PooledReader {
     });
   }
 
-  /** Begins a read transaction. */
   pin(): Metadata {
     return this.#attempt(() => readMetadata(this.connection.exec("BEGIN")));
   }
@@ -53,7 +52,7 @@ export class PooledReader {
   }
 
   #attempt<T>(work: () => T): T {
-    if (!this.connection.open) throw lostTransaction("the node closed or replaced its file");
+    if (!this.connection.open) throw lostTransaction(FILE_CLOSED);
     try {
       return work();
     } catch (error) {
@@ -63,7 +62,8 @@ export class PooledReader {
   }
 }
 
-export class ReaderPool {
+/** Readers in the calling thread. */
+export class ReaderPool implements Readers {
   readonly #file: string;
   readonly #all = new Set<PooledReader>();
   #idle: PooledReader[] = [];
@@ -73,10 +73,7 @@ export class ReaderPool {
   }
 
   acquire(): PooledReader {
-    if (this.#all.size - this.#idle.length >= SQLITE_LIMITS.readersMax) {
-      const message = `${SQLITE_LIMITS.readersMax} read transactions are open on this node: end some`;
-      throw new ReplicationError("OVERLOADED", message);
-    }
+    checkReaderCount(this.#all.size - this.#idle.length);
     const reader = this.#idle.pop() ?? new PooledReader(this.#file);
     this.#all.add(reader);
     return reader;

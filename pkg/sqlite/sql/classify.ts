@@ -38,6 +38,7 @@ export interface StatementInfo {
   /** The tables that it inserts into or updates. */
   readonly targets: readonly string[];
   readonly callsChanges: boolean;
+  readonly usesFail: boolean;
   /** True if time functions in it are evaluated for an index, a constraint or a generated column. */
   readonly forbidsClock: boolean;
 }
@@ -57,7 +58,7 @@ const UNSUPPORTED = new Map<string, string>([
 const DML = ["insert", "replace", "update", "delete"];
 const DDL = ["create", "alter", "drop", "analyze", "reindex", "vacuum"];
 const SELECT = ["select", "values", "explain"];
-const REPLICATED_PRAGMAS = ["user_version", "application_id", "defer_foreign_keys"];
+export const REPLICATED_PRAGMAS = ["user_version", "application_id", "defer_foreign_keys"];
 
 const cache = new StatementCache<StatementInfo>();
 
@@ -125,6 +126,7 @@ function describe(sql: string, tokens: readonly Token[]): StatementInfo {
       : findLocalTable(tokens, tokens),
     targets: kind === "dml" ? targetsOf(tokens) : [],
     callsChanges: callsChanges(tokens),
+    usesFail: usesFail(tokens),
     forbidsClock: /^(alter|reindex|create (unique )?index)/.test(words),
     ...(kind === "pragma" && describePragma(tokens)),
     ...(verb === "analyze" && { maintenance: verb }),
@@ -151,7 +153,7 @@ export function verbOf(tokens: readonly Token[]): string {
   return first;
 }
 
-function isTemporary(tokens: readonly Token[]): boolean {
+export function isTemporary(tokens: readonly Token[]): boolean {
   if (/^create temp(orary)? /.test(leadingWords(tokens))) return true;
   const end = tokens.findIndex(({ word }) => [".", "(", "as", "on"].includes(word));
   return tokens[end]?.word === "." && tokens[end - 1]?.name === "temp";
@@ -195,7 +197,7 @@ function describePragma(tokens: readonly Token[]): Partial<StatementInfo> {
   if (name === "optimize" || name === "incremental_vacuum") {
     return { kind: "ddl", maintenance: name, legacyError: needsUpgrade(feature) };
   }
-  const sql = fixedPragma(name, argument);
+  const sql = fixedPragma(name, pragmaOf(tokens.filter(({ word }) => word !== "+")).argument);
   if (sql !== undefined) {
     const writeError = sql.startsWith("PRAGMA")
       ? notReplicable(`${feature} in a write`, "use query()")
@@ -221,4 +223,9 @@ export function targetsOf(tokens: readonly Token[]): string[] {
 
 export function callsChanges(tokens: readonly Token[]): boolean {
   return tokens.some(({ name }, at) => name === "changes" && tokens[at + 1]?.word === "(");
+}
+
+/** Finds the conflict resolution FAIL, in a statement, a constraint or `RAISE`. */
+export function usesFail(tokens: readonly Token[]): boolean {
+  return tokens.some(({ word }) => word === "fail");
 }

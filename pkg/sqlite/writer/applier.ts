@@ -24,12 +24,20 @@ import { type CommandContext, isPlainWrite, replayCommand, runCommand } from "./
 import { Executor } from "./executor.js";
 import { isVacuum } from "./maintenance.js";
 import { type Outcome, Requests } from "./requests.js";
+import { hasAllParts } from "./transcript-parts.js";
 
 interface Request extends CommandContext {
   readonly entry: Entry;
   readonly command: SqliteCommand;
   /** Its result, while the open transaction holds its effects from before it was logged. */
   held: string | undefined;
+}
+
+/** A command whose effects the open transaction holds from before it was logged. */
+export interface HeldCommand {
+  readonly decoded: DecodedEntry;
+  readonly command: SqliteCommand;
+  readonly result: string;
 }
 
 export interface ApplierDeps {
@@ -59,8 +67,8 @@ const DEFERRED_VIOLATION: Outcome = {
 const MALFORMED: Outcome = { code: "INVALID", text: "the command is not one of openSqlite" };
 
 /**
- * Applies log entries. Consecutive entries share a transaction, each in its own savepoint, but every
- * result is that of a separate transaction. After an exception, the applier must be discarded.
+ * Applies log entries. Consecutive entries share a transaction, but every result is that of a
+ * separate transaction. After an exception, the applier must be discarded.
  */
 export class Applier {
   readonly connection: Connection;
@@ -96,13 +104,10 @@ export class Applier {
     this.rollBack();
   }
 
-  /**
-   * @param held - see `Request`
-   * @returns false, with nothing applied, if the uploaded file must be installed first
-   */
-  apply(logged: Entry, held?: string): boolean {
+  /** @returns false, with nothing applied, if the uploaded file must be installed first */
+  apply(logged: Entry, held?: HeldCommand): boolean {
     const entry = logged.kind === "level" ? this.#raiseVersion(logged) : logged;
-    const decoded = decodeEntry(entry);
+    const decoded = held?.decoded ?? decodeEntry(entry);
     if (decoded === undefined) {
       if (entry.kind === "command") this.#deps.onResult(entry, malformedCommand(entry));
       this.#skip(entry);
@@ -110,7 +115,7 @@ export class Applier {
     }
     const { index, term } = entry;
     const { requestId, timestampMs } = decoded;
-    const command = this.#decode(decoded);
+    const command = held?.command ?? this.#decode(decoded);
     const execution = command?.execution;
     // The leader has looked up the request id of a command that it executed.
     const known =
@@ -136,7 +141,7 @@ export class Applier {
       timestampMs,
       expected,
       effects: 0,
-      held,
+      held: held?.result,
     };
     const failure = execution && this.#failureOf(execution, index);
     if (failure !== undefined) this.#finish(request, { code: failure.code, text: failure.message });
@@ -189,13 +194,15 @@ export class Applier {
     const command = decodeCommand(type, data);
     if (command?.execution) return this.metadata.level < EXECUTE_FIRST_LEVEL ? undefined : command;
     const kind = command?.body[0];
-    return kind === "statement" || kind === "commit" ? undefined : command;
+    return kind === "statement" || kind === "commit" || kind === "part" ? undefined : command;
   }
 
   /** What the leader saw holds only if the earlier commands of its group took effect as they ran. */
-  #failureOf({ index, base = 0, error }: Execution, actualIndex: number): Rejection | undefined {
+  #failureOf(execution: Execution, actualIndex: number): Rejection | undefined {
+    const { index, base = 0, error } = execution;
     const { failedCommitIndex = 0 } = this.metadata;
-    return index !== actualIndex || failedCommitIndex > base ? DISPLACED : error;
+    const isInPlace = index === actualIndex && failedCommitIndex <= base;
+    return isInPlace && hasAllParts(this.connection, execution) ? error : DISPLACED;
   }
 
   #raiseVersion(entry: Entry): Entry {
@@ -233,7 +240,11 @@ export class Applier {
 
   #executeInSavepoint(request: Request): void {
     const run = (): string => this.#run(request);
-    const outcome = attempt(request.held === undefined ? () => this.executor.atomically(run) : run);
+    // If a command fails that has succeeded on the leader, the whole transaction is rolled back.
+    const needsSavepoint = !request.command.execution || this.executor.schema.hasVirtualTables;
+    const outcome = attempt(
+      needsSavepoint && request.held === undefined ? () => this.executor.atomically(run) : run,
+    );
     if (outcome.code === null) this.#uncommitted.push(request);
     else if (!this.connection.inTransaction) this.#commitEarlierRequests();
     this.#finish(request, outcome);

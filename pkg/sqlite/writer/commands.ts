@@ -8,6 +8,7 @@ import { EXECUTE_FIRST_LEVEL } from "../execution.js";
 import type { Completion } from "../messages.js";
 import type { Metadata } from "../metadata.js";
 import { classifyWrite } from "../sql/classify.js";
+import { classifyAtLevel8 } from "../sql/level-8.js";
 import { narrow, parse, type SqlParams, stringify } from "../values.js";
 import { addChunk, checkNoUpload } from "./adopt.js";
 import type { WriterCallbacks } from "./callbacks.js";
@@ -16,6 +17,7 @@ import { checkResultSize, type Executor } from "./executor.js";
 import { isVacuum } from "./maintenance.js";
 import { migrate } from "./migrate.js";
 import { replay } from "./recording.js";
+import { joinTranscript, storePart } from "./transcript-parts.js";
 
 export interface CommandDeps {
   readonly connection: Connection;
@@ -71,7 +73,8 @@ export function runCommand(
   if (body[0] === "migrate")
     return stringify(migrate(connection, executor, body[1], body[2], metadata.level));
   if (body[0] === "call") return callFunction(deps, body[1], body[2], entry);
-  if (body[0] === "commit") throw invalid("a commit has no statements of its own");
+  if (body[0] === "commit" || body[0] === "part")
+    throw invalid(`a ${body[0]} has no statements of its own`);
   // The applier runs it outside the transaction.
   if (metadata.level >= EXECUTE_FIRST_LEVEL && isVacuum(body)) {
     const { lastInsertRowid } = body[0] === "statement" ? body[3] : executor.session;
@@ -80,7 +83,7 @@ export function runCommand(
   if (body[0] === "statement") {
     const [, sql, params, state] = body;
     return asConnection(executor, state, () =>
-      stringify([executor.run(classifyWrite(sql), params, "exact")]),
+      stringify([executor.run(classifyWrite(sql), params, "connection")]),
     );
   }
   let results = "";
@@ -101,12 +104,27 @@ export function replayCommand(
   command: SqliteCommand,
   entry: CommandContext,
 ): string {
-  const { executor } = deps;
-  const { timeMs = 0, checksum, transcript, result = "" } = command.execution as Execution;
+  const { connection, executor } = deps;
+  const { index, term, requestId, data } = entry;
+  if (command.body[0] === "part") {
+    storePart(connection, index, command.body[1], command.chunk as Buffer);
+    return "null";
+  }
+  const execution = joinTranscript(connection, command.execution as Execution);
+  const { timeMs = 0, checksum, transcript, result = "" } = execution;
   let problem = "gives other results here";
   try {
     if (transcript === undefined) {
-      const own = runCommand(deps, command, { ...entry, timestampMs: timeMs });
+      const context = {
+        index,
+        term,
+        requestId,
+        timestampMs: timeMs,
+        data,
+        expected: undefined,
+        effects: 0,
+      };
+      const own = runCommand(deps, command, context);
       if (crc32(own) === checksum) return own;
     } else if (
       asConnection(executor, transcript.state, () => replay(executor, transcript)) === checksum
@@ -155,7 +173,7 @@ function callFunction(
       if (abort !== undefined) throw abort;
       metadata.trace = crc32(statement, metadata.trace);
       const [sql, params] = parse(statement) as [string, SqlParams];
-      const classified = classifyWrite(sql, metadata.level);
+      const classified = classifyAtLevel8(sql);
       if (classified.kind !== "select") entry.effects = crc32(statement, entry.effects);
       return executor.atomically(() => stringify(executor.run(classified, params)));
     } catch (error) {

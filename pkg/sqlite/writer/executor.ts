@@ -1,7 +1,13 @@
 import { ReplicationError } from "../../replication/errors.js";
 import type { PackedResult } from "../command.js";
 import { type Connection, type Statement, selectAll } from "../connection.js";
-import { SqliteError, sqliteCodeOf } from "../errors.js";
+import {
+  FailedStatement,
+  type Rejection,
+  SqliteError,
+  sqliteCodeOf,
+  toRejection,
+} from "../errors.js";
 import {
   type ConnectionState,
   EXECUTE_FIRST_LEVEL,
@@ -24,6 +30,12 @@ export interface Session {
   readonly lastInsertRowid: bigint;
   readonly changes: number;
 }
+
+/**
+ * `exact` keeps every integer a `bigint`, and adds the declared types. `connection` also fails as
+ * SQLite does: the counters change, and FAIL keeps the rows that precede the conflict.
+ */
+type ResultForm = "exact" | "connection";
 
 interface Prepared {
   readonly statement: Statement;
@@ -211,20 +223,17 @@ export class Executor {
     }
   }
 
-  /**
-   * The caller rolls back if it throws.
-   * @param form - `exact` keeps every integer a `bigint`, and adds the declared types
-   */
-  run(info: StatementInfo, params: SqlParams, form?: "exact"): PackedResult {
+  /** The caller rolls back if it throws. */
+  run(info: StatementInfo, params: SqlParams, form?: ResultForm): PackedResult {
     try {
-      return this.#run(info, params, form === "exact");
+      return this.#run(info, params, form);
     } catch (error) {
       if (!this.#isInMemory || sqliteCodeOf(error) !== "SQLITE_FULL") throw error;
       throw new SqliteError("SQLITE_FULL", "an AUTOINCREMENT sequence is exhausted");
     }
   }
 
-  #run(info: StatementInfo, given: SqlParams, isExact: boolean): PackedResult {
+  #run(info: StatementInfo, given: SqlParams, form: ResultForm | undefined): PackedResult {
     const params = checkParams(given);
     const isDdl = info.kind === "ddl";
     this.#restoreSession(isDdl || info.callsChanges || this.schema.callsChanges);
@@ -236,7 +245,42 @@ export class Executor {
     this.functions.forbidsClock = info.forbidsClock;
     if (info.maintenance === "optimize" || info.maintenance === "incremental_vacuum")
       return this.#maintain(info);
-    const { statement, checkRowids } = this.#prepared.get(info.sql) ?? this.#prepare(info);
+    const prepared = this.#prepared.get(info.sql) ?? this.#prepare(info);
+    try {
+      return this.#step(info, prepared, params, form !== undefined);
+    } catch (error) {
+      if (form !== "connection" || info.kind !== "dml") throw error;
+      return this.#fail(info, prepared, error);
+    }
+  }
+
+  /** @returns a result if SQLite may have kept changes, so that replicas repeat the statement */
+  #fail(info: StatementInfo, { checkRowids }: Prepared, error: unknown): PackedResult {
+    const code = sqliteCodeOf(error);
+    if (code === undefined || toRejection(error) === undefined) throw error;
+    const { message } = error as Error;
+    const session = this.#counters(info);
+    const mayKeep = info.usesFail || this.schema.usesFail || this.#hasTemporaries;
+    if (!mayKeep || !code.startsWith("SQLITE_CONSTRAINT") || !this.#connection.inTransaction)
+      throw new FailedStatement(code, message, { ...session, changes: 0 });
+    checkRowids?.();
+    this.session = session;
+    return [
+      session.changes,
+      narrow(session.lastInsertRowid),
+      [],
+      [],
+      [],
+      toRejection(error) as Rejection,
+    ];
+  }
+
+  #step(
+    info: StatementInfo,
+    { statement, checkRowids }: Prepared,
+    params: SqlParams,
+    isExact: boolean,
+  ): PackedResult {
     this.functions.hasReadClock = false;
     const rows = statement.reader ? readRows(statement, params, checkResultSize) : undefined;
     const { changes, lastInsertRowid } = rows ? this.#counters(info) : statement.run(params);

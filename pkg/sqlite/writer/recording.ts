@@ -1,8 +1,8 @@
 import { crc32 } from "node:zlib";
 import { ReplicationError } from "../../replication/errors.js";
 import type { PackedResult } from "../command.js";
-import { invalid } from "../errors.js";
-import type { ConnectionState, Flag, Step, Transcript } from "../execution.js";
+import { FailedStatement, invalid } from "../errors.js";
+import type { ConnectionState, Counters, Flag, Step, Transcript } from "../execution.js";
 import { SQLITE_LIMITS } from "../limits.js";
 import { classify, classifyWrite } from "../sql/classify.js";
 import { parse, type SqlParams, stringify } from "../values.js";
@@ -18,12 +18,15 @@ const WRITING_CALL = /\boptimize["'`\]]?\s*\(|\bpragma_optimize\b/i;
 export class Recording {
   /** Of the results of the recorded steps. */
   checksum = 0;
+  /** The length of the recorded steps. */
+  chars = 0;
   /** True once it has done more than change rows. */
   isIsolated: boolean;
   readonly transcript: Transcript & { readonly steps: string[] };
   readonly #executor: Executor;
   #ordinal = 0;
-  #chars = 0;
+  /** What a failed statement has left, until a recorded one takes it to the replicas. */
+  #counters: Counters | undefined;
 
   constructor(executor: Executor, seed: string, state?: ConnectionState) {
     this.#executor = executor;
@@ -36,13 +39,25 @@ export class Recording {
     const executor = this.#executor;
     const info = classify(sql);
     this.#ordinal += 1;
-    const step: Step = [sql, params, this.#ordinal, timeMs];
+    const plain = [sql, params, this.#ordinal, timeMs] as const;
+    const step: Step = this.#counters ? [...plain, this.#counters] : plain;
     if (info.isReadOnly && !WRITING_CALL.test(sql)) {
       beginStep(executor, this.transcript.seed, step);
       return executor.read(info, params);
     }
     this.isIsolated ||= info.kind !== "dml";
-    return this.#record(step);
+    try {
+      const result = this.#record(step);
+      this.#counters = undefined;
+      return result;
+    } catch (error) {
+      if (error instanceof FailedStatement)
+        this.#counters = {
+          ...error.session,
+          lastInsertRowid: String(error.session.lastInsertRowid),
+        };
+      throw error;
+    }
   }
 
   control(sql: string): PackedResult {
@@ -53,9 +68,17 @@ export class Recording {
 
   #record(step: Step): PackedResult {
     const text = stringify(step);
-    if (this.#chars + text.length > SQLITE_LIMITS.transcriptCharsMax) throw transactionTooLarge();
-    const result = runStep(this.#executor, this.transcript.seed, step);
-    this.#chars += text.length;
+    const chars = this.chars + text.length;
+    if (this.transcript.state && chars > SQLITE_LIMITS.transcriptCharsMax)
+      throw transactionTooLarge();
+    if (chars > SQLITE_LIMITS.functionCharsMax) {
+      throw new ReplicationError(
+        "TOO_LARGE",
+        "the statement was not run: the statements and parameters of one function are limited to 1 GiB; split the call",
+      );
+    }
+    const result = runStep(this.#executor, this.transcript, step);
+    this.chars = chars;
     this.transcript.steps.push(text);
     this.checksum = crc32(stringify(result), this.checksum);
     return result;
@@ -63,10 +86,10 @@ export class Recording {
 }
 
 /** Repeats the steps in the open transaction. @returns the checksum of their results */
-export function replay(executor: Executor, { seed, steps }: Transcript): number {
+export function replay(executor: Executor, transcript: Transcript): number {
   let checksum = 0;
-  for (const text of steps)
-    checksum = crc32(stringify(runStep(executor, seed, parse(text) as Step)), checksum);
+  for (const text of transcript.steps)
+    checksum = crc32(stringify(runStep(executor, transcript, parse(text) as Step)), checksum);
   return checksum;
 }
 
@@ -77,7 +100,7 @@ export function transactionTooLarge(): ReplicationError {
   );
 }
 
-function runStep(executor: Executor, seed: string, step: Step): PackedResult {
+function runStep(executor: Executor, { seed, state }: Transcript, step: Step): PackedResult {
   const [sql, params, ordinal] = step;
   if (ordinal === 0) {
     const [, flag, value] = SET_FLAG.exec(sql) ?? [];
@@ -86,11 +109,18 @@ function runStep(executor: Executor, seed: string, step: Step): PackedResult {
     return [0, 0];
   }
   beginStep(executor, seed, step);
-  return executor.atomically(() => executor.run(classifyWrite(sql), params, "exact"));
+  return executor.atomically(() =>
+    executor.run(classifyWrite(sql), params, state ? "connection" : "exact"),
+  );
 }
 
 /** Each statement has its own random numbers, so that those which are not recorded use up none. */
-function beginStep(executor: Executor, seed: string, [, , index, timestampMs]: Step): void {
+function beginStep(
+  executor: Executor,
+  seed: string,
+  [, , index, timestampMs, counters]: Step,
+): void {
+  if (counters) executor.assume({ ...counters, toggled: [] });
   const data = Buffer.from(seed, "base64");
   executor.functions.begin({ index, term: 0, timestampMs, requestId: "", data });
 }

@@ -8,7 +8,7 @@ import {
 } from "../catalog.js";
 import type { Connection, Statement } from "../connection.js";
 import { notReplicable } from "../errors.js";
-import { callsChanges, targetsOf } from "../sql/classify.js";
+import { callsChanges, targetsOf, usesFail } from "../sql/classify.js";
 import { quoteName, tokenize } from "../sql/tokens.js";
 import type { ParsedObject } from "./clock-guards.js";
 
@@ -19,6 +19,7 @@ export class SchemaInfo {
   readonly hasAutoincrement: boolean;
   readonly hasVirtualTables: boolean;
   readonly callsChanges: boolean;
+  readonly usesFail: boolean;
   readonly #connection: Connection;
   /** The tables in which SQLite chooses rowids at random once the largest rowid is used. */
   readonly #tables: readonly StoredTable[];
@@ -34,6 +35,7 @@ export class SchemaInfo {
     this.hasVirtualTables = this.objects.some(({ tokens }) => tokens[1]?.word === "virtual");
     this.hasDeferredKeys = this.#tablesWith("deferred").length > 0;
     this.callsChanges = this.objects.some(({ tokens }) => callsChanges(tokens));
+    this.usesFail = this.objects.some(({ tokens }) => usesFail(tokens));
     this.#tables = storedTables(connection).filter(
       ({ name, rowid }) => rowid !== undefined && !autoincrement.includes(name),
     );

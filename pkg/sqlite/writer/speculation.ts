@@ -1,4 +1,5 @@
 import { crc32 } from "node:zlib";
+import { toLogIndex } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
 import { COMMAND_DATA_BYTES_MAX, replaceCommand } from "../../replication/command-envelope.js";
 import { ReplicationError } from "../../replication/errors.js";
@@ -29,18 +30,20 @@ import type { Completion } from "../messages.js";
 import { classify } from "../sql/classify.js";
 import { parse, type SqlParams, stringify } from "../values.js";
 import { checkNoUpload } from "./adopt.js";
-import type { Applier } from "./applier.js";
+import type { Applier, HeldCommand } from "./applier.js";
 import { checkDeclared, isPlainWrite, runCommand } from "./commands.js";
 import { checkResultSize, type Session } from "./executor.js";
 import { isVacuum, tryVacuum } from "./maintenance.js";
 import { Recording, replay, transactionTooLarge } from "./recording.js";
+import { splitTranscript } from "./transcript-parts.js";
 
 /** The other kinds contain no SQL of the application. */
 const EXECUTED_KINDS = ["sql", "statement", "call", "migrate", "commit"];
 const STORAGE_FAULT = /^SQLITE_(IOERR|CORRUPT|NOTADB|CANTOPEN|READONLY|PROTOCOL)/;
 const ERROR_CHARS_MAX = 65_536;
 
-interface Proposal extends DecodedEntry {
+interface Proposal {
+  readonly decoded: DecodedEntry;
   readonly entry: Entry;
   readonly command: SqliteCommand;
   readonly base: number;
@@ -49,10 +52,13 @@ interface Proposal extends DecodedEntry {
 
 interface Executed {
   readonly entry: Entry;
-  /** The encoded result, if the command has succeeded. */
-  readonly result?: string;
+  /** Present if the command has succeeded. */
+  readonly held?: HeldCommand;
   readonly isIsolated?: boolean;
 }
+
+type Effects = Pick<Recording, "checksum" | "isIsolated"> &
+  Partial<Pick<Recording, "transcript" | "chars">>;
 
 interface OpenTransaction {
   readonly id: string;
@@ -74,6 +80,7 @@ export class Speculation {
   /** The entries whose effects the open SQLite transaction holds. */
   #held: readonly Executed[] = [];
   #transaction: OpenTransaction | undefined;
+  #parts: readonly Entry[] = [];
 
   constructor(applier: Applier, clock: Clock, random: Pick<Random, "bytes">) {
     this.#applier = applier;
@@ -85,6 +92,11 @@ export class Speculation {
     return this.#transaction !== undefined;
   }
 
+  /** How many entries of the last group are parts of the call that ends it, and replace no command. */
+  get parts(): number {
+    return this.#parts.length;
+  }
+
   /**
    * @param entries - client commands, at the indexes that they will have
    * @param transaction - the transaction that the only entry commits
@@ -92,6 +104,7 @@ export class Speculation {
    */
   execute(entries: readonly Entry[], transaction?: string): readonly Entry[] {
     const { metadata, connection } = this.#applier;
+    this.#parts = [];
     if (metadata.level < EXECUTE_FIRST_LEVEL) return entries;
     if (transaction === undefined || transaction !== this.#transaction?.id) this.#start();
     const base = metadata.position.index;
@@ -109,26 +122,28 @@ export class Speculation {
       const executed =
         isKnown || entry.index !== base + group.length + 1
           ? noEffect(entry, NOT_EXECUTED, command)
-          : this.#attempt({ ...decoded, entry, command, base, timeMs: this.#clock.wallMs() });
+          : this.#attempt({ decoded, entry, command, base, timeMs: this.#clock.wallMs() });
       group.push(executed);
       if (executed.isIsolated || !connection.inTransaction) break;
       if (this.#clock.monotonicMs() > endMs) break;
     }
     this.#hold(group);
-    return group.map(({ entry }) => entry);
+    const logged = group.map(({ entry }) => entry);
+    logged.splice(-1, 0, ...this.#parts);
+    return logged;
   }
 
   /**
    * Call before a batch is applied.
-   * @returns the results of its first entries, if their effects are in the open transaction
+   * @returns the commands of its first entries, if their effects are in the open transaction
    */
-  handOver(entries: readonly Entry[]): readonly (string | undefined)[] {
+  handOver(entries: readonly Entry[]): readonly (HeldCommand | undefined)[] {
     const held = this.#held;
     this.#held = [];
     const isLogged = ({ entry }: Executed, at: number): boolean =>
       entries[at]?.index === entry.index &&
       Buffer.compare(entries[at].payload, entry.payload) === 0;
-    if (held.length > 0 && held.every(isLogged)) return held.map(({ result }) => result);
+    if (held.length > 0 && held.every(isLogged)) return held.map((one) => one.held);
     this.#applier.rollBack();
     return [];
   }
@@ -195,10 +210,10 @@ export class Speculation {
     const { connection, executor } = this.#applier;
     // The commit was a duplicate. If the cached result is an error, its client sends another.
     if (this.isLocked) return;
-    const hasEffects = connection.inTransaction && group.some(({ result }) => result !== undefined);
+    const hasEffects = connection.inTransaction && group.some(({ held }) => held !== undefined);
     const sharesCommit = (): boolean =>
       group.length === 1 || !(group.at(-1)?.isIsolated || executor.schema.hasDeferredKeys);
-    if (hasEffects && sharesCommit()) this.#held = group;
+    if (hasEffects && this.parts === 0 && sharesCommit()) this.#held = group;
     else this.discard();
   }
 
@@ -214,6 +229,7 @@ export class Speculation {
       if (isAlone) return this.#run(proposal, true);
       return executor.atomically(() => this.#run(proposal, false));
     } catch (thrown) {
+      this.#parts = [];
       const { code, message } = this.#toFailure(thrown);
       if (isAlone || recording?.isIsolated) this.discard();
       const error = { code, message: message.slice(0, ERROR_CHARS_MAX) };
@@ -223,17 +239,32 @@ export class Speculation {
 
   #run(proposal: Proposal, isIsolated: boolean): Executed {
     const { connection, executor, callbacks, metadata } = this.#applier;
-    const { entry, command, requestId, timestampMs, timeMs } = proposal;
+    const { entry, command, timeMs } = proposal;
+    const { requestId, timestampMs } = proposal.decoded;
     const { index, term } = entry;
-    checkNoUpload({ ...metadata }, timestampMs);
-    const deps = { connection, executor, callbacks, metadata: { ...metadata, upload: null } };
-    const context = { index, term, requestId, timestampMs: timeMs, data: command.data };
+    // The check discards an abandoned adoption, which only an applied entry may do.
+    const deps = {
+      connection,
+      executor,
+      callbacks,
+      metadata: metadata.upload ? { ...metadata } : metadata,
+    };
+    checkNoUpload(deps.metadata, timestampMs);
+    const context = {
+      index,
+      term,
+      requestId,
+      timestampMs: timeMs,
+      data: command.data,
+      expected: undefined,
+      effects: 0,
+    };
     if (isIsolated && isVacuum(command.body)) {
       this.#applier.rollBack();
       tryVacuum(connection);
       this.#applier.begin();
     }
-    const result = runCommand(deps, command, { ...context, expected: undefined, effects: 0 });
+    const result = runCommand(deps, command, context);
     return this.#succeed(proposal, result, { checksum: crc32(result), isIsolated });
   }
 
@@ -246,7 +277,8 @@ export class Speculation {
 
   #call(proposal: Proposal, recording: Recording): Executed {
     const { connection, metadata, callbacks } = this.#applier;
-    const { entry, command, requestId, timestampMs, timeMs } = proposal;
+    const { entry, command, timeMs } = proposal;
+    const { requestId, timestampMs } = proposal.decoded;
     const [, name, args] = command.body as readonly ["call", string, unknown];
     checkNoUpload({ ...metadata }, timestampMs);
     checkDeclared(metadata, name);
@@ -276,15 +308,9 @@ export class Speculation {
     return this.#succeed(proposal, completion, recording);
   }
 
-  #succeed(
-    { entry, command, base, timeMs }: Proposal,
-    result: string,
-    {
-      checksum,
-      isIsolated,
-      transcript,
-    }: Pick<Recording, "checksum" | "isIsolated"> & Pick<Execution, "transcript">,
-  ): Executed {
+  #succeed(proposal: Proposal, result: string, effects: Effects): Executed {
+    const { entry, decoded, command, base, timeMs } = proposal;
+    const { checksum, isIsolated, transcript, chars = 0 } = effects;
     this.#applier.executor.endCommand();
     const execution: Execution = {
       index: entry.index,
@@ -295,10 +321,26 @@ export class Speculation {
       transcript,
       result: transcript && result,
     };
-    const data = encodeExecution(execution, command.data);
-    if (data.length > COMMAND_DATA_BYTES_MAX) throw transactionTooLarge();
-    const payload = replaceCommand(entry.payload, { type: EXECUTED_COMMAND, data });
-    return { entry: { ...entry, payload }, result, isIsolated };
+    const { body, data, chunk } = command;
+    const logged =
+      chars > SQLITE_LIMITS.transcriptCharsMax ? undefined : toEntry(entry, execution, data);
+    if (logged === undefined) return this.#split(proposal, execution);
+    const held = { decoded, command: { body, data, chunk, execution }, result };
+    return { entry: logged, held, isIsolated };
+  }
+
+  /** An interactive transaction is not split, because `watch` reads its statements from its entry. */
+  #split({ entry, decoded, command }: Proposal, whole: Execution): Executed {
+    if (command.body[0] !== "call") throw transactionTooLarge();
+    const { parts, execution } = splitTranscript(whole, decoded);
+    const logged = toEntry(entry, execution, command.data);
+    if (logged === undefined) throw transactionTooLarge();
+    this.#parts = parts.map((payload, at) => ({
+      ...entry,
+      index: toLogIndex(entry.index + at),
+      payload,
+    }));
+    return { entry: logged, isIsolated: true };
   }
 
   /** No replica repeats a failed command, so every error but a fault of the storage is a result. */
@@ -317,6 +359,18 @@ export class Speculation {
     const seed = Buffer.from(this.#random.bytes(SEED_BYTES)).toString("base64");
     return new Recording(this.#applier.executor, seed, state);
   }
+}
+
+/** @returns undefined if the entry would be too large */
+function toEntry(
+  { term, kind, payload }: Entry,
+  execution: Execution,
+  command: Buffer,
+): Entry | undefined {
+  const data = encodeExecution(execution, command);
+  if (data.length > COMMAND_DATA_BYTES_MAX) return undefined;
+  const index = toLogIndex(execution.index);
+  return { index, term, kind, payload: replaceCommand(payload, { type: EXECUTED_COMMAND, data }) };
 }
 
 function noEffect(entry: Entry, execution: Execution, { data }: SqliteCommand): Executed {

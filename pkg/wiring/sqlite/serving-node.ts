@@ -7,7 +7,9 @@ import { HranaServer } from "../../hrana/server.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { explainAddressError } from "../../replication/listen-error.js";
 import type { Address } from "../../runtime/index.js";
+import { threadProgram } from "../../runtime/node/threads.js";
 import { SqliteNode, type SqliteNodeDeps } from "../../sqlite/database.js";
+import { ReaderProcesses } from "../../sqlite/reader-process/reader-processes.js";
 import { type SecretWatcher, secretDigests, watchSecretFiles } from "../settings/secret-files.js";
 
 /** A SQLite node with a Hrana listener in the same thread. */
@@ -53,10 +55,13 @@ export class ServingNode extends SqliteNode {
       throw new ReplicationError("INVALID", message, { field: "NORNICDB_HRANA_ADDR", hint });
     }
     const tls = clientTlsOf(config);
+    const program = threadProgram("sqlite-reader-worker", import.meta.url);
+    const readers = new ReaderProcesses({ ...this.#deps, file: this.path, program });
+    this.#deps.machine.otherReaders = readers;
     const server = new HranaServer({
       ...this.#deps,
       ...originPolicyOf(config),
-      source: this,
+      source: { connect: (options) => this.connectWith(readers, options) },
       address,
       authentication,
       tls,

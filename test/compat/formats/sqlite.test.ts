@@ -1,9 +1,15 @@
-import { expect, it, onTestFinished } from "vitest";
+import { crc32, inflateRawSync } from "node:zlib";
+import Database from "better-sqlite3";
+import { expect, it, onTestFinished, vi } from "vitest";
 import type { Entry } from "../../../pkg/replication/ports/index.js";
+import { decodeCommand } from "../../../pkg/sqlite/command.js";
 import { selectAll, withConnection } from "../../../pkg/sqlite/connection.js";
+import { EXECUTED_COMMAND, encodeExecution } from "../../../pkg/sqlite/execution.js";
+import { splitTranscript } from "../../../pkg/sqlite/writer/transcript-parts.js";
 import { decodeEntry } from "../../../pkg/state-machine/decode-entry.js";
 import { Entries, type PlainCommand } from "../../contract/entries.js";
-import { command, Replica, sqlCommand } from "../../support/sqlite/replica.js";
+import { command, outcomeOf, Replica, sqlCommand } from "../../support/sqlite/replica.js";
+import { contentOf } from "../../support/sqlite/workload.js";
 import { type Cases, expectFixture } from "./fixture.js";
 
 it("pins the commands, results, internal tables and checksums of openSqlite", async () => {
@@ -58,7 +64,7 @@ function executingPair() {
     const entries = commands.map((one) => log.plain(one));
     return leader.writer.speculate((one) => one.execute(entries, transaction));
   };
-  return { leader, follower, execute };
+  return { leader, follower, execute, log };
 }
 
 it("pins the commands that the leader executes first", async () => {
@@ -115,3 +121,85 @@ it.each(["UPDATE t SET v = 2", "INSERT INTO t VALUES (1)"])(
     ]);
   },
 );
+
+it("pins VACUUM, which gives the same rows after a crash before its entry is committed", () => {
+  const { leader, follower, execute } = executingPair();
+  const script = `CREATE TABLE t (v); CREATE TABLE k (v UNIQUE); INSERT INTO t VALUES (1), (2), (3);
+    INSERT INTO k SELECT v FROM t; DELETE FROM t WHERE v < 3; DELETE FROM k WHERE v < 3`;
+  const insert = "INSERT INTO t VALUES (last_insert_rowid() || changes())";
+  const commands = [sqlCommand(...script.split(";")), sqlCommand("VACUUM"), sqlCommand(insert)];
+  const results: unknown[] = [];
+  const entries = commands.flatMap((one) => {
+    const executed = execute([one]);
+    results.push(...leader.apply(executed));
+    return executed;
+  });
+  const { exec } = Database.prototype;
+  const spy = vi.spyOn(Database.prototype, "exec").mockImplementation(function (sql) {
+    exec.call(this, sql);
+    if (sql === "VACUUM") throw new Error("killed");
+    return this;
+  });
+  onTestFinished(() => spy.mockRestore());
+  expect(() => follower.apply(entries)).toThrow("killed");
+  spy.mockRestore();
+  for (const at of [1, 2]) {
+    follower.crash();
+    expect(follower.apply([entries[at]])).toEqual([results[at]]);
+  }
+  const plain = new Database(":memory:").exec(`${script}; VACUUM; INSERT INTO t VALUES ('32')`);
+  for (const { file } of [leader, follower]) expect(contentOf(file)).toEqual(contentOf(plain));
+  expectFixture("application-sqlite-vacuum", {
+    entry: decodeEntry(entries[1])?.data ?? "",
+    results: JSON.stringify(results),
+  });
+});
+
+it("pins the failed statements of a connection", () => {
+  const { leader, follower, execute } = executingPair();
+  const state = { lastInsertRowid: "0", changes: 0, toggled: [] };
+  const insert = (resolution: string) => `INSERT OR ${resolution} INTO t VALUES (7), (7)`;
+  leader.writer.speculate((one) => {
+    one.begin({ kind: "begin", id: "a", state, waitMs: 0, timeoutMs: 0, requestId: null });
+    for (const sql of ["CREATE TABLE t (v UNIQUE)", insert("ABORT"), insert("FAIL")])
+      one.statement({ kind: "statement", id: "a", sql, params: "[]" });
+  });
+  const cases: Cases = {};
+  for (const body of [
+    ["commit", 0],
+    ["statement", insert("ABORT"), [], state],
+  ] as const) {
+    const entries = execute([command(body)], "a");
+    expect(follower.apply(entries)).toEqual(leader.apply(entries));
+    cases[body[0]] = decodeEntry(entries[0])?.data ?? "";
+  }
+  expectFixture("application-sqlite-failures", cases);
+});
+
+it("pins the parts of a large call, which has no effect without them", () => {
+  const { leader, follower, log } = executingPair();
+  const data = Buffer.from(command(["call", "f", null]).data);
+  const transcript = { seed: "", steps: ['["CREATE TABLE t (v)",[],1,0]'] };
+  const whole = { index: 2, base: 1, checksum: crc32("[0,0]"), result: "7", transcript };
+  const { parts, execution } = splitTranscript(whole, { data, timestampMs: 0 });
+  const part = log.bytes(String(parts[0]));
+  const call = log.plain({ type: EXECUTED_COMMAND, data: encodeExecution(execution, data) });
+  follower.apply([part]);
+  follower.crash();
+  expect(follower.apply([call]).map(outcomeOf)).toEqual([7]);
+  expect(leader.apply([{ ...part, kind: "noop" }, call])).toMatchObject([{ code: "OVERLOADED" }]);
+  const bytes = decodeEntry(part)?.data as Buffer;
+  const chunk = decodeCommand(EXECUTED_COMMAND, bytes)?.chunk as Buffer;
+  expectFixture("application-sqlite-parts", {
+    part: bytes.subarray(0, -chunk.length),
+    lines: inflateRawSync(chunk),
+    call: decodeEntry(call)?.data ?? "",
+  });
+});
+
+it("keeps a command of the largest size within an entry", () => {
+  const { data } = sqlCommand("x".repeat(2 ** 24 - sqlCommand("").data.length));
+  const encoded = encodeExecution({ index: 1 }, data);
+  expect(encoded.length).toBeLessThanOrEqual(2 ** 24);
+  expect(decodeCommand(EXECUTED_COMMAND, encoded)?.data.equals(data)).toBe(true);
+});

@@ -1,3 +1,5 @@
+import { randomBytes } from "node:crypto";
+import Database from "better-sqlite3";
 import { expect, it, onTestFinished, vi } from "vitest";
 import type { Transaction } from "../../../pkg/api/sqlite.js";
 import { clusterEnvironments } from "../../harness/embedded-cluster.js";
@@ -12,8 +14,8 @@ const migrations = [
 const SERIES = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i FROM n LIMIT ?)";
 const PATIENT = { timeoutMs: 60_000 };
 
-async function followerOf(transactions: object) {
-  const environments = await clusterEnvironments("raft");
+async function followerOf(transactions: object, settings = {}) {
+  const environments = await clusterEnvironments("raft", settings);
   const nodes = await Promise.all(
     environments.map((env) => open({ env, migrations, transactions })),
   );
@@ -70,7 +72,6 @@ it("loses one node to an endless statement, and needs no skipped entry", async (
   await expect(
     others[0]?.call("execute", `${SERIES} INSERT INTO t (v) SELECT sum(i) FROM n`, [-1]),
   ).rejects.toThrow();
-  await leaderOf(others);
   const after = await callAny(others, 0, "execute", "INSERT INTO t VALUES (1, 0)", [], {
     requestId: "a",
   });
@@ -100,4 +101,55 @@ it("gives reads and writes the same time after the clock was set back", async ()
   expect((await db.health()).clockSkewMs).toBeGreaterThan(86_000_000);
   await db.execute("INSERT INTO t VALUES (1, ?)", [Date.now() / 1_000 + 3_600]);
   expect(await db.execute("DELETE FROM t WHERE v < unixepoch()")).toMatchObject({ changes: 0 });
+});
+
+it("finishes a stalled write that delays no other, or that its caller retries", async () => {
+  const { nodes, db } = await followerOf({}, { NORNICDB_CLUSTER_APPLY_TIMEOUT: "2s" });
+  const leader = nodes.find(({ replicator }) => replicator.isLeader()) as TestDatabase;
+  const { term } = await db.execute("SELECT 1", [], PATIENT);
+  // The lock makes the write as slow as the test needs.
+  const other = new Database(leader.path).exec("BEGIN IMMEDIATE");
+  onTestFinished(() => void other.close());
+  const insert = (requestId: string, timeoutMs: number) =>
+    leader.execute("INSERT INTO t (v) VALUES (?)", [requestId], { requestId, timeoutMs });
+  await expect(insert("slow", 100)).rejects.toMatchObject({ code: "COMMIT_UNKNOWN" });
+  await until("the write stalls", async () => /stalled/.test(`${(await leader.health()).reason}`));
+  const retry = insert("slow", 60_000);
+  await expect(insert("waiting", 1_500)).rejects.toMatchObject({ code: "COMMIT_UNKNOWN" });
+  other.close();
+  expect(await retry).toMatchObject({ term, replayed: true, lastInsertRowid: 1 });
+});
+
+it("logs a function whose statements exceed the size of an entry", async () => {
+  const blobs = Array.from({ length: 17 }, () => randomBytes(2 ** 20));
+  const fill = vi.fn((tx: Transaction) =>
+    blobs.map((blob) => tx.execute("INSERT INTO t (v) VALUES (?)", [blob]).lastInsertRowid),
+  );
+  const db = await open({ dataDir: scratchDirectory(), migrations, transactions: { fill } });
+  const watch = db.watch({ read: () => null });
+  await watch.next();
+  const call = () => db.transaction("fill", undefined, { ...PATIENT, requestId: "once" });
+  const insert = () => db.execute("INSERT INTO t (v) VALUES (0)", [], PATIENT);
+  const events = (async () => [await watch.next(), await watch.next()])();
+  const result = blobs.map((_, at) => at + 2);
+  expect(await Promise.all([insert(), call(), insert(), call()])).toMatchObject([
+    { lastInsertRowid: 1 },
+    { result, replayed: false },
+    { lastInsertRowid: 19 },
+    { result, replayed: true },
+  ]);
+  const rows = await db.query<{ v: Buffer }>("SELECT v FROM t WHERE v <> 0");
+  expect(Buffer.concat(rows.map(({ v }) => v)).equals(Buffer.concat(blobs))).toBe(true);
+  expect((await events)[1]?.value).toMatchObject({ command: { name: "fill" }, result });
+  expect(fill).toHaveBeenCalledOnce();
+});
+
+it("survives a failing first command of a standalone log", async () => {
+  const dataDir = scratchDirectory();
+  const failing = `${migrations[0]}; REPLACE INTO f (rowid, a) SELECT doc, term FROM w`;
+  await expect(open({ dataDir, migrations: [failing] })).rejects.toMatchObject({
+    code: "SQLITE_ABORT",
+  });
+  const db = await open({ dataDir, migrations });
+  expect(await db.query("SELECT a FROM f")).toHaveLength(2);
 });

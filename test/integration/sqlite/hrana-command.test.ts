@@ -1,4 +1,5 @@
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
+import { readFile } from "node:fs/promises";
 import path from "node:path";
 import Database from "better-sqlite3";
 import { Agent, fetch } from "undici";
@@ -9,7 +10,7 @@ import { issueCertificate, makeAuthority } from "../../harness/certificates.js";
 import { NORNICD } from "../../harness/nornicd.js";
 import { until } from "../../harness/until.js";
 import { scratchDirectory } from "../../support/sqlite/cluster.js";
-import { execute } from "../../support/sqlite/hrana.js";
+import { execute, pipeline, rawSocket } from "../../support/sqlite/hrana.js";
 
 it("nornicd sqlite serves an existing file over TLS, and rereads its tokens", async () => {
   const cwd = scratchDirectory();
@@ -53,3 +54,40 @@ it("refuses to serve other machines without authentication", () => {
     "without authentication",
   );
 });
+
+it.runIf(process.platform === "linux")(
+  "serves beside an endless query, and ends it with its client or its node",
+  async () => {
+    const server = spawnServer({
+      program: NORNICD,
+      args: ["sqlite", "--data-dir", scratchDirectory()],
+      environment: { NORNICDB_HRANA_ADDR: "127.0.0.1:0" },
+    });
+    onTestFinished(async () => void (await server.kill("SIGKILL")));
+    const url = String((await server.ready).url);
+    const endless =
+      "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i FROM n) SELECT sum(i) FROM n";
+    for (const table of ["client", "node"]) {
+      const { socket, request } = await rawSocket(url);
+      await request(execute("SELECT 1"));
+      const [pid] = readFileSync(
+        `/proc/${server.process.pid}/task/${server.process.pid}/children`,
+        "utf8",
+      ).split(" ");
+      void request(execute(endless));
+      await request({ type: "open_stream", stream_id: 1 });
+      const requests = [
+        execute(`CREATE TABLE ${table} AS SELECT 7`),
+        execute(`SELECT * FROM ${table}`),
+      ];
+      const { results } = await pipeline(url, { requests });
+      expect(results[1].response.result.rows).toMatchObject([[{ value: "7" }]]);
+      const runs = async () =>
+        (await readFile(`/proc/${pid}/cmdline`, "utf8").catch(() => "")).includes("sqlite-reader");
+      expect(await runs()).toBe(true);
+      if (table === "client") socket.terminate();
+      else await server.kill("SIGKILL");
+      await until("the query has ended", async () => !(await runs()));
+    }
+  },
+);

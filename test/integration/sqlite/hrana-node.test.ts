@@ -36,6 +36,8 @@ it("serves a synchronous driver that blocks the application's thread of every no
   await expect(call).rejects.toThrow("application thread is blocked");
   expect((await follower.transaction("add", "d")).result).toEqual([{ v: "d" }]);
 
+  await (leader.replicator as RaftReplicator).reseed(follower.replicator.nodeId());
+
   const led = new Promise((resolve) =>
     follower.whileLeader((task) => resolve(task.execute(INSERT, ["e"]))),
   );

@@ -1,7 +1,11 @@
 import Database from "better-sqlite3";
 import { expect, it } from "vitest";
 import type { RaftReplicator } from "../../../pkg/api/index.js";
-import type { InteractiveTransaction, SqlConnection } from "../../../pkg/api/sqlite.js";
+import type {
+  InteractiveTransaction,
+  SqlConnection,
+  Transaction,
+} from "../../../pkg/api/sqlite.js";
 import { clusterEnvironments, type LogLine } from "../../harness/embedded-cluster.js";
 import { requires } from "../../harness/prerequisites.js";
 import { importReleased } from "../../harness/released.js";
@@ -34,6 +38,20 @@ const SCRIPT = `PRAGMA foreign_keys = ON; PRAGMA journal_mode = WAL; PRAGMA sync
   COMMIT; PRAGMA defer_foreign_keys; BEGIN; PRAGMA user_version = 3; DELETE FROM p; ROLLBACK;
   PRAGMA user_version; PRAGMA query_only = ON; DELETE FROM p; SELECT * FROM p; SELECT * FROM main.c`;
 
+const FAILURES = `INSERT INTO f VALUES (1, 1), (2, 2); INSERT INTO missing VALUES (1); COUNTERS;
+  INSERT INTO f VALUES (3, 3), (1, 1); COUNTERS; INSERT INTO f VALUES (4, last_insert_rowid());
+  UPDATE f SET v = json('{'); COUNTERS; INSERT OR FAIL INTO f VALUES (5, changes()), (6, 6), (1, 1);
+  COUNTERS; UPDATE OR FAIL f SET id = id * 3 RETURNING v; COUNTERS;
+  CREATE TABLE g (v UNIQUE ON CONFLICT FAIL); INSERT INTO g VALUES (1), (2), (1), (3); COUNTERS;
+  INSERT INTO f VALUES (70, 0), (70, 0); COUNTERS; SELECT * FROM g; DROP TABLE g; SELECT * FROM f`.replaceAll(
+  "COUNTERS",
+  "SELECT changes(), last_insert_rowid()",
+);
+const SETTINGS = "SELECT * FROM pragma_foreign_keys(), main.pragma_busy_timeout, pragma_query_only";
+const CONNECTION_STATE = `CREATE TABLE f (id INTEGER PRIMARY KEY, v); ${FAILURES}; DELETE FROM f;
+  BEGIN; ${FAILURES}; COMMIT; SELECT * FROM f; PRAGMA foreign_keys = OFF; PRAGMA busy_timeout = 30000;
+  ${SETTINGS}; BEGIN; ${SETTINGS}; DELETE FROM f; ${SETTINGS}; ROLLBACK; PRAGMA mmap_size = 0`;
+
 function runPlain(plain: Database.Database, sql: string): unknown {
   try {
     const statement = plain.prepare(sql).safeIntegers();
@@ -45,17 +63,16 @@ function runPlain(plain: Database.Database, sql: string): unknown {
   }
 }
 
-async function expectLikeSqlite(connection: SqlConnection): Promise<void> {
+async function expectLikeSqlite(connection: SqlConnection, script: string): Promise<void> {
   const plain = new Database(`${scratchDirectory()}/plain.db`);
-  for (const sql of SCRIPT.split(";")) {
+  for (const sql of script.split(";")) {
     const actual = await connection.execute(sql).then(
       ({ columns, rows, changes }) => (rows.length ? [columns.map(Object.values), rows] : changes),
       ({ code }) => code,
     );
-    expect([actual, connection.isAutocommit], sql).toEqual([
-      runPlain(plain, sql),
-      !plain.inTransaction,
-    ]);
+    expect
+      .soft([actual, connection.isAutocommit], sql)
+      .toEqual([runPlain(plain, sql), !plain.inTransaction]);
   }
   plain.close();
 }
@@ -83,7 +100,8 @@ it.each(["raft", "ha_standby"] as const)(
     );
     const follower = nodes.find((db) => db !== leader) as TestDatabase;
     const admin = leader.replicator as RaftReplicator;
-    await expectLikeSqlite(follower.connect());
+    for (const script of [SCRIPT, CONNECTION_STATE])
+      await expectLikeSqlite(follower.connect(), script);
     // Neither the temporary table nor the pragmas have outlived their connection.
     await expect(follower.execute("INSERT INTO c VALUES (99)")).rejects.toThrow("FOREIGN KEY");
 
@@ -199,6 +217,10 @@ it("runs no statement of a callback outside its transaction", async () => {
     });
   await expect(db.execute("PRAGMA foreign_keys = OFF")).rejects.toThrow("connect()");
   await expect(db.execute("CREATE TEMP TABLE m (v)")).rejects.toThrow("outside a transaction");
+  for (const pragma of ["auto_vacuum = FULL", "analysis_limit = +9", "secure_delete = FAST"])
+    await expect
+      .soft(db.connect().execute(`PRAGMA ${pragma}`))
+      .rejects.toThrow(pragma.split(" ")[0]);
   await db.batch([
     "PRAGMA foreign_keys = ON",
     "PRAGMA journal_mode = WAL",
@@ -240,4 +262,35 @@ it("waits for the upgrade, before which 0.4.0 can return", requires("history"), 
   db = await open(options);
   await db.replicator.finishUpgrade();
   expect((await db.transaction(increment)).result).toBe(3);
+});
+
+it("gives a function at level 8 the error messages of 0.4.0", requires("history"), async () => {
+  const statements = `${SCRIPT}; VACUUM; VACUUM temp; PRAGMA optimize; PRAGMA optimize(1); PRAGMA x;
+    PRAGMA temp.x; PRAGMA wal_checkpoint; PRAGMA quick_check(dbstat); EXPLAIN SELECT 'dbstat';
+    EXPLAIN PRAGMA x; VALUES ('dbstat'); VALUES ('_nornic_state'); DETACH x;`
+    .split(";")
+    .filter((sql) => !sql.includes("OR ROLLBACK"))
+    .flatMap((sql) => [sql, `${sql}; SELECT 1`]);
+  const seen: unknown[] = [];
+  const probe = (tx: Transaction) => {
+    for (const sql of statements) {
+      try {
+        seen.push([sql, tx.execute(sql).rows]);
+      } catch (error) {
+        seen.push([sql, String(error)]);
+      }
+    }
+    tx.reject("CONFLICT", "undone");
+  };
+  const options = { env: {}, dataDir: scratchDirectory(), transactions: { probe } };
+  const messages = async (db: TestDatabase) => {
+    await expect(db.transaction("probe", undefined, PATIENT)).rejects.toThrow("undone");
+    await db.close();
+    // A slow statement makes the function run again.
+    return seen.splice(0).slice(-statements.length);
+  };
+  const expected = await messages(
+    await (await importReleased("37652fb", "sqlite")).openSqlite(options),
+  );
+  expect(await messages(await open(options))).toEqual(expected);
 });

@@ -1,0 +1,21 @@
+import type { Rejection } from "../errors.js";
+import type { SqlParams } from "../values.js";
+import type { Session } from "../writer/executor.js";
+
+/** `id` names a read transaction. A request with an id that was not pinned runs by itself. */
+export type ReadRequest = { readonly id: number } & (
+  | { readonly kind: "pin" | "release" }
+  | { readonly kind: "describe"; readonly sql: string }
+  | {
+      readonly kind: "read";
+      readonly sql: string;
+      readonly params: SqlParams;
+      readonly session: Session;
+    }
+);
+
+/** The process sends one when it has started, and one for each request but `release`. */
+export interface ReadResponse {
+  readonly value?: unknown;
+  readonly error?: Rejection;
+}

@@ -1,0 +1,55 @@
+/** The program of a reader process. Its arguments are the database file and the node's pid. */
+
+import { isMainThread, Worker } from "node:worker_threads";
+import { messageOf } from "../../base/message-of.js";
+import { systemTimers } from "../../runtime/node/time.js";
+import { toRejection } from "../errors.js";
+import { SQLITE_LIMITS } from "../limits.js";
+import { type PooledReader, ReaderPool } from "../session/reader-pool.js";
+import { classify } from "../sql/classify.js";
+import type { ReadRequest, ReadResponse } from "./protocol.js";
+
+const argv = process.argv.slice(2);
+const [file = "", nodePid] = argv;
+const pool = new ReaderPool(file);
+const pinned = new Map<number, PooledReader>();
+
+function run(request: ReadRequest): unknown {
+  const reader = pinned.get(request.id) ?? pool.acquire();
+  try {
+    if (request.kind === "read")
+      return reader.read(classify(request.sql), request.params, request.session);
+    if (request.kind === "describe") return reader.describe(classify(request.sql));
+    if (request.kind === "release") return pinned.delete(request.id);
+    pinned.set(request.id, reader);
+    return reader.pin();
+  } finally {
+    if (!pinned.has(request.id)) pool.release(reader);
+  }
+}
+
+function respond(request: ReadRequest): ReadResponse {
+  try {
+    return { value: run(request) };
+  } catch (error) {
+    return { error: toRejection(error) ?? { code: "STORAGE_FAILED", message: messageOf(error) } };
+  }
+}
+
+/** Runs in a second thread, because an endless query would otherwise outlive a killed node. */
+function watchNode(): void {
+  if (process.ppid !== Number(nodePid)) process.kill(process.pid, "SIGKILL");
+  systemTimers.after(SQLITE_LIMITS.abandonedQueryMs, watchNode);
+}
+
+if (isMainThread) {
+  // A signal to the process group must not fail the queries that the node is draining.
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => {});
+  process.on("disconnect", () => process.exit());
+  process.on("message", (request: ReadRequest) => {
+    const response = respond(request);
+    if (request.kind !== "release") process.send?.(response);
+  });
+  process.send?.({});
+  new Worker(new URL(import.meta.url), { argv });
+} else watchNode();

@@ -1,0 +1,30 @@
+import type { Awaitable } from "../../base/index.js";
+import { ReplicationError } from "../../replication/errors.js";
+import type { PackedResult } from "../command.js";
+import { SQLITE_LIMITS } from "../limits.js";
+import type { Metadata } from "../metadata.js";
+import type { StatementInfo } from "../sql/classify.js";
+import type { SqlParams } from "../values.js";
+import type { Session } from "../writer/executor.js";
+
+/** A read-only SQLite connection, which one statement or one transaction borrows. */
+export interface BorrowedReader {
+  /** Begins a read transaction. */
+  pin(): Awaitable<Metadata>;
+  read(info: StatementInfo, params: SqlParams, session: Session): Awaitable<PackedResult>;
+  describe(info: StatementInfo): Awaitable<PackedResult>;
+}
+
+export interface Readers {
+  /** @param isAbandoned - whether the caller has stopped waiting for its query */
+  acquire(isAbandoned: () => boolean): BorrowedReader;
+  release(reader: BorrowedReader): void;
+}
+
+export const FILE_CLOSED = "the node closed or replaced its file";
+
+export function checkReaderCount(open: number): void {
+  if (open < SQLITE_LIMITS.readersMax) return;
+  const message = `${SQLITE_LIMITS.readersMax} read transactions are open on this node: end some`;
+  throw new ReplicationError("OVERLOADED", message);
+}

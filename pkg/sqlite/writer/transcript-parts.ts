@@ -1,0 +1,87 @@
+/**
+ * The statements of a function may exceed the size of an entry. They are then logged in the entries
+ * that directly precede the call, as one deflated text: the result and each step, on one line each.
+ * Replicas keep the parts in a table, by log index, until the call is applied.
+ */
+
+import { deflateRawSync, inflateRawSync } from "node:zlib";
+import { envelopeHead, envelopeTail } from "../../replication/command-envelope.js";
+import { toTimestamp } from "../../replication/payload.js";
+import { encodeCommand, HEADER_BYTES } from "../command.js";
+import { type Connection, selectColumn } from "../connection.js";
+import {
+  EXECUTED_COMMAND,
+  type Execution,
+  encodeExecution,
+  type Transcript,
+} from "../execution.js";
+import { SQLITE_LIMITS } from "../limits.js";
+
+const NEWLINE = 0x0a;
+const CLEAR = "DELETE FROM _nornic_chunks";
+
+/** @returns the payloads of the parts, and the execution of the call that follows them */
+export function splitTranscript(
+  whole: Execution,
+  call: { readonly data: Buffer; readonly timestampMs: number },
+): { readonly parts: Buffer[]; readonly execution: Execution } {
+  const { partBytes } = SQLITE_LIMITS;
+  const { seed, steps } = whole.transcript as Transcript;
+  const lines = [whole.result, ...steps].map((line) => Buffer.from(`${line}\n`));
+  const bytes = deflateRawSync(Buffer.concat(lines), { level: 1 });
+  const tail = envelopeTail(toTimestamp(call.timestampMs), '""');
+  const parts = Array.from({ length: Math.ceil(bytes.length / partBytes) }, (_, at) => {
+    const chunk = bytes.subarray(at * partBytes, (at + 1) * partBytes);
+    const command = encodeCommand(call.data.subarray(0, HEADER_BYTES), ["part", at], chunk);
+    const data = encodeExecution(
+      { index: whole.index + at, base: whole.base ?? 0, isolated: true },
+      command,
+    );
+    return Buffer.from(`${envelopeHead(EXECUTED_COMMAND)}"${data.toString("base64")}"${tail}`);
+  });
+  const execution: Execution = {
+    ...whole,
+    index: whole.index + parts.length,
+    isolated: true,
+    transcript: { seed, steps: [] },
+    result: undefined,
+    parts: parts.length,
+  };
+  return { parts, execution };
+}
+
+export function storePart(
+  connection: Connection,
+  index: number,
+  number: number,
+  bytes: Buffer,
+): void {
+  // A failover can leave the parts of a call that was never logged.
+  if (number === 0) connection.exec(CLEAR);
+  connection.prepare("INSERT INTO _nornic_chunks VALUES (?, ?)").run(index, bytes);
+}
+
+export function hasAllParts(connection: Connection, { index, parts }: Execution): boolean {
+  if (parts === undefined) return true;
+  const sql = "SELECT count(*) FROM _nornic_chunks WHERE number >= ?";
+  return selectColumn(connection, sql, index - parts)[0] === parts;
+}
+
+/** Removes the stored parts. @returns the execution with its result and steps */
+export function joinTranscript(connection: Connection, execution: Execution): Execution {
+  if (execution.parts === undefined) return execution;
+  const parts = selectColumn<Buffer>(
+    connection,
+    "SELECT bytes FROM _nornic_chunks ORDER BY number",
+  );
+  const bytes = inflateRawSync(Buffer.concat(parts));
+  connection.exec(CLEAR);
+  const lines: string[] = [];
+  let start = 0;
+  for (let end = bytes.indexOf(NEWLINE); end >= 0; end = bytes.indexOf(NEWLINE, start)) {
+    lines.push(bytes.toString("utf8", start, end));
+    start = end + 1;
+  }
+  const { seed } = execution.transcript as Transcript;
+  return { ...execution, result: lines[0], transcript: { seed, steps: lines.slice(1) } };
+}
