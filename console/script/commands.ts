@@ -3,6 +3,7 @@ import {
   parameterMap,
   SCHEMA_STATEMENTS,
   splitCommand,
+  usedDatabase,
 } from "../../pkg/database/transfer/script/shell-commands.js";
 import { rejection } from "../api/client.js";
 import type { QueryResult } from "../api/result-reader.js";
@@ -50,6 +51,16 @@ const COMMANDS: Readonly<Record<string, Command>> = {
         literal(value),
       ]);
       return [{ title: "Parameters", columns: ["name", "value"], rows }];
+    },
+  },
+  ":use": {
+    usage: "neo4j | system",
+    help: "Is accepted for scripts; the statements of both databases run without it",
+    run: (_, argument) => {
+      const name = usedDatabase(argument);
+      if (name === "neo4j" || name === "system")
+        return "The statements of neo4j and system both run here.";
+      throw commandError(`The database ${name} does not exist.`, "Write :use neo4j.");
     },
   },
   ":schema": {

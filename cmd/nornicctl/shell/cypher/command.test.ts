@@ -159,3 +159,14 @@ it("stops a script at invalid UTF-8, and accepts a genuine U+FFFD", async () => 
   const names = await cypher(["MATCH (n:Encoded) RETURN n.name", "--format", "plain"]);
   expect(names.out).toBe("\ufffd ü\n");
 });
+
+it("accepts :use for the databases that exist, and stops at any other", async () => {
+  const use = (line: string) => cypher(["--format", "plain"], `${line}\nRETURN 1;\n`);
+  for (const line of [":use neo4j", ":USE `Neo4j`;", ":use system\r\n:use neo4j // the graph"])
+    expect(await use(line)).toMatchObject({ exit: 0, out: "1\n", err: "" });
+  expect(await use(":use movies")).toMatchObject({
+    exit: 64,
+    out: "",
+    err: expect.stringContaining("the database movies does not exist"),
+  });
+});

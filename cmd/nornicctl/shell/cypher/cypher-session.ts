@@ -7,6 +7,7 @@ import {
   parameterMap,
   SCHEMA_STATEMENTS,
   splitCommand,
+  usedDatabase,
   withAliases,
 } from "../../../../pkg/database/transfer/script/shell-commands.js";
 import { usageError } from "../../failure.js";
@@ -149,7 +150,7 @@ export class CypherSession extends ShellSession<ShellInput, CypherStatementSplit
 
   async #runCommand(text: string): Promise<string> {
     const [given, argument] = splitCommand(text);
-    const name = given === ":params" ? ":param" : given;
+    const name = given === ":params" ? ":param" : given.replace(/^:use$/i, ":use");
     const command = Object.hasOwn(this.#commands, name) ? this.#commands[name] : undefined;
     if (command !== undefined) return command.run(argument);
     throw unknownCommand(name);
@@ -205,6 +206,18 @@ export class CypherSession extends ShellSession<ShellInput, CypherStatementSplit
         for (const statement of Object.values(SCHEMA_STATEMENTS))
           await this.#runStatement(statement);
         return "";
+      },
+    },
+    ":use": {
+      usage: "neo4j|system",
+      help: "is accepted for scripts; the statements of both databases run without it",
+      run: (argument) => {
+        const name = usedDatabase(argument);
+        if (name === "neo4j" || name === "system") return "";
+        throw usageError(
+          `the database ${name} does not exist: a node has one graph`,
+          "write :use neo4j, or load the script into that graph with nornicctl import",
+        );
       },
     },
     ":source": {

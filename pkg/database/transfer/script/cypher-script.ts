@@ -4,7 +4,7 @@ import { inputError } from "../errors.js";
 import type { InputFile } from "../input-file.js";
 import { TRANSFER_LIMITS } from "../limits.js";
 import { CypherStatementSplitter, type ShellInput } from "./cypher-splitter.js";
-import { parameterMap, splitCommand } from "./shell-commands.js";
+import { parameterMap, splitCommand, usedDatabase } from "./shell-commands.js";
 
 export interface ScriptStatement {
   readonly file: string;
@@ -51,7 +51,7 @@ export function* readCypherScript(
       yield { ...statement, kind: "parameters", text };
     } else if (name === ":exit") break;
     else if (name.toLowerCase() === ":use") {
-      const named = argument.replace(/`|;?\s*\/\/.*/g, "").toLowerCase() || "neo4j";
+      const named = usedDatabase(argument);
       if (named === "system") continue;
       database ??= named;
       if (named !== database)

@@ -5,6 +5,10 @@ export function splitCommand(text: string): readonly [name: string, argument: st
   return [name, argument];
 }
 
+/** The database that the argument of `:use` names. */
+export const usedDatabase = (argument: string): string =>
+  argument.replace(/`|;?\s*\/\/.*/g, "").toLowerCase() || "neo4j";
+
 /** The words that users of psql and other shells try first. */
 const ALIASES: readonly (readonly [RegExp, string])[] = [
   [/^(help|\\\?)$/i, ":help"],
