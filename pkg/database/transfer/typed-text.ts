@@ -32,7 +32,7 @@ export function textTypeNamed(given: string): TextType | undefined {
   return Object.hasOwn(SYNONYMS, name) ? SYNONYMS[name] : TYPES.find((one) => one === name);
 }
 
-export const typeName = (type: TextType): string =>
+export const typeName = (type: string): string =>
   type === "long" ? "integer" : type === "double" ? "float" : type;
 
 export interface TextStyle {

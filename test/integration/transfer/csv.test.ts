@@ -265,6 +265,8 @@ describe("conflicting evidence", () => {
   const values = () => node.values("MATCH (n) RETURN n.v ORDER BY elementId(n)");
 
   it.each<[string, string, unknown[]]>([
+    ["id,v\n1,3.1\n2,3.10\n", "--column v=string", ["3.1", "3.10"]],
+    ["id,v\n1,9.5\n2,9.50\n", "--column v=decimal-point", [9.5, 9.5]],
     ["id;price;v\n1;9,5;52.520\n", "--column v=decimal-point", [52.52]],
     ['id,price,v\n1,9.5,"101,102"\n', "--column v=string", ["101,102"]],
     ['id,price,v\n1,9.5,"101,102,103"\n', "--column v=string", ["101,102,103"]],
@@ -280,7 +282,6 @@ describe("conflicting evidence", () => {
   });
 
   it.each<[string, string, unknown[]]>([
-    ["id,v\n1,3.1\n2,3.10\n", "", ["3.1", "3.10"]],
     ["id,v\n1,9.50\n2,12.25\n", "", [9.5, 12.25]],
     ["id;price;v\n1;1.234,5;12.000\n", "", [12000]],
     ["id,v\n1,1e-400\n", "", ["1e-400"]],
@@ -311,6 +312,19 @@ describe("conflicting evidence", () => {
     ["Title\n\nid,v\n1,a\n,\nid,v\n", "5 read: 1 created, 0 matched, 4 skipped"],
   ])("in %j is reported", async (text, message) => {
     expect(await run(text)).toContain(message);
+  });
+
+  it.each([
+    ["conversion_rate", "0.25", "float"],
+    ["Conversions", "0.25", "float"],
+    ["releaseRate", "0.25", "float"],
+    ["intersection", "0.25", "float"],
+    ["price", "0.1", "float"],
+    ["appVersion", "0.25", "string"],
+    ["version_no", "0.1", "string"],
+    ["subsection", "0.25", "string"],
+  ])("is absent from the column %s with 0.10 and %s, a %s", async (name, other, type) => {
+    expect(await run(`id,${name}\n1,0.10\n2,${other}\n`)).toContain(`, ${name} ${type}\n`);
   });
 
   it("between files gives a property one type", async () => {

@@ -25,6 +25,8 @@ export class ColumnStats {
   example: { readonly line: number; readonly text: string } | undefined;
   hasValues = false;
   hasMarkers = false;
+  /** Whether a marker such as `NA` may also be a word. */
+  hasWordMarkers = false;
   isBoolean = true;
   hasLongIntegers = false;
   hasPlainIntegers = false;
@@ -70,6 +72,7 @@ export class ColumnStats {
       this.#numbers += 1;
     } else if (NULL_MARKER.test(text)) {
       this.hasMarkers = true;
+      this.hasWordMarkers ||= text !== "\\N" && text !== "NULL";
       this.isCanonical = false;
       return;
     } else this.#addOther(text, line);

@@ -4,6 +4,7 @@ import type { ImportRun } from "../import/import-run.js";
 import { KeySet } from "../key-set.js";
 import { TRANSFER_LIMITS } from "../limits.js";
 import type { CsvOptions } from "../options.js";
+import { meaningOf } from "./column-names.js";
 import { ColumnStats } from "./column-stats.js";
 import type { CsvTable } from "./csv-table.js";
 import { type Decimal, normalizeNumber } from "./numbers.js";
@@ -28,15 +29,17 @@ export interface OpenColumn {
   readonly use: "number" | "id" | "property" | "column";
   /** Its declared type has no fractions. */
   readonly isInteger?: boolean;
+  /** It is part of a declared key, and keys compare as text. */
+  readonly isKey?: boolean;
+  /** Set if the store decides its type, so that at most its separator is unknown. */
+  readonly stored?: "numbers" | "other" | undefined;
 }
 
 type Column = OpenColumn & { readonly stats: ColumnStats };
 
 const OVERRIDES = { string: "string", "decimal-point": ".", "decimal-comma": "," } as const;
-/** In such columns, 3.10 follows 3.9. */
-const NUMBERING = /(^|[\s_-])(id|ver|rev|code)$|version|release|revision|section|chapter/i;
 
-function overridesOf({ column = [] }: CsvOptions): ReadonlyMap<string, Decimal | "string"> {
+export function overridesOf({ column = [] }: CsvOptions): ReadonlyMap<string, Decimal | "string"> {
   return new Map(
     [column].flat().map((text) => {
       const [, name = "", kind = ""] = /^(.+)=(.*)$/s.exec(text) ?? [];
@@ -72,36 +75,44 @@ export async function surveyColumns(
   await visitValues(run, table, columns, ({ stats }, text, line) => stats.add(text, line));
   const overrides = overridesOf(run.options);
   const witnesses = columns.filter(
-    ({ name, stats, use }) => use !== "id" && !NUMBERING.test(name) && provenDecimal(stats, table),
+    ({ name, stats, use, stored }) =>
+      use !== "id" &&
+      stored !== "other" &&
+      meaningOf(name) !== "numbering" &&
+      provenDecimal(stats, table),
   );
   const proven = new Set(witnesses.map(({ stats }) => provenDecimal(stats, table)));
   const usesGroups = witnesses.some(({ stats }) => stats.hasBothSeparators);
   const common = run.options.decimal ?? (proven.size === 1 ? [...proven][0] : undefined);
   const surveyed = new Map<number, SurveyedColumn>();
   for (const column of columns) {
-    const { at, name, stats, use } = column;
+    const { at, name, stats, use, stored } = column;
     const override = overrides.get(name);
     const note = (text: string) => run.warn(`${table.path}: column ${shown(name)} ${text}`);
     const isText =
-      override === "string" || (override === undefined && use === "id" && !stats.isCanonical);
+      override === "string" ||
+      stored === "other" ||
+      (override === undefined && use === "id" && !stats.isCanonical);
     let reading: Reading = isText
       ? { type: "string", decimal: common }
       : decide(column, table, { given: override ?? run.options.decimal, common, usesGroups, note });
-    if (override === undefined && use === "property" && reading.type === "double") {
+    if ((override ?? stored) === undefined && use === "property" && reading.type === "double") {
       const loss = await lossAsFloat(run, table, column, reading.decimal ?? ".");
       if (loss !== undefined) {
-        note(
-          `is read as strings, because ${loss}; --column ${name}=decimal-${reading.decimal === "," ? "comma" : "point"} reads numbers`,
-        );
+        note(`is read as strings, because ${loss}; ${asNumbers(name, reading.decimal)}`);
         reading = { ...reading, type: "string" };
       } else if (stats.padded !== undefined && stats.fractionLengths.size > 1)
         note(
           `is read as floats, so ${shown(stats.padded)} loses its last zero; --column ${name}=string keeps it`,
         );
     }
+    // Stored as strings, these markers would decide the property's type for all later imports.
+    const isAllNull = stats.hasMarkers && !stats.hasWordMarkers && !stats.hasValues;
+    if (isAllNull && use === "property" && !isText && run.options.null === undefined)
+      reading = { ...reading, type: "long" };
     if (stats.hasMarkers && run.options.null === undefined && reading.type !== "string")
       note("has markers such as NULL and \\N, which are read as null");
-    if (reading.type === "string" && override !== "string" && stats.doubt !== undefined)
+    if (reading.type === "string" && override !== "string" && !stored && stats.doubt !== undefined)
       note(`is read as strings, ${stats.doubt}`);
     surveyed.set(at, { ...reading, stats });
   }
@@ -130,17 +141,42 @@ async function visitValues(
   }
 }
 
-/** @returns the evidence that trailing zeros distinguish the column's values, if there is any */
+const asNumbers = (name: string, decimal: Decimal | undefined): string =>
+  `--column ${name}=decimal-${decimal === "," ? "comma" : "point"} reads numbers`;
+
+/**
+ * @returns the evidence that trailing zeros distinguish the column's values, if there is any
+ * @throws TransferError if the column may hold either numbers or a numbering
+ */
 async function lossAsFloat(
   run: ImportRun,
   table: CsvTable,
   column: Column,
   decimal: Decimal,
 ): Promise<string | undefined> {
-  const { padded, fractionLengths } = column.stats;
-  if (padded === undefined) return undefined;
-  if (NUMBERING.test(column.name)) return `${shown(padded)} would lose its last zero`;
-  if (fractionLengths.size === 1) return undefined;
+  const { name, isKey, stats } = column;
+  const meaning = meaningOf(name);
+  if (stats.padded === undefined || meaning === "quantity") return undefined;
+  const loss =
+    meaning === undefined
+      ? await findCollision(run, table, column, decimal)
+      : `${shown(stats.padded)} would lose its last zero`;
+  if (loss === undefined || meaning === "numbering" || isKey) return loss;
+  throw inputError(
+    table.path,
+    `column ${shown(name)} may hold numbers or text: as a number, ${loss}`,
+    `${asNumbers(name, decimal)}, and --column ${name}=string reads strings`,
+  );
+}
+
+/** Looks for two values that differ only in trailing zeros. */
+async function findCollision(
+  run: ImportRun,
+  table: CsvTable,
+  column: Column,
+  decimal: Decimal,
+): Promise<string | undefined> {
+  if (column.stats.fractionLengths.size === 1) return undefined;
   const seen = new KeySet();
   let loss: string | undefined;
   try {

@@ -1,9 +1,12 @@
+import type { JsonValue } from "../../../base/index.js";
 import { storedName } from "../../../storage/values/stored.js";
+import { RecordError, shown } from "../errors.js";
 import { type EntityRecord, type GraphInput, isEntity, prefixOf } from "../import/graph-input.js";
 import { KeySet } from "../key-set.js";
 import { parseText } from "../typed-text.js";
 import type { IdGroup } from "./graph-input.js";
 import { isCanonicalInteger } from "./numbers.js";
+import { StoredColumn } from "./stored-column.js";
 
 const OPERATION_CHARS = 100;
 
@@ -14,13 +17,28 @@ export class EndpointInput implements GraphInput {
   readonly impliedGroup: IdGroup;
   readonly idColumn: GraphInput["idColumn"];
   readonly #inputs: readonly GraphInput[];
+  readonly #stored: StoredColumn | undefined;
   #type: "long" | "string" | undefined;
 
-  constructor(group: IdGroup, inputs: readonly GraphInput[]) {
+  /** @param examples - one stored key of each type */
+  constructor(group: IdGroup, inputs: readonly GraphInput[], examples?: readonly JsonValue[]) {
     this.impliedGroup = group;
     const { label, property } = group;
     this.idColumn = property === undefined ? undefined : { label, property };
     this.#inputs = inputs;
+    const name = property ?? "id";
+    this.#stored =
+      examples &&
+      new StoredColumn({
+        name,
+        key: storedName(name),
+        owner: label,
+        examples,
+        inferred: "string",
+        hasNullMarkers: false,
+        use: "id",
+        style: { decimal: "." },
+      });
     this.size = inputs.reduce((sum, { size }) => sum + size, 0);
   }
 
@@ -32,13 +50,23 @@ export class EndpointInput implements GraphInput {
     try {
       for (const [{ file, line }, value] of this.#values()) {
         if (!seen.add(0, value)) continue;
-        const properties = { [storedName(property)]: parseText(value, this.#type, {}) };
+        const key = this.#stored
+          ? this.#stored.read(value).value
+          : parseText(value, this.#type, {});
+        const properties = { [storedName(property)]: key ?? value };
+        // Only a missing endpoint reaches this check.
+        const reject = (): never => {
+          throw new RecordError(
+            `the stored keys of ${label} do not decide the type of the new endpoint ${shown(value)}: import that node with --nodes`,
+          );
+        };
         const chars = OPERATION_CHARS + 2 * value.length;
         yield {
           file,
           line,
           chars,
           put: { op: "put_node", id: prefixOf(label) + value, labels, properties },
+          retype: key === undefined ? reject : undefined,
         };
       }
     } finally {

@@ -3,6 +3,7 @@ import { setOwn, storedName } from "../../../storage/values/stored.js";
 import { inputError, RecordError, shown } from "../errors.js";
 import { parseApocCell } from "../import/apoc-values.js";
 import { declaredKeys } from "../import/entity-key.js";
+import { hasEntities } from "../import/existing-entities.js";
 import {
   DEFAULT_TYPE,
   type EntityKind,
@@ -15,6 +16,8 @@ import {
   toBadRow,
 } from "../import/graph-input.js";
 import type { ImportRun } from "../import/import-run.js";
+import { isNumeric } from "../import/untyped-values.js";
+import { TRANSFER_LIMITS } from "../limits.js";
 import type { ImportPlan, NodeFiles, RelationshipFiles } from "../options.js";
 import {
   parseText,
@@ -29,7 +32,9 @@ import { CsvTable } from "./csv-table.js";
 import { assignColumns, type GraphColumns } from "./graph-columns.js";
 import { type GraphHeader, type HeaderColumn, parseGraphHeader } from "./graph-header.js";
 import type { Fields } from "./header-line.js";
-import { withoutPadding } from "./numbers.js";
+import { NULL_MARKER, withoutPadding } from "./numbers.js";
+import { type Field, retypeFields } from "./stored-column.js";
+import { type Owners, StoredColumns } from "./stored-columns.js";
 
 type Spec = NodeFiles & RelationshipFiles;
 
@@ -54,6 +59,9 @@ export interface PropertyColumn {
   /** Undefined if the type is declared. */
   readonly stats: ColumnStats | undefined;
   readonly style: TextStyle;
+  /** The stored values of the property decide its type, and `type` does not. */
+  readonly isStored: boolean;
+  readonly isKey: boolean;
 }
 
 /** JSON's punctuation and field names in the operation of one entity. */
@@ -72,6 +80,8 @@ export class CsvGraphInput implements GraphInput {
   readonly columns: readonly string[];
   /** The columns whose type or decimal separator is inferred. */
   readonly open: readonly OpenColumn[];
+  /** The columns whose type neither the header nor an option declares. */
+  readonly untyped: readonly HeaderColumn[];
   /** Whether its ids are declared as integers, so that 007 is 7. */
   readonly hasIntegerIds: boolean;
   properties: readonly PropertyColumn[] = [];
@@ -81,6 +91,9 @@ export class CsvGraphInput implements GraphInput {
   readonly #run: ImportRun;
   readonly #header: GraphHeader;
   readonly #arrayDelimiter: string;
+  readonly #stored: StoredColumns;
+  /** Whether an endpoint column holds only integers and null markers, by its position. */
+  readonly #isIntegerColumn = new Map<number, boolean>();
 
   constructor(run: ImportRun, spec: Spec, kind: EntityKind | undefined) {
     this.#run = run;
@@ -109,6 +122,10 @@ export class CsvGraphInput implements GraphInput {
       if (isList || (type ?? "double") !== "double") return [];
       return [{ at, name, use: type ? "number" : at === (key ?? id)?.at ? "id" : "property" }];
     });
+    this.untyped = properties.filter(({ role, type, options }) =>
+      role === "ID" ? !(options["id-type"] ?? run.options.idType) : type === undefined,
+    );
+    this.#stored = new StoredColumns(run, this.untyped);
     const [label] = this.labels;
     if (
       label !== undefined &&
@@ -132,7 +149,13 @@ export class CsvGraphInput implements GraphInput {
   /** Decides the types of the properties. Call before `read`. */
   async survey(): Promise<void> {
     const { decimal, dateOrder, column: overrides } = this.#run.options;
-    const surveyed = await surveyColumns(this.#run, this.table, this.open);
+    await this.#loadStoredTypes();
+    const open = this.open.map((column): OpenColumn => {
+      const types = this.#stored.typesOf(column.at);
+      const stored = types && (types.some(isNumeric) ? "numbers" : "other");
+      return { ...column, stored, isKey: this.#isInKey(column.name) };
+    });
+    const surveyed = await surveyColumns(this.#run, this.table, open);
     const [common, other] = new Set([...surveyed.values()].flatMap((one) => one.decimal ?? []));
     this.properties = this.roles.properties.map((column) => {
       const { at, name, isList = false, dimensions, options } = column;
@@ -146,19 +169,59 @@ export class CsvGraphInput implements GraphInput {
         (isList || column.type === undefined) &&
         !overrides?.includes(`${name}=string`);
       const stats = declared ? undefined : own?.stats;
-      return { at, name, key: storedName(name), type, isList, dimensions, mayBeJson, style, stats };
+      const isStored = this.#stored.typesOf(at) !== undefined;
+      const isKey = this.#isInKey(name);
+      const key = storedName(name);
+      return { at, name, key, type, isList, dimensions, mayBeJson, style, stats, isStored, isKey };
+    });
+    for (const column of this.properties) this.#defineStored(column);
+  }
+
+  #isInKey(name: string): boolean {
+    const { labels, type } = this.roles;
+    const applies = (label: string) =>
+      labels.length > 0 || type || this.labels.includes(label) || label === this.spec.type;
+    return declaredKeys(this.#run.options).some(
+      ({ label, properties }) => properties.includes(name) && applies(label),
+    );
+  }
+
+  async #loadStoredTypes(): Promise<void> {
+    const run = this.#run;
+    if (this.untyped.length === 0 || !(await hasEntities(run, this.kinds[0] ?? "node"))) return;
+    const isUniform = this.kinds.length === 1 && this.roles.labels.length === 0 && !this.roles.type;
+    run.beginPhase("checking", this.size);
+    let count = 0;
+    for (const { fields } of this.table.rows()) {
+      if (this.#stored.addRow(this.#ownersOf(fields), fields) && isUniform) break;
+      count += 1;
+      if (count % TRANSFER_LIMITS.batchEntities === 0)
+        await run.advance(TRANSFER_LIMITS.batchEntities);
+    }
+    await this.#stored.load();
+  }
+
+  #defineStored({ at, name, key, type, style, stats, isKey }: PropertyColumn): void {
+    const isId = at === (this.roles.key ?? this.roles.id)?.at;
+    const decimal = style.decimal ?? (this.table.delimiter === "," ? "." : undefined);
+    const isText = !stats?.hasValues || (!stats.isBoolean && stats.candidates.length === 0);
+    this.#stored.define(at, {
+      name,
+      key,
+      inferred: type,
+      hasNullMarkers: !isText && !isId && this.#run.options.null === undefined,
+      use: isId ? "id" : isKey ? "key" : "property",
+      style: { ...style, decimal },
     });
   }
 
   plan(): ImportPlan {
     const { style } = this.#header;
-    const columns = this.properties.map(({ name, type, isList, style: { decimal } }) => ({
-      name,
-      type:
-        typeName(type) +
-        (isList ? "[]" : "") +
-        (type === "double" && decimal === "," ? " (decimal comma)" : ""),
-    }));
+    const columns = this.properties.map(({ at, name, type, isList, style: { decimal } }) => {
+      const types: readonly string[] = this.#stored.typesOf(at) ?? [type];
+      const comma = types.includes("double") && decimal === "," ? " (decimal comma)" : "";
+      return { name, type: types.map(typeName).join(" or ") + (isList ? "[]" : "") + comma };
+    });
     const dialect = this.table.dialect + (style === "plain" ? "" : `, as for ${style}`);
     return {
       file: this.table.path,
@@ -211,59 +274,100 @@ export class CsvGraphInput implements GraphInput {
   }
 
   *read(kind: EntityKind): Generator<GraphRecord> {
-    const { start, end, type } = this.roles;
-    const isMixed = this.kinds.length > 1;
     const overhead = this.properties.reduce(
       (sum, { key }) => sum + key.length + 8,
       OPERATION_CHARS,
     );
     for (const row of this.table.rows()) {
       const { file, line, fields } = row;
-      if (isMixed && [start, end, type].some((one) => one && fields[one.at]) === (kind === "node"))
-        continue;
+      const owners = this.#ownersOf(fields);
+      if (owners.kind !== kind) continue;
       try {
         this.table.checkWidth(row);
         let chars = overhead;
         for (const field of fields) chars += field?.length ?? 0;
-        yield {
-          file,
-          line,
-          chars,
-          put: kind === "node" ? this.#node(fields) : this.#relationship(fields),
-        };
+        const put =
+          kind === "node" ? this.#node(fields, owners) : this.#relationship(fields, owners);
+        const untyped: Field[] = [];
+        put.properties = this.#values(fields, owners, untyped);
+        const retype = untyped.length === 0 ? undefined : retypeFields(untyped);
+        yield { file, line, chars, put, retype };
       } catch (error) {
         yield toBadRow(file, line, error);
       }
     }
   }
 
-  #node(fields: Fields): Put {
-    const { id: column, labels: columns } = this.roles;
-    const id =
-      column === undefined ? NO_ID : this.#nodeId(fields, column, column.group, this.hasIntegerIds);
+  #ownersOf(fields: Fields): Owners {
+    const { start, end, type: typeColumn, direction, labels: columns } = this.roles;
+    const isRelationship =
+      this.kinds.length > 1
+        ? [start, end, typeColumn].some((one) => one && fields[one.at])
+        : this.kinds[0] === "relationship";
+    if (isRelationship) {
+      const type =
+        (typeColumn && fields[typeColumn.at]?.trim()) ||
+        (direction ? DEFAULT_TYPE : this.spec.type);
+      return { kind: "relationship", names: type === undefined ? [] : [type] };
+    }
     const separator = this.#header.style === "APOC" ? ":" : this.#arrayDelimiter;
     const own = columns
       .flatMap(({ at }) => fields[at]?.split(separator) ?? [])
       .map((one) => one.trim());
-    const labels = own.length === 0 ? this.labels : [...this.labels, ...own.filter(Boolean)];
-    return { op: "put_node", id, labels, properties: this.#values(fields) };
+    const names = own.length === 0 ? this.labels : [...this.labels, ...own.filter(Boolean)];
+    return { kind: "node", names };
   }
 
-  #relationship(fields: Fields): Put {
-    const { id: idColumn, start, end, type: typeColumn, direction } = this.roles;
+  #node(fields: Fields, { names: labels }: Owners): Put {
+    const { id: column } = this.roles;
+    const id =
+      column === undefined ? NO_ID : this.#nodeId(fields, column, column.group, this.hasIntegerIds);
+    return { op: "put_node", id, labels, properties: {} };
+  }
+
+  #relationship(fields: Fields, { names: [type] }: Owners): Put {
+    const { id: idColumn, start, end } = this.roles;
     const { from, to } = this.endpoints as NonNullable<typeof this.endpoints>;
     const id = idColumn && fields[idColumn.at]?.trim();
-    const type =
-      (typeColumn && fields[typeColumn.at]?.trim()) || (direction ? DEFAULT_TYPE : this.spec.type);
     if (type === undefined) throw new RecordError("the relationship has no type");
     return {
       op: "put_edge",
       id: id ? prefixOf(idColumn?.group) + id : NO_ID,
-      from: this.#nodeId(fields, start as HeaderColumn, from.label, from.hasIntegerIds),
-      to: this.#nodeId(fields, end as HeaderColumn, to.label, to.hasIntegerIds),
+      from: this.#endpointId(fields, start as HeaderColumn, from),
+      to: this.#endpointId(fields, end as HeaderColumn, to),
       type,
-      properties: this.#values(fields),
+      properties: {},
     };
+  }
+
+  /** A null marker must not become a node. Among other words, `NA` may be a code. */
+  #endpointId(fields: Fields, column: HeaderColumn, group: IdGroup): string {
+    const { at } = column;
+    const text = (this.spec.createEndpoints && fields[at]?.trim()) || "";
+    if (text === "\\N" || (text !== "" && NULL_MARKER.test(text) && this.#holdsIntegers(at, group)))
+      throw new RecordError(
+        `the id in column ${shown(this.table.names[at] ?? "")} is missing: ${text} is read as null`,
+      );
+    return this.#nodeId(fields, column, group.label, group.hasIntegerIds);
+  }
+
+  #holdsIntegers(at: number, { hasStringIds }: IdGroup): boolean {
+    if (!this.#isIntegerColumn.has(at)) {
+      const valuesOf = (column: number) =>
+        this.table
+          .sample()
+          .flatMap(({ fields }) => fields[column]?.trim() || [])
+          .filter((text) => !NULL_MARKER.test(text));
+      const own = valuesOf(at);
+      const { start, end } = this.roles;
+      const other = at === start?.at ? end : start;
+      const values = own.length > 0 || hasStringIds ? own : valuesOf(other?.at ?? at);
+      this.#isIntegerColumn.set(
+        at,
+        values.length > 0 && values.every((one) => /^-?\d+$/.test(one)),
+      );
+    }
+    return this.#isIntegerColumn.get(at) === true;
   }
 
   #nodeId(
@@ -277,14 +381,20 @@ export class CsvGraphInput implements GraphInput {
     throw new RecordError(`the id in column ${shown(this.table.names[at] ?? "")} is missing`);
   }
 
-  #values(fields: Fields): Record<string, JsonValue> {
+  /** @param untyped - receives the fields that have stored types */
+  #values(fields: Fields, owners: Owners, untyped: Field[]): Record<string, JsonValue> {
+    const stored = this.#stored.of(owners);
     const values: Record<string, JsonValue> = {};
     for (const column of this.properties) {
       const text = fields[column.at] ?? null;
       // APOC writes a missing property as an empty string.
       if (text === null || (text === "" && this.#header.style === "APOC")) continue;
       try {
-        const value = this.#parse(text, column);
+        const field = stored?.get(column.at)?.read(text);
+        if (field !== undefined) untyped.push(field);
+        // Until its entity is known, a doubtful key must match as text.
+        let value = field?.value;
+        if (value === undefined) value = field && column.isKey ? text : this.#parse(text, column);
         if (value === null) continue;
         if (Object.hasOwn(values, column.key)) throw new RecordError("two columns have a value");
         setOwn(values, column.key, value);

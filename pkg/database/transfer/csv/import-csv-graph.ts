@@ -3,6 +3,7 @@ import { inputError, shown } from "../errors.js";
 import { importGraph } from "../import/graph-import.js";
 import type { EntityKind, GraphInput, NodeProbe } from "../import/graph-input.js";
 import type { ImportRun } from "../import/import-run.js";
+import { readExamples } from "../import/stored-types.js";
 import { KeySet } from "../key-set.js";
 import type { NodeFiles, RelationshipFiles } from "../options.js";
 import { type TextType, typeName } from "../typed-text.js";
@@ -20,13 +21,15 @@ export async function importCsvGraph(
   const inputs = specs.map(([kind, spec]) => new CsvGraphInput(run, spec, kind));
   checkOverrides(
     run.options,
-    inputs.flatMap(({ open }) => open),
+    inputs.flatMap(({ open, untyped }) => [
+      ...open,
+      ...untyped.map(({ at, name }) => ({ at, name, use: "property" as const })),
+    ]),
   );
   for (const input of inputs) await input.survey();
   unifyTypes(run, inputs);
   chooseRelationshipIds(run, inputs);
   const groups = new IdGroups(run, inputs);
-  for (const input of inputs) await compareWithStoredTypes(run, input, groups);
   await importGraph(run, inputs, (probe) => link(run, inputs, groups, probe));
 }
 
@@ -37,7 +40,7 @@ function unifyTypes(run: ImportRun, inputs: readonly CsvGraphInput[]): void {
     for (const owner of labels.length > 0 ? labels : [spec.type ?? `the ${kinds[0]}s`])
       for (const column of properties) {
         const name = `${shown(column.name)} of ${owner}`;
-        if (!column.isList && column.stats?.hasValues !== false)
+        if (!column.isList && !column.isStored && column.stats?.hasValues !== false)
           pools.set(name, [...(pools.get(name) ?? []), column]);
       }
   // A file with two labels is in two pools, so one change can require another.
@@ -62,22 +65,6 @@ function commonType(pool: readonly PropertyColumn[]): TextType {
   const fitsFloat = ({ type, stats }: PropertyColumn) =>
     type === "double" || (type === "long" && !stats?.hasLongIntegers);
   return pool.every(fitsFloat) ? "double" : "string";
-}
-
-async function compareWithStoredTypes(
-  run: ImportRun,
-  { labels: [label = ""], properties, table }: CsvGraphInput,
-  groups: IdGroups,
-): Promise<void> {
-  const nodes = await groups.sample(label);
-  for (const { name, key, type, stats } of properties) {
-    const stored = nodes.map((node) => node.properties[key]).filter((value) => value !== undefined);
-    const isOther = (value: unknown) => (typeof value === "string") !== (type === "string");
-    if (stats?.hasValues && stored.length > 0 && stored.every(isOther))
-      run.warn(
-        `${table.path}: column ${shown(name)} is read as ${typeName(type)}s, unlike the stored values of ${label}; ${type === "string" ? "--header can declare its type" : `--column ${name}=string reads strings`}`,
-      );
-  }
 }
 
 /** A column named `id` identifies relationships unless its values show that it does not. */
@@ -148,7 +135,13 @@ async function link(
       created.set(group.label, group);
   }
   const sources = inputs.filter(({ spec }) => spec.createEndpoints);
-  return [...created.values()].map((group) => new EndpointInput(group, sources));
+  const implied: GraphInput[] = [];
+  for (const group of created.values()) {
+    const { label, property = "id" } = group;
+    const examples = label === "" ? undefined : await readExamples(run, "node", label, [property]);
+    implied.push(new EndpointInput(group, sources, examples?.get(property)));
+  }
+  return implied;
 }
 
 /** A plain endpoint column holds keys. One of `neo4j-admin` may hold ids that no property has. */

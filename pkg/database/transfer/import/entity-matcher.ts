@@ -22,6 +22,7 @@ import {
 } from "./graph-input.js";
 import type { ImportRun } from "./import-run.js";
 import { type Lookup, type StoredEntity, StoredIndex } from "./stored-index.js";
+import { restoreProperties } from "./untyped-values.js";
 
 export type Reject = (record: KeyedRecord, reason: string) => void;
 
@@ -53,7 +54,7 @@ export class EntityMatcher {
   }
 
   withKey(
-    { file, line, chars, put }: EntityRecord,
+    { file, line, chars, put, retype }: EntityRecord,
     position: number,
     { idColumn, isLossless, columns }: GraphInput,
   ): KeyedRecord {
@@ -67,7 +68,7 @@ export class EntityMatcher {
       };
     const byKey = key && (key.isDeclared ? "update" : "extend");
     const policy = this.#run.options.existing ?? (isLossless ? "keep" : (byKey ?? "fail"));
-    return { file, line, chars, put, position, inputId: put.id, key, policy, columns };
+    return { file, line, chars, put, retype, position, inputId: put.id, key, policy, columns };
   }
 
   /** @throws TransferError `USAGE` if a declared key has applied to no record and no endpoint */
@@ -130,6 +131,14 @@ export class EntityMatcher {
         one.key !== undefined && keyText(one.key, one.put) !== undefined,
     );
     const taken = await readStored(this.#run, kind, idsOf(keyed));
+    // A key such as a time may equal the stored one only in its type.
+    for (const record of keyed) {
+      const stored = record.key.isDeclared && !idSource && taken.get(record.put.id);
+      if (!stored || hasSameKey(record.key, stored, record.put)) continue;
+      const properties = restoreProperties(record.put.properties ?? {}, stored.properties ?? {});
+      if (record.retype && hasSameKey(record.key, stored, { ...record.put, properties }))
+        record.put.properties = properties;
+    }
     const open = keyed.filter(({ key, put }) => {
       const stored = taken.get(put.id);
       return !stored || !hasSameKey(key, stored, put) || (key.isDeclared && !isLossless);

@@ -2,7 +2,7 @@ import type { JsonObject, JsonValue } from "../../../base/index.js";
 import { canonicalText } from "../../../storage/canonical.js";
 import type { Operation } from "../../../storage/graph/graph.js";
 import { storedName } from "../../../storage/values/stored.js";
-import { shown } from "../errors.js";
+import { RecordError, shown } from "../errors.js";
 import type { EntityCounts, ImportOptions } from "../options.js";
 import { cypherName } from "../quoting.js";
 import { type EntityKey, hasSameKey, keyName } from "./entity-key.js";
@@ -75,6 +75,23 @@ export interface Decision {
 
 const ABSENT = { exists: false } as const;
 const PRESENT = { exists: true } as const;
+
+/**
+ * Gives a record's values their final types. Call before `decide`.
+ * @returns the reason for which the record is bad, if a value that it would write is in doubt
+ */
+export function applyStoredTypes(
+  { put, policy, retype }: KeyedRecord,
+  stored: Put | undefined,
+): string | undefined {
+  try {
+    if (retype) put.properties = retype(put.properties ?? {}, stored?.properties ?? {});
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof RecordError)) throw error;
+    return stored !== undefined && policy === "keep" ? undefined : error.message;
+  }
+}
 
 /** Decides what a record does to the entity that has its id. */
 export function decide(record: KeyedRecord, stored: Put | undefined): Decision {

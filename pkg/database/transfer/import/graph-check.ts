@@ -6,7 +6,14 @@ import { KeySet } from "../key-set.js";
 import type { BadRow } from "../options.js";
 import { checkConstraint, readConstraints } from "./constraint-check.js";
 import type { EntityMatcher, Reject } from "./entity-matcher.js";
-import { decide, differs, hasEntities, type KeyedRecord, readStored } from "./existing-entities.js";
+import {
+  applyStoredTypes,
+  decide,
+  differs,
+  hasEntities,
+  type KeyedRecord,
+  readStored,
+} from "./existing-entities.js";
 import {
   ENTITY_KINDS,
   type EntityKind,
@@ -217,7 +224,7 @@ export class GraphCheck {
     reject: Reject,
   ): Promise<readonly KeyedRecord[]> {
     const isNeeded =
-      records.some(({ policy, key }) => policy === "fail" || key !== undefined) ||
+      records.some(({ policy, key, retype }) => policy === "fail" || key || retype) ||
       this.#constraints.some((one) => one.kind === kind);
     if (!isNeeded || !this.#isStored[kind]) return records;
     const existing = await readStored(
@@ -228,7 +235,9 @@ export class GraphCheck {
     return records.filter((record) => {
       const { put } = record;
       const stored = existing.get(put.id);
-      if (stored === undefined) return true;
+      const problem = applyStoredTypes(record, stored);
+      if (problem !== undefined) reject(record, problem);
+      if (stored === undefined || problem !== undefined) return problem === undefined;
       const { outcome, result } = decide(record, stored);
       if (outcome === "bad") reject(record, differs(record));
       else if (!this.#keys.add(SPACES.matched, `${kind} ${put.id}`))

@@ -6,6 +6,7 @@ import { alternativeId } from "./element-ids.js";
 import { hasSameKey } from "./entity-key.js";
 import { EntityMatcher } from "./entity-matcher.js";
 import {
+  applyStoredTypes,
   type Decision,
   decide,
   differs,
@@ -201,7 +202,9 @@ class PassWriter {
     if (isDisplaced) return this.#plan(records, true);
     if (existing.size === 0 && !this.#run.options.dryRun) this.#expectsExisting = false;
     return records.map((record) => {
-      const decision = decide(record, existing.get(record.put.id));
+      const stored = existing.get(record.put.id);
+      const isTyped = applyStoredTypes(record, stored) === undefined;
+      const decision: Decision = isTyped ? decide(record, stored) : { outcome: "bad" };
       // A row without an id or key matches only its own copy, so the difference is a later write.
       const isKeyless = record.inputId === NO_ID && record.key === undefined;
       return decision.outcome === "bad" && isKeyless ? { outcome: "kept" } : decision;

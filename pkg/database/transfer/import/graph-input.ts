@@ -1,3 +1,4 @@
+import type { JsonObject } from "../../../base/index.js";
 import type { Operation, PutEdge, PutNode } from "../../../storage/graph/graph.js";
 import { RecordError } from "../errors.js";
 import { TRANSFER_LIMITS } from "../limits.js";
@@ -21,6 +22,12 @@ export interface EntityRecord {
   /** An estimate of its size in a request. */
   readonly chars: number;
   readonly put: Put;
+  /**
+   * Gives the properties without a declared type the types of the stored entity's values.
+   * @param stored - empty for a new entity
+   * @throws RecordError if a type is in doubt
+   */
+  readonly retype?: ((given: JsonObject, stored: JsonObject) => JsonObject) | undefined;
 }
 
 export type GraphRecord = EntityRecord | BadRow;

@@ -19,6 +19,7 @@ import {
   toBadRow,
 } from "./graph-input.js";
 import type { ImportRun } from "./import-run.js";
+import { restoreProperties } from "./untyped-values.js";
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -100,13 +101,14 @@ export class JsonlInput implements GraphInput {
   *read(kind: EntityKind): Generator<GraphRecord> {
     const file = this.#file.path;
     const schema: SchemaRecord[] = [];
+    const retype = this.isLossless ? undefined : restoreProperties;
     for (const [line, text] of this.#lines()) {
       let type: unknown = typeOfLine(text);
       if (type !== kind && SKIPPABLE.includes(type)) continue;
       try {
         const fields = parseLine(this.isLossless ? text : withTypedNumbers(text));
         type = fields.type;
-        if (type === kind) yield { file, line, chars: text.length, put: this.#put(fields) };
+        if (type === kind) yield { file, line, chars: text.length, put: this.#put(fields), retype };
         else if (type === "schema" || type === "index")
           schema.push({ file, line, operation: schemaOperation(fields) });
         else if (![...ENTITY_KINDS, ...OTHER_LINES].includes(type))

@@ -19,7 +19,7 @@ export async function matchKeylessRows(
   matcher: EntityMatcher,
   passes: readonly CheckedPass[],
 ): Promise<void> {
-  const isUpdate = run.options.existing === "update" || matcher.declared.length > 0;
+  const isUpdate = run.options.existing === "update";
   const counters = new KeyMap();
   async function* matches(
     pass: CheckedPass,

@@ -1,0 +1,144 @@
+import type { JsonObject, JsonValue } from "../../../base/index.js";
+import { setOwn } from "../../../storage/values/stored.js";
+import { RecordError, shown } from "../errors.js";
+import {
+  exportedText,
+  isNumeric,
+  ownValue,
+  readingsOf,
+  readLike,
+  typeOf,
+  type ValueType,
+} from "../import/untyped-values.js";
+import { type TextStyle, type TextType, typeName } from "../typed-text.js";
+import { isNumber, NULL_MARKER } from "./numbers.js";
+
+export interface StoredColumnOptions {
+  readonly name: string;
+  /** The stored name of the property. */
+  readonly key: string;
+  /** The label or relationship type. */
+  readonly owner: string;
+  /** One stored value of each type; at least one. */
+  readonly examples: readonly JsonValue[];
+  /** The type that the file alone suggests. */
+  readonly inferred: TextType;
+  /** Whether the file alone suggests that `NULL` and `\N` are null. */
+  readonly hasNullMarkers: boolean;
+  /** The text of an `id` becomes part of the element id. */
+  readonly use: "id" | "key" | "property";
+  readonly style: TextStyle;
+}
+
+export interface Field {
+  readonly column: StoredColumn;
+  readonly text: string;
+  /** Undefined unless the stored types give the text exactly one value. */
+  readonly value: JsonValue | undefined;
+}
+
+const A_FLOAT = 0.5;
+
+/** A column without a declared type whose property already has values in the store. */
+export class StoredColumn {
+  readonly types: readonly ValueType[];
+  readonly #options: StoredColumnOptions;
+  /** In the order in which they are tried. */
+  readonly #numbers: readonly JsonValue[];
+  readonly #others: readonly JsonValue[];
+  readonly #hasNumericStrings: boolean;
+
+  constructor(options: StoredColumnOptions) {
+    const { examples, inferred, use } = options;
+    const ofType = (type: ValueType) => examples.filter((one) => typeOf(one) === type);
+    const integers = ofType("long").slice(0, 1);
+    const floats = ofType("double").slice(0, 1);
+    // Numbers compare by value, so a fraction among integers breaks no query.
+    const widened = integers.length > 0 && (use === "property" || inferred === "double");
+    const fractions = widened ? [A_FLOAT] : floats;
+    this.#numbers =
+      inferred === "double" ? [...fractions, ...integers] : [...integers, ...fractions];
+    const lists = ofType("list").filter((list) => (list as readonly JsonValue[]).length > 0);
+    this.#others = examples
+      .filter((one) => !isNumeric(typeOf(one)))
+      .map((one) => (Array.isArray(one) ? (lists.length === 1 && lists[0]) || [] : one));
+    this.#hasNumericStrings = ofType("string").some((one) => !Number.isNaN(Number(one || "?")));
+    this.types = [
+      ...new Set([...examples, ...(inferred === "double" ? fractions : [])].map(typeOf)),
+    ];
+    this.#options = options;
+  }
+
+  read(text: string): Field {
+    const readings = this.#readings(text);
+    return { column: this, text, value: readings.length === 1 ? readings[0] : undefined };
+  }
+
+  /**
+   * Gives a field the type of the value that it replaces, if that type can hold it.
+   * @throws RecordError if neither that value nor the others of the property decide the type
+   */
+  resolve({ text, value }: Field, stored: JsonObject, target: Record<string, JsonValue>): void {
+    const { key, style } = this.#options;
+    const old = ownValue(stored, key);
+    let result = value;
+    if (old !== null && exportedText(old) === text) result = old;
+    else if (old !== null && !this.#isMarker(text)) result = readLike(text, old, style) ?? value;
+    if (result === undefined) throw new RecordError(this.#problem(text));
+    if (result === null) delete target[key];
+    else setOwn(target, key, result);
+  }
+
+  #isMarker(text: string): boolean {
+    return this.#options.hasNullMarkers && NULL_MARKER.test(text.trim());
+  }
+
+  #readings(text: string): readonly JsonValue[] {
+    const { style, use } = this.#options;
+    if (this.#isMarker(text) && this.types.includes("string")) return [null, text];
+    let readings = readingsOf(text, this.#others, style);
+    const number = this.#number(text);
+    if (number !== undefined) {
+      const isRival = (one: JsonValue) =>
+        one !== number && (this.#hasNumericStrings || typeof one !== "string");
+      readings = [number, ...readings.filter(isRival)];
+    }
+    if (use === "id" && readings.includes(null)) return [];
+    if (readings.length > 0 || use === "property" || this.#numbers.length === 0) return readings;
+    // A key such as A7 cannot be mistaken for a stored number.
+    return isNumber(text.trim(), ".") || isNumber(text.trim(), ",") ? [] : [text];
+  }
+
+  #number(text: string): JsonValue | undefined {
+    const { style, use } = this.#options;
+    for (const example of this.#numbers) {
+      const value = readLike(text, example, style);
+      if (value === undefined) continue;
+      // Ids are unique as text, so 1.1 and 1.10 would give two entities the same key.
+      if (use !== "id" || [text.trim(), `${text.trim()}.0`].includes(exportedText(value)))
+        return value;
+    }
+    return undefined;
+  }
+
+  #problem(text: string): string {
+    const { name, owner } = this.#options;
+    const field = `column ${shown(name)}: ${shown(text)}`;
+    const asString = `--column ${name}=string reads strings`;
+    if (this.#isMarker(text) && this.types.includes("string"))
+      return `${field} may be null or a string: --null makes it null, and ${asString}`;
+    const verdict = this.#readings(text).length > 1 ? "fits several of" : "does not fit";
+    const types = this.types.map(typeName).join(", ");
+    const order = /date/.test(types) && text.includes("/") ? "--date-order reads such dates, " : "";
+    return `${field} ${verdict} the types that ${owner} stores (${types}): ${order}${asString}, and --header declares another type`;
+  }
+}
+
+/** @returns the `retype` of a record with these fields */
+export const retypeFields =
+  (fields: readonly Field[]) =>
+  (given: JsonObject, stored: JsonObject): JsonObject => {
+    const properties = { ...given };
+    for (const field of fields) field.column.resolve(field, stored, properties);
+    return properties;
+  };

@@ -1,0 +1,197 @@
+/** Imports generated files with this build and with the previous release, and compares the outcomes. */
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import { afterAll, beforeAll, expect, it } from "vitest";
+import type { Graph, ImportOptions, ImportSource } from "../../pkg/api/index.js";
+import { openGraph } from "../harness/library.js";
+import { importReleased } from "../harness/released.js";
+import { RELEASES } from "../harness/released-files.js";
+import { graphContent } from "../support/graph-content.js";
+import { type SeededRandom, seededRandom } from "../support/index.js";
+import { partsOf, scaled } from "../support/lane-sampling.js";
+
+const SEEDS = Number(process.env.SIM_COUNT ?? scaled(10, 500));
+const CPU_RATIO_MAX = 1.5;
+
+const folder = mkdtempSync(join(tmpdir(), "previous-files-"));
+const file = join(folder, "f.csv");
+const NODES = { nodes: [{ file, labels: ["P"] }] };
+let current: Graph;
+let previous: Graph;
+
+beforeAll(async () => {
+  const released = await importReleased<{ openGraph: typeof openGraph }>(RELEASES.at(-1)!, "index");
+  const settings = { "cluster.threads": "single" } as const;
+  previous = await released.openGraph({ settings });
+  current = await openGraph({ settings });
+}, 600_000);
+afterAll(async () => {
+  await Promise.all([current.close(), previous.close()]);
+  rmSync(folder, { recursive: true });
+});
+
+const COLUMNS: Readonly<Record<string, readonly string[]>> = {
+  name: ["Ada", "é😀", "a,b", "a;b", '12"', "two\nlines", " x ", "NA"],
+  count: ["0", "-5", "12", "9007199254740993", "\\N"],
+  price: ["7", "9.5", "9.50", "12.25"],
+  weight: ["1,5", "1.234,5", "1.234"],
+  zip: ["02134", "10001"],
+  version: ["3.9", "3.10"],
+  conversion_rate: ["0.10", "0.25"],
+  flag: ["true", "FALSE"],
+  seen: ["2026-01-31", "31.01.2026"],
+  "day:date": ["2026-01-31", "31.01.2026", "2026/1/31", "01/02/2026"],
+  "tags:int[]": ["1", "1;2"],
+};
+
+function writeCsv(
+  random: SeededRandom,
+  roles: readonly string[],
+  names: readonly string[],
+): string {
+  const delimiter = random.pick([",", ";", "\t", "|"]);
+  const quotesAll = random.chance(1, 5);
+  const quote = (text: string) =>
+    quotesAll || text.includes(delimiter) || /["\n]/.test(text)
+      ? `"${text.replaceAll('"', '""')}"`
+      : text;
+  const rows = random
+    .shuffle(["1", "2", "3", "4"])
+    .slice(random.below(3))
+    .map((id) => [
+      ...roles.map((_, at) => (at === 0 ? id : `${random.between(1, 4)}`)),
+      ...names.map((name) => (random.chance(1, 6) ? "" : random.pick(COLUMNS[name]!))),
+      ...(random.chance(1, 40) ? ["extra"] : []),
+    ]);
+  const lines = [[...roles, ...names], ...rows].map((row) => row.map(quote).join(delimiter));
+  const text =
+    random.pick(["", "", "\ufeff", "Report\n\n"]) + lines.join(random.pick(["\n", "\r\n"]));
+  writeFileSync(file, text);
+  return text;
+}
+
+async function outcomeOf(graph: Graph, source: ImportSource, options: ImportOptions) {
+  const result = await graph.import(source, options).then(
+    ({ records, nodes, relationships }) => ({ records, nodes, relationships, error: "" }),
+    ({ code, message }) => ({ error: `${code}: ${message}` }),
+  );
+  return { ...result, content: await graphContent(graph) };
+}
+
+type Outcome = Awaited<ReturnType<typeof outcomeOf>>;
+
+interface Difference {
+  readonly before: readonly string[];
+  readonly old: Outcome;
+  readonly now: Outcome;
+  readonly options: ImportOptions;
+}
+
+/** The label or type, the name and the type of each property. */
+const typesIn = (content: readonly string[]): readonly string[] =>
+  content.flatMap((text) => {
+    const [owner, properties] = JSON.parse(text) as [unknown, string[][]];
+    return properties.map(([name, type]) => `${owner}.${name} ${type}`);
+  });
+
+function changesType(before: readonly string[], after: readonly string[]): boolean {
+  const stored = typesIn(before);
+  return typesIn(after).some(
+    (one) => !stored.includes(one) && stored.some((old) => old.startsWith(`${one.split(" ")[0]} `)),
+  );
+}
+
+/** Each has a line in the upgrade notes. Empty this list after a release. */
+const INTENDED: Readonly<Record<string, (difference: Difference) => boolean>> = {
+  "a column is read as its stored type": ({ before, old }) => changesType(before, old.content),
+  "a stored type resolves or precedes another error": ({ before, old, now }) =>
+    before.length > 0 &&
+    old.error !== "" &&
+    (/is ambiguous\n|exists with other content/.test(old.error) || /does not fit/.test(now.error)),
+  "a column of null markers is null": ({ old }) =>
+    typesIn(old.content).some((one) => /\.count STRING/.test(one)),
+  "a quantity is a number": ({ old }) =>
+    typesIn(old.content).some((one) => /\.(price|conversion_rate) STRING/.test(one)),
+  "the key of another label does not match rows without a key": ({ old, now, options }) =>
+    options.key?.join() === "P:id" && /has no key that shows/.test(old.error + now.error),
+};
+
+async function clear(): Promise<void> {
+  for (const graph of [previous, current]) await graph.query("MATCH (n) DETACH DELETE n");
+}
+
+/** @returns false after an intended difference, from which on the stores cannot be compared */
+async function agree(source: ImportSource, options: ImportOptions, context: string) {
+  const before = await graphContent(previous);
+  const old = await outcomeOf(previous, source, options);
+  const now = await outcomeOf(current, source, options);
+  if (isDeepStrictEqual(now, old)) return true;
+  if (!Object.values(INTENDED).some((explains) => explains({ before, old, now, options })))
+    expect(now, JSON.stringify({ context, options, before })).toEqual(old);
+  return false;
+}
+
+/** @returns whether all imports had the same outcome */
+async function compareSeed(seed: number): Promise<boolean> {
+  const random = seededRandom(seed);
+  const names = random.shuffle(Object.keys(COLUMNS)).slice(0, random.between(1, 3));
+  await clear();
+  for (const isNodes of [true, false, random.chance(1, 2)]) {
+    const text = writeCsv(random, isNodes ? ["id"] : ["from", "to"], names);
+    const createEndpoints = random.pick(["P", "P", undefined]);
+    const source = isNodes ? NODES : { relationships: [{ file, type: "R", createEndpoints }] };
+    const options = random.pick<ImportOptions>([
+      {},
+      { key: ["P:id"] },
+      { key: [isNodes ? "P:id" : "R:from,to"], skipBadRows: true },
+      { existing: random.pick(["update", "keep", "replace"] as const) },
+    ]);
+    if (!(await agree(source, options, `seed ${seed}: ${text}`))) return false;
+  }
+  const path = join(folder, `all.${random.pick(["csv", "json", "jsonl", "graphml", "cypher"])}`);
+  await random.pick([previous, current]).export(path);
+  await clear();
+  return agree(path, {}, `seed ${seed}: ${path}`);
+}
+
+it.each(partsOf(Number(process.env.SIM_SEED ?? 1), SEEDS, Math.ceil(SEEDS / 50)))(
+  "generated files give the same data, counts and errors (from seed $from)",
+  async ({ seeds }) => {
+    let equal = 0;
+    for (const seed of seeds) equal += Number(await compareSeed(seed));
+    expect(equal).toBeGreaterThan(seeds.length / 2);
+  },
+  300_000,
+);
+
+it(`no import takes more than ${CPU_RATIO_MAX} times the CPU time`, async ({ skip }) => {
+  skip(scaled(true, false), "it needs TEST_SCALE=full");
+  const people = (count: number, year: number) =>
+    `id,name,price,year\n${Array.from({ length: count }, (_, id) => `${id},n${id},${id}.5,${year}\n`).join("")}`;
+  const links = (step: number) =>
+    `from,to,w\n${Array.from({ length: 20_000 }, (_, id) => `${id},${(id * 7 + step) % 20_000},${id}\n`).join("")}`;
+  const relationships = { relationships: [{ file, type: "R" }] };
+  await clear();
+  for (const graph of [previous, current])
+    await graph.query("CREATE CONSTRAINT FOR (p:P) REQUIRE p.id IS UNIQUE");
+  for (const [name, text, source, runs] of [
+    ["new nodes", people(20_000, 1), NODES, 1],
+    ["updated nodes", people(20_000, 2), NODES, 1],
+    ["few nodes among many", people(200, 3), NODES, 20],
+    ["new relationships", links(1), relationships, 1],
+    ["further relationships", links(2), relationships, 1],
+  ] as const) {
+    writeFileSync(file, text);
+    const cpuOf = async (graph: Graph) => {
+      const start = process.cpuUsage();
+      for (let run = 0; run < runs; run += 1) await graph.import(source, { key: ["P:id"] });
+      const { user, system } = process.cpuUsage(start);
+      return user + system;
+    };
+    const ratio = (await cpuOf(current)) / (await cpuOf(previous));
+    process.stdout.write(`${name}: ${ratio.toFixed(2)} times the CPU time\n`);
+    expect.soft(ratio, name).toBeLessThan(CPU_RATIO_MAX);
+  }
+}, 600_000);
