@@ -69,11 +69,6 @@ export function toRejection(thrown: unknown): Rejection | undefined {
 }
 
 export function fromRejection(rejection: Rejection): Error {
-<<<<<<< HEAD
-  const [prefix, code] = /^(SQLITE_[A-Z_]+): /.exec(rejection.message) ?? [""];
-  if (code !== undefined) return new SqliteError(code, rejection.message.slice(prefix.length));
-  if (isError(rejection)) return rejection;
-=======
   const [prefix, code, changes, rowid] = CODE_PREFIX.exec(rejection.message) ?? [""];
   const message = rejection.message.slice(prefix.length);
   if (code !== undefined && rowid !== undefined)
@@ -82,8 +77,7 @@ export function fromRejection(rejection: Rejection): Error {
       lastInsertRowid: BigInt(rowid),
     });
   if (code !== undefined) return new SqliteError(code, message);
-  if (rejection instanceof Error) return rejection;
->>>>>>> 320de5e6 (Close the gaps between replicated SQLite, SQLite and 0.4.0)
+  if (isError(rejection)) return rejection;
   return new ReplicationError(rejection.code, rejection.message);
 }
 
