@@ -2,6 +2,7 @@ import type { LogIndex } from "../../base/index.js";
 import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import type { RegionInfo } from "../ports/index.js";
+import type { RegionEvent } from "./notes.js";
 import type { RegionSettings } from "./operations.js";
 import type { Propose } from "./region-proposals.js";
 
@@ -20,10 +21,7 @@ export interface RegionBootstrapDeps {
   applied(): LogIndex;
   /** Requests that the region's stored settings be read again from the state machine. */
   invalidate(): void;
-  note(
-    event: "region_settled" | "region_foreign" | "region_unsettled" | "region_waits",
-    reason: string,
-  ): void;
+  note(event: RegionEvent, reason: string): void;
 }
 
 /**
@@ -112,7 +110,7 @@ export class RegionBootstrap {
     const { settings } = this.#deps;
     if (info !== undefined && info.self !== settings.self) this.#close(foreign(info, settings));
     else if (info === undefined) void this.#bootstrap();
-    else if (this.isOutdated(info)) this.#proposeSettings(this.#wanted(info));
+    else if (this.isOutdated(info)) this.#update(info);
     else {
       this.#phase = "open";
       this.#flush();
@@ -165,6 +163,17 @@ export class RegionBootstrap {
       this.#phase = "looking";
       if (isNews) this.#deps.note("region_waits", objection);
     }
+  }
+
+  /** Warns first: regions that have removed each other cannot report the split afterwards. */
+  #update(info: RegionInfo): void {
+    const wanted = this.#wanted(info);
+    for (const region of info.others) {
+      if (wanted.others.includes(region) || info.lost.has(region)) continue;
+      const hint = `unless that is intended, list it in ${REGIONS_KEY} again`;
+      this.#deps.note("region_removed", `region "${region}" is no longer listed; ${hint}`);
+    }
+    this.#proposeSettings(wanted);
   }
 
   #proposeSettings(settings: RegionSettings): void {

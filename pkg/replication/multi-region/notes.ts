@@ -13,6 +13,7 @@ export type RegionEvent =
   | "region_differs"
   | "region_repaired"
   | "region_settled"
+  | "region_removed"
   | "region_foreign"
   | "region_unsettled"
   | "region_waits"
@@ -51,6 +52,7 @@ export const REGION_EVENTS: EventTexts<RegionEvent> = {
   ),
   region_relayed: info("[region] Relaying a third region's changes"),
   region_settled: info("[region] The region's settings are in force"),
+  region_removed: warn("[region] A region is removed: no more changes are exchanged with it"),
   region_foreign: error(
     "[region] This node has the data of another region: no writes until nornicctl region adopt",
   ),

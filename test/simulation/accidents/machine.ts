@@ -59,6 +59,8 @@ export class Machine extends SimNode {
   failure: string | undefined;
   /** Override the intended settings until an operator corrects them. */
   staleSettings: Settings = {};
+  /** The last logged warning that a region was removed. */
+  removalWarning = "";
   stoppedAtMs = 0;
   readonly #deps: MachineDeps;
   #storeFiles: Files = new Map();
@@ -137,6 +139,7 @@ export class Machine extends SimNode {
     const { world } = this.#deps;
     if (level === "debug") return;
     world.tags.add(`event: ${event}`);
+    if (event === "region_removed") this.removalWarning = String(fields?.reason);
     // Nothing corrupts data here, so replicas differ only if they applied different entries.
     if (event === "replica_differs") world.violate("mixture", `${this.name}: ${message}`);
     if (world.trace) this.trace(`${event}: ${message} ${JSON.stringify(fields ?? {})}`);

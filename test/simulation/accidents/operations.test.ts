@@ -25,6 +25,7 @@ it.each([
   ["raft", "command: member add", 1],
   ["pair-witness", "command: correct a setting", 3],
   ["regions", "command: region readmit", 2],
+  ["regions", "event: region_removed", 1099],
 ] as const)("%s recovers in a run with the %s", async (name, tag, first) => {
   // A change of the protocol can move the case to a later seed.
   for (let seed = first; seed < first + 500; seed += 1) {

@@ -38,8 +38,13 @@ export class Operator {
     for (let round = 0; round < ROUNDS_MAX; round += 1) {
       const patienceMs = round === 0 ? 0 : PATIENCE_MS;
       if (!(await world.waitOut(patienceMs, () => findDisorder(this.#deployment)))) return;
+      // When all regions have removed each other, none knows another, and only the logs tell.
+      const isDissolved = machines.every(
+        ({ staleSettings }) => staleSettings.NORNICDB_CLUSTER_REMOTE_REGIONS === "",
+      );
       for (const machine of world.random.shuffle(machines)) {
-        const message = (await messagesOf(machine)).join("; ");
+        const status = (await messagesOf(machine)).join("; ");
+        const message = status === "" && isDissolved ? machine.removalWarning : status;
         machine.trace(`REPORTS ${message}`);
         if (await this.#follow(machine, message, REFUSALS_MAX)) break;
       }
