@@ -54,6 +54,7 @@ it.each([
   ["WITH 1 AS x CALL (x) { WITH 2 AS x RETURN x AS y } RETURN y", ["ShadowedVariable"]],
   ["WITH 1 AS x RETURN COUNT { WITH x RETURN x }", []],
   ["UNWIND [1] AS x CALL (x) { CREATE () } IN TRANSACTIONS OF 0 ROWS", ["EmptyBatch"]],
+  ["CREATE (n) WITH n CALL (n) { SET n:Seen } IN TRANSACTIONS", ["WriteBeforeBatches"]],
 ])("runs what Neo4j rejects, with a notification: %s", (query, kinds) => {
   const { graph } = having(query);
   const notices = new CypherEngine().prepare(query).notices(new WriteSet(graph.source));

@@ -55,6 +55,8 @@ export interface QueryContext {
   readonly prepare?: (text: string) => NestedStatement;
   /** The statement runs in autocommit mode, so a procedure may commit in batches. */
   readonly commitsBatches?: boolean;
+  /** The message for a constraint that the writes since a savepoint of the write set violate. */
+  readonly findViolation?: (mark: number) => string | undefined;
   /** What SHOW INDEXES and its relatives list. */
   readonly catalog?: Catalog;
   /**

@@ -22,7 +22,8 @@ export interface Notice {
     | "NotSerializable"
     | "NoAuthentication"
     | "ShadowedVariable"
-    | "EmptyBatch";
+    | "EmptyBatch"
+    | "WriteBeforeBatches";
   /**
    * What the warning is about: the unknown label, type or property, or the variables of the
    * patterns that form a Cartesian product.

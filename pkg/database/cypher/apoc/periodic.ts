@@ -1,6 +1,6 @@
 /**
  * `apoc.periodic.iterate` and `commit`. In autocommit mode each batch commits, as for IN TRANSACTIONS.
- * In an explicit transaction a batch is a savepoint, and commits with the transaction.
+ * In an explicit transaction or after a write, a batch is a savepoint, and commits with the transaction.
  */
 
 import {

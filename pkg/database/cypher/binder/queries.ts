@@ -121,6 +121,7 @@ class QueryBuilder implements BoundClauses {
   readonly #clauses: readonly Clause[];
   readonly #position: QueryPosition;
   #commitsBatches = false;
+  #writesOutsideBatches = false;
 
   constructor(b: Binder, scope: Scope, clauses: readonly Clause[], position: QueryPosition) {
     this.#b = b;
@@ -131,6 +132,7 @@ class QueryBuilder implements BoundClauses {
 
   add(clause: Clause, isLast: boolean): void {
     this.#checkPosition(clause, isLast);
+    this.#warnOfWriteBeforeBatches(clause);
     const [b, { scope, steps }] = [this.#b, this];
     if (isWriteClause(clause)) steps.push(bindWrite(b, clause, scope));
     else if (clause.kind === "match") steps.push(bindMatch(b, clause, scope));
@@ -178,6 +180,13 @@ class QueryBuilder implements BoundClauses {
     ): BoundClauses => bindQuery(b, query, scope, { isCall: true, scopeOf });
     this.steps.push(...bindSubqueryCall(b, clause, this.scope, bindBody, context));
     this.#commitsBatches ||= commits;
+  }
+
+  #warnOfWriteBeforeBatches(clause: Clause): void {
+    if (!hasTransactions([clause]) && !callsBatches(this.#b, clause))
+      this.#writesOutsideBatches ||= isWritingClause(this.#b, clause);
+    else if (this.#writesOutsideBatches)
+      this.scope.frame.warnings.push({ kind: "WriteBeforeBatches", subject: "", at: clause.at });
   }
 
   #checkPosition(clause: Clause, isLast: boolean): void {

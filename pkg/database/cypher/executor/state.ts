@@ -1,7 +1,7 @@
 import type { Key } from "../../../storage/keyed-graph.js";
 import { float, type Value } from "../../../storage/values/index.js";
+import { ChangeLimitError } from "../change-limit.js";
 import type { Counters, QueryContext } from "../context.js";
-import { runtimeError } from "../errors.js";
 import { GraphView, type PropertyColumn } from "../graph/graph-view.js";
 import type { WriteSet } from "../graph/write-set.js";
 import { CYPHER_LIMITS } from "../limits.js";
@@ -134,11 +134,7 @@ export class ExecutionState {
     const { changesMax = Infinity } = this.context;
     const created = this.#deletes ? 0 : nodes.createdCount + edges.createdCount + creating;
     if (nodes.storedCount + edges.storedCount + created + deleting <= changesMax) return;
-    const advice = this.#deletes
-      ? "To empty the graph, run MATCH ()-[r]->() CALL (r) { DELETE r } IN TRANSACTIONS, then MATCH (n) CALL (n) { DETACH DELETE n } IN TRANSACTIONS"
-      : "Use CALL { … } IN TRANSACTIONS";
-    const message = `The transaction changes more than ${changesMax} entities, which is the limit. ${advice}`;
-    throw runtimeError("ArgumentError", "TooLarge", message);
+    throw new ChangeLimitError(changesMax, this.#deletes ? "delete" : "write");
   }
 
   close(): void {

@@ -59,8 +59,6 @@ export class WriteSet {
   /** The snapshot on which the stored entries are based, once there is one. */
   #basedOn: ChangePosition | undefined;
   #lastKey = 0;
-  /** The undo log position at which the batch being committed starts. */
-  #batchMark = 0;
 
   constructor(source: QuerySource, { tracking = true }: WriteSetOptions = {}) {
     this.#source = source;
@@ -108,11 +106,11 @@ export class WriteSet {
     return { nodes: this.nodes.byId, edges: this.edges.byId };
   }
 
-  /** The entities written since the last `rebase`, that is, by the latest statement. */
-  latestEntries(): Entries {
+  /** The entities written since the last `rebase`, that is, by the latest statement, or since a savepoint. */
+  latestEntries(mark = 0): Entries {
     const nodes = new Map<string, NodeEntry>();
     const edges = new Map<string, EdgeEntry>();
-    for (const undo of this.#undoLog) {
+    for (const undo of this.#undoLog.slice(mark)) {
       if ("node" in undo) nodes.set(undo.node, this.nodes.byId.get(undo.node) as NodeEntry);
       else edges.set(undo.edge, this.edges.byId.get(undo.edge) as EdgeEntry);
     }
@@ -141,21 +139,10 @@ export class WriteSet {
     this.#basedOn = source.keyed.changePosition();
   }
 
-  /**
-   * Declares that the writes since the savepoint `mark` form an `IN TRANSACTIONS` batch, which the
-   * caller commits or abandons next.
-   */
-  endBatch(mark: number): void {
-    this.#batchMark = mark;
-  }
-
-  /** Rolls back the current batch and moves to a newer snapshot. Writes before the batch stay. */
+  /** Rolls back a batch whose commit has failed, and moves to a newer snapshot. */
   abandonBatch(source: QuerySource): void {
-    this.undoTo(this.#batchMark);
-    for (const key of this.#readSet.keys()) {
-      const written = key.startsWith("n:") ? this.nodes : this.edges;
-      if (!written.byId.has(key.slice(2))) this.#readSet.delete(key);
-    }
+    this.undoTo(0);
+    this.#readSet.clear();
     this.reads?.clear();
     this.isBatched = true;
     this.rebase(source);

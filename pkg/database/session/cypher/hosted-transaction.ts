@@ -42,7 +42,9 @@ import type {
   TransactionStart,
 } from "./protocol.js";
 import { ReadRecorder } from "./read-recorder.js";
+import { realtimeOf } from "./realtime.js";
 import { NO_ROWS } from "./row-batches.js";
+import { findViolationSince } from "./savepoint-check.js";
 import { seededNumbers } from "./seeded.js";
 import { type Statement, StatementRun, terminated } from "./statement-run.js";
 import { StatementWait } from "./statement-wait.js";
@@ -95,6 +97,13 @@ class Attempt {
 
   get schema(): Operation[] {
     return this.statements.flatMap(({ schema }) => schema);
+  }
+
+  withoutDropped(definitions: readonly SchemaDefinition[]): readonly SchemaDefinition[] {
+    const { schema } = this;
+    return definitions.filter(
+      ({ name }) => !schema.some((one) => one.op === "drop_schema" && one.name === name),
+    );
   }
 }
 
@@ -166,7 +175,7 @@ export class HostedTransaction {
     const { writeSet, locks, skipped, statements } = this.#attempt;
     const run = this.#at(statements.length - 1);
     const source = this.#openSnapshot();
-    locks.endBatch(failure === undefined);
+    locks.endBatch();
     if (failure === undefined) {
       writeSet?.reset(source);
       skipped.clear();
@@ -211,6 +220,7 @@ export class HostedTransaction {
     let violation: string | undefined;
     for (const [at, statement] of all.entries()) {
       const seen = shown[at];
+      if (seen === undefined && statement.readings) statement.readings = undefined;
       try {
         const run = yield* this.#execute(statement, this.#prepare(statement.text), [], plans[at]);
         // A replay cannot commit batches, for which the first execution had no rows.
@@ -309,12 +319,10 @@ export class HostedTransaction {
     if (run.type === "r") return { intent: { snapshot, locks: {} } };
     try {
       if (this.#start.isStatement) return { intent: this.changes() };
-      const { uniqueCheck, constraints, schema } = this.#attempt;
+      const { uniqueCheck, constraints } = this.#attempt;
       const writeSet = this.#attempt.writeSet as WriteSet;
       const latest = writeSet.latestEntries();
-      const inForce = constraints.filter(
-        ({ name }) => !schema.some((one) => one.op === "drop_schema" && one.name === name),
-      );
+      const inForce = this.#attempt.withoutDropped(constraints);
       return {
         intent: { snapshot, locks: this.#locksOf(latest) },
         isStale: hasStaleWrite(writeSet, latest),
@@ -365,12 +373,17 @@ export class HostedTransaction {
     const { seed, nowMs, writeMode, activities, server, users } = statement;
     const { locks, skipped } = this.#attempt;
     const random = seededNumbers(seed);
+    const realtimeMs = realtimeOf(statement, this.#deps.clock);
     const listing = activities && transactionCatalog(activities, nowMs, terminated);
     const described = server && { ...serverCatalog(server), database };
     return {
       writeSet,
       parameters: fromStoredMap(statement.parameters),
-      clock: { statement: nanos(nowMs), transaction: nanos(this.#start.startedMs) },
+      clock: {
+        statement: nanos(nowMs),
+        transaction: nanos(this.#start.startedMs),
+        realtime: () => nanos(realtimeMs()),
+      },
       random,
       memory: this.#deps.memory,
       changesMax: QUERY_LIMITS.operationsMax,
@@ -391,6 +404,12 @@ export class HostedTransaction {
       monotonicMs: () => this.#deps.clock.monotonicMs(),
       prepare: (text) => this.#deps.engine.prepare(text),
       commitsBatches: this.#start.isStatement,
+      findViolation: (mark) =>
+        findViolationSince(
+          mark,
+          writeSet,
+          this.#attempt.withoutDropped(writeSet.source.definitions()),
+        ),
       catalog: Object.assign(
         catalogOf(writeSet.source),
         listing,
@@ -449,6 +468,6 @@ function needsAutocommit(): CypherError {
 
 function tooManyChanges(count: number): CypherError {
   const { operationsMax } = QUERY_LIMITS;
-  const message = `The transaction changes ${count} entities, and the limit is ${operationsMax}: use CALL { … } IN TRANSACTIONS`;
+  const message = `The transaction changes ${count} entities, and the limit is ${operationsMax}: use CALL { … } IN TRANSACTIONS, in autocommit mode`;
   return new CypherError("ArgumentError", "TooLarge", message, { phase: "runtime" });
 }

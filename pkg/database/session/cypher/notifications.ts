@@ -57,6 +57,7 @@ const KINDS: Readonly<Record<Notice["kind"], Kind>> = {
   },
   ShadowedVariable: DEPRECATED,
   EmptyBatch: DEPRECATED,
+  WriteBeforeBatches: DEPRECATED,
   NoAuthentication: {
     code: "Neo.ClientNotification.Security.AuthenticationNotRequired",
     title: "The server does not require authentication.",
@@ -99,6 +100,8 @@ function describe({ kind, subject, nearest }: Notice): string {
     return "Reads are not validated below format level 4, so write skew is possible. Once all members are upgraded, run: nornicctl upgrade finish";
   if (kind === "ShadowedVariable")
     return `The variable \`${subject}\` hides one of the outer query. Neo4j rejects this: rename it`;
+  if (kind === "WriteBeforeBatches")
+    return "If an earlier clause has written, these batches commit with it in one transaction. To commit each batch, run that clause as a separate statement";
   if (kind === "EmptyBatch")
     return `IN TRANSACTIONS OF ${subject} ROWS runs with one row per transaction. Neo4j rejects it: use a positive number`;
   if (kind === "DroppedCsvValues")

@@ -24,7 +24,7 @@ export function afterCommit(
   committed: string,
 ): unknown {
   if (isAfterCommit(error)) return error;
-  const message = `${messageOf(error)}. ${committed} is committed`;
+  const message = `${messageOf(error).replace(/; run it again$/, "")}. ${committed} is committed`;
   if (error instanceof QueryError) {
     return new QueryError(
       error.isTransient ? NOT_RETRYABLE : error.code,

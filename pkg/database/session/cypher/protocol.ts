@@ -29,6 +29,8 @@ export interface StatementText {
 /** Fixed when a statement first runs, so that running it again gives the same. */
 export interface StatementContext {
   readonly nowMs: number;
+  /** Each time that `realtime()` has returned, and the number of the last call that returned it. */
+  readings?: { readonly ms: number; lastCall: number }[] | undefined;
   readonly seed: string;
   /** The start of its range of generated ids. Without one, the start derives from the seed. */
   readonly firstId?: number | undefined;

@@ -24,6 +24,14 @@ export function toQueryError(error: unknown): unknown {
   return transient("Neo.TransientError.Transaction.Outdated", message);
 }
 
+/** The constraint violation that was taken for a write conflict, if there is one. */
+export function violationBehind(conflict: Error | undefined): ReplicationError | undefined {
+  const cause = conflict?.cause;
+  return cause instanceof ReplicationError && cause.code === "CONSTRAINT_VIOLATED"
+    ? cause
+    : undefined;
+}
+
 export function terminated(): QueryError {
   return new QueryError(TERMINATED, "The transaction was terminated before its commit");
 }

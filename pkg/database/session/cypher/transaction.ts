@@ -68,6 +68,7 @@ import {
   TERMINATED,
   terminated,
   toQueryError,
+  violationBehind,
 } from "./refusals.js";
 import { ClientRows } from "./row-batches.js";
 import { settled } from "./settled.js";
@@ -726,12 +727,14 @@ export class OpenTransaction implements QueryTransaction {
   /** @param isAcknowledged - whether the client knows that the latest statement succeeded */
   async #replay(isAcknowledged: boolean, cause: Error | undefined): Promise<Changes> {
     const [host, { id }] = [this.#host, this.#own];
-    if (this.#batchesCommitted > 0) throw outdated(undefined);
+    // A statement with batches cannot be replayed, so the constraint's refusal of its commit is final.
+    const refusal = this.#own.isStatement ? violationBehind(cause) : undefined;
+    if (this.#batchesCommitted > 0) throw refusal ?? outdated(undefined);
     const shown = this.#statements.map(({ rows }) => rows.shown);
     const replayed = settled(await host.replay(id, isAcknowledged ? shown : shown.slice(0, -1)));
     const { changes, violation } = replayed;
     for (const { rows } of this.#statements) rows.forget();
-    if (changes === undefined) throw toQueryError(cause) ?? outdated(undefined);
+    if (changes === undefined) throw refusal ?? toQueryError(cause) ?? outdated(undefined);
     if (violation !== undefined) throw violated(violation);
     this.#advanceTo(changes.snapshot);
     return changes;

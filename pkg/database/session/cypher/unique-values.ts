@@ -68,30 +68,47 @@ export class UniqueCheck {
     all: Entries,
     source: QuerySource,
   ): string | undefined {
-    for (const constraint of constraints) {
-      const keyOf = (id: string): string | undefined => {
-        const entry = entriesUnder(constraint, all).get(id);
-        if (entry !== undefined)
-          return entry.deleted ? undefined : uniqueValue(constraint, entry.value)?.key;
-        const record = constraint.entity === undefined ? source.node(id) : source.edge(id);
-        return uniqueValue(constraint, baseValue(record))?.key;
-      };
-      for (const [id, { base, value, deleted }] of entriesUnder(constraint, latest)) {
-        const unique = deleted ? undefined : uniqueValue(constraint, value);
-        if (unique === undefined) continue;
-        // A merge between regions can leave duplicates, which do not prevent other writes.
-        const isNew = unique.key !== uniqueValue(constraint, baseValue(base))?.key;
-        const candidates = [
-          this.#holders.get(unique.key),
-          ...(isNew ? storedHolders(unique, source) : []),
-        ];
-        const other = candidates.find((one) => one && one !== id && keyOf(one) === unique.key);
-        if (other !== undefined) return duplicateMessage(constraint, [[other, id]]);
-        if (isNew) this.#holders.set(unique.key, id);
-      }
-    }
-    return undefined;
+    return findDuplicate(constraints, latest, all, source, ({ key }, id, isNew) => {
+      const previous = this.#holders.get(key);
+      if (isNew) this.#holders.set(key, id);
+      return previous === undefined ? [] : [previous];
+    });
   }
+}
+
+/**
+ * @param writtenHolders - the written entities that may share a value with the entity `id`
+ * @returns the message for the first duplicate among `latest`
+ */
+export function findDuplicate(
+  constraints: readonly SchemaDefinition[],
+  latest: Entries,
+  all: Entries,
+  source: QuerySource,
+  writtenHolders: (unique: UniqueValue, id: string, isNew: boolean) => readonly string[],
+): string | undefined {
+  for (const constraint of constraints) {
+    const keyOf = (id: string): string | undefined => {
+      const entry = entriesUnder(constraint, all).get(id);
+      if (entry !== undefined)
+        return entry.deleted ? undefined : uniqueValue(constraint, entry.value)?.key;
+      const record = constraint.entity === undefined ? source.node(id) : source.edge(id);
+      return uniqueValue(constraint, baseValue(record))?.key;
+    };
+    for (const [id, { base, value, deleted }] of entriesUnder(constraint, latest)) {
+      const unique = deleted ? undefined : uniqueValue(constraint, value);
+      if (unique === undefined) continue;
+      // A merge between regions can leave duplicates, which do not prevent other writes.
+      const isNew = unique.key !== uniqueValue(constraint, baseValue(base))?.key;
+      const candidates = [
+        ...writtenHolders(unique, id, isNew),
+        ...(isNew ? storedHolders(unique, source) : []),
+      ];
+      const other = candidates.find((one) => one !== id && keyOf(one) === unique.key);
+      if (other !== undefined) return duplicateMessage(constraint, [[other, id]]);
+    }
+  }
+  return undefined;
 }
 
 function storedHolders(

@@ -55,10 +55,9 @@ export class WriteLocks {
     this.#shared.add(entity instanceof NodeValue ? nodeKey(entity.id) : edgeKey(entity.id));
   }
 
-  /** Call when a batch of `IN TRANSACTIONS` ends. The writes before a failed batch remain. */
-  endBatch(isCommitted: boolean): void {
+  /** Call when a batch of `IN TRANSACTIONS` ends. */
+  endBatch(): void {
     this.#shared.clear();
-    if (!isCommitted) return;
     this.#mergedNodes.clear();
     this.#mergedEdges.clear();
   }

@@ -1,4 +1,5 @@
 import { Float, type Value } from "../../../../storage/values/index.js";
+import { ChangeLimitError } from "../../change-limit.js";
 import { CypherError, runtimeError } from "../../errors.js";
 import { wrongType } from "../../failures.js";
 import { containsEntity } from "../../graph/graph-view.js";
@@ -106,16 +107,18 @@ function* runRows(
 }
 
 /**
- * Runs one batch until it commits or fails.
- * @param commits - false if the batch is only a savepoint of the transaction
+ * Runs one batch until it commits or fails. A commit takes the whole write set, so a batch that
+ * follows uncommitted writes is only a savepoint of their transaction.
+ * @param mayCommit - false if the batch is a savepoint in any case
  * @returns why it failed
  */
 export function* commitBatch(
   work: () => Pauses,
   run: ExecutionState,
-  commits = true,
+  mayCommit = true,
 ): Pauses<Error | undefined> {
   const { writeSet, counters } = run;
+  const commits = mayCommit && writeSet.isClean;
   for (;;) {
     const before = {
       counters: { ...counters },
@@ -145,13 +148,19 @@ function* attempt(
   try {
     yield* work();
     refuseDangling(run);
+    const violation = commits ? undefined : run.context.findViolation?.(mark());
+    if (violation !== undefined)
+      throw runtimeError("ConstraintValidationFailed", "ConstraintViolated", violation);
   } catch (error) {
+    if (error instanceof ChangeLimitError && !commits) {
+      const cause = run.context.commitsBatches ? "batchAfterWrite" : "batchInTransaction";
+      throw new ChangeLimitError(error.changesMax, cause);
+    }
     if (!(error instanceof CypherError) || ENDS_STATEMENT.has(error.detail)) throw error;
     writeSet.undoTo(mark());
     return error;
   }
   if (!commits) return undefined;
-  writeSet.endBatch(mark());
   run.commitWanted = true;
   yield PAUSE;
   run.commitWanted = false;
