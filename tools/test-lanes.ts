@@ -31,6 +31,7 @@ export const SLOW_UNITS = [
   "pkg/database/cypher/path-predicates.test.ts",
   "pkg/database/cypher/path-selection.test.ts",
   "pkg/database/cypher/planner/equivalent-costs.test.ts",
+  "pkg/database/cypher/planner/store-costs.test.ts",
   "pkg/database/cypher/tck.test.ts",
   "pkg/database/frontend/bolt/query-sessions.test.ts",
   "pkg/database/frontend/http/connections.test.ts",

@@ -69,6 +69,12 @@ export interface KeyedGraph {
     after: RangeEntry | undefined,
     limit: number,
   ): KeyPage<RangeEntry>;
+  /** Passes over entries of a range. @returns the last of them; undefined if it has fewer */
+  skipEntries(
+    seek: RangeSeek,
+    after: RangeEntry | undefined,
+    count: number,
+  ): RangeEntry | undefined;
   /** The entities whose id has one of these hashes as its `numericId`. A page reads `limit` ids. */
   seekHashedIds(
     entity: EntityKind,

@@ -12,6 +12,8 @@ export interface Procedure {
   readonly mode?: "read" | "write" | "schema" | "dbms";
   /** In autocommit mode it commits in batches, like `CALL { … } IN TRANSACTIONS`. */
   readonly commitsBatches?: boolean;
+  /** It reads entities only through the graph, so those in its arguments need not be loaded. */
+  readonly takesHandles?: boolean;
   /** It reads no graph, so the database `system` can run it. */
   readonly worksOnSystem?: boolean;
   /**

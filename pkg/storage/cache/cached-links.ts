@@ -1,4 +1,4 @@
-import { ANY_TYPE, type Key, type Links, lowerBound } from "../keyed-graph.js";
+import type { Key, Links } from "../keyed-graph.js";
 import { type LinkArrays, LinkPage, linkBytes } from "./link-page.js";
 import { PageView } from "./page-view.js";
 import type { PageTable, ReadCache } from "./read-cache.js";
@@ -21,7 +21,6 @@ export class CachedLinks {
   readonly #cache: ReadCache;
   readonly #table: PageTable<LinkPage>;
   readonly #source: LinkSource;
-  readonly #scratch: Links = { edges: [], ends: [], from: 0, to: 0, next: undefined };
 
   constructor(cache: ReadCache, table: PageTable<LinkPage>, source: LinkSource) {
     this.view = new PageView(cache, table);
@@ -39,17 +38,7 @@ export class CachedLinks {
   between(node: Key, type: number, end: Key): readonly Key[] {
     const page = this.#pageOf(node);
     if (page === undefined) return this.#source.between(node, type, end);
-    page.read(node & this.view.mask, type, this.#scratch);
-    const { ends, edges, from, to } = this.#scratch;
-    const isSorted = type !== ANY_TYPE;
-    let found: Key[] | undefined;
-    for (let at = isSorted ? lowerBound(ends, end, from, to) : from; at < to; at += 1) {
-      if (ends[at] !== end && isSorted) break;
-      if (ends[at] !== end) continue;
-      found ??= [];
-      found.push(edges[at] as Key);
-    }
-    return found ?? NONE;
+    return page.between(node & this.view.mask, type, end) ?? NONE;
   }
 
   /** Applies a change of this snapshot to the cache. `edge` is negative for a removal. */

@@ -16,6 +16,7 @@ import {
   FIRST_PROPERTY,
   ID,
   LABELS,
+  type Members,
   RecordPage,
   SOURCE,
   TARGET,
@@ -181,13 +182,13 @@ export class CachedRecords<E extends Entity> implements EntityTable<E> {
   }
 
   /** The entities with a label or type in the rest of a page; undefined if the cache does not know. */
-  scan(label: string | undefined, after: Key): KeyPage<Key> | undefined {
+  scan(label: string | undefined, after: Key, members?: Members): KeyPage<Key> | undefined {
     const { pages, scale, mask, sequence } = this.view;
     const number = ((after + 1) * scale) | 0;
     const page = pages[number];
     if (page?.columns[LABELS] === undefined || page.changedAt > sequence) return undefined;
     page.usedAt = this.#cache.clock;
-    const all = page.keysWith(label, number * page.size);
+    const all = page.keysWith(label, number * page.size, members);
     if (all === null) return undefined;
     const keys = (all[0] ?? Infinity) > after ? all : all.filter((key) => key > after);
     return { keys, after: number * page.size + mask };
@@ -241,7 +242,29 @@ export class CachedRecords<E extends Entity> implements EntityTable<E> {
     if (cells === undefined && !isRecent && view.miss(number))
       cells = this.#build(number)?.columns[column];
     const cell = cells?.get(offset);
-    return cell === undefined ? this.#load(key).value(column, this.#table.properties) : cell;
+    if (cell !== undefined) return cell;
+    const loaded = this.#load(key);
+    const value = loaded.value(column, this.#table.properties);
+    if (cells !== undefined) {
+      this.#fill(key, column, value);
+      this.#fill(key, LABELS, loaded.value(LABELS, this.#table.properties));
+    }
+    return value;
+  }
+
+  /**
+   * Caches a small value of a large record. Reading such records when their page is built would make
+   * a point query wait for hundreds of them.
+   */
+  #fill(key: Key, column: number, value: Value): void {
+    const { pages, scale, mask, sequence } = this.view;
+    const number = (key * scale) | 0;
+    const offset = key & mask;
+    const page = pages[number];
+    const cells = page?.columns[column];
+    if (cells === undefined || cells.get(offset) !== undefined) return;
+    if (page?.isValidAt(offset, sequence) && estimateBytes(value) <= COLUMN_VALUE_BYTES_MAX)
+      this.#cache.put(this.#table, number, page, page.fill(offset, column, value));
   }
 
   #load(key: Key): Loaded<E> {

@@ -51,6 +51,28 @@ export class LinkPage extends Page {
     into.next = undefined;
   }
 
+  /** The relationships of a node that lead to another one. */
+  between(offset: number, type: number, end: Key): Key[] | undefined {
+    const patched = this.#patched?.[offset];
+    const { types, ends, edges } = patched ?? this.#base;
+    let from = patched === undefined ? (this.#offsets[offset] as number) : 0;
+    const last = patched === undefined ? (this.#offsets[offset + 1] as number) : types.length;
+    if (type !== ANY_TYPE && from < last && types[from] !== type)
+      from = lowerBound(types, type, from, last);
+    let found: Key[] | undefined;
+    // The ends ascend within each type.
+    while (from < last && (type === ANY_TYPE || types[from] === type)) {
+      const own = types[from] as number;
+      const to = types[last - 1] === own ? last : lowerBound(types, own + 1, from, last);
+      for (let at = lowerBound(ends, end, from, to); at < to && ends[at] === end; at += 1) {
+        found ??= [];
+        found.push(edges[at] as Key);
+      }
+      from = to;
+    }
+    return found;
+  }
+
   /**
    * Adds a relationship, or removes it if `edge` is negative. The node's arrays are copied, because
    * a running statement may be iterating over them.

@@ -56,6 +56,11 @@ export class Column {
   }
 }
 
+/** The store's list of the entities with a label. */
+export interface Members {
+  between(label: string, from: Key, to: Key): readonly Key[];
+}
+
 /** Some columns of a range of nodes or relationships. A key without an entity has nulls. */
 export class RecordPage extends Page {
   readonly columns: (Column | undefined)[] = [];
@@ -69,19 +74,30 @@ export class RecordPage extends Page {
     this.columns.forEach((cells, column) => {
       bytes += cells?.set(offset, cellOf(column), this.size, column === LABELS) ?? 0;
     });
-    if (this.columns[LABELS]?.get(offset) !== labels) this.#keysByLabel.clear();
+    if (labels === undefined || this.columns[LABELS]?.get(offset) !== labels)
+      this.#keysByLabel.clear();
     return bytes;
+  }
+
+  /** Sets a cell that was left out when the page was built. @returns the bytes allocated */
+  fill(offset: number, column: number, value: Value): number {
+    if (column === LABELS)
+      for (const [label, keys] of this.#keysByLabel)
+        if (keys === null) this.#keysByLabel.delete(label);
+    return this.columns[column]?.set(offset, value, this.size, column === LABELS) ?? 0;
   }
 
   /**
    * The page's entities with a label or type, or all of them.
    * @param first - the key at offset 0
-   * @returns null if the labels of some entity are not cached
+   * @param members - asked if the labels of some entity are not cached
+   * @returns null if neither can tell
    */
-  keysWith(label: string | undefined, first: Key): readonly Key[] | null {
+  keysWith(label: string | undefined, first: Key, members?: Members): readonly Key[] | null {
     let keys = this.#keysByLabel.get(label);
     if (keys !== undefined) return keys;
     keys = this.#collect(label, first);
+    if (label !== undefined) keys ??= members?.between(label, first, first + this.size) ?? null;
     if (this.#keysByLabel.size >= LABEL_LISTS_MAX) this.#keysByLabel.clear();
     this.#keysByLabel.set(label, keys);
     return keys;

@@ -15,7 +15,7 @@ export interface Measured {
 }
 
 /** The page size and thresholds of a server. */
-const SERVER_CACHE: CacheSettings = { bytes: 2 ** 28, tuning: {} };
+export const SERVER_CACHE: CacheSettings = { bytes: 2 ** 28, tuning: {} };
 
 /** Indexes and constraints, as type, label and properties. */
 const SCHEMA = [
@@ -51,6 +51,18 @@ export function sampleGraph(size: number, { hasSchema = true } = {}): Session {
   for (const statement of DATA) session.run(statement, new Map([["size", size]]));
   return session;
 }
+
+/** The statements that create `sampleGraph`, given the parameter `size`. */
+export const SAMPLE_STATEMENTS = [
+  ...SCHEMA.map(([type, label, properties]) => {
+    const list = properties.map((name) => `n.${name}`).join(", ");
+    return type === "index"
+      ? `CREATE INDEX FOR (n:${label}) ON (${list})`
+      : `CREATE CONSTRAINT FOR (n:${label}) REQUIRE (${list}) IS UNIQUE`;
+  }),
+  "CALL db.awaitIndexes()",
+  ...DATA,
+];
 
 /** A session on the same graph that does not apply some optimizer rules. */
 export function withoutRules({ graph }: Session, ...disabledRules: readonly RuleName[]): Session {

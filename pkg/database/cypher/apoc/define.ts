@@ -159,6 +159,11 @@ export function apocProcedure<const S extends Signature>(
 
 export const writing = (procedure: Procedure): Procedure => ({ ...procedure, mode: "write" });
 
+export const takingHandles = (procedure: Procedure): Procedure => ({
+  ...procedure,
+  takesHandles: true,
+});
+
 /** Marks a function whose result is random, or depends on the graph. */
 export const volatile = (one: FunctionDefinition): FunctionDefinition => ({
   ...one,

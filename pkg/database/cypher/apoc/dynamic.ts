@@ -13,6 +13,7 @@ import {
   type List,
   NO_ENTRIES,
   type Rows,
+  takingHandles,
   volatile,
   writing,
 } from "./define.js";
@@ -102,7 +103,7 @@ export const DYNAMIC_PROCEDURES: readonly Procedure[] = [
   ...conditionals("", false),
   runner("run"),
   ...[...conditionals("do.", true), runner("doIt"), runner("runWrite")].map(writing),
-];
+].map(takingHandles);
 
 export const DYNAMIC_FUNCTIONS: readonly FunctionDefinition[] = [
   apocFunction(

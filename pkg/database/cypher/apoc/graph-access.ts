@@ -62,7 +62,10 @@ export function* resolveEntities(
     if (run.isDue()) yield null;
     if (item === null) continue;
     const id = yield* elementIdOf(run, kind, integerIfWhole(item));
-    const key = kind === "node" ? run.writeSet.findNode(id) : run.writeSet.findEdge(id);
+    const key =
+      kindOf(item) === kind
+        ? run.graph.keyOf(item as NodeValue | EdgeValue)
+        : run.writeSet[kind === "node" ? "findNode" : "findEdge"](id);
     if (key === undefined || run.graph.isDeleted(kind, key)) {
       const message = `${kind === "node" ? "Node" : "Relationship"} ${id} does not exist`;
       throw runtimeError("EntityNotFound", "DeletedEntityAccess", message);

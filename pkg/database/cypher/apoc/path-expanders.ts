@@ -13,7 +13,7 @@ import { ALL_RELATIONSHIPS } from "../executor/writes.js";
 import type { Adjacency } from "../planner/plan.js";
 import type { Procedure } from "../procedure.js";
 import { badArgument, Config } from "./config.js";
-import { apocProcedure, mapOf, type Rows } from "./define.js";
+import { apocProcedure, mapOf, type Rows, takingHandles } from "./define.js";
 import { type Link, linksOf, OUTGOING, resolveNodes } from "./graph-access.js";
 import type { Pausing } from "./nested-query.js";
 import { LabelFilter, parseRelationshipStep, type Verdict } from "./path-filters.js";
@@ -312,4 +312,4 @@ export const PATH_EXPANDERS: readonly Procedure[] = [
     ({ startNode, config }, run) =>
       rowsOf(startNode, visitingOnce(config), NODE_GLOBAL, pathOf, run),
   ),
-];
+].map(takingHandles);

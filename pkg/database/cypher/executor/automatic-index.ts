@@ -1,10 +1,10 @@
 import type { ChangePosition, Key, SearchIndex } from "../../../storage/keyed-graph.js";
 import { storedText, type Value } from "../../../storage/values/index.js";
-import { CypherError } from "../errors.js";
 import { containsEntity } from "../graph/graph-view.js";
 import { equalityKey } from "../graph/written-entities.js";
 import type { Lookup } from "../planner/plan.js";
 import type { Compiler } from "./compiler.js";
+import { unlessFailing } from "./expressions/deferred-errors.js";
 import { paged, withWrites } from "./operators/key-scan.js";
 import { OptionalMemory } from "./optional-memory.js";
 import type { ExecutionState } from "./state.js";
@@ -29,15 +29,11 @@ export function compileLookup(
 ): (run: ExecutionState) => { index: AutomaticIndex; values: readonly Value[] } | undefined {
   const indexOf = c.local((run) => new AutomaticIndex(lookup, run));
   const evaluators = lookup.equal.map(({ value }) => c.expression(value));
-  return (run) => {
-    try {
-      return { index: indexOf(run), values: evaluators.map((one) => one(run.row, run)) };
-    } catch (error) {
-      // The filter raises it again, but only if a row gets that far.
-      if (error instanceof CypherError && error.detail !== "Terminated") return undefined;
-      throw error;
-    }
-  };
+  return (run) =>
+    unlessFailing(() => ({
+      index: indexOf(run),
+      values: evaluators.map((one) => one(run.row, run)),
+    }));
 }
 
 /**

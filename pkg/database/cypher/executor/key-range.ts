@@ -1,20 +1,15 @@
 import { kindOf, SORT_KEY_BYTES_KEPT, sortKey, type Value } from "../../../storage/values/index.js";
 import type { IndexRange, Seek } from "../planner/plan.js";
+import { unlessFailing } from "./expressions/deferred-errors.js";
 
 export interface KeyRange {
   readonly from: Uint8Array;
   readonly to: Uint8Array;
-  /** Nodes come in the order of the property behind the equal ones, as far as `orderKey` sees it. */
-  readonly isInOrder: boolean;
+  /** The bytes of the keys after the equal properties by which the entries are ordered. */
+  readonly orderedBytes: number;
 }
 
 const ALL = { from: Buffer.alloc(0), to: Buffer.of(0xff) };
-const ORDER_BYTES = 32;
-
-/** The beginning of a value's key, which indexes keep behind a short key of equal values. */
-export function orderKey(value: Value): Buffer {
-  return sortKey(value).subarray(0, ORDER_BYTES);
-}
 
 /**
  * The index keys of all entities that can satisfy the predicates, and possibly of others.
@@ -28,23 +23,66 @@ export function keyRange(plan: IndexRange, evaluate: (seek: Seek) => Value): Key
     if (wanted === null) return undefined;
     const { key, isExact } = keyOf(wanted);
     prefix = Buffer.concat([prefix, key]);
-    if (!isExact) return { ...cut({ from: prefix, to: behind(prefix) }), isInOrder: false };
+    if (!isExact) return { ...cut({ from: prefix, to: behind(prefix) }), orderedBytes: 0 };
   }
-  const isInOrder = prefix.length + ORDER_BYTES <= SORT_KEY_BYTES_KEPT;
+  const orderedBytes = Math.max(0, SORT_KEY_BYTES_KEPT - prefix.length);
   let { from, to } = prefix.length === 0 ? ALL : { from: prefix, to: behind(prefix) };
   for (const bound of plan.bounds) {
     const wanted = evaluate(bound);
     if (wanted === null && bound.how !== "any") return undefined;
     const range = boundRange(bound, wanted, prefix);
-    if (Buffer.compare(range.from, from) > 0) from = range.from;
-    if (Buffer.compare(range.to, to) < 0) to = range.to;
+    from = greater(from, range.from);
+    to = lesser(to, range.to);
   }
-  return Buffer.compare(from, to) < 0 ? { ...cut({ from, to }), isInOrder } : undefined;
+  if (plan.alternatives?.length) {
+    const { alternatives, index, equal } = plan;
+    const ends = (side: Side): Buffer[] =>
+      alternatives.map((seeks) =>
+        compositeEnd(prefix, index.properties.slice(equal.length), { seeks, side, evaluate }),
+      );
+    from = greater(from, ends("above").reduce(lesser));
+    to = lesser(to, ends("below").reduce(greater));
+  }
+  return Buffer.compare(from, to) < 0 ? { ...cut({ from, to }), orderedBytes } : undefined;
+}
+
+const greater = (one: Buffer, other: Buffer): Buffer => (one.compare(other) > 0 ? one : other);
+const lesser = (one: Buffer, other: Buffer): Buffer => (one.compare(other) < 0 ? one : other);
+
+type Side = "above" | "below";
+
+/** The end of a range that includes the keys with these bytes, or with `isStrict` excludes them. */
+function endAt(key: Buffer, side: Side, isStrict: boolean): Buffer {
+  const excludes = isStrict && key.length <= SORT_KEY_BYTES_KEPT;
+  return excludes === (side === "above") ? behind(key) : key;
+}
+
+/** One end of the keys that satisfy some seeks. For `a >= 1 AND b > 2`, they start after (1, 2). */
+function compositeEnd(
+  prefix: Buffer,
+  [property, ...later]: readonly string[],
+  search: { seeks: readonly Seek[]; side: Side; evaluate: (seek: Seek) => Value },
+): Buffer {
+  const { seeks, side, evaluate } = search;
+  let end = endAt(prefix, side, false);
+  for (const seek of seeks) {
+    if (seek.key !== property || (seek.how !== side && seek.how !== "equal")) continue;
+    const wanted = unlessFailing(() => evaluate(seek));
+    if (wanted === undefined) continue;
+    const { key, isExact } = keyOf(wanted);
+    const longer = Buffer.concat([prefix, key]);
+    const own =
+      isExact && !seek.isStrict
+        ? compositeEnd(longer, later, search)
+        : endAt(longer, side, isExact);
+    end = side === "above" ? greater(end, own) : lesser(end, own);
+  }
+  return end;
 }
 
 type Bounds = Readonly<Record<"from" | "to", Buffer>>;
 
-function boundRange({ how }: Seek, wanted: Value, prefix: Buffer): Bounds {
+function boundRange({ how, isStrict = false }: Seek, wanted: Value, prefix: Buffer): Bounds {
   if (how === "any") return { from: prefix, to: Buffer.concat([prefix, sortKey(null)]) };
   const type = Buffer.concat([prefix, sortKey(wanted).subarray(0, 1)]);
   if (how === "prefix") {
@@ -53,8 +91,9 @@ function boundRange({ how }: Seek, wanted: Value, prefix: Buffer): Bounds {
     const begin = Buffer.concat([prefix, sortKey(wanted).subarray(0, -TEXT_END_BYTES)]);
     return { from: begin, to: behind(begin) };
   }
-  const key = Buffer.concat([prefix, keyOf(wanted).key]);
-  return how === "above" ? { from: key, to: behind(type) } : { from: type, to: behind(key) };
+  const { key, isExact } = keyOf(wanted);
+  const end = endAt(Buffer.concat([prefix, key]), how as Side, isStrict && isExact);
+  return how === "above" ? { from: end, to: behind(type) } : { from: type, to: end };
 }
 
 const TEXT_END_BYTES = 2;

@@ -156,3 +156,23 @@ export class Neighbors {
     links.to = edges.length;
   }
 }
+
+/** Counts the relationships of a node without visiting them. */
+export function degrees(
+  writeSet: WriteSet,
+  { direction, types }: Adjacency,
+): (node: Key) => number {
+  const count = (neighbors: Neighbors, node: Key, other?: Key): number => {
+    neighbors.start(node, other);
+    return neighbors.count();
+  };
+  const own = new Neighbors(writeSet, { direction: direction === "in" ? "in" : "out", types });
+  if (direction !== "both") return (node) => count(own, node);
+  const incoming = new Neighbors(writeSet, { direction: "in", types });
+  return (node) => {
+    const from = count(own, node);
+    const to = count(incoming, node);
+    // A self-loop is in both lists.
+    return from + to - (from === 0 || to === 0 ? 0 : count(own, node, node));
+  };
+}

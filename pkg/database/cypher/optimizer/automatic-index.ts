@@ -1,4 +1,5 @@
 import type { EntityKind } from "../../../storage/keyed-graph.js";
+import { tested } from "../planner/lenient-steps.js";
 import type { Expr, Lookup, Pipeline, Step, StepOf, Variable } from "../planner/plan.js";
 import { requiredLabels } from "../planner/seeks.js";
 import { contains, isVolatile, transform, variablesIn } from "../planner/traversal.js";
@@ -25,7 +26,7 @@ function withLookups(pipeline: Pipeline, isRepeated: boolean, isMerge: boolean):
     // The planner takes a scan instead of a hash join if it expects few input rows.
     const isFirst = at <= firstSource && !isRepeated;
     if (isFirst || next?.op !== "filter" || isVolatile(next)) return step;
-    return withLookup(step, next.predicates, isMerge);
+    return withLookup(step, next.predicates.map(tested), isMerge);
   });
   return { ...pipeline, steps };
 }

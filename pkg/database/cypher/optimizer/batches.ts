@@ -4,11 +4,13 @@ import { countLastHop } from "./count-last-hop.js";
 import { intersectLists } from "./intersect-lists.js";
 import { withBuildFilter, withRuntimeFilter } from "./runtime-filter.js";
 import { scanRelationships } from "./scan-relationships.js";
+import { scanWideRanges } from "./scan-wide-ranges.js";
 
 /** The first enables the others. */
 export const BATCH_RULES = [
   "batches",
   "scan-relationships",
+  "scan-wide-ranges",
   "intersect-lists",
   "count-last-hop",
   "runtime-filter",
@@ -37,7 +39,11 @@ export function inBatches(pipeline: Pipeline, options: BatchOptions, isConsumed 
     return transform(step, (part) => {
       if (part.kind !== "pipeline") return undefined;
       if (step.op !== "hash-join" || part !== step.build)
-        return inBatches(part, options, step.op === "union" && isRead());
+        return inBatches(
+          part,
+          options,
+          (step.op === "union" || step.op === "disjunction") && isRead(),
+        );
       const canFilter = options.uses("runtime-filter") && !commits && isRead();
       const filtered = canFilter ? inBatches(withBuildFilter(step), options) : undefined;
       return filtered?.steps.at(-1)?.isBatched ? filtered : inBatches(part, options);
@@ -63,9 +69,16 @@ export function inBatches(pipeline: Pipeline, options: BatchOptions, isConsumed 
 
 /** A step with an automatic index has its own operator. A recheck must directly follow its search. */
 function canBatch(step: Step): boolean {
-  const isKnown = step.op === "node-scan" || step.op === "expand" || step.op === "filter";
+  const isKnown =
+    isLargeLookup(step) || step.op === "node-scan" || step.op === "expand" || step.op === "filter";
   if (!isKnown || "lookup" in step || "lookups" in step) return false;
   return !isVolatile(step) && !contains(step, ({ kind }) => kind === "recheck");
+}
+
+/** A lookup of single entities, as in a load of relationships, gains nothing from batches. */
+function isLargeLookup(step: Step): boolean {
+  if (step.op === "index-range") return step.rowsPerLookup >= ROWS_MIN;
+  return step.op === "index-seek" && step.seeks.length === 1 && step.rowsPerLookup >= ROWS_MIN;
 }
 
 function consumesAll(later: readonly Step[], isConsumed: boolean): boolean {
@@ -87,6 +100,7 @@ function rewrite(
   let run = uses("intersect-lists") ? intersectLists(given) : given;
   if (uses("scan-relationships") && before.length === 0)
     run = scanRelationships(run, later, relationships);
+  if (uses("scan-wide-ranges")) run = scanWideRanges(run);
   let rest = later;
   const [next] = later;
   if (next?.op === "aggregation" && !isVolatile(next)) {

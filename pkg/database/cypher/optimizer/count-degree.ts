@@ -1,14 +1,13 @@
 import { type Expr, type Pipeline, REVERSED } from "../planner/plan.js";
 import { transform } from "../planner/traversal.js";
 
-/** Replaces `COUNT { (n)-[:TYPE]->() }` by the length of the node's adjacency list. */
+/** Replaces `COUNT { (n)-[:TYPE]->() }` by the lengths of the node's adjacency lists. */
 export function countDegree(pipeline: Pipeline): Pipeline {
   const replace = (part: Expr | Pipeline): Expr | undefined => {
     if (part.kind !== "subquery" || part.form !== "count") return undefined;
     const [step, more] = part.pipeline.steps;
     if (step?.op !== "expand" || step.isInto || more !== undefined) return undefined;
     const { from, to, direction, types } = step.relationship;
-    if (direction === "both") return undefined;
     const [node, own] = step.isForward ? [from, direction] : [to, REVERSED[direction]];
     return { kind: "degree", node, direction: own, types, type: part.type, at: part.at };
   };

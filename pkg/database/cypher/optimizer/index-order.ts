@@ -1,6 +1,6 @@
-import { isInOrder, type WantedOrder } from "../planner/access-paths.js";
+import { suppliedOrder, type WantedOrder } from "../planner/access-paths.js";
 import { topRows } from "../planner/cost-model.js";
-import type { Pipeline, SortKey, Step, StepOf } from "../planner/plan.js";
+import type { Pipeline, Step, StepOf, Variable } from "../planner/plan.js";
 import { isEntity } from "../planner/seeks.js";
 import { isVolatile } from "../planner/traversal.js";
 
@@ -41,17 +41,18 @@ export function wantedOrder(
   if (sort?.op !== "sort" || sort.top === undefined) return undefined;
   const between = steps.slice(from, sortAt + 1);
   if (isVolatile(between)) return undefined;
-  const { value, isDescending } = sort.keys[0] as SortKey;
   const assignments = between.flatMap((step) => (step.op === "projection" ? step.assignments : []));
-  const sorted = assignments.find(({ variable }) => variable === value)?.value ?? value;
-  if (sorted.kind !== "property" || !isEntity(sorted.target)) return undefined;
-  return {
-    variable: sorted.target,
-    key: sorted.key,
-    isDescending,
-    rows: topRows(sort.top),
-    sortAt,
-  };
+  const keys: WantedOrder["keys"][number][] = [];
+  let variable: Variable | undefined;
+  for (const { value, isDescending } of sort.keys) {
+    const sorted = assignments.find((one) => one.variable === value)?.value ?? value;
+    if (sorted.kind !== "property" || !isEntity(sorted.target)) break;
+    variable ??= sorted.target;
+    if (sorted.target !== variable) break;
+    keys.push({ key: sorted.key, isDescending });
+  }
+  const isComplete = keys.length === sort.keys.length;
+  return variable && { variable, keys, isComplete, rows: topRows(sort.top), sortAt };
 }
 
 /** Ends each scan of an index range once it has supplied the rows that a top-k sort in its order keeps. */
@@ -70,10 +71,11 @@ export function indexOrder(pipeline: Pipeline): Pipeline {
         return { ...step, parts };
       }
       const order = wantedOrder(path, 0);
-      if (order === undefined || !isInOrder(step, order)) return step;
+      const sorted = order && suppliedOrder(step, order);
+      if (order === undefined || sorted === undefined) return step;
       const sort = path[order.sortAt] as StepOf<"sort">;
       sorts.set(sort, { ...sort, presortedBy: step.variable.slot });
-      return { ...step, isDescending: order.isDescending, top: sort.top };
+      return { ...step, isDescending: sorted.isDescending, top: sort.top, sorted };
     });
   const steps = withCutoffs(pipeline.steps, []);
   return { ...pipeline, steps: steps.map((step) => sorts.get(step) ?? step) };

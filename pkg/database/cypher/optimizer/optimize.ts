@@ -10,9 +10,11 @@ import { countDegree } from "./count-degree.js";
 import { countStore } from "./count-store.js";
 import { deferProjection } from "./defer-projection.js";
 import { indexOrder } from "./index-order.js";
+import { lengthBounds } from "./length-bounds.js";
 import { mapSortKeys } from "./map-sort-keys.js";
 import { mergeCreates } from "./merge-creates.js";
 import { mergeMatches } from "./merge-matches.js";
+import { normalizeExpressions } from "./normalize-expressions.js";
 import { normalizePatterns } from "./normalize-patterns.js";
 import { pathLength } from "./path-length.js";
 import { pathPredicates } from "./path-predicates.js";
@@ -31,6 +33,7 @@ type Rule = (pipeline: Pipeline) => Pipeline;
 export const LOGICAL_RULES = {
   "merge-creates": mergeCreates,
   "push-predicates": pushPredicates,
+  "length-bounds": lengthBounds,
   "single-hop-groups": singleHopGroups,
   "path-predicates": pathPredicates,
   "prune-variables": pruneUnusedPaths,
@@ -59,6 +62,7 @@ export const RULE_NAMES = [
     | keyof typeof PHYSICAL_RULES
   )[]),
   ...PLANNING_RULES,
+  "normalize-expressions",
   "count-degree",
   "automatic-index",
   ...BATCH_RULES,
@@ -78,10 +82,11 @@ interface Nesting {
 
 /** Turns a logical plan into one that the executor can run, with estimated rows. */
 export function optimize(
-  logical: Pipeline,
+  bound: Pipeline,
   model: CostModel,
   disabled: ReadonlySet<RuleName>,
 ): Pipeline {
+  const logical = disabled.has("normalize-expressions") ? bound : normalizeExpressions(bound);
   const rewrite = (pipeline: Pipeline, rules: Readonly<Record<string, Rule>>): Pipeline =>
     Object.entries(rules).reduce(
       (plan, [name, rule]) => (disabled.has(name as RuleName) ? plan : rule(plan)),

@@ -1,4 +1,4 @@
-import { isInOrder } from "../planner/access-paths.js";
+import { isInOrder, type WantedOrder } from "../planner/access-paths.js";
 import { estimateRows } from "../planner/cost-model.js";
 import { type PatternPlan, planInOrder, planPattern } from "../planner/join-order.js";
 import type { PlanningContext } from "../planner/partial-plan.js";
@@ -35,7 +35,8 @@ export function planMatches(pipeline: Pipeline, options: MatchOptions): Pipeline
       continue;
     }
     const isReadLater = (slot: number): boolean => (lastUse.get(slot) ?? 0) > at;
-    const context = { ...options, varying, isReadLater, rows: Math.max(1, rows) };
+    const order = options.usesIndexOrder ? wantedOrder(given, at) : undefined;
+    const context = { ...options, order, varying, isReadLater, rows: Math.max(1, rows) };
     const plain = planPattern(step.pattern, context);
     const hoisted =
       options.model.uses("hoist-unwind") && withUnwindFirst(given, at, plain, context);
@@ -45,7 +46,7 @@ export function planMatches(pipeline: Pipeline, options: MatchOptions): Pipeline
       given[at + 1] = { op: "match", pattern: hoisted.pattern };
       continue;
     }
-    const ordered = options.usesIndexOrder && orderedPlan(step.pattern, given, at, plain, context);
+    const ordered = order && orderedPlan(step.pattern, order, plain, context);
     if (!ordered) append(plain.steps);
     else if (ordered.isSafe) append(ordered.steps);
     else if (!options.model.uses("race-plans") || !isRepeatable(steps)) append(plain.steps);
@@ -74,13 +75,11 @@ interface OrderedPlan {
 /** The plan that supplies the order of a later top-k sort, if it can be the cheaper one. */
 function orderedPlan(
   pattern: Pattern,
-  steps: readonly Step[],
-  at: number,
+  order: WantedOrder & { readonly sortAt: number },
   plain: PatternPlan,
   context: PlanningContext,
 ): OrderedPlan | undefined {
-  const order = wantedOrder(steps, at);
-  if (order === undefined || !pattern.binds.includes(order.variable)) return undefined;
+  if (!pattern.binds.includes(order.variable)) return undefined;
   if (plain.steps.some((step) => isInOrder(step, order))) return undefined;
   const ordered = planInOrder(pattern, context, order);
   if (ordered === undefined) return undefined;

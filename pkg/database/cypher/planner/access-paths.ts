@@ -4,9 +4,9 @@ import type {
   Connection,
   DynamicLabels,
   Expr,
-  IndexRange,
   Seek,
   Step,
+  SuppliedOrder,
   UsableSeek,
   Variable,
 } from "./plan.js";
@@ -26,8 +26,10 @@ export interface Move {
 /** Only the first rows in this order are wanted. */
 export interface WantedOrder {
   readonly variable: Variable;
-  readonly key: string;
-  readonly isDescending: boolean;
+  /** The leading sort keys that are properties of the variable. */
+  readonly keys: readonly { readonly key: string; readonly isDescending: boolean }[];
+  /** The sort has no other key. */
+  readonly isComplete: boolean;
   /** Their estimated number. */
   readonly rows: number;
 }
@@ -41,6 +43,8 @@ export interface Target {
   readonly seeks: readonly UsableSeek[];
   /** One seek of each list holds. */
   readonly either: readonly (readonly UsableSeek[])[];
+  /** The `alternatives` of a range on these properties. */
+  readonly alternatives?: (properties: readonly string[]) => readonly (readonly Seek[])[];
   readonly selectivity: (predicate: Expr) => number;
   readonly order: WantedOrder | undefined;
 }
@@ -111,17 +115,31 @@ export function dynamicSeek(target: Target, labels: DynamicLabels, model: CostMo
 }
 
 /** Whether each range of a step yields its entities in the wanted order, or can by its direction. */
-export function isInOrder(step: Step, order: WantedOrder): boolean {
-  return (
-    step.op === "index-range" &&
-    step.variable === order.variable &&
-    orderedBy(step.range) === order.key
-  );
+export const isInOrder = (step: Step, order: WantedOrder): boolean =>
+  suppliedOrder(step, order) !== undefined;
+
+/** A sort key that has one value in each range does not affect its order. */
+export function suppliedOrder(step: Step, order: WantedOrder): SuppliedOrder | undefined {
+  if (step.op !== "index-range" || step.variable !== order.variable) return undefined;
+  const { index, equal } = step.range;
+  const varying = order.keys.filter(({ key }) => !equal.some((seek) => seek.key === key));
+  const isDescending = varying[0]?.isDescending ?? false;
+  const properties: string[] = [];
+  for (const one of varying) {
+    const next = index.properties[equal.length + properties.length];
+    if (one.key !== next || one.isDescending !== isDescending) break;
+    properties.push(next);
+  }
+  const isComplete = order.isComplete && properties.length === varying.length;
+  return properties.length === 0 ? undefined : { properties, isDescending, isComplete };
 }
 
-/** The first property that varies within a range. */
-export const orderedBy = ({ index, equal }: IndexRange): string | undefined =>
-  index.properties[equal.length];
+/** Of moves with equal costs the first is chosen, which should be the index with most sort keys. */
+export function bySortKeys(moves: Move[], order: WantedOrder | undefined): Move[] {
+  if (order === undefined || order.keys.length < 2) return moves;
+  const depth = ({ step }: Move): number => suppliedOrder(step, order)?.properties.length ?? 1;
+  return moves.sort((one, other) => depth(other) - depth(one));
+}
 
 const isEquality = ({ by, how }: Seek): boolean =>
   by === "property" && (how === "equal" || how === "one-of");
@@ -153,7 +171,7 @@ function indexSeek(
   const scanCost = model.rows(entity, labels) * COST.scannedNode;
   const counted = alternatives.map(({ predicate }) => predicate);
   return {
-    step: { op: "index-seek", variable, seeks },
+    step: { op: "index-seek", variable, seeks, rowsPerLookup: rows },
     cost: Math.min(cost + rows * COST.soughtRow, scanCost / 2),
     rows,
     binds: [variable],
@@ -163,7 +181,7 @@ function indexSeek(
 
 /** Uses as many leading properties as have listed values, and the bounds of the next. */
 function indexRange(
-  { variable, entity, seeks, selectivity, order }: Target,
+  { variable, entity, seeks, selectivity, order, alternatives }: Target,
   index: SearchIndex,
   model: CostModel,
 ): Move[] {
@@ -180,7 +198,7 @@ function indexRange(
   const next = index.properties[equal.length];
   if (next === undefined && equal.length === 1) return [];
   const bounds = on(next).filter(({ how }) => how !== "one-of");
-  const suppliesOrder = order !== undefined && order.key === next && bounds.length > 0;
+  const suppliesOrder = order !== undefined && order.keys[0]?.key === next && bounds.length > 0;
   // A property that only has to exist leaves most of the label, which a scan reads faster.
   const narrowing = bounds.filter(({ how }) => how !== "any");
   if (equal.length === 0 && narrowing.length === 0 && !suppliesOrder) return [];
@@ -191,12 +209,26 @@ function indexRange(
     next === undefined
       ? ranges * model.rowsPerValue(index)
       : counted.reduce((matching, one) => matching * selectivity(one), all);
-  // How much a range selects is unknown. A scan would be the worse mistake, so it is never chosen.
+  // How much a range selects is known only at run time, when a scan can still replace it.
   const cost = Math.min(
     ranges * COST.seek + rows * COST.soughtRow,
     (all * COST.scannedNode) / (1.5 + counted.length / 2),
   );
-  const range = { index, equal: equal.map(bare), bounds: bounds.map(bare) };
-  const step: Step = { op: "index-range", variable, range, isDescending: false };
+  const varying = index.properties.slice(equal.length);
+  const lists = varying.length > 1 ? (alternatives?.(varying) ?? []) : [];
+  const narrows = lists.flat().some(({ key }) => key === varying[1]);
+  const range = {
+    index,
+    equal: equal.map(bare),
+    bounds: bounds.map(bare),
+    alternatives: narrows ? lists : [],
+  };
+  const step: Step = {
+    op: "index-range",
+    variable,
+    range,
+    isDescending: false,
+    rowsPerLookup: rows,
+  };
   return [{ step, cost, rows, binds: [variable], counted }];
 }

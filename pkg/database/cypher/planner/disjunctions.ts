@@ -15,8 +15,8 @@ const FALSE: Expr = { ...TRUE, value: false };
 export interface Branch {
   /** It has these matches, and perhaps others. */
   readonly pattern: Pattern;
-  /** Selects them. It evaluates the disjuncts in the order of the OR. */
-  readonly test: Expr;
+  /** Selects them. It evaluates the disjuncts in the order of the OR. Undefined if there are no others. */
+  readonly test: Expr | undefined;
 }
 
 /** A part of a pattern, whose matches are those of the branches. No match is in two of them. */
@@ -49,9 +49,10 @@ export function splits(pattern: Pattern): readonly Split[] {
       const implied = conjuncts(own).filter(
         (one) => isOuter(one) || isInfallibleTest(one) || isSargable(one),
       );
+      const isExact = earlier.every(isOuter) && implied.length === conjuncts(own).length;
       return {
         pattern: { ...core, predicates: [...others, ...guard, ...implied] },
-        test: firstTrue(earlier, own),
+        test: isExact ? undefined : firstTrue(earlier, own),
       };
     });
     const isGuarded = disjuncts(predicate).some((one) => conjuncts(one).some(isOuter));

@@ -15,7 +15,14 @@ const session = sampleGraph(SIZE);
 // A label of two nodes, whose mean degree suggests that an ordered scan ends early.
 session.run("MATCH (h:H) WHERE h.id < 2 SET h:Feed");
 
-const PARAMETERS: Parameters = { label: "P", labels: ["P", "H"], status: "on", last: 100 };
+const PARAMETERS: Parameters = {
+  label: "P",
+  labels: ["P", "H"],
+  status: "on",
+  last: 100,
+  hops: 3,
+  ids: [5, 6, null, 5],
+};
 const PAGE = "RETURN p.id ORDER BY p.ts LIMIT 10";
 const FIRST_PAGE = `MATCH (p:P) WHERE p.ts > 100 ${PAGE}`;
 const feed = (start: string, key: string): string =>
@@ -23,6 +30,11 @@ const feed = (start: string, key: string): string =>
 const FROM_P = `UNWIND range(1, 100) AS i MATCH (p:P {id: i})-[:KNOWS]->(f)
   WITH f LIMIT 9999 MATCH (f)<-[:HAS]-(:H {id: 0}) RETURN count(f)`;
 const JOIN = "UNWIND range(1, 300) AS i MATCH (p:P {u: i}) RETURN count(p)";
+const walks = (pattern: string, where = "", result = "count(*)"): string =>
+  `MATCH p = (:G {id: 0})${pattern}(b) ${where} RETURN ${result}`;
+const corners = (length: string, where = ""): string => `MATCH (a:G {id: 0}), (b:G {id: 35})
+  MATCH p = shortestPath((a)-[${length}]-(b)) ${where} RETURN length(p)`;
+const ofHub = (degree: string): string => `MATCH (h:H {id: 0}) RETURN ${degree}`;
 
 /** The rules without which it costs more, a statement, and an equivalent one that is written for speed. */
 const CASES: Readonly<Record<string, readonly [RuleName | RuleName[], string, string]>> = {
@@ -200,6 +212,47 @@ const CASES: Readonly<Record<string, readonly [RuleName | RuleName[], string, st
     "MATCH (p:P) WHERE p.tenant IN [1, 2] AND p.no > 100 RETURN p.id ORDER BY p.no LIMIT 10",
     FIRST_PAGE,
   ],
+  "a bound on the length": [
+    "length-bounds",
+    walks("-[*..9]-", "WHERE length(p) <= 3"),
+    walks("-[*..3]-"),
+  ],
+  "a parameter as the bound, for distinct ends": [
+    "length-bounds",
+    walks("-[r*..9]-", "WHERE $hops >= size(r)", "count(DISTINCT b)"),
+    walks("-[*..3]-", "", "count(DISTINCT b)"),
+  ],
+  "a computed bound after WITH": [
+    "length-bounds",
+    walks("-[*..9]-", "WITH size(nodes(p)) AS n WHERE 2 < n < $hops + 2"),
+    walks("-[*2..3]-"),
+  ],
+  "a fixed length of a quantified path pattern": [
+    "length-bounds",
+    walks("--()(()--()--()){1,4}", "WHERE length(p) = $hops"),
+    walks("--()(()--()--()){1}"),
+  ],
+  "a bound that no shortest path satisfies": [
+    "length-bounds",
+    corners("*..12", "WHERE length(p) < 5"),
+    corners("*..4"),
+  ],
+  "any() for IN": [
+    "normalize-expressions",
+    "MATCH (p:P) WHERE any(i IN $ids WHERE p.id = i) RETURN count(*)",
+    "MATCH (p:P) WHERE p.id IN $ids RETURN count(*)",
+  ],
+  "none() of computed values": [
+    "normalize-expressions",
+    "WITH range(1, 30) AS ids MATCH (p:P) WHERE none(i IN ids WHERE 2 * i = p.u + 1) RETURN count(*)",
+    "MATCH (p:P) WHERE NOT p.u + 1 IN range(2, 60, 2) RETURN count(*)",
+  ],
+  "an undirected degree": ["count-degree", ofHub("COUNT { (h)--() }"), ofHub("COUNT { (h)-->() }")],
+  "a degree as the size of a list": [
+    "normalize-expressions",
+    ofHub("size([(h)-[:HAS]->() | 1])"),
+    ofHub("COUNT { (h)-[:HAS]->() }"),
+  ],
   "a page with an optional match": [
     "index-order",
     `MATCH (p:P) WHERE p.ts > 100 OPTIONAL MATCH (p)-[:ROAD]->(g) ${PAGE}`,
@@ -250,6 +303,16 @@ it.each([
   const text = `UNWIND [1, -1, 3, 2] AS i OPTIONAL MATCH (p:P {id: i}) RETURN ${result} LIMIT 3`;
   const plain = withoutRules(session, "map-sort-keys", "defer-projection");
   expect(measure(session, text).rows).toEqual(measure(plain, text).rows);
+});
+
+it("a rewritten loop fails exactly if the loop would", () => {
+  const text = "WITH 0 AS zero RETURN any(i IN $ids WHERE i = 1 / zero)";
+  expect([[], null].flatMap((ids) => measure(session, text, { ids }).rows)).toEqual([
+    "false",
+    "null",
+  ]);
+  expect(() => measure(session, text, { ids: [1] })).toThrow("division by zero");
+  expect(() => measure(session, ofHub("size([(h)-->(p) | 1 / p.id])"))).toThrow("division by zero");
 });
 
 it("a hash table is not reused across the writes of a statement", () => {

@@ -1,4 +1,5 @@
 import { COST } from "./cost-model.js";
+import { canFail, hasFallibleSearch, recheck, withLenientTests } from "./lenient-steps.js";
 import { openNodes } from "./moves.js";
 import { boundBy, type PartialPlan, type PlanningContext } from "./partial-plan.js";
 import { withoutLeaves } from "./pattern-core.js";
@@ -50,8 +51,17 @@ export function hashJoins(
     const part = withoutLeaves(whole, counted);
     const built = planPart(part);
     if (runs > 1 && built.rows > KEPT_ROWS_MAX) return [];
-    const build: Pipeline = { kind: "pipeline", steps: built.steps, outputs: part.binds };
+    const build: Pipeline = {
+      kind: "pipeline",
+      steps: withLenientTests(built.steps),
+      outputs: part.binds,
+    };
     const next = plan.copy();
+    // A recheck keeps the position of its predicate, behind the ones that guard it.
+    next.predicates = plan.predicates.map((one) =>
+      part.predicates.includes(one) && canFail(one) ? recheck(one) : one,
+    );
+    const rechecks = next.predicates.filter((one) => !plan.predicates.includes(one));
     next.take(part);
     const caution = counted.some((one) => indexed.includes(one)) ? GAIN_OVER_SEEK_MIN : 1;
     next.cost += (caution * built.cost + built.rows * COST.hashedRow) / runs;
@@ -66,11 +76,17 @@ export function hashJoins(
       probeKeys: keys.map((key) => key.probe),
       isReused: runs > 1,
     };
-    return next.apply({ step, cost: COST.probe + rows, rows, binds: part.binds, counted });
+    return next.apply({
+      step,
+      cost: COST.probe + rows,
+      rows,
+      binds: part.binds,
+      counted: [...counted, ...rechecks],
+    });
   });
 }
 
-/** The connected parts of what is still unmatched. */
+/** The connected parts of what is still unmatched. A search that can fail follows the join. */
 function components(plan: PartialPlan): Component[] {
   let parts: Component[] = openNodes(plan).map((node) => ({ nodes: [node], connections: [] }));
   for (const connection of plan.connections) {
@@ -83,5 +99,9 @@ function components(plan: PartialPlan): Component[] {
     };
     parts = [...parts.filter((part) => !joined.includes(part)), merged];
   }
-  return parts;
+  return parts.flatMap((part) =>
+    hasFallibleSearch(part.connections)
+      ? part.nodes.map((node) => ({ nodes: [node], connections: [] }))
+      : part,
+  );
 }

@@ -1,5 +1,5 @@
 import { syntaxError } from "../errors.js";
-import { isInOrder, type Move, type WantedOrder } from "./access-paths.js";
+import { bySortKeys, isInOrder, type Move, type WantedOrder } from "./access-paths.js";
 import { COST } from "./cost-model.js";
 import { type Split, splits } from "./disjunctions.js";
 import { hashJoins } from "./hash-joins.js";
@@ -49,7 +49,7 @@ export function planInOrder(
   const context = { ...given, usesHashJoins: false };
   let plan = start(pattern, context);
   for (;;) {
-    const moves = seeks(plan, context.model, order);
+    const moves = bySortKeys(seeks(plan, context.model, order), order);
     const ordered = moves.filter(({ step }) => isInOrder(step, order));
     // A bound may need another node first, such as the last one of the previous page.
     const lookups = moves.filter(({ rows, binds }) => rows < 2 && !binds.includes(order.variable));
@@ -114,8 +114,10 @@ function planUnion(
     const plan = planJoins(pattern, inner);
     cost += plan.cost + plan.rows * COST.predicate;
     rows += plan.rows;
-    const filter: Step = { op: "filter", predicates: [test], estimatedRows: plan.rows };
-    return { kind: "pipeline", steps: [...plan.steps, filter], outputs: core.binds };
+    const filter: Step[] = test
+      ? [{ op: "filter", predicates: [test], estimatedRows: plan.rows }]
+      : [];
+    return { kind: "pipeline", steps: [...plan.steps, ...filter], outputs: core.binds };
   });
   const plan = new PartialPlan(new QueryGraph(whole, context), context.rows);
   plan.take(core);
@@ -193,7 +195,7 @@ function successors(plan: PartialPlan, context: PlanningContext, isStart: boolea
   const continuing = expansions(plan, model);
   const endpoints = continuing.find(({ step }) => step.op === "endpoints");
   if (endpoints !== undefined) return applied(plan, [endpoints]);
-  const lookups = seeks(plan, model);
+  const lookups = bySortKeys(seeks(plan, model), context.order);
   const found = applied(plan, [...continuing, ...lookups]);
   if (continuing.length > 0) return found;
   const planPart = (part: Pattern): PatternPlan =>

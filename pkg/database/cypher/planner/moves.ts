@@ -18,6 +18,7 @@ import type {
   UsableSeek,
   Variable,
 } from "./plan.js";
+import { seekAlternatives } from "./seeks.js";
 import { isVolatile } from "./traversal.js";
 
 /** The rows that one start node is assumed to yield in a quantified path pattern or a selection. */
@@ -212,6 +213,11 @@ function targetOf(
     labels,
     seeks,
     either,
+    alternatives: (properties) =>
+      seekAlternatives(
+        model.uses("common-bounds") ? plan.predicates : [],
+        (seek) => isUsable(seek) && seek.by === "property" && properties.includes(seek.key),
+      ),
     selectivity: (predicate) => plan.graph.selectivity(predicate),
     order: order?.variable === variable ? order : undefined,
   };

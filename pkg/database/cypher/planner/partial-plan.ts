@@ -1,4 +1,4 @@
-import type { Move, Target } from "./access-paths.js";
+import type { Move, Target, WantedOrder } from "./access-paths.js";
 import { COST, type CostModel, type LabelSets, selectivity } from "./cost-model.js";
 import type { Assignment, Connection, Expr, Pattern, Seek, Step, Variable } from "./plan.js";
 import { sampledSelectivity } from "./sampled-selectivity.js";
@@ -20,6 +20,8 @@ export interface PlanningContext {
   readonly keepsTables: boolean;
   /** Whether the steps after the pattern read a slot. */
   readonly isReadLater: (slot: number) => boolean;
+  /** That of a later top-k sort. */
+  readonly order?: WantedOrder | undefined;
   /** The pattern is the build side of a hash join. */
   readonly isJoined?: boolean;
   readonly usesUnions: boolean;

@@ -73,7 +73,7 @@ type Computation =
     }
   | { readonly kind: "not"; readonly operand: Expr }
   | { readonly kind: "negate"; readonly operand: Expr }
-  /** A test during a search. If it fails with an error, it is true, and the error is deferred. */
+  /** A test during a search or the build of a join. If it fails with an error, it is true, and the error is deferred. */
   | { readonly kind: "lenient"; readonly operand: Expr }
   /** The predicate that lenient tests imply. It is evaluated only once an error has been deferred. */
   | { readonly kind: "recheck"; readonly operand: Expr }
@@ -172,6 +172,16 @@ export interface Adjacency {
 export interface LengthRange {
   readonly min: number;
   readonly max: number;
+  /** Further maxima, which are known only at run time. */
+  readonly limits?: readonly LengthLimit[];
+}
+
+/** A bound on `others + factor * repetitions`. */
+export interface LengthLimit {
+  readonly bound: Expr;
+  readonly isStrict: boolean;
+  readonly others: number;
+  readonly factor: number;
 }
 
 interface Ends {
@@ -323,6 +333,8 @@ export interface Seek {
   readonly key: string;
   /** `one-of`: the value is a list of candidates. `any`: the property only has to exist. */
   readonly how: "equal" | "one-of" | "above" | "below" | "prefix" | "any";
+  /** A bound that excludes its value. */
+  readonly isStrict?: boolean;
   readonly value: Expr;
 }
 
@@ -336,6 +348,17 @@ export interface IndexRange {
   readonly index: SearchIndex;
   readonly equal: readonly Seek[];
   readonly bounds: readonly Seek[];
+  /** All seeks of one of these lists hold. They move the ends of a range by its later properties. */
+  readonly alternatives?: readonly (readonly Seek[])[];
+}
+
+/** The part of a sort's order in which a range is read. */
+export interface SuppliedOrder {
+  /** The properties of the index after the equal ones that are sort keys. */
+  readonly properties: readonly string[];
+  readonly isDescending: boolean;
+  /** The sort has no further key. */
+  readonly isComplete: boolean;
 }
 
 /** The property values that the following filter requires of a label or type, or of all entities. */
@@ -504,18 +527,25 @@ type PatternStep =
   /** Each entity that one of the seeks finds, once. */
   | {
       readonly op: "index-seek";
+      /** The estimated rows for one input row. */
+      readonly rowsPerLookup: number;
+      /** The next filter discards all other entities without an error, so a scan can replace it. */
+      readonly mayScan?: boolean;
       readonly lookup?: Lookup;
       readonly variable: Variable;
       readonly seeks: readonly { readonly index: SearchIndex; readonly seek: Seek }[];
     }
   | {
       readonly op: "index-range";
+      readonly rowsPerLookup: number;
+      readonly mayScan?: boolean;
       readonly lookup?: Lookup;
       readonly variable: Variable;
       readonly range: IndexRange;
       readonly isDescending: boolean;
       /** The counts of a later sort in its order. Each range ends when it has supplied as many rows. */
       readonly top?: readonly Count[] | undefined;
+      readonly sorted?: SuppliedOrder;
     }
   /** The entities with labels or types that are known only at run time. An index may answer a seek. */
   | {

@@ -38,12 +38,12 @@ export function isSargable(predicate: Expr): boolean {
   return all.length + either.length > 0;
 }
 
-/** A range includes its bounds, so `n.k > v OR (n.k = v AND …)` lies in the range above `v`. */
+/** These bounds are not strict, so `n.k > v OR (n.k = v AND …)` lies in the range above `v`. */
 function commonSeeks(predicate: Expr): Seek[] {
   const parts = disjuncts(predicate).map((part) =>
     conjuncts(part).flatMap((one) => {
       const { all, common } = seeksOf(one);
-      return [...all, ...common];
+      return [...all, ...common].map(({ isStrict: _, ...seek }) => seek);
     }),
   );
   const implies = (one: Seek, other: Seek): boolean =>
@@ -56,6 +56,26 @@ function commonSeeks(predicate: Expr): Seek[] {
       : [seek],
   );
   return candidates.filter((seek) => parts.every((part) => part.some((one) => implies(one, seek))));
+}
+
+const ALTERNATIVES_MAX = 16;
+
+/** Lists of seeks, such that all seeks of some list hold if the predicates do. */
+export function seekAlternatives(
+  predicates: readonly Expr[],
+  isWanted: (seek: Seek) => boolean,
+): Seek[][] {
+  let lists: Seek[][] = [[]];
+  for (const predicate of predicates) {
+    const parts = disjuncts(predicate);
+    const own =
+      parts.length === 1
+        ? [seeksOf(predicate).all.filter(isWanted)]
+        : parts.flatMap((part) => seekAlternatives(conjuncts(part), isWanted));
+    if (lists.length * own.length <= ALTERNATIVES_MAX && own.every(({ length }) => length > 0))
+      lists = lists.flatMap((list) => own.map((added) => [...list, ...added]));
+  }
+  return lists;
 }
 
 /** Whether two parts of a plan differ only in their positions in the query. */
@@ -93,8 +113,9 @@ function bounds(predicate: Expr): Seek[] {
     const [left, right] = [operands[at] as Expr, operands[at + 1] as Expr];
     const side = SIDES[operator];
     if (operator === "STARTS WITH") found.push(...seek(left, right, "prefix"));
-    if (side !== undefined)
-      found.push(...seek(left, right, side), ...seek(right, left, OTHER_SIDE[side]));
+    if (side === undefined) continue;
+    for (const one of [...seek(left, right, side), ...seek(right, left, OTHER_SIDE[side])])
+      found.push({ ...one, isStrict: operator === "<" || operator === ">" });
   }
   return found.filter(({ by }) => by === "property");
 }

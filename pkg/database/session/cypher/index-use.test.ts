@@ -57,6 +57,12 @@ function statement(): string {
     () =>
       `MATCH (n:P) WHERE n.${key} IS NOT NULL AND ${where}
        RETURN n.id AS id ORDER BY n.${key} ${pick("", "DESC")}, id ${pick("", "SKIP 2")} LIMIT ${below(9)}`,
+    () => {
+      const cursor = value();
+      const [sign, direction] = pick([">", ""], ["<", "DESC"]);
+      return `MATCH (n:P) WHERE n.b ${sign} ${cursor} OR (n.b = ${cursor} AND n.c ${sign} ${value()})
+        RETURN n.id AS id ORDER BY n.b ${direction}, n.c ${direction}, id LIMIT ${below(9)}`;
+    },
   )();
 }
 

@@ -173,6 +173,15 @@ export class KeyedReadRecorder implements KeyedGraph {
     return this.#found(index.entity, this.#graph.range(index, seek, after, limit));
   }
 
+  /** Like a statistic, it only chooses an access path. */
+  skipEntries(
+    seek: RangeSeek,
+    after: RangeEntry | undefined,
+    count: number,
+  ): RangeEntry | undefined {
+    return this.#graph.skipEntries(seek, after, count);
+  }
+
   seekHashedIds(
     entity: EntityKind,
     hashes: ReadonlySet<number>,

@@ -2,7 +2,7 @@ import { CachedHashedIds } from "../../cache/cached-hashed-ids.js";
 import { CachedLinks } from "../../cache/cached-links.js";
 import { CachedRecords } from "../../cache/cached-records.js";
 import { CachedSeeks } from "../../cache/cached-seeks.js";
-import { CachedVectors } from "../../cache/cached-vectors.js";
+import { CachedVectors, type MemberSource } from "../../cache/cached-vectors.js";
 import type { ReadCache } from "../../cache/read-cache.js";
 import { FROM, LABELS, SOURCE, TARGET, TO } from "../../cache/record-page.js";
 import { valueKeyOfText } from "../../canonical.js";
@@ -33,6 +33,7 @@ import { KeyedLinks } from "./keyed-links.js";
 import { labelMembers, typeMembers } from "./keyed-members.js";
 import { KeyedEdges, KeyedNodes, unlessCorrupt } from "./keyed-records.js";
 import { linkChecksum } from "./link-checksum.js";
+import { rangeQueries, rangeValues } from "./range-queries.js";
 import { type TokenKind, TokenReader } from "./tokens.js";
 
 /** Keys that one page of a relationship scan covers at most, however few are of its type. */
@@ -57,6 +58,7 @@ export class SqliteKeyedGraph implements KeyedGraph {
   readonly #seeks: Readonly<Record<EntityKind, CachedSeeks>>;
   readonly #hashedIds: Readonly<Record<EntityKind, CachedHashedIds>>;
   readonly #vectors: Readonly<Record<EntityKind, CachedVectors>>;
+  readonly #labeled: MemberSource;
   readonly #owner: Owner;
   readonly #cache: ReadCache;
   readonly #changes: KeyChangeReader;
@@ -82,10 +84,10 @@ export class SqliteKeyedGraph implements KeyedGraph {
     };
     this.#outgoing = new CachedLinks(cache, cache.outgoing, linksOf(true));
     this.#incoming = new CachedLinks(cache, cache.incoming, linksOf(false));
-    const labeled = labelMembers(this.#prepared, (label) => this.#tokenKey("label", label));
+    this.#labeled = labelMembers(this.#prepared, (label) => this.#tokenKey("label", label));
     const typed = typeMembers(this.#prepared, (type) => this.typeKey(type));
     this.#vectors = {
-      node: new CachedVectors(cache, cache.vectors.node, this.nodes, labeled),
+      node: new CachedVectors(cache, cache.vectors.node, this.nodes, this.#labeled),
       edge: new CachedVectors(cache, cache.vectors.edge, this.edges, typed),
     };
     this.#hashedIds = {
@@ -161,7 +163,7 @@ export class SqliteKeyedGraph implements KeyedGraph {
   }
 
   scanNodes(label: string | undefined, after: Key, limit: number): KeyPage<Key> {
-    const cached = this.nodes.scan(label, after);
+    const cached = this.nodes.scan(label, after, this.#labeled);
     if (cached !== undefined) return cached;
     const keys = guardRead(() =>
       parseKeys(
@@ -258,21 +260,25 @@ export class SqliteKeyedGraph implements KeyedGraph {
     after: RangeEntry | undefined,
     limit: number,
   ): KeyPage<RangeEntry> {
-    const { index, from, to, isDescending } = seek;
-    const [sign, direction] = isDescending ? ["<", "DESC"] : [">", "ASC"];
-    // With a cursor, SQLite must start there and not at the range's own bound.
-    const [low, high] = after === undefined ? ["", ""] : isDescending ? ["", "+"] : ["+", ""];
-    const sql = `SELECT key, node_id, value_key FROM index_entries
-      WHERE index_id = @index AND ${low}value_key >= @from AND ${high}value_key < @to
-      ${after === undefined ? "" : `AND (value_key, node_id) ${sign} (@key, @id)`}
-      ORDER BY value_key ${direction}, node_id ${direction} ${limitedBy("@limit")}`;
-    const rows = guardRead(() =>
-      this.#prepared(sql)
-        .raw()
-        .all({ index, from, to, limit, ...after }),
-    ) as [Key, string, Uint8Array][];
-    const last = rows.length < limit ? undefined : rows.at(-1);
-    return { keys: rows.map((row) => row[0]), after: last && { id: last[1], key: last[2] } };
+    const keys = guardRead(() =>
+      parseKeys(
+        this.#prepared(rangeQueries(seek, after).keys)
+          .pluck()
+          .get(rangeValues(seek, after, limit)),
+      ),
+    );
+    return { keys, after: keys.length < limit ? undefined : this.skipEntries(seek, after, limit) };
+  }
+
+  skipEntries(
+    seek: RangeSeek,
+    after: RangeEntry | undefined,
+    count: number,
+  ): RangeEntry | undefined {
+    const { last } = rangeQueries(seek, after);
+    return guardRead(
+      () => this.#prepared(last).get(rangeValues(seek, after, count)) as RangeEntry | undefined,
+    );
   }
 
   seekHashedIds(

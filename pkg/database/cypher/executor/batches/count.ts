@@ -1,6 +1,6 @@
 import type { Key } from "../../../../storage/keyed-graph.js";
-import { Neighbors } from "../../graph/neighbors.js";
-import type { Adjacency, Relationship, StepOf } from "../../planner/plan.js";
+import { degrees, Neighbors } from "../../graph/neighbors.js";
+import type { Relationship, StepOf } from "../../planner/plan.js";
 import type { Compiler } from "../compiler.js";
 import { Reservation } from "../memory.js";
 import { Numbering } from "../numbering.js";
@@ -65,7 +65,7 @@ function byDegree({ relationship, isForward }: Step): (run: ExecutionState) => W
   const [near] = endsOf(relationship, isForward);
   const adjacency = adjacencyOf(relationship, isForward);
   return (run) => {
-    const degreeOf = degrees(adjacency, run);
+    const degreeOf = degrees(run.writeSet, adjacency);
     return (batch, weights) => {
       for (let at = 0; at < batch.size; at += 1) {
         const node = keyAt(batch, near, at, run);
@@ -74,18 +74,6 @@ function byDegree({ relationship, isForward }: Step): (run: ExecutionState) => W
       return run.isDue(batch.size) ? [undefined] : [];
     };
   };
-}
-
-function degrees({ direction, types }: Adjacency, run: ExecutionState): (node: Key) => number {
-  const count = (neighbors: Neighbors, node: Key, other?: Key): number => {
-    neighbors.start(node, other);
-    return neighbors.count();
-  };
-  const own = new Neighbors(run.writeSet, { direction: direction === "in" ? "in" : "out", types });
-  if (direction !== "both") return (node) => count(own, node);
-  const incoming = new Neighbors(run.writeSet, { direction: "in", types });
-  // A self-loop is in both lists.
-  return (node) => count(own, node) + count(incoming, node) - count(own, node, node);
 }
 
 /** With predicates, each node is expanded once, however many rows reach it. */

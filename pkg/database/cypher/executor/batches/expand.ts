@@ -4,9 +4,13 @@ import type { Key } from "../../../../storage/keyed-graph.js";
 import { Neighbors } from "../../graph/neighbors.js";
 import { SharedNeighbors } from "../../graph/shared-neighbors.js";
 import type { StepOf } from "../../planner/plan.js";
+import type { Compiler } from "../compiler.js";
 import { adjacencyOf, endsOf } from "../operators/expand.js";
-import { type Pages, paged, withWrites } from "../operators/key-scan.js";
+import { seeksOfRange } from "../operators/index-range.js";
+import { compileSeekValues, type Pages, type SeekValue } from "../operators/key-scan.js";
 import { scanLabels } from "../operators/node-scan.js";
+import { scanRelationshipKeys } from "../operators/relationship-scan.js";
+import { type IndexLookup, lookUpOrScan, rangeOf } from "../operators/wide-range.js";
 import type { ExecutionState } from "../state.js";
 import { Batch, BatchSize, copyAt, type Stage, type Vector } from "./batch.js";
 
@@ -118,13 +122,30 @@ export function compileTypeScan(
   { edge, types }: StepOf<"type-scan">,
   carried: readonly number[],
 ): Stage {
-  function* scan({ graph, writeSet }: ExecutionState): Pages {
-    for (const type of types ?? [undefined]) {
-      const stored = paged<Key>((after = 0, limit) => graph.keyed.scanEdgeKeys(type, after, limit));
-      yield* withWrites(stored, writeSet.edges, () => writeSet.edges.named(type));
-    }
+  function* scan(run: ExecutionState): Pages {
+    for (const type of types ?? [undefined]) yield* scanRelationshipKeys(type, run);
   }
   return producing([edge.slot], carried, (run) => new Scanner(() => scan(run), run));
+}
+
+export function compileBatchLookup(
+  step: IndexLookup,
+  carried: readonly number[],
+  c: Compiler,
+): Stage {
+  const sought = compileSeekValues(seeksOfRange(rangeOf(step)), c);
+  // Later stages overwrite the statement's row between two pages.
+  const soughtIn =
+    (input: Batch, at: number): SeekValue =>
+    (seek, run) => {
+      input.load(at, run.row);
+      return sought(seek, run);
+    };
+  return producing(
+    [step.variable.slot],
+    carried,
+    (run) => new Scanner((input, at) => lookUpOrScan(step, soughtIn(input, at), run), run),
+  );
 }
 
 class Scanner implements Producer {
@@ -133,12 +154,12 @@ class Scanner implements Producer {
   #at = 0;
 
   constructor(
-    readonly scan: () => Pages,
+    readonly scan: (input: Batch, at: number) => Pages,
     readonly run: ExecutionState,
   ) {}
 
-  start(): boolean {
-    this.#pages = this.scan();
+  start(input: Batch, at: number): boolean {
+    this.#pages = this.scan(input, at);
     return true;
   }
 

@@ -1,6 +1,7 @@
 import type { Value } from "../../../../storage/values/index.js";
 import type { Expr, Pipeline, Step } from "../../planner/plan.js";
 import type { Test } from "../compiler.js";
+import { unlessFailing } from "../expressions/deferred-errors.js";
 import type { ExecutionState } from "../state.js";
 import type { Batch, Batches, Stage, Vector } from "./batch.js";
 import { compileKernel, type Kernel, type Scope } from "./kernels.js";
@@ -53,7 +54,7 @@ export function compileRuntimeFilter(consumer: Step | Pipeline, kernel: Kernel):
     const positions: number[] = [];
     for (const batch of input) {
       const accepts = run.runtimeFilters?.get(consumer);
-      const values = batch && accepts && kernel(batch, run);
+      const values = batch && accepts && unlessFailing(() => kernel(batch, run));
       if (batch && accepts && values)
         batch.keep(positions, selectAccepted(values, batch.size, accepts, positions));
       if (batch?.size !== 0) yield batch;

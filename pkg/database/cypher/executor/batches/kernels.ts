@@ -10,6 +10,7 @@ import { isEntity } from "../../planner/seeks.js";
 import { contains, slotsIn } from "../../planner/traversal.js";
 import { BOOLEAN } from "../../types.js";
 import type { Compiler } from "../compiler.js";
+import { unlessFailing } from "../expressions/deferred-errors.js";
 import { labelTest } from "../expressions/entities.js";
 import { ARITHMETIC, type Combine, TESTS } from "../expressions/operators.js";
 import { isLarge } from "../memory.js";
@@ -55,6 +56,10 @@ export function compileKernel(expression: Expr, scope: Scope): Kernel | undefine
       return isInfallibleTest(expression.operand)
         ? unary(compileKernel(expression.operand, scope), not, scope)
         : undefined;
+    case "lenient": {
+      const kernel = compileKernel(expression.operand, scope);
+      return kernel && ((batch, run) => unlessFailing(() => kernel(batch, run)));
+    }
     case "comparison":
       return compileKernel(asConjunction(expression), scope);
     case "binary":

@@ -8,6 +8,7 @@ import { compileExpandCount } from "./count.js";
 import {
   compileBatchEndpoints,
   compileBatchExpand,
+  compileBatchLookup,
   compileBatchScan,
   compileIntersect,
   compileTypeScan,
@@ -68,6 +69,9 @@ function compileStage(
   switch (step.op) {
     case "node-scan":
       return compileBatchScan(step, carried);
+    case "index-seek":
+    case "index-range":
+      return compileBatchLookup(step, carried, c);
     case "type-scan":
       return compileTypeScan(step, carried);
     case "endpoints":
@@ -85,6 +89,7 @@ function compileStage(
 
 function boundBy(step: Step): readonly Variable[] {
   if (step.op === "node-scan") return [step.node];
+  if (step.op === "index-seek" || step.op === "index-range") return [step.variable];
   if (step.op === "type-scan") return [step.edge];
   if (step.op === "endpoints") return [step.relationship.from, step.relationship.to];
   if (step.op === "intersect")

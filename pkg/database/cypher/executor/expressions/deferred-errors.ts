@@ -2,13 +2,30 @@ import { CypherError } from "../../errors.js";
 import type { ExprOf } from "../../planner/plan.js";
 import type { Compiler, Evaluate } from "../compiler.js";
 
+/**
+ * Computes a value ahead of the predicate that needs it. That predicate raises the error again, but
+ * only if a row reaches it.
+ * @returns undefined after an error
+ */
+export function unlessFailing<T>(compute: () => T): T | undefined {
+  try {
+    return compute();
+  } catch (error) {
+    if (isDeferrable(error)) return undefined;
+    throw error;
+  }
+}
+
+export const isDeferrable = (error: unknown): boolean =>
+  error instanceof CypherError && error.detail !== "Terminated";
+
 export function compileLenient({ operand }: ExprOf<"lenient">, c: Compiler): Evaluate {
   const test = c.test([operand]);
   return (row, run) => {
     try {
       return test(row, run);
     } catch (error) {
-      if (!(error instanceof CypherError) || error.detail === "Terminated") throw error;
+      if (!isDeferrable(error)) throw error;
       run.hasDeferredError = true;
       return true;
     }

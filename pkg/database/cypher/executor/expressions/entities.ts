@@ -10,7 +10,7 @@ import {
 } from "../../../../storage/values/index.js";
 import { runtimeError } from "../../errors.js";
 import { wrongType } from "../../failures.js";
-import { Neighbors } from "../../graph/neighbors.js";
+import { degrees } from "../../graph/neighbors.js";
 import type { Expr, ExprOf, LabelList, Labels, Variable } from "../../planner/plan.js";
 import { isEntity } from "../../planner/seeks.js";
 import { contains } from "../../planner/traversal.js";
@@ -213,12 +213,7 @@ export function compilePath({ start, edges }: ExprOf<"path">): Evaluate {
 }
 
 export function compileDegree(degree: ExprOf<"degree">, c: Compiler): Evaluate {
-  const neighborsOf = c.local((run) => new Neighbors(run.writeSet, degree));
+  const degreesOf = c.local((run) => degrees(run.writeSet, degree));
   const { slot } = degree.node;
-  return (row, run) => {
-    if (row[slot] === null) return 0;
-    const neighbors = neighborsOf(run);
-    neighbors.start(row[slot] as Key);
-    return neighbors.count();
-  };
+  return (row, run) => (row[slot] === null ? 0 : degreesOf(run)(row[slot] as Key));
 }

@@ -1,6 +1,6 @@
 import { groupingKey } from "../../../../storage/values/index.js";
 import type { Expr, Pipeline, StepOf, Variable } from "../../planner/plan.js";
-import type { Compiler, Live } from "../compiler.js";
+import type { Compiler, Evaluate, Live } from "../compiler.js";
 import {
   type Cursor,
   drain,
@@ -12,44 +12,32 @@ import {
   ROW,
   type Signals,
 } from "../cursor.js";
-import { Reservation } from "../memory.js";
+import { type JoinKey, JoinTable } from "../join-table.js";
 import { RowBuffer } from "../row-buffer.js";
 import type { ExecutionState } from "../state.js";
-import { KEY_BYTES } from "./key-scan.js";
 
 const READ_AHEAD_ROWS = 1_024;
 const READ_AHEAD_BYTES = 256 * 1024;
-
-interface Table {
-  readonly rows: RowBuffer;
-  readonly memory: Reservation;
-  /** The positions in `rows` of each key. */
-  readonly positions: Map<unknown, number[]>;
-  isBuilt: boolean;
-}
 
 /** The join's predicates are tested again on each pair, so keys only have to agree for equal values. */
 export function compileHashJoin(step: StepOf<"hash-join">, c: Compiler, live: Live): Operator {
   const { build, buildKeys, probeKeys, isReused } = step;
   const create = c.local(c.pipeline(build));
-  const [keyOf, probe] = [compileKey(buildKeys, c), compileKey(probeKeys, c)];
-  const fill = function* (table: Table, run: ExecutionState): Pauses {
-    const { rows, memory, positions } = table;
+  const keys = buildKeys.map((key, at) => ({
+    build: c.expression(key),
+    probe: c.expression(probeKeys[at] as Expr),
+  }));
+  const fill = function* (table: JoinTable, run: ExecutionState): Pauses {
     create(run).open();
-    yield* drain(create(run), () => {
-      const key = keyOf(run);
-      if (key === null) return;
-      const known = positions.get(key);
-      memory.grow(known === undefined ? 3 * KEY_BYTES + memory.sizeOf(key) : 16);
-      if (known === undefined) positions.set(key, [rows.count]);
-      else known.push(rows.count);
-      rows.push();
-    });
+    yield* drain(create(run), () => table.add());
     table.isBuilt = true;
     if (step.runtimeFilter !== undefined)
-      run.setRuntimeFilter(step, (value) => positions.has(groupingKey(value)));
+      run.setRuntimeFilter(
+        step,
+        (value) => table.keys !== keys || table.positions.has(groupingKey(value)),
+      );
   };
-  const join = function* (table: Table, input: Cursor, run: ExecutionState): Signals {
+  const join = function* (table: JoinTable, input: Cursor, run: ExecutionState): Signals {
     const { rows, positions } = table;
     try {
       for (let signal = input.next(); signal !== END; signal = input.next()) {
@@ -58,7 +46,10 @@ export function compileHashJoin(step: StepOf<"hash-join">, c: Compiler, live: Li
           continue;
         }
         if (!table.isBuilt) yield* fill(table, run);
-        const matches = positions.size === 0 ? undefined : positions.get(probe(run));
+        if (rows.count === 0) continue;
+        const key = table.keyOf("probe");
+        if (table.isStale) yield* table.rehash();
+        const matches = positions.get(key);
         if (matches === undefined) continue;
         for (const index of matches) {
           if (run.isDue()) yield PAUSE;
@@ -68,23 +59,17 @@ export function compileHashJoin(step: StepOf<"hash-join">, c: Compiler, live: Li
       }
     } finally {
       if (!(isReused && table.isBuilt)) {
-        table.isBuilt = false;
         run.runtimeFilters?.delete(step);
-        positions.clear();
-        rows.clear();
-        table.memory.release();
+        table.clear();
       }
     }
   };
   const probed = build.runtimeFilter && live.before();
   return (given, run) => {
-    const input = probed ? withFilteredBuild(build, probed, probe)(given, run) : given;
-    const table: Table = {
-      rows: new RowBuffer(build.outputs, run),
-      memory: new Reservation(run.memory),
-      positions: new Map(),
-      isBuilt: false,
-    };
+    const table = new JoinTable(build.outputs, keys, run);
+    const input = probed
+      ? withFilteredBuild(build, probed, (keys[0] as JoinKey).probe)(given, run)
+      : given;
     return generated(() => join(table, input, run))(input, run);
   };
 }
@@ -93,7 +78,7 @@ export function compileHashJoin(step: StepOf<"hash-join">, c: Compiler, live: Li
 function withFilteredBuild(
   build: Pipeline,
   variables: readonly Variable[],
-  keyOf: (run: ExecutionState) => unknown,
+  probe: Evaluate,
 ): Operator {
   return (input, run) => {
     const rows = new RowBuffer(variables, run);
@@ -116,7 +101,7 @@ function withFilteredBuild(
           hasEnded = signal === END;
           if (hasEnded) run.setRuntimeFilter(build, (value) => keys.has(groupingKey(value)));
           else {
-            keys.add(keyOf(run));
+            keys.add(groupingKey(probe(run.row, run)));
             rows.push();
           }
           isBuffering = !hasEnded && rows.count < READ_AHEAD_ROWS && rows.bytes < READ_AHEAD_BYTES;
@@ -127,19 +112,5 @@ function withFilteredBuild(
         return ROW;
       },
     };
-  };
-}
-
-/** The key is null if one of its values is, and then equals no other. */
-function compileKey(
-  keys: readonly Expr[],
-  c: Compiler,
-): (run: ExecutionState) => ReturnType<typeof groupingKey> {
-  const evaluates = keys.map((key) => c.expression(key));
-  const [first, second] = evaluates;
-  if (first !== undefined && second === undefined) return (run) => groupingKey(first(run.row, run));
-  return (run) => {
-    const values = evaluates.map((evaluate) => evaluate(run.row, run));
-    return values.includes(null) ? null : groupingKey(values);
   };
 }

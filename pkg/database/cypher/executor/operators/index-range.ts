@@ -1,11 +1,11 @@
 import type { RangeEntry } from "../../../../storage/graph-source.js";
 import type { Key } from "../../../../storage/keyed-graph.js";
 import type { Value } from "../../../../storage/values/index.js";
-import { orderedBy } from "../../planner/access-paths.js";
+import { orderOf } from "../../graph/written-entities.js";
 import type { IndexRange, Seek, StepOf } from "../../planner/plan.js";
 import type { Compiler } from "../compiler.js";
 import type { Operator } from "../cursor.js";
-import { keyRange, orderKey } from "../key-range.js";
+import { type KeyRange, keyRange } from "../key-range.js";
 import type { ExecutionState } from "../state.js";
 import { isUsable, scanInstead } from "./index-seek.js";
 import {
@@ -21,14 +21,20 @@ import { withWritesInOrder } from "./written-range.js";
 
 type KeyPages = Generator<readonly Key[], void>;
 /** Ends one range early. */
-type Cutoff = (pages: KeyPages, run: ExecutionState) => KeyPages;
+type Cutoff = (pages: KeyPages, orderedBytes: number, run: ExecutionState) => KeyPages;
 
 /** The combinations of the items of several lists that are sought at most. */
 const COMBINATIONS_MAX = 10_000;
 const NONE: readonly Key[] = [];
 
+export const seeksOfRange = ({ equal, bounds, alternatives = [] }: IndexRange): Seek[] => [
+  ...equal,
+  ...bounds,
+  ...alternatives.flat(),
+];
+
 export function compileIndexRange(step: StepOf<"index-range">, c: Compiler): Operator {
-  const sought = compileSeekValues([...step.range.equal, ...step.range.bounds], c);
+  const sought = compileSeekValues(seeksOfRange(step.range), c);
   const cutoff = compileCutoff(step, c);
   return keyScan(step.variable, (run) => rangePages(step, sought, run, cutoff));
 }
@@ -45,16 +51,16 @@ export function rangePages(
   if (lists.some(({ length }) => length === 0)) return undefined;
   const range = affordablePart(planned, lists);
   const scan = (values: readonly Value[]): KeyPages | undefined => {
-    const evaluate = (seek: Seek): Value =>
-      range.equal.includes(seek) ? (values[range.equal.indexOf(seek)] as Value) : sought(seek, run);
-    const keys = keyRange(range, evaluate);
+    const keys = keyRangeOf(range, values, sought, run);
     if (keys === undefined) return undefined;
     const seek = { index: -index.id, from: keys.from, to: keys.to, isDescending };
     const stored = paged<RangeEntry>((after, limit) =>
       run.graph.keyed.range(index, seek, after, limit),
     );
     const pages = withWritesInOrder(stored, index, seek, run);
-    return cutoff && keys.isInOrder && range === planned ? cutoff(pages, run) : pages;
+    return cutoff && keys.orderedBytes > 0 && range === planned
+      ? cutoff(pages, keys.orderedBytes, run)
+      : pages;
   };
   if (lists.every(({ length }) => length === 1)) return scan(lists.map((list) => list[0] as Value));
   const scans = function* (): Generator<Iterable<readonly Key[]>> {
@@ -63,6 +69,28 @@ export function rangePages(
   };
   // Truncated keys can be in several ranges.
   return distinctKeys(scans(), run);
+}
+
+/** The key range of each combination of listed values; undefined for an empty one. */
+export function* keyRanges(
+  range: IndexRange,
+  sought: SeekValue,
+  run: ExecutionState,
+): Generator<KeyRange | undefined, void> {
+  const lists = range.equal.map((seek) => soughtValues(seek, sought(seek, run)));
+  for (const values of combinations(lists)) yield keyRangeOf(range, values, sought, run);
+}
+
+/** @param values - one for each equal property */
+function keyRangeOf(
+  range: IndexRange,
+  values: readonly Value[],
+  sought: SeekValue,
+  run: ExecutionState,
+): KeyRange | undefined {
+  return keyRange(range, (seek) =>
+    range.equal.includes(seek) ? (values[range.equal.indexOf(seek)] as Value) : sought(seek, run),
+  );
 }
 
 /** Leaves out the properties from the first list on that would make too many combinations. */
@@ -83,27 +111,28 @@ function* combinations([first, ...rest]: readonly (readonly Value[])[]): Generat
 
 /**
  * Keys are passed on one at a time, so that the sort has received all rows of a key before the next.
- * The index orders by a prefix of the value, so all keys that share the last one's are needed.
+ * Entries that tie with the last one are needed if its key is truncated, or the sort has further keys.
  */
 function compileCutoff(
-  { variable: { slot }, range, top }: StepOf<"index-range">,
+  { variable: { slot }, range, top, sorted }: StepOf<"index-range">,
   c: Compiler,
 ): Cutoff | undefined {
-  if (top === undefined) return undefined;
+  if (top === undefined || sorted === undefined) return undefined;
   const counts = top.map((count) => compileCount(count, c));
-  const column = c.column(range.index.entity, orderedBy(range) as string);
-  return function* (pages, run) {
+  const columns = sorted.properties.map((name) => c.column(range.index.entity, name));
+  return function* (pages, orderedBytes, run) {
     const enough = counts.reduce((sum, count) => sum + count(run), run.sortedRows[slot] ?? 0);
-    const prefixOf = (key: Key): Buffer => orderKey(run.graph.property(key, column));
+    const prefixOf = (key: Key): string =>
+      orderOf(columns.map((column) => run.graph.property(key, column))).slice(0, orderedBytes);
     let previous: Key | undefined;
-    let last: Buffer | undefined;
+    let last: string | undefined;
     for (const keys of pages) {
       // The consumer can pause only between pages.
       if (keys.length === 0) yield NONE;
       for (const key of keys) {
         if ((run.sortedRows[slot] ?? 0) >= enough) {
           last ??= prefixOf(previous ?? key);
-          if (!last.equals(prefixOf(key))) return;
+          if ((sorted.isComplete && last.length < orderedBytes) || last !== prefixOf(key)) return;
         }
         previous = key;
         yield [key];

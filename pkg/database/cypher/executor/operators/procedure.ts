@@ -21,6 +21,7 @@ export function compileProcedure(step: StepOf<"procedure">, c: Compiler, live: L
         : plainType(field.type) === "INTEGER"
           ? asInteger(value, c)
           : c.expression(value);
+    if (procedure.takesHandles) return (row, run) => toArgument(given(row, run), field, at);
     return (row, run) => toArgument(run.graph.settled(given(row, run)), field, at);
   });
   const call = function* (run: ExecutionState): Signals {

@@ -16,13 +16,13 @@ import {
   rootAt,
   testsNodes,
 } from "../paths/hops.js";
+import { compileRange } from "../paths/length-range.js";
 import type { ExecutionState } from "../state.js";
 import { adjacencyOf, endsOf } from "./expand.js";
 import { KEY_BYTES } from "./key-scan.js";
 
 /** What all searches of a step share. */
 interface Search {
-  readonly range: LengthRange;
   readonly isForward: boolean;
   readonly isUndirected: boolean;
   /** The breadth-first search itself can tell whether a trail returns to the start. */
@@ -45,15 +45,14 @@ export function compilePruningExpand(
   live: Live,
 ): Operator {
   const [near, far] = endsOf(relationship, isForward);
-  const range = relationship.range as LengthRange;
+  const rangeOf = compileRange(relationship.range, c);
   const isUndirected = relationship.direction === "both";
   const allows = compileHopTest(relationship, c);
   const keepsWalks = live.after().includes(relationship.edge);
   const search: Search = {
-    range,
     isForward,
     isUndirected,
-    findsCycles: range.min === 1 && !(isUndirected && testsNodes(relationship)),
+    findsCycles: relationship.range?.min === 1 && !(isUndirected && testsNodes(relationship)),
     keepsWalks,
     allows,
     neighborsOf: c.local(
@@ -71,13 +70,15 @@ export function compilePruningExpand(
   return perRow(function* (run) {
     const start = run.row[near] as Key | null;
     const target = isInto ? (run.row[far] as Key | null) : undefined;
-    if (start === null || target === null || range.min > range.max) return;
+    if (start === null || target === null) return;
+    const range = rangeOf(run);
+    if (range.min > range.max) return;
     const memory = new Reservation(run.memory);
     try {
       const nearer = new Set<Key>();
-      yield* breadthFirst(search, { start, target, nearer }, memory, run);
+      yield* breadthFirst(search, range, { start, target, nearer }, memory, run);
       if (nearer.size === 0) return;
-      const detours = new Detours(relationship, isForward, allows, run);
+      const detours = new Detours({ ...relationship, range }, isForward, allows, run);
       for (const walk of detours.from(rootAt(start), nearer))
         yield walk !== null && search.bind(walk.node, walk, run) ? ROW : PAUSE;
     } finally {
@@ -88,12 +89,12 @@ export function compilePruningExpand(
 
 /** @param nearer - receives the wanted nodes that the search cannot decide */
 function* breadthFirst(
-  { range, isForward, isUndirected, findsCycles, keepsWalks, allows, neighborsOf, bind }: Search,
+  { isForward, isUndirected, findsCycles, keepsWalks, allows, neighborsOf, bind }: Search,
+  { min, max }: LengthRange,
   { start, target, nearer }: { start: Key; target: Key | undefined; nearer: Set<Key> },
   memory: Reservation,
   run: ExecutionState,
 ): Signals {
-  const { min, max } = range;
   const neighbors = neighborsOf(run);
   // For each node in the order of discovery: its distance, and the first relationship of its path.
   const [nodes, distances, branches] = [[start], [0], [0]];

@@ -3,7 +3,7 @@ import type { StepOf } from "../../planner/plan.js";
 import { type Operator, PAUSE, perRow } from "../cursor.js";
 import type { ExecutionState } from "../state.js";
 import { bindEnds } from "./endpoints.js";
-import { inPages, paged } from "./key-scan.js";
+import { inPages, paged, withWrites } from "./key-scan.js";
 
 export function compileRelationshipScan({ relationship }: StepOf<"relationship-scan">): Operator {
   const { edge, types = [undefined] } = relationship;
@@ -42,4 +42,13 @@ export function* scanRelationships(
   if (written.byKey.size === 0) return;
   for (const keys of inPages(written.named(type)))
     yield keys.flatMap((key) => [key, graph.ends(key).source, graph.ends(key).target]);
+}
+
+/** The relationships of a type, or all of them, without their ends. */
+export function scanRelationshipKeys(
+  type: string | undefined,
+  { graph, writeSet }: ExecutionState,
+): Generator<readonly Key[], void> {
+  const stored = paged<Key>((after = 0, limit) => graph.keyed.scanEdgeKeys(type, after, limit));
+  return withWrites(stored, writeSet.edges, () => writeSet.edges.named(type));
 }

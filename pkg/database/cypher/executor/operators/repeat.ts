@@ -2,6 +2,7 @@ import type { Key } from "../../../../storage/keyed-graph.js";
 import type { StepOf } from "../../planner/plan.js";
 import type { Compiler, Live } from "../compiler.js";
 import { type Operator, PAUSE, perRow, ROW } from "../cursor.js";
+import { compileRange } from "../paths/length-range.js";
 import { bindLists, compileRounds, type Round, type Rounds } from "../paths/rounds.js";
 import { endsOf } from "./expand.js";
 
@@ -12,12 +13,15 @@ export function compileRepeat(
   live: Live,
 ): Operator {
   const [near, far] = endsOf(repetition, isForward);
-  const { range, edge, isRepeatable } = repetition;
+  const { edge, isRepeatable } = repetition;
+  const rangeOf = compileRange(repetition.range, c);
   const roundsFrom = compileRounds(repetition, [], c);
   const hasLists = repetition.lists.some(({ variable }) => live.after().includes(variable));
   return perRow(function* (run) {
     const { row } = run;
     if (row[near] === null || (isInto && row[far] === null)) return;
+    const range = rangeOf(run);
+    if (range.min > range.max) return;
     const path: Round[] = [];
     const used = new Set<Key>();
     const open: ReturnType<Rounds>[] = [];

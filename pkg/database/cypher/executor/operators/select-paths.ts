@@ -5,6 +5,7 @@ import type { Expr, Segment, StepOf } from "../../planner/plan.js";
 import type { Compiler } from "../compiler.js";
 import { type Operator, PAUSE, type Pauses, perRow, ROW, type Signals } from "../cursor.js";
 import { Reservation } from "../memory.js";
+import { compileRange } from "../paths/length-range.js";
 import { type Arc, PathGraph, type SearchSegment } from "../paths/path-graph.js";
 import { type Arcs, PathSearch } from "../paths/path-search.js";
 import { bindLists, compileRounds } from "../paths/rounds.js";
@@ -25,13 +26,12 @@ type Bind = (arcs: Arcs, run: ExecutionState) => boolean;
 export function compileSelectPaths(step: StepOf<"select-paths">, c: Compiler): Operator {
   const { selection, isForward, isInto } = step;
   const [near, far] = endsOf(selection, isForward);
-  const segments = selection.segments.map((segment) => compileSegment(segment, c));
+  const compiled = selection.segments.map((segment) => compileSegment(segment, c));
   const [countOf, admitsEnd, bind] = [
     compileCount(selection.count, c),
     c.test(step.endPredicates),
     compileBind(step, c),
   ];
-  const lengthMax = selection.segments.reduce((sum, { part }) => sum + longest(part), 0);
 
   function* select(
     node: Key,
@@ -41,6 +41,9 @@ export function compileSelectPaths(step: StepOf<"select-paths">, c: Compiler): O
   ): Signals {
     const { row } = run;
     const remaining = countOf(run);
+    const segments = compiled.map((segmentOf) => segmentOf(run));
+    if (segments.some(({ range }) => range.min > range.max)) return;
+    const lengthMax = segments.reduce((sum, { longest }) => sum + longest, 0);
     const graph = new PathGraph(segments, { node, isForward }, memory, run);
     let open: Partition[] = [];
     for (let length = 0; length <= lengthMax; length += 1) {
@@ -73,9 +76,6 @@ export function compileSelectPaths(step: StepOf<"select-paths">, c: Compiler): O
     }
   });
 }
-
-const longest = (part: Segment["part"]): number =>
-  (part.range?.max ?? 1) * (part.kind === "repetition" ? part.edges.length : 1);
 
 function* paused<T>(steps: Generator<null, T>): Pauses<T> {
   for (let step = steps.next(); ; step = steps.next()) {
@@ -115,17 +115,20 @@ function* selectOfLength(
 function compileSegment(
   { part, edgePredicates, endPredicates, isEndBound }: Segment,
   c: Compiler,
-): SearchSegment {
+): (run: ExecutionState) => SearchSegment & { readonly longest: number } {
   const test = c.test(endPredicates);
   const { slot } = part.to;
-  return {
-    range: part.range ?? { min: 1, max: 1 },
-    rounds: compileRounds(part, edgePredicates, c),
-    admitsEnd: (node, run) => {
-      if (isEndBound) return run.row[slot] === node;
-      run.row[slot] = node;
-      return test(run.row, run);
-    },
+  const rangeOf = compileRange(part.range, c);
+  const rounds = compileRounds(part, edgePredicates, c);
+  const admitsEnd: SearchSegment["admitsEnd"] = (node, run) => {
+    if (isEndBound) return run.row[slot] === node;
+    run.row[slot] = node;
+    return test(run.row, run);
+  };
+  return (run) => {
+    const range = rangeOf(run);
+    const longest = range.max * (part.kind === "repetition" ? part.edges.length : 1);
+    return { range, rounds, admitsEnd, longest };
   };
 }
 

@@ -1,10 +1,11 @@
 import type { Key } from "../../../../storage/keyed-graph.js";
 import { Neighbors } from "../../graph/neighbors.js";
-import type { LengthRange, StepOf } from "../../planner/plan.js";
+import type { StepOf } from "../../planner/plan.js";
 import type { Compiler } from "../compiler.js";
 import { type Operator, PAUSE, type Pauses, perRow, ROW } from "../cursor.js";
 import { Reservation } from "../memory.js";
 import { compileHopTest } from "../paths/hops.js";
+import { compileRange } from "../paths/length-range.js";
 import type { ExecutionState } from "../state.js";
 import { adjacencyOf } from "./expand.js";
 import { KEY_BYTES } from "./key-scan.js";
@@ -23,13 +24,14 @@ export function compileShortestPath(
   c: Compiler,
 ): Operator {
   const { from, to, edge } = relationship;
-  const { min, max } = relationship.range as LengthRange;
+  const rangeOf = compileRange(relationship.range, c);
   const allows = compileHopTest(relationship, c);
   const setPaths = c.assign(paths);
 
   function* search(
     start: Key,
     goal: Key,
+    max: number,
     memory: Reservation,
     run: ExecutionState,
   ): Pauses<Key[] | undefined> {
@@ -67,10 +69,13 @@ export function compileShortestPath(
   return perRow(function* (run) {
     const { row } = run;
     const [start, goal] = [row[from.slot] as Key | null, row[to.slot] as Key | null];
-    if (start === null || goal === null || (start === goal && min > 0)) return;
+    if (start === null || goal === null) return;
+    const { min, max } = rangeOf(run);
+    if (min > max || (start === goal && min > 0)) return;
     const memory = new Reservation(run.memory);
     try {
-      row[edge.slot] = start === goal ? [] : ((yield* search(start, goal, memory, run)) ?? null);
+      row[edge.slot] =
+        start === goal ? [] : ((yield* search(start, goal, max, memory, run)) ?? null);
     } finally {
       memory.release();
     }

@@ -1,6 +1,6 @@
 import type { StepOf, Variable } from "../../planner/plan.js";
 import type { Compiler } from "../compiler.js";
-import { END, type Operator, perRow, ROW } from "../cursor.js";
+import { type Cursor, END, flatMap, type Operator, ROW } from "../cursor.js";
 
 export function compileUnion(
   { parts, results }: Omit<StepOf<"union">, "op">,
@@ -12,14 +12,25 @@ export function compileUnion(
       results.map((variable, at) => ({ variable, value: part.outputs[at] as Variable })),
     ),
   }));
-  return perRow(function* (run) {
-    for (const { cursorOf, copy } of branches) {
-      const cursor = cursorOf(run);
-      cursor.open();
-      for (let signal = cursor.next(); signal !== END; signal = cursor.next()) {
-        if (signal === ROW) copy(run.row, run);
-        yield signal;
-      }
-    }
-  });
+  return (input, run) => {
+    let at = 0;
+    let cursor: Cursor | undefined;
+    const openBranch = (number: number): boolean => {
+      at = number;
+      cursor = branches[at]?.cursorOf(run);
+      cursor?.open();
+      return cursor !== undefined;
+    };
+    return flatMap(
+      input,
+      () => openBranch(0),
+      () => {
+        for (;;) {
+          const signal = (cursor as Cursor).next();
+          if (signal === ROW && results.length > 0) branches[at]?.copy(run.row, run);
+          if (signal !== END || !openBranch(at + 1)) return signal;
+        }
+      },
+    );
+  };
 }

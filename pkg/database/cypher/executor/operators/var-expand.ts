@@ -4,6 +4,7 @@ import type { LengthRange, StepOf } from "../../planner/plan.js";
 import type { Compiler, Live } from "../compiler.js";
 import { END, flatMap, type Operator, PAUSE, ROW } from "../cursor.js";
 import { compileHopTest } from "../paths/hops.js";
+import { compileRange } from "../paths/length-range.js";
 import { adjacencyOf, endsOf } from "./expand.js";
 
 /** Up to this length, a path is searched for a relationship instead of keeping a set. */
@@ -17,7 +18,8 @@ export function compileVarExpand(
 ): Operator {
   const [near, far] = endsOf(relationship, isForward);
   const { edge, isRepeatable } = relationship;
-  const { min, max } = relationship.range as LengthRange;
+  const { min } = relationship.range as LengthRange;
+  const rangeOf = compileRange(relationship.range, c);
   const adjacency = adjacencyOf(relationship, isForward);
   const allows = compileHopTest(relationship, c);
   const isListUsed = live.after().includes(edge);
@@ -27,6 +29,7 @@ export function compileVarExpand(
     const levels: Neighbors[] = [];
     const path: Key[] = [];
     const deep = new Set<Key>();
+    let max = 0;
     let depth = -1;
     let end: Key | undefined;
     const descend = (node: Key): void => {
@@ -40,7 +43,8 @@ export function compileVarExpand(
       if (row[near] === null || (isInto && row[far] === null)) return false;
       [depth, path.length, end] = [-1, 0, row[near] as Key];
       if (deep.size > 0) deep.clear();
-      return true;
+      max = rangeOf(run).max;
+      return min <= max;
     };
     return flatMap(input, start, () => {
       for (;;) {
