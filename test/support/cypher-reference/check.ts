@@ -4,7 +4,7 @@ import { findDifference, showActual, showExpected } from "./compare.js";
 import type { Feature } from "./generator/source.js";
 import { printGraph, printProperties } from "./print.js";
 import { generateScenario, type Scenario, type Statement } from "./scenario.js";
-import type { Run, Subject, Transaction } from "./subject.js";
+import type { Result, Run, Subject, Transaction } from "./subject.js";
 
 export const QUERIES_PER_SEED = 100;
 
@@ -21,12 +21,35 @@ export interface CheckOptions {
 const section = (title: string, lines: readonly string[]) =>
   [`${title}:`, ...lines.map((line) => `  ${line.replaceAll("\n", "\n  ")}`)].join("\n");
 
+/** A result, or the message of an error. */
+export type Outcome = Result | string;
+
+const outcomeOf = (run: Run, { text, parameters }: Statement): Promise<Outcome> =>
+  run(text, parameters).catch((error: unknown) => String(error));
+
 /** Returns the difference and the actual rows, if the subject is wrong. */
-async function judge(run: Run, { text, parameters, expected }: Statement) {
-  const actual = await run(text, parameters).catch((error: unknown) => String(error));
-  if (typeof actual === "string") return { difference: actual, rows: [], isError: true };
+export function judge(actual: Outcome, { expected, mayFail }: Statement) {
+  if (typeof actual === "string") {
+    const isAllowed = mayFail && actual.includes("division by zero");
+    return isAllowed ? undefined : { difference: actual, rows: [], isError: true };
+  }
   const difference = findDifference(expected, actual);
   return difference && { difference, rows: showActual(actual, expected), isError: false };
+}
+
+/** Runs a scenario, and yields each statement with its outcome. */
+export async function* play(
+  scenario: Scenario,
+  subject: Subject,
+): AsyncGenerator<[Statement, Outcome]> {
+  let transaction: Transaction | undefined;
+  for (const text of scenario.setup) await subject.run(text, {});
+  for (const step of scenario.steps) {
+    if ("text" in step)
+      yield [step, await outcomeOf((step.inTransaction ? transaction! : subject).run, step)];
+    else if (step.kind === "begin") transaction = await subject.begin();
+    else await transaction![step.kind]();
+  }
 }
 
 function describeStatement(scenario: Scenario, statement: Statement): string[] {
@@ -54,16 +77,9 @@ async function checkSeed(seed: number, queries: number, options: CheckOptions, f
   const scenario = generateScenario(seed, queries, options.features);
   const subject = await options.open(seed);
   const replay = `CYPHER_SEED=${seed} CYPHER_QUERIES=${queries} CYPHER_FEATURES=${options.features}`;
-  let transaction: Transaction | undefined;
   try {
-    for (const text of scenario.setup) await subject.run(text, {});
-    for (const step of scenario.steps) {
-      if (!("text" in step)) {
-        if (step.kind === "begin") transaction = await subject.begin();
-        else await transaction![step.kind]();
-        continue;
-      }
-      const failure = await judge((step.inTransaction ? transaction! : subject).run, step);
+    for await (const [step, outcome] of play(scenario, subject)) {
+      const failure = judge(outcome, step);
       if (!failure) continue;
       const details = [...describeStatement(scenario, step), section("Actual", failure.rows)];
       failures.push([`${replay}: ${failure.difference}`, ...details].join("\n"));

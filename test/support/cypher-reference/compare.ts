@@ -59,6 +59,8 @@ export function findDifference(expected: Expected, actual: Result): string | und
     if (found === -1) return `row ${at + 1} is not expected at that position`;
     remaining.splice(found, 1);
   }
+  if (expected.alternative && findDifference(expected.alternative, actual))
+    return "expected a division by zero";
   return undefined;
 }
 

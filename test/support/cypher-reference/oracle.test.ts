@@ -75,6 +75,7 @@ describe("the generator", () => {
     /ORDER BY .* LIMIT/,
     /UNION/,
     /hop\d <> hop\d/,
+    /4 \/ \(/,
     /SHORTEST \d/,
     /GROUP/,
     /REPEATABLE ELEMENTS/,

@@ -4,7 +4,7 @@ import type { Literal } from "./graph.js";
 
 export type Comparison = "=" | "<>" | "<" | "<=" | ">" | ">=";
 export type StringOperator = "STARTS WITH" | "ENDS WITH" | "CONTAINS";
-export type BinaryOperator = Comparison | StringOperator | "AND" | "OR" | "XOR" | "IN" | "+";
+export type BinaryOperator = Comparison | StringOperator | "AND" | "OR" | "XOR" | "IN" | "+" | "/";
 export type FunctionName = "coalesce" | "size" | "length" | "type" | "nodes" | "relationships";
 
 export type Expression =
@@ -153,6 +153,8 @@ export interface Query {
   /** The operands of UNION, or a single query. */
   branches: SingleQuery[];
   unionAll: boolean;
+  /** No division may be evaluated for a row that the reference does not evaluate it for. */
+  isGuarded?: boolean;
 }
 
 export type Parameters = Readonly<Record<string, Literal>>;

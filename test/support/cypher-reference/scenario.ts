@@ -21,6 +21,8 @@ export interface Statement {
   /** The graph that the statement sees. */
   readonly graph: Graph;
   readonly expected: Expected;
+  /** A division by zero is a correct outcome too. */
+  readonly mayFail: boolean;
 }
 
 export type Step = Statement | { readonly kind: "begin" | "commit" | "rollback" };
@@ -60,6 +62,8 @@ const AUDIT = pathsOf({
 
 /** Most random queries match nothing. The share to discard, by the rows that reach RETURN. */
 const DISCARD_PERCENT = [92, 65];
+
+const divides = (text: string): boolean => text.includes(" / ");
 
 class ScenarioBuilder {
   readonly steps: Step[] = [];
@@ -118,7 +122,8 @@ class ScenarioBuilder {
       "read",
       read.query,
       read.parameters,
-      isOpen && source.percent(80),
+      // An error would end the transaction.
+      isOpen && source.percent(80) && !divides(printQuery(read.query)),
     );
     if (!earlier && source.percent(DISCARD_PERCENT[statement.expected.inputRows] ?? 0))
       return false;
@@ -138,7 +143,9 @@ class ScenarioBuilder {
     const expected = runQuery(query, after, parameters);
     if (inTransaction) this.#uncommitted = after;
     else this.#committed = after;
-    return { kind, text: printQuery(query), parameters, inTransaction, graph, expected };
+    const text = printQuery(query);
+    const mayFail = query.isGuarded ? expected.alternative !== undefined : divides(text);
+    return { kind, text, parameters, inTransaction, graph, expected, mayFail };
   }
 }
 

@@ -1,4 +1,4 @@
-/** Generates well-typed expressions that cannot fail at run time. */
+/** Generates well-typed expressions. Only a `quotient` can fail at run time. */
 
 import type { Literal } from "../graph.js";
 import type { BinaryOperator, Expression, FunctionName, Labels } from "../query.js";
@@ -68,12 +68,19 @@ function subquery(source: Source, scope: Scope, name: "EXISTS" | "COUNT"): Expre
   return { kind: "subquery", name, clauses };
 }
 
+/** Fails for the entities with one `id`, which is always an integer. */
+export function quotient(source: Source, name: string): Expression {
+  const divisor = binary(property(name, "id"), "+", literal(-BigInt(source.random.below(6))));
+  return binary(literal(4n), "/", divisor);
+}
+
 export function numeric(source: Source, scope: Scope, depth = 1): Expression {
   const nested = () => numeric(source, scope, depth - 1);
   const lists: Type[] = ["nodes", "relationships", "nodeBag", "valueBag"];
   return source.choose(
     [1, () => literal(valueFor(source, "num"))],
     using(source, scope, ENTITIES, 8, (name) => property(name, source.pick(["num", "id"]))),
+    using(source, scope, ENTITIES, source.divides ? 24 : 0, (name) => quotient(source, name)),
     using(source, scope, ["number"], 8, variable),
     using(source, scope, ["path", "pathOfKnownLength"], 8, (name) =>
       call("length", variable(name)),
@@ -202,6 +209,9 @@ export function predicate(source: Source, scope: Scope, depth = 2): Expression {
     over(ENTITIES, 14, (name) => propertyPredicate(source, scope, name)),
     over(ENTITIES, namesOf(scope, ...ENTITIES).length > 1 ? 9 : 1, (name) =>
       join(source, scope, name),
+    ),
+    over(ENTITIES, source.divides ? 14 : 0, (name) =>
+      binary(quotient(source, name), source.pick(COMPARISONS), operand()),
     ),
     over(["node"], 3, (name) => hasLabels(name, LABELS)),
     over(["relationship"], 1, (name) => hasLabels(name, TYPES)),

@@ -4,10 +4,13 @@ import type { Chain, Clause, Expression, Item, Match, SingleQuery } from "../que
 import { KEYS, LABELS } from "./data.js";
 import {
   binary,
+  call,
   condition,
+  constant,
   predicate,
   property,
   propertyPredicate,
+  valueList,
   variable,
 } from "./expressions.js";
 import { matchClause } from "./match.js";
@@ -150,4 +153,62 @@ export function shortestTiesQuery(source: Source): SingleQuery {
     ["p", "path"],
   ]);
   return { clauses: [match], result: projection(source, scope, true)[0] };
+}
+
+/** A bound on the length of a path, which becomes the maximum of its quantifiers. */
+export function lengthBoundQuery(source: Source): SingleQuery {
+  for (;;) {
+    const [match, scope] = matchClause(source, new Map());
+    const lengths = [
+      ...namesOf(scope, "path", "pathOfKnownLength").map((name) => call("length", variable(name))),
+      ...namesOf(scope, "path").map((name) => call("size", call("nodes", variable(name)))),
+      ...namesOf(scope, "relationships", "nodes").map((name) => call("size", variable(name))),
+    ];
+    if (lengths.length === 0) continue;
+    const [left, right] = source.random.shuffle([
+      source.pick(lengths),
+      constant(source, source.pick(["id", "num"])),
+    ]);
+    const where = binary(left!, source.pick(["<", "<=", "=", ">=", ">"]), right!);
+    const all = { distinct: false, star: true, items: [], orderBy: [] };
+    const clauses: Clause[] = source.percent(30)
+      ? [match, { kind: "with", projection: all, where }]
+      : [{ ...match, where: match.where ? binary(match.where, "AND", where) : where }];
+    return { clauses, result: projection(source, scope, true)[0] };
+  }
+}
+
+/** A loop that may be equivalent to IN, as a predicate and as a value. */
+export function membershipQuery(source: Source): SingleQuery {
+  const scope: Scope = new Map([["n", "node"]]);
+  const key = source.pick(KEYS);
+  const tested = source.pick([
+    property("n", key),
+    call("coalesce", property("n", key), property("n", "mix")),
+  ]);
+  const item = source.percent(75)
+    ? variable("x")
+    : call("coalesce", variable("x"), constant(source, key));
+  const [left, right] = source.random.shuffle([tested, item]);
+  const value: Expression = {
+    kind: "quantifier",
+    name: source.pick(["any", "any", "none", "all"]),
+    variable: "x",
+    list: valueList(source, scope, key),
+    where: binary(left!, source.pick(["=", "=", "<>"]), right!),
+  };
+  const first = { variable: "n", labels: { kind: "name", name: source.pick(LABELS) } } as const;
+  const items = [
+    { alias: "n", value: variable("n") },
+    { alias: "found", value },
+  ];
+  return {
+    clauses: [
+      matchOf(
+        source.maybe(50, () => value),
+        { first, steps: [] },
+      ),
+    ],
+    result: { distinct: false, star: false, items, orderBy: [] },
+  };
 }

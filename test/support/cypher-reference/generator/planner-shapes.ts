@@ -1,13 +1,15 @@
 /** Generates the query shapes for which the planner has special access paths and joins. */
 
-import type { Chain, Clause, Element, Expression, SingleQuery } from "../query.js";
+import type { Chain, Clause, Comparison, Element, Expression, SingleQuery } from "../query.js";
 import { KEYS, LABELS, TYPES } from "./data.js";
 import {
   binary,
   constant,
+  literal,
   predicate,
   property,
   propertyPredicate,
+  quotient,
   valueList,
   variable,
 } from "./expressions.js";
@@ -161,4 +163,46 @@ export function correlatedQuery(source: Source): SingleQuery {
     { alias: "found", value: { kind: "subquery", name, clauses: [match] } satisfies Expression },
   ];
   return { clauses: before, result: { distinct: false, star: false, items, orderBy: [] } };
+}
+
+/** A cursor over both properties of a composite index. */
+export function compositePageQuery(source: Source): SingleQuery {
+  const [chain, scope] = pattern(source, new Map(), 15);
+  const names = source.pick([
+    ["num", "str"],
+    ["mix", "num"],
+  ]);
+  const keys = names.map((name) => property("n", name));
+  const values = names.map((name) => constant(source, name));
+  const test = (at: number, ...operators: Comparison[]) =>
+    binary(keys[at]!, source.pick(operators), values[at]!);
+  const sign = source.pick([">", "<"]);
+  const second = test(1, sign, sign, "<=", ">=");
+  const where = source.pick([
+    or(test(0, sign), and(test(0, "="), second)),
+    and(test(0, `${sign}=`), or(test(0, sign), second)),
+    and(test(0, "=", `${sign}=`), second),
+  ]);
+  const descending = source.percent(50);
+  const orderBy = keys.map((key) => ({ key, descending: descending === source.percent(85) }));
+  const result = { ...firstRows(source, scope, keys[1]!)!, distinct: false, orderBy };
+  return { clauses: [matchOf(where, chain)], result };
+}
+
+/** A join with a division that must not fail on the nodes that its pattern excludes. */
+export function fallibleJoinQuery(source: Source): SingleQuery {
+  const outer = matchOf(undefined, { first: labeled(source, "o"), steps: [] });
+  const key = source.pick(KEYS);
+  const first = { ...labeled(source, "n"), properties: { [key]: property("o", key) } };
+  const where = source.pick([
+    binary(quotient(source, "n"), source.pick([">", "<=", "<>"]), literal(1n)),
+    binary(quotient(source, "n"), "=", property("o", "num")),
+    binary(binary(property("n", "num"), "+", literal(0n)), "=", quotient(source, "o")),
+  ]);
+  const match = { ...matchOf(where, { first, steps: [] }), optional: source.percent(70) };
+  const scope: Scope = new Map([
+    ["o", "node"],
+    ["n", "node"],
+  ]);
+  return { clauses: [outer, match], result: projection(source, scope, true)[0] };
 }

@@ -7,11 +7,20 @@ import { type Generated, matchClause } from "./match.js";
 import {
   indexQuery,
   joinQuery,
+  lengthBoundQuery,
+  membershipQuery,
   pushdownQuery,
   reachabilityQuery,
   shortestTiesQuery,
 } from "./optimizer-shapes.js";
-import { compositeQuery, correlatedQuery, disjunctionQuery, pageQuery } from "./planner-shapes.js";
+import {
+  compositePageQuery,
+  compositeQuery,
+  correlatedQuery,
+  disjunctionQuery,
+  fallibleJoinQuery,
+  pageQuery,
+} from "./planner-shapes.js";
 import { paging, plainItem, projection } from "./projections.js";
 import type { Scope, Source, Type } from "./source.js";
 
@@ -70,6 +79,9 @@ function union(source: Source): Query {
 export const queryOf = (only: SingleQuery): Query => ({ branches: [only], unionAll: false });
 
 export function readQuery(source: Source): Query {
+  if (source.has("errors") && source.percent(3))
+    return { ...queryOf(fallibleJoinQuery(source)), isGuarded: true };
+  source.divides = source.has("errors") && source.percent(25);
   return source.choose(
     [8, () => queryOf(singleQuery(source, 2))],
     [8, () => queryOf(singleQuery(source, 5))],
@@ -85,6 +97,9 @@ export function readQuery(source: Source): Query {
     [2, () => queryOf(countQuery(source))],
     [3, () => queryOf(comparedHopsQuery(source))],
     [1, () => queryOf(shortestTiesQuery(source))],
+    [3, () => queryOf(compositePageQuery(source))],
+    [3, () => queryOf(lengthBoundQuery(source))],
+    [1, () => queryOf(membershipQuery(source))],
     [1, () => union(source)],
   );
 }

@@ -15,6 +15,8 @@ export const FEATURES = [
   "matchModes",
   /** ORDER BY, SKIP and LIMIT as clauses. */
   "standalonePaging",
+  /** Divisions that fail for some entities, in reads. */
+  "errors",
 ] as const;
 export type Feature = (typeof FEATURES)[number];
 
@@ -58,6 +60,8 @@ export class Source {
   #variables = 0;
   /** The number of subqueries around the current position. */
   nesting = 0;
+  /** Whether the statement may have divisions anywhere. */
+  divides = false;
 
   constructor(
     readonly random: SeededRandom,

@@ -21,6 +21,11 @@ export interface Expected {
   readonly limit: number;
   /** The number of rows that reach RETURN. With none, even an aggregate is trivial. */
   readonly inputRows: number;
+  /**
+   * After a division by zero, the result with another substitute for it. An engine that does not
+   * fail has not needed the quotient, so its result must agree with both.
+   */
+  readonly alternative?: Expected;
 }
 
 function runClause(clause: Clause, rows: readonly Row[], context: Context): Row[] {
@@ -56,7 +61,13 @@ function runClauses(clauses: readonly Clause[], input: Row[], context: Context):
 
 /** Evaluates a query and applies its writes to the graph. Throws `Undecided`. */
 export function runQuery(query: Query, graph: Graph, parameters: Parameters): Expected {
-  const context = new Context(graph, parameters, runClauses);
+  const context = new Context(graph, parameters, runClauses, null);
+  const expected = runIn(context, query);
+  if (!context.hasDividedByZero) return expected;
+  return { ...expected, alternative: runIn(new Context(graph, parameters, runClauses, 2n), query) };
+}
+
+function runIn(context: Context, query: Query): Expected {
   const { clauses, result } = query.branches[0]!;
   const columns = (result?.items ?? []).map(({ alias, unordered = false }) => ({
     name: alias,

@@ -10,6 +10,7 @@ const STEPS_MAX = 30_000;
 
 /** The input of one evaluation, and its budget. */
 export class Context {
+  hasDividedByZero = false;
   #steps = 0;
 
   constructor(
@@ -17,6 +18,8 @@ export class Context {
     readonly parameters: Parameters,
     /** Evaluates a subquery. Passed in because clauses and expressions are mutually recursive. */
     readonly runClauses: (clauses: readonly Clause[], input: Row[], context: Context) => Row[],
+    /** Stands for the result of a division by zero. */
+    readonly substitute: bigint | null,
   ) {}
 
   step(): void {

@@ -1,4 +1,4 @@
-/** Evaluates expressions. No operator short-circuits, because generated expressions cannot fail. */
+/** Evaluates expressions. No operator short-circuits, so every division that may fail is noticed. */
 
 import type { Node, Path, Relationship, Value } from "../graph.js";
 import type {
@@ -30,7 +30,7 @@ export function hasLabels(entity: Node | Relationship, labels: Labels): boolean 
   }
 }
 
-type Operator = (left: Value, right: Value) => Value;
+type Operator = (left: Value, right: Value, context: Context) => Value;
 
 const bySign =
   (test: (sign: number) => boolean): Operator =>
@@ -60,6 +60,12 @@ const OPERATORS: Record<BinaryOperator, Operator> = {
   IN: (left, right) =>
     right === null ? null : or((right as Value[]).map((item) => equals(left, item))),
   "+": add,
+  "/": (left, right, context) => {
+    if (left === null || right === null) return null;
+    if (right !== 0n) return (left as bigint) / (right as bigint);
+    context.hasDividedByZero = true;
+    return context.substitute;
+  },
 };
 
 function call(name: FunctionName, operands: readonly Value[]): Value {
@@ -119,7 +125,7 @@ export function evaluate(tree: Expression, row: Row, context: Context): Value {
     case "isNull":
       return (valueIn(tree.operand) === null) !== tree.negated;
     case "binary":
-      return OPERATORS[tree.operator](valueIn(tree.left), valueIn(tree.right));
+      return OPERATORS[tree.operator](valueIn(tree.left), valueIn(tree.right), context);
     case "call":
       return call(tree.name, tree.operands.map(valueIn));
     case "case":
