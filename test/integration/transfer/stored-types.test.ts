@@ -107,6 +107,7 @@ it.each([
   [withValue("['a']"), "id,v\n1,a;b\n", BY_ID, "--header"],
   [withValue("date('2026-01-31')"), "id,v\n1,01/02/2026\n", BY_ID, "--date-order"],
   [withValue("'01'"), "id,v\n1,\\N\n2,5\n", BY_ID, "--null"],
+  [withValue("1"), "ID,V\n1,2\n", "--nodes P=f.csv", 'nodes of P have "id".*--header'],
   [withValue("1"), "id\n001\n", BY_ID, "--column id=string"],
   [`${withValue("1")}, (:P {v: '1'})`, "id,v\n2,5\n", BY_ID, "fits several.*--column v=string"],
   [

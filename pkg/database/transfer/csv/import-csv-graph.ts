@@ -11,6 +11,7 @@ import { checkOverrides } from "./column-survey.js";
 import { EndpointInput } from "./endpoint-input.js";
 import type { HeaderColumn } from "./graph-header.js";
 import { CsvGraphInput, type IdGroup, type PropertyColumn } from "./graph-input.js";
+import { looseName } from "./header-line.js";
 import { IdGroups } from "./id-groups.js";
 
 /** @param specs - each with its kind; undefined if the header decides */
@@ -30,6 +31,7 @@ export async function importCsvGraph(
   unifyTypes(run, inputs);
   chooseRelationshipIds(run, inputs);
   const groups = new IdGroups(run, inputs);
+  for (const input of inputs) await checkIdColumn(input, groups);
   await importGraph(run, inputs, (probe) => link(run, inputs, groups, probe));
 }
 
@@ -65,6 +67,25 @@ function commonType(pool: readonly PropertyColumn[]): TextType {
   const fitsFloat = ({ type, stats }: PropertyColumn) =>
     type === "double" || (type === "long" && !stats?.hasLongIntegers);
   return pool.every(fitsFloat) ? "double" : "string";
+}
+
+/** A column `ID` matches no stored `id`, so every row would become a second node. */
+async function checkIdColumn(
+  { idColumn, properties, spec, table }: CsvGraphInput,
+  groups: IdGroups,
+): Promise<void> {
+  if (idColumn?.label === undefined || idColumn.group !== undefined || spec.id) return;
+  const { label, property } = idColumn;
+  if (properties.some(({ name, isStored, isKey }) => name === property && (isStored || isKey)))
+    return;
+  const names = (await groups.sample(label)).flatMap((node) => Object.keys(node.properties));
+  const similar = names.find((name) => looseName(name) === looseName(property));
+  if (similar === undefined || names.includes(property)) return;
+  throw inputError(
+    table.path,
+    `its id column is ${shown(property)}, but the stored nodes of ${label} have ${shown(similar)}`,
+    `rename the columns with --header, or pass --id ${property} if it is another property`,
+  );
 }
 
 /** A column named `id` identifies relationships unless its values show that it does not. */

@@ -130,7 +130,7 @@ export class StoredColumn {
     const verdict = this.#readings(text).length > 1 ? "fits several of" : "does not fit";
     const types = this.types.map(typeName).join(", ");
     const order = /date/.test(types) && text.includes("/") ? "--date-order reads such dates, " : "";
-    return `${field} ${verdict} the types that ${owner} stores (${types}): ${order}${asString}, and --header declares another type`;
+    return `${field} ${verdict} the types that ${owner} stores (${types}): ${order}--header declares a type, as in ${name}:int, and ${asString}`;
   }
 }
 
