@@ -44,6 +44,11 @@ export interface ReplicationLimits {
   /** Minimum number of removable entries that triggers log compaction. */
   readonly compactionThresholdEntries: number;
   /**
+   * Size at which a log of large entries is compacted without trailing entries; 0 for never. A bulk
+   * load has too few entries to reach the other threshold, and would stay on disk twice.
+   */
+  readonly bulkLogBytesMax: number;
+  /**
    * Number of entries after which the log starts a new segment; 0 starts one by size only.
    * Compaction removes whole segments, so a smaller value lets it remove more of the entries that a
    * snapshot covers.
@@ -81,6 +86,7 @@ export const DEFAULT_LIMITS: ReplicationLimits = {
   applyGatherMs: 50,
   trailingEntries: 10_000,
   compactionThresholdEntries: 10_000,
+  bulkLogBytesMax: 0,
   segmentEntries: 0,
   freeBytesMin: 16 * MIB,
   housekeepingIntervalMs: 1_000,

@@ -95,6 +95,7 @@ export function createReplicatorOn(
     applyTimeoutMs: config.cluster.applyTimeoutMs ?? (checked ? APPLY_TIMEOUT_MS : 0),
     trailingEntries: config.logKeeping.trailingEntries,
     compactionThresholdEntries: config.logKeeping.snapshotThresholdEntries,
+    bulkLogBytesMax: needsTrailingEntries(config, options.limits) ? 0 : (kind.bulkLogBytesMax ?? 0),
     freeBytesMin: config.diskReserveBytes,
     scrubIntervalMs: config.scrubIntervalMs,
     commitTimeoutMs: config.logKeeping.commitTimeoutMs,
@@ -294,4 +295,20 @@ async function openOn(
       },
     };
   };
+}
+
+/** Trailing entries serve followers, and an operator who has chosen the length of the log. */
+function needsTrailingEntries(
+  { mode, logKeeping }: Config,
+  given: Partial<ReplicationLimits> = {},
+): boolean {
+  const {
+    trailingEntries = logKeeping.trailingEntries,
+    compactionThresholdEntries = logKeeping.snapshotThresholdEntries,
+  } = given;
+  return (
+    mode !== "standalone" ||
+    trailingEntries !== DEFAULT_LIMITS.trailingEntries ||
+    compactionThresholdEntries !== DEFAULT_LIMITS.compactionThresholdEntries
+  );
 }

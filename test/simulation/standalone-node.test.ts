@@ -328,6 +328,26 @@ describe("driver and node", () => {
     await expect(node.start()).rejects.toMatchObject({ code: "STORAGE_FAILED" });
   });
 
+  it.each([
+    { bytes: 20_000, isDurable: true, isCompacted: true },
+    { bytes: 20_000, isDurable: false, isCompacted: false },
+    { bytes: 2_000, isDurable: true, isCompacted: false },
+  ])(
+    "DR-6 compacts large entries by size once they are durable: %o",
+    async ({ bytes, isDurable, isCompacted }) => {
+      const wrapStorage = (inner: StateMachine) =>
+        isDurable ? fullOnDemand(inner).machine : inner;
+      const { time, node } = await open({ limits: { bulkLogBytesMax: 30_000 }, wrapStorage });
+      const properties = { text: "x".repeat(bytes) };
+      for (let write = 0; write < 20; write += 1)
+        await time.run(node.write([{ op: "put_node", id: `n${write}`, properties }]), LIMIT);
+      await time.advance(3_000);
+      const { firstIndex } = await time.run(node.client.health(), LIMIT);
+      if (isCompacted) expect(firstIndex).toBeGreaterThan(18);
+      else expect(firstIndex).toBe(1);
+    },
+  );
+
   it("DR-7 refuses to start, with a hint, if the storage is ahead of the log (FC-042)", async () => {
     const { node } = await open();
     node.die("kill");

@@ -48,6 +48,7 @@ export const GRAPH_KIND = {
   runsUserCode: false,
   canBePreloaded: true,
   hasIncrementalDigest: true,
+  bulkLogBytesMax: 16 * 1024 * 1024,
   isVersioned: false,
   protections: PROTECTIONS,
   commandRules: {

@@ -28,6 +28,8 @@ export interface CompactorDeps {
  * little space.
  */
 const RECLAIM_LOG_BYTES_MIN = 1024 * 1024;
+/** The average size of an entry from which `bulkLogBytesMax` applies. */
+const BULK_ENTRY_BYTES = 8 * 1024;
 
 /** Drops the log's oldest segments once the state machine holds them durably (FC-039). */
 export class Compactor {
@@ -35,6 +37,8 @@ export class Compactor {
   #waiting = 0;
   #last: Promise<unknown> = Promise.resolve();
   #ended = false;
+  /** The part of the log that was closed for its size, and is dropped once its state is durable. */
+  #closed = { index: 0, bytes: 0 };
 
   constructor(deps: CompactorDeps) {
     this.#deps = deps;
@@ -45,7 +49,11 @@ export class Compactor {
     const { limits, logger } = this.#deps;
     if (this.#waiting > 0 || this.#ended) return;
     try {
-      await this.#serialized(() => this.#compact(limits.compactionThresholdEntries));
+      await this.#serialized(() =>
+        this.#isBulkDue || this.#closed.index >= this.#deps.log.firstIndex
+          ? this.#compactBulk()
+          : this.#compact(limits.compactionThresholdEntries),
+      );
     } catch (error) {
       logger.log("warn", "compaction_failed", `Log compaction failed: ${String(error)}`);
     }
@@ -85,6 +93,27 @@ export class Compactor {
   async end(): Promise<void> {
     this.#ended = true;
     await this.#last;
+  }
+
+  get #isBulkDue(): boolean {
+    const { log, limits } = this.#deps;
+    if (limits.bulkLogBytesMax === 0) return false;
+    const isClosed = this.#closed.index >= log.firstIndex;
+    const bytes = log.sizeBytes - (isClosed ? this.#closed.bytes : 0);
+    const entries = log.last.index - Math.max(this.#closed.index, log.base.index);
+    return bytes >= Math.max(limits.bulkLogBytesMax, BULK_ENTRY_BYTES * entries);
+  }
+
+  /** Does not flush the state machine, because a load is faster in long transactions. */
+  async #compactBulk(): Promise<void> {
+    const { log } = this.#deps;
+    if (this.#isBulkDue) {
+      this.#closed = { index: log.last.index, bytes: log.sizeBytes };
+      await log.beginSegment?.();
+    }
+    const { sizeBytes } = log;
+    await this.#compact(0, 0);
+    this.#closed.bytes -= Math.max(0, sizeBytes - log.sizeBytes);
   }
 
   #serialized<T>(body: () => Promise<T>): Promise<T> {

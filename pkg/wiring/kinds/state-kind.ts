@@ -26,6 +26,8 @@ export interface KindTraits extends StoredKind {
   readonly canBePreloaded: boolean;
   /** True if `digest` reads no data, so that the backup can record it with every segment. */
   readonly hasIncrementalDigest: boolean;
+  /** See `ReplicationLimits`. Only a state that is durable without snapshots benefits from it. */
+  readonly bulkLogBytesMax?: number;
   /** Whether the format has an application's version. Undefined if the application decides. */
   readonly isVersioned?: boolean | undefined;
   /** The status lists those that the format level in effect lacks. */
