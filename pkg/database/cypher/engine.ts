@@ -34,6 +34,7 @@ import { parse, tooDeep } from "./parser/parse.js";
 import { PlanCache } from "./plan-cache.js";
 import { contains } from "./planner/traversal.js";
 import type { Procedure } from "./procedure.js";
+import { mayReadRelationships } from "./relationship-reads.js";
 
 export interface EngineOptions {
   /** Additional procedures that queries can invoke with `CALL name(…)`. */
@@ -165,6 +166,10 @@ export class PreparedQuery {
     this.userCommand = statement.userCommand;
     this.database = statement.database;
     this.#binder = binder;
+  }
+
+  get mayReadRelationships(): boolean {
+    return this.#query === undefined || mayReadRelationships(this.#query, this.commitsItself);
   }
 
   /** Whether the database `system`, which has no graph, can run it. */

@@ -278,3 +278,38 @@ it("RC-1 cached index seeks equal a scan in every open snapshot", async () => {
   }
   expect(reads.cached).toBeGreaterThan(1_000);
 });
+
+it.each([false, true])(
+  "a commit of too many relationships to list keeps the nodes cached, unless one changes (%s)",
+  async (changesNode) => {
+    const { snapshots, budget, apply } = await openStore(1 << 26, { missesToCache: 1 });
+    const edge = (id: string): Operation => ({ op: "put_edge", id, from: "a", to: "a", type: "T" });
+    const node = (p: number): Operation => ({ op: "put_node", id: "a", properties: { p } });
+    const read = ({ source: { keyed } }: GraphSnapshot) => {
+      const links: Links = { edges: [], ends: [], from: 0, to: 0, next: undefined };
+      let degree = 0;
+      do {
+        keyed.links(1, ANY_TYPE, true, links);
+        degree += links.to - links.from;
+      } while (links.next !== undefined);
+      return [keyed.nodes.column("p").get(1), degree];
+    };
+    await apply(node(1), edge("first"));
+    const older = snapshots.open();
+    expect(read(older)).toEqual([1, 1]);
+    const position = older.source.keyed.changePosition();
+    const edges = Array.from({ length: 27_000 }, (_, at) => edge(`e${at}`));
+    await apply(...edges, node(changesNode ? 2 : 1));
+    const newer = snapshots.open();
+    const isEmpty = budget.reserve(budget.bytesMax);
+    if (isEmpty) budget.release(budget.bytesMax);
+    expect(isEmpty).toBe(changesNode);
+    expect(newer.source.keyed.changesSince(position, Infinity)).toBeUndefined();
+    const expected = [
+      [1, 1],
+      [changesNode ? 2 : 1, 27_001],
+      [1, 1],
+    ];
+    expect([older, newer, older].map(read)).toEqual(expected);
+  },
+);

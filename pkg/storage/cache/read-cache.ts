@@ -175,6 +175,14 @@ export class ReadCache {
     this.isFull = !this.isEnabled;
   }
 
+  /** Keeps only the pages that a load of relationships reads: those of nodes and their seeks. */
+  clearEdges(): void {
+    for (const [page, { table }] of this.#slots)
+      if (table !== this.nodes && table !== this.nodeSeeks) this.drop(page);
+    this.#floor = this.sequence;
+    this.isFull = !this.isEnabled;
+  }
+
   /** Call when the store's file is replaced. */
   startGeneration(): void {
     this.clear(0);

@@ -207,7 +207,12 @@ export class HostedTransaction {
     const snapshot = this.#latestSnapshot().position;
     const creations =
       mode?.isFinal && this.#allowsCreationBatches ? toCreationBatch(operations) : undefined;
-    return { snapshot, locks, operations: creations ? [] : operations, creations, reads };
+    if (creations === undefined) return { snapshot, locks, operations, creations, reads };
+    const isRelationshipLoad =
+      writeSet?.entries.nodes.size === 0 &&
+      this.#attempt.constraints.every(({ entity }) => entity === undefined) &&
+      all.every(({ text }) => !this.#deps.engine.prepare(text).mayReadRelationships);
+    return { snapshot, locks, operations: [], creations, reads, isRelationshipLoad };
   }
 
   /** @param earlierPlans - those of the statements that ran elsewhere, if that was in this thread */

@@ -173,6 +173,8 @@ export interface Changes extends Intent {
   readonly operations: readonly Operation[];
   /** If present, it holds the whole write set, and `operations` is empty. */
   readonly creations?: CreationBatch | undefined;
+  /** `creations` holds only relationships, and no stored relationship has influenced them. */
+  readonly isRelationshipLoad?: boolean | undefined;
   /** The read set of a serializable transaction. */
   readonly reads: readonly string[] | undefined;
 }

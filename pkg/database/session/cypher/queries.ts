@@ -8,6 +8,7 @@ import { KnownHistory } from "./known-history.js";
 import type { RowFormat, StatementText, TransactionStart } from "./protocol.js";
 import type { CommittedResult, QueryTransaction, TransactionOptions } from "./query-transaction.js";
 import { terminated } from "./refusals.js";
+import { RelationshipLoad } from "./relationship-load.js";
 import { StatementContexts } from "./statement-contexts.js";
 import { OpenTransaction, type QueriesParts, type SharedState } from "./transaction.js";
 import { denialOf, EMBEDDER } from "./transaction-lifetime.js";
@@ -30,6 +31,7 @@ export class Queries {
       recordsIntents: false,
       contexts: new StatementContexts(parts),
       history: new KnownHistory(),
+      load: new RelationshipLoad(),
       beginBarrier: (options) => this.#barrier(options),
       listHosts: async () => [{ address: null, isWriter: parts.isLeader() }],
     };

@@ -70,6 +70,7 @@ import {
   toQueryError,
   violationBehind,
 } from "./refusals.js";
+import type { RelationshipLoad } from "./relationship-load.js";
 import { ClientRows } from "./row-batches.js";
 import { settled } from "./settled.js";
 import type { StatementContexts } from "./statement-contexts.js";
@@ -123,6 +124,7 @@ export interface SharedState {
   recordsIntents: boolean;
   readonly contexts: StatementContexts;
   readonly history: KnownHistory;
+  readonly load: RelationshipLoad;
   beginBarrier(options: TransactionOptions): Promise<Position>;
   listHosts(): Promise<readonly DatabaseHost[]>;
 }
@@ -180,6 +182,8 @@ export class OpenTransaction implements QueryTransaction {
   /** Whether the latest read barrier covered the leader's state. */
   #hasLeaderState: boolean;
   #writeMode: WriteMode | undefined;
+  /** The text of its only statement so far, if that may be part of a `RelationshipLoad`. */
+  #loadText: string | undefined;
   #hasWrites = false;
   #batchesCommitted = 0;
   /** Whether a commit has failed without proof that it had no effect. */
@@ -199,7 +203,9 @@ export class OpenTransaction implements QueryTransaction {
     const { options, position, inline } = own;
     this.#shared = shared;
     this.#own = own;
-    this.#host = inline ? new InlineTransaction(deps, inline, () => this.#required) : deps.host;
+    this.#host = inline
+      ? new InlineTransaction(deps, inline, () => this.#oldestLike(this.#required))
+      : deps.host;
     this.#deps = deps;
     this.#position = position ?? NO_POSITION;
     this.#required = this.#position;
@@ -317,6 +323,9 @@ export class OpenTransaction implements QueryTransaction {
       ? statementFingerprint(given.text, given.parameters, before)
       : 0;
     this.#lifetime.startStatement(given.text);
+    // In a region, a write can also resolve conflicts.
+    const isPlain = !this.#request && !this.#own.options.serializable && !this.#deps.isMultiRegion;
+    this.#loadText = number === 0 && isPlain ? given.text : undefined;
     await this.#passBarrier();
     const started = await this.#start(given, fingerprint);
     if (started === undefined) return this.#cachedResult(given.format, fingerprint, isAutocommit);
@@ -363,7 +372,7 @@ export class OpenTransaction implements QueryTransaction {
     const { options, isStatement, inline } = this.#own;
     const { serializable, readOnly, level = readLevel } = options;
     if (isStatement && inline !== undefined) return;
-    if (isStatement) await committed(this.#position);
+    if (isStatement) await committed(this.#oldestLike(this.#position));
     else if (serializable && this.#isInHost) return;
     else await this.#barrier(level);
     // A later write can change neither a fixed snapshot nor the result of the request's lookup.
@@ -377,9 +386,18 @@ export class OpenTransaction implements QueryTransaction {
       ? this.#shared.beginBarrier(options)
       : this.#lifetime.session.readPosition(level, options.level === undefined));
     this.#owesBarrier = false;
-    if (inline === undefined) await this.#deps.committed(this.#required);
+    if (inline === undefined) await this.#deps.committed(this.#oldestLike(this.#required));
     this.#advanceTo(this.#required);
     this.#hasLeaderState = this.#coversLeader(level);
+  }
+
+  #oldestLike(position: Position): Position {
+    return this.#shared.load.oldestLike(this.#loadText, position);
+  }
+
+  #toExecution({ snapshot, locks }: Intent, commit?: Execution["commit"]): Execution {
+    const { index } = this.#shared.load.newestLike(this.#loadText, snapshot);
+    return { snapshot: index, locks, commit };
   }
 
   #coversLeader(level: ReadLevel): boolean {
@@ -547,7 +565,7 @@ export class OpenTransaction implements QueryTransaction {
     return execute(
       this.#transaction,
       async ({ isRetry, cause }) =>
-        toExecution(isRetry || isStale ? await this.#replay(false, cause) : intent),
+        this.#toExecution(isRetry || isStale ? await this.#replay(false, cause) : intent),
       false,
     );
   }
@@ -605,7 +623,7 @@ export class OpenTransaction implements QueryTransaction {
       await this.#transaction.rollback();
       this.#checkOpen();
       this.#transaction = this.#lifetime.session.begin();
-      await this.#lifetime.session.catchUp(this.#position);
+      await this.#lifetime.session.catchUp(this.#oldestLike(this.#position));
       if (batch !== undefined) batch = settled(await host.proceed(id, failure));
     }
   }
@@ -662,7 +680,7 @@ export class OpenTransaction implements QueryTransaction {
     onCommit?: (receipt: Receipt) => void,
   ): Execution {
     const { length } = writes;
-    if (length === 0) return toExecution(changes, { propose: undefined });
+    if (length === 0) return this.#toExecution(changes, { propose: undefined });
     const operations = "data" in writes ? [] : writes;
     const isLarge =
       length > LARGE_COMMIT || (length > LARGE_VECTOR_COMMIT && mayHaveFloats(operations));
@@ -680,11 +698,13 @@ export class OpenTransaction implements QueryTransaction {
       });
       this.#position = { index: receipt.index, term: receipt.term };
       this.#shared.history.observe(receipt);
+      if (changes.isRelationshipLoad && this.#loadText !== undefined)
+        this.#shared.load.record(this.#loadText, receipt);
       onCommit?.(receipt);
       return receipt;
     };
     const reads = changes.reads && { keys: changes.reads, snapshot: changes.snapshot.index };
-    return toExecution(changes, { propose, reads });
+    return this.#toExecution(changes, { propose, reads });
   }
 
   async #supported(operations: readonly Operation[]): Promise<readonly Operation[]> {
@@ -740,12 +760,6 @@ export class OpenTransaction implements QueryTransaction {
     return changes;
   }
 }
-
-const toExecution = ({ snapshot, locks }: Intent, commit?: Execution["commit"]): Execution => ({
-  snapshot: snapshot.index,
-  locks,
-  commit,
-});
 
 const violated = (message: string): ReplicationError =>
   new ReplicationError("CONSTRAINT_VIOLATED", message);

@@ -9,6 +9,8 @@ import type { Connection, Statement } from "../connection.js";
 export interface KeyChanges extends ChangePosition, ChangedKeys {
   /** `LINK_FIELDS` numbers per change: relationship (negative if removed), source, type, target. */
   readonly links: ArrayLike<number>;
+  /** The commit changed no node, and too many relationships to list them. */
+  readonly resetsEdges?: boolean;
 }
 
 export const LINK_FIELDS = 4;
@@ -21,6 +23,9 @@ const NUMBERS_KEPT = 512 * 1024;
 const COMMIT_NUMBERS_MAX = 128 * 1024;
 const PRUNE_EVERY = 256;
 
+/** Marks an empty row as `resetsEdges`. Version 0.4.0 reads any empty row as a reset. */
+const edgeResetChecksum = (sequence: number): number => crc32("edges", sequence >>> 0);
+
 /** Collects the changes of the writer's open transaction. */
 export class KeyChangeWriter {
   readonly #last: Statement;
@@ -30,6 +35,7 @@ export class KeyChangeWriter {
   #edges: number[] = [];
   #links: number[] = [];
   #isReset = false;
+  #mayChangeNodes = false;
   #sequence = 0;
   /** The numbers written since `#prunedAt`, the sequence at the last pruning by size. */
   #written = 0;
@@ -48,6 +54,7 @@ export class KeyChangeWriter {
   }
 
   node(key: number): void {
+    this.#mayChangeNodes = true;
     if (this.#hasSpace()) this.#nodes.push(key);
   }
 
@@ -64,6 +71,7 @@ export class KeyChangeWriter {
   reset(): void {
     this.#clear();
     this.#isReset = true;
+    this.#mayChangeNodes = true;
   }
 
   /** Call before each commit. */
@@ -73,7 +81,11 @@ export class KeyChangeWriter {
     const numbers = this.#isReset ? [] : [nodes.length, edges.length].concat(nodes, edges, links);
     const bytes = Buffer.from(Float64Array.from(numbers).buffer);
     this.#sequence += 1;
-    this.#add.run(this.#sequence, bytes, crc32(bytes, this.#sequence >>> 0));
+    const checksum =
+      this.#isReset && !this.#mayChangeNodes
+        ? edgeResetChecksum(this.#sequence)
+        : crc32(bytes, this.#sequence >>> 0);
+    this.#add.run(this.#sequence, bytes, checksum);
     this.#clear();
     this.#written += numbers.length;
     if (this.#written > NUMBERS_KEPT / 2) {
@@ -87,12 +99,17 @@ export class KeyChangeWriter {
   }
 
   #hasSpace(): boolean {
-    if (this.#size >= COMMIT_NUMBERS_MAX) this.reset();
+    if (this.#size >= COMMIT_NUMBERS_MAX) {
+      const mayChangeNodes = this.#mayChangeNodes;
+      this.reset();
+      this.#mayChangeNodes = mayChangeNodes;
+    }
     return !this.#isReset;
   }
 
   #clear(): void {
     [this.#nodes, this.#edges, this.#links, this.#isReset] = [[], [], [], false];
+    this.#mayChangeNodes = false;
   }
 }
 
@@ -120,6 +137,10 @@ export class KeyChangeReader {
       [number, Buffer, number]
     >) {
       const isNext = own === sequence + all.length + 1 && Buffer.isBuffer(bytes);
+      if (isNext && bytes.length === 0 && checksum === edgeResetChecksum(own)) {
+        all.push({ sequence: own, nodes: [], edges: [], links: [], resetsEdges: true });
+        continue;
+      }
       if (!isNext || bytes.length === 0 || crc32(bytes, own >>> 0) !== checksum) return undefined;
       const numbers = new Float64Array(new Uint8Array(bytes).buffer);
       const edgesAt = 2 + (numbers[0] as number);

@@ -139,7 +139,8 @@ export class SqliteKeyedGraph implements KeyedGraph {
   }
 
   changesSince({ sequence }: ChangePosition, keysMax: number): readonly ChangedKeys[] | undefined {
-    return unlessCorrupt(() => this.#changes.since(sequence, keysMax));
+    const commits = unlessCorrupt(() => this.#changes.since(sequence, keysMax));
+    return commits?.some(({ resetsEdges }) => resetsEdges) ? undefined : commits;
   }
 
   labels(node: Key): readonly string[] {
@@ -311,6 +312,7 @@ export class SqliteKeyedGraph implements KeyedGraph {
       : undefined;
     if (commits === undefined) cache.clear(guardRead(() => this.#changes.last()));
     else cache.sequence = commits.at(-1)?.sequence ?? cache.sequence;
+    if (commits?.some(({ resetsEdges }) => resetsEdges)) cache.clearEdges();
     for (const { view } of [this.nodes, this.edges, this.#outgoing, this.#incoming])
       view.sequence = cache.sequence;
     for (const seeks of Object.values(this.#seeks)) seeks.sequence = cache.sequence;
