@@ -39,7 +39,7 @@ export interface VoteRequest {
  * Why a vote was rejected:
  * - `log_behind`: the voter's log is more up to date.
  * - `leader_active`: leader stickiness; the voter had recent leader contact.
- * - `removed`: a newer configuration does not include the candidate.
+ * - `removed`: a committed configuration, at least as new as the candidate's, does not include it.
  * - `already_bootstrapped`: the candidate is bootstrapping a cluster that already exists.
  * - `voted`: the voter chose another candidate in this term.
  * - `stale`: the term is over.

@@ -23,6 +23,7 @@ it.each(CONFIGURATIONS)(
 it.each([
   ["raft", "fault: interrupted conversion from ha_standby", 9],
   ["raft", "command: member add", 1],
+  ["raft", "fault: remove member", 14],
   ["pair-witness", "command: correct a setting", 3],
   ["regions", "command: region readmit", 2],
   ["regions", "event: region_removed", 1099],

@@ -174,9 +174,12 @@ function yieldsTo({ s, options }: Turn, from: NodeId, request: VoteRequest): boo
 function rejectionBeforeTerm(turn: Turn, from: NodeId, request: VoteRequest): VoteRefusal | null {
   const { s, rules } = turn;
   const committed = committedConfig(s);
+  // The candidate may hold its own removal without knowing that it was committed. The bootstrap
+  // configuration, at index 1, removes nobody.
+  const removalIndexMin = request.configIndex > 1 ? request.configIndex : request.configIndex + 1;
   if (
     committed !== undefined &&
-    committed.index > request.configIndex &&
+    committed.index >= removalIndexMin &&
     !includes(membershipOf(s), from) &&
     !includes(committed.membership, from)
   ) {
