@@ -103,10 +103,14 @@ export class Client {
   }
 
   /** Streams the response body; the caller must consume it. */
-  async bytes(path: string): Promise<AsyncIterable<Uint8Array>> {
+  async bytes(
+    path: string,
+    onHeaders?: (headers: Response["headers"]) => void,
+  ): Promise<AsyncIterable<Uint8Array>> {
     const options = { timeoutMs: SLOW_REQUEST_TIMEOUT_MS };
-    return this.#requestAny(path, options, async ({ body }, endpoint) => {
+    return this.#requestAny(path, options, async ({ body, headers }, endpoint) => {
       if (body === null) throw notNornicd(endpoint, `response to ${path}`);
+      onHeaders?.(headers);
       return bytesOf(body, endpoint);
     });
   }

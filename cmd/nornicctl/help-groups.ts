@@ -5,7 +5,7 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
   "Diagnose and recover (start here):": ["doctor"],
   "Monitor:": ["status", "explain", "lag", "history", "verify", "report"],
   "Query and load data:": ["cypher", "sql", "import", "export", "transactions"],
-  "Configure:": ["config", "user", "upgrade"],
+  "Configure and maintain:": ["config", "user", "upgrade", "reclaim"],
   "Back up and restore:": ["backup", "restore", "snapshot"],
   "Manage a Raft cluster:": ["member", "transfer-leader", "step-down"],
   "Manage a pair:": ["switchover", "failover", "promote", "salvage"],

@@ -37,8 +37,15 @@ export function request(url: URL, options: RequestOptions): Promise<Response> {
       }
       const isEmpty = WITHOUT_BODY.includes(status);
       if (isEmpty) response.resume();
+      const received = Object.entries(response.headers).map(([name, value]): [string, string] => [
+        name,
+        String(value),
+      ]);
       resolve(
-        new Response(isEmpty ? null : (Readable.toWeb(response) as ReadableStream), { status }),
+        new Response(isEmpty ? null : (Readable.toWeb(response) as ReadableStream), {
+          status,
+          headers: received,
+        }),
       );
     });
     sent.on("error", reject);

@@ -24,6 +24,7 @@ import {
   stepDown,
   transferLeader,
 } from "./commands/member.js";
+import { reclaim } from "./commands/reclaim.js";
 import {
   regionAdopt,
   regionGiveUp,
@@ -289,6 +290,10 @@ function addMemberCommands(program: Command, { io, print, online }: Actions): vo
     .argument("<id>")
     .action(online(memberPromote));
   program
+    .command("reclaim")
+    .description("returns the space of deleted data on a running node to the file system")
+    .action(online(reclaim));
+  program
     .command("reseed")
     .description("replaces the data of a running node with a snapshot from another node")
     .argument("<id>")
@@ -547,6 +552,7 @@ function addSetAsideCommands(program: Command, { io, print }: Actions): void {
     .description("resolves a forked or foreign history: shows what each side would lose")
     .option("--yes", "set this node's data aside; a running node does so at its next start")
     .addOption(new Option("--cancel", "withdraw a pending rejoin").conflicts("yes"))
+    .option("--ignore-space", "proceed although the disk cannot hold both the old and the new data")
     .action(async (options: RejoinOptions, command: Command) => {
       const { rejoinNode, loaded } = await local(command);
       print(await rejoinNode(loaded, options));

@@ -11,6 +11,7 @@ import {
 } from "../replication/index.js";
 import { isValidContent } from "../replication/ports/content.js";
 import type { SnapshotReader, StateMachine } from "../replication/ports/index.js";
+import { StateMachineError } from "../replication/ports/state-machine.js";
 import type { Metrics, RuntimeDeps } from "../runtime/index.js";
 import type { AdminService, ReplicasReport, ServiceEvent, VerifyReport } from "./admin-api.js";
 import { Admission } from "./admission.js";
@@ -231,8 +232,14 @@ export class NodeAdminService implements AdminService {
 
   protected async refreshStorageMetrics(): Promise<void> {}
 
-  snapshot() {
-    return this.#deps.snapshot?.() ?? this.#deps.storage.snapshot();
+  async snapshot(): Promise<SnapshotReader> {
+    try {
+      return await (this.#deps.snapshot?.() ?? this.#deps.storage.snapshot());
+    } catch (error) {
+      if (!(error instanceof StateMachineError && error.code === "STORAGE_FULL")) throw error;
+      const hint = "free disk space on the node, or save the snapshot from another member";
+      throw new ReplicationError("CONFLICT", error.message, { hint });
+    }
   }
 
   administer(

@@ -24,6 +24,8 @@ const STORE_RULES: OptionRules<objects.ObjectCatalogueOptions> = {
   logger: ANY,
   rememberedRequestsMax: COUNT,
   sizeBytesMax: COUNT,
+  changeHistoryBytes: COUNT,
+  diskReserveBytes: COUNT,
   timers: INTERNAL,
 };
 

@@ -25,6 +25,8 @@ export const BACKUP_LIMITS = {
   silenceMs: 10_000,
   /** How long a restarted owner of a backup refuses writes while it checks that it still is. */
   admissionMsMax: 5_000,
+  /** How long the start of a restored node waits for its first upload. It then serves reads. */
+  takeoverMsMax: 60_000,
   /** A node that still leads this long after a later leader has appeared is in another group. */
   deposedMsMax: 15_000,
   /** How long a writer waits before it applies a shorter retention than its predecessor's. */

@@ -25,6 +25,8 @@ export type SnapshotOrigin = {
   readonly model: string;
   /** Set instead of a body for the state of a new database. */
   readonly isEmpty?: true;
+  /** The size of the body before compression. Earlier releases neither write nor read it. */
+  readonly sizeBytes?: number;
 };
 
 export interface SegmentContent {

@@ -191,6 +191,7 @@ export interface Config {
   readonly nodeId: string | null;
   readonly dataDir: string;
   readonly diskReserveBytes: number;
+  readonly changeHistoryBytes?: number | undefined;
   readonly setAsideMaxBytes?: number | undefined;
   /** The admin listener; absent unless `admin.addr` is set. */
   readonly admin?: EndpointConfig | undefined;
@@ -316,6 +317,7 @@ export function buildConfig(v: Values, derived: Derived): Config {
     nodeId: v["cluster.node_id"],
     dataDir: v.data_dir,
     diskReserveBytes: v.disk_reserve_bytes,
+    changeHistoryBytes: v.change_history_bytes ?? undefined,
     setAsideMaxBytes: v.set_aside_max_bytes,
     ...adminConfig(v),
     ...(v["hrana.addr"] && { hrana: { address: v["hrana.addr"] } }),

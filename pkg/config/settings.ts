@@ -77,6 +77,11 @@ export const SETTINGS = {
     "16777216",
     "Free disk space in bytes below which writes are refused.",
   ),
+  change_history_bytes: optional(
+    count(1, 1e12),
+    "Bytes of changes that the graph database retains for its change stream. Request ids are remembered regardless.",
+    { defaultNote: "(1/10 of the volume, at most 1 GiB)" },
+  ),
   set_aside_max_bytes: setting(
     count(0, 1e12),
     "4294967296",

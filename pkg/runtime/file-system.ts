@@ -21,6 +21,8 @@ export interface FileSystem {
   syncDirectory(path: string): Promise<void>;
   /** Bytes that an unprivileged process may still write to the volume that holds `path`. */
   freeBytes(path: string): number;
+  /** Identifies the volume that holds `path`. Without it, all paths share one. */
+  volumeOf?(path: string): number;
   /**
    * Takes an exclusive lock on the file at `path`, creating it if needed.
    * @throws Error with code `ELOCKED` and the holder's pid while a live process, including this

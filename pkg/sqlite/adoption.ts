@@ -1,8 +1,11 @@
 import { existsSync, statSync } from "node:fs";
 import { open } from "node:fs/promises";
+import { dirname } from "node:path";
 import type { AnyReplicator } from "../replication/client/index.js";
 import { ReplicationError } from "../replication/errors.js";
+import { spaceShortage } from "../replication/ports/disk-space.js";
 import type { RuntimeDeps } from "../runtime/index.js";
+import { nodeFileSystem } from "../runtime/node/file-system.js";
 import { delay } from "../runtime/time.js";
 import { logFindings, sourceDiffers } from "./adoption-messages.js";
 import type { CommandBody } from "./command.js";
@@ -56,6 +59,15 @@ export class Adoption {
     if (!(await read(needsAdoption))) return this.#checkUnchanged(from);
     // In a cluster, another node may have the file.
     if (!existsSync(from) && replicator.mode() !== "standalone") return;
+    // The file exists as a copy, as uploaded chunks and in its final form. An upload can resume.
+    const sizeOf = (file: string): number => statSync(file, { throwIfNoEntry: false })?.size ?? 0;
+    const bytes = 3 * sizeOf(from) - sizeOf(machine.file);
+    const shortage = spaceShortage(nodeFileSystem(), {
+      task: "it",
+      directory: dirname(machine.file),
+      bytes,
+    });
+    if (shortage !== undefined) throw invalid(`${from} cannot be adopted: ${shortage}`);
     const copy = temporaryFile(machine.file);
     const identity = await machine.content.onOtherFile((calls) =>
       calls.call("copySource", [from, copy]),

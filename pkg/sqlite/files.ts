@@ -1,6 +1,6 @@
 /**
- * The files in the `sqlite` directory. While the database is open, only SQLite may open its main
- * file: closing any other descriptor of it would release the process's POSIX locks.
+ * The files in the `sqlite` directory. While the database is open, only SQLite may close a
+ * descriptor of its main file: any other close would release the process's POSIX locks.
  */
 
 import * as fs from "node:fs";

@@ -52,6 +52,7 @@ export function writerHandlers(port: MessagePort) {
       const results = packResults(writer.applyBatch(entries, reportProgress));
       return { results, status: writer.status() };
     },
+    truncateWal: () => writer.truncateWal(),
     flush: () => writer.flush(),
     restore: (file: string, expected: Position | undefined) => writer.restore(file, expected),
     close: () => writer.close(),
@@ -82,7 +83,6 @@ export function scanHandlers() {
     release: () => scanner.release(),
     checksums: (slices: readonly Slice[] | undefined) => scanner.checksums(slices),
     findCorruption: () => scanner.findCorruption(),
-    copy: (target: string) => scanner.copy(target),
     copySource,
     identifySource,
     recordBaseline,

@@ -13,6 +13,7 @@ import type {
   SnapshotReader,
   StateMachine,
 } from "../replication/ports/index.js";
+import type { ReclaimedSpace } from "../replication/ports/state-machine.js";
 import type { Logger } from "../runtime/index.js";
 import { nodeFileSystem } from "../runtime/node/file-system.js";
 import { CommandFeed } from "../state-machine/command-feed.js";
@@ -28,6 +29,7 @@ import type { FromWriter, ToWriter } from "./messages.js";
 import { PeerOutcomes, type PeerOutcomesDeps } from "./peer-outcomes.js";
 import { Reader } from "./reader.js";
 import { Scans } from "./scan/scans.js";
+import { ReplicaSnapshots } from "./scan/snapshots.js";
 import { ReaderPool } from "./session/reader-pool.js";
 import { closedError, startSqliteThread, type Thread } from "./thread.js";
 import type { TransactionFunctions } from "./transactions.js";
@@ -40,6 +42,8 @@ export interface SqliteMachineDeps extends WriterSetup {
   /** Passes the calls of `functions` to the thread that has them, if that is another one. */
   readonly relayFunctions?: ((writer: BlockingPort) => (message: FromWriter) => void) | undefined;
   readonly logger: Logger;
+  /** Free disk space that a snapshot must leave. */
+  readonly reserveBytes?: number | undefined;
   readonly onClosed?: (() => void) | undefined;
 }
 
@@ -53,6 +57,9 @@ export class SqliteMachine implements StateMachine {
   readonly gatePort: MessagePort;
   /** Readers in other processes, which must close the file before it is replaced or closed. */
   otherReaders: { closeAll(): Promise<void> } | undefined;
+  /** Set by `serveReclaim`, because it needs the running node. */
+  reclaimSpace?: () => Promise<ReclaimedSpace>;
+  readonly #snapshots: ReplicaSnapshots;
   readonly #readers: ReaderPool;
   readonly #deps: SqliteMachineDeps;
   readonly #writer: Thread<"writer">;
@@ -81,6 +88,11 @@ export class SqliteMachine implements StateMachine {
     this.#readers = new ReaderPool(deps.file);
     this.file = deps.file;
     this.content = new Scans({ ...deps, replacing: () => this.replacing });
+    this.#snapshots = new ReplicaSnapshots(deps.file, {
+      reserveBytes: deps.reserveBytes,
+      // The next batch reports a failed writer.
+      onWalReleased: () => void writer.calls.call("truncateWal", []).catch(() => {}),
+    });
     this.feed = new CommandFeed(status.position, status.commandIndex);
     this.#deps = deps;
     this.#writer = writer;
@@ -165,7 +177,7 @@ export class SqliteMachine implements StateMachine {
     this.#status = response.status;
     if (hasAdopted) this.feed.reset(this.#status.position);
     else this.feed.publish(entries, results);
-    return results;
+    return this.#snapshots.pace(results);
   }
 
   format(): VersionedFormat {
@@ -203,8 +215,10 @@ export class SqliteMachine implements StateMachine {
     return this.content.digest();
   }
 
-  snapshot(): Promise<SnapshotReader> {
-    return this.content.snapshot();
+  async snapshot(): Promise<SnapshotReader> {
+    while (this.replacing !== undefined) await this.replacing;
+    if (this.#closing !== undefined) throw closedError();
+    return this.#snapshots.take((signal) => this.content.findCorruption(signal));
   }
 
   async restore(chunks: AsyncIterable<Uint8Array>, expected?: Position): Promise<Position> {
@@ -233,9 +247,11 @@ export class SqliteMachine implements StateMachine {
     this.#closeReader();
     try {
       await Promise.all([this.content.close(), this.otherReaders?.closeAll()]);
+      await this.#snapshots.detach();
       await this.#writer.calls.call("close", []);
     } finally {
       await this.#writer.stop();
+      this.#snapshots.closeFile();
       this.#deps.onClosed?.();
     }
   }
@@ -280,10 +296,12 @@ export class SqliteMachine implements StateMachine {
     this.#replacing = deferred();
     this.#closeReader();
     await Promise.all([this.content.interrupt(), this.otherReaders?.closeAll()]);
+    await this.#snapshots.detach();
     send<ToWriter>(this.#port, { kind: "suspended" });
   }
 
   #resume(): void {
+    if (this.#replacing !== undefined) this.#snapshots.closeReplacedFile();
     this.#replacing?.resolve();
     this.#replacing = undefined;
   }

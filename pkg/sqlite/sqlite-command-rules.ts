@@ -6,7 +6,7 @@ import { decodeCommand, loggedStatements } from "./command.js";
 import { ExecutionGate } from "./gate/execution-gate.js";
 import { statementsOf, verbOf } from "./sql/classify.js";
 
-const DELETES = ["delete", "drop"];
+const DELETES = ["delete", "drop", "vacuum"];
 const NEUTRAL = ["select", "values", "savepoint", "release", "rollback"];
 
 export function onlyDeletes({ type, data }: Envelope): boolean {

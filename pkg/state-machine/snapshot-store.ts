@@ -1,4 +1,5 @@
 import { isNoSpace } from "../base/index.js";
+import { requireSpace } from "../replication/ports/disk-space.js";
 import { StateMachineError } from "../replication/ports/index.js";
 import { readChunks } from "../runtime/files.js";
 import type { File, FileSystem, Logger } from "../runtime/index.js";
@@ -100,7 +101,7 @@ export class SnapshotStore {
         "STORAGE_FULL",
         `${directory} has no space for a snapshot of ${sizeBytes} bytes`,
       );
-    if (fileSystem.freeBytes(directory) < sizeBytes + reserveBytes) throw full();
+    requireSpace(fileSystem, { task: "a snapshot", directory, bytes: sizeBytes, reserveBytes });
     let file: File | undefined;
     try {
       file = fileSystem.open(this.#path(TEMPORARY_NAME), "create");

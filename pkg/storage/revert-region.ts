@@ -11,6 +11,7 @@ import { graphModel } from "./sqlite/graph/graph-model.js";
 import { openFile } from "./sqlite/open-file.js";
 import { writeModel } from "./sqlite/schema.js";
 import type { SqliteStorage } from "./sqlite/sqlite-storage.js";
+import { requireSpaceForCopy } from "./sqlite/vacuum.js";
 
 /**
  * Converts a multi-region store to a single-region graph store in one durable transaction, by
@@ -43,6 +44,7 @@ export async function copyRegionAsGraph(
   target: string,
   unapplied: Iterable<readonly Entry[]>,
 ): Promise<SqliteStorage> {
+  readStore(path, (connection) => requireSpaceForCopy(connection, target));
   closeSync(openSync(target, "wx", 0o600));
   readStore(path, (connection) => connection.prepare("VACUUM INTO ?").run(target));
   const source = await openRegionStorage({ path: target });

@@ -2,11 +2,14 @@ import { hash } from "node:crypto";
 import { crc32 } from "node:zlib";
 import { describe, expect, it } from "vitest";
 import { type NodeId, toLogIndex, toTerm } from "../../pkg/base/index.js";
+import { unreservedBytes } from "../../pkg/replication/ports/disk-space.js";
 import type { PeerMessage } from "../../pkg/replication/ports/index.js";
 import type { SnapshotRequest } from "../../pkg/replication/snapshot/core/messages.js";
+import { readFile } from "../../pkg/runtime/files.js";
 import { DIRECTORY, LIMITS, SnapshotSimulation } from "./snapshot-simulation.js";
 
 const FILE = `${DIRECTORY}/incoming.snapshot`;
+const MIB = 2 ** 20;
 const NODES = 60;
 
 async function world(seed = 1): Promise<SnapshotSimulation> {
@@ -371,6 +374,37 @@ describe("a faulty disk", () => {
     expect([w.chunks, w.stagedFiles()]).toEqual([[], []]);
     w.disk.capacityBytes = sizeBytes * 2 + 4_096;
     expect((await w.run(w.send().ended)).kind).toBe("installed");
+  });
+
+  it("SX-20 DR-30 a large snapshot reserves its space, resumes, and is freed as it is read", async () => {
+    const w = await world();
+    const bytes = Buffer.alloc(13 * MIB, "seven b");
+    const position = w.source.getWALPosition();
+    async function* chunks() {
+      yield bytes;
+    }
+    const snapshot = async () => ({
+      position,
+      sizeBytes: bytes.length,
+      chunks,
+      close: async () => {},
+    });
+    const limits = { ...LIMITS, chunkBytes: MIB / 4, windowBytes: MIB };
+    w.disk.capacityBytes = 18 * MIB;
+    w.install = false;
+    w.send({ stateMachine: { snapshot }, limits });
+    await w.until(() => w.chunks.length > 24);
+    expect(unreservedBytes(w.disk, DIRECTORY)).toBeLessThanOrEqual(MIB);
+    w.crash(true);
+    await w.open();
+    await w.until(() => w.received.length > 0);
+    expect(w.ids.size).toBe(1);
+    const state = w.disk.open("/data/state", "create");
+    for await (const part of w.received[0]!.chunks()) state.write(part, state.sizeBytes());
+    expect(readFile(w.disk, "/data/state").equals(bytes)).toBe(true);
+    w.crash(false);
+    await w.open();
+    expect(w.stagedFiles()).toEqual([]);
   });
 
   it("SX-7 the loss of durable chunks restarts the transfer with a new snapshot", async () => {

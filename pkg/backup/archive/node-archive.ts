@@ -38,8 +38,6 @@ export interface NodeArchiveDeps extends RuntimeDeps {
   readonly formatLevel: () => number | undefined;
   /** Whether the store had no data when the node started. */
   readonly startedEmpty: boolean;
-  /** @throws Error if the disk has no room for a temporary copy of the store */
-  readonly checkSnapshotSpace: () => void;
   readonly outcomes?: OutcomeFiles | undefined;
   /** Replaces the state machine's `digest`. A checkpoint for which it returns undefined has none. */
   readonly digest?: (() => Promise<Digest | undefined>) | undefined;
@@ -85,17 +83,20 @@ export class NodeArchive implements LogArchive, ArchiveSource {
   async start(): Promise<void> {
     const { takeoverFile, timers } = this.#deps;
     const isClaimant = takeoverFile?.read() !== undefined;
-    if (isClaimant) this.#disowned = "it has yet to take it over";
+    if (isClaimant)
+      this.#disowned =
+        "its first upload has not finished; if this lasts, check the backup's volume or bucket";
     for (const warning of this.#deps.warnings)
       this.#deps.logger.log("warn", "backup_warning", `The backup is at risk: ${warning}`);
     this.#archiver = this.#deps.startArchiver(this);
     if (takeoverFile === undefined) return;
-    // An unresponsive store does not keep its last owner from serving.
-    const cancel = isClaimant
-      ? undefined
-      : timers.after(BACKUP_LIMITS.admissionMsMax, () => this.#ownershipKnown.resolve());
+    // An unresponsive store does not block the start. A claimant still refuses writes.
+    const { takeoverMsMax, admissionMsMax } = BACKUP_LIMITS;
+    const cancel = timers.after(isClaimant ? takeoverMsMax : admissionMsMax, () =>
+      this.#ownershipKnown.resolve(),
+    );
     await this.#ownershipKnown.promise;
-    cancel?.();
+    cancel();
   }
 
   writeRefusal(): string | undefined {
@@ -248,8 +249,7 @@ export class NodeArchive implements LogArchive, ArchiveSource {
   }
 
   async snapshot(): ReturnType<ArchiveSource["snapshot"]> {
-    this.#open().checkSnapshotSpace();
-    return this.#deps.stateMachine.snapshot();
+    return this.#open().stateMachine.snapshot();
   }
 
   report(progress: ArchiveProgress): void {

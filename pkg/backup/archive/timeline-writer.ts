@@ -45,7 +45,7 @@ export function uploadSnapshot(
   reader: SnapshotReader,
   at: Point,
 ): Promise<void> {
-  const content = { metadata: origin, body: reader.chunks() };
+  const content = { metadata: { ...origin, sizeBytes: reader.sizeBytes }, body: reader.chunks() };
   return repository.write(pointName(timeline, "snapshot", at), content, reader.sizeBytes);
 }
 

@@ -18,8 +18,14 @@ export interface ReplayOptions {
 }
 
 /** Reads the metadata of the plan's snapshot, which also checks the key. */
-export function originOf(plan: RecoveryPlan, repository: Repository): Promise<SnapshotOrigin> {
-  return repository.readOrigin(plan.snapshot.name);
+export async function originOf(
+  plan: RecoveryPlan,
+  repository: Repository,
+): Promise<SnapshotOrigin & { readonly sizeBytes: number }> {
+  return {
+    sizeBytes: plan.snapshot.sizeBytes,
+    ...(await repository.readOrigin(plan.snapshot.name)),
+  };
 }
 
 /**

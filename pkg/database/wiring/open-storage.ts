@@ -77,6 +77,8 @@ async function open(config: Config, logger: Logger): Promise<SqliteStorage> {
     path: databaseFile(config),
     threads: config.cluster.threads,
     clusterId: config.cluster.clusterId,
+    changeHistoryBytes: config.changeHistoryBytes,
+    diskReserveBytes: config.diskReserveBytes,
     timers: systemTimers,
     clock: systemClock,
     logger,

@@ -1,6 +1,7 @@
 import type { Position } from "../../base/index.js";
 import { databaseFile } from "../../data-dir/layout.js";
 import type { History } from "../../replication/history/index.js";
+import { requireSpace } from "../../replication/ports/disk-space.js";
 import type { SqliteStorage } from "../../storage/index.js";
 import { openRegionStorage } from "../../storage/open-region-storage.js";
 import { openSqliteStorage } from "../../storage/open-sqlite-storage.js";
@@ -26,6 +27,8 @@ export interface RestoreSource {
   readonly clusterId: string;
   /** Undefined for the snapshot file of an earlier release. */
   readonly history: History | undefined;
+  /** The size of the snapshot, for which the disk must have space. */
+  readonly sizeBytes?: number | undefined;
   /** The kind of store, if it is known in advance. */
   readonly model?: Model | undefined;
   /** Additional fields for the command's result. */
@@ -47,6 +50,11 @@ export async function stageNode(
   const { source, stage, bootstrap } = options;
   const { fileSystem } = system;
   await fileSystem.makeDirectory(stage.dataDir);
+  requireSpace(fileSystem, {
+    task: "the restore",
+    directory: stage.dataDir,
+    bytes: source.sizeBytes ?? 0,
+  });
   const clusterId = bootstrap?.name ?? source.clusterId;
   const storage = await OPEN_STORAGE[model](databaseFile(stage), source.clusterId);
   let position: Position;

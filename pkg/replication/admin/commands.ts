@@ -45,6 +45,7 @@ const pageSize = { ...integer, minimum: 1, maximum: 1_000 } as const;
 
 const TABLE = {
   compact: { ...ALL, ...BULK, routes: ["POST /admin/raft/snapshot"] },
+  "reclaim space": { ...ALL, timeoutMs: 3_600_000, routes: ["POST /admin/reclaim"] },
   "upgrade status": { ...ALL, routes: ["GET /admin/upgrade"] },
   "finish upgrade": { ...ALL, routes: ["POST /admin/upgrade/finish"] },
   // Ends before an HTTP client's default timeout of 10 s.

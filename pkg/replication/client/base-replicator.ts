@@ -4,6 +4,7 @@ import type { AdminAction, AdminArgs } from "../admin/commands.js";
 import { sendAdminCommand } from "../admin/send.js";
 import { operationOptions, READ_RULES, TIMEOUT_OPTIONS } from "../options/call-options.js";
 import type { SnapshotReader, StateMachine } from "../ports/index.js";
+import type { ReclaimedSpace } from "../ports/state-machine.js";
 import type { Mode, ReadLevel } from "../replicator.js";
 import { type ClientDeps, ReplicatorClient } from "./replicator-client.js";
 
@@ -100,6 +101,16 @@ export abstract class BaseReplicator<M extends Mode> extends ReplicatorClient {
     type Response = Position & { first_index: number };
     const { index, term, first_index }: Response = await this.admin("compact", {}, options);
     return { index, term, firstIndex: first_index };
+  }
+
+  /**
+   * Returns the free space in this node's log and state to the file system. Writes wait meanwhile.
+   * @throws ReplicationError `CONFLICT` naming the free space that it needs
+   */
+  async reclaimSpace(options?: OperationOptions): Promise<ReclaimedSpace> {
+    type Response = { before_bytes: number; after_bytes: number };
+    const response: Response = await this.admin("reclaim space", {}, options);
+    return { beforeBytes: response.before_bytes, afterBytes: response.after_bytes };
   }
 
   /** @throws ReplicationError `CONFLICT` if the state machine has no format levels */

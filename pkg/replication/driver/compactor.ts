@@ -89,6 +89,11 @@ export class Compactor {
     });
   }
 
+  /** Waits for the run in progress. */
+  async idle(): Promise<void> {
+    await this.#last;
+  }
+
   /** Stops background compaction and waits for the run in progress. */
   async end(): Promise<void> {
     this.#ended = true;

@@ -1,6 +1,7 @@
 import type { FileSystem, Logger } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
 import type { ReplicationLimits } from "../limits.js";
+import { unreservedBytes } from "../ports/disk-space.js";
 import type { StateMachine } from "../ports/index.js";
 import { type DiskCheck, FULL, lowDiskReason } from "./disk-conditions.js";
 import type { Write } from "./tickets.js";
@@ -114,7 +115,7 @@ export class DiskMonitor {
     const { fileSystem, logDirectory, dataDirectory } = this.#deps;
     try {
       const folders = dataDirectory === undefined ? [logDirectory] : [logDirectory, dataDirectory];
-      this.#freeBytes = Math.min(...folders.map((folder) => fileSystem.freeBytes(folder)));
+      this.#freeBytes = Math.min(...folders.map((folder) => unreservedBytes(fileSystem, folder)));
     } catch (error) {
       this.#freeBytes = Number.POSITIVE_INFINITY;
       this.#deps.logger.log(

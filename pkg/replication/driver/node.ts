@@ -37,6 +37,7 @@ import { toReplicationError } from "./peers/admin-rpc.js";
 import { ReadLeaseGrantor } from "./read-lease.js";
 import { checkLogMatchesState } from "./recovery-check.js";
 import { Scrubber } from "./scrubber.js";
+import { SpaceReclaimer } from "./space-reclaimer.js";
 import { statusOf } from "./status.js";
 import { SyncWatchdog } from "./sync-watchdog.js";
 import { admitByTerm, isFenced } from "./term-fence.js";
@@ -125,6 +126,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   readonly #reads: NodeReads;
   readonly #compactor: Compactor;
   readonly #disk: DiskMonitor;
+  readonly #space: SpaceReclaimer;
   readonly #syncs: SyncWatchdog;
   readonly #scrubber: Scrubber;
   readonly #gate: WriteGate | undefined;
@@ -200,6 +202,13 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       detectRollback: () => this.#driver.applier.detectRollback(),
     });
     this.#disk = new DiskMonitor(deps, (check) => this.#driver.input({ kind: "disk", ...check }));
+    this.#space = new SpaceReclaimer({
+      ...deps,
+      compactor: this.#compactor,
+      disk: this.#disk,
+      view: () => this.#lastView,
+      peers: () => mode.health().peers,
+    });
     this.#scrubber = new Scrubber({
       ...deps,
       intervalMs: deps.limits.scrubIntervalMs,
@@ -363,6 +372,8 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     const failure = this.#failureError();
     if (failure !== undefined) this.#deps.listener.onAdminResult(call, failure);
     else if (command.action === "compact") void this.#compact(call);
+    else if (command.action === "reclaim space")
+      void this.#space.reclaim().then((result) => this.#deps.listener.onAdminResult(call, result));
     else if (command.action === STATE_MODIFIED_ACTION) this.#onStateModified(call);
     else if (command.action === HISTORY_ACTION) this.#reportHistory(call);
     else if (command.action === COORDINATE_ACTION) void this.#coordinate(call, command.args);
@@ -620,7 +631,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       this.#deps.historyGate?.tick();
       if (this.#syncs.check(this.#driver.syncBeganMs)) this.#deps.mode.syncOverdue();
       this.#watchStateMachine();
-      if (this.#driver.failure === undefined) void this.#reclaimSpace();
+      if (this.#driver.failure === undefined) void this.#space.tick();
       if (this.#closing === undefined) this.#scheduleHousekeeping();
     });
   }
@@ -663,22 +674,6 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     if (this.#leaderOf(view) !== identity.nodeId && view.role !== "primary") return;
     this.#nextStepDownMs = clock.monotonicMs() + STEP_DOWN_INTERVAL_MS;
     mode.stepDown();
-  }
-
-  /**
-   * Compacts the log. A leader with a full disk drops only entries that every peer has, because it
-   * may lack the space to create a snapshot for a peer.
-   */
-  async #reclaimSpace(): Promise<void> {
-    const { log, mode } = this.#deps;
-    if (this.#lastView.state !== "read_only") {
-      await this.#compactor.compactIfDue();
-      return;
-    }
-    if (!this.#lastView.isLeader || mode.health().peers.every(({ lag }) => lag === 0)) {
-      await this.#compactor.freeDiskSpace(log.last.index);
-    }
-    await this.#disk.refreshReusable();
   }
 
   health(): Health {

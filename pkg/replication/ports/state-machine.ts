@@ -41,6 +41,12 @@ export interface Digest {
   readonly resultsShard?: number | undefined;
 }
 
+/** The size of a state's files before and after `reclaimSpace`. */
+export interface ReclaimedSpace {
+  readonly beforeBytes: number;
+  readonly afterBytes: number;
+}
+
 export type { SnapshotReader };
 
 /**
@@ -113,6 +119,11 @@ export interface StateMachine {
   lastTimestampMs?(): Awaitable<number | undefined>;
   /** Free space inside the state machine's files, which new data uses first. Defaults to 0. */
   reusableBytes?(): Awaitable<number>;
+  /**
+   * Returns that space to the file system, for `nornicctl reclaim`. It may be called during
+   * `applyBatch`, and must not change the state.
+   */
+  reclaimSpace?(): Awaitable<ReclaimedSpace | undefined>;
   digest(): Awaitable<Digest>;
   /** Discards a cached digest. Called before a full verification. */
   invalidateDigest?(): Awaitable<void>;
@@ -149,6 +160,7 @@ export const OPTIONAL_METHODS: {
   format: undefined,
   invalidateDigest: undefined,
   lastTimestampMs: undefined,
+  reclaimSpace: undefined,
   reusableBytes: 0,
 };
 

@@ -1,8 +1,9 @@
 import { join } from "node:path";
 import type { LogIndex } from "../../base/index.js";
-import { type Chunks, readChunks, replaceFile } from "../../runtime/files.js";
+import { type Chunks, readChunks } from "../../runtime/files.js";
 import type { Clock, FileSystem, Logger } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
+import { spaceShortage } from "../ports/disk-space.js";
 import {
   type ContentRecord,
   type SnapshotReader,
@@ -11,6 +12,7 @@ import {
 } from "../ports/index.js";
 import type { SetAsideHealth } from "../replicator.js";
 import { toSnapshotFile } from "../snapshot/snapshot-file.js";
+import { writeReserved } from "../snapshot/write-reserved.js";
 import {
   boundProblem,
   listSetAside,
@@ -100,7 +102,7 @@ export class SetAside {
     if (records.every(({ value }) => value === null)) return [];
     const text = JSON.stringify({ node: this.#deps.origin.nodeId, index, records }, null, 2);
     const bytes = Buffer.from(`${text}\n`);
-    return this.#write("repair", bytes.length, [[".json", [bytes]]]);
+    return this.#write("repair", bytes.length, [[".json", [bytes], bytes.length]]);
   }
 
   /**
@@ -137,7 +139,9 @@ export class SetAside {
     }
     try {
       const chunks = toSnapshotFile(reader, { ...origin, createdAt: clock.wallMs() });
-      return await this.#write("repair", reader.sizeBytes, [[".snapshot", chunks]]);
+      return await this.#write("repair", reader.sizeBytes, [
+        [".snapshot", chunks, reader.sizeBytes],
+      ]);
     } finally {
       await reader.close();
     }
@@ -148,12 +152,16 @@ export class SetAside {
     if (storeFile !== undefined && fileSystem.exists(storeFile)) {
       // The -wal file goes first: a checkpoint during the copy moves its pages into the main file.
       const sides = ["-wal", ""].filter((side) => fileSystem.exists(storeFile + side));
-      const bytes = sides.reduce((sum, side) => sum + sizeOf(fileSystem, storeFile + side), 0);
       const files = sides.map(
-        (side) => [`.db${side}`, readChunks(fileSystem, storeFile + side)] as const,
+        (side) =>
+          [
+            `.db${side}`,
+            readChunks(fileSystem, storeFile + side),
+            sizeOf(fileSystem, storeFile + side),
+          ] as const,
       );
-      // The install that follows needs as much space again.
-      return this.#write("corrupt", 2 * bytes, files);
+      const bytes = files.reduce((sum, [, , size]) => sum + size, 0);
+      return this.#write("corrupt", bytes, files);
     }
     const code = error instanceof StateMachineError ? error.code : undefined;
     if (code === "STORAGE_FULL" || !(isLost || code === "STORAGE_DAMAGED")) throw error;
@@ -165,7 +173,7 @@ export class SetAside {
   async #write(
     kind: "repair" | "corrupt",
     neededBytes: number,
-    files: readonly (readonly [suffix: string, chunks: Chunks])[],
+    files: readonly (readonly [suffix: string, chunks: Chunks, bytes: number])[],
   ): Promise<KeptCopy> {
     const { fileSystem, directories, clock, logger } = this.#deps;
     await fileSystem.makeDirectory(this.#directory);
@@ -182,10 +190,10 @@ export class SetAside {
     const pathOf = (suffix: string): string => join(this.#directory, name + suffix);
     const copy = files.map(([suffix]) => pathOf(suffix));
     try {
-      for (const [suffix, chunks] of files) await replaceFile(fileSystem, pathOf(suffix), chunks);
+      for (const [suffix, chunks, bytes] of files)
+        await writeReserved(fileSystem, pathOf(suffix), chunks, { task: "the copy", bytes });
     } catch (error) {
       this.withdraw(copy);
-      this.#removeIncomplete();
       throw error;
     }
     this.#scanned = undefined;
@@ -206,8 +214,13 @@ export class SetAside {
     const stopped = "the repair of this node has stopped, because its old data cannot be kept";
     const bound = boundProblem(items, bytesMax);
     if (bound !== undefined) return `${stopped}: ${bound}; next: ${SET_ASIDE_HINT}`;
-    const needed = neededBytes + reserveBytes;
-    if (fileSystem.freeBytes(directories.dataDir) >= needed) return undefined;
-    return `${stopped}: it needs ${needed} free bytes; next: free disk space, or ${SET_ASIDE_HINT}`;
+    const request = {
+      task: "it",
+      directory: directories.dataDir,
+      bytes: neededBytes,
+      reserveBytes,
+    };
+    const shortage = spaceShortage(fileSystem, request);
+    return shortage && `${stopped}: ${shortage}; next: free disk space, or ${SET_ASIDE_HINT}`;
   }
 }

@@ -13,6 +13,12 @@ import {
 import { messageOf } from "../../base/message-of.js";
 import type { FileSystem, Logger, LogLevel, Timers } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
+import {
+  type Reservation,
+  reserveSpace,
+  spaceShortage,
+  unreservedBytes,
+} from "../ports/disk-space.js";
 import type { PeerMessage } from "../ports/index.js";
 import { checkSnapshotLimits, type SnapshotLimits } from "./core/limits.js";
 import {
@@ -31,11 +37,12 @@ import {
   type ReceiverState,
 } from "./core/receiver-state.js";
 import { removeIncrementally } from "./remove-incrementally.js";
-import { StagedFile } from "./staged-file.js";
+import { installBytes, StagedFile } from "./staged-file.js";
 import { replyToPeer, requestFromPeer } from "./wire.js";
 
+const TASK = "receiving a snapshot";
 const FILE_NAME = "incoming.snapshot";
-/** A staging file is renamed to this while it is being deleted. */
+/** The prefix of staging files that are being deleted. */
 const DISCARDED_NAME = "discarded.snapshot";
 
 /** A complete, verified and durable snapshot that is ready to install. */
@@ -47,8 +54,12 @@ export interface ReceivedSnapshot {
 }
 
 export interface SnapshotReceiverDeps {
-  /** A dedicated directory on the same volume as the state machine; created if missing. */
+  /** A dedicated directory; created if missing. */
   readonly directory: string;
+  /** The state machine's directory, if it may be on another volume. */
+  readonly dataDirectory?: string | undefined;
+  /** Free disk space that a snapshot must leave. */
+  readonly reserveBytes?: number | undefined;
   readonly fileSystem: FileSystem;
   readonly timers: Timers;
   readonly logger: Logger;
@@ -66,6 +77,8 @@ export interface SnapshotReceiverDeps {
    * neither call was made.
    */
   onReceived(snapshot: ReceivedSnapshot): void;
+  /** Called when an offer is refused, with a message that names the missing space. */
+  onNoSpace?(shortage: string): void;
 }
 
 interface QueuedRequest {
@@ -105,6 +118,9 @@ export class SnapshotReceiver {
   #message: { readonly from: NodeId; readonly request: SnapshotRequest } | undefined;
   #discarded: Promise<void> = Promise.resolve();
   #shrinking: Promise<void> = Promise.resolve();
+  #discardedFiles = 0;
+  #reservation: Reservation | undefined;
+  #shortage: string | undefined;
   #closed = false;
 
   private constructor(deps: SnapshotReceiverDeps, path: string, stage: StagedFile | undefined) {
@@ -126,8 +142,10 @@ export class SnapshotReceiver {
     const path = join(directory, FILE_NAME);
     const pause = () => new Promise<void>((resolve) => void timers.soon(resolve));
     const stage = await StagedFile.open(fileSystem, path, pause);
-    if (stage === undefined) await removeIncrementally(fileSystem, path, timers);
-    await removeIncrementally(fileSystem, join(directory, DISCARDED_NAME), timers);
+    for (const name of fileSystem.list(directory)) {
+      if (name.startsWith(DISCARDED_NAME) || (stage === undefined && name.startsWith(FILE_NAME)))
+        await removeIncrementally(fileSystem, join(directory, name), timers);
+    }
     return new SnapshotReceiver(deps, path, stage);
   }
 
@@ -226,19 +244,20 @@ export class SnapshotReceiver {
     await this.#discarded.catch(() => {});
     await this.#shrinking;
     this.#staged?.close();
+    this.#reservation?.release();
   }
 
   #toInput(ticket: number, request: SnapshotRequest): ReceiverInput {
     switch (request.kind) {
       case "offer": {
         const { offer } = request;
-        const hasFreeSpace = this.#hasFreeSpace(offer);
+        this.#shortage = this.#findShortage(offer);
         return {
           kind: "offer",
           ticket,
           offer,
           applied: this.#deps.applied(),
-          hasFreeSpace,
+          hasFreeSpace: this.#shortage === undefined,
         };
       }
       case "chunk": {
@@ -250,12 +269,34 @@ export class SnapshotReceiver {
     }
   }
 
-  #hasFreeSpace(offer: SnapshotOffer): boolean {
-    const { fileSystem, directory, limits } = this.#deps;
-    const needed = offer.sizeBytes * limits.copiesMin;
-    const staged =
-      this.#staged === undefined ? 0 : this.#staged.chunks * this.#staged.offer.chunkBytes;
-    return fileSystem.freeBytes(directory) + staged >= needed;
+  #findShortage(offer: SnapshotOffer): string | undefined {
+    const { fileSystem, directory, dataDirectory, reserveBytes } = this.#deps;
+    const request = { task: TASK, directory, reserveBytes };
+    const stage = this.#staged;
+    // A new offer takes over the space of the transfer that it replaces.
+    const held =
+      stage === undefined
+        ? 0
+        : this.#reservation
+          ? installBytes(stage.offer)
+          : stage.chunks * stage.offer.chunkBytes;
+    const shortage = spaceShortage(fileSystem, { ...request, bytes: installBytes(offer) - held });
+    if (shortage !== undefined || !dataDirectory || !fileSystem.exists(dataDirectory))
+      return shortage;
+    if (fileSystem.volumeOf?.(dataDirectory) === fileSystem.volumeOf?.(directory)) return undefined;
+    return spaceShortage(fileSystem, {
+      ...request,
+      directory: dataDirectory,
+      bytes: offer.sizeBytes,
+    });
+  }
+
+  #reportShortage(): void {
+    const hint =
+      "free disk space; or run nornicctl rejoin --yes --ignore-space and discard the set-aside data";
+    const text = `A snapshot was refused: ${this.#shortage}`;
+    this.#deps.logger.log("error", "snapshot_refused", text, { hint });
+    this.#deps.onNoSpace?.(this.#shortage as string);
   }
 
   /** Verifies the chunk's checksums, but only if it is the next expected chunk. */
@@ -291,8 +332,10 @@ export class SnapshotReceiver {
         this.#begin(effect.offer);
         break;
       case "write":
-        if (this.#message?.request.kind === "chunk")
+        if (this.#message?.request.kind === "chunk") {
           this.#staged?.write(this.#message.request.bytes);
+          this.#reservation?.use(this.#message.request.bytes.length);
+        }
         break;
       case "sync":
         void this.#sync(effect.id, effect.chunks);
@@ -307,6 +350,8 @@ export class SnapshotReceiver {
         this.#discard(effect.reason);
         break;
       default:
+        if (effect.reply.kind === "refuse" && effect.reply.reason === "no_room")
+          this.#reportShortage();
         this.#responses.get(effect.ticket)?.resolve(effect.reply);
         this.#responses.delete(effect.ticket);
     }
@@ -316,7 +361,11 @@ export class SnapshotReceiver {
     const from = this.#message?.from;
     invariant(from !== undefined, "an offer has a sender");
     this.#log("info", "snapshot_receiving", "Receiving a snapshot from another node", offer);
-    this.#staged = StagedFile.create(this.#deps.fileSystem, this.#path, { from, offer });
+    const { fileSystem, directory } = this.#deps;
+    // The files of a replaced transfer may not have been freed yet.
+    const bytes = Math.min(installBytes(offer), unreservedBytes(fileSystem, directory));
+    this.#reservation = reserveSpace(fileSystem, { task: TASK, directory, bytes });
+    this.#staged = StagedFile.create(fileSystem, this.#path, { from, offer });
   }
 
   async #sync(id: string, chunks: number): Promise<void> {
@@ -349,12 +398,23 @@ export class SnapshotReceiver {
     const stage = this.#staged;
     invariant(stage?.isComplete === true, "a received snapshot is staged");
     this.#log("info", "snapshot_received", "Received and verified a snapshot", offer);
-    this.#deps.onReceived({ offer, from: stage.from, chunks: () => stage.read() });
+    this.#deps.onReceived({ offer, from: stage.from, chunks: () => this.#read(stage) });
+  }
+
+  /** SX-20: keeps the staged copy for a restart only if the disk can easily hold the state twice. */
+  #read(stage: StagedFile): AsyncIterable<Uint8Array> {
+    const { fileSystem, directory, reserveBytes = 0 } = this.#deps;
+    this.#reservation?.release();
+    return stage.read(
+      unreservedBytes(fileSystem, directory) < 2 * stage.offer.sizeBytes + reserveBytes,
+    );
   }
 
   #discard(reason: string): void {
     const stage = this.#staged;
     this.#staged = undefined;
+    this.#reservation?.release();
+    this.#reservation = undefined;
     if (stage !== undefined) {
       const level = reason === "installed" ? "info" : "warn";
       this.#log(level, "snapshot_discarded", `Removed the staged snapshot: ${reason}`, stage.offer);
@@ -366,10 +426,15 @@ export class SnapshotReceiver {
 
   async #remove(): Promise<void> {
     const { fileSystem, directory, timers } = this.#deps;
-    if (fileSystem.exists(this.#path)) {
-      const aside = join(directory, DISCARDED_NAME);
-      fileSystem.rename(this.#path, aside);
-      this.#shrinking = removeIncrementally(fileSystem, aside, timers).catch(() => {});
+    for (const name of fileSystem.list(directory).filter((one) => one.startsWith(FILE_NAME))) {
+      this.#discardedFiles += 1;
+      const aside = join(directory, `${DISCARDED_NAME}.${this.#discardedFiles}`);
+      fileSystem.rename(join(directory, name), aside);
+      const remove = async (): Promise<void> => {
+        if (name !== FILE_NAME) await new Promise<void>((resolve) => void timers.soon(resolve));
+        await removeIncrementally(fileSystem, aside, timers);
+      };
+      this.#shrinking = this.#shrinking.then(remove).catch(() => {});
     }
     await fileSystem.syncDirectory(directory);
   }

@@ -1,11 +1,11 @@
 import { createHash, type Hash } from "node:crypto";
-import { dirname } from "node:path";
 import { crc32 } from "node:zlib";
 import { invariant, type JsonValue, type NodeId, parseNodeId } from "../../base/index.js";
 import type { File, FileSystem } from "../../runtime/index.js";
 import { StateMachineError } from "../ports/index.js";
 import { CONFIG_BYTES_MAX } from "./core/limits.js";
 import { chunkCount, chunkLength, type SnapshotOffer } from "./core/messages.js";
+import { SegmentedFile } from "./segmented-file.js";
 import { offerFromJson, offerToJson } from "./wire.js";
 
 /*
@@ -27,6 +27,18 @@ const HASH_BYTES = 32;
 const PIECE_BYTES = 1024 * 1024;
 const HEADER_JSON_BYTES_MAX = CONFIG_BYTES_MAX + 4096;
 
+const SEGMENT_BYTES_MIN = 4 * 1024 * 1024;
+const SEGMENTS_MAX = 256;
+
+function segmentBytes({ sizeBytes }: SnapshotOffer): number {
+  return Math.max(SEGMENT_BYTES_MIN, Math.ceil(sizeBytes / SEGMENTS_MAX));
+}
+
+/** The disk space that staging a snapshot and installing it with `read(true)` need together. */
+export function installBytes(offer: SnapshotOffer): number {
+  return offer.sizeBytes + Math.min(offer.sizeBytes, segmentBytes(offer));
+}
+
 interface Header {
   readonly from: NodeId;
   readonly offer: SnapshotOffer;
@@ -40,18 +52,21 @@ interface Header {
  * directory entry durable. Checksums are verified again on read.
  */
 export class StagedFile {
-  readonly #fileSystem: FileSystem;
-  readonly #file: File;
+  readonly #file: SegmentedFile;
   readonly #header: Header;
   #chunks = 0;
   #sum = 0;
   #hash: Hash = createHash("sha256");
   #isComplete = false;
-  #isDirectorySynced = false;
 
   private constructor(fileSystem: FileSystem, file: File, header: Header) {
-    this.#fileSystem = fileSystem;
-    this.#file = file;
+    // Earlier releases wrote one file of any size.
+    const size = segmentBytes(header.offer);
+    this.#file = new SegmentedFile(
+      fileSystem,
+      file,
+      file.sizeBytes() > size ? Number.MAX_SAFE_INTEGER : size,
+    );
     this.#header = header;
   }
 
@@ -87,17 +102,18 @@ export class StagedFile {
   ): Promise<StagedFile | undefined> {
     if (!fileSystem.exists(path)) return undefined;
     const file = fileSystem.open(path, "write");
+    let staged: StagedFile | undefined;
     try {
       const header = readHeader(file);
       if (header === undefined) {
         file.close();
         return undefined;
       }
-      const staged = new StagedFile(fileSystem, file, header);
+      staged = new StagedFile(fileSystem, file, header);
       await staged.#scan(pause);
       return staged;
     } catch (error) {
-      file.close();
+      (staged ?? file).close();
       throw error;
     }
   }
@@ -136,11 +152,8 @@ export class StagedFile {
   }
 
   /** Makes all earlier writes durable. */
-  async sync(): Promise<void> {
-    await this.#file.sync();
-    if (this.#isDirectorySynced) return;
-    await this.#fileSystem.syncDirectory(dirname(this.#file.path));
-    this.#isDirectorySynced = true;
+  sync(): Promise<void> {
+    return this.#file.sync();
   }
 
   /**
@@ -158,15 +171,18 @@ export class StagedFile {
 
   /**
    * Streams the snapshot. The SHA-256 is verified after the last byte.
+   * @param consumes - frees what has been read; a restart then finds no staged snapshot
    * @throws StateMachineError `SNAPSHOT_INVALID` if the file is corrupt
    */
-  async *read(): AsyncGenerator<Uint8Array> {
+  async *read(consumes = false): AsyncGenerator<Uint8Array> {
     invariant(this.#isComplete, "only a verified snapshot is read");
     const hash = createHash("sha256");
     const pieceChunks = Math.max(1, Math.floor(PIECE_BYTES / this.offer.chunkBytes));
     for (let index = 0; index < this.#chunks; index += pieceChunks) {
       const piece = this.#piece(index, Math.min(index + pieceChunks, this.#chunks));
       hash.update(piece);
+      if (consumes)
+        this.#file.freeBefore(this.#offsetOf(Math.min(index + pieceChunks, this.#chunks)));
       yield piece;
     }
     const trailer = this.#readRecord(this.#offsetOf(this.#chunks), HASH_BYTES);
@@ -225,7 +241,7 @@ export class StagedFile {
   /** @returns undefined if the record is truncated or fails its CRC32 */
   #readRecord(offset: number, length: number): Buffer | undefined {
     const record = Buffer.allocUnsafe(CRC_BYTES + length);
-    if (this.#file.read(record, offset) < record.length) return undefined;
+    if (!this.#file.read(record, offset)) return undefined;
     const bytes = record.subarray(CRC_BYTES);
     return record.readUInt32BE(0) === crc32(bytes, this.#header.crc) ? bytes : undefined;
   }

@@ -11,10 +11,15 @@ import type {
 import type { IncomingSnapshot } from "../verification/replica.js";
 import { CatchUpRetention } from "./catch-up-retention.js";
 import { SNAPSHOT_LIMITS } from "./core/limits.js";
-import { type ReceivedSnapshot, SnapshotReceiver } from "./snapshot-receiver.js";
+import {
+  type ReceivedSnapshot,
+  SnapshotReceiver,
+  type SnapshotReceiverDeps,
+} from "./snapshot-receiver.js";
 import { SnapshotSender, type TransferOutcome } from "./snapshot-sender.js";
 
-export interface SnapshotTransfersDeps {
+export interface SnapshotTransfersDeps
+  extends Pick<SnapshotReceiverDeps, "dataDirectory" | "reserveBytes"> {
   readonly nodeId: NodeId;
   /** The replication directory. */
   readonly directory: string;
@@ -38,6 +43,7 @@ export interface SnapshotTransfersHost<I> {
   fail(error: unknown): void;
   /** @returns true if replica verification takes ownership of the snapshot to repair this node */
   offerForRepair(snapshot: IncomingSnapshot): boolean;
+  onNoSpace(shortage: string): void;
 }
 
 type Installed = { readonly kind: "installed"; readonly position: Position };
@@ -63,6 +69,9 @@ export interface OfferOptions {
  * ms: one minute.
  */
 const CATCH_UP_TICKS = 600;
+/** Taking a snapshot reads all data, so a refused one is followed by a multiple of its duration. */
+const BACKOFF_FACTOR = 5;
+const BACKOFF_TICKS_MAX = 3_000;
 
 /**
  * A node's outgoing snapshot transfers and its one incoming transfer. Each replication mode
@@ -75,6 +84,9 @@ export abstract class SnapshotTransfers {
   /** The outgoing transfers, each with this node's applied index when the transfer began. */
   readonly #senders = new Map<NodeId, { sender: SnapshotSender; applied: LogIndex }>();
   readonly #catchUp = new CatchUpRetention(CATCH_UP_TICKS);
+  #ticks = 0;
+  /** For each peer that had no space, the tick before which no snapshot is taken for it. */
+  readonly #retryAt = new Map<NodeId, number>();
   #pending: ReceivedSnapshot | undefined;
   #term: Term;
   #closed = false;
@@ -93,6 +105,7 @@ export abstract class SnapshotTransfers {
       limits: SNAPSHOT_LIMITS,
       term: this.#term,
       applied: () => this.#host.applied().index,
+      onNoSpace: (shortage) => this.#host.onNoSpace(shortage),
       onReceived: (snapshot) => this.onReceived(snapshot),
     });
     return this;
@@ -122,6 +135,7 @@ export abstract class SnapshotTransfers {
       this.#term = term;
       this.#receiver.raiseTerm(term);
     }
+    this.#ticks += 1;
     this.#receiver.tick();
     for (const { sender } of this.#senders.values()) sender.tick();
     this.#catchUp.tick();
@@ -145,8 +159,8 @@ export abstract class SnapshotTransfers {
   }
 
   /**
-   * @returns the outcome; undefined if there is no connection or a transfer to that node is in
-   * progress
+   * @returns the outcome; undefined if there is no connection, or a transfer to that node is in
+   * progress or was just refused
    */
   protected async transfer(
     to: NodeId,
@@ -156,6 +170,9 @@ export abstract class SnapshotTransfers {
     const { nodeId, random, timers, logger } = this.#deps;
     const connection = this.#host.connection(to);
     if (connection === undefined || this.#senders.has(to)) return undefined;
+    const began = this.#ticks;
+    const isNew = stateMachine === this.#deps.stateMachine;
+    if (isNew && began < (this.#retryAt.get(to) ?? 0)) return undefined;
     const sender = SnapshotSender.start({
       nodeId,
       peer: to,
@@ -172,6 +189,10 @@ export abstract class SnapshotTransfers {
     this.#senders.set(to, { sender, applied: this.#host.applied().index });
     const sent = await sender.ended;
     this.#senders.delete(to);
+    if (sent.kind === "failed" && sent.reason === "no_room") {
+      const ticks = Math.min(BACKOFF_FACTOR * (this.#ticks - began), BACKOFF_TICKS_MAX);
+      this.#retryAt.set(to, this.#ticks + ticks);
+    }
     return sent;
   }
 

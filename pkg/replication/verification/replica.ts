@@ -108,6 +108,7 @@ export class Replica {
   #progress: { readonly index: LogIndex; state: VerifyAnswers["progress"] } | undefined;
   /** The marker indexes of the snapshots that are being sent or wait to be sent. */
   readonly #outgoing = new Set<LogIndex>();
+  #shortage: string | undefined;
   #incoming: IncomingSnapshot | undefined;
   #arrival: Deferred<void> | undefined;
   /** VF-21: the unresolved difference that the leader last reported. */
@@ -519,11 +520,18 @@ export class Replica {
     return true;
   }
 
+  /** Records why an offered snapshot was refused, for the repair that waits for it. */
+  onNoSpace(shortage: string): void {
+    this.#shortage = `${shortage}; keeping the old data needs about as much again`;
+  }
+
   async #installSnapshot(source: NodeId, index: LogIndex): Promise<string | null> {
     await this.#awaitSnapshot(source, index);
     const snapshot = this.#incoming;
     this.#incoming = undefined;
-    if (snapshot === undefined) return `no snapshot arrived from ${source}`;
+    const shortage = this.#shortage;
+    this.#shortage = undefined;
+    if (snapshot === undefined) return shortage ?? `no snapshot arrived from ${source}`;
     const { stateMachine, setAside } = this.#deps;
     const copy =
       snapshot.index === index && !this.#closed

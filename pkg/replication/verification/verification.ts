@@ -174,6 +174,10 @@ export class Verification {
     return this.#replica.acceptSnapshot(snapshot);
   }
 
+  onNoSpace(shortage: string): void {
+    this.#replica.onNoSpace(shortage);
+  }
+
   /** Runs the periodic verification work that is due. Call about every 100 ms. */
   tick(): void {
     const nowMs = this.#deps.clock.monotonicMs();

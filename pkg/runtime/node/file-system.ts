@@ -38,6 +38,7 @@ export function nodeFileSystem(): FileSystem {
     remove: (path) => unlinkSync(path),
     syncDirectory,
     freeBytes,
+    volumeOf: (path) => statSync(path).dev,
     lock: takeFileLock,
   };
 }

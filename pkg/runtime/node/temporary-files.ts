@@ -47,17 +47,19 @@ export function threadWrittenBytes(): number | undefined {
   return bytes === undefined ? undefined : Number(bytes);
 }
 
+/** SQLite takes the first of these directories that it can write to. */
+export function temporaryDirectory(): string | undefined {
+  const { SQLITE_TMPDIR, TMPDIR } = process.env;
+  const isWritable = (directory: string): boolean => {
+    accessSync(directory, constants.W_OK | constants.X_OK);
+    return true;
+  };
+  return [SQLITE_TMPDIR, TMPDIR, "/var/tmp", "/usr/tmp", "/tmp", "."].find(
+    (directory) => directory !== undefined && orUndefined(() => isWritable(directory)),
+  );
+}
+
 /** Whether SQLite's temporary directory is a tmpfs, whose files count as a container's memory. */
 export function areTemporaryFilesInMemory(): boolean {
-  const { SQLITE_TMPDIR, TMPDIR } = process.env;
-  // SQLite takes the first of these that it can write to.
-  for (const directory of [SQLITE_TMPDIR, TMPDIR, "/var/tmp", "/usr/tmp", "/tmp", "."]) {
-    if (directory === undefined) continue;
-    const type = orUndefined(() => {
-      accessSync(directory, constants.W_OK | constants.X_OK);
-      return statfsSync(directory).type;
-    });
-    if (type !== undefined) return type === TMPFS_MAGIC;
-  }
-  return false;
+  return orUndefined(() => statfsSync(temporaryDirectory() ?? "").type) === TMPFS_MAGIC;
 }

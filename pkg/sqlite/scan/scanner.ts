@@ -1,14 +1,13 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Position } from "../../base/index.js";
-import { type ContentSums, StateMachineError } from "../../replication/ports/index.js";
-import { type Connection, connect, withConnection } from "../connection.js";
+import type { ContentSums } from "../../replication/ports/index.js";
+import { type Connection, connect } from "../connection.js";
 import { toStorageError } from "../files.js";
 import { readMetadata } from "../metadata.js";
 import { checksums, type Slice } from "./checksums.js";
 import { checkIntegrity } from "./integrity.js";
 
 const CACHE_KIB = 2_000;
-const COPY_STEP_PAGES = 2_000;
 
 /** Long reads of the database at one log position, while the writer continues. */
 export class Scanner {
@@ -55,20 +54,6 @@ export class Scanner {
     });
     this.#queue = result.catch(() => {});
     return result;
-  }
-
-  /** Copies page by page: `VACUUM INTO` may renumber rowids. */
-  async copy(target: string): Promise<void> {
-    try {
-      await this.pinned().backup(target, { progress: () => COPY_STEP_PAGES });
-      this.release();
-      withConnection(target, (copy) => copy.exec("PRAGMA journal_mode = DELETE"));
-      this.pin(target);
-      const corruption = await this.findCorruption().finally(() => this.release());
-      if (corruption !== undefined) throw new StateMachineError("STORAGE_DAMAGED", corruption);
-    } catch (error) {
-      throw toStorageError(error, target);
-    }
   }
 
   pinned(): Connection {

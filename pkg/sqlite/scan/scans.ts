@@ -1,4 +1,3 @@
-import { createReadStream, statSync } from "node:fs";
 import { deferred, type Position } from "../../base/index.js";
 import { fileCheck } from "../../replication/ports/content.js";
 import type {
@@ -7,16 +6,13 @@ import type {
   ContentQuery,
   ContentResults,
   Digest,
-  SnapshotReader,
 } from "../../replication/ports/index.js";
 import { VERIFY_LIMITS } from "../../replication/verification/core/limits.js";
 import { systemRandom } from "../../runtime/node/random.js";
 import { systemTimers } from "../../runtime/node/time.js";
-import { removeDatabase, temporaryFile } from "../files.js";
 import { closedError, startSqliteThread, type Thread } from "../thread.js";
 import type { Slice } from "./checksums.js";
 
-const CHUNK_BYTES = 1024 * 1024;
 const CHECK_WAIT_MS = 0.75 * VERIFY_LIMITS.responseMsMax;
 
 type Calls = Thread<"scan">["calls"];
@@ -86,14 +82,13 @@ export class Scans implements ComparableContent {
     });
   }
 
-  snapshot(): Promise<SnapshotReader> {
-    return snapshotOfCopy(this.#deps.file, (copy) =>
-      this.#inThread(async (calls) => {
-        const position = await this.#pin(calls);
-        await calls.call("copy", [copy]);
-        return position;
-      }),
-    );
+  /** The check that precedes a snapshot. The signal ends it. */
+  findCorruption(signal: AbortSignal): Promise<string | undefined> {
+    return this.#inThread(async (calls) => {
+      signal.addEventListener("abort", () => calls.fail(closedError()));
+      await this.#pin(calls);
+      return calls.call("findCorruption", []);
+    });
   }
 
   /** Runs a job that does not open the replica's file, and so continues while that is replaced. */
@@ -165,27 +160,6 @@ export class Scans implements ComparableContent {
   async #pin(calls: Calls): Promise<Position> {
     await this.#deps.replacing();
     return calls.call("pin", [this.#deps.file]);
-  }
-}
-
-/** Streams a temporary copy of the database, which `copyTo` writes. */
-export async function snapshotOfCopy(
-  database: string,
-  copyTo: (copy: string) => Promise<Position>,
-): Promise<SnapshotReader> {
-  const copy = temporaryFile(database);
-  try {
-    return {
-      position: await copyTo(copy),
-      sizeBytes: statSync(copy).size,
-      chunks: async function* () {
-        yield* createReadStream(copy, { highWaterMark: CHUNK_BYTES });
-      },
-      close: () => removeDatabase(copy),
-    };
-  } catch (error) {
-    await removeDatabase(copy);
-    throw error;
   }
 }
 

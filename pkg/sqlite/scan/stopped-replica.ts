@@ -2,11 +2,12 @@ import { existsSync } from "node:fs";
 import type { Awaitable, Position } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { fileCheck } from "../../replication/ports/content.js";
+import type { SnapshotReader } from "../../replication/ports/index.js";
 import type { OfflineState } from "../../replication/ports/state-kind.js";
 import { storedTables } from "../catalog.js";
 import { toStorageError } from "../files.js";
 import { Scanner } from "./scanner.js";
-import { snapshotOfCopy } from "./scans.js";
+import { ReplicaSnapshots } from "./snapshots.js";
 
 /** Reads the file of a stopped node in this thread, without changing it. */
 export function stoppedReplica(database: string): OfflineState {
@@ -33,6 +34,15 @@ export function stoppedReplica(database: string): OfflineState {
         problem ? [`${file}: ${problem}`] : [],
       );
     });
-  const copyTo = (copy: string) => scan((scanner, at) => scanner.copy(copy).then(() => at));
-  return { content: { check }, snapshot: () => snapshotOfCopy(file, copyTo) };
+  const snapshot = async (): Promise<SnapshotReader> => {
+    const snapshots = new ReplicaSnapshots(file);
+    try {
+      const reader = await snapshots.take(() => scan((scanner) => scanner.findCorruption()));
+      return { ...reader, close: () => reader.close().finally(() => snapshots.closeFile()) };
+    } catch (error) {
+      snapshots.closeFile();
+      throw error;
+    }
+  };
+  return { content: { check }, snapshot };
 }

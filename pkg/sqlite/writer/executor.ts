@@ -103,7 +103,8 @@ export class Executor {
     this.#hasFreedPages = true;
   }
 
-  releaseFreedPages(): void {
+  releaseFreedPages(isRequested = false): void {
+    this.#hasFreedPages ||= isRequested;
     if (this.#hasFreedPages && !this.#connection.inTransaction)
       this.#hasFreedPages = !truncateFiles(this.#connection);
   }

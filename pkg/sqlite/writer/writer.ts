@@ -8,6 +8,8 @@ import type { Clock, Random } from "../../runtime/index.js";
 import { systemRandom } from "../../runtime/node/random.js";
 import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.js";
 import { systemClock } from "../../runtime/node/time.js";
+import { volumeBytes } from "../../runtime/node/volume.js";
+import { numericPragma } from "../../state-machine/sqlite-file/file-size.js";
 import { checkSupported, type VersionedFormat } from "../../state-machine/versions.js";
 import { findCorruption } from "../catalog.js";
 import { type Connection, connect, selectColumn, withConnection } from "../connection.js";
@@ -26,6 +28,9 @@ import { assemble } from "./adopt.js";
 import { Applier } from "./applier.js";
 import type { WriterCallbacks } from "./callbacks.js";
 import { Speculation } from "./speculation.js";
+
+/** On a small volume, the WAL file is checkpointed when it takes this share. */
+const WAL_VOLUME_SHARE = 1 / 32;
 
 export interface WriterDeps {
   readonly file: string;
@@ -146,6 +151,11 @@ export class Writer {
     return this.#synced;
   }
 
+  /** Returns the space of the WAL file, now or as soon as no transaction needs it. */
+  truncateWal(): void {
+    if (this.#failure === undefined) this.#applier.executor.releaseFreedPages(true);
+  }
+
   /** Replaces the database with a snapshot file. */
   restore(snapshot: string, expected: Position | undefined): WriterStatus {
     const position = checkSnapshot(snapshot, this.#deps.newestVersion);
@@ -260,10 +270,12 @@ function openForWriting({ file, newestVersion }: WriterDeps): Connection {
         `${file} cannot use WAL mode: use a local disk`,
       );
     }
+    const walBytes = Math.ceil(volumeBytes(dirname(file)) * WAL_VOLUME_SHARE) || Infinity;
+    const walPages = Math.ceil(walBytes / numericPragma(connection, "page_size"));
     connection.exec(
       `PRAGMA synchronous = NORMAL; PRAGMA fullfsync = ON; PRAGMA foreign_keys = ON;
-       PRAGMA wal_autocheckpoint = ${SQLITE_LIMITS.checkpointPages};
-       PRAGMA journal_size_limit = ${SQLITE_LIMITS.walBytesKept};
+       PRAGMA wal_autocheckpoint = ${Math.min(SQLITE_LIMITS.checkpointPages, walPages)};
+       PRAGMA journal_size_limit = ${Math.min(SQLITE_LIMITS.walBytesKept, 2 * walBytes)};
        SELECT 1 FROM _nornic_state`,
     );
     syncDirectoryNow(dirname(file));

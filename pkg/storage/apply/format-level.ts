@@ -82,6 +82,8 @@ export const FEATURE_LEVELS = {
   consumption: 9,
   /** A region merges the state of another that no longer retains the changes which it lacks. */
   stateMerge: 9,
+  /** A replica may replace an old, long result with the record that its command was applied. */
+  expiringResults: 9,
 } as const;
 
 export type LevelFeature = keyof typeof FEATURE_LEVELS;

@@ -356,6 +356,11 @@ export class StateEngine<Rules extends StateRules = StateRules> {
     this.#rules.counts = counts;
   }
 
+  /** Records that the effects up to this index are no longer stored. */
+  discardChanges(upTo: number): void {
+    this.#changesFrom = Math.max(this.#changesFrom, upTo);
+  }
+
   /** Discards the idempotency cache and the change stream up to the current position. */
   discardHistory(): void {
     this.#changesFrom = this.#position.index;

@@ -27,6 +27,7 @@ export class SqliteRows implements AppliedRows {
   readonly #compresses: boolean;
   readonly #append: Statement;
   readonly #covering: Statement;
+  readonly #delete: Statement;
   readonly #drop: Statement;
   readonly #newest: Statement;
   /** Tracked outside the table, so that lost trailing rows are detected. */
@@ -41,6 +42,7 @@ export class SqliteRows implements AppliedRows {
       `SELECT ${COLUMNS} FROM applied WHERE last_index >= ? ORDER BY last_index LIMIT 1`,
     );
     this.#newest = connection.prepare("SELECT max(last_index) FROM applied").pluck();
+    this.#delete = connection.prepare("DELETE FROM applied WHERE last_index = ?");
     this.#drop = connection.prepare("DELETE FROM applied WHERE last_index <= ?");
   }
 
@@ -53,7 +55,29 @@ export class SqliteRows implements AppliedRows {
     this.#lastRow = lastRow ?? (this.#newest.get() as number | null) ?? 0;
   }
 
-  appendApplied({ lastIndex, firstIndex, requests, ...texts }: AppliedRow): void {
+  appendApplied(row: AppliedRow): void {
+    this.#insert(row, this.#lastRow);
+    this.#lastRow = row.lastIndex;
+  }
+
+  /** Changes the results or effects of a row. A corrupt row stays, so that a scrub reports it. */
+  rewrite(lastIndex: number, change: (row: AppliedRow) => AppliedRow): void {
+    const old = expanded(this.#covering.get(lastIndex) as StoredRow);
+    if (!isValidRow(old)) return;
+    const row = change(old);
+    if (row.results === old.results && row.effects === old.effects) return;
+    const before = SEAL.exec(row.requests)?.[3];
+    // Unlike an update, a delete merges the pages that it leaves nearly empty.
+    this.#delete.run(lastIndex);
+    const requests = row.requests.replace(SEAL, "]");
+    this.#insert({ ...row, requests }, before === undefined ? undefined : Number(before));
+  }
+
+  /** @param before - the last index of the previous row; undefined for a row without checksums */
+  #insert(
+    { lastIndex, firstIndex, requests, ...texts }: AppliedRow,
+    before: number | undefined,
+  ): void {
     // A long text is converted to UTF-8 once, for both its checksum and its compression.
     const encoded = (text: string): string | Buffer =>
       this.#compresses && text.length >= COMPRESSED_BYTES_MIN ? Buffer.from(text) : text;
@@ -61,9 +85,8 @@ export class SqliteRows implements AppliedRows {
       typeof value === "string" ? value : compressBytes(value);
     const results = encoded(texts.results);
     const effects = encoded(texts.effects);
-    const sealed = seal({ requests, results, effects }, this.#lastRow);
+    const sealed = before === undefined ? requests : seal({ requests, results, effects }, before);
     this.#append.run(lastIndex, firstIndex, sealed, stored(results), stored(effects));
-    this.#lastRow = lastIndex;
   }
 
   appliedRow(index: number): AppliedRow | undefined {

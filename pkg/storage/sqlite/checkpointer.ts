@@ -46,6 +46,7 @@ export class Checkpointer {
   readonly #onFailure: (error: unknown) => void;
   readonly #walStatus;
   #isLowOnSpace: boolean;
+  #isShrinking = false;
   #cancelTruncate: Cancel | undefined;
 
   /** @param onFailure - receives the error of a checkpoint that ran in the background */
@@ -69,6 +70,7 @@ export class Checkpointer {
   runIfDue(): void {
     this.#tolerateFullDisk(() => {
       this.#isLowOnSpace = this.#freeBytes() < LOW_SPACE_BYTES;
+      if (this.#isShrinking) this.#truncate();
       const now = this.#walStatus.get() as { readonly log: number; readonly checkpointed: number };
       if (this.#isLowOnSpace) {
         if (now.log >= WAL_PAGES_SMALL) this.#truncate();
@@ -89,6 +91,12 @@ export class Checkpointer {
    */
   onDiskFull(): void {
     this.#isLowOnSpace = true;
+    this.#tolerateFullDisk(() => this.#truncate());
+  }
+
+  /** Truncates both files now, or as soon as no reader needs their old pages. */
+  shrinkFiles(): void {
+    this.#isShrinking = true;
     this.#tolerateFullDisk(() => this.#truncate());
   }
 
@@ -132,6 +140,7 @@ export class Checkpointer {
     this.close();
     const isPossible = !this.#connection.inTransaction && this.#hasSpaceForCheckpoint();
     if (!isPossible || !this.#tryTruncate(0)) this.#truncateLater();
+    else this.#isShrinking = false;
   }
 
   /** Uses a timer, because no further commit may come while the node refuses writes. */
@@ -139,7 +148,7 @@ export class Checkpointer {
     this.#cancelTruncate ??= this.#options.timers?.after(TRUNCATE_DELAY_MS, () => {
       this.#cancelTruncate = undefined;
       try {
-        if (this.#isLowOnSpace) this.#tolerateFullDisk(() => this.#truncate());
+        if (this.#isLowOnSpace || this.#isShrinking) this.#tolerateFullDisk(() => this.#truncate());
       } catch (error) {
         this.#onFailure(error);
       }

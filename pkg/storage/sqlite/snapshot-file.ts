@@ -3,6 +3,7 @@ import { open, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import type { Awaitable, Position } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
+import { requireSpace } from "../../replication/ports/disk-space.js";
 import {
   type ContentCheck,
   damageText,
@@ -10,9 +11,11 @@ import {
   type SnapshotReader,
   StateMachineError,
 } from "../../replication/ports/index.js";
+import { nodeFileSystem } from "../../runtime/node/file-system.js";
 import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.js";
+import { usedBytes } from "../../state-machine/sqlite-file/file-size.js";
 import { LEVEL_FIRST } from "../apply/format-level.js";
-import type { StateRules } from "../apply/state-engine.js";
+import type { EngineState, StateRules } from "../apply/state-engine.js";
 import { assertNoCorruption } from "../integrity/corruption.js";
 import type { Pause } from "../integrity/inspect-content.js";
 import { type Connection, openConnection } from "./connection.js";
@@ -23,6 +26,7 @@ import { toTextKeys } from "./layout/to-text-keys.js";
 import { TEXT_KEY_LAYOUT, TEXT_KEY_LEVEL_MAX } from "./layout/versions.js";
 import type { SqliteModel } from "./model.js";
 import { openProblem, readState, type StoreIdentity, storedFormat, storedModel } from "./schema.js";
+import { toStateMachineError } from "./sqlite-error.js";
 
 const CHUNK_BYTES = 1024 * 1024;
 
@@ -45,31 +49,78 @@ export function removeLeftovers(path: string): void {
   }
 }
 
+export function committedState(connection: Connection): EngineState {
+  const state = readState(connection);
+  if (state !== undefined) return state;
+  throw new StateMachineError("STORAGE_FAILED", "the store has no committed state yet");
+}
+
+/** Whether the format level admits members that cannot read this layout. */
+export function needsOlderLayout(layout: number, { level = LEVEL_FIRST }: EngineState): boolean {
+  return layout !== TEXT_KEY_LAYOUT && level <= TEXT_KEY_LEVEL_MAX;
+}
+
 /**
- * Copies the committed state to a new file without blocking the writer, and verifies the copy. While
- * the format level admits members that predate the current layout, the copy has their layout.
+ * Verifies the live store before its pages are sent.
+ * @param cancelled - its element is set, by any thread, to end the verification
+ * @returns false if the structure of the file is invalid
  * @throws StateMachineError `STORAGE_DAMAGED`, so that corruption does not spread (FC-126)
+ */
+export async function verifyStore(
+  path: string,
+  model: Pick<SqliteModel<StateRules>, "check">,
+  pause: Pause,
+  cancelled: Int32Array,
+): Promise<boolean> {
+  const connection = openConnection(path, "read");
+  const step = async (): Promise<void> => {
+    await pause();
+    if (Atomics.load(cancelled, 0) !== 0)
+      throw new StateMachineError("STORAGE_FAILED", "the snapshot was cancelled");
+  };
+  try {
+    connection.exec("BEGIN");
+    if (connection.pragma("quick_check(1)", { simple: true }) !== "ok") return false;
+    assertNoCorruption(await checkCopy(connection, model, step));
+    return true;
+  } catch (error) {
+    throw toStateMachineError(error, path);
+  } finally {
+    connection.close();
+  }
+}
+
+/**
+ * Rebuilds the committed state in a new file without blocking the writer, and verifies it. The copy
+ * has the layout that all members can read, and is removed on failure.
+ * @throws StateMachineError `STORAGE_DAMAGED` | `STORAGE_FULL`
  */
 export async function copyDatabase(
   connection: Connection,
   target: string,
   model: Pick<SqliteModel<StateRules>, "check" | "layout">,
   pause: Pause,
+  reserveBytes: number | undefined,
 ): Promise<Position> {
-  rmSync(target, { force: true });
-  closeSync(openSync(target, "wx", 0o600));
-  connection.prepare("VACUUM INTO ?").run(target);
-  const { position, level = LEVEL_FIRST } = await withFile(target, async (copy) => {
-    const state = readState(copy);
-    if (state === undefined)
-      throw new StateMachineError("STORAGE_FAILED", "the store has no committed state yet");
-    assertNoCorruption(await checkCopy(copy, model, pause));
-    copy.pragma("journal_mode = delete");
-    return state;
-  });
-  if (model.layout !== TEXT_KEY_LAYOUT && level <= TEXT_KEY_LEVEL_MAX)
-    convertSnapshot(target, toTextKeys);
-  return position;
+  try {
+    const converts = needsOlderLayout(model.layout, committedState(connection));
+    const task = converts ? "until nornicctl upgrade finish, a snapshot" : "the snapshot";
+    const bytes = usedBytes(connection) * (converts ? 1 + toTextKeys.sizeFactor : 1);
+    requireSpace(nodeFileSystem(), { task, directory: dirname(target), bytes, reserveBytes });
+    closeSync(openSync(target, "w", 0o600));
+    connection.prepare("VACUUM INTO ?").run(target);
+    const state = await withFile(target, async (copy) => {
+      assertNoCorruption(await checkCopy(copy, model, pause));
+      copy.pragma("journal_mode = delete");
+      return committedState(copy);
+    });
+    if (needsOlderLayout(model.layout, state)) convertSnapshot(target, toTextKeys);
+    return state.position;
+  } catch (error) {
+    const failure = toStateMachineError(error, target);
+    for (const side of ["", "-journal", "-wal", "-shm"]) rmSync(target + side, { force: true });
+    throw failure;
+  }
 }
 
 /**
@@ -82,7 +133,7 @@ async function checkCopy(
   pause: Pause,
 ): Promise<ContentCheck> {
   // Outside a transaction, SQLite would lock and unlock the file for every statement.
-  copy.exec("BEGIN");
+  if (!copy.inTransaction) copy.exec("BEGIN");
   let found = await checkStore(copy, model, pause, "checksum");
   if (found.lookUps > 0) found = await checkStore(copy, model, pause, "lookup");
   if (copy.inTransaction) copy.exec("ROLLBACK");

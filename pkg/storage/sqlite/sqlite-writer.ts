@@ -12,9 +12,12 @@ import {
   type RegionLog,
   StateMachineError,
 } from "../../replication/ports/index.js";
+import type { ReclaimedSpace } from "../../replication/ports/state-machine.js";
 import type { Cancel, Timers } from "../../runtime/index.js";
 import { collectIfTight } from "../../runtime/node/garbage-collection.js";
 import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.js";
+import { fileBytes } from "../../state-machine/sqlite-file/file-size.js";
+import { isFeatureEnabled } from "../apply/format-level.js";
 import { drivenByLogError } from "../apply/offline-writes.js";
 import type { Slices } from "../apply/slices.js";
 import {
@@ -31,6 +34,7 @@ import { areRowsValid, SqliteRows } from "./applied-rows.js";
 import { BulkCache, hasBulkEntry } from "./bulk-writes.js";
 import { Checkpointer, type CheckpointOptions } from "./checkpointer.js";
 import { type Connection, closeWithoutCheckpoint } from "./connection.js";
+import { HistoryRetention } from "./history-retention.js";
 import { checkExpectedDigest } from "./integrity/repair.js";
 import {
   logRepaired,
@@ -50,6 +54,7 @@ import {
 } from "./schema.js";
 import { isStorageFull, toStateMachineError } from "./sqlite-error.js";
 import { trimAllocator } from "./trim-allocator.js";
+import { vacuumStore } from "./vacuum.js";
 
 export interface WriterOptions<Rules extends StateRules> extends CheckpointOptions {
   readonly model: SqliteModel<Rules>;
@@ -61,6 +66,7 @@ export interface WriterOptions<Rules extends StateRules> extends CheckpointOptio
   readonly timers: Timers | undefined;
   /** Maximum size of the database file; undefined for no limit. */
   readonly sizeBytesMax: number | undefined;
+  readonly changeHistoryBytes?: number | undefined;
 }
 
 /** Group commit interval: the longest time that applied entries stay in an open transaction. */
@@ -73,6 +79,8 @@ const LOW_SPACE_RETRY_MS = 5_000;
 const SYNC_INTERVAL_MS = 1_000;
 /** The `applied` table is pruned once it exceeds the idempotency window by this fraction. */
 const PRUNE_FRACTION = 0.05;
+/** A larger step would delay the heartbeats of a thread that also runs replication. */
+const PRUNE_ENTRIES_MAX = 500;
 /** The copies that the writer makes of a large value, in JavaScript and in SQLite. */
 const COMMAND_COPIES = 10;
 
@@ -110,6 +118,7 @@ export class SqliteWriter<Rules extends StateRules> {
   readonly #options: WriterOptions<Rules>;
   readonly #connection: Connection;
   readonly #rows: SqliteRows;
+  readonly #retention: HistoryRetention;
   readonly #store: ModelStore<Rules>;
   readonly #engine: StateEngine<Rules>;
   readonly #beginTransaction;
@@ -143,6 +152,11 @@ export class SqliteWriter<Rules extends StateRules> {
       const { model, identity } = options;
       prepareSchema(this.#connection, identity, model);
       this.#rows = new SqliteRows(this.#connection, model.layout >= INTEGER_KEY_LAYOUT);
+      this.#retention = new HistoryRetention(
+        this.#connection,
+        this.#rows,
+        options.changeHistoryBytes,
+      );
       this.#store = model.open(this.#connection);
       const { rules } = this.#store;
       const seed = this.#connection.prepare("SELECT random() & 4294967295").pluck().get() as number;
@@ -316,6 +330,7 @@ export class SqliteWriter<Rules extends StateRules> {
     if (!this.#connection.inTransaction) return this.#committed;
     this.#inTransaction(() => {
       this.#pruneAppliedRows();
+      this.#trimHistory();
       if (this.#options.timers === undefined)
         while (this.#store.work?.isPending) this.#store.work.step();
       const state = this.#state();
@@ -331,6 +346,21 @@ export class SqliteWriter<Rules extends StateRules> {
     this.#cancelSync ??= this.#options.timers?.after(SYNC_INTERVAL_MS, () => this.#onSyncDue());
     this.#scheduleWork();
     return this.#committed;
+  }
+
+  /** Implements `StateMachine.reclaimSpace`. Readers continue meanwhile. */
+  reclaimSpace(): ReclaimedSpace {
+    this.commit();
+    const beforeBytes = fileBytes(this.#connection);
+    while (this.#inTransaction(() => this.#trimHistory())) this.commit();
+    this.commit();
+    this.#checkpointer.shrinkFiles();
+    try {
+      vacuumStore(this.#options.path);
+    } finally {
+      this.#checkpointer.shrinkFiles();
+    }
+    return { beforeBytes, afterBytes: fileBytes(this.#connection) };
   }
 
   /** Commits, and waits until the commit is durable. */
@@ -376,6 +406,7 @@ export class SqliteWriter<Rules extends StateRules> {
     };
     if (areRowsValid(this.#connection, retained)) return;
     this.#rows.dropApplied(this.#rows.lastRow);
+    this.#retention.reload(position.index);
     this.#engine.discardHistory();
   }
 
@@ -577,6 +608,7 @@ export class SqliteWriter<Rules extends StateRules> {
     const index = state?.position.index ?? 0;
     this.#store.reload();
     this.#rows.reload(state?.lastRow);
+    this.#retention.reload(state?.changesFrom ?? 0);
     this.#engine.load(
       state,
       this.#rows.requestRows(index - this.#options.identity.rememberedRequestsMax),
@@ -585,11 +617,19 @@ export class SqliteWriter<Rules extends StateRules> {
     this.#uncommitted = 0;
   }
 
+  #trimHistory(): boolean {
+    this.#engine.flushRow();
+    const mayDropResults = isFeatureEnabled("expiringResults", this.rules.level ?? 0);
+    const hasTrimmed = this.#retention.trim(this.#committed.index, mayDropResults);
+    if (hasTrimmed) this.#engine.discardChanges(this.#retention.changesFrom);
+    return hasTrimmed;
+  }
+
   #pruneAppliedRows(): void {
     const window = this.#options.identity.rememberedRequestsMax;
     const upTo = this.applied.index - window;
-    if (upTo <= this.#prunedTo + window * PRUNE_FRACTION) return;
-    this.#rows.dropApplied(upTo);
+    if (upTo <= this.#prunedTo + Math.min(window * PRUNE_FRACTION, PRUNE_ENTRIES_MAX)) return;
+    this.#retention.dropUpTo(upTo);
     this.#prunedTo = upTo;
   }
 

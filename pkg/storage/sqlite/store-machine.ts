@@ -12,6 +12,7 @@ import type {
   SnapshotReader,
   StateMachine,
 } from "../../replication/ports/index.js";
+import type { ReclaimedSpace } from "../../replication/ports/state-machine.js";
 import type { Clock, FileLock } from "../../runtime/index.js";
 import type { CachedRequest, Outcome, Prepared, StateRules } from "../apply/state-engine.js";
 import type { Change } from "../graph/graph.js";
@@ -26,17 +27,17 @@ import {
   checkSnapshot,
   copyDatabase,
   installSnapshot,
-  openSnapshot,
   receiveSnapshot,
   restorePath,
-  snapshotPath,
+  verifyStore,
 } from "./snapshot-file.js";
-import { toStateMachineError } from "./sqlite-error.js";
 import { openWriter, type SqliteWriter, type WriterOptions } from "./sqlite-writer.js";
+import { StoreSnapshots } from "./store-snapshots.js";
 
 export interface MachineOptions<Rules extends StateRules, Reader> extends WriterOptions<Rules> {
   /** The lock on the database file. Released by `close`. */
   readonly lock: FileLock;
+  readonly diskReserveBytes?: number | undefined;
   /** The clock of `timers`, by which scrubs are throttled. */
   readonly clock?: Clock | undefined;
   /** @param connection - a read-only connection, which sees committed data */
@@ -55,7 +56,7 @@ export class StoreMachine<Rules extends StateRules, Reader> implements StateMach
   readonly #view: ContentView;
   readonly #releaseCallbacks = new Set<() => Awaitable<void>>();
   readonly #scrubView: ContentView;
-  #snapshots = 0;
+  readonly #snapshots: StoreSnapshots;
   #closing: Promise<void> | undefined;
 
   constructor(options: MachineOptions<Rules, Reader>) {
@@ -65,6 +66,16 @@ export class StoreMachine<Rules extends StateRules, Reader> implements StateMach
     this.#readConnection = openConnection(options.path, "read");
     this.#reader = options.newReader(this.#readConnection);
     const { model, path, clock, timers } = options;
+    const reserveBytes = options.diskReserveBytes;
+    this.#snapshots = new StoreSnapshots({
+      path,
+      timers,
+      reserveBytes,
+      layout: model.layout,
+      verify: (cancelled) => verifyStore(path, model, this.#pause, cancelled),
+      copy: (target) =>
+        copyDatabase(this.#readConnection, target, model, this.#pause, reserveBytes),
+    });
     const view = new ContentView(model, path, timers?.soon.bind(timers));
     this.#view = view;
     const pace = timers && scrubPace({ clock, timers, isUrgent: () => isWalNearLimit(path) });
@@ -99,9 +110,9 @@ export class StoreMachine<Rules extends StateRules, Reader> implements StateMach
     if (this.#options.timers !== undefined) await stat(this.path);
   };
 
-  applyBatch(entries: readonly Entry[]): readonly ApplyResult[] {
+  applyBatch(entries: readonly Entry[]): Awaitable<readonly ApplyResult[]> {
     this.#assertOpen();
-    return this.#writer.applyBatch(entries);
+    return this.#snapshots.pace(this.#writer.applyBatch(entries));
   }
 
   /** Restoring a snapshot replaces them. */
@@ -147,19 +158,20 @@ export class StoreMachine<Rules extends StateRules, Reader> implements StateMach
 
   async snapshot(): Promise<SnapshotReader> {
     this.#commit();
-    this.#snapshots += 1;
-    const file = snapshotPath(this.path, this.#snapshots);
-    try {
-      const { model } = this.#options;
-      return openSnapshot(file, await copyDatabase(this.#readConnection, file, model, this.#pause));
-    } catch (error) {
-      rmSync(file, { force: true });
-      throw toStateMachineError(error, file);
-    }
+    return this.#snapshots.take();
+  }
+
+  reclaimSpace(): ReclaimedSpace {
+    this.#assertOpen();
+    return this.#writer.reclaimSpace();
   }
 
   async restore(chunks: AsyncIterable<Uint8Array>): Promise<Position> {
     this.#assertOpen();
+    return this.#snapshots.restore(() => this.#restore(chunks));
+  }
+
+  async #restore(chunks: AsyncIterable<Uint8Array>): Promise<Position> {
     const file = restorePath(this.path);
     try {
       await receiveSnapshot(chunks, file);
@@ -232,7 +244,7 @@ export class StoreMachine<Rules extends StateRules, Reader> implements StateMach
       this.#view.close();
       this.#scrubView.close();
       this.#readConnection.close();
-      await this.#writer.close();
+      await this.#snapshots.close(() => this.#writer.close());
     } finally {
       this.#options.lock.release();
     }

@@ -14,11 +14,21 @@ export interface StoreOptions {
   readonly rememberedRequestsMax?: number | undefined;
   /** Maximum size of the database file. Writes beyond it fail with `STORAGE_FULL`. */
   readonly sizeBytesMax?: number | undefined;
+  /** Bytes of changes to retain. Default: a tenth of the volume, and at most 1 GiB. */
+  readonly changeHistoryBytes?: number | undefined;
+  /** Free disk space that a snapshot must leave. */
+  readonly diskReserveBytes?: number | undefined;
 }
 
 export function storeSettings(model: string, options: StoreOptions) {
-  const { path, clusterId, sizeBytesMax } = options;
+  const { path, clusterId, sizeBytesMax, changeHistoryBytes, diskReserveBytes } = options;
   const rememberedRequestsMax =
     options.rememberedRequestsMax ?? STORAGE_LIMITS.rememberedRequestsMax;
-  return { path, identity: { model, clusterId, rememberedRequestsMax }, sizeBytesMax };
+  return {
+    path,
+    identity: { model, clusterId, rememberedRequestsMax },
+    sizeBytesMax,
+    changeHistoryBytes,
+    diskReserveBytes,
+  };
 }

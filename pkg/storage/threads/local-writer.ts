@@ -25,12 +25,11 @@ import type { GraphCommandRules } from "../sqlite/single-storage.js";
 import {
   checkSnapshot,
   installSnapshot,
-  openSnapshot,
   receiveSnapshot,
   restorePath,
-  snapshotPath,
 } from "../sqlite/snapshot-file.js";
 import { openWriter, type SqliteWriter } from "../sqlite/sqlite-writer.js";
+import { StoreSnapshots } from "../sqlite/store-snapshots.js";
 import type { ReaderCalls } from "./reader-worker.js";
 import { threadModel } from "./thread-models.js";
 import type { StoreSettings } from "./worker-messages.js";
@@ -73,11 +72,20 @@ function soon(): Promise<void> {
 export class BackgroundReader {
   readonly #deps: WriterDeps;
   readonly #commit: () => Awaitable<unknown>;
-  #snapshots = 0;
+  readonly snapshots: StoreSnapshots;
 
   constructor(deps: WriterDeps, commit: () => Awaitable<unknown>) {
     this.#deps = deps;
     this.#commit = commit;
+    const { settings, maintenance } = deps;
+    this.snapshots = new StoreSnapshots({
+      path: settings.path,
+      layout: threadModel(settings).layout,
+      reserveBytes: settings.diskReserveBytes,
+      timers: systemTimers,
+      verify: (cancelled) => maintenance.call("verify", [cancelled]),
+      copy: (target) => maintenance.call("copy", [target]),
+    });
   }
 
   get content(): Pick<Required<ComparableContent>, "fix" | "inspect" | "release" | "check"> {
@@ -99,9 +107,7 @@ export class BackgroundReader {
 
   async snapshot(): Promise<SnapshotReader> {
     await this.#commit();
-    this.#snapshots += 1;
-    const file = snapshotPath(this.#deps.settings.path, this.#snapshots);
-    return openSnapshot(file, await this.#deps.maintenance.call("copy", [file]));
+    return this.snapshots.take();
   }
 }
 
@@ -110,12 +116,14 @@ export class LocalWriter implements StorageWriter {
   readonly machine: StateMachine;
   readonly #deps: WriterDeps;
   #writer: SqliteWriter<GraphCommandRules> | undefined;
+  readonly #snapshots: StoreSnapshots;
   #checkpointing: Promise<void> | undefined;
 
   constructor(deps: WriterDeps) {
     this.#deps = deps;
     const opened = () => this.#opened();
     const reader = new BackgroundReader(deps, () => this.commit());
+    this.#snapshots = reader.snapshots;
     this.machine = {
       content: {
         ...reader.content,
@@ -123,7 +131,7 @@ export class LocalWriter implements StorageWriter {
         mend: (found) => opened().mend(found),
       },
       regions: latestRegionLog(() => opened().regions),
-      applyBatch: (entries: readonly Entry[]) => opened().applyBatch(entries),
+      applyBatch: (entries: readonly Entry[]) => this.#snapshots.pace(opened().applyBatch(entries)),
       getWALPosition: (): Position => opened().applied,
       format: () => opened().format,
       durablePosition: (): Position => opened().durable,
@@ -131,7 +139,8 @@ export class LocalWriter implements StorageWriter {
       reusableBytes: () => opened().reusableBytes,
       digest: (): Digest => opened().digest(),
       snapshot: () => reader.snapshot(),
-      restore: (chunks) => this.#restore(chunks),
+      restore: (chunks) => this.#snapshots.restore(() => this.#restore(chunks)),
+      reclaimSpace: () => opened().reclaimSpace(),
       // The replication layer calls this `close`, which only flushes. Only the code that opened the
       // storage may close the database.
       close: async () => {
@@ -177,7 +186,7 @@ export class LocalWriter implements StorageWriter {
   }
 
   async close(): Promise<void> {
-    await this.#writer?.close();
+    await this.#snapshots.close(() => this.#writer?.close());
   }
 
   /** Closes this writer, so that a writer in another thread can take over the database file. */

@@ -5,6 +5,7 @@ import { deferred } from "../../base/index.js";
 import { type Entry, type StateMachine, StateMachineError } from "../../replication/ports/index.js";
 import { nextTick, systemTimers } from "../../runtime/node/time.js";
 import { createMemoryStorage, type MemoryStorage } from "../memory/memory-storage.js";
+import { StoreSnapshots } from "../sqlite/store-snapshots.js";
 import { MigratingWriter } from "./migrating-writer.js";
 
 const LIMIT = { ticksMax: 10_000 };
@@ -35,7 +36,11 @@ beforeEach(async () => {
     later: (run) => void time.soon(run),
     local: () => writerIn("here"),
     worker: () => writerIn("apart"),
-    reader: () => ({ content: {} as never, snapshot: () => storage.snapshot() }),
+    reader: () => ({
+      content: {} as never,
+      snapshot: () => storage.snapshot(),
+      snapshots: new StoreSnapshots({} as never),
+    }),
   });
   await writer.open();
   writer.share();
@@ -112,7 +117,11 @@ describe("a writer that shares its thread", () => {
       later: nextTick,
       local: () => writerIn("here"),
       worker: () => writerIn("apart"),
-      reader: () => ({ content: {} as never, snapshot: () => storage.snapshot() }),
+      reader: () => ({
+        snapshots: new StoreSnapshots({} as never),
+        content: {} as never,
+        snapshot: () => storage.snapshot(),
+      }),
     });
     writer.share();
     const applied: number[] = [];

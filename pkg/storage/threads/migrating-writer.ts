@@ -40,7 +40,7 @@ export interface WriterFactory {
   /**
    * @param commit - commits the active writer's transaction, in whichever thread that writer runs
    */
-  reader(commit: () => Awaitable<Position>): Pick<BackgroundReader, "content" | "snapshot">;
+  reader(commit: () => Awaitable<Position>): BackgroundReader;
   readonly timers: Timers;
   readonly clock: Pick<Clock, "monotonicMs">;
   /** Runs a callback after the thread's other queued work. */
@@ -59,6 +59,7 @@ type WriterCall<T> = (writer: StorageWriter) => Awaitable<T>;
 export class MigratingWriter implements StorageWriter {
   readonly machine: StateMachine;
   readonly #factory: WriterFactory;
+  readonly #reader: BackgroundReader;
   #local: InlineWriter | undefined;
   #worker: DetachableWriter | undefined;
   #isShared = false;
@@ -82,6 +83,7 @@ export class MigratingWriter implements StorageWriter {
   constructor(factory: WriterFactory) {
     this.#factory = factory;
     this.#local = factory.local();
+    this.#reader = factory.reader(() => this.commit());
     this.machine = this.#toMachine();
   }
 
@@ -116,12 +118,12 @@ export class MigratingWriter implements StorageWriter {
 
   async close(): Promise<void> {
     this.#isShared = false;
-    await this.#run((writer) => writer.close());
+    await this.#reader.snapshots.close(() => this.#run((writer) => writer.close()));
     this.#cancelReturn?.();
   }
 
   #toMachine(): StateMachine {
-    const reader = this.#factory.reader(() => this.commit());
+    const reader = this.#reader;
     const runLong = <T>(call: (machine: StateMachine) => Awaitable<T>) =>
       this.#runLong((writer) => call(writer.machine));
     const overrides = {
@@ -132,9 +134,12 @@ export class MigratingWriter implements StorageWriter {
           runLong(({ content }) => content?.repair(records, proof) as Awaitable<Position>),
         mend: (found) => runLong(async ({ content }) => (await content?.mend?.(found)) ?? []),
       },
-      applyBatch: (entries) => this.#applySoon(entries),
+      applyBatch: (entries) =>
+        this.#applySoon(entries).then((results) => reader.snapshots.pace(results)),
       snapshot: () => reader.snapshot(),
-      restore: (chunks) => runLong((machine) => machine.restore(chunks)),
+      restore: (chunks) =>
+        reader.snapshots.restore(() => runLong((machine) => machine.restore(chunks))),
+      reclaimSpace: () => runLong((machine) => machine.reclaimSpace?.()),
     } satisfies Partial<StateMachine>;
     return forwardMethods(overrides, (method, args) =>
       this.#run(({ machine }) => callMethod(machine, method, args)),

@@ -13,8 +13,7 @@ import { shardsOf } from "../sqlite/integrity/check-store.js";
 import { ContentView } from "../sqlite/integrity/content-view.js";
 import { isWalNearLimit, scrubPace } from "../sqlite/integrity/scrub-pace.js";
 import { readState } from "../sqlite/schema.js";
-import { copyDatabase } from "../sqlite/snapshot-file.js";
-import { toStateMachineError } from "../sqlite/sqlite-error.js";
+import { copyDatabase, verifyStore } from "../sqlite/snapshot-file.js";
 import { REGIONAL, threadModel } from "./thread-models.js";
 import type { ReaderWorkerData } from "./worker-messages.js";
 
@@ -51,6 +50,8 @@ const regionReader = () => new RegionFileReader(opened(), rememberedRequestsMax,
 const reader = (): SqliteReader =>
   model === "region" ? regionReader() : new SqliteReader(opened(), rememberedRequestsMax);
 
+const pause = (): Promise<void> => new Promise((resolve) => void systemTimers.soon(resolve));
+
 const handlers = {
   findNodes: (query: NodeQuery) => reader().findNodes(query),
   findEdges: (query: EdgeQuery) => reader().findEdges(query),
@@ -67,14 +68,10 @@ const handlers = {
         { position, shards: shardsOf(state) },
       ];
     })(),
-  copy: async (target: string): Promise<Position> => {
-    try {
-      const pause = () => new Promise<void>((resolve) => void systemTimers.soon(resolve));
-      return await copyDatabase(opened(), target, threadModel(settings), pause);
-    } catch (error) {
-      throw toStateMachineError(error, target);
-    }
-  },
+  verify: (cancelled: Int32Array) =>
+    verifyStore(settings.path, threadModel(settings), pause, cancelled),
+  copy: (target: string) =>
+    copyDatabase(opened(), target, threadModel(settings), pause, settings.diskReserveBytes),
   checkpoint: () => {
     opened().pragma("wal_checkpoint(PASSIVE)");
   },

@@ -7,6 +7,8 @@ export interface StoreSettings {
   readonly path: string;
   readonly identity: StoreIdentity;
   readonly sizeBytesMax: number | undefined;
+  readonly changeHistoryBytes?: number | undefined;
+  readonly diskReserveBytes?: number | undefined;
 }
 
 export interface WriterWorkerData {

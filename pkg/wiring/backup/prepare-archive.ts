@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, statSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { CompletionFile } from "../../backup/archive/completion-file.js";
 import { NodeArchive, type RunningArchiver } from "../../backup/archive/node-archive.js";
@@ -86,7 +86,6 @@ export async function prepareArchive(
       warnings: backup.warnings,
       formatLevel: () => deps.level.current?.level,
       startedEmpty,
-      checkSnapshotSpace: () => checkSnapshotSpace(deps, backup),
       digest: kind.hasIncrementalDigest ? undefined : throttledDigest(stateMachine, system),
       startArchiver: start,
     });
@@ -102,15 +101,4 @@ async function inThisThread(
     const archiver = startArchiver(setup, { ...system, source, store, logger });
     return { stop: () => archiver.stop(), close: () => store.close() };
   };
-}
-
-/** A snapshot is first copied beside the store, and must not take the space that writes need. */
-function checkSnapshotSpace({ setup, kind, system }: ArchiveDeps, { location }: BackupSetup): void {
-  if (kind.storeFile === undefined) return;
-  const store = statSync(join(setup.dataDirectory, kind.storeFile), { throwIfNoEntry: false });
-  if (store === undefined) return;
-  const free = system.fileSystem.freeBytes(setup.dataDirectory);
-  const needed = store.size + location.freeBytesMin;
-  if (free < needed)
-    throw new Error(`a snapshot needs ${needed} free bytes in ${setup.dataDirectory}, not ${free}`);
 }

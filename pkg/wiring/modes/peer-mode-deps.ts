@@ -1,4 +1,5 @@
 import { storedKind } from "../../data-dir/stored-kinds.js";
+import type { ReplicationLimits } from "../../replication/limits.js";
 import type { LogStore, PeerGate, StateMachine } from "../../replication/ports/index.js";
 import type { SetAside } from "../../replication/set-aside/index.js";
 import type { FormatLevelCache } from "../../replication/upgrade/index.js";
@@ -13,6 +14,7 @@ import type { ClusterPort, NodeSetup } from "./node-setup.js";
 
 export interface OpenModeDeps {
   readonly setup: NodeSetup;
+  readonly limits: ReplicationLimits;
   readonly kind: KindTraits;
   readonly stateMachine: StateMachine;
   readonly setAside: SetAside;
@@ -30,8 +32,17 @@ export interface OpenModeDeps {
 export function peerDepsOf(deps: OpenModeDeps, log: LogStore) {
   const { setup, system, stateMachine, setAside, evidence, level, logger, metrics } = deps;
   const { nodeId, clusterId, diskId } = setup.identity;
-  const { directory, sharedSettings } = setup;
-  const ofNode = { nodeId, clusterId, diskId, directory, sharedSettings };
+  const { directory, dataDirectory, sharedSettings } = setup;
+  const reserveBytes = deps.limits.freeBytesMin;
+  const ofNode = {
+    nodeId,
+    clusterId,
+    diskId,
+    directory,
+    dataDirectory,
+    reserveBytes,
+    sharedSettings,
+  };
   return { ...system, ...ofNode, log, stateMachine, setAside, evidence, level, logger, metrics };
 }
 

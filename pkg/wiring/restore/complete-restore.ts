@@ -11,6 +11,7 @@ import type { StateMachine } from "../../replication/ports/index.js";
 import { fileStamp } from "../../replication/set-aside/inventory.js";
 import { type DecodedSnapshot, decodeSnapshot } from "../../replication/snapshot/container.js";
 import { toSnapshotFile } from "../../replication/snapshot/snapshot-file.js";
+import { writeReserved } from "../../replication/snapshot/write-reserved.js";
 import { readChunks, replaceFile } from "../../runtime/files.js";
 import type { Logger } from "../../runtime/index.js";
 import type { NodeSystem } from "../node-system.js";
@@ -151,7 +152,8 @@ async function keepOldState(deps: RestoreDeps): Promise<void> {
       createdAt,
       storage: deps.kind.snapshotFormat,
     });
-    await replaceFile(deps.fileSystem, file, chunks).finally(() => reader.close());
+    const space = { task: "it", bytes: reader.sizeBytes };
+    await writeReserved(deps.fileSystem, file, chunks, space).finally(() => reader.close());
   } catch (cause) {
     throw failure(`the old state cannot be saved: ${messageOf(cause)}`, remedy, cause);
   }

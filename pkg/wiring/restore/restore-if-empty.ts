@@ -157,7 +157,7 @@ async function latestState(
   if (isBlank && nested.length === 0) return undefined;
   const history = chooseHistory(catalog, repository.store.url, {});
   const plan = planRecovery(history, history.end.index);
-  const { clusterId, model } = await originOf(plan, repository);
+  const { clusterId, model, sizeBytes } = await originOf(plan, repository);
   if (model === kind.regionName) {
     const hint = "restore it in mode multi_region with nornicctl restore";
     throw new BackupError("BACKUP_TARGET", "it is the backup of a region", hint);
@@ -171,5 +171,5 @@ async function latestState(
     const message = `it belongs to cluster ${clusterId}, not ${wantedCluster}`;
     throw new BackupError("BACKUP_TARGET", message, hint);
   }
-  return { clusterId, history: history.log, plan };
+  return { clusterId, history: history.log, plan, sizeBytes };
 }

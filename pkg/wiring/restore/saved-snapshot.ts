@@ -1,9 +1,10 @@
+import { dirname } from "node:path";
 import type { Config } from "../../config/index.js";
 import type { StoredKind } from "../../data-dir/stored-kinds.js";
 import type { ReplicatorClient } from "../../replication/index.js";
 import type { SnapshotReader, StateMachine } from "../../replication/ports/index.js";
 import { toSnapshotFile } from "../../replication/snapshot/snapshot-file.js";
-import { replaceFile } from "../../runtime/files.js";
+import { writeReserved } from "../../replication/snapshot/write-reserved.js";
 import { nodeFileSystem } from "../../runtime/node/file-system.js";
 import { systemClock } from "../../runtime/node/time.js";
 import { runningHistoryAt } from "./snapshot-history.js";
@@ -32,12 +33,19 @@ function toSavedSnapshot(
   return { position, sizeBytes, chunks, close: () => reader.close() };
 }
 
-export function writeSnapshot(
+export async function writeSnapshot(
   reader: SnapshotReader,
   path: string,
   node: RunningNode,
 ): Promise<void> {
-  return replaceFile(nodeFileSystem(), path, toSavedSnapshot(reader, node).chunks());
+  const fileSystem = nodeFileSystem();
+  const { cluster, diskReserveBytes } = node.config;
+  const isShared = fileSystem.volumeOf?.(dirname(path)) === fileSystem.volumeOf?.(cluster.dataDir);
+  return writeReserved(fileSystem, path, toSavedSnapshot(reader, node).chunks(), {
+    task: "saving the snapshot",
+    bytes: reader.sizeBytes,
+    reserveBytes: isShared ? diskReserveBytes : 0,
+  });
 }
 
 /** The dependencies of an admin service that reach the node's disk. */

@@ -3,7 +3,9 @@ import { dirname, join } from "node:path";
 import { digestHash } from "../../backup/entry-codec.js";
 import { BackupError } from "../../backup/errors.js";
 import { batchesOf } from "../../backup/recovery/replay.js";
+import { requireSpace } from "../../replication/ports/disk-space.js";
 import { silentLogger } from "../../runtime/index.js";
+import { nodeFileSystem } from "../../runtime/node/file-system.js";
 import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.js";
 import { threadProgram } from "../../runtime/node/threads.js";
 import { connect, selectColumn } from "../../sqlite/connection.js";
@@ -19,6 +21,8 @@ export async function restoreSqliteFile(
   content: ApplicationContent,
   target: string,
 ): Promise<void> {
+  const bytes = content.sizeBytes ?? 0;
+  requireSpace(nodeFileSystem(), { task: "the restore", directory: dirname(target), bytes });
   const directory = mkdtempSync(`${target}.restoring-`);
   const file = join(directory, "main.db");
   try {

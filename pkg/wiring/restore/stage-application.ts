@@ -11,6 +11,7 @@ import { type Position, toLogIndex, toTerm } from "../../base/index.js";
 import { PENDING_RESTORE } from "../../data-dir/layout.js";
 import { STORED_OWN, type StoredKind } from "../../data-dir/stored-kinds.js";
 import type { History } from "../../replication/history/index.js";
+import { requireSpace } from "../../replication/ports/disk-space.js";
 import { encodeSnapshot } from "../../replication/snapshot/container.js";
 import { replaceFile } from "../../runtime/files.js";
 import { nodeSystem } from "../node-system.js";
@@ -27,6 +28,8 @@ export interface ApplicationContent {
   readonly snapshot:
     | { readonly position: Position; chunks(): AsyncIterable<Uint8Array> }
     | undefined;
+  /** The size of the snapshot, for which the disk must have space. */
+  readonly sizeBytes?: number | undefined;
   /** The entries after the snapshot. */
   segments?(): AsyncIterable<SegmentContent>;
   /** The position of the restored state. */
@@ -65,6 +68,9 @@ export async function stageApplication(
     for await (const segment of source.segments?.() ?? []) yield encodeSegment(segment);
   }
   await fileSystem.makeDirectory(stage.replicationDir);
+  // The staged snapshot stays until the first start has built the state from it.
+  const bytes = 2 * (source.sizeBytes ?? 0);
+  requireSpace(fileSystem, { task: "the restore", directory: stage.replicationDir, bytes });
   if (snapshot !== undefined)
     await write(
       PENDING_RESTORE.snapshot,

@@ -7,6 +7,7 @@ import { SqliteNode, type SqliteNodeDeps } from "../../sqlite/database.js";
 import type { CheckedDefinition } from "../../sqlite/definition.js";
 import { invalid } from "../../sqlite/errors.js";
 import { SqliteMachine, type SqliteMachineDeps } from "../../sqlite/machine.js";
+import { serveReclaim } from "../../sqlite/reclaim.js";
 import type { SqliteHandle } from "../../sqlite/types.js";
 import { checkStateKind } from "../kinds/check-kind.js";
 import { SQLITE_KIND } from "../kinds/sqlite.js";
@@ -43,6 +44,7 @@ export async function openInThisThread(
       },
       logger,
       relayFunctions,
+      reserveBytes: config.diskReserveBytes,
       onClosed() {
         unlock();
         options.onStopped?.();
@@ -61,6 +63,7 @@ export async function openInThisThread(
         commitTimeoutMs: config.logKeeping.commitTimeoutMs,
       };
       const node = await createNode(deps, config);
+      serveReclaim(node, machine, replicator);
       options.onCreated?.(node, machine);
       await node.start();
       return node;

@@ -1,4 +1,5 @@
 import { cpSync, mkdtempSync, rmSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import type { ApplyResult, Entry } from "../../../pkg/replication/ports/index.js";
@@ -12,6 +13,7 @@ import {
 } from "../../../pkg/sqlite/command.js";
 import type { Slice } from "../../../pkg/sqlite/scan/checksums.js";
 import { Scanner } from "../../../pkg/sqlite/scan/scanner.js";
+import { stoppedReplica } from "../../../pkg/sqlite/scan/stopped-replica.js";
 import type { SqlStatement } from "../../../pkg/sqlite/types.js";
 import { parse } from "../../../pkg/sqlite/values.js";
 import { Writer } from "../../../pkg/sqlite/writer/writer.js";
@@ -71,9 +73,8 @@ export class Replica {
   }
 
   async restoreFrom(source: Replica): Promise<void> {
-    const scanner = new Scanner();
-    const position = scanner.pin(source.file);
-    await scanner.copy(`${this.file}.snapshot`);
+    const { position, chunks, close } = await stoppedReplica(source.file).snapshot();
+    await writeFile(`${this.file}.snapshot`, chunks()).finally(close);
     this.writer.restore(`${this.file}.snapshot`, position);
   }
 

@@ -28,10 +28,11 @@ export function restore(options: RestoreOptions, io: Io): Promise<CommandResult>
   return withBackup(options, io, async ({ url, loaded, repository, catalog }) => {
     const history = chooseHistory(catalog, url, target);
     const plan = planRecovery(history, await resolvePosition(history, target, repository));
-    const { clusterId, model } = await originOf(plan, repository);
+    const { clusterId, model, sizeBytes } = await originOf(plan, repository);
     const others = catalog.histories.length - 1;
     const source = {
       clusterId,
+      sizeBytes,
       history: history.log,
       details: {
         from: url,

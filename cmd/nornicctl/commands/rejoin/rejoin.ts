@@ -1,5 +1,6 @@
+import { existsSync, statSync } from "node:fs";
 import type { LoadedConfig } from "../../../../pkg/config/index.js";
-import type { DataDirectories } from "../../../../pkg/data-dir/layout.js";
+import { type DataDirectories, databaseFile, sqliteFile } from "../../../../pkg/data-dir/layout.js";
 import {
   cancelRejoin,
   holdsState,
@@ -8,6 +9,7 @@ import {
   requestRejoin,
 } from "../../../../pkg/data-dir/rejoin.js";
 import { RestoreTarget } from "../../../../pkg/data-dir/restore-target.js";
+import { spaceShortage } from "../../../../pkg/replication/ports/disk-space.js";
 import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
 import { systemRandom } from "../../../../pkg/runtime/node/random.js";
 import { systemClock } from "../../../../pkg/runtime/node/time.js";
@@ -20,12 +22,13 @@ import { choicesText, readSides, sidesText } from "./sides.js";
 export interface RejoinOptions {
   readonly yes?: boolean;
   readonly cancel?: boolean;
+  readonly ignoreSpace?: boolean;
 }
 
 /** Shows both sides of a history conflict, and with `yes` gives up this node's side. */
 export async function rejoinNode(
   loaded: LoadedConfig,
-  { yes, cancel }: RejoinOptions,
+  { yes, cancel, ignoreSpace }: RejoinOptions,
 ): Promise<CommandResult> {
   const directories = nodeDirectories(loaded);
   const fileSystem = nodeFileSystem();
@@ -52,6 +55,7 @@ export async function rejoinNode(
     const next = "to replace its data: nornicctl snapshot restore --force FILE";
     throw usageError(cause, next);
   }
+  if (yes && !ignoreSpace) checkSpace(directories, loaded.config.diskReserveBytes);
   const { json, text } = yes
     ? await execute(directories)
     : {
@@ -59,6 +63,22 @@ export async function rejoinNode(
         text: pending ? REQUESTED : `nothing was changed\n${choicesText(sides)}`,
       };
   return { exit: EXIT.ok, json: { node, conflicts, own, ...json }, text: sidesText(sides) + text };
+}
+
+/** The old data stays on the disk, and its size is the best estimate of the other side's. */
+function checkSpace(directories: DataDirectories, reserveBytes: number): void {
+  const file = [databaseFile(directories), sqliteFile(directories)].find((one) => existsSync(one));
+  if (file === undefined) return;
+  const request = { task: "the copy from the other nodes", directory: directories.dataDir };
+  const shortage = spaceShortage(nodeFileSystem(), {
+    ...request,
+    bytes: statSync(file).size,
+    reserveBytes,
+  });
+  if (shortage === undefined) return;
+  const next =
+    "free disk space; or add --ignore-space, and then move the set-aside data to another disk or discard it";
+  throw new Failure(EXIT.failed, "STORAGE_FULL", `nothing was changed: ${shortage}`, next);
 }
 
 const REQUESTED =

@@ -64,9 +64,9 @@ export async function snapshotRestore(
 }
 
 export async function snapshotSource(file: string, io: Io): Promise<RestoreOptions["source"]> {
-  const { manifest } = await verifySnapshotFile(file, io);
+  const { manifest, bodyBytes: sizeBytes } = await verifySnapshotFile(file, io);
   if (manifest.storage !== "sqlite")
-    return applicationSource(manifest, () => readSnapshotInput(file, io));
+    return { ...applicationSource(manifest, () => readSnapshotInput(file, io)), sizeBytes };
   const { clusterId, position, history } = manifest;
   const load = async (storage: SqliteStorage) => {
     io.progress(`restoring ${file}`);
@@ -77,7 +77,7 @@ export async function snapshotSource(file: string, io: Io): Promise<RestoreOptio
       `the snapshot's manifest has index ${position.index}, but its contents are at index ${got.index}`,
     );
   };
-  return { clusterId, history, load };
+  return { clusterId, history, sizeBytes, load };
 }
 
 function applicationSource(

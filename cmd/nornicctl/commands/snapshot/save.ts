@@ -2,6 +2,8 @@ import { existsSync, renameSync, rmSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { LoadedConfig } from "../../../../pkg/config/index.js";
+import { DEFAULT_LIMITS } from "../../../../pkg/replication/limits.js";
+import { requireSpace } from "../../../../pkg/replication/ports/disk-space.js";
 import type { OfflineState } from "../../../../pkg/replication/ports/state-kind.js";
 import { toSnapshotFile } from "../../../../pkg/replication/snapshot/snapshot-file.js";
 import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
@@ -20,7 +22,28 @@ import { snapshotResult, verifySnapshotFile, verifySnapshotStream } from "./info
  * download is durable and verified.
  */
 export function snapshotSave(client: Client, file: string, io: Io): Promise<CommandResult> {
-  return save(() => client.bytes("/admin/snapshot"), file, io);
+  async function* download(): AsyncGenerator<Uint8Array> {
+    let sizeBytes = 0;
+    const body = await client.bytes("/admin/snapshot", (headers) => {
+      sizeBytes = Number(headers.get("nornic-snapshot-bytes"));
+    });
+    let isChecked = false;
+    // A refusal inside the loop closes the connection.
+    for await (const part of body) {
+      if (!isChecked) requireSpaceFor(file, sizeBytes);
+      isChecked = true;
+      yield part;
+    }
+  }
+  return save(async () => download(), file, io);
+}
+
+function requireSpaceFor(file: string, bytes: number): void {
+  if (file === "-") return;
+  // The file may be on the volume of a running node.
+  const reserveBytes = Math.min(bytes, DEFAULT_LIMITS.freeBytesMin);
+  const request = { task: "saving the snapshot", directory: dirname(file), bytes, reserveBytes };
+  requireSpace(nodeFileSystem(), request);
 }
 
 /** Saves a snapshot from the store of a stopped node. The WAL is not read, so it may be corrupt. */
@@ -51,7 +74,11 @@ export async function saveState(
       storage: node.kind.snapshotFormat,
       history: storedHistoryAt(node.replicationDir, reader.position),
     };
-    return await save(async () => toSnapshotFile(reader, origin), file, io);
+    const open = async (): Promise<AsyncIterable<Uint8Array>> => {
+      requireSpaceFor(file, reader.sizeBytes);
+      return toSnapshotFile(reader, origin);
+    };
+    return await save(open, file, io);
   } finally {
     await reader.close();
   }

@@ -174,6 +174,7 @@ function addSnapshotRoute(app: FastifyInstance, context: AdminContext): void {
         const out = openStream(context, reply, {
           "content-type": "application/octet-stream",
           "content-disposition": `attachment; filename="snapshot-${snapshot.position.index}.nornic"`,
+          "nornic-snapshot-bytes": String(snapshot.sizeBytes),
           "nornic-snapshot-index": String(snapshot.position.index),
           "nornic-snapshot-term": String(snapshot.position.term),
         });

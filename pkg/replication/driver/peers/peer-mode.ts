@@ -523,6 +523,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
       input: (input) => this.input(input),
       term: () => this.host.state().hard.term,
       connection: (id) => this.connection(id),
+      onNoSpace: (shortage) => this.verification.onNoSpace(shortage),
       offerForRepair: (snapshot) => this.verification.acceptSnapshot(snapshot),
     };
   }

@@ -86,7 +86,9 @@ describe("salvage snapshots", () => {
     disk.capacityBytes = 400;
     await expect(save("n2")).rejects.toMatchObject({
       code: "STORAGE_FAILED",
-      message: expect.stringMatching(/writes that no other node has.* ENOSPC/),
+      message: expect.stringMatching(
+        /writes that no other node has.* needs 1 MiB of free disk space/,
+      ),
       details: { hint: expect.stringContaining("free disk space") },
     });
     expect(files.list()).toEqual([]);

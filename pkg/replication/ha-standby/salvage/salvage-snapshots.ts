@@ -1,10 +1,10 @@
 import type { NodeId, Position } from "../../../base/index.js";
 import { messageOf } from "../../../base/message-of.js";
-import { replaceFile } from "../../../runtime/files.js";
 import type { Clock, FileSystem, Timers } from "../../../runtime/index.js";
 import { ReplicationError } from "../../errors.js";
 import type { StateMachine } from "../../ports/index.js";
 import { removeIncrementally, toSnapshotFile } from "../../snapshot/index.js";
+import { writeReserved } from "../../snapshot/write-reserved.js";
 
 const SUFFIX = ".snapshot";
 const TEMP_SUFFIX = `${SUFFIX}.tmp`;
@@ -58,7 +58,7 @@ export class SalvageSnapshots {
       const reason = messageOf(error);
       const text = `this node holds writes that no other node has, and could not copy them to ${directory}: ${reason}`;
       throw new ReplicationError("STORAGE_FAILED", text, {
-        hint: "free disk space and restart the node; or, if the writes are not needed, run nornicctl rejoin --yes and discard the set-aside data",
+        hint: "free disk space and restart the node; or, if the writes are not needed, run nornicctl rejoin --yes --ignore-space and discard the set-aside data",
       });
     }
   }
@@ -69,7 +69,8 @@ export class SalvageSnapshots {
     const name = nameOf(reader.position);
     try {
       const chunks = toSnapshotFile(reader, { clusterId, nodeId, createdAt: clock.wallMs() });
-      await replaceFile(fileSystem, `${directory}/${name}`, chunks);
+      const space = { task: "the copy", bytes: reader.sizeBytes };
+      await writeReserved(fileSystem, `${directory}/${name}`, chunks, space);
     } finally {
       await reader.close();
     }

@@ -31,11 +31,6 @@ export interface SnapshotLimits {
    * chunks to be fsynced.
    */
   readonly waitingMax: number;
-  /**
-   * Free disk space required, in multiples of the snapshot size. The disk must hold both the
-   * received snapshot file and the state restored from it.
-   */
-  readonly copiesMin: number;
   /** Timeout of one request. */
   readonly callTimeoutMs: number;
 }
@@ -50,7 +45,6 @@ export const SNAPSHOT_LIMITS: SnapshotLimits = {
   stallTicksMax: 300,
   idleTicksMax: 3_000,
   waitingMax: 256,
-  copiesMin: 2,
   callTimeoutMs: 10_000,
 };
 

@@ -1,9 +1,10 @@
 import { closeSync, openSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import Database from "better-sqlite3";
-import { StateMachineError } from "../../../replication/ports/index.js";
+import { requireSpace } from "../../../replication/ports/disk-space.js";
+import { nodeFileSystem } from "../../../runtime/node/file-system.js";
 import { systemClock } from "../../../runtime/node/time.js";
-import { freeBytes } from "../../../runtime/node/volume.js";
+import { usedBytes } from "../../../state-machine/sqlite-file/file-size.js";
 import type { Connection } from "../connection.js";
 import { storedFormat, writeFormat } from "../schema.js";
 import { toStateMachineError } from "../sqlite-error.js";
@@ -28,7 +29,6 @@ export type OnProgress = (rows: number, total: number) => void;
 
 const PROGRESS_INTERVAL_MS = 2_000;
 const CACHE_KIB = 64 * 1024;
-const MIB = 1024 * 1024;
 
 interface SchemaEntry {
   readonly type: string;
@@ -69,16 +69,9 @@ export function copyTables(
 }
 
 function assertFreeSpace(connection: Connection, path: string, conversion: Conversion): void {
-  const pragma = (name: string) =>
-    connection.pragma(`original.${name}`, { simple: true }) as number;
-  const usedBytes = (pragma("page_count") - pragma("freelist_count")) * pragma("page_size");
-  const needed = usedBytes * conversion.sizeFactor;
-  const free = freeBytes(dirname(path));
-  if (needed <= free) return;
-  throw new StateMachineError(
-    "STORAGE_FULL",
-    `converting ${path} to layout ${conversion.layout} needs ${Math.ceil(needed / MIB)} MiB of free disk space, and ${Math.floor(free / MIB)} MiB are free; the file is unchanged. Free space in ${dirname(path)} and try again`,
-  );
+  const task = `converting ${path} to layout ${conversion.layout}`;
+  const bytes = usedBytes(connection, "original") * conversion.sizeFactor;
+  requireSpace(nodeFileSystem(), { task, directory: dirname(path), bytes });
 }
 
 function fillTables(connection: Connection, conversion: Conversion, onProgress?: OnProgress): void {

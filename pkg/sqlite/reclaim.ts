@@ -1,0 +1,50 @@
+import { dirname } from "node:path";
+import { ADMIN_COMMANDS } from "../replication/admin/commands.js";
+import type { AnyReplicator } from "../replication/client/index.js";
+import { spaceShortage } from "../replication/ports/disk-space.js";
+import { type ReclaimedSpace, StateMachineError } from "../replication/ports/state-machine.js";
+import { nodeFileSystem } from "../runtime/node/file-system.js";
+import { fileBytes, usedBytes } from "../state-machine/sqlite-file/file-size.js";
+import type { SqliteMachine } from "./machine.js";
+import type { SqliteHandle } from "./types.js";
+
+/** The topic and the response are a peer format. */
+const TOPIC = "sqlite vacuum space";
+const RESPONSE_MS_MAX = 5_000;
+
+/**
+ * Implements `reclaimSpace` as a replicated VACUUM. A member cannot skip that entry, so each one
+ * that is running must first confirm that it has the space.
+ */
+export function serveReclaim(
+  node: Pick<SqliteHandle, "execute">,
+  machine: SqliteMachine,
+  replicator: AnyReplicator,
+): void {
+  const measure = async (size: typeof fileBytes): Promise<number> => {
+    await machine.replacing;
+    return size(machine.reader.connection);
+  };
+  const shortage = async (): Promise<string | undefined> =>
+    spaceShortage(nodeFileSystem(), {
+      task: `reclaiming space on ${replicator.nodeId()}`,
+      directory: dirname(machine.file),
+      bytes: 2 * (await measure(usedBytes)),
+    });
+  replicator.memberCalls.serve(TOPIC, shortage);
+  machine.reclaimSpace = async (): Promise<ReclaimedSpace> => {
+    const others =
+      replicator.mode() === "standalone"
+        ? []
+        : await replicator.memberCalls.call<string | null>(null, TOPIC, {}, RESPONSE_MS_MAX);
+    const problem = [await shortage(), ...others.map((one) => "value" in one && one.value)].find(
+      Boolean,
+    );
+    if (problem) throw new StateMachineError("STORAGE_FULL", `${problem}; the data is unchanged`);
+    const beforeBytes = await measure(fileBytes);
+    const { timeoutMs } = ADMIN_COMMANDS["reclaim space"];
+    const { index, term } = await node.execute("VACUUM", [], { timeoutMs });
+    await replicator.read("ONE", { after: { index, term }, timeoutMs });
+    return { beforeBytes, afterBytes: await measure(fileBytes) };
+  };
+}

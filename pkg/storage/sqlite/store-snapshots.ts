@@ -1,0 +1,90 @@
+import type { Awaitable, Position } from "../../base/index.js";
+import type { SnapshotReader } from "../../replication/ports/index.js";
+import type { Timers } from "../../runtime/index.js";
+import { FileSnapshots } from "../../state-machine/sqlite-file/file-snapshots.js";
+import { type Connection, openConnection } from "./connection.js";
+import { committedState, needsOlderLayout, openSnapshot, snapshotPath } from "./snapshot-file.js";
+import { toStateMachineError } from "./sqlite-error.js";
+
+export interface StoreSnapshotsDeps {
+  readonly path: string;
+  readonly layout: number;
+  readonly reserveBytes: number | undefined;
+  readonly timers: Timers | undefined;
+  /** Runs `verifyStore`. */
+  verify(cancelled: Int32Array): Promise<boolean>;
+  /** Runs `copyDatabase`. */
+  copy(target: string): Promise<Position>;
+}
+
+class InvalidStructure extends Error {}
+
+/** Takes the snapshots of a store, and keeps them apart from its replacement. */
+export class StoreSnapshots {
+  readonly #deps: StoreSnapshotsDeps;
+  readonly #file: FileSnapshots<Connection>;
+  #names = 0;
+  #restoring: Promise<unknown> | undefined;
+
+  constructor(deps: StoreSnapshotsDeps) {
+    this.#deps = deps;
+    this.#file = new FileSnapshots({
+      ...deps,
+      connect: () => openConnection(deps.path, "read"),
+      temporaryPath: () => this.#temporaryPath(),
+    });
+  }
+
+  /** Streams the committed pages. Only a file that a receiver would refuse is rebuilt in a copy. */
+  async take(): Promise<SnapshotReader> {
+    while (this.#restoring !== undefined) await this.#restoring;
+    const { path, layout, verify, copy } = this.#deps;
+    const pinned = this.#file.pin();
+    try {
+      const state = committedState(pinned.connection);
+      if (needsOlderLayout(layout, state)) void pinned.close();
+      else
+        return await pinned.open(state.position, async (signal) => {
+          const cancelled = new Int32Array(new SharedArrayBuffer(4));
+          signal.addEventListener("abort", () => Atomics.store(cancelled, 0, 1));
+          if (!(await verify(cancelled))) throw new InvalidStructure();
+        });
+    } catch (error) {
+      await pinned.close();
+      if (!(error instanceof InvalidStructure)) throw toStateMachineError(error, path);
+    }
+    const file = this.#temporaryPath();
+    return openSnapshot(file, await copy(file));
+  }
+
+  /** See `FileSnapshots.pace`. */
+  pace<T>(results: T): T | Promise<T> {
+    return this.#file.pace(results);
+  }
+
+  /** Runs a restore, during which no snapshot has the store open. */
+  restore(replace: () => Promise<Position>): Promise<Position> {
+    const restored = (this.#file.isPinned ? this.#file.detach().then(replace) : replace()).finally(
+      () => {
+        this.#restoring = undefined;
+        this.#file.closeReplacedFile();
+      },
+    );
+    this.#restoring = restored.catch(() => {});
+    return restored;
+  }
+
+  async close(closeStore: () => Awaitable<void>): Promise<void> {
+    if (this.#file.isPinned) await this.#file.detach();
+    try {
+      await closeStore();
+    } finally {
+      this.#file.closeFile();
+    }
+  }
+
+  #temporaryPath(): string {
+    this.#names += 1;
+    return snapshotPath(this.#deps.path, this.#names);
+  }
+}
