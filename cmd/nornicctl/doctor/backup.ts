@@ -6,7 +6,7 @@ import { originOf } from "../../../pkg/backup/recovery/replay.js";
 import { chooseHistory } from "../../../pkg/backup/recovery/target.js";
 import { Repository } from "../../../pkg/backup/repository.js";
 import { openStore } from "../../../pkg/backup/stores/open-store.js";
-import { gapWarnings, keyWarnings } from "../../../pkg/backup/warnings.js";
+import { gapWarnings, keyWarnings, strandedWriteWarnings } from "../../../pkg/backup/warnings.js";
 import type { Config } from "../../../pkg/config/index.js";
 import { systemRandom } from "../../../pkg/runtime/node/random.js";
 import { systemClock, systemTimers } from "../../../pkg/runtime/node/time.js";
@@ -63,7 +63,11 @@ async function checkStore(config: Config, url: string): Promise<readonly Finding
     const { index, timeMs } = history.end;
     await originOf(planRecovery(history, index), repository);
     const age = (Math.max(0, systemClock.wallMs() - timeMs) / 1_000).toFixed(1);
-    const warnings = [...gapWarnings(catalog), ...(await keyWarnings(catalog, repository))];
+    const warnings = [
+      ...gapWarnings(catalog),
+      ...strandedWriteWarnings(catalog),
+      ...(await keyWarnings(catalog, repository)),
+    ];
     const detail = `${url}: up to ${index}, ${age} s old`;
     return [{ name, status: "ok", detail }, ...warnings.map(warn)];
   } catch (error) {

@@ -166,7 +166,11 @@ export class Archiver {
       if (!this.#isRefused) this.#request = undefined;
       this.#disowned = this.#isRefused ? reason : (this.#disowned ?? null);
       if (this.#roundError === null || (this.#isRefused && !wasRefused)) {
-        const text = `The backup is failing and will be retried: ${reason}`;
+        const isAtRisk = this.#handover && !this.#handover.takeover && !this.#disowned;
+        const risk = isAtRisk
+          ? ". An instance that replaces this one now would lack its new writes"
+          : "";
+        const text = `The backup is failing and will be retried: ${reason}${risk}`;
         logger.log("error", "backup_failed", text, { url });
       }
       this.#roundError = reason;
@@ -377,7 +381,7 @@ export class Archiver {
       writer,
       manifest,
       isCancelled: () => this.#writer !== writer || this.#isStopping,
-      onRival: () => ownership.doubt(),
+      onOtherWriter: () => ownership.recheck(),
     });
     this.#identity = identity;
     this.#gapError = null;

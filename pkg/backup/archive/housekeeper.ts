@@ -12,7 +12,7 @@ import {
 import { firstIndexPrefix } from "../names.js";
 import type { StoredObject } from "../object-store.js";
 import { latestWriter } from "../ownership/succession.js";
-import { gapWarnings, keyWarnings } from "../warnings.js";
+import { gapWarnings, keyWarnings, strandedWriteWarnings } from "../warnings.js";
 import type { MergeTask } from "./merge-plan.js";
 import { Merger } from "./merger.js";
 import { expiredObjects, type RetentionPolicy } from "./retention.js";
@@ -30,7 +30,7 @@ interface Assignment {
   readonly manifest: Manifest | undefined;
   readonly isCancelled: () => boolean;
   /** Called if a listing shows a later writer. */
-  readonly onRival: () => void;
+  readonly onOtherWriter: () => void;
 }
 
 const INCOMPLETE_UPLOAD_MS = 86_400_000;
@@ -106,7 +106,7 @@ export class Housekeeper {
 
   async #audit(): Promise<void> {
     const { repository, schedule, clock, source } = this.#deps;
-    const { writer, onRival } = this.#assignment;
+    const { writer, onOtherWriter } = this.#assignment;
     const { snapshot, archived } = writer;
     const beganMs = clock.monotonicMs();
     const listing = await this.#list();
@@ -120,10 +120,11 @@ export class Housekeeper {
     const pauseMs = auditMs * Math.max(1, objects / PAGE_OBJECTS);
     this.#auditAtMs = clock.monotonicMs() + Math.min(pauseMs, schedule.snapshotIntervalMs);
     this.#auditAtUploads = writer.uploads + Math.max(auditUploads, objects / 4);
-    if (this.#currentTimeline(catalog) === undefined) return onRival();
+    if (this.#currentTimeline(catalog) === undefined) return onOtherWriter();
     await this.#updateManifest(listing);
     this.#warn([
       ...gapWarnings(catalog),
+      ...strandedWriteWarnings(catalog),
       ...this.#corruptIn(catalog.histories[0]?.segments ?? []),
       ...(await keyWarnings(catalog, repository)),
     ]);

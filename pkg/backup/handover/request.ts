@@ -58,7 +58,7 @@ export async function requestHandover(
     }
     catalog = await repository.catalog();
     if (newestTimelineId(catalog) !== newest) continue;
-    if (isReleased || (await isUnanswered(repository, catalog, probe))) return catalog;
+    if (isReleased || (await presumeStopped(deps, catalog, probe))) return catalog;
     const isAccepted = catalog.handovers.includes(handoverName(newest, "accepted"));
     waitMs = isAccepted ? restoreMsOf(current) : IGNORED_MS;
   }
@@ -82,7 +82,7 @@ export class PendingRequest {
     const probe = this.#probe;
     if (probe === undefined || clock.monotonicMs() >= probe.untilMs) {
       const catalog = await repository.catalog();
-      if (probe && (await isUnanswered(repository, catalog, probe))) return true;
+      if (probe && (await presumeStopped(this.#deps, catalog, probe))) return true;
       this.#probe = await sendRequest(this.#deps, catalog, this.#timeline, probe !== undefined);
     }
     return hasReleased(repository, this.#timeline);
@@ -110,13 +110,19 @@ async function sendRequest(
   return { writer, uploadedAtMs: current?.end.timeMs, untilMs };
 }
 
-async function isUnanswered(
-  repository: Repository,
+/** A writer that is cut off from the store looks the same, so the presumption is logged. */
+async function presumeStopped(
+  { repository, logger }: RequestDeps,
   catalog: Catalog,
   probe: Probe,
 ): Promise<boolean> {
   if (catalog.histories[0]?.end.timeMs !== probe.uploadedAtMs) return false;
-  return (await readWriter(repository)) === probe.writer;
+  if ((await readWriter(repository)) !== probe.writer) return false;
+  const timeline = newestTimelineId(catalog);
+  const index = catalog.histories[0]?.end.index;
+  const text = `The writer of timeline ${timeline} does not respond, and is presumed to have stopped. This node lacks any writes that it acknowledged after position ${index}; if it still runs, stop it`;
+  logger.log("warn", "backup_owner_silent", text, { timeline, index });
+  return true;
 }
 
 async function hasReleased(repository: Repository, id: string): Promise<boolean> {

@@ -23,7 +23,7 @@ export function newTakeover(timeline: string, index: number, random: Random): Ta
  * BK-17: the timeline that invalidates a claim, if any. A claimant checks again after it has opened
  * its own, so of two concurrent ones at least one sees the other.
  */
-export function rivalOf(
+export function conflictingTimeline(
   { timeline, index, suffix }: Takeover,
   { timelines, histories: [current] }: Catalog,
 ): string | undefined {

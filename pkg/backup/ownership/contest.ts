@@ -20,12 +20,12 @@ export function isOpenContest({ replacedAtMs, timeMs }: Contest, current: Histor
 export function isContested({ histories, contests }: Catalog): boolean {
   const [current, ...others] = histories;
   if (current === undefined) return false;
-  const isRival = ({ identity, end, log }: History): boolean =>
+  const isCompeting = ({ identity, end, log }: History): boolean =>
     identity !== undefined &&
     isOpenContest({ replacedAtMs: identity.tenure.replacedAtMs, timeMs: end.timeMs }, current) &&
     BACKUP_RULES.isUnresolvedFork(current.log, log);
   const used = others.filter(({ segments }) => segments.some(({ commands }) => commands > 0));
-  return contests.some((one) => isOpenContest(one, current)) || used.some(isRival);
+  return contests.some((one) => isOpenContest(one, current)) || used.some(isCompeting);
 }
 
 /** Whether a refused node and the owner started from one state, and have run at the same time. */

@@ -1,7 +1,7 @@
 import type { History as LogHistory, Relation } from "../../replication/history/index.js";
 import type { TimelineDeps } from "../archive/timeline-writer.js";
 import { type Catalog, type History, isUnused } from "../catalog.js";
-import { rivalOf, type Takeover, type TakeoverFile } from "../handover/takeover.js";
+import { conflictingTimeline, type Takeover, type TakeoverFile } from "../handover/takeover.js";
 import type { Identity, RestoredFrom } from "../identity.js";
 import { BACKUP_LIMITS } from "../limits.js";
 import { type Manifest, type RecentCatalog, readManifest, recentCatalog } from "../manifest.js";
@@ -11,7 +11,7 @@ import { isRestoredFrom, relationTo } from "./relation.js";
 import { closeRequest, isRequested } from "./replacement.js";
 import { BACKUP_RULES } from "./rules.js";
 import {
-  classifyRival,
+  classifyWriter,
   latestWriter,
   newRestores,
   nextTenure,
@@ -127,9 +127,9 @@ export class Ownership {
 
   /** @throws NotOwner */
   async checkTakeover(takeover: Takeover, catalog: Catalog): Promise<void> {
-    const rival = rivalOf(takeover, catalog);
-    if (rival === undefined) return;
-    const cause = `another instance has continued it in timeline ${rival}`;
+    const other = conflictingTimeline(takeover, catalog);
+    if (other === undefined) return;
+    const cause = `another instance has continued it in timeline ${other}`;
     // This node has acknowledged nothing, and `backup replace` would discard the owner's writes.
     if (takeover.awaitsOwner)
       throw new NotOwner(
@@ -179,7 +179,7 @@ export class Ownership {
   }
 
   /** Makes the next check list the backup. */
-  doubt(): void {
+  recheck(): void {
     this.#seen = null;
   }
 
@@ -192,7 +192,7 @@ export class Ownership {
     this.#checkedAtMs = clock.monotonicMs();
     if (clock.monotonicMs() >= (this.#relistAtMs[0] ?? Number.POSITIVE_INFINITY)) {
       this.#relistAtMs.shift();
-      this.doubt();
+      this.recheck();
     }
     if (found !== this.#seen) {
       const standing = await this.#standingIn(await repository.catalog(), timeline);
@@ -224,30 +224,30 @@ export class Ownership {
     }
     if (writerOf(latest.identity) === writerOf(own)) return "displaced";
     const { appliedIndex, isLeader, term } = await source.status();
-    const rival = classifyRival(own, appliedIndex, latest.identity);
-    if (term !== this.term || rival !== "copy") {
-      if (rival === "predecessor" && isLeader) return "displaced";
+    const other = classifyWriter(own, appliedIndex, latest.identity);
+    if (term !== this.term || other !== "copy") {
+      if (other === "predecessor" && isLeader) return "displaced";
       if (!isLeader || this.#deposedAtMs === undefined) this.#deposedAtMs = clock.monotonicMs();
       if (clock.monotonicMs() - this.#deposedAtMs < BACKUP_LIMITS.deposedMsMax) return "deposed";
     }
     const { tenure } = latest.identity;
-    if (tenure.replacedAtMs === own.tenure.replacedAtMs && rival !== "promoted")
+    if (tenure.replacedAtMs === own.tenure.replacedAtMs && other !== "promoted")
       this.#beginContest(latest.identity, own.history);
     await this.#recordContest();
     // A successor that found this node unresponsive has acknowledged writes since.
     const isReplaced =
       this.#deps.takeoverFile !== undefined &&
       catalog.handovers.includes(handoverName(timeline, "requested"));
-    const isEntitled = this.#isIncumbent && rival !== "promoted" && !isReplaced;
+    const isEntitled = this.#isIncumbent && other !== "promoted" && !isReplaced;
     if (isEntitled && BACKUP_RULES.mayReclaim(own.tenure, tenure)) this.#pending = "reclaim";
     else this.#hasYielded = true;
     return "displaced";
   }
 
-  #beginContest(rival: Identity | undefined, own: LogHistory): void {
+  #beginContest(other: Identity | undefined, own: LogHistory): void {
     // If only one of the two was restored, the other is the original.
-    if (rival === undefined || lastRestoreTerm(rival.history) !== lastRestoreTerm(own)) return;
-    this.#contest ??= { replacedAtMs: rival.tenure.replacedAtMs, timeMs: 0 };
+    if (other === undefined || lastRestoreTerm(other.history) !== lastRestoreTerm(own)) return;
+    this.#contest ??= { replacedAtMs: other.tenure.replacedAtMs, timeMs: 0 };
   }
 
   /** BK-11: tells a later restore that two copies were running. */

@@ -39,8 +39,8 @@ export const BACKUP_RULES = {
   },
 
   /** BK-10: a running owner takes the backup back, unless a command or another owner took it. */
-  mayReclaim(own: Tenure, rival: Tenure): boolean {
-    return rival.settled <= own.settled;
+  mayReclaim(own: Tenure, other: Tenure): boolean {
+    return other.settled <= own.settled;
   },
 
   /** BK-2: whether the entries of one archived history are all part of another. */

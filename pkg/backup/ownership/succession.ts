@@ -95,17 +95,17 @@ export function nextTenure({ right, current, latest, own, nowMs, ...added }: Suc
  * - `promoted`: a later primary, which may lack its last entries.
  * - `copy`: no member of its group.
  */
-export type Rival = "predecessor" | "elected" | "promoted" | "copy";
+export type WriterKind = "predecessor" | "elected" | "promoted" | "copy";
 
-export function classifyRival(own: Identity, appliedIndex: number, rival: Identity): Rival {
-  const theirs = { ...rival.history, last: Number.MAX_SAFE_INTEGER };
+export function classifyWriter(own: Identity, appliedIndex: number, other: Identity): WriterKind {
+  const theirs = { ...other.history, last: Number.MAX_SAFE_INTEGER };
   const applied = historyUpTo({ ...own.history, last: appliedIndex }, appliedIndex);
   const relation = compareHistories(theirs, applied);
   const causes = timelinesAfter(theirs, relation.common).map(({ cause }) => cause);
-  const isStandalone = [own, rival].some((one) => one.history.timelines.at(-1)?.cause === "start");
+  const isStandalone = [own, other].some((one) => one.history.timelines.at(-1)?.cause === "start");
   if (relation.kind === "foreign" || isStandalone || causes.includes("restore")) return "copy";
-  if (rival.tenure.settled > own.tenure.settled) return "copy";
-  const isSameGeneration = own.tenure.generation === rival.tenure.generation;
+  if (other.tenure.settled > own.tenure.settled) return "copy";
+  const isSameGeneration = own.tenure.generation === other.tenure.generation;
   if (!isSameGeneration) return causes.includes("forced") ? "promoted" : "copy";
   const lead = lastTermOf(theirs) - lastTermOf(own.history);
   if (lead <= 0) return lead < 0 ? "predecessor" : "copy";

@@ -61,13 +61,13 @@ export function chooseHistory(catalog: Catalog, url: string, target: RecoveryTar
   }
   // Earlier releases let two databases write to one URL at the same time.
   const momentMs = Math.min(atMs, chosen.end.timeMs - 2 * BACKUP_LIMITS.idleHeadMs);
-  const rival = others.find(
+  const other = others.find(
     ({ end, identity }) =>
       identity === undefined && end.timeMs >= momentMs && end.timeMs > startMs(chosen) + OVERLAP_MS,
   );
-  if (rival === undefined) return chosen;
+  if (other === undefined) return chosen;
   throw targetError(
-    `the timelines ${chosen.id} and ${rival.id} are unrelated and were written at the same time`,
+    `the timelines ${chosen.id} and ${other.id} are unrelated and were written at the same time`,
     `choose one with --timeline; ${LIST}`,
   );
 }

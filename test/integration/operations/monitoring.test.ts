@@ -93,6 +93,13 @@ describe("examples/monitoring", () => {
     }
   });
 
+  it("alerts and dashboard cover the backup, memory, divergence and queries", () => {
+    for (const name of ["memory_pressure", "backup_warnings", "diverged_replicas"])
+      expect(alerts.map(({ expr }) => expr).join()).toContain(name);
+    for (const name of ["backup_age_seconds", "memory_used_bytes", "queries_total"])
+      expect(shown.join()).toContain(name);
+  });
+
   it("the monitoring page documents every alert", () => {
     const page = readFileSync(path.join(ROOT, "docs/operations/monitoring.md"), "utf8");
     const told = [...page.matchAll(/^\| `(Nornic\w+)` \|/gm)].map(([, name]) => name);

@@ -6,6 +6,7 @@ import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
 import { silentLogger } from "../../../pkg/runtime/index.js";
 import { encodeOperations } from "../../../pkg/storage/index.js";
 import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
+import { type LogLine, recordingLogger } from "../../harness/embedded-cluster.js";
 import { type Deployment, LIMIT, SharedBucket } from "./shared-bucket.js";
 
 const FIRST = Number(process.env.SIM_SEED ?? 1);
@@ -29,11 +30,11 @@ async function open(settings: Record<string, string> = REPLACEABLE, seed = 1) {
 }
 
 /** An instance that has restored at start, and has yet to open its log. */
-async function successor(shared: SharedBucket): Promise<Deployment> {
+async function successor(shared: SharedBucket, logger = silentLogger): Promise<Deployment> {
   const node = shared.add(REPLACEABLE);
   const { time, random } = node;
   const repository = shared.repository();
-  const deps = { repository, clock: time, timers: time, random, logger: silentLogger };
+  const deps = { repository, clock: time, timers: time, random, logger };
   const final = await time.run(requestHandover(deps, await repository.catalog()), LIMIT);
   const catalog = final ?? (await repository.catalog());
   await node.restore(await shared.source());
@@ -83,14 +84,30 @@ it("BK-17 an owner that was cut off yields, and its last writes stay in its own 
   const { shared, first } = await open();
   first.failureRate = 1_000;
   const timeline = (await first.write("cut off")).timeline ?? "";
-  const second = await successor(shared);
-  await second.write("b");
+  const lines: LogLine[] = [];
+  const second = await successor(shared, recordingLogger(lines));
+  expect(lines.at(-1)).toMatchObject({ event: "backup_owner_silent", timeline });
+  expect((await second.write("b")).warnings?.join()).not.toContain("--timeline");
   first.failureRate = 0;
   await shared.time.advance(80_000);
   expect(await acknowledges(first, "x")).toBe(false);
-  await second.write("c");
+  expect((await second.write("c")).warnings?.join()).toContain(`restore --timeline ${timeline}`);
   expect(await shared.restored()).toEqual(["a", "b", "c"]);
   expect(await shared.restored({ timeline })).toEqual(["a", "cut off"]);
+});
+
+it("BK-17 a restored node starts although its first upload hangs, and refuses writes until then", async () => {
+  const { shared, first } = await open();
+  first.kill();
+  const second = await successor(shared);
+  second.latencyMs = 70_000;
+  await second.boot();
+  await shared.time.advance(62_000);
+  expect((await second.leader()?.process?.replicator?.health())?.reason).toContain("first upload");
+  expect(await acknowledges(second, "x")).toBe(false);
+  second.latencyMs = 0;
+  await second.write("b");
+  expect(await shared.restored()).toEqual(["a", "b"]);
 });
 
 it("BK-17 an idle owner without the setting keeps its backup until it stops", async () => {

@@ -35,6 +35,8 @@ export class BackupSimulation {
   readonly remote: readonly Machine[];
   /** Per thousand requests to the bucket. */
   failureRate = 0;
+  /** Added to every request to the bucket. */
+  latencyMs = 0;
   readonly #network: SimNetwork;
   readonly #witness: SimWitness | undefined;
 
@@ -93,7 +95,7 @@ export class BackupSimulation {
   /** A request can fail before or after it takes effect, and its process can die in between. */
   #connect(timers: Timers): ObjectStore {
     return this.bucket.connect(async () => {
-      await delay(timers, this.random.below(20));
+      await delay(timers, this.latencyMs + this.random.below(20));
       if (this.random.below(1_000) < this.failureRate) throw unavailable();
     });
   }
