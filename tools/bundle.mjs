@@ -1,12 +1,12 @@
 // Bundles the programs and worker threads. Loading one file takes a tenth of the time of resolving
 // and compiling 500 modules.
-import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import path from "node:path";
 import { build } from "esbuild";
 import { buildCommonJs } from "./common-js.mjs";
 import { licensesOf } from "./licenses.mjs";
-import { loadOnDemand } from "./load-on-demand.mjs";
+import { loadOnDemand, TRACED_FILE, tracedText } from "./load-on-demand.mjs";
 import { sbomOf } from "./sbom.mjs";
 
 /**
@@ -19,6 +19,7 @@ const PUBLISHED = {
   sqlite: "pkg/api/sqlite.ts",
   contract: "test/contract/index.ts",
   testing: "cmd/testing/index.ts",
+  "import-in-turn": "pkg/runtime/node/import-in-turn.ts",
   "run-seed": "cmd/testing/simulator/run-seed.ts",
   "serve-node": "cmd/testing/serve-node.ts",
   "node-process": "cmd/testing/node-process.ts",
@@ -113,6 +114,8 @@ export async function bundle(root) {
       }),
     ),
   );
+  wrapDynamicImports(root, published.metafile);
+  writeFileSync(path.join(dist, "lib", TRACED_FILE), tracedText(ON_DEMAND));
   const others = await Promise.all([
     buildCommonJs(dist, root),
     buildConsole(dist, root),
@@ -125,6 +128,17 @@ export async function bundle(root) {
     const target = path.join(dist, file);
     mkdirSync(path.dirname(target), { recursive: true });
     writeFileSync(target, `#!/usr/bin/env node\nimport "../../lib/${name}.js";\n`);
+  }
+}
+
+/** See `import-in-turn.ts`. No line moves, so the source maps stay usable. */
+function wrapDynamicImports(root, { outputs }) {
+  for (const [file, { imports }] of Object.entries(outputs)) {
+    if (!imports.some(({ kind }) => kind === "dynamic-import")) continue;
+    const text = readFileSync(path.join(root, file), "utf8")
+      .replace(/\bimport\(\s*"\.\/[^"]+"\s*\)/g, "importInTurn(()=>$&)")
+      .replace(BANNER, '$& import { importInTurn } from "./import-in-turn.js";');
+    writeFileSync(path.join(root, file), text);
   }
 }
 

@@ -4,6 +4,13 @@ import { createRequire } from "node:module";
 const NAMESPACE = "load-on-demand";
 
 /**
+ * File tracers, such as that of a standalone Next.js build, do not recognize the bundle's `require`.
+ * They find the packages through this file, which is never loaded.
+ */
+export const TRACED_FILE = "on-demand.cjs";
+export const tracedText = (packages) => packages.map((name) => `require("${name}");\n`).join("");
+
+/**
  * A static import would load the package at every start. It would also break applications bundled
  * as ES modules, in which a bundled CommonJS package cannot `require` Node's modules.
  * @param {readonly string[]} packages - CommonJS packages that are imported by named exports
@@ -14,11 +21,13 @@ export const loadOnDemand = (packages) => ({
     onResolve({ filter: new RegExp(`^(${packages.join("|")})$`) }, ({ path, namespace }) =>
       namespace === NAMESPACE ? { path, external: true } : { path, namespace: NAMESPACE },
     );
+    onResolve({ filter: /^\.\//, namespace: NAMESPACE }, () => ({ external: true }));
     onLoad({ filter: /.*/, namespace: NAMESPACE }, ({ path }) => {
       const getters = Object.keys(createRequire(import.meta.url)(path)).map(
         (name) => `get ${name}() { return (loaded ??= require("${path}")).${name}; }`,
       );
-      return { contents: `let loaded; module.exports = { ${getters.join(",")} };` };
+      const neverCalled = `trace: () => import("./${TRACED_FILE}")`;
+      return { contents: `let loaded; module.exports = { ${[...getters, neverCalled]} };` };
     });
   },
 });
