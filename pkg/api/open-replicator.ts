@@ -1,4 +1,4 @@
-import type { Awaitable } from "../base/index.js";
+import { type Awaitable, closeAllInOrder } from "../base/index.js";
 import type { Config } from "../config/index.js";
 import { pendingRejoin } from "../data-dir/rejoin.js";
 import { ReplicationError } from "../replication/errors.js";
@@ -38,8 +38,9 @@ export type ReplicatorHandle<Storage = SqliteStorage> = ReplicatorNode<Storage> 
 
 export interface StorageOptions<Storage extends StateMachine> extends OpenOptions {
   /**
-   * The state machine to replicate instead of the graph; the node closes it. Prefer a function,
-   * which is called once the data directory is locked and a pending rejoin is done.
+   * The state machine to replicate instead of the graph; the node closes it, also if it cannot
+   * start. Prefer a function, which is called once the data directory is locked and a pending
+   * rejoin is done.
    */
   readonly storage: Storage | ((config: Config) => Awaitable<Storage>);
 }
@@ -74,6 +75,17 @@ export function openReplicator<Storage extends StateMachine>(
  * when the log is recovered; a cluster may not have a leader yet, see `ready`.
  * @throws ConfigError for invalid settings; Error `ELOCKED` if the data directory is in use;
  * ReplicationError or StateMachineError if its data does not fit the settings or cannot be read
+ * @example
+ * ```ts
+ * import { openReplicator } from "nornic-replication";
+ * import { encodeOperations } from "nornic-replication/storage";
+ *
+ * const { replicator, storage, ready, close } = await openReplicator({ env: process.env });
+ * await ready();
+ * await replicator.apply(encodeOperations([{ op: "put_node", id: "ada", properties: {} }]));
+ * console.log(await storage.getNode("ada", await replicator.read("LEADER")));
+ * await close();
+ * ```
  */
 export function openReplicator(
   source?: NodeSource,
@@ -109,7 +121,25 @@ export async function openReplicator(
   };
 }
 
-function prepareOwn(
+/** The storages that a node has taken over, and will close. */
+const owned = new WeakSet<StateMachine>();
+
+async function prepareOwn(
+  config: Config,
+  given: StorageOption,
+  options: NodeArguments,
+): Promise<Prepared> {
+  try {
+    return await lockAndPrepare(config, given, options);
+  } catch (error) {
+    // The caller receives no node through which it could close the storage.
+    if (typeof given !== "function" && !owned.has(given))
+      await closeAllInOrder([() => given.close()]).catch(() => {});
+    throw error;
+  }
+}
+
+function lockAndPrepare(
   config: Config,
   given: StorageOption,
   options: NodeArguments,
@@ -126,6 +156,7 @@ function prepareOwn(
       const message = "storage must return an open StateMachine";
       throw new ReplicationError("INVALID", message, { field: "storage" });
     }
+    owned.add(storage);
     const all = { ...options, onClosed, kind: await kindOrClose(storage) };
     return withReplica(system, config, storage, all, async (replica) => ({ ...replica, storage }));
   });

@@ -190,6 +190,7 @@ export interface Config {
   /** If null, an id is generated at first startup and stored in the data directory. */
   readonly nodeId: string | null;
   readonly dataDir: string;
+  readonly lockTimeoutMs?: number | undefined;
   readonly diskReserveBytes: number;
   readonly changeHistoryBytes?: number | undefined;
   readonly setAsideMaxBytes?: number | undefined;
@@ -316,6 +317,7 @@ export function buildConfig(v: Values, derived: Derived): Config {
     witness: v.witness,
     nodeId: v["cluster.node_id"],
     dataDir: v.data_dir,
+    lockTimeoutMs: v.lock_timeout,
     diskReserveBytes: v.disk_reserve_bytes,
     changeHistoryBytes: v.change_history_bytes ?? undefined,
     setAsideMaxBytes: v.set_aside_max_bytes,

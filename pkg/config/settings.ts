@@ -72,6 +72,11 @@ export const SETTINGS = {
       flag: "data-dir",
     },
   ),
+  lock_timeout: setting(
+    duration({ minMs: 0, maxMs: DAY }),
+    "0s",
+    "Time that a starting node waits for another process to release the data directory.",
+  ),
   disk_reserve_bytes: setting(
     count(0, 1e12),
     "16777216",

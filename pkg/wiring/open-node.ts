@@ -3,7 +3,7 @@
 import { closeAllInOrder } from "../base/index.js";
 import { once } from "../base/once.js";
 import type { Config } from "../config/index.js";
-import { directoriesIn, openDirectories } from "../data-dir/layout.js";
+import { directoriesIn } from "../data-dir/layout.js";
 import { rejoinIfPending } from "../data-dir/rejoin.js";
 import type { AnyReplicator } from "../replication/client/index.js";
 import { ReplicationError } from "../replication/errors.js";
@@ -11,6 +11,7 @@ import type { StateMachine } from "../replication/ports/index.js";
 import type { Logger, Network } from "../runtime/index.js";
 import { createReplicatorOn, type NodeOptions } from "./create-replicator.js";
 import type { StateKind } from "./kinds/state-kind.js";
+import { lockDirectories } from "./lock-directories.js";
 import { type NodeSystem, nodeSystem } from "./node-system.js";
 
 /**
@@ -30,7 +31,7 @@ export async function openNode<Node>(
   }
   const system = { ...nodeSystem(), ...(network && { network }) };
   const directories = directoriesIn(config);
-  const lock = await openDirectories(directories, system.fileSystem, logger);
+  const lock = await lockDirectories(directories, system, logger, config.lockTimeoutMs);
   let isLocked = true;
   const unlock = (): void => {
     if (isLocked) lock.release();

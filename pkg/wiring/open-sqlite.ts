@@ -31,6 +31,15 @@ const RULES = {
  * `migrations` are applied, or when the cluster has had no leader for 3 s; see `ready`.
  * @throws SqliteError if a migration fails; ReplicationError `CONFLICT` if one was edited, and
  * `INVALID` for `multi_region`
+ * @example
+ * ```ts
+ * import { openSqlite } from "nornic-replication/sqlite";
+ *
+ * const db = await openSqlite({ env: process.env, migrations: ["CREATE TABLE people (name)"] });
+ * await db.execute("INSERT INTO people VALUES (?)", ["Ada"]);
+ * console.log(await db.query("SELECT name FROM people"));
+ * await db.close();
+ * ```
  */
 export async function openSqlite<Functions extends TransactionFunctions = Record<never, never>>(
   source?: NodeSource<Inferred<Functions>>,

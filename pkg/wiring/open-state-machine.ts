@@ -38,6 +38,20 @@ export function openStateMachine<State extends object, Handlers, Snapshot>(
  * the data directory and replays the log.
  * @throws ReplicationError `INVALID` for `multi_region`; `STORAGE_FAILED` if the state cannot be
  * recovered
+ * @example
+ * ```ts
+ * import { defineStateMachine, openStateMachine } from "nornic-replication";
+ *
+ * const machine = defineStateMachine({
+ *   initial: () => ({ total: 0 }),
+ *   apply: (state, amount: number) => (state.total += amount),
+ * });
+ * const node = await openStateMachine(machine, { env: process.env });
+ * await node.ready();
+ * await node.apply(5, { requestId: "deposit-1" });
+ * console.log(await node.read((state) => state.total));
+ * await node.close();
+ * ```
  */
 export function openStateMachine<State extends object, Command, Result, Snapshot>(
   definition: StateMachineDefinition<State, Command, Result, Snapshot, CommandContext>,

@@ -2,7 +2,6 @@ import { deferred } from "../base/deferred.js";
 import { closeAllInOrder, type NodeId, parseNodeId } from "../base/index.js";
 import { once } from "../base/once.js";
 import type { Config } from "../config/index.js";
-import { openDirectories } from "../data-dir/layout.js";
 import { ARBITER_LIMITS, LeaseRegister, witnessHandler } from "../replication/arbiter/index.js";
 import { explainAddressError } from "../replication/listen-error.js";
 import type { Address, Logger, Metrics } from "../runtime/index.js";
@@ -14,7 +13,9 @@ import {
   systemTimers,
 } from "../runtime/node/index.js";
 import { createTransport } from "../transport/index.js";
+import { lockDirectories } from "./lock-directories.js";
 import { toPeerCredentials, toPort } from "./modes/node-setup.js";
+import { nodeSystem } from "./node-system.js";
 
 export interface RunningWitness {
   readonly nodeId: NodeId;
@@ -42,7 +43,8 @@ export async function openWitness(
 ): Promise<RunningWitness> {
   const nodeId = parseNodeId(config.nodeId ?? DEFAULT_NAME) as NodeId;
   const fileSystem = nodeFileSystem();
-  const lock = await openDirectories({ dataDir: config.dataDir }, fileSystem, logger);
+  const { dataDir, lockTimeoutMs } = config;
+  const lock = await lockDirectories({ dataDir }, nodeSystem(), logger, lockTimeoutMs);
   const opened: (() => void | PromiseLike<void>)[] = [() => lock.release()];
   const close = once(() => closeAllInOrder(opened.toReversed()));
   const { promise: failed, resolve: fail } = deferred<string>();

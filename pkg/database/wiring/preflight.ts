@@ -1,3 +1,4 @@
+import nodeCluster from "node:cluster";
 import { closeAllInOrder, type NodeId } from "../../base/index.js";
 import type { Config, HostPort } from "../../config/index.js";
 import { resolveIdentity } from "../../data-dir/identity.js";
@@ -81,7 +82,8 @@ async function checkPorts(
     );
   };
   try {
-    for (const name of options.listeners ?? []) {
+    // A worker of `node:cluster` moves a client listener to a free port instead of failing.
+    for (const name of nodeCluster.isWorker ? [] : (options.listeners ?? [])) {
       await bind(config[name]!.address).catch((error: Error) => {
         throw listenError(name, error);
       });

@@ -30,7 +30,8 @@ function listen(
     };
     // Stays registered after listening, so that a failed accept does not crash the process.
     server.on("error", onFail);
-    server.listen(address.port, address.host, () => {
+    // The workers of `node:cluster` would otherwise share the port.
+    server.listen({ host: address.host, port: address.port, exclusive: true }, () => {
       resolve(listenerOf(server, address.host, handshakes));
     });
   });

@@ -1,5 +1,6 @@
 /** Reads the arguments that every entry point takes: where the settings come from, and options. */
 
+import { resolve, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import {
   type Config,
@@ -167,6 +168,13 @@ const LOAD_OPTIONS = new OptionChecker<SettingsSources & ConfigSources>(
  * Loads the settings without opening a node. Precedence, highest first: `overrides` (or `settings`
  * and `dataDir`), `flags`, `env`, `file` (by default that of `NORNICDB_CONFIG`), the defaults.
  * @throws ConfigError listing every problem, including an unreadable file
+ * @example
+ * ```ts
+ * import { loadConfig } from "nornic-replication";
+ *
+ * const { config, warnings } = loadConfig({ env: process.env });
+ * console.log(config.mode, config.dataDir, warnings);
+ * ```
  */
 export function loadConfig(given: SettingsSources & Omit<ConfigSources, "env"> = {}): LoadedConfig {
   const options = LOAD_OPTIONS.check(given, warningLogger());
@@ -182,11 +190,25 @@ export type NodeConfig = Pick<LoadedConfig, "config"> & Partial<LoadedConfig>;
  */
 export function loadSources(given: NodeArguments): NodeConfig {
   const loaded = given.config ? override(given.config, given) : load(given);
+  warnOfVolatileData(loaded, given.logger);
   if (!reportsWarnings(given)) return loaded;
   for (const problem of loaded.warnings ?? [])
     given.logger.log("warn", "configuration_doubtful", renderProblems([problem]));
   warnOfUnused(loaded, /^log\./, "the library logs to its option `logger`", given);
   return loaded;
+}
+
+/** A deployment usually replaces the working directory, and Next.js runs inside its build output. */
+function warnOfVolatileData({ config, origins }: NodeConfig, logger: Logger): void {
+  const directory = resolve(config.dataDir);
+  const isInBuild = directory.split(sep).includes(".next");
+  const isDefault = origins?.get("data_dir")?.source === "default";
+  if (!isInBuild && !(isDefault && process.env.NODE_ENV === "production")) return;
+  const risk = isInBuild
+    ? "the next build deletes"
+    : "is the default, and a deployment may replace it";
+  const text = `The data is in ${directory}, which ${risk}; set NORNICDB_DATA_DIR to an absolute path outside the application`;
+  logger.log("warn", "configuration_doubtful", text);
 }
 
 /** An application that passes only the `config` of `loadConfig` has received the warnings. */
