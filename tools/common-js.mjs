@@ -29,7 +29,7 @@ const forwardSimulator = {
 
 /**
  * The front of the testing entry point stays inside the sandbox, because the simulator must replace
- * the clock of the test's own realm.
+ * the clock of the test's own realm. The link gate is CommonJS for `node --require`.
  * @param {string} dist - the output directory
  * @param {string} root - the checkout
  */
@@ -39,7 +39,10 @@ export function buildCommonJs(dist, root) {
     writeFileSync(path.join(dist, `lib/${name}.cjs`), forwarderOf(name));
   return build({
     absWorkingDir: root,
-    entryPoints: { testing: "cmd/testing/index.ts" },
+    entryPoints: {
+      testing: "cmd/testing/index.ts",
+      "link-gate": "cmd/testing/cluster/link-gate.ts",
+    },
     outdir: path.join(dist, "lib"),
     outExtension: { ".js": ".cjs" },
     bundle: true,

@@ -141,16 +141,22 @@ const COMMANDS = {
     if (isGitInstall) buildTypes();
   },
   start: (args) => runBuilt("cmd/nornicd/main.js", args),
-  cluster: async (args) => {
-    const { runCluster } = await import("./cluster.mjs");
-    process.exit(await runCluster(at("dist/cmd/nornicd/main.js"), args));
-  },
+  cluster: (args) => runBuilt("cmd/testing/main.js", ["cluster", ...args]),
   nornicctl: (args) => runBuilt("cmd/nornicctl/main.js", args),
   "example:world": (args) => runBuilt("examples/world/main.js", args),
   test: async (args) => testLane(namesFiles(args) ? "all" : "quick", args),
   slow: async (args) => testLane("slow", args),
   check: (args) => runSteps(CHECK_STEPS, args, "dist/check"),
-  "release-check": (args) => runSteps(releaseSteps(root), args, "dist/release-check"),
+  "release-check": (args) => {
+    const isFull = args.includes("--full");
+    const rest = args.filter((arg) => arg !== "--full");
+    // Separate results, so that `--full --resume` does not count a short run.
+    return runSteps(releaseSteps(root, isFull), rest, `dist/release-check${isFull ? "-full" : ""}`);
+  },
+  api: async () => {
+    buildTypes();
+    (await import("./api-pages.mjs")).writeApiPages(root);
+  },
   coverage: async (args) => vitest("--coverage", ...args),
   format: async () => runTool("biome", ["check", "--write", "."]),
   lint: async () => {

@@ -8,6 +8,7 @@ import { startTestServer, type TestServer } from "./index.js";
 import { freePorts, isFree } from "./launcher/free-ports.js";
 
 const HELP = `usage: nornic-replication [options]
+       nornic-replication cluster …
 
 Runs a local graph database for evaluation and tests, until Ctrl-C. Prints the Bolt URL for
 Neo4j drivers, then the HTTP URL.
@@ -19,6 +20,7 @@ Neo4j drivers, then the HTTP URL.
   --http-port PORT  default: 7474, or a free port if that is in use
   --version         print the version
 
+"cluster" runs nornicd or your own program in any mode, with faults; see cluster --help.
 Use nornicd in production.
 `;
 
@@ -82,6 +84,10 @@ function fail(code: number, error: unknown): never {
 }
 
 async function main(): Promise<void> {
+  if (process.argv[2] === "cluster") {
+    const { clusterCommand } = await import("./cluster/command.js");
+    process.exit(await clusterCommand(process.argv.slice(3)));
+  }
   let options: CliOptions | string;
   try {
     options = parseOptions(process.argv.slice(2));

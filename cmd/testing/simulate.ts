@@ -17,6 +17,17 @@ const MODES = ["raft", "ha_standby", "standalone"];
  * Runs a state machine on the real replication code, with simulated time, disks and network, through
  * seeded crashes, power failures and partitions.
  * @throws SimulationError for the first seed that fails; TypeError for invalid options
+ * @example
+ * ```ts
+ * import { defineStateMachine } from "nornic-replication";
+ * import { simulate } from "nornic-replication/testing";
+ *
+ * const machine = defineStateMachine({
+ *   initial: () => ({ total: 0 }),
+ *   apply: (state, amount: number) => (state.total += amount),
+ * });
+ * await simulate({ machine, command: (random) => random.between(1, 9), seeds: 10 });
+ * ```
  */
 export async function simulate<State extends object, Command, Result, Snapshot>(
   options: SimulationOptions<State, Command, Result, Snapshot, [version: number]>,

@@ -21,7 +21,18 @@ const OPTIONS = new OptionChecker<StartTestServerOptions & StartTestClusterOptio
   seed: ANY,
 });
 
-/** Starts a single node or a cluster with a new database, serving Bolt and HTTP on free ports. */
+/**
+ * Starts a single node or a cluster with a new database, serving Bolt and HTTP on free ports.
+ * @example
+ * ```ts
+ * import { startTestServer } from "nornic-replication/testing";
+ *
+ * const cluster = await startTestServer({ nodes: 3 });
+ * await cluster.kill();
+ * console.log(`${await cluster.leader()} now serves ${cluster.bolt}`);
+ * await cluster.close();
+ * ```
+ */
 export function startTestServer(options: StartTestClusterOptions): Promise<TestCluster>;
 export function startTestServer(options?: StartTestServerOptions): Promise<TestServer>;
 export async function startTestServer(

@@ -6,6 +6,7 @@ export type { Exit } from "../../cmd/testing/launcher/index.js";
 
 export const ROOT = path.resolve(path.dirname(fileURLToPath(import.meta.url)), "../..");
 export const NORNICD = path.join(ROOT, "dist/cmd/nornicd/main.js");
+export const LAUNCHER = path.join(ROOT, "dist/cmd/testing/main.js");
 export const NORNICCTL = path.join(ROOT, "dist/cmd/nornicctl/main.js");
 
 export type Nornicd = Server;

@@ -7,7 +7,7 @@ import { afterAll, expect, it } from "vitest";
 import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
 import { readCities } from "../../examples/world/data.js";
 import { httpRequest } from "../harness/http-request.js";
-import { NORNICD, ROOT } from "../harness/nornicd.js";
+import { LAUNCHER, ROOT } from "../harness/nornicd.js";
 import { installPrograms, Runbook } from "../harness/runbooks/runbook.js";
 import { until } from "../harness/until.js";
 import { scaled } from "../support/lane-sampling.js";
@@ -20,7 +20,6 @@ const TIMEOUT_MS = 1_200_000;
 const NPM = `script=$3; shift 4
 [ "$script" = nornicctl ] && exec nornicctl "$@"
 exec "${process.execPath}" "${ROOT}/dist/examples/\${script#example:}/main.js" --cities ${CITIES} "$@"`;
-const CLUSTER = `import(${JSON.stringify(path.join(ROOT, "tools/cluster.mjs"))}).then(async ({ runCluster }) => process.exit(await runCluster(${JSON.stringify(NORNICD)}, process.argv.slice(1))))`;
 
 const cwd = mkdtempSync(path.join(tmpdir(), "disk-accidents-"));
 const ports = await freePorts(8);
@@ -45,7 +44,7 @@ async function runCluster(line: string): Promise<string[]> {
     ...["--bolt-port", "0", "--http-port", httpPorts.slice(0, count).join()],
     ...["--cluster-port", clusterPorts.slice(0, count).join()],
   ];
-  const child = spawn(process.execPath, ["-e", CLUSTER, "--", ...args], {
+  const child = spawn(process.execPath, [LAUNCHER, "cluster", ...args], {
     cwd,
     // Four nodes share the machine with other tests, and the example does not retry a timeout.
     env: {

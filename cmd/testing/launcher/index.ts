@@ -1,5 +1,5 @@
 /**
- * Runs clusters on one machine, for `startTestServer`, `npm run cluster`, tests and benchmarks.
+ * Runs clusters on one machine, for `startTestServer`, the `cluster` command, tests and benchmarks.
  *
  * `topology.ts` derives the environment of a node from the cluster's topology. `server-process.ts`
  * spawns one process and waits for its `listening` line. `LocalCluster` combines the two, and keeps

@@ -81,6 +81,13 @@ export class LocalCluster {
    * @throws StartError if the process exits first
    */
   async launch(id: string, options: LaunchOptions = {}): Promise<Server> {
+    const server = await this.spawn(id, options).ready;
+    this.#running.set(id, server);
+    return server;
+  }
+
+  /** Starts a node's process without waiting for it. `running` does not list it. */
+  spawn(id: string, options: LaunchOptions = {}): ReturnType<typeof spawnServer> {
     const defaults = this.#options.process;
     mkdirSync(this.directory, { recursive: true });
     const spawned = spawnServer({
@@ -90,9 +97,7 @@ export class LocalCluster {
       environment: { ...this.environmentOf(id, options.topology), ...options.environment },
     });
     this.#processes.set(id, [...this.#processesOf(id), spawned]);
-    const server = await spawned.ready;
-    this.#running.set(id, server);
-    return server;
+    return spawned;
   }
 
   /** The nodes that have started and have not been stopped. A crashed node is still listed. */

@@ -14,6 +14,7 @@ export interface Listening {
   readonly event: "listening";
   readonly http: string;
   readonly bolt?: string | null;
+  readonly sql?: string | null;
   /** The cluster's id. Only test server nodes (`node-process.ts`) print it; nornicd does not. */
   readonly clusterId?: string;
 }
@@ -44,13 +45,16 @@ export interface ProcessOptions {
   readonly parseListening?: (line: string) => Listening | undefined;
 }
 
-export interface ServerProcess {
+export interface ProcessHandle {
   readonly process: ChildProcess;
   /** Resolves once the process has exited and its output has been read. */
   readonly exited: Promise<Exit>;
+  kill(signal: NodeJS.Signals): Promise<Exit>;
+}
+
+export interface ServerProcess extends ProcessHandle {
   /** Standard error so far. */
   log(): string;
-  kill(signal: NodeJS.Signals): Promise<Exit>;
 }
 
 /** A process that has reported that it is listening. */
@@ -120,4 +124,37 @@ export function spawnServer(
     exited.then((exit) => reject(new StartError(exit, output.trimEnd(), log)), reject);
   });
   return { ...handle, ready };
+}
+
+/**
+ * Starts any command in its own process group, so that a signal also reaches the program behind a
+ * wrapper such as `npm start`. Its output goes to `onLine`.
+ */
+export function spawnCommand(
+  [command, ...args]: readonly string[],
+  environment: Environment,
+  onLine: (line: string) => void,
+): ProcessHandle {
+  const detached = process.platform !== "win32";
+  const env = { ...process.env, ...environment };
+  const child = spawn(command as string, args, {
+    stdio: ["ignore", "pipe", "pipe"],
+    env,
+    detached,
+  });
+  for (const input of [child.stdout, child.stderr]) createInterface({ input }).on("line", onLine);
+  let isClosed = false;
+  const exited = once(child, "close").then(([code, signal]): Exit => {
+    isClosed = true;
+    return { code, signal };
+  });
+  const kill = (signal: NodeJS.Signals): Promise<Exit> => {
+    try {
+      if (!isClosed && child.pid) process.kill(detached ? -child.pid : child.pid, signal);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
+    }
+    return exited;
+  };
+  return { process: child, exited, kill };
 }

@@ -8,7 +8,7 @@ import { afterAll, expect, it } from "vitest";
 import { freePorts } from "../../../cmd/testing/launcher/free-ports.js";
 import { rowsOf } from "../../harness/cypher-server.js";
 import { httpRequest } from "../../harness/http-request.js";
-import { NORNICD, ROOT } from "../../harness/nornicd.js";
+import { LAUNCHER, ROOT } from "../../harness/nornicd.js";
 import { until } from "../../harness/until.js";
 import { scaled } from "../../support/lane-sampling.js";
 
@@ -24,8 +24,7 @@ const FREE = ["--http-port", "0", "--bolt-port", "0"];
 
 /** Starts the cluster launcher directly, without the preparation that `npm run` does. */
 function launch(args: readonly string[], environment: Record<string, string> = {}) {
-  const script = `import(${JSON.stringify(path.join(ROOT, "tools/cluster.mjs"))}).then(async ({ runCluster }) => process.exit(await runCluster(${JSON.stringify(NORNICD)}, process.argv.slice(1))))`;
-  const child = spawn(process.execPath, ["-e", script, "--", ...args], {
+  const child = spawn(process.execPath, [LAUNCHER, "cluster", ...args], {
     stdio: ["ignore", "pipe", "pipe"],
     env: { ...process.env, ...environment },
   });
@@ -35,12 +34,19 @@ function launch(args: readonly string[], environment: Record<string, string> = {
       out += text;
     });
   }
-  const exited = once(child, "exit").then(([code]) => code as number | null);
+  const exited = once(child, "close").then(([code]) => code as number | null);
   stops.push(async () => {
     child.kill("SIGTERM");
     await exited;
   });
   return { child, exited, out: () => out };
+}
+
+/** Runs a subcommand on the cluster in `dataDir`. */
+async function control(dataDir: string, ...args: string[]): Promise<string> {
+  const { exited, out } = launch(["--data-dir", dataDir, ...args]);
+  expect(await exited, out()).toBe(0);
+  return out();
 }
 
 const urls = (out: string) =>
@@ -85,6 +91,17 @@ it("the local cluster and a driver seeded with its leader survive a kill of that
   for (const id of ["before", "after"]) {
     expect((await httpRequest(`${node?.url}/nodes/${id}`)).status).toBe(200);
   }
+
+  const since = again.out().length;
+  const cut = await control(folder, "cut", "leader");
+  const isolated = nodes.find(({ id }) => cut.split(id).length === 3)?.id;
+  const successor = new RegExp(`^(?!${isolated})n\\d leader term`, "m");
+  await until("the others elect a leader", async () => successor.test(again.out().slice(since)));
+  expect((await control(folder, "status")).match(/ is cut$/gm)).toHaveLength(2);
+  expect(await control(folder, "heal")).toContain("the cluster is ready");
+  const second = launch(args);
+  expect(await second.exited).toBe(1);
+  expect(second.out()).toContain("a launcher already runs n1");
   again.child.kill("SIGTERM");
   expect(await again.exited).toBe(0);
 });
@@ -111,6 +128,7 @@ it("a fourth node joins the local cluster", async () => {
   const nodes = urls(fourth.out());
   expect(nodes.map(({ id }) => id)).toEqual(["n4"]);
   expect((await httpRequest(`${nodes[0]?.url}/nodes/joined`, "PUT", {})).status).toBe(201);
+  expect(await control(args[1], "restart", "n4")).toBe("restarted n4\nthe cluster is ready\n");
   for (const { child, exited } of [fourth, three]) {
     child.kill("SIGTERM");
     expect(await exited).toBe(0);
@@ -119,10 +137,8 @@ it("a fourth node joins the local cluster", async () => {
 
 it("the local pair fails over through its witness when the primary is killed", async () => {
   const ports = (await freePorts(3)).join(",");
-  const pair = launch([
-    ...["--mode", "ha_standby", "--data-dir", path.join(folder, "pair")],
-    ...[...FREE, "--cluster-port", ports],
-  ]);
+  const args = ["--data-dir", path.join(folder, "pair"), ...FREE, "--cluster-port", ports];
+  const pair = launch(args, { NORNICDB_CLUSTER_MODE: "ha_standby" });
   await until("n1 is primary", async () => /^n1 primary term/m.test(pair.out()));
   const [first, second] = urls(pair.out());
   const before = await until("a standby takes part", async () => {
@@ -150,6 +166,19 @@ it("a cluster that cannot start reports why and leaves no process", async () => 
   ]);
   expect(await clash.exited).toBe(1);
   expect(clash.out()).toContain("exited before it was listening");
+});
+
+it.each([
+  ["--help", 0, "cluster heal"],
+  ["--mode pair", 64, "--mode: expected one of"],
+  ["kil n1", 64, "neither a file nor"],
+  ["kill n1", 1, "no cluster is running"],
+  ["--mode standalone --http-port 0 -- no-such-program", 1, "ENOENT"],
+  ["--mode standalone --http-port 0 -- true", 1, "and keep running"],
+])("cluster %s exits with %i", async (args, code, text) => {
+  const { exited, out } = launch(["--data-dir", path.join(folder, "usage"), ...args.split(" ")]);
+  expect(await exited).toBe(code);
+  expect(out()).toContain(text);
 });
 
 it("two regions replicate their writes to each other", async () => {

@@ -1,0 +1,103 @@
+import { once } from "node:events";
+import { setTimeout as sleep } from "node:timers/promises";
+import { messageOf } from "../../../pkg/base/message-of.js";
+import { EXIT } from "../../exit-codes.js";
+import { findNodes, serveControl } from "./control.js";
+import { Display } from "./display.js";
+import { isReady, type NodeInfo, probe } from "./node-status.js";
+import type { Plan } from "./plan.js";
+import { Supervisor } from "./supervisor.js";
+
+const REFRESH_MS = 1_000;
+/** A program whose node has not responded after this many refreshes gets a hint. */
+const HINT_REFRESHES = 15;
+/** One Ctrl-C can arrive twice: from the terminal, and forwarded by npm. */
+const DUPLICATE_SIGNAL_MS = 1_000;
+const PROGRAM_HINT = "a program must open its node with { env: process.env } and keep running";
+
+/**
+ * Starts the nodes, shows their state until a signal arrives, and stops them.
+ * @returns the exit code
+ */
+export async function runCluster(plan: Plan): Promise<number> {
+  const { dataDir, nodes, topology } = plan;
+  const running = (await findNodes(dataDir)).find(({ id }) => nodes.some((one) => one.id === id));
+  if (running !== undefined)
+    throw new Error(
+      `a launcher already runs ${running.id} in ${dataDir}; stop it, or use --data-dir`,
+    );
+  const display = new Display();
+  const supervisor = new Supervisor(plan, (line) => display.print(line));
+  const stopControl = await serveControl(dataDir, supervisor);
+  const stop = stopSignal(() => void supervisor.close("SIGKILL"));
+  const count = `${nodes.length} ${nodes.length === 1 ? "node" : "nodes"}`;
+  display.print(`${count} in mode ${topology.mode}; data in ${dataDir}; Ctrl-C stops all`);
+  for (const { id } of nodes) {
+    const settings = Object.entries(supervisor.settingsOf(id)).map((pair) => pair.join("="));
+    display.print([`${id} settings:`, ...settings].join("\n  "));
+  }
+  let hasFailed = false;
+  try {
+    await Promise.race([supervisor.startAll(), once(stop, "abort")]);
+    await watch(supervisor, display, stop);
+  } catch (error) {
+    hasFailed = true;
+    display.print(messageOf(error));
+  }
+  stopControl();
+  display.removeTable();
+  await supervisor.close("SIGTERM");
+  display.print(hasFailed ? "the cluster could not start" : "all nodes are stopped");
+  return hasFailed ? EXIT.failed : EXIT.ok;
+}
+
+/** Aborts at the first signal. A later signal, or a crash of the launcher, calls `kill`. */
+function stopSignal(kill: () => void): AbortSignal {
+  const stop = new AbortController();
+  let firstMs: number | undefined;
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) {
+    process.on(signal, () => {
+      firstMs ??= performance.now();
+      stop.abort();
+      if (performance.now() - firstMs > DUPLICATE_SIGNAL_MS) kill();
+    });
+  }
+  process.on("exit", kill);
+  return stop.signal;
+}
+
+/** Shows the nodes until a stop is requested or all have crashed. */
+async function watch(supervisor: Supervisor, display: Display, stop: AbortSignal): Promise<void> {
+  if (stop.aborted) return;
+  for (const line of await addressLines(supervisor.list())) display.print(line);
+  const silent = new Set(supervisor.list().flatMap(({ id, port }) => (port ? [id] : [])));
+  let wasReady = false;
+  for (let refresh = 0; !stop.aborted; refresh += 1) {
+    const nodes = await Promise.all(supervisor.list().map(probe));
+    if (stop.aborted) return;
+    for (const { id, health, exit } of nodes) {
+      if (health !== undefined) silent.delete(id);
+      if (!silent.has(id)) continue;
+      if (exit !== undefined && supervisor.hasCrashed(id))
+        throw new Error(`${id} exited before it was listening (${exit}); ${PROGRAM_HINT}`);
+      if (refresh === HINT_REFRESHES) display.print(`${id} has no node yet; ${PROGRAM_HINT}`);
+    }
+    display.update(nodes);
+    if (!wasReady && nodes.every(isReady)) {
+      wasReady = true;
+      display.print("the cluster is ready");
+    }
+    if (nodes.every(({ id, exit }) => exit !== undefined && supervisor.hasCrashed(id))) return;
+    await sleep(REFRESH_MS, undefined, { signal: stop }).catch(() => {});
+  }
+}
+
+async function addressLines(nodes: readonly NodeInfo[]): Promise<string[]> {
+  const lines = nodes.flatMap(({ id, url, pid, bolt, sql }) =>
+    [url, `process ${pid}`, bolt, sql].flatMap((text) => (text ? [`${id} ${text}`] : [])),
+  );
+  // The environment or a configuration file can switch the console off.
+  const { url } = nodes[0]!;
+  const response = await fetch(`${url}/console/app.js`, { method: "HEAD" }).catch(() => undefined);
+  return [...(process.stdout.isTTY ? [] : lines), ...(response?.ok ? [`Console: ${url}/`] : [])];
+}

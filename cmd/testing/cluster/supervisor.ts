@@ -1,0 +1,155 @@
+import { closeSync, mkdirSync, openSync, readFileSync } from "node:fs";
+import path from "node:path";
+import { fileURLToPath } from "node:url";
+import { messageOf } from "../../../pkg/base/message-of.js";
+import { type Environment, LocalCluster, loopback } from "../launcher/index.js";
+import { type Listening, type ProcessHandle, spawnCommand } from "../launcher/server-process.js";
+import type { Controlled } from "./control.js";
+import { Links } from "./links.js";
+import type { NodeInfo } from "./node-status.js";
+import type { Plan, PlannedNode } from "./plan.js";
+
+/** A node that has not shut down after this time is killed. */
+const STOP_MS_MAX = 12_000;
+
+/** One start of a node. */
+interface Run {
+  readonly process: ProcessHandle;
+  listening?: Listening;
+  exit?: string;
+  /** The launcher has sent it a signal. */
+  isStopped?: boolean;
+}
+
+/** Owns the processes of a plan. It never restarts one by itself. */
+export class Supervisor implements Controlled {
+  readonly #plan: Plan;
+  readonly #print: (line: string) => void;
+  readonly #cluster: LocalCluster;
+  readonly #links: Links;
+  readonly #runs = new Map<string, Run>();
+  #isClosing = false;
+
+  constructor(plan: Plan, print: (line: string) => void) {
+    this.#plan = plan;
+    this.#print = print;
+    this.#links = new Links(plan.dataDir);
+    // A witness has no mode, and the other nodes get theirs from the topology.
+    const { NORNICDB_CLUSTER_MODE: _mode, ...inherited } = process.env;
+    this.#cluster = new LocalCluster({
+      topology: plan.topology,
+      addresses: new Map(plan.nodes.map(({ id, clusterPort }) => [id, loopback(clusterPort)])),
+      directory: plan.dataDir,
+      environment: (id) => this.#planned(id).environment,
+      process: {
+        program: fileURLToPath(new URL("../cmd/nornicd/main.js", import.meta.url)),
+        inherited,
+      },
+    });
+  }
+
+  settingsOf(id: string): Environment {
+    return this.#cluster.environmentOf(id);
+  }
+
+  list(): NodeInfo[] {
+    return this.#plan.nodes.map(({ id, region, clusterPort, url, environment }) => {
+      const { process: child, listening, exit } = this.#runs.get(id) ?? {};
+      return {
+        id,
+        region,
+        clusterPort,
+        url: listening?.http ?? url,
+        port: environment.PORT,
+        bolt: listening?.bolt ?? undefined,
+        sql: listening?.sql ?? undefined,
+        pid: child?.process.pid,
+        exit,
+      };
+    });
+  }
+
+  /** Whether the node has exited without a command of the launcher. */
+  hasCrashed(id: string): boolean {
+    const run = this.#runs.get(id);
+    return run?.exit !== undefined && !run.isStopped;
+  }
+
+  async startAll(): Promise<void> {
+    for (const { id } of this.#plan.nodes) this.#links.reset(id);
+    await Promise.all(this.#plan.nodes.map(({ id }) => this.#start(id)));
+  }
+
+  kill(id: string): Promise<void> {
+    return this.#stop(id, "SIGKILL");
+  }
+
+  async restart(id: string): Promise<void> {
+    const previous = this.#runs.get(id);
+    await this.#stop(id, "SIGTERM");
+    // Of two concurrent restarts, only the first starts a process.
+    if (!this.#isClosing && this.#runs.get(id) === previous) await this.#start(id);
+  }
+
+  async close(signal: NodeJS.Signals): Promise<void> {
+    this.#isClosing = true;
+    await Promise.all(this.#plan.nodes.map(({ id }) => this.#stop(id, signal)));
+  }
+
+  async #stop(id: string, signal: NodeJS.Signals): Promise<void> {
+    const run = this.#runs.get(id);
+    if (run === undefined || run.exit !== undefined) return;
+    run.isStopped = true;
+    const deadline = setTimeout(() => void run.process.kill("SIGKILL"), STOP_MS_MAX);
+    await Promise.allSettled([run.process.kill(signal)]);
+    clearTimeout(deadline);
+  }
+
+  /** Does not wait for the user's program, which may open its node only at its first request. */
+  async #start(id: string): Promise<void> {
+    const { command } = this.#planned(id);
+    if (command.length === 0) return this.#startServer(id);
+    const environment = { ...this.settingsOf(id), ...this.#links.environmentOf(id) };
+    this.#track(
+      id,
+      spawnCommand(command, environment, (line) => this.#print(`${id} | ${line}`)),
+    );
+  }
+
+  /** @throws Error with the end of the log if the server exits before it listens */
+  async #startServer(id: string): Promise<void> {
+    mkdirSync(this.#cluster.folder(id), { recursive: true });
+    const logFile = path.join(this.#cluster.folder(id), "nornicd.log");
+    const stderr = openSync(logFile, "a");
+    const spawned = this.#cluster.spawn(id, { stderr, environment: this.#links.environmentOf(id) });
+    closeSync(stderr);
+    const run = this.#track(id, spawned);
+    try {
+      run.listening = (await spawned.ready).listening;
+    } catch {
+      if (run.isStopped) return;
+      const tail = readFileSync(logFile, "utf8").trimEnd().split("\n").slice(-5).join("\n");
+      throw new Error(`${id} exited before it was listening; ${logFile} ends with:\n${tail}`);
+    }
+  }
+
+  #track(id: string, child: ProcessHandle): Run {
+    const run: Run = { process: child };
+    this.#runs.set(id, run);
+    child.exited.then(
+      ({ code, signal }) => {
+        run.exit = signal ?? `exit ${code}`;
+      },
+      (error: unknown) => {
+        run.exit = messageOf(error);
+      },
+    );
+    return run;
+  }
+
+  #planned(id: string): PlannedNode {
+    const node = this.#plan.nodes.find((one) => one.id === id);
+    if (node === undefined) throw new RangeError(`this launcher has no node ${id}`);
+    return node;
+  }
+}
