@@ -1,5 +1,7 @@
 // Installs the package in an empty directory under a given version of Node, and uses it there.
 // usage: try-package [--node VERSION[,VERSION…]] [--from file|git|clone[,…]] [--modes MODE[,…]]
+//                    [--tests FILTER] [--tutorial] [--frameworks]
+// The last two execute the tutorial and the recipes instead of the usual programs.
 // `git` and `clone` use the last commit; `clone` runs `npm start` and `npm test` in a fresh clone.
 import { spawn } from "node:child_process";
 import {
@@ -17,13 +19,14 @@ import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
-import { run } from "./programs.mjs";
+import { run, toolScript } from "./programs.mjs";
 import { tryConsole } from "./try-console.mjs";
 import { MODES, tryFrontEnd } from "./try-front-end.mjs";
 import { tryPrograms, tryTypes } from "./try-programs.mjs";
 import { tryReadme, tryReadmeOnThreeNodes } from "./try-readme.mjs";
 
 const SOURCES = ["file", "git", "clone"];
+const FRAMEWORKS = ["jest@30", "next@16", "react@19", "react-dom@19", "pm2@7"];
 const RUNNING = process.versions.node.split(".")[0];
 /** Warnings and errors that an installation must not print. */
 const INSTALL_PROBLEMS = /EBADENGINE|ERESOLVE|npm (error|ERR!)/;
@@ -46,12 +49,10 @@ export async function tryPackage(root, args) {
         const env = { ...environmentOf(version, scratch), ...compiled.env };
         const cwd = path.join(scratch, `app-${kind}-${version}`);
         mkdirSync(cwd);
-        if (kind === "clone") await tryClone(source, { cwd, env });
+        if (kind === "clone") await tryClone(source, options.tests, { cwd, env });
         else {
           install(source, compiled, { cwd, env });
-          // The declarations do not depend on the version of Node.
-          if (version === options.versions[0]) tryTypes(root, { cwd, env });
-          await tryInstalled(root, options.modes, { cwd, env });
+          await tryInstallation(root, options, version, { cwd, env });
         }
         process.stdout.write(`${versionsIn({ cwd, env })}, from ${kind}: ok\n`);
       }
@@ -65,12 +66,37 @@ export async function tryPackage(root, args) {
   }
 }
 
+async function tryInstallation(root, { pages, versions, modes }, version, inFolder) {
+  if (pages.length > 0) return tryPages(root, pages, inFolder);
+  // The declarations do not depend on the version of Node.
+  if (version === versions[0]) tryTypes(root, inFolder);
+  await tryInstalled(root, modes, inFolder);
+}
+
+/** A network namespace frees the pages' ports, and keeps the frameworks from calling home. */
+function tryPages(root, pages, { cwd, env }) {
+  if (pages.includes("frameworks"))
+    run("npm", ["install", "--no-audit", "--no-fund", "--ignore-scripts", ...FRAMEWORKS], {
+      cwd,
+      env,
+    });
+  const isolated = ["--map-root-user", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"];
+  const vitest = [toolScript(root, "vitest"), "run", "--config", "vitest.installed.config.ts"];
+  run("unshare", [...isolated, process.execPath, ...vitest, ...pages], {
+    cwd: root,
+    env: { ...env, INSTALLED_PROJECT: cwd, npm_config_update_notifier: "false" },
+    stdio: "inherit",
+  });
+}
+
 function readOptions(args) {
   const node = { type: "string", default: RUNNING };
   const from = { type: "string", default: SOURCES[0] };
   const modes = { type: "string", default: MODES.join() };
+  const tests = { type: "string", multiple: true, default: [] };
+  const pages = { tutorial: { type: "boolean" }, frameworks: { type: "boolean" } };
   try {
-    const { values } = parseArgs({ args, options: { node, from, modes } });
+    const { values } = parseArgs({ args, options: { node, from, modes, tests, ...pages } });
     const listOf = (name, known) => {
       const list = values[name].split(",");
       if (list.every((item) => known.includes(item))) return list;
@@ -78,6 +104,8 @@ function readOptions(args) {
     };
     return {
       versions: values.node.split(","),
+      pages: Object.keys(pages).filter((name) => values[name]),
+      tests: values.tests,
       sourceKinds: listOf("from", SOURCES),
       modes: listOf("modes", MODES),
     };
@@ -183,10 +211,10 @@ async function tryInstalled(root, modes, inFolder) {
   await tryServer(["npx", "--no-install", "nornicd"], root, inFolder);
 }
 
-async function tryClone(root, inFolder) {
+async function tryClone(root, tests, inFolder) {
   run("git", ["clone", "--quiet", root, "."], inFolder);
   await tryServer(["npm", "start", "--silent"], root, inFolder);
-  run("npm", ["test"], { ...inFolder, stdio: "inherit" });
+  run("npm", ["test", "--", ...tests], { ...inFolder, stdio: "inherit" });
 }
 
 /**

@@ -1,0 +1,11 @@
+import { defineConfig } from "vitest/config";
+
+/** The tests that `npm run package` runs against an installation, named by `INSTALLED_PROJECT`. */
+export default defineConfig({
+  test: {
+    include: ["test/installed/*.test.ts", "test/integration/tutorial-docs.test.ts"],
+    testTimeout: 600_000,
+    hookTimeout: 120_000,
+    fileParallelism: false,
+  },
+});
