@@ -2,6 +2,7 @@
 import { readdirSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import path from "node:path";
+import { SHORT_CHAOS } from "./chaos-sizes.mjs";
 
 /**
  * @typedef {object} Step
@@ -11,6 +12,7 @@ import path from "node:path";
  * @property {Record<string, string>} [environment]
  * @property {boolean} [isBackground] - does not depend on real time, so it can use the CPU time
  *   that other steps leave idle
+ * @property {boolean} [isExclusive] - measures real time, so it waits for the background steps
  */
 
 /** Tests of real servers spend about a third of their time waiting for timeouts. */
@@ -40,29 +42,60 @@ export const CHECK_STEPS = [
   { name: "package", command: "run package -- --node 20,26 --modes raft" },
 ];
 
+/** Instrumenting all tests takes longer than CI, so the short run measures only these packages. */
+const SHORT_COVERAGE = ["pkg/wal/", "pkg/config/"].flatMap((folder) => [
+  folder,
+  `--coverage.include=${folder}**/*.ts`,
+]);
+
 /**
- * No step runs in the background, because chaos tests measure failover times.
  * @param {string} root - the checkout
+ * @param {boolean} isFull - selects the long sizes; the steps are the same
  * @returns {Step[]}
  */
-export function releaseSteps(root) {
-  const chaos = readdirSync(path.join(root, "test/chaos"), { recursive: true })
-    .filter((file) => file.endsWith(".test.ts"))
-    .sort();
-  const environment = { TEST_SCALE: "full" };
+export function releaseSteps(root, isFull) {
+  const sized = (short, full) => (isFull ? full : short);
+  const installed = (name, args) => ({ name, command: `run package -- ${args}` });
+  const simulated = (name, command) => ({
+    name,
+    command: `run ${command} --count ${sized(10, 2000)}`,
+    isBackground: !isFull,
+  });
+  const atFullScale = (step) => ({
+    ...step,
+    environment: { TEST_SCALE: "full" },
+    isBackground: false,
+  });
   return [
-    ...LINT_AND_TESTS.map((step) => ({ ...step, environment, isBackground: false })),
-    { name: "package", command: "run package -- --node 20,22,24,26 --from file,git" },
-    { name: "clone", command: "run package -- --node 26 --from clone" },
-    { name: "coverage", command: "run coverage", flags: [] },
-    { name: "accidents", command: "run accidents -- --count 2000" },
-    { name: "operations", command: "run accidents -- --operations --count 2000" },
-    { name: "slowness", command: "run slowness -- --count 2000" },
-    { name: "schedules", command: "run schedules -- --count 25" },
-    ...chaos.map((file) => ({
-      name: `chaos/${file.slice(0, -".test.ts".length)}`,
-      command: "run chaos",
-      flags: [`test/chaos/${file}`],
-    })),
+    ...sized(CHECK_STEPS, [
+      ...LINT_AND_TESTS.map(atFullScale),
+      installed("package", "--node 20,22,24,26 --from file,git"),
+    ]),
+    installed("tutorial", "--node 24 --from file,git --tutorial"),
+    installed("frameworks", `--node ${sized("20", "20,22,24,26")} --frameworks`),
+    installed("clone", `--from clone ${sized("--node 22 --tests pkg/wal", "--node 26")}`),
+    { name: "coverage", command: "run coverage", flags: sized(SHORT_COVERAGE, []) },
+    simulated("accidents", "accidents --"),
+    simulated("operations", "accidents -- --operations"),
+    simulated("slowness", "slowness --"),
+    { name: "schedules", command: `run schedules -- --count ${sized(1, 25)}` },
+    ...chaosSteps(root, sized(SHORT_CHAOS, {})),
   ];
+}
+
+function chaosSteps(root, sizes) {
+  const names = readdirSync(path.join(root, "test/chaos"), { recursive: true })
+    .flatMap((file) => /^(.*)\.test\.ts$/.exec(file)?.[1] ?? [])
+    .sort();
+  return names.map((name) => {
+    const { only, ...counts } = sizes[name] ?? {};
+    const variables = Object.entries(counts).map(([key, count]) => [`CHAOS_${key}`, `${count}`]);
+    return {
+      name: `chaos/${name}`,
+      command: "run chaos",
+      flags: [`test/chaos/${name}.test.ts`, ...(only ? ["-t", only] : [])],
+      environment: Object.fromEntries(variables),
+      isExclusive: true,
+    };
+  });
 }

@@ -52,12 +52,14 @@ export async function check(all, args, { root, results }) {
   const foreground = steps.filter((step) => !step.isBackground || steps.length === 1);
   const background = steps.filter((step) => !foreground.includes(step));
   const outcomes = new Map();
-  await Promise.all(
-    [foreground, background].map(async (queue) => {
-      for (const step of queue)
-        outcomes.set(step, await outcomeOf({ ...step, isBackground: queue === background }, run));
-    }),
-  );
+  const backgroundDone = (async () => {
+    for (const step of background) outcomes.set(step, await outcomeOf(step, run));
+  })();
+  for (const step of foreground) {
+    if (step.isExclusive) await backgroundDone;
+    outcomes.set(step, await outcomeOf({ ...step, isBackground: false }, run));
+  }
+  await backgroundDone;
   print(`\nFinished after ${secondsSince(startMs)} s. The time of each file is in ${results}.`);
   return summarize(steps.map((step) => outcomes.get(step)));
 }
@@ -119,7 +121,10 @@ async function runStep({ name, command, flags, environment, isBackground }, root
   const [status] = await once(child, "exit");
   if (isBackground) process.stdout.write(readFileSync(output));
   const tests = readJson(report);
-  const counts = countTests(tests, status);
+  // vitest succeeds if a pattern selects no test, as it would after a test is renamed.
+  const isEmpty = flags?.includes("-t") && status === 0 && tests?.numPassedTests === 0;
+  if (isEmpty) print(`${name}: its pattern selects no test that can run here`);
+  const counts = countTests(tests, isEmpty ? 1 : status);
   const summary = `${label}: ${counts.failed === 0 ? "ok" : "failed"} after ${secondsSince(startMs)} s`;
   return { ...counts, summary, failures: failedTests(tests, root) };
 }

@@ -67,3 +67,17 @@ it("the lanes name only files that exist", () => {
   const files = [...LONGEST, ...QUICK_INTEGRATION, ...QUICK_SIMULATIONS, ...SLOW_UNITS];
   expect(files.filter((file) => !existsSync(path.join(ROOT, file)))).toEqual([]);
 });
+
+it("the short release check has every step, and sets only sizes that the chaos tests read", async () => {
+  const { releaseSteps } = await import(path.join(ROOT, "tools/check-steps.mjs"));
+  const { SHORT_CHAOS } = await import(path.join(ROOT, "tools/chaos-sizes.mjs"));
+  const names = (isFull: boolean) => releaseSteps(ROOT, isFull).map(({ name }) => name);
+  expect(names(false)).toEqual(names(true));
+  for (const [name, { only: _only, ...sizes }] of Object.entries(SHORT_CHAOS)) {
+    const source = readFileSync(path.join(ROOT, `test/chaos/${name}.test.ts`), "utf8");
+    expect(
+      Object.keys(sizes).filter((key) => !source.includes(`CHAOS_${key} `)),
+      name,
+    ).toEqual([]);
+  }
+});

@@ -10,6 +10,9 @@ import { SoakClients } from "./support/soak-clients.js";
 const MINUTES = Number(process.env.CHAOS_MINUTES ?? 30);
 const NODES = Number(process.env.CHAOS_NODES ?? 3);
 const CLIENTS = Number(process.env.CHAOS_CLIENTS ?? 64);
+const WARM_UP_WRITES = Number(
+  process.env.CHAOS_WARM_UP_WRITES ?? STORAGE_LIMITS.rememberedRequestsMax,
+);
 const DURATION_MS = MINUTES * 60_000;
 const SAMPLE_MS = 2_000;
 const SAMPLES_PER_FAULT = 10;
@@ -40,7 +43,7 @@ const peaks = Object.entries(RESOURCES).map(([name, read]) => ({ name, read, thi
 
 /** Memory and disk grow until the idempotency cache and the change stream retain their maximum. */
 async function fillRetention(clients: SoakClients): Promise<void> {
-  while (clients.writes <= STORAGE_LIMITS.rememberedRequestsMax && clients.problems.length === 0) {
+  while (clients.writes <= WARM_UP_WRITES && clients.problems.length === 0) {
     await sleep(SAMPLE_MS);
   }
 }
