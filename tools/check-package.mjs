@@ -5,6 +5,7 @@ import path from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { publint } from "publint";
 import { formatMessage } from "publint/utils";
+import { staleApiPages } from "./api-pages.mjs";
 import { brokenLinks } from "./broken-links.mjs";
 import { exampleErrors } from "./manual-examples.mjs";
 import { npmCommand } from "./programs.mjs";
@@ -33,6 +34,8 @@ for (const file of files) {
 
 const read = (file) => readFileSync(path.join(root, file), "utf8");
 problems.push(...brokenLinks(files, read), ...exampleErrors(root, files, read));
+
+problems.push(...staleApiPages(root).map((file) => `${file} is out of date: run npm run api`));
 
 /** The files of one `exports` entry, under all its conditions. */
 const filesOf = (entry) =>

@@ -12,12 +12,14 @@ const OPTIONS = {
   noEmit: true,
 };
 const FENCED_BLOCK = /^ *```(\w*)\n(.*?)^ *```/gms;
-/** The generated reference shows signatures, which are not programs. */
+/** The generated reference marks its signatures, which are not programs, as `typescript`. */
 const GENERATED = "docs/reference/api/";
 
 /** The README says that its JavaScript programs are valid TypeScript too. */
 const isTypeScript = (page, language) =>
-  language === "ts" || language === "typescript" || (page === "README.md" && language === "js");
+  language === "ts" ||
+  (language === "typescript" && !page.startsWith(GENERATED)) ||
+  (page === "README.md" && language === "js");
 
 function examplesOf(page, markdown) {
   return [...markdown.matchAll(FENCED_BLOCK)]
@@ -37,7 +39,7 @@ function examplesOf(page, markdown) {
  * @returns {string[]} one line per error, with its position in the page
  */
 export function exampleErrors(root, files, read) {
-  const pages = files.filter((file) => file.endsWith(".md") && !file.startsWith(GENERATED));
+  const pages = files.filter((file) => file.endsWith(".md"));
   // The names are inside the package, so that an example can import it by name.
   const examples = new Map(
     pages

@@ -68,7 +68,7 @@ export interface ErrorDetails {
    * not evaluated.
    */
   readonly replayed?: true | undefined;
-  /** Internal: why the leader's write gate refused the write. The transaction layer handles it. */
+  /** @deprecated Internal: why the leader's write gate refused the write. The transaction layer handles it. */
   readonly verdict?: string | undefined;
 }
 

@@ -43,7 +43,7 @@ export interface WriteOptions extends ApplyOptions {
    * never forwarded, so it cannot follow a write of a later leader.
    */
   readonly term?: number | undefined;
-  /** Internal: the transaction layer's locks and read set, which the leader checks. It is not logged. */
+  /** @deprecated Internal: the transaction layer's locks and read set, which the leader checks. It is not logged. */
   readonly claim?: JsonValue | undefined;
 }
 
@@ -54,7 +54,7 @@ export type ReadLevel = (typeof READ_LEVELS)[number];
 export interface Bookmark extends Position {
   /** A read is rejected if this node has another entry at that position. */
   readonly timeline?: string | undefined;
-  /** Internal: the client's earlier bookmarks, which are checked but not waited for. */
+  /** @deprecated Internal: the client's earlier bookmarks, which are checked but not waited for. */
   readonly others?: readonly Bookmark[] | undefined;
 }
 
@@ -71,9 +71,9 @@ export interface ReadOptions extends ApplyOptions {
    * for uncommitted writes of that key.
    */
   readonly key?: string | undefined;
-  /** Internal: the read has no `key`, and need not be ordered after any unacknowledged write. */
+  /** @deprecated Internal: the read has no `key`, and need not be ordered after any unacknowledged write. */
   readonly ignoresUncommitted?: boolean | undefined;
-  /** Internal: the read also waits for every write that was acknowledged through this node. */
+  /** @deprecated Internal: the read also waits for every write that was acknowledged through this node. */
   readonly seesOwnWrites?: boolean | undefined;
 }
 

@@ -57,7 +57,10 @@ export interface RegionStorageOptions extends Omit<SqliteStorageOptions, "thread
    * every node of every region. Requires `threads: "single"`: functions cannot cross threads.
    */
   readonly resolver?: Resolver | undefined;
-  /** Replaces the CRDT merge rules, for fault injection in tests. Requires `threads: "single"`. */
+  /**
+   * Replaces the CRDT merge rules, for fault injection in tests. Requires `threads: "single"`.
+   * @deprecated Internal.
+   */
   readonly rules?: RegionRules | undefined;
 }
 

@@ -39,6 +39,16 @@ type Arguments = NodeArguments & Pick<OpenGraphOptions, "bolt">;
  * Opens a graph in this process. A cluster may not have a leader yet when it resolves; see `ready`.
  * @throws ConfigError for invalid settings; ReplicationError or StateMachineError if the data
  * directory is in use or unreadable
+ * @example
+ * ```ts
+ * import { openGraph } from "nornic-replication";
+ *
+ * const graph = await openGraph({ env: process.env });
+ * await graph.ready();
+ * await graph.put("ada", { labels: ["Person"], properties: { name: "Ada" } });
+ * console.log((await graph.query("MATCH (p:Person) RETURN p.name AS name")).records);
+ * await graph.close();
+ * ```
  */
 export function openGraph(source: NodeSource<Options>, options?: Options): Promise<Graph>;
 // A separate signature, so that a path which may be undefined does not compile.

@@ -111,7 +111,7 @@ const PAGE_OPTIONS = operationOptions<SalvagePageOptions>({ after: ANY, limit: A
  * primary) act on this node; the other operations act on the primary and all its standbys.
  */
 export class HaStandbyReplicator extends ClusterReplicator<"ha_standby"> {
-  /** Do not call directly; `createReplicator` creates the instance. */
+  /** @deprecated Internal: `createReplicator` creates the instance. */
   constructor(deps: ReplicatorDeps) {
     super("ha_standby", deps);
   }

@@ -107,7 +107,7 @@ const PAGE_MAX = 1_000;
 export class MultiRegionReplicator extends RaftGroupReplicator<"multi_region"> {
   readonly #deps: MultiRegionDeps;
 
-  /** Do not call directly; `createReplicator` creates the instance. */
+  /** @deprecated Internal: `createReplicator` creates the instance. */
   constructor(deps: MultiRegionDeps) {
     super("multi_region", deps);
     this.#deps = deps;

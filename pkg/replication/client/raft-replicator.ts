@@ -96,7 +96,7 @@ export abstract class RaftGroupReplicator<
 
 /** Mode `raft`: a write is acknowledged once a majority of the voters has it on disk. */
 export class RaftReplicator extends RaftGroupReplicator<"raft"> {
-  /** Do not call directly; `createReplicator` creates the instance. */
+  /** @deprecated Internal: `createReplicator` creates the instance. */
   constructor(deps: ReplicatorDeps) {
     super("raft", deps);
   }

@@ -120,7 +120,7 @@ type NodeResponse = PositionResponse | Health | JsonValue;
  * matches responses to requests and enforces timeouts.
  */
 export class ReplicatorClient implements Replicator {
-  /** Requests between the servers of a cluster. Not part of the stable interface. */
+  /** @deprecated Internal: requests between the servers of a cluster. */
   readonly memberCalls = new MemberCalls(async (call) => {
     if (this.#deps.mode === "standalone") return [];
     // The node reports the members that time out, so it must not be interrupted before that.
@@ -148,6 +148,7 @@ export class ReplicatorClient implements Replicator {
   /** Number of calls waiting for startup. */
   #awaitingStart = 0;
 
+  /** @deprecated Internal: `createReplicator` creates the instance. */
   constructor(deps: ClientDeps) {
     this.#deps = deps;
     this.logger = deps.logger ?? silentLogger;
@@ -353,7 +354,7 @@ export class ReplicatorClient implements Replicator {
     return this.#cachedTimestamp.text;
   }
 
-  /** Internal: the last write that was acknowledged through this node. */
+  /** @deprecated Internal: the last write that was acknowledged through this node. */
   get lastAcknowledged(): Position {
     return this.#pending.lastAcknowledged;
   }
