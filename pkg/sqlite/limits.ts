@@ -44,6 +44,9 @@ export const SQLITE_LIMITS = {
   groupWritesMax: 256,
   groupBytesMax: MIB / 8,
   groupMsMax: 50,
+  /** How long a group waits for the callers of the last one, if both have this many writes together. */
+  gatherMs: 3,
+  gatheredWritesMin: 16,
   ungroupedMs: 1_000,
   displacedRetriesMax: 8,
   /** A write that has run this long is not forwarded to the next leader. */

@@ -53,6 +53,9 @@ export class ExecutionGate implements WriteGate {
   #isLockTurn = false;
   /** A refused write displaces the rest of its group, so writes then go one by one for a while. */
   #ungroupedUntilMs = 0;
+  /** The last group left writes in the queue, so the next has no reason to wait. */
+  #isBacklogged = false;
+  #gathering: Cancel | undefined;
   #lockCheck: Cancel | undefined;
   #drained: Deferred | undefined;
 
@@ -93,6 +96,7 @@ export class ExecutionGate implements WriteGate {
       this.#appendUnexecuted(writes);
       return;
     }
+    this.#endGathering();
     const nowMs = clock.monotonicMs();
     for (const write of writes) {
       const claim = write.claim as WriteClaim | undefined;
@@ -141,7 +145,7 @@ export class ExecutionGate implements WriteGate {
       this.#isLockTurn = false;
       this.#lock.grant();
       this.#scheduleLockCheck();
-    } else {
+    } else if (this.#gathering === undefined) {
       this.#isLockTurn = true;
       this.#execute(this.#takeGroup());
     }
@@ -243,6 +247,25 @@ export class ExecutionGate implements WriteGate {
     });
   }
 
+  /**
+   * Callers that are divided between two groups would alternate forever, with twice the commits. The
+   * queued writes therefore wait briefly for the next writes of those that were just answered.
+   */
+  #gather(answered: number): void {
+    const { gatherMs, gatheredWritesMin, groupWritesMax } = SQLITE_LIMITS;
+    const total = answered + this.#queue.length;
+    if (total === answered || total < gatheredWritesMin || total > groupWritesMax) return;
+    this.#gathering ??= this.#deps.timers.after(gatherMs, () => {
+      this.#endGathering();
+      this.stepped();
+    });
+  }
+
+  #endGathering(): void {
+    this.#gathering?.();
+    this.#gathering = undefined;
+  }
+
   #takeGroup(): Queued[] {
     const isGrouped = this.#deps.clock.monotonicMs() >= this.#ungroupedUntilMs;
     const countMax = isGrouped ? SQLITE_LIMITS.groupWritesMax : 1;
@@ -251,6 +274,7 @@ export class ExecutionGate implements WriteGate {
       bytes += write.payload.length;
       return at === countMax || bytes > SQLITE_LIMITS.groupBytesMax || write.kind !== undefined;
     });
+    this.#isBacklogged = end >= 0;
     return this.#queue.splice(0, end < 0 ? countMax : Math.max(1, end));
   }
 
@@ -279,6 +303,7 @@ export class ExecutionGate implements WriteGate {
           const executed = unpackEntries(entries);
           const logged = writes.slice(0, executed.length - parts);
           this.#queue.unshift(...group.slice(logged.length));
+          this.#isBacklogged ||= logged.length < group.length;
           logged.splice(-1, 0, ...new Array<GatedWrite>(parts).fill(PART));
           this.#appendGroup(logged, executed);
         },
@@ -306,6 +331,7 @@ export class ExecutionGate implements WriteGate {
     this.#inFlight = group;
     const observe = (outcome: WriteResult): void => {
       group.unanswered -= 1;
+      if (group.unanswered === 0 && !this.#isBacklogged) this.#gather(writes.length);
       if ("refused" in outcome) void Promise.resolve().then(() => this.stepped());
       else if (!outcome.result.ok && outcome.result.message === DISPLACED.message)
         this.#ungroupedUntilMs = clock.monotonicMs() + SQLITE_LIMITS.ungroupedMs;
