@@ -125,7 +125,7 @@ it("logs a function whose statements exceed the size of an entry", async () => {
   const fill = vi.fn((tx: Transaction) =>
     blobs.map((blob) => tx.execute("INSERT INTO t (v) VALUES (?)", [blob]).lastInsertRowid),
   );
-  const db = await open({ dataDir: scratchDirectory(), migrations, transactions: { fill } });
+  const { db } = await followerOf({ fill });
   const watch = db.watch({ read: () => null });
   await watch.next();
   const call = () => db.transaction("fill", undefined, { ...PATIENT, requestId: "once" });
