@@ -8,6 +8,7 @@ import { spawnServer } from "../../../cmd/testing/launcher/index.js";
 import { loadConfig } from "../../../pkg/config/load.js";
 import { issueCertificate, makeAuthority } from "../../harness/certificates.js";
 import { NORNICD } from "../../harness/nornicd.js";
+import { requires } from "../../harness/prerequisites.js";
 import { until } from "../../harness/until.js";
 import { scratchDirectory } from "../../support/sqlite/cluster.js";
 import { execute, pipeline, rawSocket } from "../../support/sqlite/hrana.js";
@@ -55,8 +56,9 @@ it("refuses to serve other machines without authentication", () => {
   );
 });
 
-it.runIf(process.platform === "linux")(
+it(
   "serves beside an endless query, and ends it with its client or its node",
+  requires("linux"),
   async () => {
     const server = spawnServer({
       program: NORNICD,
