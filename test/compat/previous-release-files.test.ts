@@ -87,6 +87,8 @@ interface Difference {
   readonly old: Outcome;
   readonly now: Outcome;
   readonly options: ImportOptions;
+  /** The two plans give a column different types. */
+  readonly isRetyped: boolean;
 }
 
 /** The label or type, the name and the type of each property. */
@@ -105,7 +107,9 @@ function changesType(before: readonly string[], after: readonly string[]): boole
 
 /** Each has a line in the upgrade notes. Empty this list after a release. */
 const INTENDED: Readonly<Record<string, (difference: Difference) => boolean>> = {
-  "a column is read as its stored type": ({ before, old }) => changesType(before, old.content),
+  "a column is read as its stored type": ({ before, old, now, isRetyped }) =>
+    changesType(before, old.content) ||
+    (isRetyped && before.length > 0 && !changesType(before, now.content)),
   "a stored type resolves or precedes another error": ({ before, old, now }) =>
     before.length > 0 &&
     old.error !== "" &&
@@ -125,10 +129,15 @@ async function clear(): Promise<void> {
 /** @returns false after an intended difference, from which on the stores cannot be compared */
 async function agree(source: ImportSource, options: ImportOptions, context: string) {
   const before = await graphContent(previous);
-  const old = await outcomeOf(previous, source, options);
-  const now = await outcomeOf(current, source, options);
+  const plans: unknown[] = [];
+  const planned: ImportOptions = { ...options, onPlan: ({ columns }) => void plans.push(columns) };
+  const old = await outcomeOf(previous, source, planned);
+  const now = await outcomeOf(current, source, planned);
+  const isRetyped = plans.length === 2 && !isDeepStrictEqual(plans[0], plans[1]);
   if (isDeepStrictEqual(now, old)) return true;
-  if (!Object.values(INTENDED).some((explains) => explains({ before, old, now, options })))
+  if (
+    !Object.values(INTENDED).some((explains) => explains({ before, old, now, options, isRetyped }))
+  )
     expect(now, JSON.stringify({ context, options, before })).toEqual(old);
   return false;
 }

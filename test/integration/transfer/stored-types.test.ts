@@ -61,6 +61,7 @@ it.each([
   ["CREATE (:P {id: 1})", "id\n2\nA7\n", BY_ID, "CREATE (:P {id: 2}), (:P {id: 'A7'})"],
   [withValue("1"), "id:ID,:LABEL,v\n2,P,5\n", "f.csv", "CREATE (:P {id: 2, v: 5})"],
   [withValue("1"), "id,v\n1,02\n", `${BY_ID} --column v=string`, "MATCH (p) SET p.v = '02'"],
+  [withValue("1.234"), "id;v\n1;1.234\n", `${BY_ID} --decimal ,`, "MATCH (p) SET p.v = 1234.0"],
   [withValue("'x'"), "id,v:int\n1,2\n", BY_ID, "MATCH (p) SET p.v = 2"],
   [
     "CREATE (:P {id: 1, v: 1}), (:P {id: 2, v: '1'}), (:P {id: 3, v: 1.0})",
@@ -69,7 +70,7 @@ it.each([
     "MATCH (p) SET p.v = [0, 5, '5', 5.0][p.id]",
   ],
   [
-    "UNWIND range(1, 1100) AS id CREATE (:P {id: id, v: CASE id WHEN 1100 THEN '01' END})",
+    "UNWIND range(1, 150) AS id CREATE (:P {id: id, v: CASE id WHEN 150 THEN '01' END})",
     "id,v\n1,5\n",
     BY_ID,
     "MATCH (p {id: 1}) SET p.v = '5'",

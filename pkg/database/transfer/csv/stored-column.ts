@@ -82,7 +82,9 @@ export class StoredColumn {
     const { key, style } = this.#options;
     const old = ownValue(stored, key);
     let result = value;
-    if (old !== null && exportedText(old) === text) result = old;
+    // An export has decimal points. With a decimal comma, 1.234 is another number.
+    const mayBeExport = style.decimal !== "," || this.#others.length > 0;
+    if (old !== null && mayBeExport && exportedText(old) === text) result = old;
     else if (old !== null && !this.#isMarker(text)) result = readLike(text, old, style) ?? value;
     if (result === undefined) throw new RecordError(this.#problem(text));
     if (result === null) delete target[key];

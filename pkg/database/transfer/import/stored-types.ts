@@ -8,7 +8,7 @@ import type { ImportRun } from "./import-run.js";
 export type Examples = ReadonlyMap<string, readonly JsonValue[]>;
 
 /** Reading the whole label would make a small import as expensive as the store is large. */
-const SAMPLE_ENTITIES = 1_000;
+const SAMPLE_ENTITIES = 100;
 
 /**
  * Strings that resemble numbers have an example of their own, because they make a number ambiguous.
