@@ -101,6 +101,24 @@ describe("VF-6 up to ten records are repaired individually, more by a snapshot",
     await expectEqual(simulation);
   });
 
+  test("a snapshot waits for its marker only while the node applies entries", async () => {
+    const options = { seed: 1, nodes: 1, intervalMs: 3_600_000 };
+    const simulation = await VerificationSimulation.make(options);
+    const outcomes: boolean[] = [];
+    simulation.node("n1").verification.acceptSnapshot({
+      index: 1_000 as never,
+      chunks: () => expect.unreachable(),
+      done: async (used) => void outcomes.push(used),
+    });
+    for (const id of ["a", "b", "c", "d"]) {
+      simulation.write([{ op: "put_node", id }]);
+      await simulation.time.advance(10_000);
+    }
+    expect(outcomes).toEqual([]);
+    await simulation.time.advance(30_000);
+    expect(outcomes).toEqual([false]);
+  });
+
   test("VF-5 periodic rounds find and repair a difference within ten intervals", async () => {
     const simulation = await VerificationSimulation.make({ seed: 6, nodes: 3, intervalMs: 1_000 });
     simulation.load(2_000);

@@ -31,6 +31,8 @@ export class HaSnapshots extends SnapshotTransfers {
   readonly #host: HaSnapshotsHost;
   /** The full sync in flight, if any. */
   #fetching: { readonly from: NodeId; readonly epoch: Term } | undefined;
+  /** The last snapshot that arrived without a request, and was presumed to be for a repair. */
+  #unrequested: ReceivedSnapshot | undefined;
 
   constructor(deps: HaSnapshotsDeps, host: HaSnapshotsHost) {
     super(deps, host);
@@ -50,6 +52,8 @@ export class HaSnapshots extends SnapshotTransfers {
   async fetch(from: NodeId, epoch: Term, minIndex: LogIndex): Promise<void> {
     const fetching = { from, epoch };
     this.#fetching = fetching;
+    if (this.#unrequested !== undefined) await this.#reclaim(this.#unrequested, epoch);
+    if (this.#fetching !== fetching) return;
     const connection = this.#host.connection(from);
     const message = { type: MessageType.fullSync, payload: { epoch, min_index: minIndex } };
     const options = { timeoutMs: FULL_SYNC_MS_MAX, priority: "normal" as const };
@@ -57,6 +61,18 @@ export class HaSnapshots extends SnapshotTransfers {
     if (this.#fetching !== fetching) return;
     this.#fetching = undefined;
     this.#host.input({ kind: "copy_failed", from, epoch });
+  }
+
+  /** A transfer that began before this node restarted can end between two of its requests. */
+  async #reclaim(snapshot: ReceivedSnapshot, epoch: Term): Promise<void> {
+    this.#unrequested = undefined;
+    if (!this.#host.withdrawFromRepair()) return;
+    // Let the core finish the step that requested the snapshot.
+    await Promise.resolve();
+    const { term, position } = snapshot.offer;
+    const isFromPrimary = snapshot.from === this.#fetching?.from && term === epoch;
+    if (isFromPrimary && position.index >= this.#deps.log.last.index) this.onReceived(snapshot);
+    else await this.ended(snapshot, false);
   }
 
   /**
@@ -91,8 +107,8 @@ export class HaSnapshots extends SnapshotTransfers {
       this.#host.input({ kind: "copy_received", from, epoch, position });
       return;
     }
-    // Discard a snapshot that nothing waits for, such as one requested before a restart.
-    if (!this.offerForRepair(snapshot)) void this.ended(snapshot, false);
+    if (this.offerForRepair(snapshot)) this.#unrequested = snapshot;
+    else void this.ended(snapshot, false);
   }
 
   install(position: Position): Promise<void> {

@@ -43,6 +43,8 @@ export interface SnapshotTransfersHost<I> {
   fail(error: unknown): void;
   /** @returns true if replica verification takes ownership of the snapshot to repair this node */
   offerForRepair(snapshot: IncomingSnapshot): boolean;
+  /** @returns true if replica verification has not used that snapshot, and gives it back */
+  withdrawFromRepair(): boolean;
   onNoSpace(shortage: string): void;
 }
 

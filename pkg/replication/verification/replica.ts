@@ -110,6 +110,7 @@ export class Replica {
   readonly #outgoing = new Set<LogIndex>();
   #shortage: string | undefined;
   #incoming: IncomingSnapshot | undefined;
+  #cancelDiscard: Cancel | undefined;
   #arrival: Deferred<void> | undefined;
   /** VF-21: the unresolved difference that the leader last reported. */
   unresolved: Divergence | undefined;
@@ -517,7 +518,26 @@ export class Replica {
     void this.#discardIncoming();
     this.#incoming = snapshot;
     this.#arrival?.resolve();
+    this.#discardIncomingIfStalled();
     return true;
+  }
+
+  /** @returns whether the accepted snapshot was still waiting; the caller then owns it again */
+  withdrawSnapshot(): boolean {
+    const wasWaiting = this.#incoming !== undefined;
+    this.#incoming = undefined;
+    return wasWaiting;
+  }
+
+  /** A waiting snapshot blocks other transfers, and this node may need one to reach the marker. */
+  #discardIncomingIfStalled(): void {
+    const { host, timers } = this.#deps;
+    const applied = host.applied();
+    this.#cancelDiscard?.();
+    this.#cancelDiscard = timers.after(VERIFY_LIMITS.idleMsMax, () => {
+      if (host.applied() === applied) void this.#discardIncoming();
+      else if (this.#incoming !== undefined) this.#discardIncomingIfStalled();
+    });
   }
 
   /** Records why an offered snapshot was refused, for the repair that waits for it. */
@@ -587,6 +607,7 @@ export class Replica {
     for (const { reached } of this.#waiting) reached.resolve();
     await this.#barrier;
     this.#idle?.();
+    this.#cancelDiscard?.();
     await this.#discardIncoming();
   }
 

@@ -174,6 +174,10 @@ export class Verification {
     return this.#replica.acceptSnapshot(snapshot);
   }
 
+  withdrawSnapshot(): boolean {
+    return this.#replica.withdrawSnapshot();
+  }
+
   onNoSpace(shortage: string): void {
     this.#replica.onNoSpace(shortage);
   }

@@ -25,6 +25,7 @@ it.each([
   ["raft", "command: member add", 1],
   ["raft", "fault: remove member", 14],
   ["pair-witness", "command: correct a setting", 3],
+  ["pair-witness", "event: snapshot_resumed", 1383],
   ["regions", "command: region readmit", 2],
   ["regions", "event: region_removed", 1099],
 ] as const)("%s recovers in a run with the %s", async (name, tag, first) => {

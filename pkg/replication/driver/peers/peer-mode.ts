@@ -525,6 +525,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
       connection: (id) => this.connection(id),
       onNoSpace: (shortage) => this.verification.onNoSpace(shortage),
       offerForRepair: (snapshot) => this.verification.acceptSnapshot(snapshot),
+      withdrawFromRepair: () => this.verification.withdrawSnapshot(),
     };
   }
 
