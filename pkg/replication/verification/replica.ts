@@ -108,6 +108,7 @@ export class Replica {
   #progress: { readonly index: LogIndex; state: VerifyAnswers["progress"] } | undefined;
   /** The marker indexes of the snapshots that are being sent or wait to be sent. */
   readonly #outgoing = new Set<LogIndex>();
+  #failure: { readonly index: LogIndex; readonly reason: string } | undefined;
   #shortage: string | undefined;
   #incoming: IncomingSnapshot | undefined;
   #cancelDiscard: Cancel | undefined;
@@ -276,7 +277,8 @@ export class Replica {
       this.#activeQueries += 1;
       const result = (await this.#evaluate(index, query)) as VerifyAnswers[Kind];
       const applied = host.applied();
-      return { status: "ready", applied, quarantined: this.isUnfit, result };
+      const failure = this.#failure?.index === index && { failure: this.#failure.reason };
+      return { status: "ready", applied, quarantined: this.isUnfit, result, ...failure };
     } catch (error) {
       return { status: "unknown", reason: messageOf(error) };
     } finally {
@@ -390,6 +392,7 @@ export class Replica {
         : await this.#installSnapshot(marker.source, index);
     const fields = { index, durationMs: Math.round(clock.monotonicMs() - startMs) };
     if (problem !== null) {
+      this.#failure = { index, reason: problem };
       const text = `[verification] The ${how} failed`;
       logger.log("warn", "replica_not_repaired", text, { ...fields, reason: problem });
       return false;

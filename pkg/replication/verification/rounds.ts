@@ -222,11 +222,11 @@ export class Rounds {
       throw conflict("no other node is known to have correct data", hint);
     }
     const index = await this.#host.mark({ action: "sync", node, source });
-    const isDone = await this.#awaitRepair(node, index);
+    const { isDone, failure } = await this.#awaitRepair(node, index);
     this.#ends = nodes.flatMap(({ id, status }) => (status === "unknown" ? [] : [[id, false]]));
     await this.finish();
     if (isDone) return index;
-    throw notInstalled(node);
+    throw notInstalled(node, failure);
   }
 
   /**
@@ -266,7 +266,8 @@ export class Rounds {
     const replaced = differing.filter((id) => id !== self);
     for (const node of replaced) {
       const marker = await this.#host.mark({ action: "sync", node, source, chosen: true });
-      if (!(await this.#awaitRepair(node, marker))) throw notInstalled(nameOf(node));
+      const { isDone, failure } = await this.#awaitRepair(node, marker);
+      if (!isDone) throw notInstalled(nameOf(node), failure);
     }
     return { replaced, leaderDiffers: differing.includes(self) };
   }
@@ -314,17 +315,21 @@ export class Rounds {
    * replace those snapshots.
    * @returns whether the replica reported success
    */
-  async #awaitRepair(node: NodeId, index: LogIndex): Promise<boolean> {
+  async #awaitRepair(
+    node: NodeId,
+    index: LogIndex,
+  ): Promise<{ readonly isDone: boolean; readonly failure?: string | undefined }> {
     this.#lastMark = index;
     const { transferPollMs, pollFailuresMax, reachMsMax } = VERIFY_LIMITS;
     for (let misses = 0; misses < pollFailuresMax; ) {
       const query = { kind: "progress" } as const;
       const reply = await this.#host.ask(node, index, query, 2 * reachMsMax);
-      if (reply.status === "ready" && reply.result !== "running") return reply.result === "done";
+      if (reply.status === "ready" && reply.result !== "running")
+        return { isDone: reply.result === "done", failure: reply.failure };
       misses = reply.status === "ready" ? 0 : misses + 1;
       await this.#host.pause(transferPollMs);
     }
-    return false;
+    return { isDone: false };
   }
 
   /**
@@ -471,9 +476,11 @@ function isQuarantined([, reply]: Reply<"digest">): boolean {
   return reply.status === "ready" && reply.quarantined;
 }
 
-function notInstalled(node: string): ReplicationError {
-  const hint = "check its log for the cause, then run the command again";
-  return conflict(`${node} did not install a snapshot and keeps its data`, hint);
+function notInstalled(node: string, failure: string | undefined): ReplicationError {
+  const message = `${node} did not install a snapshot and keeps its data`;
+  if (failure === undefined)
+    return conflict(message, "check its log for the cause, then run the command again");
+  return conflict(`${message}: ${failure}`, "correct that, then run the command again");
 }
 
 function conflict(message: string, hint: string): ReplicationError {

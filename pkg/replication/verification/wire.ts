@@ -152,11 +152,13 @@ export function replyFromPeer<Kind extends keyof VerifyAnswers>(
   const fields = new PayloadFields(payload, "verifyResponse");
   const status = fields.oneOf("status", ["ready", "unknown"] as const);
   if (status === "unknown") return { status, reason: String(fields.value("reason")) };
+  const failure = fields.value("failure");
   return {
     status,
     applied: fields.index("applied"),
     quarantined: fields.flag("quarantined"),
     result: toResult(fields, query) as VerifyAnswers[Kind],
+    ...(typeof failure === "string" && { failure }),
   };
 }
 

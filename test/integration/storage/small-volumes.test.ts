@@ -165,7 +165,7 @@ async function reclaimAll(cluster: Cluster): Promise<void> {
   await cluster.converge();
 }
 
-describe.each([graph, sqlite] as Driver[])("$name on disks that are 70 % full", (driver) => {
+describe.each([sqlite, graph] as Driver[])("$name on disks that are 70 % full", (driver) => {
   it(
     "SX-18 a node saves a snapshot that its own disk could not hold, and reclaims space",
     OPTIONS,

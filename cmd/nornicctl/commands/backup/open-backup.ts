@@ -11,6 +11,8 @@ import { invariant } from "../../../../pkg/base/index.js";
 import { backupUrl, type LoadedConfig } from "../../../../pkg/config/index.js";
 import { databaseFile } from "../../../../pkg/data-dir/layout.js";
 import { OPEN_STORAGE } from "../../../../pkg/database/wiring/stage-node.js";
+import { requireSpace } from "../../../../pkg/replication/ports/disk-space.js";
+import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
 import { systemRandom } from "../../../../pkg/runtime/node/random.js";
 import { systemTimers } from "../../../../pkg/runtime/node/time.js";
 import type { SqliteStorage } from "../../../../pkg/storage/index.js";
@@ -72,10 +74,11 @@ export const isGraphModel = (model: SnapshotOrigin["model"]): model is "graph" |
 
 /** Runs `use` on an empty store in the system's temporary directory, and then deletes the store. */
 export async function withTemporaryStore<T>(
-  { model, clusterId }: SnapshotOrigin,
+  { model, clusterId, sizeBytes: bytes = 0 }: SnapshotOrigin,
   use: (storage: SqliteStorage) => Promise<T>,
 ): Promise<T> {
   invariant(isGraphModel(model), "only the backup of a graph can be replayed here");
+  requireSpace(nodeFileSystem(), { task: "the copy in TMPDIR", directory: tmpdir(), bytes });
   const dataDir = mkdtempSync(resolve(tmpdir(), "nornic-backup-"));
   try {
     const storage = await OPEN_STORAGE[model](databaseFile({ dataDir }), clusterId);

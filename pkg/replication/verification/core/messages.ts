@@ -88,5 +88,7 @@ export type VerifyReply<Kind extends keyof VerifyAnswers = keyof VerifyAnswers> 
        */
       readonly quarantined: boolean;
       readonly result: VerifyAnswers[Kind];
+      /** Why a repair has failed. Earlier releases neither send nor read it. */
+      readonly failure?: string;
     }
   | { readonly status: "unknown"; readonly reason: string };
