@@ -62,14 +62,17 @@ export class Compactor {
   /**
    * Frees space on a nearly full disk by dropping all applied entries up to `upToMax`, including
    * the trailing ones kept for lagging followers, which then need a snapshot. Never rejects.
+   * @param isRetry - drops only the closed segments that the state machine already holds durably
    */
-  async freeDiskSpace(upToMax: LogIndex): Promise<void> {
+  async freeDiskSpace(upToMax: LogIndex, isRetry = false): Promise<void> {
     const { log, stateMachine, logger } = this.#deps;
     if (this.#waiting > 0 || this.#ended || log.sizeBytes < RECLAIM_LOG_BYTES_MIN) return;
     try {
       await this.#serialized(async () => {
-        await stateMachine.flush();
-        await log.beginSegment?.();
+        if (!isRetry) {
+          await stateMachine.flush();
+          await log.beginSegment?.();
+        }
         await this.#compact(1, 0, upToMax);
       });
     } catch (error) {

@@ -37,10 +37,16 @@ export class SpaceReclaimer {
       return disk.refreshReusable();
     }
     this.#logBytes = Math.min(this.#logBytes, log.sizeBytes);
-    if (log.sizeBytes <= Math.max(disk.spareBytes(), this.#logBytes + GROWTH_BYTES_MIN))
-      return compactor.compactIfDue();
-    this.#logBytes = log.sizeBytes;
-    await compactor.freeDiskSpace(this.#replicatedIndex());
+    if (log.sizeBytes > Math.max(disk.spareBytes(), GROWTH_BYTES_MIN)) {
+      await compactor.idle();
+      // A segment usually ends with entries that were not yet applied when it was closed.
+      const isRetry = log.sizeBytes < this.#logBytes + GROWTH_BYTES_MIN;
+      if (!isRetry) this.#logBytes = log.sizeBytes;
+      await compactor.freeDiskSpace(this.#replicatedIndex(), isRetry);
+      // What remains after a segment was dropped needs a new attempt.
+      if (log.sizeBytes < this.#logBytes) this.#logBytes = 0;
+    }
+    await compactor.compactIfDue();
   }
 
   /** Runs the admin command. Never rejects. */

@@ -57,7 +57,7 @@ async function fill(cluster: Cluster): Promise<void> {
     Math.min(...cluster.members.map((one) => freeBytes(volumeOf(one))));
   while (storeBytes(cluster.leader) < STORE_SHARE * VOLUME_MIB * MIB) {
     // The log is compacted once a second, and this loop would fill the volume sooner.
-    await expect.poll(leastFree, SLOW).toBeGreaterThan(RESERVE + 9 * MIB);
+    await expect.poll(leastFree).toBeGreaterThan(RESERVE + 9 * MIB);
     await cluster.put(cluster.leader, undefined, largeValue());
   }
 }
