@@ -25,6 +25,7 @@ export interface WriteOptions {
   /**
    * True if the operations were produced by a query. A retry with the same request id then counts
    * as the same request, even if running the query again produces different operations.
+   * @deprecated Internal.
    */
   readonly isQuery?: boolean | undefined;
   readonly timeoutMs?: number | undefined;
@@ -34,11 +35,11 @@ export interface WriteOptions {
   readonly term?: number | undefined;
   /** Aborts the wait, but not the write. */
   readonly signal?: AbortSignal | undefined;
-  /** The caller does not read the operations' results, so the list may be empty. */
+  /** @deprecated Internal: the caller does not read the operations' results, so the list may be empty. */
   readonly omitsResults?: boolean | undefined;
-  /** The locks and the read set of a transaction's commit, which the leader checks. */
+  /** @deprecated Internal: the locks and the read set of a transaction's commit, which the leader checks. */
   readonly claim?: JsonValue | undefined;
-  /** Set by a front end for a write outside a transaction. It is listed while it waits for a lock. */
+  /** @deprecated Internal: the client of a write outside a transaction, listed during a lock wait. */
   readonly client?: SessionClient | undefined;
 }
 
