@@ -95,3 +95,16 @@ it("returns the same records and errors wherever the input is split", () => {
     { numRuns: 2_000 },
   );
 });
+
+it("closes its source if only the first record is read", () => {
+  let isClosed = false;
+  function* chunks(): Generator<string> {
+    try {
+      for (;;) yield "a,b\n";
+    } finally {
+      isClosed = true;
+    }
+  }
+  const [first] = decodeRecords(chunks(), FILE);
+  expect([first?.fields, isClosed]).toEqual([["a", "b"], true]);
+});

@@ -20,17 +20,21 @@ export function decodeRecords(chunks: Iterable<string>, dialect: Dialect): Gener
 }
 
 function* fileRecords(scanner: Scanner, dialect: FileCsv): Generator<CsvRecord> {
-  // Excel files may declare their delimiter in a first line such as `sep=;`.
-  const hint = scanner.skipLine(/^"?sep=([^"\r\n])"?(?:\r\n|\r|\n)/i)?.[1];
-  const delimiter = dialect.delimiter ?? hint ?? ",";
-  const resolved = { ...dialect, delimiter };
-  let isGuessed = dialect.delimiter === undefined && hint === undefined;
-  for (let record = scanner.next(resolved); record; record = scanner.next(resolved)) {
-    // Skip records with only empty fields, which spreadsheets append after the last row.
-    if (!dialect.keepsEmptyRecords && record.fields.every((field) => field === null)) continue;
-    if (isGuessed) checkCommaDelimited(record);
-    isGuessed = false;
-    yield record;
+  try {
+    // Excel files may declare their delimiter in a first line such as `sep=;`.
+    const hint = scanner.skipLine(/^"?sep=([^"\r\n])"?(?:\r\n|\r|\n)/i)?.[1];
+    const delimiter = dialect.delimiter ?? hint ?? ",";
+    const resolved = { ...dialect, delimiter };
+    let isGuessed = dialect.delimiter === undefined && hint === undefined;
+    for (let record = scanner.next(resolved); record; record = scanner.next(resolved)) {
+      // Skip records with only empty fields, which spreadsheets append after the last row.
+      if (!dialect.keepsEmptyRecords && record.fields.every((field) => field === null)) continue;
+      if (isGuessed) checkCommaDelimited(record);
+      isGuessed = false;
+      yield record;
+    }
+  } finally {
+    scanner.close();
   }
 }
 
@@ -108,6 +112,11 @@ class Scanner {
 
   constructor(chunks: Iterable<string>) {
     this.#chunks = chunks[Symbol.iterator]();
+  }
+
+  /** Lets the source close its file, if it has not been read to the end. */
+  close(): void {
+    this.#chunks.return?.();
   }
 
   /** Consumes the next line if it matches a short, anchored pattern. */

@@ -10,6 +10,7 @@ const FILES = {
   "p.csv": "id,badge,name\n1,2,Ada\n2,1,Bo\n",
   "pay.csv": "badge,pay\n1,500\n",
   "one.csv": "id,pay\n1,500\n",
+  "three.csv": "id\n1\n2\n3\n",
   "r.csv": "from,to\n1,2\n",
   "keyed.csv": "id,from,to\n7,1,2\n",
   "group.csv": "id:ID(P),pay:int\n1,500\n",
@@ -89,6 +90,7 @@ it.each<[string[], string, string]>([
 it.each<[string[], string, string]>([
   [[LOAD, "MATCH (p) SET p.old = p.id", REUSE], RELATE, "--key P:id"],
   [["UNWIND range(10, 69) AS id CREATE (:P {id: id})", `${LOAD} --id badge`], RELATE, "--key P:"],
+  [["--nodes P=three.csv", "MATCH (p) SET p.old = p.id, p.id = 4 - p.id"], RELATE, "--key P:id"],
   [[LOAD, RENUMBER], RELATE, "is neither in the input nor in the store"],
   [[LOAD, "MATCH (p) SET p.id = p.id + 1"], RELATE, "--key P:id"],
   [[LOAD], "--nodes P=pay.csv --id badge --properties pay --existing update", "--key"],

@@ -206,7 +206,7 @@ function storedKey(label: string, nodes: readonly SampledNode[], idPrefix = ""):
     names.filter((_, at) => (agreeing[at] ?? 0) >= count).map(plainName);
   const best = agreeingIn(most);
   const usual = namedLikeId(label, best);
-  const possibleKey = namedLikeId(label, agreeingIn(imported.length / 2));
+  const possibleKey = namedLikeId(label, agreeingIn(imported.length / 4));
   if (usual === undefined && possibleKey !== undefined) return { possibleKey };
   const property = usual ?? (most > 0 && best.length === 1 ? best[0] : undefined);
   if (property === undefined) return {};

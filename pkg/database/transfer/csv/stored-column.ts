@@ -81,6 +81,7 @@ export class StoredColumn {
   resolve({ text, value }: Field, stored: JsonObject, target: Record<string, JsonValue>): void {
     const { key, style } = this.#options;
     const old = ownValue(stored, key);
+    if (old === value) return;
     let result = value;
     // An export has decimal points. With a decimal comma, 1.234 is another number.
     const mayBeExport = style.decimal !== "," || this.#others.length > 0;
