@@ -41,8 +41,8 @@ const CORRECTIONS: Partial<
   Record<Release, Record<string, (text: string, old: Outcome) => boolean>>
 > = {
   "37652fb": {
-    "a count with <> between relationships": (text, old) =>
-      typeof old !== "string" && /hop\d <> hop\d.*count\(/s.test(text),
+    "an aggregate with <> between relationships": (text, old) =>
+      typeof old !== "string" && /hop\d <> hop\d.*(count|min|max|sum|avg|collect)\(/s.test(text),
     "an error on a row that is not needed": (_, old) => String(old).includes("division by zero"),
   },
 };

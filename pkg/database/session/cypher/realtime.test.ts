@@ -4,6 +4,7 @@ import {
   openQueryFixture,
   type QueryFixture,
 } from "../../../../test/support/query-fixture.js";
+import { systemClock } from "../../../runtime/node/index.js";
 
 let fixture: QueryFixture;
 beforeAll(async () => {
@@ -18,7 +19,7 @@ it("realtime() advances during a statement, and the statement's time does not", 
   const [first, second, statement] = (await fixture.rows(TIMES))[0] as [number, number, number];
   expect(statement).toBeLessThanOrEqual(first);
   expect(first).toBeLessThan(second);
-  expect(second).toBeLessThanOrEqual(Date.now());
+  expect(second).toBeLessThanOrEqual(systemClock.wallMs());
 });
 
 it("a replayed transaction keeps the times that its client has received", async () => {
