@@ -1,9 +1,12 @@
 import { isDeepStrictEqual } from "node:util";
+import { monitorProcess, planOfBudget } from "../../pkg/admin/memory/process-budget.js";
 import { deferred } from "../../pkg/base/index.js";
 import { type Config, formatHostPort, type LoadedConfig } from "../../pkg/config/index.js";
 import type { RunningServer } from "../../pkg/database/server/index.js";
 import { ReplicationError } from "../../pkg/replication/errors.js";
 import type { Logger } from "../../pkg/runtime/index.js";
+import { setProcessMemoryPlan } from "../../pkg/runtime/node/process-memory.js";
+import { systemClock, systemTimers } from "../../pkg/runtime/node/time.js";
 import { checkMode } from "../../pkg/wiring/kinds/check-kind.js";
 import { SQLITE_KIND } from "../../pkg/wiring/kinds/sqlite.js";
 import { warnOfUnused } from "../../pkg/wiring/settings/config-sources.js";
@@ -12,8 +15,10 @@ import { packConfig } from "../../pkg/wiring/sqlite/thread-messages.js";
 
 /** The port of libSQL's own server. */
 const DEFAULT_ADDRESS = { host: "127.0.0.1", port: 8080 };
+/** The rest of the memory budget is for the processes that run queries. */
+const OWN_SHARE = 5 / 8;
 const UNUSED =
-  /^(import_dir|memory_bytes|read_cache_bytes|http\.(enabled|(advertise_)?addr)|(bolt|sql|query)\.)/;
+  /^(import_dir|read_cache_bytes|http\.(enabled|(advertise_)?addr)|(bolt|sql|query)\.)/;
 
 /** Starts a SQLite node that has no program, and serves libSQL clients. */
 export async function startSqlite(
@@ -24,6 +29,8 @@ export async function startSqlite(
   const { config } = loaded;
   checkMode(SQLITE_KIND, config.mode);
   warnOfUnused(loaded, UNUSED, "it applies only to the graph database", { logger });
+  const plan = planOfBudget(config.memoryBytes, true, logger);
+  if (plan !== undefined) setProcessMemoryPlan(plan);
   const failed = deferred<string>();
   const node = await openInThisThread(
     { hrana: { address: DEFAULT_ADDRESS }, ...config },
@@ -38,6 +45,9 @@ export async function startSqlite(
       onStopped: () => failed.resolve("the node has stopped"),
     },
   );
+  const monitor =
+    plan &&
+    monitorProcess(OWN_SHARE * plan.budgetBytes, { clock: systemClock, timers: systemTimers });
   return {
     nodeId: node.replicator.nodeId(),
     httpUrl: node.hranaUrl ?? null,
@@ -57,6 +67,6 @@ export async function startSqlite(
         },
       );
     },
-    close: () => node.close(),
+    close: () => node.close().finally(() => monitor?.stop()),
   };
 }

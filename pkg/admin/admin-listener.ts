@@ -1,8 +1,9 @@
-import { once } from "../base/index.js";
+import { byteBudget, once } from "../base/index.js";
 import type { Config } from "../config/index.js";
 import type { Receipt, ReplicatorClient } from "../replication/index.js";
 import type { StateMachine } from "../replication/ports/index.js";
 import type { Logger, Metrics } from "../runtime/index.js";
+import { processMemoryPlan } from "../runtime/node/process-memory.js";
 import { systemClock, systemTimers } from "../runtime/node/time.js";
 import type { AdminService } from "./admin-api.js";
 import { type AdminServiceDeps, NodeAdminService } from "./admin-service.js";
@@ -11,6 +12,7 @@ import { FrontEndAddresses } from "./front-end-addresses.js";
 import { authenticationOf } from "./listeners/authentication.js";
 import { checkClientTls, clientTlsOf } from "./listeners/client-tls.js";
 import { listenAdmin } from "./listeners/listen-http.js";
+import { RequestMemory } from "./memory/request-memory.js";
 import { Monitoring } from "./monitoring/monitoring.js";
 
 export type OpenAdminService = (
@@ -56,6 +58,7 @@ export async function openAdminListener(node: AdminListenerDeps): Promise<AdminL
     ...node.files,
     ...clusterDeps(config, replicator),
     authentication: authenticationOf(config),
+    memory: requestMemory(),
     clock: systemClock,
     timers: systemTimers,
     metrics: monitoring.metrics,
@@ -103,4 +106,17 @@ export async function openAdminListener(node: AdminListenerDeps): Promise<AdminL
     release();
     throw error;
   }
+}
+
+/** Undefined in an application, whose process has no memory budget. */
+function requestMemory(): RequestMemory | undefined {
+  const plan = processMemoryPlan();
+  if (plan === undefined) return undefined;
+  return new RequestMemory({
+    plan,
+    budget: byteBudget(plan.requestsBytes),
+    timers: systemTimers,
+    isUnderPressure: () => false,
+    makeRoom: async () => Infinity,
+  });
 }

@@ -13,6 +13,9 @@ export interface QueryMemory {
   readonly total: ByteBudget;
   /** Creates the error for a refusal by `total`, if only other work can be its cause. */
   readonly overloaded?: (() => Error) | undefined;
+  /** For what outlives a statement. Undefined if the node has no memory budget. */
+  readonly results?: ByteBudget | undefined;
+  readonly writeSets?: ByteBudget | undefined;
 }
 
 /** A budget for the users in one thread. */

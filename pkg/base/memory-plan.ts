@@ -19,6 +19,12 @@ export interface MemoryPlan {
   readonly inputBytes: number;
   /** The large HTTP responses being built or sent. */
   readonly outputBytes: number;
+  /** The buffers of exports, and separately those of snapshot downloads. */
+  readonly downloadsBytes: number;
+  /** The rows that statements have encoded and their clients have yet to receive. */
+  readonly resultsBytes: number;
+  /** The uncommitted writes of statements that have ended. */
+  readonly writeSetsBytes: number;
   /** The SQLite connections of read snapshots, with their smallest page caches. */
   readonly snapshotsBytes: number;
   /** The larger page caches of those connections. */
@@ -41,7 +47,10 @@ export function planMemory(budgetBytes: number): MemoryPlan {
     workBytes,
     requestsBytes: workBytes - snapshotsBytes - share(1 / 16),
     inputBytes: share(1 / 16),
-    outputBytes: share(1 / 16),
+    outputBytes: share(1 / 8),
+    downloadsBytes: share(1 / 16),
+    resultsBytes: share(3 / 16),
+    writeSetsBytes: share(3 / 16),
     snapshotsBytes,
     pageCachesBytes: share(1 / 32),
     bulkCacheBytes: share(1 / 64),

@@ -24,3 +24,11 @@ export const HRANA_LIMITS = {
 };
 
 export type HranaLimits = Readonly<typeof HRANA_LIMITS>;
+
+/** The limits within a memory budget. Building a response takes several times its size. */
+export function limitsWithin(budgetBytes: number): Partial<HranaLimits> {
+  return {
+    memoryBytesMax: Math.min(HRANA_LIMITS.memoryBytesMax, Math.floor(budgetBytes / 8)),
+    responseBytesMax: Math.min(HRANA_LIMITS.responseBytesMax, Math.floor(budgetBytes * (3 / 64))),
+  };
+}

@@ -1,4 +1,5 @@
 import { ReplicationError } from "../replication/errors.js";
+import type { ResultRoom } from "../sqlite/session/result-room.js";
 import type { HranaLimits } from "./limits.js";
 
 /** The rest is for small requests, which stalled downloads therefore cannot lock out. */
@@ -10,6 +11,14 @@ export const DECODED_FACTOR = 3;
 export interface MemoryPool {
   readonly limits: HranaLimits;
   usedBytes: number;
+}
+
+export function resultRoom({ limits, usedBytes }: MemoryPool): ResultRoom {
+  const freeBytes = Math.max(
+    limits.largeBodyBytes,
+    limits.memoryBytesMax * LARGE_SHARE - usedBytes,
+  );
+  return { freeBytes, bytesMax: limits.responseBytesMax };
 }
 
 /** The part of the pool that one request, or one client's stored state, holds. */

@@ -8,12 +8,14 @@ import { bind } from "../admin/listeners/bind.js";
 import { type ClientTls, tlsOptions } from "../admin/listeners/client-tls.js";
 import type { Address, Random } from "../runtime/index.js";
 import { invalid } from "../sqlite/errors.js";
+import type { ResultRoom } from "../sqlite/session/result-room.js";
 import type { ConnectionSource } from "../sqlite/session/types.js";
 import { Access, type AccessDeps } from "./access.js";
 import type { HranaContext } from "./context.js";
 import { DiscardedPragmas } from "./foreign-keys.js";
 import { HttpEndpoints, statusOf } from "./http.js";
 import { HRANA_LIMITS, type HranaLimits } from "./limits.js";
+import { resultRoom } from "./memory.js";
 import { encodeError } from "./responses.js";
 import { shuttingDown } from "./stream.js";
 import { SocketSession } from "./websocket.js";
@@ -77,6 +79,10 @@ export class HranaServer {
   /** What the clients hold at present. */
   get usage(): { readonly bytes: number; readonly streams: number } {
     return { bytes: this.#context.usedBytes, streams: this.#context.openStreams };
+  }
+
+  get resultRoom(): ResultRoom {
+    return resultRoom(this.#context);
   }
 
   /** @throws the operating system's error, such as `EADDRINUSE` */

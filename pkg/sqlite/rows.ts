@@ -6,7 +6,7 @@ import type { SqlParams, SqlValue } from "./values.js";
 export function readRows(
   statement: Statement,
   params: SqlParams,
-  checkSize: (bytes: number) => void,
+  checkSize: (bytes: number, columns: number) => void,
 ): SqlValue[][] {
   const rows: SqlValue[][] = [];
   let bytes = 0;
@@ -14,7 +14,7 @@ export function readRows(
     for (const value of row) {
       bytes += 8 + (typeof value === "string" || Buffer.isBuffer(value) ? value.length : 0);
     }
-    checkSize(bytes);
+    checkSize(bytes, row.length);
     rows.push(row);
   }
   return rows;

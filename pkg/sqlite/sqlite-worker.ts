@@ -1,6 +1,9 @@
 import { type MessagePort, workerData } from "node:worker_threads";
+import { collectOnRequest } from "../runtime/node/garbage-collection.js";
 import { serveCalls } from "../threads/thread-calls.js";
 import { scanHandlers, writerHandlers } from "./handlers.js";
+
+collectOnRequest();
 
 const { role, port } = workerData as { role: "writer" | "scan"; port: MessagePort };
 serveCalls(port, role === "writer" ? writerHandlers(port) : scanHandlers());

@@ -1,10 +1,11 @@
-/** Admission control for the bodies of requests and responses. */
+/** Admission control for the bodies of requests. */
 
 import type { IncomingMessage } from "node:http";
 import type { FastifyReply, FastifyRequest } from "fastify";
 import { closingQuote } from "../../base/bytes.js";
 import type { Awaitable } from "../../base/index.js";
-import { executionBytes, MEMORY_LIMITS, type RequestSize } from "../memory/request-memory.js";
+import { MEMORY_LIMITS } from "../memory/limits.js";
+import { executionBytes, type RequestSize } from "../memory/request-memory.js";
 import { Reservation } from "../memory/reservation.js";
 import type { AdminContext } from "./context.js";
 
@@ -98,22 +99,8 @@ function jsonSize(json: Buffer): RequestSize {
   return { bytes: json.length, containers, items };
 }
 
-/**
- * Counts the large response of a read until its client has received it.
- * @throws ReplicationError `OVERLOADED`
- */
-export function admitResponse(
-  { service: { memory } }: AdminContext,
-  reply: FastifyReply,
-  bytes: number,
-): void {
-  if (memory === undefined || bytes <= MEMORY_LIMITS.smallBytes || reply.raw.destroyed) return;
-  const { medium, large } = memory.output;
-  const release = (bytes <= MEMORY_LIMITS.mediumBytes ? medium : large).tryAcquire(bytes);
-  if (release === undefined) throw memory.exhausted("the result was not sent");
-  const cancel = memory.timers.after(MEMORY_LIMITS.transferMs, release);
-  reply.raw.once("close", () => {
-    cancel();
-    release();
-  });
+/** Frees the body of a request whose response has been built, so that a slow reader holds only that. */
+export function releaseBody(request: FastifyRequest): void {
+  request.body = undefined;
+  RESERVATIONS.get(request)?.release();
 }

@@ -25,6 +25,7 @@ import { PathTable } from "./path-table.js";
 import { declarePrincipal } from "./principal.js";
 import { HttpError } from "./problem.js";
 import { endWithProblem, sendJson, sendProblem } from "./response.js";
+import { meterResponses } from "./response-memory.js";
 import { type HttpApi, NO_SCHEMAS } from "./route.js";
 import { EventSockets } from "./routes/events.js";
 
@@ -154,6 +155,7 @@ class FastifyHttpServer implements HttpServer {
       });
     }
     declarePrincipal(app);
+    meterResponses(app, context);
     app.addHook("onRequest", (request, reply, done) => {
       if (context.guard.hasOrigins) addCorsHeaders(context.guard, reply);
       const rejection = context.guard.check(request.raw.headers);

@@ -2,7 +2,10 @@ import type { OutgoingHttpHeaders, ServerResponse } from "node:http";
 import type { FastifyReply } from "fastify";
 import { deferred } from "../../base/index.js";
 import type { Cancel, Timers } from "../../runtime/index.js";
+import { MEMORY_LIMITS } from "../memory/limits.js";
+import type { ClientHold } from "../memory/output-memory.js";
 import type { AdminContext } from "./context.js";
+import { downloadMemoryOf } from "./response-memory.js";
 
 /**
  * A streaming response with backpressure. `write` waits for the socket to drain, and a client that
@@ -12,17 +15,25 @@ export class ResponseStream {
   readonly #response: ServerResponse;
   readonly #timers: Timers;
   readonly #stallMs: number;
+  readonly #hold: ClientHold | undefined;
+  #isWithinChunk = false;
   #cancelHeartbeat: Cancel = () => {};
   #open = true;
 
   constructor(
     response: ServerResponse,
     timers: Timers,
-    options: { stallMs: number; heartbeatMs: number; heartbeat: string },
+    options: {
+      stallMs: number;
+      heartbeatMs: number;
+      heartbeat: string;
+      hold?: ClientHold | undefined;
+    },
   ) {
     this.#response = response;
     this.#timers = timers;
     this.#stallMs = options.stallMs;
+    this.#hold = options.hold;
     // A `timeout` listener stops the server from destroying the socket of an idle stream.
     response.on("timeout", () => {});
     response.once("close", () => this.#stop());
@@ -30,19 +41,36 @@ export class ResponseStream {
     if (options.heartbeat !== "") this.#scheduleHeartbeat(options.heartbeatMs, options.heartbeat);
   }
 
-  /** @returns false if the client disconnected or stalled for too long */
-  async write(chunk: string | Uint8Array): Promise<boolean> {
-    if (!this.#open) return false;
+  /**
+   * @param hold - the memory that this client keeps from others while it does not read
+   * @returns false if the client disconnected or stalled for too long
+   */
+  async write(chunk: string | Uint8Array, hold = this.#hold): Promise<boolean> {
+    const { chunkBytes } = MEMORY_LIMITS;
+    if (chunk.length <= chunkBytes) return this.#write(chunk, hold);
+    const bytes = typeof chunk === "string" ? Buffer.from(chunk) : chunk;
+    this.#isWithinChunk = true;
+    for (let at = 0; at < bytes.length; at += chunkBytes)
+      if (!(await this.#write(bytes.subarray(at, at + chunkBytes), hold))) return false;
+    this.#isWithinChunk = false;
+    return true;
+  }
+
+  async #write(chunk: string | Uint8Array, hold: ClientHold | undefined): Promise<boolean> {
+    if (!this.#open || this.#response.destroyed) return false;
     if (this.#response.write(chunk)) return true;
     const drained = deferred();
     const wake = () => drained.resolve();
     this.#response.once("drain", wake).once("close", wake);
-    const cancel = this.#timers.after(this.#stallMs, () => {
+    const disconnect = (): void => {
       this.#response.destroy();
       wake();
-    });
+    };
+    const cancel = this.#timers.after(this.#stallMs, disconnect);
+    const unwatch = hold?.watch(disconnect);
     await drained.promise;
     cancel();
+    unwatch?.();
     this.#response.off("drain", wake).off("close", wake);
     return this.#open && !this.#response.destroyed;
   }
@@ -60,7 +88,7 @@ export class ResponseStream {
   #scheduleHeartbeat(everyMs: number, text: string): void {
     this.#cancelHeartbeat = this.#timers.after(everyMs, () => {
       if (!this.#open) return;
-      if (this.#response.writableLength === 0) this.#response.write(text);
+      if (this.#response.writableLength === 0 && !this.#isWithinChunk) this.#response.write(text);
       this.#scheduleHeartbeat(everyMs, text);
     });
   }
@@ -78,7 +106,8 @@ export function openStream(
 ): ResponseStream {
   reply.hijack();
   const { streamStallMs: stallMs, streamHeartbeatMs: heartbeatMs } = limits;
-  const out = new ResponseStream(reply.raw, timers, { stallMs, heartbeatMs, heartbeat });
+  const hold = downloadMemoryOf(reply);
+  const out = new ResponseStream(reply.raw, timers, { stallMs, heartbeatMs, heartbeat, hold });
   reply.raw.writeHead(200, headers);
   return out;
 }

@@ -10,6 +10,7 @@ import { type Awaitable, andThen } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { Credentials } from "../auth/authentication.js";
 import type { Principal, Role } from "../auth/principal.js";
+import type { Download } from "../memory/output-memory.js";
 import { originOf } from "./audit.js";
 import { admitBody } from "./body-memory.js";
 import type { AdminContext } from "./context.js";
@@ -17,6 +18,7 @@ import { type Dialect, setDialect } from "./dialect.js";
 import { orRevocation, setPrincipal, throwIfRevoked } from "./principal.js";
 import { checkEncoding, checkQuery, type Query } from "./query-string.js";
 import { sendProblem } from "./response.js";
+import { withDownloadMemory } from "./response-memory.js";
 import { PROBLEM_REF, type Schema } from "./schemas.js";
 
 export interface RouteCall {
@@ -47,6 +49,8 @@ export interface Route {
   /** Error statuses in addition to those common to all routes. */
   readonly problems?: readonly number[];
   readonly dialect?: Dialect;
+  /** The handler streams the whole store, and waits for the memory of such a download. */
+  readonly download?: Download;
   /** Errors and rejections are sent as `application/problem+json`. */
   readonly handle: (call: RouteCall) => void | Promise<void>;
 }
@@ -86,6 +90,11 @@ export function addRoute(app: FastifyInstance, context: AdminContext, route: Rou
   context.paths.add(route.method, route.url);
   const fail = (request: FastifyRequest, reply: FastifyReply, error: unknown) =>
     sendProblem(context, request, reply, orRevocation(context, request, error), writes);
+  const { download } = route;
+  const handle: Route["handle"] =
+    download === undefined
+      ? route.handle
+      : (call) => withDownloadMemory(context, download, call.reply, () => route.handle(call));
   app.route({
     method: route.method,
     url: route.url,
@@ -118,7 +127,7 @@ export function addRoute(app: FastifyInstance, context: AdminContext, route: Rou
           query = request.query as Query;
           if (!route.anyQuery) checkQuery(query, known);
         }
-        const running = route.handle({ request, reply, query });
+        const running = handle({ request, reply, query });
         if (running) running.catch((error) => fail(request, reply, error));
       } catch (error) {
         fail(request, reply, error);

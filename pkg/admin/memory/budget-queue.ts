@@ -50,7 +50,7 @@ export class BudgetQueue {
       this.#budget.release(bytes);
       this.#bytes -= bytes;
       bytes = 0;
-      this.#admit();
+      this.admit();
     };
   }
 
@@ -58,11 +58,11 @@ export class BudgetQueue {
   async acquire(bytes: number, { timeoutMs, signal }: WaitOptions): Promise<Release | undefined> {
     const waiter: Waiter = { bytes, admitted: deferred() };
     this.#waiting.add(waiter);
-    this.#admit();
+    this.admit();
     const abandon = (): void => {
       if (!this.#waiting.delete(waiter)) return;
       waiter.admitted.resolve(undefined);
-      this.#admit();
+      this.admit();
     };
     if (signal?.aborted) abandon();
     const cancel = timeoutMs === undefined ? undefined : this.#timers.after(timeoutMs, abandon);
@@ -73,13 +73,14 @@ export class BudgetQueue {
     return release;
   }
 
-  #admit(): void {
+  /** Admits the waiters that fit. Call when the budget has changed other than through this queue. */
+  admit(): void {
     this.#cancelPoll?.();
     this.#cancelPoll = undefined;
     for (const waiter of this.#waiting) {
       const release = this.tryAcquire(waiter.bytes);
       if (release === undefined) {
-        this.#cancelPoll = this.#timers.after(POLL_MS, () => this.#admit());
+        this.#cancelPoll = this.#timers.after(POLL_MS, () => this.admit());
         return;
       }
       this.#waiting.delete(waiter);

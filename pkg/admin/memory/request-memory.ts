@@ -7,19 +7,7 @@ import {
 import { ReplicationError } from "../../replication/errors.js";
 import type { Timers } from "../../runtime/index.js";
 import { BudgetQueue } from "./budget-queue.js";
-
-export const MEMORY_LIMITS = {
-  /** A request or response of at most this size never waits for memory. */
-  smallBytes: 64 * 1024,
-  /** A transfer of at most this size does not queue behind larger ones. */
-  mediumBytes: 1024 * 1024,
-  /** How long a request waits for memory before it gets `OVERLOADED`. */
-  waitMs: 20_000,
-  /** A slow client loses its reservation after this long, so that others do not time out. */
-  transferMs: 10_000,
-  /** The same for a request that waits for a lock, or that its client does not complete. */
-  executionMs: 60_000,
-} as const;
+import { OutputMemory } from "./output-memory.js";
 
 /** The copies of a large value on its way through the threads, the log and SQLite. */
 const COPIES = 11;
@@ -64,13 +52,13 @@ export interface TransferQueues {
 
 const mib = (bytes: number): string => `${Math.ceil(bytes / 2 ** 20)} MiB`;
 
-/** The queues of a node's large requests and responses. Each uses them through a `Reservation`. */
+/** The queues of a node's large requests and responses. */
 export class RequestMemory {
   readonly plan: MemoryPlan;
   readonly timers: Timers;
   readonly input: TransferQueues;
   readonly execution: BudgetQueue;
-  readonly output: TransferQueues;
+  readonly output: OutputMemory;
   readonly makeRoom: RequestMemoryDeps["makeRoom"];
 
   constructor({ plan, budget, timers, isUnderPressure, makeRoom }: RequestMemoryDeps) {
@@ -79,16 +67,18 @@ export class RequestMemory {
         conditionalBudget(byteBudget(bytes), () => !isUnderPressure()),
         timers,
       );
-    const queues = (bytes: number): TransferQueues => ({
-      medium: queue(bytes / 2),
-      large: queue(bytes),
-    });
     this.plan = plan;
     this.timers = timers;
-    this.input = queues(plan.inputBytes);
+    this.input = { medium: queue(plan.inputBytes / 2), large: queue(plan.inputBytes) };
     this.execution = new BudgetQueue(budget, timers);
-    this.output = queues(plan.outputBytes);
+    const exhausted = (): Error => this.exhausted("the result was not sent");
+    this.output = new OutputMemory({ plan, timers, isUnderPressure, makeRoom, exhausted });
     this.makeRoom = makeRoom;
+  }
+
+  get waiting(): number {
+    const { input, execution, output } = this;
+    return input.medium.waiting + input.large.waiting + execution.waiting + output.waiting;
   }
 
   /** @throws ReplicationError `TOO_LARGE` if a request that needs this much can never run */

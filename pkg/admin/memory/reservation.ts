@@ -1,6 +1,7 @@
 import type { Cancel } from "../../runtime/index.js";
 import type { BudgetQueue, Release } from "./budget-queue.js";
-import { MEMORY_LIMITS, type RequestMemory, type TransferQueues } from "./request-memory.js";
+import { MEMORY_LIMITS } from "./limits.js";
+import type { RequestMemory, TransferQueues } from "./request-memory.js";
 
 /** The measured peak of a request exceeds its live data by the garbage that no thread has collected. */
 const WITH_GARBAGE = 1.4;
@@ -30,12 +31,18 @@ export class Reservation {
    * @throws ReplicationError `OVERLOADED`
    */
   receive(bytes: number, bytesMax: number, timeoutMs?: number): Promise<void> | undefined {
-    const reserving = this.#transfer(this.#memory.input, bytes, bytesMax, timeoutMs);
+    const reserving = this.#transfer(
+      this.#memory.input,
+      bytes,
+      bytesMax,
+      timeoutMs,
+      MEMORY_LIMITS.transferMs,
+    );
     return reserving?.then((isReserved) => this.#check(isReserved, NOT_EXECUTED));
   }
 
   /**
-   * The same for a response that is being built.
+   * The same for a response that is being built. This reservation does not expire.
    * @throws ReplicationError `OVERLOADED`
    */
   respond(bytes: number, bytesMax: number): Promise<void> | undefined {
@@ -77,19 +84,20 @@ export class Reservation {
     bytes: number,
     bytesMax: number,
     timeoutMs: number | undefined,
+    holdMs?: number,
   ): Promise<boolean> | undefined {
-    const { smallBytes, mediumBytes, transferMs } = MEMORY_LIMITS;
+    const { smallBytes, mediumBytes } = MEMORY_LIMITS;
     if (Math.min(bytes, bytesMax) <= Math.max(smallBytes, this.#coveredBytes)) return undefined;
     const isMedium = bytes <= mediumBytes;
     this.#coveredBytes = isMedium ? Math.min(bytesMax, mediumBytes) : bytesMax;
-    return this.#moveTo(isMedium ? medium : large, this.#coveredBytes, timeoutMs, transferMs);
+    return this.#moveTo(isMedium ? medium : large, this.#coveredBytes, timeoutMs, holdMs);
   }
 
   async #moveTo(
     queue: BudgetQueue,
     bytes: number,
     timeoutMs: number | undefined,
-    holdMs: number,
+    holdMs: number | undefined,
   ): Promise<boolean> {
     this.#cancelExpiry?.();
     this.#waiting ??= new AbortController();
@@ -101,7 +109,7 @@ export class Reservation {
     }
     this.#release?.();
     this.#release = release;
-    this.#cancelExpiry = this.#memory.timers.after(holdMs, release);
+    if (holdMs !== undefined) this.#cancelExpiry = this.#memory.timers.after(holdMs, release);
     return true;
   }
 }

@@ -51,6 +51,11 @@ export class Execution {
     return this.#compiled;
   }
 
+  /** The estimated memory of what the statement has added to the write set. */
+  get writtenBytes(): number {
+    return this.#run.written.bytes;
+  }
+
   get counters(): Readonly<Counters> {
     return this.#run.counters;
   }

@@ -1,7 +1,7 @@
 import { Duplex } from "node:stream";
 import type { Random } from "../../runtime/index.js";
 import { POSTGRES_LIMITS, PostgresConnection } from "../frontend/postgres/index.js";
-import { Authenticator } from "../service/index.js";
+import { Authenticator, MEMORY_LIMITS } from "../service/index.js";
 import type { OpenSqlParts, Sql } from "../session/sql/index.js";
 import { POSTGRES_VERSION } from "../sql/index.js";
 import type { SqlClient } from "../transfer/database.js";
@@ -25,7 +25,7 @@ export function connectInMemory(sql: Sql, deps: Deps): Promise<SqlClient> {
     timers,
     random,
     logger,
-    limits: POSTGRES_LIMITS,
+    limits: { ...POSTGRES_LIMITS, fetchBytesMax: MEMORY_LIMITS.mediumBytes },
     startedMs: clock.wallMs(),
     processId: 1 + random.below(2 ** 30),
     remote: "",

@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
 import { VirtualTime } from "../../../test/support/index.js";
+import { MemoryMonitor } from "../../admin/memory/memory-monitor.js";
 import type { Config } from "../../config/index.js";
 import { type Logger, silentLogger } from "../../runtime/index.js";
-import { MemoryMonitor } from "./memory-monitor.js";
 import { memoryPlanOf } from "./node-memory.js";
 
 const MIB = 1024 * 1024;

@@ -1,13 +1,12 @@
 import { SERVICE_LIMITS, type ServiceLimits } from "../../admin/limits.js";
+import type { MemoryMonitor } from "../../admin/memory/memory-monitor.js";
+import { monitorProcess, planOfBudget } from "../../admin/memory/process-budget.js";
 import { RequestMemory } from "../../admin/memory/request-memory.js";
 import { ledgerBytes, type MemoryPlan } from "../../base/index.js";
-import { MEMORY_BUDGET_BYTES_MIN, planMemory } from "../../base/memory-plan.js";
 import type { Config } from "../../config/index.js";
 import type { Logger, Metrics, RuntimeDeps } from "../../runtime/index.js";
-import { collectAllThreads, collectOnRequest } from "../../runtime/node/garbage-collection.js";
 import { anonymousBytes, containerLimitBytes } from "../../runtime/node/process-memory.js";
 import { areTemporaryFilesInMemory } from "../../runtime/node/temporary-files.js";
-import { trimAllocator } from "../../storage/sqlite/trim-allocator.js";
 import {
   createSharedBudgets,
   isUnderPressure,
@@ -15,7 +14,6 @@ import {
   type SharedBudgets,
   settingsMax,
 } from "../session/memory-budgets.js";
-import { MemoryMonitor } from "./memory-monitor.js";
 
 const LOG_INTERVAL_MS = 60_000;
 
@@ -25,26 +23,16 @@ const SETTING_NAMES = {
   readCacheBytes: "NORNICDB_READ_CACHE_BYTES",
 } as const;
 
-/**
- * @param ownsProcess - false in an application, which may need most of the container for itself
- * @returns undefined if the node has no memory budget
- */
+/** Also warns of the limits of statements that the budget reduces. */
 export function memoryPlanOf(
   { memoryBytes, query }: Pick<Config, "memoryBytes" | "query">,
   ownsProcess: boolean,
   logger: Logger,
   limitBytes: number | null = containerLimitBytes(),
 ): MemoryPlan | undefined {
-  const wanted = memoryBytes ?? (ownsProcess ? limitBytes : null);
-  if (wanted === null || wanted === 0) return undefined;
-  const plan = planMemory(Math.max(wanted, MEMORY_BUDGET_BYTES_MIN));
+  const plan = planOfBudget(memoryBytes, ownsProcess, logger, limitBytes);
+  if (plan === undefined) return undefined;
   const warn = (text: string): void => logger.log("warn", "configuration_doubtful", text);
-  if (memoryBytes !== undefined && memoryBytes < plan.budgetBytes)
-    warn(`NORNICDB_MEMORY_BYTES is raised to its minimum of ${plan.budgetBytes} bytes`);
-  if (limitBytes !== null && plan.budgetBytes > limitBytes)
-    warn(
-      `The memory budget of ${plan.budgetBytes} bytes (NORNICDB_MEMORY_BYTES, at least ${MEMORY_BUDGET_BYTES_MIN}) exceeds the container's limit of ${limitBytes}: the kernel may kill the node`,
-    );
   for (const [name, bytesMax] of Object.entries(settingsMax(plan))) {
     const setting = name as keyof typeof SETTING_NAMES;
     if ((query[setting] ?? 0) > bytesMax)
@@ -75,7 +63,7 @@ export class NodeMemory {
   #loggedMs = -Infinity;
 
   constructor(deps: NodeMemoryDeps) {
-    const { config, plan, ownsProcess, clock, timers } = deps;
+    const { config, plan, ownsProcess, timers } = deps;
     this.#deps = deps;
     this.budgets = createSharedBudgets(config.query, plan);
     this.tempFileBytesMax = config.query.tempFileBytes ?? defaultTempFileBytes(plan);
@@ -84,17 +72,8 @@ export class NodeMemory {
     this.serviceLimits = {
       bytesInFlightMax: Math.min(bytesInFlight, SERVICE_LIMITS.bytesInFlightMax),
     };
-    if (ownsProcess) {
-      collectOnRequest();
-      this.#monitor = new MemoryMonitor({
-        budgetBytes: plan.budgetBytes,
-        clock,
-        timers,
-        measure: anonymousBytes,
-        collect: () => collectAllThreads().then(trimAllocator),
-        onPressure: (isOn) => this.#onPressure(isOn),
-      });
-    }
+    if (ownsProcess)
+      this.#monitor = monitorProcess(plan.budgetBytes, deps, (isOn) => this.#onPressure(isOn));
     this.requests = new RequestMemory({
       plan,
       budget: openRequestBudget(this.budgets, plan),
@@ -124,11 +103,10 @@ export class NodeMemory {
     const waiting = gauge("nornicdb_memory_waiting_requests", "Requests that wait for memory");
     waiting.set(0);
     if (requests === undefined) return;
-    const { input, execution, output } = requests;
+    const { input, output } = requests;
     reserved.set(input.medium.bytes + input.large.bytes, { use: "input" });
-    reserved.set(output.medium.bytes + output.large.bytes, { use: "output" });
-    const queues = [execution, ...Object.values(input), ...Object.values(output)];
-    waiting.set(queues.reduce((sum, queue) => sum + queue.waiting, 0));
+    reserved.set(output.bytes, { use: "output" });
+    waiting.set(requests.waiting);
   }
 
   close(): void {

@@ -1,23 +1,34 @@
+import { setMaxListeners } from "node:events";
 import type { ServiceLimits } from "../../admin/limits.js";
+import type { OutputMemory } from "../../admin/memory/output-memory.js";
 import { deferred, type LogIndex, type Position } from "../../base/index.js";
 import { ReplicationError } from "../../replication/index.js";
 import type { Cancel, Timers } from "../../runtime/index.js";
 import type { Change, GraphReader } from "../../storage/index.js";
 import type { ChangesRequest } from "./service.js";
+import {
+  type BatchRead,
+  type ChangeEncoding,
+  type EncodedBatch,
+  lastPosition,
+  SharedBatches,
+} from "./shared-batches.js";
 
-type Batch = readonly Change[];
+type ReadBatch<Batch> = (
+  after: LogIndex | Position,
+  applied: Position,
+) => Promise<BatchRead<Batch>>;
 
-/**
- * A batch of changes, and the log position that had been applied before the batch was read. An
- * empty batch means that there are no further changes up to that position.
- */
-interface ChangeRead {
-  readonly batch: Batch;
-  readonly applied: Position;
+/** A stream's source, and the batch that it holds. */
+interface Cursor<Batch> {
+  readonly read: ReadBatch<Batch>;
+  current: BatchRead<Batch> | undefined;
 }
 
-/** Without the effects, which would be retained and copied to the thread that reads the next batch. */
-const positionOf = ({ index, term }: Change): Position => ({ index, term });
+function releaseBatch(cursor: Cursor<unknown>): void {
+  cursor.current?.release?.();
+  cursor.current = undefined;
+}
 
 /** The storage methods that the change feed uses. */
 export interface ChangeSource extends Pick<GraphReader, "changes"> {
@@ -43,12 +54,28 @@ export class ChangeFeed {
   /** The highest index known to be applied locally. May be one poll interval stale. */
   #appliedIndex = 0;
   #cancelPoll: Cancel = () => {};
-  #closed = false;
+  readonly #closing = new AbortController();
+  readonly #shared: SharedBatches;
 
-  constructor(source: ChangeSource, timers: Timers, limits: ChangeFeedLimits) {
+  constructor(
+    source: ChangeSource,
+    timers: Timers,
+    limits: ChangeFeedLimits,
+    memory?: OutputMemory,
+  ) {
     this.#source = source;
     this.#timers = timers;
     this.#limits = limits;
+    setMaxListeners(0, this.#closing.signal);
+    this.#shared = new SharedBatches({
+      read: (after, charsMax) => source.changes(after, limits.changesPerRead, charsMax),
+      memory,
+      closing: this.#closing.signal,
+    });
+  }
+
+  get #closed(): boolean {
+    return this.#closing.signal.aborted;
   }
 
   get streams(): number {
@@ -60,7 +87,25 @@ export class ChangeFeed {
    * response starts. The stream ends when `signal` aborts or the feed closes.
    * @throws ReplicationError `COMPACTED`, `OVERLOADED`
    */
-  async open(options: ChangesRequest): Promise<AsyncIterable<Batch>> {
+  open(options: ChangesRequest): Promise<AsyncIterable<readonly Change[]>> {
+    return this.#open(options, async (after, applied) => {
+      const batch = await this.#source.changes(after, this.#limits.changesPerRead);
+      return { batch, last: lastPosition(batch), applied };
+    });
+  }
+
+  /** The same for a remote client, whose batches count against the memory budget. */
+  openEncoded(
+    options: ChangesRequest,
+    encoding: ChangeEncoding,
+  ): Promise<AsyncIterable<EncodedBatch>> {
+    return this.#open(options, (after, applied) => this.#shared.read(after, applied, encoding));
+  }
+
+  async #open<Batch>(
+    options: ChangesRequest,
+    read: ReadBatch<Batch>,
+  ): Promise<AsyncIterable<Batch>> {
     if (this.#streams >= this.#limits.changeStreamsMax) {
       throw new ReplicationError(
         "OVERLOADED",
@@ -70,7 +115,8 @@ export class ChangeFeed {
     }
     this.#streams += 1;
     try {
-      return this.#stream(options, await this.#read(options.after));
+      const current = await read(options.after, await this.#applied());
+      return this.#stream(options, { read, current });
     } catch (error) {
       this.#streams -= 1;
       throw error;
@@ -86,17 +132,18 @@ export class ChangeFeed {
 
   /** Ends each stream after its current batch. Idempotent. */
   close(): void {
-    this.#closed = true;
+    this.#closing.abort();
     this.#cancelPoll();
     for (const waiter of this.#waiters) waiter.wake();
   }
 
-  #stream(options: ChangesRequest, first: ChangeRead): AsyncIterable<Batch> {
-    const batches = this.#batches(options, first);
+  #stream<Batch>(options: ChangesRequest, cursor: Cursor<Batch>): AsyncIterable<Batch> {
+    const batches = this.#batches(options, cursor);
     let open = true;
     const release = () => {
       if (open) this.#streams -= 1;
       open = false;
+      releaseBatch(cursor);
     };
     return {
       [Symbol.asyncIterator]: () => ({
@@ -112,21 +159,26 @@ export class ChangeFeed {
         },
         return: async () => {
           release();
-          return batches.return(undefined);
+          // A pending `next` may still read a batch.
+          return batches.return(undefined).finally(release);
         },
       }),
     };
   }
 
-  async *#batches(options: ChangesRequest, first: ChangeRead): AsyncGenerator<Batch, undefined> {
+  async *#batches<Batch>(
+    options: ChangesRequest,
+    cursor: Cursor<Batch>,
+  ): AsyncGenerator<Batch, undefined> {
     const ended = () => options.signal.aborted || this.#closed;
     let { after } = options;
-    let { batch, applied } = first;
     while (!ended()) {
-      if (batch.length > 0) {
-        after = positionOf(batch.at(-1) as Change);
-        yield batch;
-        batch = [];
+      cursor.current ??= await this.#readOrPause(cursor, after);
+      if (cursor.current === undefined || ended()) continue;
+      const { last, applied } = cursor.current;
+      if (last !== undefined) {
+        after = last;
+        yield cursor.current.batch;
       } else if (options.follow) {
         // Advance past entries without changes, so that they are not read again and may be
         // compacted.
@@ -135,19 +187,34 @@ export class ChangeFeed {
       } else {
         return undefined;
       }
-      if (ended()) return undefined;
-      ({ batch, applied } = await this.#read(after));
+      releaseBatch(cursor);
     }
     return undefined;
   }
 
-  async #read(after: LogIndex | Position): Promise<ChangeRead> {
+  /** @returns undefined if there is no memory. An open stream holds none, so it can keep waiting. */
+  async #readOrPause<Batch>(
+    { read }: Cursor<Batch>,
+    after: LogIndex | Position,
+  ): Promise<BatchRead<Batch> | undefined> {
+    try {
+      return await read(after, await this.#applied());
+    } catch (error) {
+      if (!(error instanceof ReplicationError) || error.code !== "OVERLOADED") throw error;
+      const { retryAfterMs = this.#limits.changesPollMs } = error.details;
+      if (!this.#closed)
+        await new Promise<void>((resume) => this.#timers.after(retryAfterMs, resume));
+      return undefined;
+    }
+  }
+
+  async #applied(): Promise<Position> {
     const known = this.#appliedIndex;
     const applied = await this.#source.getWALPosition();
     // Reset the cached applied index to storage's value, even if that is lower. The cache may hold
     // the index of a write that the leader has acknowledged but this node has not yet applied.
     if (this.#appliedIndex === known) this.#appliedIndex = applied.index;
-    return { applied, batch: await this.#source.changes(after, this.#limits.changesPerRead) };
+    return applied;
   }
 
   /** Resolves when an entry after `scanned` is applied, or when the stream must end. */

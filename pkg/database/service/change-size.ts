@@ -1,4 +1,5 @@
-import { MEMORY_LIMITS, type RequestMemory } from "../../admin/memory/request-memory.js";
+import { MEMORY_LIMITS } from "../../admin/memory/limits.js";
+import type { RequestMemory } from "../../admin/memory/request-memory.js";
 import { NO_POSITION } from "../../base/index.js";
 import { ReplicationError } from "../../replication/index.js";
 import type { Timers } from "../../runtime/index.js";

@@ -59,6 +59,7 @@ import type {
   WriteResult,
 } from "./service.js";
 import type { ServiceStorage } from "./service-storage.js";
+import type { ChangeEncoding } from "./shared-batches.js";
 import { AuditedUserTransaction } from "./users/audited-transaction.js";
 import { UserDirectory } from "./users/user-directory.js";
 import type {
@@ -104,7 +105,7 @@ class NodeService extends NodeAdminService implements Service {
     this.#deps = deps;
     this.#users = users;
     this.#largeCommands = new BudgetQueue(byteBudget(this.limits.largeCommandsBytesMax), timers);
-    this.#feed = new ChangeFeed(storage, timers, this.limits);
+    this.#feed = new ChangeFeed(storage, timers, this.limits, this.memory?.output);
     if (hasConflicts(storage)) this.#conflictMetrics = new ConflictMetrics(storage, metrics);
     this.#readLevel = deps.readLevel ?? "ONE";
     this.#adminActions = hasConflicts(storage) ? conflictActions(storage, replicator) : {};
@@ -189,19 +190,27 @@ class NodeService extends NodeAdminService implements Service {
   }
 
   getNode(id: string, options?: ReadOptions) {
-    return this.#read({ key: nodeKey(id), ...options }, (at) => this.#deps.storage.getNode(id, at));
+    return this.#read({ key: nodeKey(id), ...options }, (at, charsMax) =>
+      this.#deps.storage.getNode(id, at, charsMax),
+    );
   }
 
   getEdge(id: string, options?: ReadOptions) {
-    return this.#read({ key: edgeKey(id), ...options }, (at) => this.#deps.storage.getEdge(id, at));
+    return this.#read({ key: edgeKey(id), ...options }, (at, charsMax) =>
+      this.#deps.storage.getEdge(id, at, charsMax),
+    );
   }
 
   findNodes(query: NodeQuery, options?: ReadOptions) {
-    return this.#read(options, (at) => this.#deps.storage.findNodes(query, at));
+    return this.#read(options, (at, charsMax) =>
+      this.#deps.storage.findNodes({ charsMax, ...query }, at),
+    );
   }
 
   findEdges(query: EdgeQuery, options?: ReadOptions) {
-    return this.#read(options, (at) => this.#deps.storage.findEdges(query, at));
+    return this.#read(options, (at, charsMax) =>
+      this.#deps.storage.findEdges({ charsMax, ...query }, at),
+    );
   }
 
   counts(options?: ReadOptions) {
@@ -215,6 +224,11 @@ class NodeService extends NodeAdminService implements Service {
   async changes(request: ChangesRequest) {
     await this.#awaitPosition(request.after);
     return this.#feed.open(request);
+  }
+
+  async encodedChanges(request: ChangesRequest, encoding: ChangeEncoding) {
+    await this.#awaitPosition(request.after);
+    return this.#feed.openEncoded(request, encoding);
   }
 
   protected override async refreshStorageMetrics(): Promise<void> {
@@ -331,7 +345,7 @@ class NodeService extends NodeAdminService implements Service {
 
   async #read<T>(
     options: ReadOptions & { readonly key?: string } = {},
-    run: (at: Position) => Promise<T>,
+    read: (at: Position, charsMax?: number) => Promise<T>,
   ): Promise<ReadResult<T>> {
     const level = options.level ?? this.#readLevel;
     if (!READ_LEVELS.includes(level)) {
@@ -346,6 +360,8 @@ class NodeService extends NodeAdminService implements Service {
     this.admission.enter(0);
     try {
       const { key, maxLagEntries, timeoutMs, signal } = options;
+      const run = (at: Position): Promise<T> =>
+        this.memory?.output.read((charsMax) => read(at, charsMax), signal) ?? read(at);
       const seesOwnWrites = options.level === undefined;
       const wanted = { key, after, maxLagEntries, timeoutMs, signal, seesOwnWrites };
       const at = await readAtBookmark(this.#deps.replicator, this.#deps.storage, level, wanted);
@@ -377,7 +393,7 @@ class NodeService extends NodeAdminService implements Service {
     if (!hasTimeline && after.index <= (await storage.getWALPosition()).index) return;
     // Fail fast: this read throws if storage knows that the position predates a restore from
     // backup.
-    await storage.changes(given, 1);
+    await storage.changes(given, 1, 0).catch(ignoreTooLarge);
     const maxLagEntries = Number.MAX_SAFE_INTEGER;
     const at = await replicator.read("ONE", { after, maxLagEntries }).catch(rethrowAsCompacted);
     if (after.index > at.index) throw beyondTheLog(after.index, at.index);
@@ -403,6 +419,10 @@ function checkSameRequest(operations: readonly Operation[], result: JsonValue): 
       (one, at) => one.op === done[at]?.op && (!("id" in one) || one.id === done[at]?.id),
     );
   if (!isSame) throw new ReplicationError(KEY_REUSED.code, KEY_REUSED.message);
+}
+
+function ignoreTooLarge(error: unknown): void {
+  if (!(error instanceof ReplicationError) || error.code !== "TOO_LARGE") throw error;
 }
 
 /** A change stream reports a bookmark of another history like one that is no longer retained. */

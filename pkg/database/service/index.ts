@@ -28,9 +28,9 @@ export {
 } from "../../admin/auth/principal.js";
 export type { ScramChallenge } from "../../admin/auth/scram.js";
 export { SERVICE_LIMITS } from "../../admin/limits.js";
+export { MEMORY_LIMITS } from "../../admin/memory/limits.js";
 export {
   executionBytes,
-  MEMORY_LIMITS,
   type RequestMemory,
   type RequestSize,
 } from "../../admin/memory/request-memory.js";
@@ -57,5 +57,6 @@ export { isReadOnlyRequest } from "./access-mode.js";
 export { createService } from "./create-service.js";
 export { type FindRequest, findOutcome } from "./request-id.js";
 export type { ReadOptions, ReadResult, Service, WriteOptions, WriteResult } from "./service.js";
+export type { EncodedBatch } from "./shared-batches.js";
 export type { UserRequest } from "./users/user-request.js";
 export type { UserInfo, UserTransaction } from "./users/user-transaction.js";

@@ -1,6 +1,7 @@
 import { expect, it } from "vitest";
 import { settle, VirtualTime } from "../../../test/support/index.js";
-import { MEMORY_LIMITS, RequestMemory } from "../../admin/memory/request-memory.js";
+import { MEMORY_LIMITS } from "../../admin/memory/limits.js";
+import { RequestMemory } from "../../admin/memory/request-memory.js";
 import { Reservation } from "../../admin/memory/reservation.js";
 import { byteBudget } from "../../base/index.js";
 import { planMemory } from "../../base/memory-plan.js";

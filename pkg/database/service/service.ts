@@ -17,6 +17,7 @@ import type {
   RowCommand,
 } from "../../storage/index.js";
 import type { SessionClient } from "../txn/index.js";
+import type { ChangeEncoding, EncodedBatch } from "./shared-batches.js";
 import type { UserTransaction, UserTransactionOptions } from "./users/user-transaction.js";
 
 export interface WriteOptions {
@@ -152,4 +153,10 @@ export interface Service extends AdminService {
    * was undone by a restore or failover
    */
   changes(request: ChangesRequest): Promise<AsyncIterable<readonly Change[]>>;
+
+  /** The same for a remote client. Streams share their batches, within the memory budget. */
+  encodedChanges(
+    request: ChangesRequest,
+    encoding: ChangeEncoding,
+  ): Promise<AsyncIterable<EncodedBatch>>;
 }

@@ -15,8 +15,8 @@ import type { ConnectionBudgets } from "../../storage/sqlite/connection-memory.j
 import { POOL_LIMITS } from "../../threads/index.js";
 
 const MIB = 1024 * 1024;
-/** The part of the memory for read snapshots that transactions may take. */
-const TRANSACTIONS_SHARE = 7 / 8;
+/** The part of the memory for read snapshots up to which each holder is admitted. */
+const SNAPSHOT_SHARES = { transaction: 7 / 8, result: 31 / 32, statement: 1 } as const;
 
 /** The slot of the thread that owns the pool. Workers are numbered from 1. */
 export const CALLER_SLOT = 0;
@@ -28,7 +28,15 @@ export interface MemorySettings {
   readonly readCacheBytes: number | null;
 }
 
-const USES = ["statements", "read_cache", "snapshots", "page_caches", "requests"] as const;
+const USES = [
+  "statements",
+  "results",
+  "write_sets",
+  "read_cache",
+  "snapshots",
+  "page_caches",
+  "requests",
+] as const;
 
 /** The budgets of one node, in a form that can be sent to a worker. */
 export interface SharedBudgets {
@@ -100,17 +108,27 @@ export function openBudgets(
     const budget = sharedByteBudget(ledger, slot, bytesMax);
     return plan === undefined ? budget : conditionalBudget(budget, hasRoom);
   };
+  // The request that carried a write still holds its own reservation, so the total would count it twice.
+  const retained = (ledger: BudgetLedger, bytesMax: number): ByteBudget =>
+    conditionalBudget(sharedByteBudget(ledger, slot, bytesMax), () => !isUnderPressure(shared));
   const openConnections = ({ snapshotsBytes, pageCachesBytes }: MemoryPlan): ConnectionBudgets => ({
-    connections: sharedByteBudget(ledgers.snapshots, slot, snapshotsBytes),
+    connections: sharedByteBudget(ledgers.snapshots, slot, Infinity),
     pageCaches: open(ledgers.page_caches, pageCachesBytes),
-    admitsTransaction: () =>
-      ledgerBytes(ledgers.snapshots) < TRANSACTIONS_SHARE * snapshotsBytes && hasRoom(),
+    admits: (holder) =>
+      ledgerBytes(ledgers.snapshots) < SNAPSHOT_SHARES[holder] * snapshotsBytes &&
+      (holder !== "transaction" || hasRoom()),
   });
   const queryBytesMax = limit("memoryBytes", 4, 1_024);
   const total = open(ledgers.statements, limit("memoryTotalBytes", 2, 2_048));
   const canRetry = plan !== undefined && queryBytesMax <= total.bytesMax;
   return {
-    memory: { queryBytesMax, total, overloaded: canRetry ? overloaded : undefined },
+    memory: {
+      queryBytesMax,
+      total,
+      overloaded: canRetry ? overloaded : undefined,
+      results: plan && retained(ledgers.results, plan.resultsBytes),
+      writeSets: plan && retained(ledgers.write_sets, plan.writeSetsBytes),
+    },
     readCache: open(ledgers.read_cache, limit("readCacheBytes", 8, 512)),
     connections: plan && openConnections(plan),
   };

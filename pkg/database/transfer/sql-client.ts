@@ -76,10 +76,14 @@ export async function* fetchBatches(client: SqlClient, query: string): AsyncGene
   for (let count = 8; ; ) {
     const batch = await client.query(`FETCH ${count} FROM exported`);
     yield batch;
-    if (batch.rows.length < count) break;
+    // A node's own connection also ends a batch at a size, so a short one need not be the last.
+    if (batch.rows.length === 0) break;
     let chars = 1;
     for (const row of batch.rows) for (const value of row) chars += 1 + (value?.length ?? 0);
-    count = Math.max(1, Math.min(4 * count, 10_000, Math.floor((count * 2 ** 20) / chars)));
+    count = Math.max(
+      1,
+      Math.min(4 * count, 10_000, Math.floor((batch.rows.length * 2 ** 20) / chars)),
+    );
   }
   await client.query("CLOSE exported");
 }

@@ -1,9 +1,10 @@
 import type { Rejection } from "../errors.js";
+import type { ResultRoom } from "../session/result-room.js";
 import type { SqlParams } from "../values.js";
 import type { Session } from "../writer/executor.js";
 
 /** `id` names a read transaction. A request with an id that was not pinned runs by itself. */
-export type ReadRequest = { readonly id: number } & (
+export type ReadRequest = { readonly id: number; readonly room?: ResultRoom | undefined } & (
   | { readonly kind: "pin" | "release" }
   | { readonly kind: "describe"; readonly sql: string }
   | {

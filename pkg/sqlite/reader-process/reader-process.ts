@@ -3,6 +3,7 @@ import { type Deferred, deferred } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { Clock } from "../../runtime/index.js";
 import { fromRejection } from "../errors.js";
+import type { ResultRoom } from "../session/result-room.js";
 import type { ReadRequest, ReadResponse } from "./protocol.js";
 
 export interface Query {
@@ -16,6 +17,7 @@ export interface ReaderProcessDeps {
   /** The bundle of `sqlite-reader-worker.ts`. */
   readonly program: URL;
   readonly clock: Clock;
+  readonly heapMib?: number | undefined;
 }
 
 /** A child process that runs one query at a time. */
@@ -31,11 +33,14 @@ export class ReaderProcess {
   readonly #clock: Clock;
   readonly #exited = deferred();
 
-  constructor({ file, program, clock }: ReaderProcessDeps, onChange: () => void) {
+  constructor({ file, program, clock, heapMib }: ReaderProcessDeps, onChange: () => void) {
     this.#clock = clock;
     this.sinceMs = clock.monotonicMs();
     this.#child = fork(program, [file, String(process.pid)], {
-      execArgv: ["--max-semi-space-size=2"],
+      execArgv: [
+        "--max-semi-space-size=2",
+        ...(heapMib ? [`--max-old-space-size=${heapMib}`] : []),
+      ],
       serialization: "advanced",
       stdio: ["ignore", "ignore", "ignore", "ipc"],
     });
@@ -59,10 +64,10 @@ export class ReaderProcess {
     return this.hasStarted && this.query === undefined && this.failure === undefined;
   }
 
-  run(query: Query): void {
+  run(query: Query, room: ResultRoom | undefined): void {
     this.query = query;
     this.sinceMs = this.#clock.monotonicMs();
-    this.#child.send(query.request);
+    this.#child.send({ room, ...query.request });
   }
 
   release(id: number): void {

@@ -10,6 +10,7 @@ import {
   FILE_CLOSED,
   type Readers,
 } from "../session/readers.js";
+import type { ResultRoom } from "../session/result-room.js";
 import type { ReadRequest } from "./protocol.js";
 import {
   processFailed,
@@ -21,7 +22,12 @@ import {
 const { readerProcessesMax, slowQueryMs, abandonedQueryMs, contendedQueryMs, idleMs } =
   SQLITE_LIMITS;
 
-type ReaderProcessesDeps = ReaderProcessDeps & { readonly timers: Timers };
+type ReaderProcessesDeps = ReaderProcessDeps & {
+  readonly timers: Timers;
+  readonly processesMax?: number | undefined;
+  /** Called as each query starts. */
+  resultRoom?(): ResultRoom;
+};
 
 interface RemoteReader extends BorrowedReader {
   readonly id: number;
@@ -38,11 +44,13 @@ export class ReaderProcesses implements Readers {
   /** In order of arrival. Each connection has at most one. */
   readonly #waiting = new Set<Query>();
   #processes: ReaderProcess[] = [];
+  readonly #processesMax: number;
   #lastId = 0;
   #check: Cancel | undefined;
 
   constructor(deps: ReaderProcessesDeps) {
     this.#deps = deps;
+    this.#processesMax = Math.min(readerProcessesMax, deps.processesMax ?? Infinity);
   }
 
   acquire(isAbandoned: () => boolean): RemoteReader {
@@ -98,11 +106,11 @@ export class ReaderProcesses implements Readers {
       else if (chosen.isIdle) {
         this.#waiting.delete(query);
         if (kind === "pin") this.#pinned.set(id, chosen);
-        chosen.run(query);
+        chosen.run(query, this.#deps.resultRoom?.());
       }
     }
     const allAreSlow = live.every((one) => this.#runningMs(one) >= slowQueryMs);
-    if (needsProcess && allAreSlow && live.length < readerProcessesMax) this.#start();
+    if (needsProcess && allAreSlow && live.length < this.#processesMax) this.#start();
     if (live.length > 1 || live[0]?.query !== undefined) this.#scheduleCheck();
   }
 
@@ -143,7 +151,7 @@ export class ReaderProcesses implements Readers {
     const slow = this.#processes.filter((each) => this.#runningMs(each) >= slowQueryMs);
     return [...this.#waiting].some(({ request }) => {
       const pinned = this.#pinned.get(request.id);
-      return pinned === undefined ? slow.length === readerProcessesMax : pinned === one;
+      return pinned === undefined ? slow.length === this.#processesMax : pinned === one;
     });
   }
 

@@ -18,7 +18,7 @@ function run(request: ReadRequest): unknown {
   const reader = pinned.get(request.id) ?? pool.acquire();
   try {
     if (request.kind === "read")
-      return reader.read(classify(request.sql), request.params, request.session);
+      return reader.read(classify(request.sql), request.params, request.session, request.room);
     if (request.kind === "describe") return reader.describe(classify(request.sql));
     if (request.kind === "release") return pinned.delete(request.id);
     pinned.set(request.id, reader);

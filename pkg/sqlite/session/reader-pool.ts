@@ -1,4 +1,3 @@
-import { ReplicationError } from "../../replication/errors.js";
 import type { PackedResult } from "../command.js";
 import { type Connection, connect, type Statement } from "../connection.js";
 import { invalid, SqliteError, sqliteCodeOf, toStatementError } from "../errors.js";
@@ -11,11 +10,18 @@ import { StatementCache } from "../sql/statement-cache.js";
 import type { SqlParams } from "../values.js";
 import type { Session } from "../writer/executor.js";
 import { type BorrowedReader, checkReaderCount, FILE_CLOSED, type Readers } from "./readers.js";
+import { type ResultRoom, resultCheck } from "./result-room.js";
+
+/** Readers beyond this many get a small page cache, because each of 256 could fill a large one. */
+const FULL_CACHES_MAX = 2;
+const FULL_CACHE_KIB = 16_000;
+const SMALL_CACHE_KIB = 128;
 
 export class PooledReader implements BorrowedReader {
   readonly connection: Connection;
   readonly #statements = new StatementCache<Statement>();
   #session: Session = { lastInsertRowid: 0n, changes: 0 };
+  #cacheKib = FULL_CACHE_KIB;
 
   constructor(file: string) {
     this.connection = connect(file, "read");
@@ -26,15 +32,20 @@ export class PooledReader implements BorrowedReader {
     });
   }
 
+  sizeCache(kib: number): void {
+    if (kib !== this.#cacheKib) this.#attempt(() => this.connection.pragma(`cache_size = -${kib}`));
+    this.#cacheKib = kib;
+  }
+
   pin(): Metadata {
     return this.#attempt(() => readMetadata(this.connection.exec("BEGIN")));
   }
 
-  read(info: StatementInfo, params: SqlParams, session: Session): PackedResult {
+  read(info: StatementInfo, params: SqlParams, session: Session, room?: ResultRoom): PackedResult {
     this.#session = session;
     return this.#attempt(() => {
       const statement = this.#statements.get(info.sql) ?? this.#prepare(info);
-      const rows = readRows(statement.raw(), params, checkReadSize);
+      const rows = readRows(statement.raw(), params, resultCheck(room));
       return describeStatement(statement, rows);
     });
   }
@@ -73,9 +84,16 @@ export class ReaderPool implements Readers {
   }
 
   acquire(): PooledReader {
-    checkReaderCount(this.#all.size - this.#idle.length);
+    const used = this.#all.size - this.#idle.length;
+    checkReaderCount(used);
     const reader = this.#idle.pop() ?? new PooledReader(this.#file);
     this.#all.add(reader);
+    try {
+      reader.sizeCache(used < FULL_CACHES_MAX ? FULL_CACHE_KIB : SMALL_CACHE_KIB);
+    } catch (error) {
+      this.release(reader);
+      throw error;
+    }
     return reader;
   }
 
@@ -96,10 +114,4 @@ export class ReaderPool implements Readers {
     this.#all.clear();
     this.#idle = [];
   }
-}
-
-function checkReadSize(bytes: number): void {
-  if (bytes <= SQLITE_LIMITS.readBytesMax) return;
-  const message = `the result exceeds ${SQLITE_LIMITS.readBytesMax / 2 ** 20} MiB: read it in parts, with LIMIT`;
-  throw new ReplicationError("TOO_LARGE", message);
 }

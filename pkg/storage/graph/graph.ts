@@ -221,6 +221,12 @@ export interface PropertyRange {
   readonly isUntyped?: boolean | undefined;
 }
 
+export interface PageSize {
+  readonly limit: number;
+  /** A page with more characters fails with `TOO_LARGE`, before it is decoded. */
+  readonly charsMax?: number | undefined;
+}
+
 export interface NodeQuery {
   /** Returns only these nodes, in this order, skipping missing ones. At most 10,000 ids. */
   readonly ids?: readonly string[] | undefined;
@@ -276,10 +282,11 @@ export interface GraphCounts {
  * replication, call `Replicator.read` first.
  */
 export interface GraphReader {
-  getNode(id: string, atLeast: Position): Promise<GraphNode | undefined>;
-  getEdge(id: string, atLeast: Position): Promise<GraphEdge | undefined>;
-  findNodes(query: NodeQuery, atLeast: Position): Promise<Page<GraphNode>>;
-  findEdges(query: EdgeQuery, atLeast: Position): Promise<Page<GraphEdge>>;
+  /** @param charsMax - a larger entity may fail with `TOO_LARGE`, before it is decoded */
+  getNode(id: string, atLeast: Position, charsMax?: number): Promise<GraphNode | undefined>;
+  getEdge(id: string, atLeast: Position, charsMax?: number): Promise<GraphEdge | undefined>;
+  findNodes(query: NodeQuery & PageSize, atLeast: Position): Promise<Page<GraphNode>>;
+  findEdges(query: EdgeQuery & PageSize, atLeast: Position): Promise<Page<GraphEdge>>;
   counts(atLeast: Position): Promise<GraphCounts>;
   /**
    * Returns the property indexes that were created without a name, ordered by label and property.
@@ -290,10 +297,11 @@ export interface GraphReader {
   /**
    * Up to `limit` changes with an index above `after`, oldest first. A change can be passed as
    * `after`.
+   * @param charsMax - ends the batch early; a larger first change may fail with `TOO_LARGE`
    * @throws ReplicationError `COMPACTED` if those changes are no longer retained, or `after`
    * predates a restore or was lost in a failover
    */
-  changes(after: LogIndex | Position, limit: number): Promise<readonly Change[]>;
+  changes(after: LogIndex | Position, limit: number, charsMax?: number): Promise<readonly Change[]>;
   /** The log position at which each timeline of this store begins. */
   histories?(atLeast: Position): Promise<readonly NewHistory[]>;
   /**

@@ -13,7 +13,7 @@ import { StateMachineError } from "../../replication/ports/index.js";
 import type { AppliedRow, EngineState } from "../apply/state-engine.js";
 import { canonicalText } from "../canonical.js";
 import { STORAGE_LIMITS } from "../limits.js";
-import type { Change, EdgeQuery, Effect, GraphReader, NodeQuery, Page } from "./graph.js";
+import type { Change, EdgeQuery, Effect, GraphReader, NodeQuery, Page, PageSize } from "./graph.js";
 import type { EdgeRecord, NodeRecord } from "./records.js";
 
 /** @throws ReplicationError `INVALID` unless `limit` is an integer from 1 to `pageMax` */
@@ -22,6 +22,15 @@ export function checkLimit(limit: number): void {
   throw new ReplicationError("INVALID", `limit must be from 1 to ${STORAGE_LIMITS.pageMax}`, {
     field: "limit",
   });
+}
+
+/** The JSON of an entity besides its id and properties. */
+const ENTITY_CHARS = 48;
+
+/** @throws ReplicationError `TOO_LARGE` if a read needs more memory than its caller has reserved */
+export function checkChars(chars: number, charsMax = Infinity): void {
+  if (chars > charsMax)
+    throw new ReplicationError("TOO_LARGE", `the result exceeds ${charsMax} characters`);
 }
 
 /** @throws ReplicationError `LAGGING` if `atLeast` has not been applied yet */
@@ -86,17 +95,20 @@ export interface Identified<T> {
  */
 export function takePage<R extends { readonly id: string; readonly properties: string }, T>(
   found: Iterable<R>,
-  limit: number,
+  { limit, charsMax }: PageSize,
   toItem: (record: R) => T,
 ): Page<T> {
   const taken: R[] = [];
   let chars = 0;
+  let otherChars = 0;
   for (const record of found) {
     const last = taken.at(-1);
     chars += record.properties.length;
     if (last !== undefined && (taken.length === limit || chars > STORAGE_LIMITS.pageCharsMax)) {
       return { items: taken.map(toItem), cursor: encodeCursor(last.id) };
     }
+    otherChars += record.id.length + ENTITY_CHARS;
+    checkChars(chars + otherChars, charsMax);
     taken.push(record);
   }
   return { items: taken.map(toItem) };
@@ -257,7 +269,9 @@ export function toChanges<E = Effect>(
   after: number,
   limit: number,
   { histories = [], forks = [] }: Pick<ChangesState, "histories" | "forks"> = {},
+  charsMax = Infinity,
 ): Change<E>[] {
+  const batchCharsMax = Math.min(charsMax, STORAGE_LIMITS.pageCharsMax);
   const termAt = (index: number) =>
     toTerm(
       recordedTermAt(index, forks) ??
@@ -268,7 +282,8 @@ export function toChanges<E = Effect>(
   let chars = 0;
   for (const row of rows) {
     chars += row.effects.length;
-    if (changes.length > 0 && chars > STORAGE_LIMITS.pageCharsMax) return changes;
+    if (changes.length > 0 && chars > batchCharsMax) return changes;
+    checkChars(row.effects.length, charsMax);
     const requests: (number | string)[] = JSON.parse(row.requests);
     const effects: (readonly E[])[] = JSON.parse(row.effects);
     for (let i = 0; i < effects.length; i += 1) {
@@ -284,7 +299,7 @@ export function toChanges<E = Effect>(
       if (changes.length === limit) return changes;
     }
     // The next row may be large too, so it is not read only to find that it does not fit.
-    if (changes.length > 0 && chars > STORAGE_LIMITS.pageCharsMax) return changes;
+    if (changes.length > 0 && chars > batchCharsMax) return changes;
   }
   return changes;
 }

@@ -14,8 +14,8 @@ import {
   type Value,
   ValueError,
 } from "../values/index.js";
-import type { GraphNode, NodeQuery, Page, PropertyRange } from "./graph.js";
-import { decodeCursor, invalidCursor, matcherOf, takePage } from "./queries.js";
+import type { GraphNode, NodeQuery, Page, PageSize, PropertyRange } from "./graph.js";
+import { checkChars, decodeCursor, invalidCursor, matcherOf, takePage } from "./queries.js";
 import { type NodeRecord, toGraphNode } from "./records.js";
 
 /** Whether the query sorts or counts, and so must scan all candidates before returning a page. */
@@ -30,7 +30,7 @@ export function needsFullScan({ orderBy, count }: NodeQuery): boolean {
  */
 export function selectNodes(candidates: Iterable<NodeRecord>, query: NodeQuery): Page<GraphNode> {
   const found = matching(candidates, query);
-  return needsFullScan(query) ? topN(found, query) : takePage(found, query.limit, toGraphNode);
+  return needsFullScan(query) ? topN(found, query) : takePage(found, query, toGraphNode);
 }
 
 /**
@@ -116,7 +116,7 @@ interface SortPosition {
 }
 
 /** Top-N sort: scans all matches while holding only one page in memory. */
-function topN(found: Iterable<NodeRecord>, query: NodeQuery): Page<GraphNode> {
+function topN(found: Iterable<NodeRecord>, query: NodeQuery & PageSize): Page<GraphNode> {
   const { orderBy, limit, count } = query;
   const sign = orderBy?.descending === true ? -1 : 1;
   const compared = (a: SortPosition, b: SortPosition) =>
@@ -141,9 +141,11 @@ function topN(found: Iterable<NodeRecord>, query: NodeQuery): Page<GraphNode> {
       first.pop();
       chars = before;
     }
+    // Failing early spares the rest of a scan that will be repeated.
+    checkChars(chars, query.charsMax);
   }
   const records = first.map(({ record }) => record);
-  const page = takePage(records, limit, toGraphNode);
+  const page = takePage(records, query, toGraphNode);
   const last = first[page.items.length - 1];
   const hasNextPage = orderBy !== undefined && page.cursor !== undefined && last !== undefined;
   return {

@@ -198,7 +198,7 @@ export class MemoryStorage extends OfflineWrites implements Storage {
       .edgesOf(query.nodeId, Number.POSITIVE_INFINITY)
       .filter((edge) => after === "" || compareUtf8(edge.id, after) > 0)
       .filter((edge) => matchesEdge(edge, query));
-    return takePage(found, query.limit, toGraphEdge);
+    return takePage(found, query, toGraphEdge);
   }
 
   async counts(atLeast: Position) {

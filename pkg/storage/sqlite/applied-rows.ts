@@ -168,6 +168,7 @@ export function readChanges<E = Effect>(
   rememberedRequestsMax: number,
   after: LogIndex | Position,
   limit: number,
+  charsMax?: number,
 ): Change<E>[] {
   checkLimit(limit);
   const read = connection.transaction(() => {
@@ -178,7 +179,7 @@ export function readChanges<E = Effect>(
       .iterate(index);
     const retained = { floor: index, lastRow: state?.lastRow };
     const verified = verifyRows(rows as IterableIterator<StoredRow>, retained);
-    return toChanges<E>(verified, index, limit, state);
+    return toChanges<E>(verified, index, limit, state, charsMax);
   });
   return guardRead(read);
 }

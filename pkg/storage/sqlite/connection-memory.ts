@@ -11,12 +11,19 @@ const CONNECTION_BYTES = 768 * KIB;
 const TEMP_CACHE_KIB = 1_024;
 const FULL_CACHES_BYTES = (READ_CACHE_KIB + TEMP_CACHE_KIB) * KIB;
 
+/**
+ * What keeps a read snapshot beyond one call of its thread: a statement that needs further time
+ * slices, a result that its client has yet to fetch, or a transaction.
+ */
+export type SnapshotHolder = "statement" | "result" | "transaction";
+
 /** One thread's access to the memory for the connections of read snapshots. */
 export interface ConnectionBudgets {
+  /** Only counts: `admits` enforces the limit. */
   readonly connections: ByteBudget;
   readonly pageCaches: ByteBudget;
-  /** False before `connections` is exhausted, so that transactions cannot lock out statements. */
-  admitsTransaction(): boolean;
+  /** A statement that ends within one call needs no admission, so nothing can lock it out. */
+  admits(holder: SnapshotHolder): boolean;
 }
 
 /** Charges one read connection to the budgets, and sizes its page caches to fit them. */
@@ -25,9 +32,8 @@ export class ConnectionMemory {
   #caches: "default" | "small" | "full" = "default";
   #isReleased = false;
 
-  /** @throws ReplicationError `OVERLOADED` */
   constructor(budgets: ConnectionBudgets) {
-    if (!budgets.connections.reserve(CONNECTION_BYTES)) throw noMemoryForSnapshot();
+    budgets.connections.reserve(CONNECTION_BYTES);
     this.#budgets = budgets;
   }
 
@@ -50,18 +56,20 @@ export class ConnectionMemory {
   }
 }
 
-/**
- * Call before a snapshot is opened that stays open between statements.
- * @throws ReplicationError `OVERLOADED`
- */
-export function admitTransaction(budgets: ConnectionBudgets | undefined): void {
-  if (budgets?.admitsTransaction() === false) throw noMemoryForSnapshot();
+/** @throws ReplicationError `OVERLOADED` */
+export function admitSnapshot(
+  budgets: ConnectionBudgets | undefined,
+  holder: SnapshotHolder,
+): void {
+  if (budgets?.admits(holder) === false) throw noMemoryForSnapshot();
 }
 
-/**
- * Opens a connection whose memory is reserved first.
- * @throws ReplicationError `OVERLOADED`
- */
+/** The size of a pool. Idle connections must not occupy the room that transactions leave. */
+export function idleConnectionsMax(budgets: ConnectionBudgets | undefined): number {
+  return budgets?.admits("transaction") === false ? 1 : 4;
+}
+
+/** Opens a connection whose memory is counted first. */
 export function withConnectionMemory<T>(
   budgets: ConnectionBudgets | undefined,
   open: (memory: ConnectionMemory | undefined) => T,
@@ -78,7 +86,7 @@ export function withConnectionMemory<T>(
 function noMemoryForSnapshot(): ReplicationError {
   return new ReplicationError(
     "OVERLOADED",
-    "the statement did not run: the memory budget (NORNICDB_MEMORY_BYTES) has no room for another open transaction or result",
+    "the statement had no effect: the memory budget (NORNICDB_MEMORY_BYTES) has no room for another open transaction or result",
     { retryAfterMs: 1_000, hint: "retry when others have ended, or raise that setting" },
   );
 }

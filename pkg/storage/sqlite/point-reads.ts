@@ -11,12 +11,12 @@ export abstract class PointReads extends OfflineWrites {
     read: (reader: SqliteReader) => T,
   ): Promise<T>;
 
-  getNode(id: string, atLeast: Position): Promise<GraphNode | undefined> {
-    return this.withReader(atLeast, (reader) => reader.getNode(id));
+  getNode(id: string, atLeast: Position, charsMax?: number): Promise<GraphNode | undefined> {
+    return this.withReader(atLeast, (reader) => reader.getNode(id, charsMax));
   }
 
-  getEdge(id: string, atLeast: Position): Promise<GraphEdge | undefined> {
-    return this.withReader(atLeast, (reader) => reader.getEdge(id));
+  getEdge(id: string, atLeast: Position, charsMax?: number): Promise<GraphEdge | undefined> {
+    return this.withReader(atLeast, (reader) => reader.getEdge(id, charsMax));
   }
 
   storedBytes(keys: readonly string[], atLeast: Position): Promise<number> {

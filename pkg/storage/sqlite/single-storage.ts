@@ -80,8 +80,12 @@ export class SingleThreadStorage<
     return this.#machine.onRelease(release);
   }
 
-  changes(after: LogIndex | Position, limit: number): Promise<readonly Change[]> {
-    return this.#machine.readChanges(after, limit);
+  changes(
+    after: LogIndex | Position,
+    limit: number,
+    charsMax?: number,
+  ): Promise<readonly Change[]> {
+    return this.#machine.readChanges(after, limit, charsMax);
   }
 
   protected async withReader<T>(atLeast: Position, read: (reader: Reader) => T): Promise<T> {

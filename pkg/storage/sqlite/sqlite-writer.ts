@@ -16,6 +16,7 @@ import type { ReclaimedSpace } from "../../replication/ports/state-machine.js";
 import type { Cancel, Timers } from "../../runtime/index.js";
 import { collectIfTight } from "../../runtime/node/garbage-collection.js";
 import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.js";
+import { trimAllocator } from "../../runtime/node/trim-allocator.js";
 import { fileBytes } from "../../state-machine/sqlite-file/file-size.js";
 import { isFeatureEnabled } from "../apply/format-level.js";
 import { drivenByLogError } from "../apply/offline-writes.js";
@@ -53,7 +54,6 @@ import {
   writeState,
 } from "./schema.js";
 import { isStorageFull, toStateMachineError } from "./sqlite-error.js";
-import { trimAllocator } from "./trim-allocator.js";
 import { vacuumStore } from "./vacuum.js";
 
 export interface WriterOptions<Rules extends StateRules> extends CheckpointOptions {

@@ -191,10 +191,14 @@ export class StoreMachine<Rules extends StateRules, Reader> implements StateMach
   }
 
   /** See `GraphReader.changes`. */
-  async readChanges<E>(after: LogIndex | Position, limit: number): Promise<readonly Change<E>[]> {
+  async readChanges<E>(
+    after: LogIndex | Position,
+    limit: number,
+    charsMax?: number,
+  ): Promise<readonly Change<E>[]> {
     this.#commit();
     const { rememberedRequestsMax } = this.#options.identity;
-    return readChanges<E>(this.#readConnection, rememberedRequestsMax, after, limit);
+    return readChanges<E>(this.#readConnection, rememberedRequestsMax, after, limit, charsMax);
   }
 
   /** Performs an offline write, bypassing the log. */

@@ -55,7 +55,8 @@ const pause = (): Promise<void> => new Promise((resolve) => void systemTimers.so
 const handlers = {
   findNodes: (query: NodeQuery) => reader().findNodes(query),
   findEdges: (query: EdgeQuery) => reader().findEdges(query),
-  changes: (after: LogIndex | Position, limit: number) => reader().changes(after, limit),
+  changes: (after: LogIndex | Position, limit: number, charsMax?: number) =>
+    reader().changes(after, limit, charsMax),
   conflicts: (after: string, limit: number) => regionReader().conflicts(after, limit),
   conflict: (id: string) => regionReader().conflict(id),
   endedConflicts: (after: string, limit: number) => regionReader().endedConflicts(after, limit),

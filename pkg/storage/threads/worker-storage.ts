@@ -225,8 +225,12 @@ export class WorkerStorage extends PointReads implements SqliteStorage, WriterPo
     );
   }
 
-  changes(after: LogIndex | Position, limit: number): Promise<readonly Change[]> {
-    return this.scan("changes", after, limit);
+  changes(
+    after: LogIndex | Position,
+    limit: number,
+    charsMax?: number,
+  ): Promise<readonly Change[]> {
+    return this.scan("changes", after, limit, charsMax);
   }
 
   close(): Promise<void> {

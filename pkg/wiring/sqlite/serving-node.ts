@@ -3,10 +3,12 @@ import { clientTlsOf } from "../../admin/listeners/client-tls.js";
 import { originPolicyOf } from "../../admin/listeners/origin-policy.js";
 import { formatHostPort, isLoopback } from "../../config/address.js";
 import type { Config } from "../../config/index.js";
+import { limitsWithin } from "../../hrana/limits.js";
 import { HranaServer } from "../../hrana/server.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { explainAddressError } from "../../replication/listen-error.js";
 import type { Address } from "../../runtime/index.js";
+import { processMemoryPlan } from "../../runtime/node/process-memory.js";
 import { threadProgram } from "../../runtime/node/threads.js";
 import { SqliteNode, type SqliteNodeDeps } from "../../sqlite/database.js";
 import { ReaderProcesses } from "../../sqlite/reader-process/reader-processes.js";
@@ -56,12 +58,21 @@ export class ServingNode extends SqliteNode {
     }
     const tls = clientTlsOf(config);
     const program = threadProgram("sqlite-reader-worker", import.meta.url);
-    const readers = new ReaderProcesses({ ...this.#deps, file: this.path, program });
+    const plan = processMemoryPlan();
+    const readers = new ReaderProcesses({
+      ...this.#deps,
+      file: this.path,
+      program,
+      processesMax: plan?.workersMax,
+      heapMib: plan && Math.floor(plan.budgetBytes / 4 / 2 ** 20),
+      resultRoom: () => server.resultRoom,
+    });
     this.#deps.machine.otherReaders = readers;
-    const server = new HranaServer({
+    const server: HranaServer = new HranaServer({
       ...this.#deps,
       ...originPolicyOf(config),
       source: { connect: (options) => this.connectWith(readers, options) },
+      limits: plan && limitsWithin(plan.budgetBytes),
       address,
       authentication,
       tls,

@@ -163,6 +163,7 @@ function addSnapshotRoute(app: FastifyInstance, context: AdminContext): void {
     role: "backup",
     tag: "admin",
     url: "/admin/snapshot",
+    download: "snapshot",
     summary: "Download a consistent snapshot for `restore`",
     responses: { 200: { type: "string", format: "binary" } },
     responseTypes: ["application/octet-stream"],

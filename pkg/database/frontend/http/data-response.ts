@@ -1,6 +1,5 @@
 import type { OutgoingHttpHeaders } from "node:http";
 import type { FastifyReply, FastifyRequest } from "fastify";
-import { admitResponse } from "../../../admin/http/body-memory.js";
 import type { AdminContext } from "../../../admin/http/context.js";
 import { sendJsonText } from "../../../admin/http/response.js";
 import { openStream, type ResponseStream } from "../../../admin/http/response-stream.js";
@@ -23,7 +22,6 @@ export function sendRead<T>(
   }: { body?: unknown; jsonFormat?: JsonFormat } = {},
 ): void {
   const text = serializeResponse(body, jsonFormat);
-  admitResponse(context, reply, text.length);
   setBookmark(context, reply, result.bookmark);
   sendJsonText(reply, 200, text);
 }

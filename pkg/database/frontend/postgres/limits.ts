@@ -15,6 +15,8 @@ export const POSTGRES_LIMITS = {
   statementsMax: 10_000,
   /** Output is flushed to the socket when this many bytes are buffered. */
   sendBytes: 65_536,
+  /** A `FETCH` of a number of rows ends early at this size. Only the node's own exports expect that. */
+  fetchBytesMax: Infinity,
   /** Grace period at shutdown for running statements and open transactions. */
   drainMs: 2_000,
 };

@@ -680,11 +680,13 @@ class PostgresProtocol {
    */
   *#rows(portal: Portal, rowsMax: number, isSkipping = false): Routine<number> {
     let sent = 0;
-    while (!portal.isAtEnd && (rowsMax === 0 || sent < rowsMax)) {
+    let bytesLeft = this.#limits.fetchBytesMax;
+    while (!portal.isAtEnd && (rowsMax === 0 || (sent < rowsMax && bytesLeft > 0))) {
       const left = rowsMax === 0 ? 0 : rowsMax - sent;
       const { bytes, rows, isLast } = yield* this.#nextBatch(portal, left);
       if (bytes.length > 0 && !isSkipping) yield* send(bytes);
       sent += rows;
+      bytesLeft -= bytes.length;
       portal.isAtEnd = isLast;
     }
     return sent;

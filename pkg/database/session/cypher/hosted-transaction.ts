@@ -23,6 +23,7 @@ import {
 } from "../../cypher/index.js";
 import type { LockSet } from "../../txn/index.js";
 import { QUERY_LIMITS } from "../limits.js";
+import { RetainedMemory } from "../retained-memory.js";
 import { catalogOf } from "./catalog.js";
 import { statementConstraints } from "./constrained-entities.js";
 import { type DatabaseName, serverCatalog } from "./databases.js";
@@ -66,6 +67,9 @@ export interface HostedTransactionDeps {
 
 export type Plans = readonly (CompiledPlan | undefined)[];
 
+/** A write set also has its locks, and at the commit its operations, in two threads. */
+const WRITE_SET_COPIES = 2;
+
 /** The state of one execution of the transaction. A replay starts with a new one. */
 class Attempt {
   readonly resumed: Resumed | undefined;
@@ -76,6 +80,7 @@ class Attempt {
   /** The keys of the derived ids that a MERGE tried. */
   readonly skipped: Set<string>;
   writeSet: WriteSet | undefined;
+  writtenBytes = 0;
   /** The `statementConstraints` at the latest statement that wrote. */
   constraints: readonly SchemaDefinition[] = [];
 
@@ -114,6 +119,7 @@ export class HostedTransaction {
   readonly #deps: HostedTransactionDeps;
   readonly #start: TransactionStart;
   readonly #recordsReads: boolean;
+  readonly #memory: RetainedMemory;
   #attempt: Attempt;
   /** The latest snapshot, which may be closed already. */
   #snapshot: GraphSnapshot | undefined;
@@ -124,6 +130,7 @@ export class HostedTransaction {
   constructor(deps: HostedTransactionDeps, start: TransactionStart, recordsReads = false) {
     this.#deps = deps;
     this.#start = start;
+    this.#memory = new RetainedMemory(deps.memory.writeSets);
     this.#recordsReads = recordsReads || start.isolation !== "read committed";
     this.#attempt = new Attempt(start.resumed);
   }
@@ -219,7 +226,7 @@ export class HostedTransaction {
   *replay(shown: readonly Shown[], earlierPlans: Plans = []): Steps<Replayed> {
     const { all, earlier } = this.#attempt;
     const plans = [...earlier.map((_, at) => earlierPlans[at]), ...this.plans];
-    this.free();
+    this.#endAttempt();
     this.#attempt = new Attempt();
     this.#reads = undefined;
     let violation: string | undefined;
@@ -246,6 +253,11 @@ export class HostedTransaction {
   }
 
   free(): void {
+    this.#memory.release();
+    this.#endAttempt();
+  }
+
+  #endAttempt(): void {
     for (const run of this.#attempt.statements) run.end();
     this.#snapshot?.close();
   }
@@ -311,11 +323,33 @@ export class HostedTransaction {
       if (statement.activities) return [...notices, ...listingNotices(statement.activities)];
       return isolation === "snapshot" ? [...notices, NOT_SERIALIZABLE] : notices;
     };
-    const deps = { statement, prepared, context, clock, wait, pendingSchema, plan, onFinish };
+    const deps = {
+      statement,
+      prepared,
+      context,
+      clock,
+      wait,
+      pendingSchema,
+      plan,
+      onFinish,
+      snapshots: this.#keepsSnapshot ? undefined : snapshots,
+    };
     const run = new StatementRun(deps);
     attempt.statements.push(run);
     yield* run.start();
+    // A statement that commits in batches is still running, and counts its own writes.
+    if (!run.isBatch) this.#retainWrites(run.writtenBytes);
     return run;
+  }
+
+  #retainWrites(bytes: number): void {
+    const bytesMax = this.#deps.memory.writeSets?.bytesMax ?? Infinity;
+    const attempt = this.#attempt;
+    attempt.writtenBytes += bytes;
+    // A single statement has its own limit, which may be set higher.
+    const limit = Math.max(2 * bytesMax, this.#deps.memory.queryBytesMax);
+    if (attempt.writtenBytes > limit) throw writeSetTooLarge(limit);
+    this.#memory.growTo(WRITE_SET_COPIES * attempt.writtenBytes);
   }
 
   /** Derives the locks of the statement that has just run, and checks its writes. */
@@ -475,4 +509,9 @@ function tooManyChanges(count: number): CypherError {
   const { operationsMax } = QUERY_LIMITS;
   const message = `The transaction changes ${count} entities, and the limit is ${operationsMax}: use CALL { … } IN TRANSACTIONS, in autocommit mode`;
   return new CypherError("ArgumentError", "TooLarge", message, { phase: "runtime" });
+}
+
+function writeSetTooLarge(bytesMax: number): CypherError {
+  const message = `The transaction was rolled back, because its writes need more than ${bytesMax} bytes of memory: split it, or raise NORNICDB_MEMORY_BYTES`;
+  return new CypherError("ArgumentError", "MemoryLimit", message, { phase: "runtime" });
 }

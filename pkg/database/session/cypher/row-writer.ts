@@ -1,4 +1,5 @@
 import { Packer, toJson, type Value } from "../../../storage/values/index.js";
+import { QUERY_LIMITS } from "../limits.js";
 import type { RowFormat } from "./protocol.js";
 
 /** Encodes rows into a `Batch`. */
@@ -35,7 +36,9 @@ class PackedRows implements RowWriter {
     this.#ends = [];
     // Sending a view to another thread would copy its whole buffer.
     const rows = new Uint8Array(this.#packer.bytes);
-    this.#packer.clear();
+    // The writer lives as long as its transaction, and must not keep the buffer of a large row.
+    if (rows.length > 2 * QUERY_LIMITS.batchBytes) this.#packer.take();
+    else this.#packer.clear();
     return { rows, ends };
   }
 }

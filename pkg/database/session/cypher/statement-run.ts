@@ -1,5 +1,6 @@
 import type { Clock } from "../../../runtime/index.js";
-import type { Operation } from "../../../storage/index.js";
+import type { GraphSnapshots, Operation } from "../../../storage/index.js";
+import type { SnapshotHolder } from "../../../storage/sqlite/connection-memory.js";
 import type { CompiledPlan } from "../../cypher/index.js";
 import {
   CypherError,
@@ -10,6 +11,7 @@ import {
   type SchemaCommand,
 } from "../../cypher/index.js";
 import { QUERY_LIMITS } from "../limits.js";
+import { RetainedMemory, sendingBytes } from "../retained-memory.js";
 import {
   type Batch,
   type BatchFailure,
@@ -37,6 +39,8 @@ interface StatementRunDeps {
   readonly clock: Clock;
   /** Called when the last row has been computed. Returns the statement's warnings. */
   onFinish(): readonly Notice[];
+  /** Undefined if the snapshot belongs to the transaction. */
+  readonly snapshots: Pick<GraphSnapshots, "admit"> | undefined;
   readonly wait: StatementWait;
   /** The plan of an earlier attempt. */
   readonly plan: CompiledPlan | undefined;
@@ -53,6 +57,8 @@ export class StatementRun {
   /** Result batches that are buffered until the client fetches them. */
   readonly #kept: Batch[] = [];
   #keptBytes = 0;
+  readonly #memory: RetainedMemory;
+  #admittedAs: SnapshotHolder | undefined;
   /** The operations that create or drop the statement's indexes and constraints. */
   readonly schema: Operation[] = [];
   readonly #schemaCounters: { -readonly [name in keyof SchemaCounters]?: number } = {};
@@ -66,6 +72,7 @@ export class StatementRun {
     this.statement = deps.statement;
     this.#writer = rowWriter(deps.statement.format);
     const { prepared, context } = deps;
+    this.#memory = new RetainedMemory(context.memory?.results);
     if (!prepared.changesSchema) this.#execution = prepared.start(context, deps.plan);
     else if (prepared.command === undefined) {
       const changeSchema = (command: SchemaCommand): void => this.#changeSchema(command);
@@ -95,6 +102,10 @@ export class StatementRun {
     return this.#execution?.compiled;
   }
 
+  get writtenBytes(): number {
+    return this.#execution?.writtenBytes ?? 0;
+  }
+
   get type(): StatementType {
     return typeOf(this.#deps.prepared);
   }
@@ -117,6 +128,7 @@ export class StatementRun {
     while (this.#summary === undefined && !this.isBatch) {
       yield* this.#advance();
       this.#keptBytes += this.#writer.size;
+      this.#memory.growTo(this.#keptBytes + sendingBytes(this.#writer.size));
       this.#kept.push(this.#writer.take());
       if (this.#keptBytes > QUERY_LIMITS.keptBytesMax) throw tooLarge();
     }
@@ -135,6 +147,7 @@ export class StatementRun {
 
   discard(): Batch {
     this.#kept.length = 0;
+    this.#memory.release();
     if (this.#summary === undefined) this.#finish();
     return { rows: "", ends: [], summary: this.#summary };
   }
@@ -156,12 +169,27 @@ export class StatementRun {
   }
 
   end(): void {
+    this.#memory.release();
     this.#execution?.close();
   }
 
   #take(): Batch {
     const { rows, ends } = this.#kept.shift() ?? this.#writer.take();
-    return { rows, ends, summary: this.#kept.length === 0 ? this.#summary : undefined };
+    const bytes = sendingBytes(rows.length);
+    this.#memory.growTo(bytes);
+    if (this.#summary === undefined) this.#admit(ends.length > 0 ? "result" : "statement");
+    // The next fetch proves that the client has received a large batch, and frees its memory.
+    const isHeld = bytes > 0 && this.#memory.isReserved;
+    const summary = this.#kept.length === 0 && !isHeld ? this.#summary : undefined;
+    if (summary !== undefined) this.#memory.release();
+    return { rows, ends, summary };
+  }
+
+  /** Asks at most once for each holder, so that no statement is refused after its first rows. */
+  #admit(holder: SnapshotHolder): void {
+    if (this.#admittedAs === holder || this.#admittedAs === "result") return;
+    this.#deps.snapshots?.admit(holder);
+    this.#admittedAs = holder;
   }
 
   /**
@@ -181,6 +209,7 @@ export class StatementRun {
       if (progress === "end") this.#finish();
       else if (progress === "row") this.#hasRow = true;
       else if (progress === "commit") {
+        this.#admit("statement");
         this.isBatch = true;
         return;
       } else {
@@ -188,6 +217,7 @@ export class StatementRun {
         const { waitMs } = wait;
         if (waitMs === 0 && clock.monotonicMs() < sliceEndMs) continue;
         if (isBrief) return;
+        this.#admit("statement");
         yield waitMs;
         context.checkCancelled?.();
         sliceEndMs = clock.monotonicMs() + QUERY_LIMITS.sliceMs;

@@ -1,5 +1,7 @@
+import type { ByteBudget } from "../../../base/index.js";
 import type { SqlRows } from "../../../storage/index.js";
 import type { RowEncoder } from "../../sql/index.js";
+import { RetainedMemory, sendingBytes } from "../retained-memory.js";
 import { SQL_LIMITS } from "./limits.js";
 import type { SqlBatch } from "./protocol.js";
 
@@ -10,6 +12,7 @@ export class Cursor {
   #buffered: Buffer[];
   #position = 0;
   #bufferedBytes = 0;
+  #memory: RetainedMemory | undefined;
 
   /** @param source - the rows that follow the buffered ones */
   constructor(
@@ -35,6 +38,16 @@ export class Cursor {
     while (needsAll() && this.#readRow()) hold(this.#buffered.at(-1) as Buffer);
   }
 
+  /**
+   * Reserves the memory of a result that outlives the call that opened it.
+   * @throws ReplicationError `OVERLOADED`
+   */
+  retain(budget: ByteBudget | undefined): void {
+    const rowBytesMax = this.#buffered.reduce((max, { length }) => Math.max(max, length), 0);
+    this.#memory = new RetainedMemory(budget);
+    this.#memory.growTo(this.#bufferedBytes + sendingBytes(SQL_LIMITS.batchBytes + rowBytesMax));
+  }
+
   /** @param rowsMax - 0 for as many as a batch holds */
   take(rowsMax: number): SqlBatch {
     const messages: Buffer[] = [];
@@ -50,6 +63,7 @@ export class Cursor {
       size += message.length;
     }
     this.#bufferedBytes -= size;
+    this.#memory?.growTo(sendingBytes(size));
     // Small buffers share a pool, all of which would be copied to the other thread.
     const bytes = new Uint8Array(size);
     let offset = 0;
@@ -57,12 +71,20 @@ export class Cursor {
       bytes.set(message, offset);
       offset += message.length;
     }
-    const isLast = this.#source === undefined && this.#position === this.#buffered.length;
+    // The next fetch proves that the client has received a large batch, and frees its memory.
+    const isHeld = this.#memory?.isReserved && sendingBytes(size) > 0;
+    const isLast =
+      !isHeld && this.#source === undefined && this.#position === this.#buffered.length;
     return { bytes, rows: messages.length, isLast };
   }
 
   /** Idempotent. */
   close(): void {
+    this.#memory?.release();
+    this.#closeSource();
+  }
+
+  #closeSource(): void {
     this.#source?.rows.close();
     this.#source = undefined;
   }
@@ -71,7 +93,7 @@ export class Cursor {
   #readRow(): boolean {
     const row = this.#source?.rows.next();
     if (row === undefined || this.#source === undefined) {
-      this.close();
+      this.#closeSource();
       return false;
     }
     const message = this.#source.encode(row);

@@ -135,14 +135,14 @@ export interface OpenRequest extends DescribeRequest {
   /** Identifies this execution, and its cursor if the result is large. */
   readonly cursor: number;
   readonly given: SqlArguments;
+  /** It belongs to a transaction block, which need not be pinned. */
+  readonly isInBlock?: boolean | undefined;
   /** Asks for the read set. */
   readonly tracksReads?: boolean | undefined;
   readonly recorded?: RecordedCalls | undefined;
 }
 
 export interface WriteRequest extends OpenRequest {
-  /** It belongs to a transaction block, which need not be pinned. */
-  readonly isInBlock?: boolean | undefined;
   /** The lock keys of rows that other transactions hold, for `SKIP LOCKED` and `NOWAIT`. */
   readonly busy?: readonly string[] | undefined;
   readonly drawn?: Drawn | undefined;

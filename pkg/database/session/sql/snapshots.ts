@@ -1,5 +1,6 @@
 import type { RowOverlay } from "../../../storage/index.js";
-import { admitTransaction } from "../../../storage/sqlite/connection-memory.js";
+import { admitSnapshot, idleConnectionsMax } from "../../../storage/sqlite/connection-memory.js";
+import { RetainedMemory } from "../retained-memory.js";
 import type { Catalogs } from "./catalogs.js";
 import { dataRestored } from "./errors.js";
 import type { BufferedWrites, History, TransactionRef } from "./protocol.js";
@@ -7,12 +8,20 @@ import { type SqlHostParts, View } from "./view.js";
 
 interface PinnedTransaction {
   view: View;
+  /** Accepted writes move to a temporary table, but the commit reads them all back. */
+  readonly memory: RetainedMemory;
+  acceptedBytes: number;
   /** The writes of the last execution. The next call says whether the session accepted it. */
-  pending: { readonly execution: number; readonly writes: BufferedWrites } | undefined;
+  pending:
+    | { readonly execution: number; readonly writes: BufferedWrites; readonly bytes: number }
+    | undefined;
 }
 
-/** Connections that stay open for later statements. */
-const IDLE_MAX = 4;
+/** A written row with its locks and preconditions, without its data. */
+const ROW_BYTES = 400;
+
+const writeSetBytes = ({ rows }: BufferedWrites): number =>
+  rows.reduce((sum, { data }) => sum + ROW_BYTES + 2 * (data?.length ?? 0), 0);
 
 /** One worker's pool of connections, and the transactions that are pinned to it. */
 export class Snapshots {
@@ -42,13 +51,16 @@ export class Snapshots {
     view.users -= 1;
     if (view.users > 0) return;
     view.reader.end();
-    if (this.#idle.length < IDLE_MAX) this.#idle.push(view);
+    if (this.#idle.length < idleConnectionsMax(this.#parts.connections)) this.#idle.push(view);
     else view.reader.close();
   }
 
   /** Holds an execution's writes until the session accepts or discards it. */
   propose(ref: TransactionRef, execution: number, writes: BufferedWrites): void {
-    this.#resolve({ ...ref, history: undefined }).pending = { execution, writes };
+    const transaction = this.#resolve({ ...ref, history: undefined });
+    const bytes = writeSetBytes(writes);
+    transaction.memory.growTo(transaction.acceptedBytes + bytes);
+    transaction.pending = { execution, writes, bytes };
   }
 
   /** The transaction's accepted writes. */
@@ -81,6 +93,7 @@ export class Snapshots {
     const transaction = this.#transactions.get(id);
     this.#transactions.delete(id);
     this.#refused.delete(id);
+    transaction?.memory.release();
     if (transaction !== undefined) this.leave(transaction.view);
   }
 
@@ -96,8 +109,9 @@ export class Snapshots {
     if (known !== undefined) return known;
     if (history === undefined) throw dataRestored();
     this.#refused.set(id, history);
-    admitTransaction(this.#parts.connections);
-    const transaction = { view: this.#take(), pending: undefined };
+    admitSnapshot(this.#parts.connections, "transaction");
+    const memory = new RetainedMemory(this.#parts.memory?.writeSets);
+    const transaction = { view: this.#take(), memory, acceptedBytes: 0, pending: undefined };
     const overlay = transaction.view.reader.rows;
     try {
       for (const step of history) {
@@ -120,7 +134,7 @@ export class Snapshots {
       view.renew();
       return;
     }
-    admitTransaction(this.#parts.connections);
+    admitSnapshot(this.#parts.connections, "transaction");
     transaction.view = this.#take();
     transaction.view.reader.rows.takeOver(view.reader.rows);
     this.leave(view);
@@ -142,5 +156,7 @@ export class Snapshots {
 function keepAccepted(transaction: PinnedTransaction, { accepted }: TransactionRef): void {
   const { view, pending } = transaction;
   transaction.pending = undefined;
-  if (pending?.execution === accepted) view.reader.rows.keep(pending.writes.rows, pending.writes);
+  if (pending?.execution !== accepted) return;
+  transaction.acceptedBytes += pending.bytes;
+  view.reader.rows.keep(pending.writes.rows, pending.writes);
 }

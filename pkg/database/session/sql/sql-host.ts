@@ -1,5 +1,6 @@
 import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import type { RowCommand } from "../../../storage/index.js";
+import { admitSnapshot } from "../../../storage/sqlite/connection-memory.js";
 import {
   ColumnTooNarrow,
   copyHeader,
@@ -103,7 +104,10 @@ export class SqlHost {
       const { isInBlock = transaction !== undefined } = request;
       if (transaction !== undefined) this.#snapshots.propose(transaction, id, writes);
       const cursor = new Cursor(messages);
-      if (!cursor.isSmall) this.#cursors.set(id, { cursor, view: undefined, environment, cancel });
+      if (!cursor.isSmall) {
+        cursor.retain(this.#parts.memory?.results);
+        this.#cursors.set(id, { cursor, view: undefined, environment, cancel });
+      }
       return {
         ...STABLE_SHAPE,
         ...summary,
@@ -252,6 +256,13 @@ export class SqlHost {
     return kind + order.toString(36).padStart(11, "0") + unique;
   };
 
+  /** A cursor in a block may idle as long as its transaction. A pinned one was admitted with it. */
+  #admit(cursor: Cursor, { transaction, isInBlock }: OpenRequest): void {
+    const { connections, memory } = this.#parts;
+    if (transaction === undefined) admitSnapshot(connections, isInBlock ? "transaction" : "result");
+    cursor.retain(memory?.results);
+  }
+
   #open(view: View, request: OpenRequest): SqlBegun {
     const { statement, given, environment, cancel } = request;
     const { context } = view;
@@ -277,6 +288,7 @@ export class SqlHost {
           () => changes.length > 0,
           (message) => view.holdMessage(message),
         );
+        if (!cursor.isSmall) this.#admit(cursor, request);
         return changes;
       } catch (error) {
         cursor.close();

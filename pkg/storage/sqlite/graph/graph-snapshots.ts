@@ -4,9 +4,11 @@ import { type CacheTuning, ReadCache } from "../../cache/read-cache.js";
 import type { GraphSource } from "../../graph-source.js";
 import { type Connection, openConnection, type Statement } from "../connection.js";
 import {
-  admitTransaction,
+  admitSnapshot,
   type ConnectionBudgets,
   type ConnectionMemory,
+  idleConnectionsMax,
+  type SnapshotHolder,
   withConnectionMemory,
 } from "../connection-memory.js";
 import { SqliteSource } from "./sqlite-source.js";
@@ -26,9 +28,6 @@ interface PooledConnection {
   readonly begin: Statement;
   readonly commit: Statement;
 }
-
-/** Maximum number of idle connections in the pool. */
-const IDLE_MAX = 4;
 
 /**
  * A pool of read snapshots of a file that another thread writes. Each snapshot needs its own
@@ -60,7 +59,7 @@ export class GraphSnapshots {
    * @throws ReplicationError `OVERLOADED`
    */
   open(isTransaction = false): GraphSnapshot {
-    if (isTransaction) admitTransaction(this.#budgets);
+    if (isTransaction) this.admit("transaction");
     const pooled = this.#idle.pop() ?? this.#connect();
     this.#used.add(pooled);
     const { source } = pooled;
@@ -78,6 +77,11 @@ export class GraphSnapshots {
       isOpen = false;
     };
     return { source, position, close };
+  }
+
+  /** @throws ReplicationError `OVERLOADED` if the holder may not keep its snapshot */
+  admit(holder: SnapshotHolder): void {
+    admitSnapshot(this.#budgets, holder);
   }
 
   /** Counts the calls of `release`. */
@@ -119,7 +123,7 @@ export class GraphSnapshots {
     if (!this.#used.delete(pooled)) return;
     pooled.source.end();
     pooled.commit.run();
-    if (this.#idle.length < IDLE_MAX) this.#idle.push(pooled);
+    if (this.#idle.length < idleConnectionsMax(this.#budgets)) this.#idle.push(pooled);
     else disconnect(pooled);
   }
 }

@@ -8,8 +8,9 @@ import type {
   GraphNode,
   NodeQuery,
   Page,
+  PageSize,
 } from "../../graph/graph.js";
-import { checkLimit, decodeCursor, takePage } from "../../graph/queries.js";
+import { checkChars, checkLimit, decodeCursor, takePage } from "../../graph/queries.js";
 import {
   type EdgeRecord,
   type IndexRecord,
@@ -34,8 +35,15 @@ import { IndexList } from "./index-entries.js";
 import { PROPERTIES, propertiesSql } from "./stored-properties.js";
 import { labelKey, typeKey } from "./tokens.js";
 
-const NODE = `id, labels, ${PROPERTIES}, version, hash`;
-const EDGE = `id, from_id AS "from", to_id AS "to", type, ${PROPERTIES}, version, hash`;
+/** Larger properties are selected as NULL, because even copying them would delay other requests. */
+const propertiesUpTo = (charsMax?: number): string =>
+  charsMax === undefined
+    ? PROPERTIES
+    : `iif(octet_length(properties) > ${charsMax}, NULL, ${propertiesSql("properties")}) AS properties`;
+const nodeColumns = (charsMax?: number): string =>
+  `id, labels, ${propertiesUpTo(charsMax)}, version, hash`;
+const edgeColumns = (charsMax?: number): string =>
+  `id, from_id AS "from", to_id AS "to", type, ${propertiesUpTo(charsMax)}, version, hash`;
 
 const NO_USERS: readonly User[] = [];
 
@@ -65,25 +73,31 @@ export class SqliteReader {
     this.#window = rememberedRequestsMax;
   }
 
-  getNode(id: string): GraphNode | undefined {
+  getNode(id: string, charsMax?: number): GraphNode | undefined {
     return guardRead(() => {
-      const found = this.#prepared(`SELECT ${NODE} FROM nodes WHERE id = ?`).get(id);
-      return found === undefined ? undefined : toGraphNode(verifyNode(found as NodeRecord));
+      const found = this.#prepared(`SELECT ${nodeColumns(charsMax)} FROM nodes WHERE id = ?`).get(
+        id,
+      );
+      if (found === undefined) return undefined;
+      return toGraphNode(verifyNode(within(found as NodeRecord, charsMax)));
     });
   }
 
-  getEdge(id: string): GraphEdge | undefined {
+  getEdge(id: string, charsMax?: number): GraphEdge | undefined {
     return guardRead(() => {
-      const found = this.#prepared(`SELECT ${EDGE} FROM edges WHERE id = ?`).get(id);
-      return found === undefined ? undefined : toGraphEdge(verifyEdge(found as EdgeRecord));
+      const found = this.#prepared(`SELECT ${edgeColumns(charsMax)} FROM edges WHERE id = ?`).get(
+        id,
+      );
+      if (found === undefined) return undefined;
+      return toGraphEdge(verifyEdge(within(found as EdgeRecord, charsMax)));
     });
   }
 
-  findNodes(query: NodeQuery): Page<GraphNode> {
+  findNodes(query: NodeQuery & PageSize): Page<GraphNode> {
     checkLimit(query.limit);
-    return this.#inSnapshot(() =>
-      selectNodes(verified(this.#candidates(query), verifyNode), query),
-    );
+    const check = (node: NodeRecord): NodeRecord =>
+      verifyNode(node.properties === null ? within(node, query.charsMax) : node);
+    return this.#inSnapshot(() => selectNodes(verified(this.#candidates(query), check), query));
   }
 
   /** Whether `findNodes` may have to scan all nodes, or all nodes of a label. */
@@ -102,7 +116,7 @@ export class SqliteReader {
     return guardRead(() => this.#prepared(sql).get({ nodeId })) !== undefined;
   }
 
-  findEdges(query: EdgeQuery): Page<GraphEdge> {
+  findEdges(query: EdgeQuery & PageSize): Page<GraphEdge> {
     checkLimit(query.limit);
     // The query sorts edge ids rather than whole edge rows, which may be large.
     const side = (column: string) =>
@@ -110,14 +124,16 @@ export class SqliteReader {
        ${query.type === undefined ? "" : `AND token = ${typeKey("@type")}`}`;
     const sides = { out: ["source"], in: ["target"], both: ["source", "target"] }[query.direction];
     const ids = `${sides.map(side).join(" UNION ")} ORDER BY id ${limitedBy("@limit")}`;
-    const sql = `SELECT ${EDGE} FROM edges WHERE id IN (${ids}) ORDER BY id`;
+    const sql = `SELECT ${edgeColumns(query.charsMax)} FROM edges WHERE id IN (${ids}) ORDER BY id`;
     const after = decodeCursor(query.cursor);
     return guardRead(() => {
       const { nodeId: node, type = null, limit } = query;
       const found = this.#prepared(sql).iterate({ node, after, type, limit: limit + 1 });
       return takePage(
-        verified(found as IterableIterator<EdgeRecord>, verifyEdge),
-        limit,
+        verified(found as IterableIterator<EdgeRecord>, (edge) =>
+          verifyEdge(within(edge, query.charsMax)),
+        ),
+        query,
         toGraphEdge,
       );
     });
@@ -172,8 +188,8 @@ export class SqliteReader {
   }
 
   /** @throws ReplicationError `COMPACTED` */
-  changes(after: LogIndex | Position, limit: number): Change[] {
-    return readChanges(this.#connection, this.#window, after, limit);
+  changes(after: LogIndex | Position, limit: number, charsMax?: number): Change[] {
+    return readChanges(this.#connection, this.#window, after, limit, charsMax);
   }
 
   /**
@@ -183,8 +199,8 @@ export class SqliteReader {
   recomputeShards(read?: Int32Array): readonly number[] {
     return this.#inSnapshot(() =>
       sumContent({
-        nodes: counted(this.#rows<NodeRecord>(`SELECT ${NODE} FROM nodes`), read),
-        edges: counted(this.#rows<EdgeRecord>(`SELECT ${EDGE} FROM edges`), read),
+        nodes: counted(this.#rows<NodeRecord>(`SELECT ${nodeColumns()} FROM nodes`), read),
+        edges: counted(this.#rows<EdgeRecord>(`SELECT ${edgeColumns()} FROM edges`), read),
         indexes: this.#rows<IndexRecord>("SELECT label, property, version, hash FROM indexes"),
         tableRows: counted(allTableRows(this.#connection), read),
       }),
@@ -196,34 +212,43 @@ export class SqliteReader {
   }
 
   /** No statement is opened until the first node is requested. */
-  *#candidates(query: NodeQuery): Iterable<NodeRecord> {
+  *#candidates(query: NodeQuery & PageSize): Iterable<NodeRecord> {
     if (query.ids !== undefined) {
-      yield* this.#nodesBy("id", remainingIds(query));
+      yield* this.#nodesBy("id", remainingIds(query), query.charsMax);
       return;
     }
     const after = needsFullScan(query) ? "" : decodeCursor(query.cursor);
     const index = this.#usableIndex(query);
-    const node = `n.id, n.labels, ${PROPERTIES}, n.version, n.hash`;
+    const isFiltered = index === undefined && Boolean(query.where?.length || query.ranges?.length);
+    // A scan must pass the large nodes that it does not return.
+    const charsMax = isFiltered || needsFullScan(query) ? undefined : query.charsMax;
+    const node = `n.id, n.labels, ${propertiesUpTo(charsMax)}, n.version, n.hash`;
     if (index !== undefined) {
       const entries = `SELECT e.key FROM index_entries e WHERE ${index.where} AND e.node_id > ? ORDER BY e.node_id`;
       // Only keys are sorted, because nodes may be large.
       const keys = this.#prepared(entries)
         .pluck()
         .iterate(...index.parameters, after);
-      yield* this.#nodesBy("key", keys);
+      yield* this.#nodesBy("key", keys, charsMax);
     } else if (query.label !== undefined) {
       yield* this.#prepared(
         `SELECT ${node} FROM node_labels l JOIN nodes n ON n.key = l.node
          WHERE l.label = ${labelKey("?")} AND l.node_id > ? ORDER BY l.node_id`,
       ).iterate(query.label, after) as IterableIterator<NodeRecord>;
     } else {
-      const all = this.#prepared(`SELECT ${NODE} FROM nodes WHERE id > ? ORDER BY id`);
+      const all = this.#prepared(
+        `SELECT ${nodeColumns(charsMax)} FROM nodes WHERE id > ? ORDER BY id`,
+      );
       yield* all.iterate(after) as IterableIterator<NodeRecord>;
     }
   }
 
-  *#nodesBy(column: "id" | "key", values: Iterable<unknown>): Iterable<NodeRecord> {
-    const read = this.#prepared(`SELECT ${NODE} FROM nodes WHERE ${column} = ?`);
+  *#nodesBy(
+    column: "id" | "key",
+    values: Iterable<unknown>,
+    charsMax?: number,
+  ): Iterable<NodeRecord> {
+    const read = this.#prepared(`SELECT ${nodeColumns(charsMax)} FROM nodes WHERE ${column} = ?`);
     for (const value of values) {
       const found = read.get(value) as NodeRecord | undefined;
       if (found !== undefined) yield found;
@@ -247,6 +272,12 @@ export class SqliteReader {
   #inSnapshot<T>(body: () => T): T {
     return guardRead(this.#connection.transaction(body));
   }
+}
+
+/** @throws ReplicationError `TOO_LARGE` */
+function within<R extends { readonly properties: string | null }>(row: R, charsMax?: number): R {
+  checkChars(row.properties?.length ?? Infinity, charsMax);
+  return row;
 }
 
 /** Verifies each row against its hash before yielding it. */

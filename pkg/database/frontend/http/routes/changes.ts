@@ -14,12 +14,7 @@ import {
   withCanonicalIntegers,
 } from "../../../../base/index.js";
 import type { JsonFormat } from "../../../../storage/values/index.js";
-import {
-  type Change,
-  executionBytes,
-  MEMORY_LIMITS,
-  parseBookmark,
-} from "../../../service/index.js";
+import { type Change, type EncodedBatch, parseBookmark } from "../../../service/index.js";
 import { NDJSON_TYPE, streamData } from "../data-response.js";
 import type { HttpContext } from "../database-context.js";
 import { TYPES_QUERY } from "../graph-schemas.js";
@@ -103,8 +98,17 @@ export function addChangeRoutes(app: FastifyInstance, context: HttpContext): voi
       const jsonFormat = jsonFormatParam(query);
       const { closing, signals, service } = context;
       const signal = AbortSignal.any([closing, signals.of(request)]);
-      const batches = await service.changes({ after, follow, signal });
-      await stream(context, { request, reply }, batches, jsonFormat);
+      const framing = request.raw.headers.accept?.includes("text/event-stream")
+        ? SERVER_SENT_EVENTS
+        : NDJSON;
+      const batches = await service.encodedChanges(
+        { after, follow, signal },
+        {
+          name: `${framing.type} ${jsonFormat}`,
+          encode: (change) => framing.change(change, service.bookmark(change), jsonFormat),
+        },
+      );
+      await stream(context, { request, reply }, batches, framing);
     },
   });
 }
@@ -118,12 +122,9 @@ function toPosition(given: string, field: string): LogIndex | Position {
 async function stream(
   context: HttpContext,
   { request, reply }: Pick<RouteCall, "request" | "reply">,
-  batches: AsyncIterable<readonly Change[]>,
-  jsonFormat: JsonFormat,
+  batches: AsyncIterable<EncodedBatch>,
+  framing: Framing,
 ): Promise<void> {
-  const framing = request.raw.headers.accept?.includes("text/event-stream")
-    ? SERVER_SENT_EVENTS
-    : NDJSON;
   if (request.method === "HEAD") {
     await batches[Symbol.asyncIterator]().return?.();
     reply.header("content-type", framing.type).send();
@@ -132,18 +133,15 @@ async function stream(
   if (context.closing.aborted) reply.header("connection", "close");
   const out = streamData(context, reply, framing.type, framing.heartbeat);
   reply.raw.flushHeaders();
-  try {
-    for await (const batch of batches) {
-      let chars = 0;
-      for (const change of batch) {
-        throwIfRevoked(context, request);
-        const bookmark = context.service.bookmark(change);
-        const text = framing.change(change, bookmark, jsonFormat);
-        chars += text.length;
-        if (!(await out.write(text))) return;
-      }
-      if (chars > MEMORY_LIMITS.mediumBytes) await makeRoomForBatch(context);
+  const send = async ({ changes, hold }: EncodedBatch): Promise<boolean> => {
+    for (const change of changes) {
+      throwIfRevoked(context, request);
+      if (!(await out.write(change, hold))) return false;
     }
+    return true;
+  };
+  try {
+    for await (const batch of batches) if (!(await send(batch))) return;
     throwIfRevoked(context, request);
   } catch (thrown) {
     const problem = toProblem(toReplicationError(thrown, false), context.httpOf);
@@ -151,15 +149,4 @@ async function stream(
   } finally {
     out.end();
   }
-}
-
-/**
- * A large batch leaves garbage in two threads, and the next one may be as large as a request.
- * @throws ReplicationError `OVERLOADED`
- */
-async function makeRoomForBatch({ service: { memory }, limits }: HttpContext): Promise<void> {
-  if (memory === undefined) return;
-  const bytes = Math.min(executionBytes({ bytes: limits.bodyBytesMax }), memory.plan.requestsBytes);
-  if ((await memory.makeRoom(2 * bytes)) < bytes)
-    throw memory.exhausted("the stream has ended, and can be resumed after its last change");
 }

@@ -19,6 +19,7 @@ export function addExportRoute(app: FastifyInstance, context: HttpContext, dump:
   addRoute(app, context, {
     method: "GET",
     url: "/export",
+    download: "export",
     tag: "graph",
     role: "read",
     summary: "Stream the graph, its schema and the tables at one log position",

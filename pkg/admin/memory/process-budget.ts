@@ -1,0 +1,47 @@
+import { MEMORY_BUDGET_BYTES_MIN, type MemoryPlan, planMemory } from "../../base/memory-plan.js";
+import type { Logger, RuntimeDeps } from "../../runtime/index.js";
+import { collectAllThreads, collectOnRequest } from "../../runtime/node/garbage-collection.js";
+import { anonymousBytes, containerLimitBytes } from "../../runtime/node/process-memory.js";
+import { trimAllocator } from "../../runtime/node/trim-allocator.js";
+import { MemoryMonitor } from "./memory-monitor.js";
+
+/**
+ * @param ownsProcess - false in an application, which may need most of the container for itself
+ * @returns undefined if the node has no memory budget
+ */
+export function planOfBudget(
+  memoryBytes: number | undefined,
+  ownsProcess: boolean,
+  logger: Logger,
+  limitBytes: number | null = containerLimitBytes(),
+): MemoryPlan | undefined {
+  const wanted = memoryBytes ?? (ownsProcess ? limitBytes : null);
+  if (wanted === null || wanted === 0) return undefined;
+  const plan = planMemory(Math.max(wanted, MEMORY_BUDGET_BYTES_MIN));
+  const warn = (text: string): void => logger.log("warn", "configuration_doubtful", text);
+  if (memoryBytes !== undefined && memoryBytes < plan.budgetBytes)
+    warn(`NORNICDB_MEMORY_BYTES is raised to its minimum of ${plan.budgetBytes} bytes`);
+  if (limitBytes !== null && plan.budgetBytes > limitBytes)
+    warn(
+      `The memory budget of ${plan.budgetBytes} bytes (NORNICDB_MEMORY_BYTES, at least ${MEMORY_BUDGET_BYTES_MIN}) exceeds the container's limit of ${limitBytes}: the kernel may kill the node`,
+    );
+  return plan;
+}
+
+/** Only for a process that this package owns. */
+export function monitorProcess(
+  budgetBytes: number,
+  { clock, timers }: Pick<RuntimeDeps, "clock" | "timers">,
+  onPressure: (isUnderPressure: boolean) => void = () => {},
+): MemoryMonitor {
+  collectOnRequest();
+  const collect = (): Promise<void> => collectAllThreads().then(trimAllocator);
+  return new MemoryMonitor({
+    budgetBytes,
+    clock,
+    timers,
+    measure: anonymousBytes,
+    collect,
+    onPressure,
+  });
+}
