@@ -69,7 +69,7 @@ it("disconnects a stalled client only while another waits for its memory", async
 it("admits a snapshot download while exports wait", async () => {
   const { memory } = setUp();
   const { signal } = new AbortController();
-  for (let count = 0; count < 5; count += 1) void memory.reserveDownload("export", signal);
+  for (let count = 0; count < 3; count += 1) void memory.reserveDownload("export", signal);
   await memory.reserveDownload("snapshot", signal);
   expect(memory.waiting).toBe(1);
 });

@@ -10,7 +10,7 @@ const LARGE_BYTES = 16 * MIB;
 /** Reading, decoding and serializing a large result, without the garbage. */
 const BUILD_BYTES = 6 * LARGE_BYTES;
 /** The copies of the chunk that a download is sending. */
-const DOWNLOAD_BYTES = 8 * MIB;
+const DOWNLOAD_BYTES = 16 * MIB;
 /** A stall is counted in ticks, so that a blocked event loop is not blamed on the client. */
 const TICK_MS = 250;
 /**

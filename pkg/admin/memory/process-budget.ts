@@ -1,7 +1,20 @@
-import { MEMORY_BUDGET_BYTES_MIN, type MemoryPlan, planMemory } from "../../base/memory-plan.js";
+import {
+  MEMORY_BUDGET_BYTES_MIN,
+  type MemoryPlan,
+  planMemory,
+  ROOM_UP_TO,
+} from "../../base/memory-plan.js";
 import type { Logger, RuntimeDeps } from "../../runtime/index.js";
-import { collectAllThreads, collectOnRequest } from "../../runtime/node/garbage-collection.js";
-import { anonymousBytes, containerLimitBytes } from "../../runtime/node/process-memory.js";
+import {
+  collectAllThreads,
+  collectIfTight,
+  collectOnRequest,
+} from "../../runtime/node/garbage-collection.js";
+import {
+  anonymousBytes,
+  containerLimitBytes,
+  processMemoryPlan,
+} from "../../runtime/node/process-memory.js";
 import { trimAllocator } from "../../runtime/node/trim-allocator.js";
 import { MemoryMonitor } from "./memory-monitor.js";
 
@@ -44,4 +57,15 @@ export function monitorProcess(
     collect,
     onPressure,
   });
+}
+
+/**
+ * Whether the measured memory of the process leaves room for this much. For a worker within a
+ * statement, which can neither wait nor take part in the monitor's collections.
+ */
+export function hasMeasuredRoom(bytes: number): boolean {
+  // Garbage grows about as fast as live data.
+  if (!collectIfTight(2 * bytes)) return true;
+  trimAllocator();
+  return anonymousBytes() + bytes <= ROOM_UP_TO * (processMemoryPlan()?.budgetBytes ?? Infinity);
 }

@@ -1,3 +1,4 @@
+import { hasMeasuredRoom } from "../../admin/memory/process-budget.js";
 import {
   type BudgetLedger,
   type ByteBudget,
@@ -126,11 +127,19 @@ export function openBudgets(
       queryBytesMax,
       total,
       overloaded: canRetry ? overloaded : undefined,
-      results: plan && retained(ledgers.results, plan.resultsBytes),
+      results: plan && measured(retained(ledgers.results, plan.resultsBytes)),
       writeSets: plan && retained(ledgers.write_sets, plan.writeSetsBytes),
     },
     readCache: open(ledgers.read_cache, limit("readCacheBytes", 8, 512)),
     connections: plan && openConnections(plan),
+  };
+}
+
+/** Measures first, because a large row that is refused has left its garbage too. */
+function measured(budget: ByteBudget): ByteBudget {
+  return {
+    ...budget,
+    reserve: (bytes) => (bytes < MIB || hasMeasuredRoom(bytes)) && budget.reserve(bytes),
   };
 }
 

@@ -1,7 +1,17 @@
 import { once } from "node:events";
 import neo4j, { type Driver } from "neo4j-driver";
 import pg from "pg";
-import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest";
+import {
+  afterAll,
+  afterEach,
+  beforeAll,
+  beforeEach,
+  describe,
+  expect,
+  it,
+  onTestFinished,
+  vi,
+} from "vitest";
 import { WebSocket } from "ws";
 import { REQUESTS } from "../../../pkg/database/frontend/bolt/requests.js";
 import { MessageWriter } from "../../../pkg/storage/values/index.js";
@@ -55,7 +65,7 @@ async function succeed(method: string, path: string, body?: unknown) {
   return response;
 }
 
-beforeAll(async () => {
+async function start(): Promise<void> {
   node = await startBudgeted({ environment: QUERY_LISTENERS });
   url = node.server.url;
   ports = queryPortsOf(node.server);
@@ -69,13 +79,19 @@ beforeAll(async () => {
   await succeed("POST", "/commands", { commands });
   await succeed("PUT", "/nodes/wide", { labels: ["Wide"], properties });
   await succeed("PUT", "/edges/wide", { from: "wide", to: "wide", type: "T", properties });
-});
+}
 
-afterAll(async () => {
+async function stop(): Promise<void> {
   await Promise.all([sql.end(), driver.close()]);
   await node.stop();
-});
+}
 
+beforeAll(start);
+afterAll(stop);
+// One test that kills the node must not hide the results of the others.
+beforeEach(async () => {
+  if (node.server.process.signalCode !== null) await stop().then(start);
+});
 afterEach(() => node.checkPeak());
 
 async function reserved(uses: string): Promise<number> {

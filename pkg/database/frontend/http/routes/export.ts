@@ -5,6 +5,7 @@ import { toProblem, toReplicationError } from "../../../../admin/http/problem.js
 import { enumParam } from "../../../../admin/http/query-string.js";
 import type { ResponseStream } from "../../../../admin/http/response-stream.js";
 import { addRoute, type RouteCall } from "../../../../admin/http/route.js";
+import { executionBytes, MEMORY_LIMITS } from "../../../service/index.js";
 import { streamData } from "../data-response.js";
 import type { HttpContext } from "../database-context.js";
 import { READ_QUERY } from "../graph-schemas.js";
@@ -35,7 +36,7 @@ async function stream(context: HttpContext, call: RouteCall, dump: Dump): Promis
   const { request, reply, query } = call;
   const read = readOptions(context, request, query);
   const only = enumParam(query, "only", PARTS);
-  const { audit } = context.service;
+  const { audit, memory } = context.service;
   const entry = auditEntry(context, request, { event: "export", action: "export", detail: only });
   let out: ResponseStream | undefined;
   try {
@@ -45,6 +46,9 @@ async function stream(context: HttpContext, call: RouteCall, dump: Dump): Promis
       if (out === undefined) audit.succeeded(entry);
       out ??= streamData(context, reply);
       if (!(await out.write(text))) return;
+      // A large entity has left its copies in two threads, and the next may be as large.
+      if (text.length > 2 * MEMORY_LIMITS.mediumBytes)
+        await memory?.makeRoom(2 * executionBytes({ bytes: text.length }));
     }
   } catch (error) {
     if (out === undefined) {
