@@ -125,7 +125,7 @@ describe("a writer that shares its thread", () => {
     });
     writer.share();
     const applied: number[] = [];
-    const atNextTurn = new Promise((resolve) => setImmediate(() => resolve(applied.length)));
+    const atNextTurn = new Promise((resolve) => systemTimers.soon(() => resolve(applied.length)));
     const drain = async () => {
       for (let left = 20; left > 0; left -= 1)
         for (const { index } of await apply(entries(1))) applied.push(index);

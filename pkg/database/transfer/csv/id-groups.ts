@@ -136,7 +136,7 @@ export class IdGroups {
     const alternative =
       named.length === 0 &&
       only.label !== "" &&
-      groups.find((group) => this.#isRival(group, only, name, values));
+      groups.find((group) => this.#isAlternative(group, only, name, values));
     if (!alternative) return only;
     const key =
       alternative.property === undefined
@@ -150,7 +150,7 @@ export class IdGroups {
   }
 
   /** Whether the column may mean a label in which its values were not found as ids. */
-  #isRival(
+  #isAlternative(
     { label, property }: IdGroup,
     found: IdGroup,
     name: string,
@@ -206,7 +206,8 @@ function storedKey(label: string, nodes: readonly SampledNode[], idPrefix = ""):
     names.filter((_, at) => (agreeing[at] ?? 0) >= count).map(plainName);
   const best = agreeingIn(most);
   const usual = namedLikeId(label, best);
-  const possibleKey = namedLikeId(label, agreeingIn(imported.length / 4));
+  // One node is no evidence against a property that is named like an id.
+  const possibleKey = namedLikeId(label, agreeingIn(most === 1 ? 0 : imported.length / 4));
   if (usual === undefined && possibleKey !== undefined) return { possibleKey };
   const property = usual ?? (most > 0 && best.length === 1 ? best[0] : undefined);
   if (property === undefined) return {};
