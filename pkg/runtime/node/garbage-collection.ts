@@ -39,7 +39,8 @@ function pinEndOfArena(): void {
 /** When this thread last began to collect. */
 let collectedNs = 0n;
 
-function collectThisThread(): void {
+/** It changes a flag of V8, so use it only in a process that this package owns. */
+export function collectThisThread(): void {
   collectedNs = process.hrtime.bigint();
   if (gc === undefined) setFlagsFromString("--expose-gc");
   gc ??= runInNewContext("gc") as NonNullable<typeof gc>;

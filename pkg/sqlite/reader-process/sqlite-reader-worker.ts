@@ -2,17 +2,22 @@
 
 import { isMainThread, Worker } from "node:worker_threads";
 import { messageOf } from "../../base/message-of.js";
+import { collectThisThread } from "../../runtime/node/garbage-collection.js";
 import { systemTimers } from "../../runtime/node/time.js";
+import { trimAllocator } from "../../runtime/node/trim-allocator.js";
 import { toRejection } from "../errors.js";
 import { SQLITE_LIMITS } from "../limits.js";
 import { type PooledReader, ReaderPool } from "../session/reader-pool.js";
 import { classify } from "../sql/classify.js";
 import type { ReadRequest, ReadResponse } from "./protocol.js";
 
+const GARBAGE_BYTES_MAX = 24 * 1024 * 1024;
+
 const argv = process.argv.slice(2);
 const [file = "", nodePid] = argv;
 const pool = new ReaderPool(file);
 const pinned = new Map<number, PooledReader>();
+let collectedBytes = process.memoryUsage.rss();
 
 function run(request: ReadRequest): unknown {
   const reader = pinned.get(request.id) ?? pool.acquire();
@@ -36,6 +41,14 @@ function respond(request: ReadRequest): ReadResponse {
   }
 }
 
+/** The node's memory monitor cannot reach this process, which shares its container. */
+function collectIfGrown(): void {
+  if (process.memoryUsage.rss() < collectedBytes + GARBAGE_BYTES_MAX) return;
+  collectThisThread();
+  trimAllocator();
+  collectedBytes = process.memoryUsage.rss();
+}
+
 /** Runs in a second thread, because an endless query would otherwise outlive a killed node. */
 function watchNode(): void {
   if (process.ppid !== Number(nodePid)) process.kill(process.pid, "SIGKILL");
@@ -48,7 +61,7 @@ if (isMainThread) {
   process.on("disconnect", () => process.exit());
   process.on("message", (request: ReadRequest) => {
     const response = respond(request);
-    if (request.kind !== "release") process.send?.(response);
+    if (request.kind !== "release") process.send?.(response, collectIfGrown);
   });
   process.send?.({});
   new Worker(new URL(import.meta.url), { argv });
