@@ -90,7 +90,7 @@ module.exports = {
         path: "^pkg/admin/",
         pathNot: [
           tests,
-          "^pkg/admin/(admin-listener|listeners/|monitoring/(monitoring|process-gauges))",
+          "^pkg/admin/(admin-listener|listeners/|memory/process-budget|monitoring/(monitoring|process-gauges))",
         ],
       },
       to: { path: "^pkg/runtime/node/" },
@@ -114,10 +114,10 @@ module.exports = {
       name: "only-storage-opens-sqlite",
       severity: "error",
       comment:
-        "Data goes through storage/sqlite or sqlite/connection; kernel-lock only locks an empty file.",
+        "Data goes through storage/sqlite or sqlite/connection; kernel-lock and trim-allocator open no data.",
       from: {
         pathNot:
-          "^(pkg/storage/sqlite/|pkg/sqlite/(connection|.*test)|pkg/runtime/node/(kernel-lock|sqlite)|test/)",
+          "^(pkg/storage/sqlite/|pkg/sqlite/(connection|.*test)|pkg/state-machine/sqlite-file/.*test|pkg/runtime/node/(kernel-lock|sqlite|trim-allocator)|test/)",
       },
       to: { path: "node_modules/better-sqlite3" },
     },
