@@ -109,7 +109,7 @@ export abstract class BaseNode<Writes> implements NodeHandle<Writes> {
     if (!isError(health)) return whyNotServing(health) ?? setup;
     // The node is still replaying its log, or its thread is busy.
     if (health.code === "NO_LEADER" || health.code === "LAGGING") return setup ?? health.message;
-    throw health;
+    throw health.code === "SHUTTING_DOWN" ? stopped() : health;
   }
 
   health(): Promise<Health> {

@@ -301,7 +301,8 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
   }
 
   override isLevelUndecided(): boolean {
-    return this.initialLevel.isUndecided;
+    // The chosen level may be logged but not yet applied.
+    return this.initialLevel.isUndecided || this.initialLevel.isChoosing;
   }
 
   override propose(writes: readonly Write[]): void {
