@@ -24,6 +24,9 @@ export const stall: readonly Guarantee[] = [
         });
       expect(leader.logged("apply_stalled")).not.toEqual([]);
       expect(await leader.httpStatus("/readyz")).toBe(503);
+      // A write that is not logged yet may keep running until it delays another one.
+      const other = members.find((member) => member !== leader);
+      if (other !== undefined && driver.executesBeforeLogging) await cluster.put(other);
       if (members.length > 1) await cluster.put(await cluster.successorOf(leader), "stalled", "2");
       resume();
       await cluster.converge();
