@@ -47,7 +47,7 @@ export interface ReplicationLimits {
    * Size at which a log of large entries is compacted without trailing entries; 0 for never. A bulk
    * load has too few entries to reach the other threshold, and would stay on disk twice.
    */
-  readonly bulkLogBytesMax: number;
+  readonly bulkLogBytesMax?: number;
   /**
    * Number of entries after which the log starts a new segment; 0 starts one by size only.
    * Compaction removes whole segments, so a smaller value lets it remove more of the entries that a

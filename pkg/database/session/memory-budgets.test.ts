@@ -65,7 +65,7 @@ it("under a plan, refuses what the other uses have taken, and everything under p
   const admitted = [
     memory.total.reserve(MIB),
     requests.reserve(MIB),
-    connections?.admits("transaction"),
+    connections?.admitsTransaction(),
   ];
   expect(admitted).toEqual([false, false, false]);
 });

@@ -115,9 +115,9 @@ export function openBudgets(
   const openConnections = ({ snapshotsBytes, pageCachesBytes }: MemoryPlan): ConnectionBudgets => ({
     connections: sharedByteBudget(ledgers.snapshots, slot, Infinity),
     pageCaches: open(ledgers.page_caches, pageCachesBytes),
-    admits: (holder) =>
-      ledgerBytes(ledgers.snapshots) < SNAPSHOT_SHARES[holder] * snapshotsBytes &&
-      (holder !== "transaction" || hasRoom()),
+    admits: (holder) => ledgerBytes(ledgers.snapshots) < SNAPSHOT_SHARES[holder] * snapshotsBytes,
+    admitsTransaction: () =>
+      ledgerBytes(ledgers.snapshots) < SNAPSHOT_SHARES.transaction * snapshotsBytes && hasRoom(),
   });
   const queryBytesMax = limit("memoryBytes", 4, 1_024);
   const total = open(ledgers.statements, limit("memoryTotalBytes", 2, 2_048));

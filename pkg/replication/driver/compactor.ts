@@ -105,7 +105,7 @@ export class Compactor {
 
   get #isBulkDue(): boolean {
     const { log, limits } = this.#deps;
-    if (limits.bulkLogBytesMax === 0) return false;
+    if (!limits.bulkLogBytesMax) return false;
     const isClosed = this.#closed.index >= log.firstIndex;
     const bytes = log.sizeBytes - (isClosed ? this.#closed.bytes : 0);
     const entries = log.last.index - Math.max(this.#closed.index, log.base.index);

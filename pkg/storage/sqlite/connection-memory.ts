@@ -23,7 +23,8 @@ export interface ConnectionBudgets {
   readonly connections: ByteBudget;
   readonly pageCaches: ByteBudget;
   /** A statement that ends within one call needs no admission, so nothing can lock it out. */
-  admits(holder: SnapshotHolder): boolean;
+  admits?(holder: SnapshotHolder): boolean;
+  admitsTransaction(): boolean;
 }
 
 /** Charges one read connection to the budgets, and sizes its page caches to fit them. */
@@ -61,12 +62,14 @@ export function admitSnapshot(
   budgets: ConnectionBudgets | undefined,
   holder: SnapshotHolder,
 ): void {
-  if (budgets?.admits(holder) === false) throw noMemoryForSnapshot();
+  const isAdmitted =
+    holder === "transaction" ? budgets?.admitsTransaction() : budgets?.admits?.(holder);
+  if (isAdmitted === false) throw noMemoryForSnapshot();
 }
 
 /** The size of a pool. Idle connections must not occupy the room that transactions leave. */
 export function idleConnectionsMax(budgets: ConnectionBudgets | undefined): number {
-  return budgets?.admits("transaction") === false ? 1 : 4;
+  return budgets?.admitsTransaction() === false ? 1 : 4;
 }
 
 /** Opens a connection whose memory is counted first. */

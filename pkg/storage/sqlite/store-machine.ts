@@ -69,7 +69,8 @@ export class StoreMachine<Rules extends StateRules, Reader> implements StateMach
     const reserveBytes = options.diskReserveBytes;
     this.#snapshots = new StoreSnapshots({
       path,
-      timers,
+      // Callers rely on a synchronous `applyBatch`, so a snapshot cannot slow their writes.
+      timers: undefined,
       reserveBytes,
       layout: model.layout,
       verify: (cancelled) => verifyStore(path, model, this.#pause, cancelled),
@@ -110,9 +111,11 @@ export class StoreMachine<Rules extends StateRules, Reader> implements StateMach
     if (this.#options.timers !== undefined) await stat(this.path);
   };
 
-  applyBatch(entries: readonly Entry[]): Awaitable<readonly ApplyResult[]> {
+  applyBatch(entries: readonly Entry[]): readonly ApplyResult[] {
     this.#assertOpen();
-    return this.#snapshots.pace(this.#writer.applyBatch(entries));
+    const results = this.#writer.applyBatch(entries);
+    void this.#snapshots.pace(results);
+    return results;
   }
 
   /** Restoring a snapshot replaces them. */

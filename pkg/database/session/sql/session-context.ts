@@ -31,7 +31,7 @@ export interface SqlSessionDeps {
   readonly threads: SqlThreads;
   readonly inline: InlineHost;
   /** Absent if the node has no memory budget. */
-  readonly connections?: Pick<ConnectionBudgets, "admits"> | undefined;
+  readonly connections?: Pick<ConnectionBudgets, "admitsTransaction"> | undefined;
   readonly transactions: Pick<TransactionManager, "openSession" | "registry" | "isClusterWide">;
   readonly replicator: Pick<Replicator, "isLeader" | "leaderId">;
   /** The configured read consistency level. */

@@ -379,7 +379,7 @@ export class StatementRun {
     const isSpeculative = block?.hasWrites === true;
     // The memory budget admits a block at its first write. The worker reports a refusal.
     const isFirstWrite = block !== undefined && method.isWrite && !isSpeculative;
-    if (isFirstWrite && this.#context.deps.connections?.admits("transaction") === false)
+    if (isFirstWrite && this.#context.deps.connections?.admitsTransaction() === false)
       return undefined;
     if (isSpeculative && !profile.speculates) {
       profile.onSuitable();
