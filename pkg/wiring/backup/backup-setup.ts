@@ -1,7 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ArchiveSchedule, SnapshotOrigin, StoreLocation } from "../../backup/index.js";
-import { rereadSecret } from "../../backup/stores/reread-secret.js";
 import type { Config, Secret } from "../../config/index.js";
 import type { StoredIdentity } from "../../data-dir/identity.js";
 import { FILES } from "../../data-dir/layout.js";
@@ -110,10 +109,18 @@ function toS3Access(s3: Config["backup"]["s3"]): StoreLocation["s3"] {
 
 function trustedCertificates(caFile: string | null): string | undefined {
   const { AWS_CA_BUNDLE, NODE_EXTRA_CA_CERTS } = process.env;
-  // Other programs share these variables, so a wrong path does not stop the start.
-  const own = readSecret(null, caFile, "NORNICDB_BACKUP_S3_CA_FILE") ?? rereadSecret(AWS_CA_BUNDLE);
+  const own = readSecret(null, caFile, "NORNICDB_BACKUP_S3_CA_FILE") ?? readBundle(AWS_CA_BUNDLE);
   // An explicit list would otherwise replace the extra certificates.
-  return own && `${own}\n${rereadSecret(NODE_EXTRA_CA_CERTS) ?? ""}`;
+  return own && `${own}\n${readBundle(NODE_EXTRA_CA_CERTS) ?? ""}`;
+}
+
+/** Other programs share these variables, so a wrong path does not stop the start. */
+function readBundle(file: string | undefined): string | undefined {
+  try {
+    return file ? readFileSync(file, "utf8").trim() : undefined;
+  } catch {
+    return undefined;
+  }
 }
 
 function proxyOf({ proxy, endpoint }: Config["backup"]["s3"]): string | undefined {
