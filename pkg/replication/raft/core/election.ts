@@ -175,7 +175,7 @@ function rejectionBeforeTerm(turn: Turn, from: NodeId, request: VoteRequest): Vo
   const { s, rules } = turn;
   const committed = committedConfig(s);
   // The candidate may hold its own removal without knowing that it was committed. The bootstrap
-  // configuration, at index 1, removes nobody.
+  // configuration, at index 1, removes no member.
   const removalIndexMin = request.configIndex > 1 ? request.configIndex : request.configIndex + 1;
   if (
     committed !== undefined &&
