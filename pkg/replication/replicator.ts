@@ -9,6 +9,7 @@ export const DURABILITIES = ["local", "received", "persisted", "quorum", "region
 export type Durability = (typeof DURABILITIES)[number];
 
 export interface Receipt {
+  /** The log entry of the write or, if `replayed`, of the retry. */
   readonly index: LogIndex;
   readonly term: Term;
   readonly durability: Durability;

@@ -17,7 +17,7 @@ export interface Plan {
   readonly options: { readonly mode: "immediate" | "deferred"; readonly requestId?: string };
 }
 
-export type Client = (plan: Plan) => Promise<{ index: number; result: unknown }>;
+export type Client = (plan: Plan) => Promise<{ index: number; replayed: boolean; result: unknown }>;
 
 interface Attempt {
   readonly plan: Plan;
@@ -80,7 +80,8 @@ export class TransactionHistory {
           .join(";\n"),
       ).toEqual(results);
       expect(receipt.index).toBeGreaterThan(lastIndex);
-      lastIndex = receipt.index;
+      // A replayed receipt has the index of the retry, which later transactions may precede.
+      if (!receipt.replayed) lastIndex = receipt.index;
     }
     expect(order.filter((id) => this.#attempts[id]?.receipt)).toHaveLength(this.committed);
     return oracle;
