@@ -477,7 +477,12 @@ export class ReplicatorClient implements Replicator {
   async health(): Promise<Health> {
     const isOpen = this.#phase === "open" || this.#phase === "closing";
     if (isOpen && (this.#failure === undefined || this.#health === undefined)) {
-      this.#health = (await this.#request((call) => ({ kind: "health", call }), {})) as Health;
+      const response = this.#request((call) => ({ kind: "health", call }), {});
+      // The node's thread can end before it responds.
+      const latest = await (this.#phase === "closing"
+        ? Promise.race([response, this.#stopped.promise.catch(() => {})])
+        : response);
+      this.#health = (latest as Health | undefined) ?? this.#health;
     }
     if (this.#health === undefined) {
       throw this.#refusal() ?? new ReplicationError("NO_LEADER", "the node has not started yet");

@@ -152,6 +152,8 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   #lastOutage: string | undefined;
   #hasLoggedTolerance = false;
   #nextStepDownMs = Number.NEGATIVE_INFINITY;
+  /** Requests for health still arrive while the log, which it reads, is being closed. */
+  #finalHealth: Health | undefined;
   #closing: Promise<void> | undefined;
 
   private constructor(deps: NodeDeps<State, I, E>, applied: Position) {
@@ -424,7 +426,8 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
 
   #failureError(): ReplicationError | undefined {
     const { failure } = this.#driver;
-    if (failure === undefined) return undefined;
+    if (failure === undefined)
+      return this.#finalHealth && new ReplicationError("SHUTTING_DOWN", "the node is stopping");
     return new ReplicationError("STORAGE_FAILED", `this node has failed: ${failure.message}`);
   }
 
@@ -677,6 +680,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   }
 
   health(): Health {
+    if (this.#finalHealth !== undefined) return this.#finalHealth;
     const { identity, log, mode } = this.#deps;
     const view = this.#driver.view();
     const { failure } = this.#driver;
@@ -769,6 +773,9 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       () => this.#deps.history?.sync(),
       async () => {
         if (this.#driver.failure === undefined) await this.#flushOnStop();
+      },
+      async () => {
+        this.#finalHealth = this.health();
       },
       () => stateMachine.close(),
       () => log.close(),

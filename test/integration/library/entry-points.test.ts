@@ -366,4 +366,24 @@ describe("the node handle", () => {
     await node.replicator.shutdown();
     expect(await waiting).toBe("CLOSED");
   });
+
+  it.each(["raft", "ha_standby"] as const)(
+    "%s: health can be polled during a shutdown",
+    async (mode) => {
+      const [env] = await clusterEnvironments(mode);
+      const { replicator } = await closing(openStateMachine(list, { env }));
+      let isClosed = false;
+      const closed = replicator.shutdown().finally(() => {
+        isClosed = true;
+      });
+      const states: Promise<string>[] = [];
+      while (!isClosed) {
+        states.push(replicator.health().then(({ state }) => state, String));
+        await new Promise((resolve) => setTimeout(resolve));
+      }
+      await closed;
+      states.push(replicator.health().then(({ state }) => state, String));
+      expect(new Set(await Promise.all(states.slice(1)))).toEqual(new Set(["stopping"]));
+    },
+  );
 });
