@@ -29,7 +29,8 @@ export const stall: readonly Guarantee[] = [
       if (other !== undefined && driver.executesBeforeLogging) await cluster.put(other);
       if (members.length > 1) await cluster.put(await cluster.successorOf(leader), "stalled", "2");
       resume();
-      await cluster.converge();
+      // On a single node the write is still on its way to the log, and only its retry waits for it.
+      if (members.length > 1) await cluster.converge();
       const wasLogged = members.length === 1 || driver.executesBeforeLogging !== true;
       expect((await leader.put("stalled", "1", options)).receipt.replayed).toBe(wasLogged);
       if (!wasLogged) model.stalled = "1";
