@@ -1,12 +1,11 @@
 import { isDeepStrictEqual } from "node:util";
-import { monitorProcess, planOfBudget } from "../../pkg/admin/memory/process-budget.js";
+import { planOfBudget } from "../../pkg/admin/memory/process-budget.js";
 import { deferred } from "../../pkg/base/index.js";
 import { type Config, formatHostPort, type LoadedConfig } from "../../pkg/config/index.js";
 import type { RunningServer } from "../../pkg/database/server/index.js";
 import { ReplicationError } from "../../pkg/replication/errors.js";
 import type { Logger } from "../../pkg/runtime/index.js";
 import { setProcessMemoryPlan } from "../../pkg/runtime/node/process-memory.js";
-import { systemClock, systemTimers } from "../../pkg/runtime/node/time.js";
 import { checkMode } from "../../pkg/wiring/kinds/check-kind.js";
 import { SQLITE_KIND } from "../../pkg/wiring/kinds/sqlite.js";
 import { warnOfUnused } from "../../pkg/wiring/settings/config-sources.js";
@@ -15,8 +14,6 @@ import { packConfig } from "../../pkg/wiring/sqlite/thread-messages.js";
 
 /** The port of libSQL's own server. */
 const DEFAULT_ADDRESS = { host: "127.0.0.1", port: 8080 };
-/** The rest of the memory budget is for the processes that run queries. */
-const OWN_SHARE = 5 / 8;
 const UNUSED =
   /^(import_dir|read_cache_bytes|http\.(enabled|(advertise_)?addr)|(bolt|sql|query)\.)/;
 
@@ -45,9 +42,6 @@ export async function startSqlite(
       onStopped: () => failed.resolve("the node has stopped"),
     },
   );
-  const monitor =
-    plan &&
-    monitorProcess(OWN_SHARE * plan.budgetBytes, { clock: systemClock, timers: systemTimers });
   return {
     nodeId: node.replicator.nodeId(),
     httpUrl: node.hranaUrl ?? null,
@@ -67,6 +61,6 @@ export async function startSqlite(
         },
       );
     },
-    close: () => node.close().finally(() => monitor?.stop()),
+    close: () => node.close(),
   };
 }

@@ -11,6 +11,8 @@ export interface HranaContext extends MemoryPool {
   readonly discardedPragmas: DiscardedPragmas;
   readonly timers: Timers;
   readonly random: Random;
+  /** Collects garbage unless the process can grow by this much. Absent without a memory budget. */
+  readonly makeRoom: ((bytes: number) => Promise<unknown>) | undefined;
   openStreams: number;
   isClosing: boolean;
 }

@@ -28,6 +28,7 @@ export interface HranaServerDeps extends AccessDeps {
   readonly random: Random;
   readonly tls?: ClientTls | undefined;
   readonly limits?: Partial<HranaLimits> | undefined;
+  readonly makeRoom?: HranaContext["makeRoom"];
 }
 
 /** Serves libSQL's protocol, Hrana, over HTTP and WebSocket on one port. */
@@ -41,7 +42,7 @@ export class HranaServer {
   readonly #sessions = new Set<SocketSession>();
 
   constructor(deps: HranaServerDeps) {
-    const { source, timers, random } = deps;
+    const { source, timers, random, makeRoom } = deps;
     const limits = { ...HRANA_LIMITS, ...deps.limits };
     const access = new Access(deps);
     this.#deps = deps;
@@ -49,6 +50,7 @@ export class HranaServer {
       source,
       timers,
       random,
+      makeRoom,
       limits,
       access,
       discardedPragmas: new DiscardedPragmas(timers),

@@ -28,6 +28,8 @@ import {
 /** The memory of a result or a row besides its text. */
 const RESULT_BYTES = 256;
 const ROW_BYTES = 32;
+/** A response is copied when its rows are joined, when it is framed, and into a buffer. */
+const RESPONSE_COPIES = 4;
 const NO_RESULT: ConnectionResult = { columns: [], rows: [], changes: 0, lastInsertRowid: 0n };
 
 /** One SQL connection of a client. The caller runs one request at a time. */
@@ -151,7 +153,16 @@ export class Stream {
     }
   }
 
+  /** A burst of large results leaves garbage faster than periodic collections remove it. */
   async #execute(statement: Statement, memory: Allocation): Promise<EncodedResult> {
+    const { limits, makeRoom } = this.#context;
+    const before = memory.bytes;
+    const result = await this.#runAndEncode(statement, memory);
+    if (memory.bytes - before > limits.chunkBytes) await makeRoom?.(RESPONSE_COPIES * memory.bytes);
+    return result;
+  }
+
+  async #runAndEncode(statement: Statement, memory: Allocation): Promise<EncodedResult> {
     memory.reserve(RESULT_BYTES);
     const sql = resolve(statement.sql);
     const tokens = tokenize(sql);

@@ -126,7 +126,9 @@ export class ReplicatedConnection implements TransactionConnection {
         throw error;
       }
     });
-    this.#lastCall = result.catch(() => {});
+    // An idle connection must not keep its last result alive.
+    const forget = (): void => {};
+    this.#lastCall = result.then(forget, forget);
     return result;
   }
 

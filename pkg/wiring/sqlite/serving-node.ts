@@ -1,6 +1,8 @@
 import { authenticationOf } from "../../admin/listeners/authentication.js";
 import { clientTlsOf } from "../../admin/listeners/client-tls.js";
 import { originPolicyOf } from "../../admin/listeners/origin-policy.js";
+import type { MemoryMonitor } from "../../admin/memory/memory-monitor.js";
+import { monitorProcess } from "../../admin/memory/process-budget.js";
 import { formatHostPort, isLoopback } from "../../config/address.js";
 import type { Config } from "../../config/index.js";
 import { limitsWithin } from "../../hrana/limits.js";
@@ -14,6 +16,9 @@ import { SqliteNode, type SqliteNodeDeps } from "../../sqlite/database.js";
 import { ReaderProcesses } from "../../sqlite/reader-process/reader-processes.js";
 import { type SecretWatcher, secretDigests, watchSecretFiles } from "../settings/secret-files.js";
 
+/** The rest of the memory budget is for the processes that run queries. */
+const OWN_SHARE = 5 / 8;
+
 /** A SQLite node with a Hrana listener in the same thread. */
 export class ServingNode extends SqliteNode {
   hranaUrl: string | undefined;
@@ -21,6 +26,7 @@ export class ServingNode extends SqliteNode {
   readonly #config: Config;
   readonly #address: Address;
   #server: HranaServer | undefined;
+  #monitor: MemoryMonitor | undefined;
   #watcher: SecretWatcher | undefined;
   #listenerClosed: Promise<void> | undefined;
 
@@ -59,6 +65,7 @@ export class ServingNode extends SqliteNode {
     const tls = clientTlsOf(config);
     const program = threadProgram("sqlite-reader-worker", import.meta.url);
     const plan = processMemoryPlan();
+    this.#monitor = plan && monitorProcess(OWN_SHARE * plan.budgetBytes, this.#deps);
     const readers = new ReaderProcesses({
       ...this.#deps,
       file: this.path,
@@ -73,6 +80,7 @@ export class ServingNode extends SqliteNode {
       ...originPolicyOf(config),
       source: { connect: (options) => this.connectWith(readers, options) },
       limits: plan && limitsWithin(plan.budgetBytes),
+      makeRoom: this.#monitor?.makeRoom,
       address,
       authentication,
       tls,
@@ -94,6 +102,7 @@ export class ServingNode extends SqliteNode {
 
   #closeListener(): Promise<void> | undefined {
     this.#watcher?.close();
+    this.#monitor?.stop();
     this.#listenerClosed ??= this.#server?.close();
     return this.#listenerClosed;
   }

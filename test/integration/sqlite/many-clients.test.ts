@@ -87,6 +87,14 @@ it("fast and stalled WebSocket clients", () =>
     },
   }));
 
+it("keeps no result for an idle stream", async () => {
+  const wide = execute(`${numbers(500)} SELECT printf('%.*c', 20000, 'x') FROM r`);
+  const call = { method: "POST", path: "/v3/pipeline", body: { requests: [wide] } };
+  // Together these results exceed the node's heap.
+  for (let count = 0; count < 30; count += 1)
+    expect((await download(url, call)).bytes).toBeGreaterThan(1e7);
+});
+
 it("bounds the page caches of open read transactions", async () => {
   await times(2 * CLIENTS, () => succeed("BEGIN", "SELECT max(v) FROM t"));
   await probe();
