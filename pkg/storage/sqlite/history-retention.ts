@@ -135,7 +135,7 @@ export class HistoryRetention {
   }
 }
 
-function withoutLongResults(row: AppliedRow): AppliedRow {
+export function withoutLongResults(row: AppliedRow): AppliedRow {
   if (row.results.length <= SHORT_RESULT_CHARS_MAX) return row;
   const requests: readonly unknown[] = JSON.parse(row.requests);
   const outcomes: readonly { value?: unknown; request?: number }[] = JSON.parse(row.results);

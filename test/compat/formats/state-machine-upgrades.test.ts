@@ -13,6 +13,7 @@ import { ProgressFile } from "../../../pkg/replication/skip/apply-progress.js";
 import { SkipList, skipOf } from "../../../pkg/replication/skip/skip-list.js";
 import { readChunks } from "../../../pkg/runtime/files.js";
 import { silentLogger } from "../../../pkg/runtime/index.js";
+import { withoutLongResults } from "../../../pkg/storage/sqlite/history-retention.js";
 import { SimDisk, seededRandom, VirtualTime } from "../../support/index.js";
 import { expectFixture, readFixture } from "./fixture.js";
 
@@ -84,4 +85,14 @@ it("the outcomes of a backup segment keep their bytes", () => {
     String(readFixture("backup-outcomes").get("outcomes")),
   );
   expect(decoded.map(({ outcome }) => outcome)).toEqual([-3, 0, 4]);
+});
+
+it("the expired results of level 9 keep their bytes", () => {
+  const created = new Array(10).fill({ op: "put_node", id: "a", outcome: "created", version: 5 });
+  const values = [created, [...created, { op: "note", text: '{"asked":1}' }], created.slice(0, 1)];
+  const { results } = withoutLongResults({
+    requests: JSON.stringify([5, "batch", 0, 6, "transaction", 0, 7, "single", 0]),
+    results: JSON.stringify(values.map((value) => ({ ok: true, value, request: 1 }))),
+  } as never);
+  expectFixture("expired-results", { results });
 });
