@@ -64,8 +64,14 @@ export function monitorProcess(
  * statement, which can neither wait nor take part in the monitor's collections.
  */
 export function hasMeasuredRoom(bytes: number): boolean {
-  // Garbage grows about as fast as live data.
-  if (!collectIfTight(2 * bytes)) return true;
-  trimAllocator();
+  if (!collectBeforeGrowth(bytes)) return true;
   return anonymousBytes() + bytes <= ROOM_UP_TO * (processMemoryPlan()?.budgetBytes ?? Infinity);
+}
+
+/** Collects if this much more live data would take the process close to its budget, and says so. */
+export function collectBeforeGrowth(bytes: number): boolean {
+  // Garbage grows about as fast as live data.
+  const isTight = collectIfTight(2 * bytes);
+  if (isTight) trimAllocator();
+  return isTight;
 }

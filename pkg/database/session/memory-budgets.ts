@@ -1,4 +1,4 @@
-import { hasMeasuredRoom } from "../../admin/memory/process-budget.js";
+import { collectBeforeGrowth, hasMeasuredRoom } from "../../admin/memory/process-budget.js";
 import {
   type BudgetLedger,
   type ByteBudget,
@@ -125,13 +125,33 @@ export function openBudgets(
   return {
     memory: {
       queryBytesMax,
-      total,
+      total: plan === undefined ? total : collecting(total, plan),
       overloaded: canRetry ? overloaded : undefined,
       results: plan && measured(retained(ledgers.results, plan.resultsBytes)),
       writeSets: plan && retained(ledgers.write_sets, plan.writeSetsBytes),
     },
     readCache: open(ledgers.read_cache, limit("readCacheBytes", 8, 512)),
     connections: plan && openConnections(plan),
+  };
+}
+
+/**
+ * A worker that runs one SQL statement inside another never returns to its event loop, and so misses
+ * the monitor's collections. It therefore measures by itself, in proportion to what it reserves.
+ */
+function collecting(budget: ByteBudget, { budgetBytes }: MemoryPlan): ByteBudget {
+  const stepBytes = budgetBytes / 32;
+  let unmeasuredBytes = 0;
+  return {
+    ...budget,
+    reserve(bytes) {
+      unmeasuredBytes += bytes;
+      if (unmeasuredBytes >= stepBytes) {
+        unmeasuredBytes = 0;
+        collectBeforeGrowth(2 * stepBytes);
+      }
+      return budget.reserve(bytes);
+    },
   };
 }
 

@@ -7,6 +7,7 @@ import {
   type KeyPage,
 } from "../keyed-graph.js";
 import { estimateBytes, fromStored, storedName, type Value } from "../values/index.js";
+import { LARGE_RECORD_BYTES } from "./large-records.js";
 import { PageView } from "./page-view.js";
 import type { PropertyReader } from "./property-reader.js";
 import type { ReadCache, RecordTable } from "./read-cache.js";
@@ -33,6 +34,7 @@ export interface Entity {
   readonly target?: Key | undefined;
   /** If present, it reads a property by its stored name much faster than parsing `properties`. */
   readonly packed?: {
+    readonly bytes: number;
     get(name: string): JsonValue | undefined;
     floatRun(name: string): FloatRun | undefined;
   };
@@ -226,6 +228,8 @@ export class CachedRecords<E extends Entity> implements EntityTable<E> {
   close(): void {
     this.view.close();
     this.#wanted = [];
+    // `largeRecords` may still refer to the array.
+    this.#recent?.fill(undefined);
     this.#recent = undefined;
   }
 
@@ -274,6 +278,9 @@ export class CachedRecords<E extends Entity> implements EntityTable<E> {
       this.#loads += 1;
       loaded = new Loaded(key, this.#source.record(key));
       this.#recent[key % RECENT] = loaded;
+      const bytes = loaded.entity?.packed?.bytes ?? loaded.entity?.properties.length ?? 0;
+      if (bytes > LARGE_RECORD_BYTES)
+        this.#cache.largeRecords.add({ slots: this.#recent, key, bytes });
     }
     return loaded;
   }

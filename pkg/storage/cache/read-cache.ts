@@ -1,5 +1,6 @@
 import { type ByteBudget, byteBudget } from "../../base/index.js";
 import type { HashedIdPage } from "./hashed-id-page.js";
+import { LargeRecords } from "./large-records.js";
 import type { LinkPage } from "./link-page.js";
 import type { Page } from "./page.js";
 import { PropertyReader } from "./property-reader.js";
@@ -92,6 +93,7 @@ interface Slot {
 export class ReadCache {
   readonly nodes = new RecordTable();
   readonly edges = new RecordTable();
+  readonly largeRecords = new LargeRecords();
   readonly outgoing = new PageTable<LinkPage>();
   readonly incoming = new PageTable<LinkPage>();
   readonly nodeSeeks = new PageTable<SeekPage>();

@@ -310,6 +310,12 @@ describe("memory is reserved before it is used", () => {
     await released();
   });
 
+  it("reads a property of 6 MiB in SQL", async () => {
+    const properties = { text: "z".repeat(6 * MIB) };
+    await succeed("PUT", "/nodes/long", { labels: ["Long"], properties });
+    expect(await readSql('SELECT text FROM "Long"', 6 * MIB)).toBe(true);
+  });
+
   it("answers small statements beside 130 idle SQL cursors", async () => {
     const clients = await times(130, () => connectSql(ports));
     const declare =

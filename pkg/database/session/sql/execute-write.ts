@@ -27,7 +27,7 @@ export interface WriteContext {
 }
 
 export interface ExecutedWrite {
-  readonly summary: Omit<SqlWriting, "command" | "writes" | "whole">;
+  readonly summary: Omit<SqlWriting, "command" | "isReserved" | "writes" | "whole">;
   readonly writes: BufferedWrites;
   /** The encoded result rows. */
   readonly messages: Buffer[];

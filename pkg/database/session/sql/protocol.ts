@@ -174,6 +174,8 @@ export interface SqlWriting extends SqlExecuted {
   readonly tag: string;
   /** Outside a transaction: the command to commit, or null if nothing is written. */
   readonly command: RowCommand | null;
+  /** The worker keeps memory reserved for `command` until `releaseCommand`. */
+  readonly isReserved: boolean;
   /** Inside a transaction: a copy of the statement's writes, unless they are large. */
   readonly writes: BufferedWrites | undefined;
   readonly locks: LockSet;

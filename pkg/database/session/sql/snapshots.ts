@@ -20,7 +20,7 @@ interface PinnedTransaction {
 /** A written row with its locks and preconditions, without its data. */
 const ROW_BYTES = 400;
 
-const writeSetBytes = ({ rows }: BufferedWrites): number =>
+export const writeSetBytes = ({ rows }: BufferedWrites): number =>
   rows.reduce((sum, { data }) => sum + ROW_BYTES + 2 * (data?.length ?? 0), 0);
 
 /** One worker's pool of connections, and the transactions that are pinned to it. */

@@ -12,6 +12,7 @@ import {
   SqlError,
   typeInfo,
 } from "../../sql/index.js";
+import { RetainedMemory } from "../retained-memory.js";
 import { CallReplay } from "./call-replay.js";
 import { Catalogs } from "./catalogs.js";
 import { ChosenRows } from "./chosen-rows.js";
@@ -34,7 +35,7 @@ import type {
 } from "./protocol.js";
 import { readKeysOf } from "./read-keys.js";
 import { commandOf } from "./row-steps.js";
-import { Snapshots } from "./snapshots.js";
+import { Snapshots, writeSetBytes } from "./snapshots.js";
 import { toStatements } from "./statements.js";
 import type { SqlHostParts, View } from "./view.js";
 import { isBufferable } from "./write-buffer.js";
@@ -47,6 +48,8 @@ interface OpenCursor extends Pick<OpenRequest, "environment" | "cancel"> {
 
 /** Row keys generated within one millisecond. */
 const KEYS_MAX = 1_024;
+/** A session holds a command as rows, and encoded. */
+const COMMAND_COPIES = 2;
 
 /**
  * Executes SQL on a worker thread. It is re-entrant: `parts.checkpoint` may run other calls while a
@@ -58,6 +61,8 @@ export class SqlHost {
   readonly #plans: PlanCache;
   readonly #snapshots: Snapshots;
   readonly #cursors = new Map<number, OpenCursor>();
+  /** The memory of autocommit commands that their sessions are committing, by execution. */
+  readonly #commands = new Map<number, RetainedMemory>();
   readonly #sequenceBlocks = new Map<string, BigInt64Array>();
   #keys = 0;
 
@@ -104,18 +109,31 @@ export class SqlHost {
       const { isInBlock = transaction !== undefined } = request;
       if (transaction !== undefined) this.#snapshots.propose(transaction, id, writes);
       const cursor = new Cursor(messages);
-      if (!cursor.isSmall) {
-        cursor.retain(this.#parts.memory?.results);
-        this.#cursors.set(id, { cursor, view: undefined, environment, cancel });
+      const command = (!isInBlock && commandOf(writes)) || null;
+      const memory = new RetainedMemory(this.#parts.memory?.writeSets);
+      try {
+        if (command !== null) memory.growTo(COMMAND_COPIES * writeSetBytes(writes));
+        if (!cursor.isSmall) cursor.retain(this.#parts.memory?.results);
+      } catch (error) {
+        memory.release();
+        throw error;
       }
+      if (memory.isReserved) this.#commands.set(id, memory);
+      if (!cursor.isSmall) this.#cursors.set(id, { cursor, view: undefined, environment, cancel });
       return {
         ...STABLE_SHAPE,
         ...summary,
         whole: cursor.isSmall ? cursor.take(0) : undefined,
-        command: (!isInBlock && commandOf(writes)) || null,
+        command,
+        isReserved: memory.isReserved,
         writes: isInBlock && isBufferable(writes) ? writes : undefined,
       };
     });
+  }
+
+  releaseCommand(id: number): void {
+    this.#commands.get(id)?.release();
+    this.#commands.delete(id);
   }
 
   sequence(name: string): SqlAnswer<SequenceState> {

@@ -73,6 +73,15 @@ const WRITE: Method<SqlWriting> = {
 
 const discard = ({ executed }: Locking<unknown>): void => executed.rows.close();
 
+/** A canceled call may still complete on its worker, which would then keep its reservations. */
+const abandon =
+  (worker: SqlPlace, cursor: number) =>
+  (error: unknown): never => {
+    worker.tell("releaseCommand", cursor);
+    worker.tell("close", cursor);
+    throw error;
+  };
+
 /** One SQL statement on the transaction layer, through all its executions. */
 export class StatementRun {
   readonly #context: SessionContext;
@@ -91,6 +100,8 @@ export class StatementRun {
   #drawn: Drawn | undefined;
   #numbers: Record<string, SharedNumbers> | undefined;
   #busy: readonly string[] | undefined;
+  /** The last execution, if its worker has reserved memory for its command. */
+  #reserved: { readonly worker: SqlPlace; readonly cursor: number } | undefined;
 
   constructor(
     context: SessionContext,
@@ -168,8 +179,17 @@ export class StatementRun {
         await this.#context.warnIfNodeLocal("locks");
       return execution.executed;
     } finally {
+      this.#releaseCommand();
       await this.#autocommit?.rollback();
     }
+  }
+
+  #releaseCommand(): void {
+    if (this.#reserved === undefined) return;
+    const { worker, cursor } = this.#reserved;
+    this.#reserved = undefined;
+    worker.tell("releaseCommand", cursor);
+    worker.held -= 1;
   }
 
   /** Skips the read barrier if the statement's profile expects that to succeed. */
@@ -227,6 +247,7 @@ export class StatementRun {
     given: SqlArguments,
     retry: Statement<Execution>["retry"],
   ): Promise<Locking<SqlWriting>> {
+    this.#releaseCommand();
     const executed = await this.#execute(given, WRITE);
     const { snapshot, noWait, conflicts, failure, drawn, hasNotices } = executed.result;
     this.#drawn = drawn;
@@ -344,10 +365,14 @@ export class StatementRun {
           block?.fixed?.isSerializable,
         );
         worker = route.worker;
-        response = await method.call(worker, request);
+        response = await method.call(worker, request).catch(abandon(worker, cursor));
       }
       if (!("need" in response)) {
         const result = unwrap(response);
+        if (worker && "isReserved" in result && result.isReserved) {
+          worker.held += 1;
+          this.#reserved = { worker, cursor };
+        }
         const { whole } = result;
         const rows = worker ? results.rowsOf(worker, cursor, whole) : readyRows(whole as SqlBatch);
         return { result, cursor, rows };

@@ -8,15 +8,16 @@ const COUNTED_BYTES_MIN = 64 * 1024;
 /** Most functions split or parse their arguments, which takes this many bytes per character. */
 const PARSED_BYTES = 16;
 const COPIED_BYTES = 2;
+const JSON_VALUE_BYTES = 64;
 /** SQLite holds the operands, the result and its copy in a row; counting it takes two more copies. */
 const CONCATENATED_BYTES = 6;
 
 const lengthOf = (value: Cell): number =>
   typeof value === "string" || value instanceof Uint8Array ? value.length : 0;
 
-/** Functions that only read or copy their arguments. */
+/** Functions that only read or copy their arguments, apart from their `GROWTH`. */
 const COPYING: ReadonlySet<string> = new Set(
-  "lower upper md5 sha256 encode decode repeat replace only_one stored_jsonb".split(" "),
+  "lower upper md5 sha256 encode decode repeat replace only_one stored_jsonb property".split(" "),
 );
 
 type Growth = (...args: readonly never[]) => number;
@@ -28,11 +29,20 @@ const padded: Growth = (_text: string, length: bigint) =>
 const GROWTH: Readonly<Record<string, Growth>> = {
   lpad: padded,
   rpad: padded,
+  property: parsedJsonBytes,
   replace: (text: string, from: string, to: string) =>
     to.length <= from.length ? 0 : COPIED_BYTES * occurrences(text, from) * to.length,
   items_text: (json: string, _type: string, separator: string) =>
     separator.length <= 1 ? 0 : COPIED_BYTES * occurrences(json, ",") * separator.length,
 };
+
+/** A long string is only copied when it is parsed, so the number of values decides. */
+function parsedJsonBytes(json: string): number {
+  const bytesMax = (PARSED_BYTES - COPIED_BYTES) * lengthOf(json);
+  if (lengthOf(json) < COUNTED_BYTES_MIN) return bytesMax;
+  const values = occurrences(json, ",") + occurrences(json, "[") + occurrences(json, "{");
+  return Math.min(bytesMax, COPIED_BYTES * json.length + JSON_VALUE_BYTES * values);
+}
 
 function occurrences(text: string, part: string): number {
   if (part === "") return 0;

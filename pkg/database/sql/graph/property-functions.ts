@@ -12,15 +12,6 @@ import {
 
 /** The last row's JSON is cached, so it is parsed once for all columns. */
 export function propertyFunctions(): Readonly<Record<string, SqlFunction>> {
-  let lastText = "";
-  let last: JsonObject = {};
-  const parsed = (text: string): JsonObject => {
-    if (text !== lastText) {
-      last = JSON.parse(text) as JsonObject;
-      lastText = text;
-    }
-    return last;
-  };
   return {
     ...INDEX_KEY_FUNCTIONS,
     properties: (text: string) => readableMap(parsed(text)),
@@ -37,4 +28,12 @@ export function propertyFunctions(): Readonly<Record<string, SqlFunction>> {
       throw new ColumnTooNarrow(label, name, isWider ? own : "text");
     },
   };
+}
+
+/** Shared by the connections of a thread, so that each idle one does not keep a large record. */
+let last: { readonly text: string; readonly properties: JsonObject } = { text: "", properties: {} };
+
+function parsed(text: string): JsonObject {
+  if (text !== last.text) last = { text, properties: JSON.parse(text) as JsonObject };
+  return last.properties;
 }

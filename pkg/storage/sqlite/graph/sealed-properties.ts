@@ -82,6 +82,10 @@ export class PackedProperties {
     this.#blob = blob;
   }
 
+  get bytes(): number {
+    return this.#blob.length;
+  }
+
   /** The canonical JSON. */
   get text(): string {
     this.#text ??= propertiesText(this.#blob);
