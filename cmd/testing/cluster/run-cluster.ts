@@ -79,7 +79,9 @@ async function watch(supervisor: Supervisor, display: Display, stop: AbortSignal
       if (health !== undefined) silent.delete(id);
       if (!silent.has(id)) continue;
       if (exit !== undefined && supervisor.hasCrashed(id))
-        throw new Error(`${id} exited before it was listening (${exit}); ${PROGRAM_HINT}`);
+        throw new Error(
+          `${id} exited before it was listening (${exit}); see its output above, and note that ${PROGRAM_HINT}`,
+        );
       if (refresh === HINT_REFRESHES) display.print(`${id} has no node yet; ${PROGRAM_HINT}`);
     }
     display.update(nodes);
