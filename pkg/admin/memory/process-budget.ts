@@ -62,16 +62,10 @@ export function monitorProcess(
 /**
  * Whether the measured memory of the process leaves room for this much. For a worker within a
  * statement, which can neither wait nor take part in the monitor's collections.
+ * @param growthBytes - the same with the garbage that arises meanwhile
  */
-export function hasMeasuredRoom(bytes: number): boolean {
-  if (!collectBeforeGrowth(bytes)) return true;
+export function hasMeasuredRoom(bytes: number, growthBytes: number = 2 * bytes): boolean {
+  if (!collectIfTight(growthBytes)) return true;
+  trimAllocator();
   return anonymousBytes() + bytes <= ROOM_UP_TO * (processMemoryPlan()?.budgetBytes ?? Infinity);
-}
-
-/** Collects if this much more live data would take the process close to its budget, and says so. */
-export function collectBeforeGrowth(bytes: number): boolean {
-  // Garbage grows about as fast as live data.
-  const isTight = collectIfTight(2 * bytes);
-  if (isTight) trimAllocator();
-  return isTight;
 }

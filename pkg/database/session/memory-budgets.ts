@@ -1,4 +1,4 @@
-import { collectBeforeGrowth, hasMeasuredRoom } from "../../admin/memory/process-budget.js";
+import { hasMeasuredRoom } from "../../admin/memory/process-budget.js";
 import {
   type BudgetLedger,
   type ByteBudget,
@@ -140,15 +140,15 @@ export function openBudgets(
  * the monitor's collections. It therefore measures by itself, in proportion to what it reserves.
  */
 function collecting(budget: ByteBudget, { budgetBytes }: MemoryPlan): ByteBudget {
-  const stepBytes = budgetBytes / 32;
+  const stepBytes = budgetBytes / 64;
   let unmeasuredBytes = 0;
   return {
     ...budget,
     reserve(bytes) {
       unmeasuredBytes += bytes;
       if (unmeasuredBytes >= stepBytes) {
+        if (!hasMeasuredRoom(stepBytes, 8 * stepBytes)) return false;
         unmeasuredBytes = 0;
-        collectBeforeGrowth(2 * stepBytes);
       }
       return budget.reserve(bytes);
     },

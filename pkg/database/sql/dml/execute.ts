@@ -76,7 +76,7 @@ class DmlExecutor {
 
   run(): WriteResult {
     const rows = this.#write.kind === "insert" ? this.#insert() : this.#updateOrDelete();
-    return { count: rows.length, rows: rows.map(encodeRow) };
+    return { count: rows.length, rows: this.#write.returning === null ? [] : rows.map(encodeRow) };
   }
 
   *#sourceRows(): Iterable<readonly Cell[]> {
