@@ -36,7 +36,7 @@ export { aggregateFunctions } from "./functions/aggregates.js";
 export type { ActivityRow, FunctionContext, SessionCall } from "./functions/function.js";
 export { functionLibrary } from "./functions/library.js";
 export { TABLE_FUNCTIONS } from "./functions/set-returning.js";
-export { LabelSchema } from "./graph/label-schema.js";
+export { LabelSchema, type PropertyTypes, propertyTypesOf } from "./graph/label-schema.js";
 export { propertyFunctions } from "./graph/property-functions.js";
 export { ColumnTooNarrow } from "./graph/property-types.js";
 export { graphViews } from "./graph/views.js";

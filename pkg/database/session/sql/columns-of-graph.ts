@@ -1,10 +1,18 @@
-import type { JsonObject } from "../../../base/index.js";
 import type { Clock } from "../../../runtime/index.js";
 import type { SqlReader } from "../../../storage/index.js";
-import { type ColumnTooNarrow, LabelSchema, type UnknownColumn } from "../../sql/index.js";
+import {
+  type ColumnTooNarrow,
+  LabelSchema,
+  type PropertyTypes,
+  propertyTypesOf,
+  type UnknownColumn,
+} from "../../sql/index.js";
 import { SQL_LIMITS } from "./limits.js";
 
 type GraphSamples = Pick<SqlReader, "source" | "sample">;
+
+const toTypes = (properties: string): string =>
+  JSON.stringify(propertyTypesOf(JSON.parse(properties)));
 
 /**
  * The columns of each label, inferred from a sample of its nodes. Other properties are added when a
@@ -43,10 +51,10 @@ export class ColumnsOfGraph {
     for (const shape of this.#shapes.values()) {
       const stored = text.startsWith("$") ? `$${text}` : text;
       const place = { label: shape.label, key: stored };
-      for (const { properties } of reader.sample(place, SQL_LIMITS.nodesSampledAgain)) {
-        const found = Object.entries(JSON.parse(properties) as JsonObject);
+      for (const { properties } of reader.sample(place, SQL_LIMITS.nodesSampledAgain, toTypes)) {
+        const found = JSON.parse(properties) as PropertyTypes;
         const own = found.filter(([key]) => isIt(key) && !shape.has(key));
-        shape.addSample(Object.fromEntries(own), true);
+        shape.addSample(own, true);
         isFound ||= own.length > 0;
       }
     }
@@ -66,7 +74,7 @@ export class ColumnsOfGraph {
       const columns = JSON.stringify(shape.properties);
       const { nodesSampled, nodesSampledAgain } = SQL_LIMITS;
       const max = known === undefined ? nodesSampled : nodesSampledAgain;
-      const nodes = reader.sample({ label, after: shape.lastSampledId }, max);
+      const nodes = reader.sample({ label, after: shape.lastSampledId }, max, toTypes);
       for (const { properties } of nodes) shape.addSample(JSON.parse(properties));
       // Each time others, so that in the end all of them were looked at.
       shape.lastSampledId = nodes.length < max ? "" : (nodes.at(-1)?.id ?? "");

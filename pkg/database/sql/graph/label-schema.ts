@@ -5,6 +5,16 @@ import { typeOfStored, widerType } from "./property-types.js";
 /** A view has at most 2,000 columns. The rest is kept for properties that statements name. */
 const SAMPLED_PROPERTIES_MAX = 1_600;
 
+/** The stored names of one node's properties. A type is null if the value does not determine it. */
+export type PropertyTypes = readonly (readonly [key: string, type: SqlType | null])[];
+
+export function propertyTypesOf(properties: JsonObject): PropertyTypes {
+  return Object.entries(properties).map(([key, value]) => [
+    key,
+    typeOfStored(value as JsonValue) ?? null,
+  ]);
+}
+
 /** The properties and types that a sample of a label's nodes has. */
 export class LabelSchema {
   /**
@@ -18,14 +28,13 @@ export class LabelSchema {
 
   /**
    * Adds one node to the sample, widening the property types as needed.
-   * @param properties - the node's properties as stored JSON
    * @param isNamed - a statement has named these properties, so they count even beyond the limit
    */
-  addSample(properties: JsonObject, isNamed = false): void {
-    for (const [key, value] of Object.entries(properties)) {
+  addSample(types: PropertyTypes, isNamed = false): void {
+    for (const [key, type] of types) {
       const name = key.startsWith("$$") ? key.slice(1) : key;
       if (isNamed || this.#types.size < SAMPLED_PROPERTIES_MAX || this.has(name))
-        this.widen(name, typeOfStored(value as JsonValue));
+        this.widen(name, type ?? undefined);
     }
   }
 

@@ -156,22 +156,30 @@ export class SqlReader {
    * Returns a sample of the graph nodes with a label, in id order, skipping corrupt ones.
    * @param after - the last id of the previous sample
    * @param key - only nodes that have this property, compared case-insensitively
+   * @param reduce - replaces the properties of each node as it is read, so that only one is in memory
    */
   sample(
     { label, after = "", key = "" }: { label: string; after?: string; key?: string },
     max: number,
+    reduce: (properties: string) => string = (properties) => properties,
   ): readonly Pick<NodeRecord, "id" | "properties">[] {
     const name = JSON.stringify(key).slice(1, -1).toLowerCase();
-    const rows = guardRead(() =>
-      this.#connection
+    const pattern = key === "" ? "" : `"${name}":`;
+    return guardRead(() => {
+      const rows = this.#connection
         .prepare(
           `SELECT n.id, n.labels, ${PROPERTIES}, n.version, n.hash FROM nodes n
            WHERE n.id IN (SELECT node_id FROM node_labels WHERE label = ${labelKey("?")} AND node_id > ?)
-             AND _watch(n.id) AND instr(lower(${propertiesSql("n.properties")}), ?) ORDER BY n.id ${limitedBy("?")}`,
+             AND _watch(n.id) AND (? = '' OR instr(lower(${propertiesSql("n.properties")}), ?))
+           ORDER BY n.id ${limitedBy("?")}`,
         )
-        .all(label, after, key === "" ? "" : `"${name}":`, max),
-    ) as NodeRecord[];
-    return rows.filter((row) => nodeHash(row) === row.hash);
+        .iterate(label, after, pattern, pattern, max) as Iterable<NodeRecord>;
+      const nodes: Pick<NodeRecord, "id" | "properties">[] = [];
+      for (const row of rows)
+        if (nodeHash(row) === row.hash)
+          nodes.push({ id: row.id, properties: reduce(row.properties) });
+      return nodes;
+    });
   }
 
   close(): void {
