@@ -62,10 +62,10 @@ export function monitorProcess(
 /**
  * Whether the measured memory of the process leaves room for this much. For a worker within a
  * statement, which can neither wait nor take part in the monitor's collections.
- * @param growthBytes - the same with the garbage that arises meanwhile
+ * @param triggerBytes - with this much room, garbage included, it neither collects nor refuses
  */
-export function hasMeasuredRoom(bytes: number, growthBytes: number = 2 * bytes): boolean {
-  if (!collectIfTight(growthBytes)) return true;
+export function hasMeasuredRoom(bytes: number, triggerBytes: number): boolean {
+  if (!collectIfTight(triggerBytes)) return true;
   trimAllocator();
   return anonymousBytes() + bytes <= ROOM_UP_TO * (processMemoryPlan()?.budgetBytes ?? Infinity);
 }

@@ -13,6 +13,8 @@ import { OutputMemory } from "./output-memory.js";
 const COPIES = 11;
 /** Many small values are processed one after the other, so fewer of their copies coexist. */
 const COPIES_OF_SMALL_VALUES = 6;
+/** Those that are made after it has been encoded as a command. */
+const COMMIT_COPIES = 7;
 const CONTAINER_BYTES = 200;
 const ITEM_BYTES = 24;
 
@@ -35,6 +37,8 @@ export interface RequestMemoryDeps {
   readonly plan: MemoryPlan;
   /** The part of the node's budget for executing requests. */
   readonly budget: ByteBudget;
+  /** Only counts, so that running statements leave room for large commits. */
+  readonly commits?: ByteBudget | undefined;
   readonly timers: Timers;
   readonly isUnderPressure: () => boolean;
   /**
@@ -60,14 +64,16 @@ export class RequestMemory {
   readonly execution: BudgetQueue;
   readonly output: OutputMemory;
   readonly makeRoom: RequestMemoryDeps["makeRoom"];
+  readonly #commits: ByteBudget | undefined;
 
-  constructor({ plan, budget, timers, isUnderPressure, makeRoom }: RequestMemoryDeps) {
+  constructor({ plan, budget, commits, timers, isUnderPressure, makeRoom }: RequestMemoryDeps) {
     const queue = (bytes: number): BudgetQueue =>
       new BudgetQueue(
         conditionalBudget(byteBudget(bytes), () => !isUnderPressure()),
         timers,
       );
     this.plan = plan;
+    this.#commits = commits;
     this.timers = timers;
     this.input = { medium: queue(plan.inputBytes / 2), large: queue(plan.inputBytes) };
     this.execution = new BudgetQueue(budget, timers);
@@ -90,6 +96,23 @@ export class RequestMemory {
       `the request was not executed: it needs at least ${mib(bytes)}, and a memory budget of ${mib(budgetBytes)} (NORNICDB_MEMORY_BYTES) allows it ${mib(requestsBytes)}`,
       { hint: "split it into smaller requests, or raise that setting and the container's limit" },
     );
+  }
+
+  /**
+   * Commits a large command if the measured memory leaves room for logging and applying it.
+   * @throws ReplicationError `OVERLOADED`
+   */
+  async commit<T>(bytes: number, apply: () => Promise<T>): Promise<T> {
+    const growth = COMMIT_COPIES * bytes;
+    this.#commits?.reserve(growth);
+    try {
+      // The copies from which the command was built are garbage by now.
+      const freeBytes = await this.makeRoom(executionBytes({ bytes }));
+      if (freeBytes < growth) throw this.exhausted("the write was not applied");
+      return await apply();
+    } finally {
+      this.#commits?.release(growth);
+    }
   }
 
   /** @param outcome - what became of the request */

@@ -2,12 +2,13 @@ import { SERVICE_LIMITS, type ServiceLimits } from "../../admin/limits.js";
 import type { MemoryMonitor } from "../../admin/memory/memory-monitor.js";
 import { monitorProcess, planOfBudget } from "../../admin/memory/process-budget.js";
 import { RequestMemory } from "../../admin/memory/request-memory.js";
-import { ledgerBytes, type MemoryPlan } from "../../base/index.js";
+import { ledgerBytes, type MemoryPlan, sharedByteBudget } from "../../base/index.js";
 import type { Config } from "../../config/index.js";
 import type { Logger, Metrics, RuntimeDeps } from "../../runtime/index.js";
 import { anonymousBytes, containerLimitBytes } from "../../runtime/node/process-memory.js";
 import { areTemporaryFilesInMemory } from "../../runtime/node/temporary-files.js";
 import {
+  CALLER_SLOT,
   createSharedBudgets,
   isUnderPressure,
   openRequestBudget,
@@ -77,6 +78,7 @@ export class NodeMemory {
     this.requests = new RequestMemory({
       plan,
       budget: openRequestBudget(this.budgets, plan),
+      commits: sharedByteBudget(this.budgets.commits, CALLER_SLOT, Infinity),
       timers,
       isUnderPressure: () => isUnderPressure(this.budgets),
       makeRoom: this.#monitor?.makeRoom ?? (async () => Infinity),

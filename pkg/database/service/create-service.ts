@@ -3,7 +3,6 @@ import { type AdminServiceDeps, NodeAdminService } from "../../admin/admin-servi
 import type { Principal } from "../../admin/auth/principal.js";
 import { invalid } from "../../admin/invalid-field.js";
 import { BudgetQueue, type Release } from "../../admin/memory/budget-queue.js";
-import { executionBytes } from "../../admin/memory/request-memory.js";
 import { byteBudget, type JsonValue, NO_POSITION, type Position } from "../../base/index.js";
 import type { AdminAction } from "../../replication/admin/commands.js";
 import { parseBookmark, toBookmark } from "../../replication/bookmark.js";
@@ -313,15 +312,12 @@ class NodeService extends NodeAdminService implements Service {
     const bytes = command.listBytes ?? command.data.byteLength;
     this.admission.enter(bytes);
     let release = () => {};
+    const apply = (): Promise<Receipt> =>
+      this.#deps.replicator.apply(command, { timeoutMs, durability, signal, term, claim });
     try {
-      if (bytes >= this.limits.largeCommandBytes) release = await this.#admitLarge(bytes, options);
-      return await this.#deps.replicator.apply(command, {
-        timeoutMs,
-        durability,
-        signal,
-        term,
-        claim,
-      });
+      if (bytes < this.limits.largeCommandBytes) return await apply();
+      release = await this.#admitLarge(bytes, options);
+      return await (this.memory?.commit(bytes, apply) ?? apply());
     } finally {
       release();
       this.admission.leave(bytes);
@@ -331,11 +327,7 @@ class NodeService extends NodeAdminService implements Service {
   /** Without this limit, large commands would starve small ones and exceed their own timeouts. */
   async #admitLarge(bytes: number, options: WriteOptions): Promise<Release> {
     const release = await this.#largeCommands.acquire(bytes, options);
-    if (release !== undefined) {
-      // The copies from which the command was built are garbage by now.
-      await this.memory?.makeRoom(executionBytes({ bytes }));
-      return release;
-    }
+    if (release !== undefined) return release;
     throw new ReplicationError(
       "OVERLOADED",
       "the write was not applied: it timed out waiting for memory held by other large writes",

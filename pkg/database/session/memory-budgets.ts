@@ -1,4 +1,3 @@
-import { hasMeasuredRoom } from "../../admin/memory/process-budget.js";
 import {
   type BudgetLedger,
   type ByteBudget,
@@ -14,6 +13,7 @@ import { ReplicationError } from "../../replication/errors.js";
 import { heapLimitBytes } from "../../runtime/node/thread-limits.js";
 import type { ConnectionBudgets } from "../../storage/sqlite/connection-memory.js";
 import { POOL_LIMITS } from "../../threads/index.js";
+import { MeasuredRoom } from "./measured-room.js";
 
 const MIB = 1024 * 1024;
 /** The part of the memory for read snapshots up to which each holder is admitted. */
@@ -47,6 +47,8 @@ export interface SharedBudgets {
   readonly ledgers: Readonly<Record<(typeof USES)[number], BudgetLedger>>;
   /** Element 0 is 1 while the measured memory of the process is about to exceed the budget. */
   readonly pressure: Int32Array;
+  /** The growth that large commits will still cause. Once logged, they cannot be refused. */
+  readonly commits: BudgetLedger;
 }
 
 /** One thread's access to the budgets. */
@@ -70,7 +72,13 @@ export function createSharedBudgets(
   const slots = POOL_LIMITS.workersMax + 1;
   const ledgers = Object.fromEntries(USES.map((use) => [use, budgetLedger(slots)]));
   const pressure = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
-  return { settings, plan, ledgers: ledgers as SharedBudgets["ledgers"], pressure };
+  return {
+    settings,
+    plan,
+    ledgers: ledgers as SharedBudgets["ledgers"],
+    pressure,
+    commits: budgetLedger(1),
+  };
 }
 
 export const isUnderPressure = ({ pressure }: SharedBudgets): boolean =>
@@ -122,12 +130,13 @@ export function openBudgets(
   const queryBytesMax = limit("memoryBytes", 4, 1_024);
   const total = open(ledgers.statements, limit("memoryTotalBytes", 2, 2_048));
   const canRetry = plan !== undefined && queryBytesMax <= total.bytesMax;
+  const room = plan && new MeasuredRoom(plan, () => dueBytes(shared));
   return {
     memory: {
       queryBytesMax,
-      total: plan === undefined ? total : collecting(total, plan),
+      total: room?.forStatements(total) ?? total,
       overloaded: canRetry ? overloaded : undefined,
-      results: plan && measured(retained(ledgers.results, plan.resultsBytes)),
+      results: plan && room?.forResults(retained(ledgers.results, plan.resultsBytes)),
       writeSets: plan && retained(ledgers.write_sets, plan.writeSetsBytes),
     },
     readCache: open(ledgers.read_cache, limit("readCacheBytes", 8, 512)),
@@ -135,32 +144,11 @@ export function openBudgets(
   };
 }
 
-/**
- * A worker that runs one SQL statement inside another never returns to its event loop, and so misses
- * the monitor's collections. It therefore measures by itself, in proportion to what it reserves.
- */
-function collecting(budget: ByteBudget, { budgetBytes }: MemoryPlan): ByteBudget {
-  const stepBytes = budgetBytes / 64;
-  let unmeasuredBytes = 0;
-  return {
-    ...budget,
-    reserve(bytes) {
-      unmeasuredBytes += bytes;
-      if (unmeasuredBytes >= stepBytes) {
-        if (!hasMeasuredRoom(stepBytes, 8 * stepBytes)) return false;
-        unmeasuredBytes = 0;
-      }
-      return budget.reserve(bytes);
-    },
-  };
-}
-
-/** Measures first, because a large row that is refused has left its garbage too. */
-function measured(budget: ByteBudget): ByteBudget {
-  return {
-    ...budget,
-    reserve: (bytes) => (bytes < MIB || hasMeasuredRoom(bytes)) && budget.reserve(bytes),
-  };
+/** Statements and results reserve for copies that they make later: about half of their memory. */
+function dueBytes({ commits, ledgers }: SharedBudgets): number {
+  return (
+    ledgerBytes(commits) + (ledgerBytes(ledgers.statements) + ledgerBytes(ledgers.results)) / 2
+  );
 }
 
 function overloaded(): ReplicationError {

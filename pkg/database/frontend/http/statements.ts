@@ -13,8 +13,10 @@ import {
   type ValueMap,
 } from "../../../storage/values/index.js";
 import {
+  executionBytes,
   isReadOnlyRequest,
   latestBookmark,
+  MEMORY_LIMITS,
   mayWrite,
   ReplicationError,
   Reservation,
@@ -151,7 +153,11 @@ export async function allRows(source: QueryResult, { limits, service: { memory }
       const batch = await source.fetch(-1);
       rows.push(...rowTexts(batch));
       size += batch.rows.length;
-      if (batch.summary !== undefined) return { rows, summary: batch.summary };
+      if (batch.summary !== undefined) {
+        if (size > MEMORY_LIMITS.mediumBytes)
+          await memory?.makeRoom(executionBytes({ bytes: size }));
+        return { rows, summary: batch.summary };
+      }
       if (size > bytesMax) {
         await source.discard();
         const message = `the result is larger than ${bytesMax} bytes`;
