@@ -1,4 +1,5 @@
 import type { Clock } from "../../../runtime/index.js";
+import { collectIfTight } from "../../../runtime/node/garbage-collection.js";
 import type { SqlReader } from "../../../storage/index.js";
 import {
   type ColumnTooNarrow,
@@ -11,8 +12,14 @@ import { SQL_LIMITS } from "./limits.js";
 
 type GraphSamples = Pick<SqlReader, "source" | "sample">;
 
-const toTypes = (properties: string): string =>
-  JSON.stringify(propertyTypesOf(JSON.parse(properties)));
+const LARGE_NODE_CHARS = 1024 * 1024;
+/** Reading, verifying and parsing a node leaves this many copies as garbage. */
+const NODE_COPIES = 8;
+
+function toTypes(properties: string): string {
+  if (properties.length > LARGE_NODE_CHARS) collectIfTight(NODE_COPIES * properties.length);
+  return JSON.stringify(propertyTypesOf(JSON.parse(properties)));
+}
 
 /**
  * The columns of each label, inferred from a sample of its nodes. Other properties are added when a
@@ -31,8 +38,12 @@ export class ColumnsOfGraph {
 
   shapes(reader: GraphSamples): readonly LabelSchema[] {
     const nowMs = this.#clock.monotonicMs();
-    if (this.#foundMs === undefined || nowMs - this.#foundMs > SQL_LIMITS.columnsKeptMs)
+    if (this.#foundMs === undefined) this.look(reader);
+    else if (nowMs - this.#foundMs > SQL_LIMITS.columnsKeptMs) {
+      // The statements that run during a refresh use the known columns, instead of sampling too.
+      this.#foundMs = nowMs;
       this.look(reader);
+    }
     return [...this.#shapes.values()];
   }
 
