@@ -147,8 +147,15 @@ function threadHost({ storage, workers }: OpenQueriesParts): ThreadHost {
 
 function inlineRunner({ storage, budgets, clock, timers }: OpenQueriesParts): InlineRunner {
   const committed = (at: Position): Promise<Position> => storage.committed(at);
-  const { readCache } = openBudgets(budgets ?? createSharedBudgets(), CALLER_SLOT);
-  const runner = new InlineRunner({ path: storage.path, committed, readCache, clock, timers });
+  const { readCache, memory } = openBudgets(budgets ?? createSharedBudgets(), CALLER_SLOT);
+  const runner = new InlineRunner({
+    path: storage.path,
+    committed,
+    readCache,
+    results: memory.results,
+    clock,
+    timers,
+  });
   storage.onRelease(async () => {
     runner.suspend();
     runner.resumeAfterRestore(storage);

@@ -52,7 +52,7 @@ interface StatementRunDeps {
 export class StatementRun {
   readonly statement: Statement;
   readonly #deps: StatementRunDeps;
-  readonly #execution: Execution | undefined;
+  #execution: Execution | undefined;
   readonly #writer: RowWriter;
   /** Result batches that are buffered until the client fetches them. */
   readonly #kept: Batch[] = [];
@@ -128,7 +128,7 @@ export class StatementRun {
     while (this.#summary === undefined && !this.isBatch) {
       yield* this.#advance();
       this.#keptBytes += this.#writer.size;
-      this.#memory.growTo(this.#keptBytes + sendingBytes(this.#writer.size));
+      this.#reserve(this.#keptBytes + sendingBytes(this.#writer.size));
       this.#kept.push(this.#writer.take());
       if (this.#keptBytes > QUERY_LIMITS.keptBytesMax) throw tooLarge();
     }
@@ -176,13 +176,25 @@ export class StatementRun {
   #take(): Batch {
     const { rows, ends } = this.#kept.shift() ?? this.#writer.take();
     const bytes = sendingBytes(rows.length);
-    this.#memory.growTo(bytes);
+    this.#reserve(bytes);
     if (this.#summary === undefined) this.#admit(ends.length > 0 ? "result" : "statement");
     // The next fetch proves that the client has received a large batch, and frees its memory.
     const isHeld = bytes > 0 && this.#memory.isReserved;
     const summary = this.#kept.length === 0 && !isHeld ? this.#summary : undefined;
     if (summary !== undefined) this.#memory.release();
     return { rows, ends, summary };
+  }
+
+  /** A refused statement drops its row at once: its transaction's end may wait behind many others. */
+  #reserve(bytes: number): void {
+    try {
+      this.#memory.growTo(bytes);
+    } catch (error) {
+      this.#execution?.close();
+      this.#execution = undefined;
+      this.#writer.take();
+      throw error;
+    }
   }
 
   /** Asks at most once for each holder, so that no statement is refused after its first rows. */
@@ -218,6 +230,8 @@ export class StatementRun {
         if (waitMs === 0 && clock.monotonicMs() < sliceEndMs) continue;
         if (isBrief) return;
         this.#admit("statement");
+        // Other statements run meanwhile, and each may have encoded a large row too.
+        this.#reserve(this.#keptBytes + sendingBytes(this.#writer.size));
         yield waitMs;
         context.checkCancelled?.();
         sliceEndMs = clock.monotonicMs() + QUERY_LIMITS.sliceMs;

@@ -82,11 +82,11 @@ export class InlineEngine {
   /** They have no cache: a write reads whole records, and would only pay for following its commits. */
   readonly #writes: HostedTransactionDeps;
 
-  constructor(path: string, clock: Clock, readCache: ByteBudget) {
+  constructor(path: string, clock: Clock, readCache: ByteBudget, results?: ByteBudget) {
     this.#writes = {
       engine: new CypherEngine(),
       snapshots: new GraphSnapshots(path),
-      memory: MEMORY,
+      memory: { ...MEMORY, results },
       clock,
       importDir: null,
       checkpoint: () => {

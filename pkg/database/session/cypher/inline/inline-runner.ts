@@ -16,6 +16,8 @@ export interface InlineRunnerDeps extends InlineSchedulerDeps {
   /** Makes everything up to the position readable. */
   readonly committed: (at: Position) => Promise<Position>;
   readonly readCache: ByteBudget;
+  /** With this budget, a large row moves its statement to a worker, which can keep it reserved. */
+  readonly results?: ByteBudget | undefined;
 }
 
 export interface InlineRequest extends RunRequest {
@@ -84,8 +86,8 @@ export class InlineRunner extends InlineScheduler {
   /** A server that repeats no statement keeps the engine out of its main thread. */
   #load(): Promise<InlineEngine> {
     this.#loading ??= import("./inline-engine.js").then(({ InlineEngine }) => {
-      const { path, clock, readCache } = this.#deps;
-      this.#engine = new InlineEngine(path, clock, readCache);
+      const { path, clock, readCache, results } = this.#deps;
+      this.#engine = new InlineEngine(path, clock, readCache, results);
       return this.#engine;
     });
     return this.#loading;

@@ -28,6 +28,7 @@ beforeEach(async () => {
         path: storage.path,
         committed,
         readCache,
+        results: byteBudget(2 ** 24),
         clock,
         timers: systemTimers,
       });
@@ -60,6 +61,17 @@ it("runs a statement on a worker first, and on the calling thread from then on",
     expect(onWorker()).toBe(expected);
   }
   expect(await fixture.rows(READ, { k: 1 })).toEqual([[3]]);
+});
+
+it("moves a large row to a worker, where it counts against the memory budget", async () => {
+  const text = "x".repeat(200_000);
+  await fixture.rows("MATCH (n:Item {k: 2}) SET n.v = $text", { text });
+  await fixture.rows(READ, { k: 1 });
+  onWorker();
+  expect(await fixture.rows(READ, { k: 1 })).toEqual([[0]]);
+  expect(onWorker()).toBe(0);
+  expect(await fixture.rows(READ, { k: 2 })).toEqual([[text]]);
+  expect(onWorker()).toBe(1);
 });
 
 it.each([
