@@ -33,10 +33,13 @@ const project = (name: keyof typeof PROJECT_FILES, options: ProjectConfig = {}) 
   test: { ...COMMON, name, include: PROJECT_FILES[name], ...options },
 });
 
+const isSweep = process.env.SIM_COUNT !== undefined || process.env.TEST_SCALE === "full";
+
 const simulations = (options: ProjectConfig = {}) =>
   project("simulation", {
-    // CI runs them at low priority, where they may get a tenth of a core.
-    testTimeout: 1_200_000,
+    // The only timeout of a simulation: CI runs them at low priority, where one may get a fiftieth
+    // of a core. The duration of a sweep depends on its number of seeds, so it has none.
+    testTimeout: isSweep ? 0 : 2_400_000,
     // They allocate many short-lived objects, and other workers occupy the remaining cores.
     execArgv: ["--max-semi-space-size=64", "--single-threaded-gc"],
     ...options,

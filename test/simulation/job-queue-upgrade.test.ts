@@ -57,18 +57,14 @@ it.each([
   ["raft", runsOf(scaled(24, 200))],
   ["ha_standby", runsOf(16)],
   ["standalone", runsOf(8)],
-] as const)(
-  "the job queue goes from version 1 to 2 in %s on %i seeds",
-  { timeout: 3_600_000 },
-  async (mode, seeds) => {
-    for (let seed = 1; seed <= seeds; seed += 1) {
-      const { options, completedAt } = workload();
-      const { applied, rejected } = await simulate({ ...options, machine: second, mode, seed });
-      expect(applied + rejected).toBe(100);
-      expect(completedAt).toContain(2);
-    }
-  },
-);
+] as const)("the job queue goes from version 1 to 2 in %s on %i seeds", async (mode, seeds) => {
+  for (let seed = 1; seed <= seeds; seed += 1) {
+    const { options, completedAt } = workload();
+    const { applied, rejected } = await simulate({ ...options, machine: second, mode, seed });
+    expect(applied + rejected).toBe(100);
+    expect(completedAt).toContain(2);
+  }
+});
 
 const longerLeases = (release: Release): Release => ({
   ...release,

@@ -8,7 +8,7 @@ describe("the key-value example", () => {
     ["raft", runsOf(200)],
     ["ha_standby", runsOf(24)],
     ["standalone", runsOf(24)],
-  ] as const)("passes in %s on %i seeds", { timeout: 1_800_000 }, async (mode, seeds) => {
+  ] as const)("passes in %s on %i seeds", async (mode, seeds) => {
     const report = await simulate({ ...example, mode, seeds });
     expect(report.applied + report.rejected).toBe(100 * seeds);
     expect(Math.min(report.rejected, report.crashes, report.snapshotsSaved)).toBeGreaterThan(0);

@@ -105,7 +105,7 @@ export class BitRotCluster {
   #base: Position = NO_POSITION;
   #ended = false;
   /** Snapshot reads and writes in flight. */
-  #busy = 0;
+  readonly #realIo = new Set<Promise<unknown>>();
 
   private constructor(options: RotOptions) {
     this.#options = options;
@@ -185,18 +185,21 @@ export class BitRotCluster {
 
   /** Pauses virtual time during real disk I/O. */
   async #withRealIo<T>(work: Promise<T>): Promise<T> {
-    this.#busy += 1;
+    this.#realIo.add(work);
     try {
       return await work;
     } finally {
-      this.#busy -= 1;
+      this.#realIo.delete(work);
     }
   }
 
   async advance(ms: number): Promise<void> {
     const untilMs = this.time.monotonicMs() + ms;
     while (this.time.monotonicMs() < untilMs) {
-      while (this.#busy > 0) await settle();
+      while (this.#realIo.size > 0) {
+        await Promise.allSettled(this.#realIo);
+        await settle();
+      }
       await this.time.advance(Math.min(STEP_MS, untilMs - this.time.monotonicMs()));
     }
   }

@@ -12,9 +12,6 @@ const ALL_SEEDS = new Set([
   ...REGRESSION_SEEDS,
 ]);
 
-/** Only guards against hangs. A seed takes 1 to 2 s, and much longer on a busy machine. */
-const TIMEOUT_MS = 300_000 + ALL_SEEDS.size * 30_000;
-
 /** Prints progress in long runs. */
 function printProgress(line: string): void {
   if (process.env.SIM_COUNT !== undefined) process.stdout.write(`${line}\n`);
@@ -57,21 +54,17 @@ async function run(seed: number, mistake?: InjectedBug): Promise<readonly string
 }
 
 describe("VF-14 VF-15 corruption does not spread", () => {
-  test(
-    "VF-14 VF-15 corruption on one of three nodes is not served or copied, and is repaired",
-    async () => {
-      const problems: string[] = [];
-      for (const seed of ALL_SEEDS) {
-        const found = await run(seed);
-        problems.push(...found);
-        printProgress(
-          [`seed ${seed}: ${found.length === 0 ? "clean" : "PROBLEMS"}`, ...found].join("\n  "),
-        );
-      }
-      expect(problems).toEqual([]);
-    },
-    TIMEOUT_MS,
-  );
+  test("VF-14 VF-15 corruption on one of three nodes is not served or copied, and is repaired", async () => {
+    const problems: string[] = [];
+    for (const seed of ALL_SEEDS) {
+      const found = await run(seed);
+      problems.push(...found);
+      printProgress(
+        [`seed ${seed}: ${found.length === 0 ? "clean" : "PROBLEMS"}`, ...found].join("\n  "),
+      );
+    }
+    expect(problems).toEqual([]);
+  });
 
   test.each([
     ["rows unchecked", "rows"],

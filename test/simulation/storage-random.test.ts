@@ -120,4 +120,4 @@ test("ST-26 a full disk rolls back the position, and reapplying reaches the same
   }
   expect(fallbacks).toBeGreaterThan(2);
   rmSync(folder, { recursive: true });
-}, 60_000);
+});

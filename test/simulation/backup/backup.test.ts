@@ -42,6 +42,5 @@ describe("continuous backup under failovers, outages of the bucket and clean sto
       const missed = isFullRun ? situations.filter((one) => counts[one] === undefined) : [];
       expect(missed).toEqual([]);
     },
-    36_000_000,
   );
 });

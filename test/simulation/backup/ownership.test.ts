@@ -37,127 +37,123 @@ async function open(mode: ModeName, seed: number, settings = {}) {
   return { shared, original };
 }
 
-describe.each(RUNS)(
-  "the owner of a backup in $mode, seed $seed",
-  { timeout: 300_000 },
-  ({ mode, seed }) => {
-    it.each(["with", "without"])(
-      "BK-8 a backup %s identities refuses foreign, emptied and rolled-back writers",
-      async (identities) => {
-        const { shared, original } = await open(mode, seed);
-        original.kill();
-        const rolledBack = await shared.add(SHORT).copy(original);
-        await original.write("c");
-        original.kill();
-        if (identities === "without") await shared.removeIdentities();
-        const objects = shared.dataObjects();
-        await shared.time.advance(300_000);
-        const foreign = shared.add({ ...SHORT, NORNICDB_CLUSTER_RAFT_CLUSTER_ID: "other" });
-        const emptied = shared.add({ ...SHORT, NORNICDB_BACKUP_ENCRYPTION_KEY: "k".repeat(32) });
-        for (const writer of [foreign, emptied, rolledBack]) {
-          expect(await writer.write(...MANY)).toMatchObject(REFUSED);
-          writer.kill();
-          expect(await writer.write("y")).toMatchObject(REFUSED);
-          writer.kill();
-        }
-        expect(shared.dataObjects()).toEqual(objects);
-        expect(await original.write("d")).toMatchObject(ARCHIVING);
-        expect([await shared.restored(), original.alarms]).toEqual([["a", "b", "c", "d"], []]);
-      },
-    );
-
-    it("BK-10 BK-11 of two copies that start together one fails, and a restore asks which", async () => {
+describe.each(RUNS)("the owner of a backup in $mode, seed $seed", ({ mode, seed }) => {
+  it.each(["with", "without"])(
+    "BK-8 a backup %s identities refuses foreign, emptied and rolled-back writers",
+    async (identities) => {
       const { shared, original } = await open(mode, seed);
       original.kill();
-      const copy = await shared.add().copy(original);
-      await original.boot();
-      await copy.write();
-      await copy.write("copy");
-      await original.write("original");
-      const states = [await original.write(), await copy.write()];
-      expect(states.map(({ state }) => state).sort()).toEqual(["archiving", "failing"]);
-      await expect(shared.restored()).rejects.toThrow("the history has forked");
-      const winner = states.findIndex(({ state }) => state === "archiving");
-      const expected = ["a", "b", winner === 0 ? "original" : "copy"];
-      expect(await shared.restored({ timeline: states[winner]?.timeline ?? "" })).toEqual(expected);
-      for (const one of [original, copy]) one.kill();
-      await shared.time.advance(180_000);
-      expect(await (winner === 0 ? original : copy).write()).toMatchObject(ARCHIVING);
-      expect(await shared.restored()).toEqual(expected);
-    });
-
-    it("BK-11 a restore asks which copy to use if the later one started behind the running other", async () => {
-      const { shared, original } = await open(mode, seed);
-      original.kill();
-      const copy = await shared.add().copy(original);
-      await copy.write("x");
-      expect(await original.write("c")).toMatchObject(REFUSED);
-      await copy.write("y");
-      await expect(shared.restored()).rejects.toThrow("the history has forked");
-    });
-
-    it("BK-9 BK-10 a restored copy does not take the backup from the running original", async () => {
-      const { shared, original } = await open(mode, seed);
-      const source = await shared.source();
+      const rolledBack = await shared.add(SHORT).copy(original);
       await original.write("c");
-      const objects = shared.dataObjects().filter((name) => !name.includes("/head-"));
-      const copy = await shared.add(SHORT).restore(source);
-      await copy.write("x");
-      expect(await copy.write("y")).toMatchObject(REFUSED);
-      expect(await shared.restored()).toEqual(["a", "b", "c"]);
-      expect(await original.write("d")).toMatchObject(ARCHIVING);
-      for (const one of [original, copy]) one.kill();
-      expect(await copy.write("z")).toMatchObject(REFUSED);
-      expect(await shared.restored()).toEqual(["a", "b", "c", "d"]);
-      expect(shared.dataObjects()).toEqual(expect.arrayContaining(objects));
-    });
-
-    const RESTORES = ["the backup", "a snapshot without a history", "a renamed cluster"];
-    it.each(RESTORES.slice(0, mode === "multi_region" ? 2 : 3))(
-      "BK-9 a restore of %s succeeds the stopped original, which is then refused",
-      async (kind) => {
-        const { shared, original } = await open(mode, seed);
-        let source = await shared.source();
-        if (kind === RESTORES[1]) {
-          original.kill();
-          await shared.removeIdentities();
-          source = { ...source, history: undefined };
-        }
-        await original.write("lost");
-        original.kill();
-        const name = kind === RESTORES[2] ? "orders" : undefined;
-        const settings = { NORNICDB_CLUSTER_RAFT_CLUSTER_ID: name ?? source.clusterId };
-        const restored = await shared.add(settings).restore(source, name);
-        for (const writes of [[], ["c"], ["d"]]) {
-          expect(await restored.write(...writes)).toMatchObject(ARCHIVING);
-          restored.kill();
-        }
-        expect(await original.write("late")).toMatchObject(REFUSED);
-        expect([await shared.restored(), restored.alarms]).toEqual([["a", "b", "c", "d"], []]);
-      },
-    );
-
-    it("BK-8 a changed key and a forced recovery keep the owner", async () => {
-      const { shared, original } = await open(mode, seed);
       original.kill();
-      shared.key = "k".repeat(32);
-      const moved = await shared.add({ NORNICDB_BACKUP_ENCRYPTION_KEY: shared.key }).copy(original);
-      expect(await moved.write("c")).toMatchObject(ARCHIVING);
-      if (mode === "raft") {
-        moved.isolate(moved.machines[0]!, true);
-        await shared.time.advance(5_000);
-        await moved.write("lost");
-        moved.kill();
-        await moved.recover();
+      if (identities === "without") await shared.removeIdentities();
+      const objects = shared.dataObjects();
+      await shared.time.advance(300_000);
+      const foreign = shared.add({ ...SHORT, NORNICDB_CLUSTER_RAFT_CLUSTER_ID: "other" });
+      const emptied = shared.add({ ...SHORT, NORNICDB_BACKUP_ENCRYPTION_KEY: "k".repeat(32) });
+      for (const writer of [foreign, emptied, rolledBack]) {
+        expect(await writer.write(...MANY)).toMatchObject(REFUSED);
+        writer.kill();
+        expect(await writer.write("y")).toMatchObject(REFUSED);
+        writer.kill();
       }
-      expect(await moved.write("d")).toMatchObject(ARCHIVING);
-      expect([await shared.restored(), moved.alarms]).toEqual([["a", "b", "c", "d"], []]);
-    });
+      expect(shared.dataObjects()).toEqual(objects);
+      expect(await original.write("d")).toMatchObject(ARCHIVING);
+      expect([await shared.restored(), original.alarms]).toEqual([["a", "b", "c", "d"], []]);
+    },
+  );
 
-    it("BK-5 BK-8 a command replaces the history, which keeps its own retention", () =>
-      replaceByCommand(mode, seed));
-  },
-);
+  it("BK-10 BK-11 of two copies that start together one fails, and a restore asks which", async () => {
+    const { shared, original } = await open(mode, seed);
+    original.kill();
+    const copy = await shared.add().copy(original);
+    await original.boot();
+    await copy.write();
+    await copy.write("copy");
+    await original.write("original");
+    const states = [await original.write(), await copy.write()];
+    expect(states.map(({ state }) => state).sort()).toEqual(["archiving", "failing"]);
+    await expect(shared.restored()).rejects.toThrow("the history has forked");
+    const winner = states.findIndex(({ state }) => state === "archiving");
+    const expected = ["a", "b", winner === 0 ? "original" : "copy"];
+    expect(await shared.restored({ timeline: states[winner]?.timeline ?? "" })).toEqual(expected);
+    for (const one of [original, copy]) one.kill();
+    await shared.time.advance(180_000);
+    expect(await (winner === 0 ? original : copy).write()).toMatchObject(ARCHIVING);
+    expect(await shared.restored()).toEqual(expected);
+  });
+
+  it("BK-11 a restore asks which copy to use if the later one started behind the running other", async () => {
+    const { shared, original } = await open(mode, seed);
+    original.kill();
+    const copy = await shared.add().copy(original);
+    await copy.write("x");
+    expect(await original.write("c")).toMatchObject(REFUSED);
+    await copy.write("y");
+    await expect(shared.restored()).rejects.toThrow("the history has forked");
+  });
+
+  it("BK-9 BK-10 a restored copy does not take the backup from the running original", async () => {
+    const { shared, original } = await open(mode, seed);
+    const source = await shared.source();
+    await original.write("c");
+    const objects = shared.dataObjects().filter((name) => !name.includes("/head-"));
+    const copy = await shared.add(SHORT).restore(source);
+    await copy.write("x");
+    expect(await copy.write("y")).toMatchObject(REFUSED);
+    expect(await shared.restored()).toEqual(["a", "b", "c"]);
+    expect(await original.write("d")).toMatchObject(ARCHIVING);
+    for (const one of [original, copy]) one.kill();
+    expect(await copy.write("z")).toMatchObject(REFUSED);
+    expect(await shared.restored()).toEqual(["a", "b", "c", "d"]);
+    expect(shared.dataObjects()).toEqual(expect.arrayContaining(objects));
+  });
+
+  const RESTORES = ["the backup", "a snapshot without a history", "a renamed cluster"];
+  it.each(RESTORES.slice(0, mode === "multi_region" ? 2 : 3))(
+    "BK-9 a restore of %s succeeds the stopped original, which is then refused",
+    async (kind) => {
+      const { shared, original } = await open(mode, seed);
+      let source = await shared.source();
+      if (kind === RESTORES[1]) {
+        original.kill();
+        await shared.removeIdentities();
+        source = { ...source, history: undefined };
+      }
+      await original.write("lost");
+      original.kill();
+      const name = kind === RESTORES[2] ? "orders" : undefined;
+      const settings = { NORNICDB_CLUSTER_RAFT_CLUSTER_ID: name ?? source.clusterId };
+      const restored = await shared.add(settings).restore(source, name);
+      for (const writes of [[], ["c"], ["d"]]) {
+        expect(await restored.write(...writes)).toMatchObject(ARCHIVING);
+        restored.kill();
+      }
+      expect(await original.write("late")).toMatchObject(REFUSED);
+      expect([await shared.restored(), restored.alarms]).toEqual([["a", "b", "c", "d"], []]);
+    },
+  );
+
+  it("BK-8 a changed key and a forced recovery keep the owner", async () => {
+    const { shared, original } = await open(mode, seed);
+    original.kill();
+    shared.key = "k".repeat(32);
+    const moved = await shared.add({ NORNICDB_BACKUP_ENCRYPTION_KEY: shared.key }).copy(original);
+    expect(await moved.write("c")).toMatchObject(ARCHIVING);
+    if (mode === "raft") {
+      moved.isolate(moved.machines[0]!, true);
+      await shared.time.advance(5_000);
+      await moved.write("lost");
+      moved.kill();
+      await moved.recover();
+    }
+    expect(await moved.write("d")).toMatchObject(ARCHIVING);
+    expect([await shared.restored(), moved.alarms]).toEqual([["a", "b", "c", "d"], []]);
+  });
+
+  it("BK-5 BK-8 a command replaces the history, which keeps its own retention", () =>
+    replaceByCommand(mode, seed));
+});
 
 async function replaceByCommand(mode: ModeName, seed: number): Promise<void> {
   const { shared, original } = await open(mode, seed);

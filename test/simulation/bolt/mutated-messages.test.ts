@@ -63,4 +63,4 @@ it(`${COUNT} corrupted messages each get a response or a closed connection`, asy
   }
   for (const response of ["SUCCESS", "RECORD", "IGNORED", "FAILURE"])
     expect(seen.get(response), response).toBeGreaterThan(0);
-}, 3_600_000);
+});

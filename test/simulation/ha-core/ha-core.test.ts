@@ -36,7 +36,6 @@ describe("simulated primaries and standbys", () => {
       expect(answers).toBeGreaterThan(0);
       expect(notes).toContain("primary_ready");
     },
-    600_000,
   );
 
   it.each([
@@ -63,14 +62,10 @@ describe("simulated primaries and standbys", () => {
   const inCorner = (seed: number, corner: keyof typeof CORNERS) =>
     runSeed(seed, steps, RULES, cornerOf(seed, corner)).answers;
 
-  it.each(corners)(
-    "HA-27 are safe and live in a corner case: %s",
-    (corner) => {
-      const seeds = Array.from({ length: CORNER_SEEDS }, (_, at) => first + at);
-      expect(seeds.reduce((sum, seed) => sum + inCorner(seed, corner), 0)).toBeGreaterThan(0);
-    },
-    600_000,
-  );
+  it.each(corners)("HA-27 are safe and live in a corner case: %s", (corner) => {
+    const seeds = Array.from({ length: CORNER_SEEDS }, (_, at) => first + at);
+    expect(seeds.reduce((sum, seed) => sum + inCorner(seed, corner), 0)).toBeGreaterThan(0);
+  });
 
   it.each([
     [229, "no arbiter, consistency", "a standby ignored writes of a later primary"],
@@ -86,7 +81,7 @@ describe("simulated primaries and standbys", () => {
     for (let seed = first; seed < first + COMMAND_SEEDS; seed += 1)
       served += runAdminCommands(seed);
     expect(served).toBeGreaterThan(COMMAND_SEEDS);
-  }, 600_000);
+  });
 
   it("the same seed gives the same trace", () => {
     const again = (seed: number) => runSeed(seed, 2000).trace;
@@ -95,17 +90,13 @@ describe("simulated primaries and standbys", () => {
 });
 
 describe("the checkers find planted bugs", () => {
-  it.each(MUTATIONS)(
-    "HA-29 $name",
-    (mutation) => {
-      const from = searchAll ? 1 : mutation.seed;
-      const finding = findMutation(mutation, {
-        from,
-        to: 500,
-        steps: mutation.steps ?? MUTATION_STEPS,
-      });
-      expect(finding).toBeDefined();
-    },
-    600_000,
-  );
+  it.each(MUTATIONS)("HA-29 $name", (mutation) => {
+    const from = searchAll ? 1 : mutation.seed;
+    const finding = findMutation(mutation, {
+      from,
+      to: 500,
+      steps: mutation.steps ?? MUTATION_STEPS,
+    });
+    expect(finding).toBeDefined();
+  });
 });

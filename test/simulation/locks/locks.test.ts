@@ -34,7 +34,6 @@ it.each(LOCK_MODES)(
     expect(problems).toEqual([]);
     expect(Math.min(...Object.values(total))).toBeGreaterThan(COUNT);
   },
-  36_000_000,
 );
 
 it.each([

@@ -142,4 +142,4 @@ it(`${COUNT} corrupted messages each get a response or a closed connection`, asy
     await fixture.close();
   }
   expect([..."RSKZTDC12sEHGA"].filter((type) => !seen.has(type))).toEqual([]);
-}, 36_000_000);
+});

@@ -32,7 +32,6 @@ describe("concurrent transactions under crashes and partitions", () => {
       }
       expect(problems).toEqual([]);
     },
-    36_000_000,
   );
 
   it.each(MODES)("%s: version checks alone suffice, as below format level 4", async (mode) => {

@@ -17,7 +17,7 @@ const CONVERGENCE_MS = 20_000;
 beforeAll(async () => {
   await import("../../../pkg/database/session/cypher/local-host.js");
   await preloadModes(GRAPH_KIND);
-}, 120_000);
+});
 
 async function rows({ process }: Machine, text: string): Promise<unknown[][]> {
   const queries = process?.queries as Queries;

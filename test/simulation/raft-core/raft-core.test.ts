@@ -29,7 +29,6 @@ describe("a simulated raft cluster", () => {
       expect(answers).toBeGreaterThan(0);
       expect(notes).toContain("leader_ready");
     },
-    600_000,
   );
 
   it("the same seed gives the same trace", () => {
@@ -39,13 +38,9 @@ describe("a simulated raft cluster", () => {
 });
 
 describe("the checkers find planted bugs", () => {
-  it.each(MUTATIONS)(
-    "RA-31 $name",
-    (mutation) => {
-      const from = searchAll ? 1 : mutation.seed;
-      const finding = findMutation(mutation, { from, to: 500, steps: MUTATION_STEPS });
-      expect(finding).toBeDefined();
-    },
-    600_000,
-  );
+  it.each(MUTATIONS)("RA-31 $name", (mutation) => {
+    const from = searchAll ? 1 : mutation.seed;
+    const finding = findMutation(mutation, { from, to: 500, steps: MUTATION_STEPS });
+    expect(finding).toBeDefined();
+  });
 });

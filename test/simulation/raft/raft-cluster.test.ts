@@ -56,19 +56,15 @@ describe("a simulated cluster of complete nodes", () => {
     if (SEEDS < 20) return;
     const expected = SEEDS < 200 ? EXPECTED : [...EXPECTED, "member_wiped"];
     for (const name of expected) expect(totals.get(name) ?? 0, name).toBeGreaterThan(0);
-  }, 3_600_000);
+  });
 
-  it.each(REGRESSION_SEEDS)(
-    "RA-29 seed $seed: $reason",
-    async ({ seed }) => {
-      expect((await runSeed(seed)).steps).toBeGreaterThan(0);
-    },
-    600_000,
-  );
+  it.each(REGRESSION_SEEDS)("RA-29 seed $seed: $reason", async ({ seed }) => {
+    expect((await runSeed(seed)).steps).toBeGreaterThan(0);
+  });
 
   it("a run is determined by its seed", async () => {
     const { trace } = await runSeed(1);
     expect((await runSeed(1)).trace).toBe(trace);
     expect((await runSeed(2)).trace).not.toBe(trace);
-  }, 600_000);
+  });
 });

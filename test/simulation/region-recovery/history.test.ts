@@ -13,7 +13,6 @@ import { createUser } from "../../support/user-operations.js";
 import { AP, EU, type LabNode, put, US } from "../support/regions-lab.js";
 import { Deployment, idsOf, mixedOperations, verifyRegions, writeNodes } from "./deployment.js";
 
-vi.setConfig({ testTimeout: 3_600_000 });
 afterEach(() => void vi.restoreAllMocks());
 
 /** eu loses 10 writes that the others have, and makes `count` new ones while it is cut off. */

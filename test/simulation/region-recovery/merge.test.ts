@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { NO_POSITION } from "../../../pkg/base/index.js";
 import { LEVEL_NEWEST } from "../../../pkg/storage/apply/format-level.js";
 import { REGION_LIMITS } from "../../../pkg/storage/crdt/limits.js";
@@ -18,8 +18,6 @@ import {
   writeNodes,
 } from "./deployment.js";
 import { schemaOperations, userOperations } from "./merge-workload.js";
-
-vi.setConfig({ testTimeout: 3_600_000 });
 
 const NEWEST = { newestLevel: LEVEL_NEWEST };
 const INCREMENT: Operation = { op: "increment_node", id: "total", property: "n", by: 1 };

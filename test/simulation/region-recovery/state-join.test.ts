@@ -201,9 +201,7 @@ async function run(seed: number): Promise<readonly string[]> {
   return kinds;
 }
 
-test("MR-70 merging states gives the content and conflicts of delivering every change", {
-  timeout: 3_600_000,
-}, async () => {
+test("MR-70 merging states gives the content and conflicts of delivering every change", async () => {
   const limits = { ...REGION_LIMITS };
   onTestFinished(() => void Object.assign(REGION_LIMITS, limits));
   const first = Number(process.env.SIM_SEED ?? 0);

@@ -1,4 +1,4 @@
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { NO_POSITION } from "../../../pkg/base/index.js";
 import { keyspaceTable } from "../../../pkg/storage/sqlite/tables/table-rows.js";
 import { USER_KEYSPACE } from "../../../pkg/storage/users/user.js";
@@ -8,8 +8,6 @@ import { runsOf } from "../../support/lane-sampling.js";
 import { createUser } from "../../support/user-operations.js";
 import { AP, EU, type LabNode, type NodeSettings, put, US } from "../support/regions-lab.js";
 import { contentOf, Deployment, mixedOperations, verifyRegions, withStore } from "./deployment.js";
-
-vi.setConfig({ testTimeout: 3_600_000 });
 
 async function loaded(settings: NodeSettings = {}, nodesEach = 1): Promise<Deployment> {
   const lab = await Deployment.open([EU, US], settings, nodesEach);

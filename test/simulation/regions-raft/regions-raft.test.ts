@@ -21,7 +21,6 @@ describe("regions of simulated raft clusters", () => {
       }
       expect(acknowledged).toBeGreaterThan(0);
     },
-    36_000_000,
   );
 
   it("MR-35 MR-15 the runs cover every scenario", () => {
@@ -32,11 +31,11 @@ describe("regions of simulated raft clusters", () => {
       }
     }
     for (const what of WANTED) expect(seen.get(what) ?? 0, what).toBeGreaterThan(0);
-  }, 120_000);
+  });
 
   it("MR-20 the same seed ends in the same trace", () => {
     expect(runSeed(4).trace).toBe(runSeed(4).trace);
-  }, 120_000);
+  });
 });
 
 const KINDS = [16, 40, 47, 121, 126];
@@ -63,12 +62,8 @@ const WANTED = [
 ];
 
 describe("the checkers detect injected bugs", () => {
-  it.each(MUTATIONS)(
-    "$name",
-    (mutation) => {
-      const from = searchAll ? 1 : mutation.seed;
-      expect(findMutation(mutation, { from, to: from + 200 })).toBeDefined();
-    },
-    3_600_000,
-  );
+  it.each(MUTATIONS)("$name", (mutation) => {
+    const from = searchAll ? 1 : mutation.seed;
+    expect(findMutation(mutation, { from, to: from + 200 })).toBeDefined();
+  });
 });

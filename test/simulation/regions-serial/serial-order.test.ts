@@ -19,7 +19,7 @@ it("MR-56 regions reach the result of a serial order, or list a conflict", () =>
   // The exceptions must not become the way in which programs pass.
   const { serial = 0, listed = 0 } = counts;
   expect(RUNS - serial - listed).toBeLessThan(5 + RUNS / 20);
-}, 36_000_000);
+});
 
 function without(field: keyof WriteIntent, where = (_: Operation): boolean => true): PlantedBug {
   const strip = (one: Operation): Operation =>
@@ -55,14 +55,10 @@ const BUGS: Readonly<Record<string, PlantedBug>> = {
 /** Shortens the search for a bug that few programs expose. */
 const FIRST_SEEDS: Readonly<Record<string, number>> = { "joint deletions are not claimed": 1522 };
 
-it.each(Object.keys(BUGS))(
-  "finds the planted bug: %s",
-  (name) => {
-    let seed = FIRST_SEEDS[name] ?? 0;
-    expect(() => {
-      for (; seed < 5_000; seed += 1) oracle.check(seed, BUGS[name]);
-    }).toThrow(Violation);
-    expect(() => oracle.check(seed)).not.toThrow();
-  },
-  600_000,
-);
+it.each(Object.keys(BUGS))("finds the planted bug: %s", (name) => {
+  let seed = FIRST_SEEDS[name] ?? 0;
+  expect(() => {
+    for (; seed < 5_000; seed += 1) oracle.check(seed, BUGS[name]);
+  }).toThrow(Violation);
+  expect(() => oracle.check(seed)).not.toThrow();
+});

@@ -21,21 +21,21 @@ describe.each(STRATEGIES)("%s", (strategy) => {
       const options = optionsOf(`${strategy}/${run}`, { strategy });
       expect(new CommandSimulation(options).run(), options.seed).toEqual([]);
     }
-  }, 36_000_000);
+  });
 
   it("MR-8 MR-58 regions converge across the upgrade to write intents", () => {
     for (let run = FROM; run < FROM + RUNS / 2; run += 1) {
       const options = optionsOf(`intents/${strategy}/${run}`, { strategy, hasIntents: true });
       expect(new CommandSimulation(options).run(), options.seed).toEqual([]);
     }
-  }, 36_000_000);
+  });
 
   it("MR-26 MR-27 MR-28 MR-29 indexes, constraints and their violations converge, across an upgrade", () => {
     for (let run = FROM; run < FROM + RUNS / 4; run += 1) {
       const options = optionsOf(`schema/${strategy}/${run}`, { strategy, hasSchema: true });
       expect(new CommandSimulation(options).run(), options.seed).toEqual([]);
     }
-  }, 36_000_000);
+  });
 });
 
 it("MR-26 MR-27 the histories with a schema contain every kind of schema conflict", () => {
@@ -47,7 +47,7 @@ it("MR-26 MR-27 the histories with a schema contain every kind of schema conflic
   }
   const kinds = ["n unique_violation", "n not_null_violation", "d value", "d update_delete"];
   expect([...seen]).toEqual(expect.arrayContaining(kinds));
-}, 120_000);
+});
 
 it("MR-15 the histories cover every scenario", () => {
   const seen = new Map<string, number>();
@@ -59,7 +59,7 @@ it("MR-15 the histories cover every scenario", () => {
   const kinds = ["adopted", "resolved", "forgotten", "passed on", "gap", "early"];
   const lost = ["given up", "readmitted", "not readmitted", "gone"];
   for (const what of [...kinds, ...lost]) expect(seen.get(what) ?? 0, what).toBeGreaterThan(0);
-}, 120_000);
+});
 
 const INJECTED_BUGS: readonly (readonly [string, Partial<RegionRules>])[] = [
   ["MR-4 a write that takes the place of what it did not know", { knew: () => true }],
@@ -68,13 +68,9 @@ const INJECTED_BUGS: readonly (readonly [string, Partial<RegionRules>])[] = [
   ["MR-14 a tombstone that goes while a region has not seen it", { mayForget: () => true }],
 ];
 
-it.each(INJECTED_BUGS)(
-  "detects: %s",
-  (name, rules) => {
-    for (let run = 0; run < 500; run += 1) {
-      if (new CommandSimulation(optionsOf(`${name}/${run}`, { rules })).run().length > 0) return;
-    }
-    expect.fail("nobody noticed");
-  },
-  600_000,
-);
+it.each(INJECTED_BUGS)("detects: %s", (name, rules) => {
+  for (let run = 0; run < 500; run += 1) {
+    if (new CommandSimulation(optionsOf(`${name}/${run}`, { rules })).run().length > 0) return;
+  }
+  expect.fail("nobody noticed");
+});

@@ -41,7 +41,6 @@ describe.each(STRATEGIES)("%s", (name, strategy) => {
         expect(findProblems(simulation), seed).toEqual([]);
       }
     },
-    3_600_000,
   );
 });
 

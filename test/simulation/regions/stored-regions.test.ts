@@ -181,4 +181,4 @@ it("MR-19 MR-20 MR-26 MR-27 stored regions match the pure merge, and their nodes
     for (const { restarts } of simulation.regions) seen.restarts += restarts;
   }
   for (const [what, times] of Object.entries(seen)) expect(times, what).toBeGreaterThan(0);
-}, 600_000);
+});

@@ -17,7 +17,6 @@ describe.each(STRATEGIES)("%s", (strategy) => {
         expect(new StreamSimulation({ seed, regions, strategy }).run(), seed).toEqual([]);
       }
     },
-    3_600_000,
   );
 });
 
@@ -54,17 +53,13 @@ const INJECTED_BUGS: readonly (readonly [string, Partial<StreamOptions>])[] = [
   ],
 ];
 
-it.each(INJECTED_BUGS)(
-  "detects: %s",
-  (name, injected) => {
-    for (let run = 0; run < 500; run += 1) {
-      const options = { seed: `${name}/${run}`, regions: 3, strategy: "last_write_wins" } as const;
-      if (isFound({ ...options, ...injected })) return;
-    }
-    expect.fail("nobody noticed");
-  },
-  600_000,
-);
+it.each(INJECTED_BUGS)("detects: %s", (name, injected) => {
+  for (let run = 0; run < 500; run += 1) {
+    const options = { seed: `${name}/${run}`, regions: 3, strategy: "last_write_wins" } as const;
+    if (isFound({ ...options, ...injected })) return;
+  }
+  expect.fail("nobody noticed");
+});
 
 function isFound(options: StreamOptions): boolean {
   try {
@@ -94,4 +89,4 @@ it("MR-35 the runs cover every scenario", () => {
   for (const what of [...wanted, "region_unreachable", "region_clock_ahead"]) {
     expect(seen.get(what) ?? 0, what).toBeGreaterThan(0);
   }
-}, 120_000);
+});
