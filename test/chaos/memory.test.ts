@@ -106,7 +106,7 @@ afterAll(async () => {
   isStopping = true;
   clearInterval(sampler);
   await node.kill("SIGKILL");
-  cgroup?.remove();
+  await cgroup?.remove();
   rmSync(dataDir, { recursive: true });
 });
 

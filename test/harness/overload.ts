@@ -78,7 +78,7 @@ export async function startBudgeted(
     async stop() {
       clearInterval(sampler);
       await server.kill("SIGKILL");
-      cgroup?.remove();
+      await cgroup?.remove();
       rmSync(directory, { recursive: true });
     },
   };
