@@ -59,11 +59,11 @@ export async function raftSettings({ mode }: Pick<Cluster, "mode">): Promise<Env
   };
 }
 
-/** Restores with this `nornicctl` command into a new single node, and returns its content. */
-export async function restoredContent(
+/** Restores with this `nornicctl` command into a new single node, and starts it. */
+export async function restoredNode(
   cluster: Cluster,
   ...command: readonly (string | number)[]
-): Promise<Content> {
+): Promise<TestNode> {
   // The data of a region opens only as a region.
   const isRegion = cluster.mode === "multi_region";
   const node = cluster.newNode(isRegion ? await raftSettings(cluster) : {});
@@ -71,6 +71,14 @@ export async function restoredContent(
   if (isRegion) await node.ctl("recover", "--yes");
   await node.start();
   await node.handle.ready();
+  return node;
+}
+
+export async function restoredContent(
+  cluster: Cluster,
+  ...command: readonly (string | number)[]
+): Promise<Content> {
+  const node = await restoredNode(cluster, ...command);
   return node.read().finally(() => node.stop());
 }
 

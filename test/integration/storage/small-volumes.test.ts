@@ -2,6 +2,7 @@ import { randomBytes } from "node:crypto";
 import { readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { pathToFileURL } from "node:url";
+import Database from "better-sqlite3";
 import { describe, expect, it, onTestFailed, onTestFinished } from "vitest";
 import type { Graph, Mode } from "../../../pkg/api/index.js";
 import type { SqliteDatabase } from "../../../pkg/api/sqlite.js";
@@ -11,6 +12,7 @@ import { graph } from "../../guarantees/drivers/graph.js";
 import { sqlite } from "../../guarantees/drivers/sqlite.js";
 import { Cluster } from "../../guarantees/harness/cluster.js";
 import type { TestNode } from "../../guarantees/harness/node.js";
+import { restoredNode } from "../../guarantees/harness/steps.js";
 import { memoryVolume } from "../../harness/faults/volumes.js";
 import { requires } from "../../harness/prerequisites.js";
 import { scaled } from "../../support/lane-sampling.js";
@@ -34,6 +36,7 @@ const storeBytes = ({ dataDir, driver }: TestNode): number =>
 async function open(driver: Driver, mode: Mode, volumeMib: number): Promise<Cluster> {
   const settings = {
     NORNICDB_CLUSTER_THREADS: "worker",
+    ...(mode === "multi_region" && { NORNICDB_CLUSTER_TOMBSTONE_RETENTION: "1s" }),
   };
   const cluster = new Cluster(driver, mode, { settings, isUnstarted: true });
   await cluster.bootstrap();
@@ -90,9 +93,7 @@ async function expectContent({ handle, driver }: TestNode, model: Cluster["model
 }
 
 async function expectRestored(cluster: Cluster, model: Cluster["model"], ...command: string[]) {
-  const node = cluster.newNode();
-  await node.ctl(...command);
-  await node.start();
+  const node = await restoredNode(cluster, ...command);
   await expectContent(node, model);
   await node.stop();
   rmSync(node.dataDir, { recursive: true });
@@ -109,7 +110,9 @@ async function replaceDisk(cluster: Cluster, node: TestNode): Promise<void> {
   await expectContent(node, cluster.model);
 }
 
-async function backUp(cluster: Cluster, url: string): Promise<void> {
+/** @returns the URL to restore from, which includes the name of a region */
+async function backUp(cluster: Cluster): Promise<string> {
+  const url = pathToFileURL(cluster.newPath()).href;
   await cluster.stop();
   for (const { env } of cluster.members) Object.assign(env, { NORNICDB_BACKUP_URL: url });
   await cluster.start();
@@ -122,6 +125,7 @@ async function backUp(cluster: Cluster, url: string): Promise<void> {
     .poll(async () => (await status())?.archivedIndex, SLOW)
     .toBeGreaterThanOrEqual(index);
   expect(cluster.leader.logged("backup_failed")).toEqual([]);
+  return (await status())?.url as string;
 }
 
 async function expectLocalRefusals(node: TestNode): Promise<void> {
@@ -156,7 +160,21 @@ async function deleteData(cluster: Cluster): Promise<void> {
   await cluster.converge();
 }
 
+/** A region's tombstones keep the deleted values until they are collected. */
+function regionMetadataBytes({ dataDir }: TestNode): number {
+  const store = new Database(path.join(dataDir, "graph.db"), { readonly: true });
+  const sql = "SELECT sum(pgsize) FROM dbstat WHERE name = 'region_things'";
+  try {
+    return store.prepare(sql).pluck().get() as number;
+  } finally {
+    store.close();
+  }
+}
+
 async function reclaimAll(cluster: Cluster): Promise<void> {
+  if (cluster.mode === "multi_region")
+    for (const node of cluster.members)
+      await expect.poll(() => regionMetadataBytes(node)).toBeLessThan(4 * MIB);
   await underWrites(cluster, async () => {
     for (const node of cluster.members) await node.admin("reclaim");
   });
@@ -189,24 +207,30 @@ describe.each([sqlite, graph] as Driver[])("$name on disks that are 70 % full", 
     },
   );
 
-  it("DR-30 SX-20 maintenance succeeds under writes, or names the space that it needs", {
-    ...OPTIONS,
-    ...scaled(AT_FULL_SCALE, {}),
-  }, async () => {
-    const cluster = await open(driver, "raft", VOLUME_MIB);
-    await fill(cluster);
-    const filled = { ...cluster.model };
-    const snapshot = cluster.newPath();
-    await underWrites(cluster, () => cluster.leader.admin("snapshot", "save", snapshot));
-    await expectRestored(cluster, filled, "snapshot", "restore", snapshot);
-    await replaceDisk(cluster, cluster.follower);
-    const url = pathToFileURL(cluster.newPath()).href;
-    await backUp(cluster, url);
-    await expectRestored(cluster, cluster.model, "restore", "--from", url);
-    await expectRefusals(cluster, snapshot, url);
-    await deleteData(cluster);
-    await reclaimAll(cluster);
-  });
+  const modes: Mode[] = ["raft", "ha_standby"];
+  if (driver === graph) modes.push("multi_region");
+
+  it.for(modes)(
+    "DR-30 SX-20 %s: maintenance succeeds under writes, or names the space that it needs",
+    {
+      ...OPTIONS,
+      ...scaled(AT_FULL_SCALE, {}),
+    },
+    async (mode) => {
+      const cluster = await open(driver, mode, VOLUME_MIB);
+      await fill(cluster);
+      const filled = { ...cluster.model };
+      const snapshot = cluster.newPath();
+      await underWrites(cluster, () => cluster.leader.admin("snapshot", "save", snapshot));
+      await expectRestored(cluster, filled, "snapshot", "restore", snapshot);
+      await replaceDisk(cluster, cluster.follower);
+      const url = await backUp(cluster);
+      await expectRestored(cluster, cluster.model, "restore", "--from", url);
+      await expectRefusals(cluster, snapshot, url);
+      await deleteData(cluster);
+      await reclaimAll(cluster);
+    },
+  );
 });
 
 it("ST-120 updates of 1 MB of data do not fill the volume", OPTIONS, async () => {
