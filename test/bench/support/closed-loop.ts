@@ -9,6 +9,7 @@ export interface Measured {
 
 /** The duration of one measurement. */
 export const SECONDS = Number(process.env.BENCH_SECONDS ?? 3);
+const ROUNDS = Number(process.env.BENCH_ROUNDS ?? 3);
 const WARM_UP_MS = 700;
 
 /** Runs `inFlight` callers with one operation in flight each. An error aborts the measurement. */
@@ -50,7 +51,7 @@ export async function closedLoop(
 /** Runs the cases round-robin, so that noise affects all alike, and reports the median of each. */
 export async function interleave(
   cases: readonly { readonly name: string; run(): Promise<Measured> }[],
-  rounds = 3,
+  rounds = ROUNDS,
 ): Promise<Row[]> {
   const runs: Measured[][] = cases.map(() => []);
   for (let round = 0; round < rounds; round += 1) {
