@@ -21,7 +21,8 @@ const IDS = ["n1", "n2", "n3"];
 interface Deployment {
   readonly leader: ChildProcess;
   readonly survivors: readonly string[];
-  write(url: string, key: string): Promise<boolean>;
+  /** Resolves to the error, if the write fails. */
+  write(url: string, key: string): Promise<string | undefined>;
   stop(): void | Promise<void>;
 }
 
@@ -29,18 +30,18 @@ interface Round {
   /** The longest time without an acknowledgement. */
   pauseMs: number;
   slowestMs: number;
-  failed: number;
+  readonly errors: string[];
 }
 
-async function succeeds(url: string, method: string, body: object): Promise<boolean> {
+async function errorOf(url: string, method: string, body: object): Promise<string | undefined> {
   const headers = { "content-type": "application/json" };
   const signal = AbortSignal.timeout(15_000);
   try {
     const response = await fetch(url, { method, headers, signal, body: JSON.stringify(body) });
-    await response.arrayBuffer();
-    return response.ok;
-  } catch {
-    return false;
+    const text = await response.text();
+    return response.ok ? undefined : `${response.status} ${text.trim()}`;
+  } catch (error) {
+    return String((error as Error).cause ?? error);
   }
 }
 
@@ -52,7 +53,7 @@ async function startOurs(folder: string, topology: Topology): Promise<Deployment
   return {
     leader: cluster.node(leader).process,
     survivors: members.filter((id) => id !== leader).map((id) => cluster.node(id).url),
-    write: (url, key) => succeeds(`${url}/nodes/${key}`, "PUT", { properties: { key } }),
+    write: (url, key) => errorOf(`${url}/nodes/${key}`, "PUT", { properties: { key } }),
     stop: () => cluster.close(),
   };
 }
@@ -64,7 +65,7 @@ async function startPeer(folder: string): Promise<Deployment | undefined> {
   return {
     leader: leader.process,
     survivors: etcd.members.filter((one) => one !== leader).map(({ url }) => url),
-    write: (url, key) => succeeds(`${url}/v3/kv/put`, "POST", { key: btoa(key), value: btoa(key) }),
+    write: (url, key) => errorOf(`${url}/v3/kv/put`, "POST", { key: btoa(key), value: btoa(key) }),
     stop: etcd.stop,
   };
 }
@@ -80,21 +81,21 @@ async function measure(
   signal: NodeJS.Signals,
 ): Promise<Round> {
   for (const url of survivors)
-    await waitFor("a first write", async () => (await write(url, "ready")) || undefined);
-  const round: Round = { pauseMs: 0, slowestMs: 0, failed: 0 };
+    await waitFor("a first write", async () => !(await write(url, "ready")) || undefined);
+  const round: Round = { pauseMs: 0, slowestMs: 0, errors: [] };
   const writes: Promise<void>[] = [];
   let faultMs = Infinity;
   let resumedMs = Infinity;
   let acknowledgedMs = 0;
-  const onResult = (sentMs: number, isOk: boolean): void => {
+  const onResult = (sentMs: number, error: string | undefined): void => {
     const nowMs = performance.now();
     if (nowMs > faultMs) {
       round.slowestMs = Math.max(round.slowestMs, nowMs - sentMs);
-      if (!isOk) round.failed += 1;
+      if (error !== undefined) round.errors.push(error);
       else if (nowMs < resumedMs + 1_000)
         round.pauseMs = Math.max(round.pauseMs, nowMs - acknowledgedMs);
     }
-    if (!isOk) return;
+    if (error !== undefined) return;
     if (sentMs > faultMs + 500) resumedMs = Math.min(resumedMs, nowMs);
     acknowledgedMs = nowMs;
   };
@@ -105,7 +106,7 @@ async function measure(
   while (performance.now() < Math.min(resumedMs + 1_000, faultMs + 20_000)) {
     const sentMs = performance.now();
     const url = survivors[writes.length % survivors.length] as string;
-    writes.push(write(url, `k${writes.length}`).then((isOk) => onResult(sentMs, isOk)));
+    writes.push(write(url, `k${writes.length}`).then((error) => onResult(sentMs, error)));
     await sleep(10);
   }
   await Promise.all(writes);
@@ -117,8 +118,9 @@ function describe(rounds: readonly Round[]): string {
   const pause = Math.round(median(rounds.map(({ pauseMs }) => pauseMs)));
   const slowest = Math.round(median(rounds.map(({ slowestMs }) => slowestMs)));
   const excess = Math.round(Math.max(...rounds.map((one) => one.slowestMs - one.pauseMs)));
-  const failed = rounds.reduce((sum, one) => sum + one.failed, 0);
-  return `pause ${pause} ms, slowest request ${slowest} ms (medians); at most ${excess} ms beyond the pause; ${failed} writes failed`;
+  const errors = rounds.flatMap((one) => one.errors);
+  const example = errors.length === 0 ? "" : `, the first with ${errors[0]}`;
+  return `pause ${pause} ms, slowest request ${slowest} ms (medians); at most ${excess} ms beyond the pause; ${errors.length} writes failed${example}`;
 }
 
 export async function run(): Promise<void> {
