@@ -67,3 +67,29 @@ describe("HB-21 waiting writes follow the new leader at once, and are applied on
     expect(nodes.time.monotonicMs() - startMs).toBeLessThan(300);
   });
 });
+
+describe("HA-7 a semi_sync primary that has lost its standby", () => {
+  /** Kills the standby, and writes at the primary every 10 ms. Returns the distinct outcomes. */
+  async function outcomesWithoutStandby(nodes: ConfiguredNodes): Promise<string[]> {
+    nodes.kill("b");
+    const writes: Promise<string>[] = [];
+    for (let at = 0; at < 400; at += 1) {
+      writes.push(create(nodes, "a", `k${at}`));
+      await nodes.time.advance(10);
+    }
+    return [...new Set(await nodes.run(Promise.all(writes)))];
+  }
+
+  it("fails no write while the witness records that", async () => {
+    const nodes = await startPair();
+    nodes.network.setAll({ delayMsMin: 20, delayMsMax: 20 });
+    expect(await outcomesWithoutStandby(nodes)).toEqual(["ok"]);
+  });
+
+  it("acknowledges no write if the witness is lost too, and logs no further ones", async () => {
+    const nodes = await startPair();
+    silence(nodes);
+    expect(await outcomesWithoutStandby(nodes)).not.toContain("ok");
+    expect(await nodes.run(create(nodes, "a", "last"))).toBe("NO_LEADER");
+  });
+});

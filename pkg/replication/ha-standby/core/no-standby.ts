@@ -1,4 +1,4 @@
-import { peersOf, possiblyInSync } from "./failover/authority.js";
+import { holdsLease, peersOf, possiblyInSync } from "./failover/authority.js";
 import type { Turn } from "./turn.js";
 
 /**
@@ -15,6 +15,8 @@ export function noStandbyRefusal(
   const inContact = peers.filter(({ lastContactAt }) => s.now - lastContactAt < ticks.contactTicks);
   if (syncMode === "semi_sync") {
     if (peers.length === 0 || inContact.length > 0) return undefined;
+    // HA-7: the arbiter is recording the empty set, after which the write commits without a standby.
+    if (s.lead.pending?.inSync.length === 0 && holdsLease(turn)) return undefined;
     return { code: "NO_STANDBY", reason: "no standby in sync is in contact" };
   }
   if (peers.length > 0) {

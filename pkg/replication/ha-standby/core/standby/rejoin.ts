@@ -17,6 +17,8 @@ type Of<Kind extends HaInput["kind"]> = Extract<HaInput, { kind: Kind }>;
  */
 export function onEpochTable(turn: Turn, table: EpochTable): void {
   const { s } = turn;
+  // HA-25: the primary would add this node to its in-sync set, and then wait for it after its exit.
+  if (s.phase === "stopping") return;
   if (!s.aligned) alignWith(turn, table);
   else if (table.base.index > s.log.last) {
     // HA-16: the primary has compacted the entries that this standby needs next. The logs have not
