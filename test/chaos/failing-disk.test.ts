@@ -79,7 +79,8 @@ describe("a hung disk", requires("namespaces", "ext4"), () => {
   it("does not block a metrics scrape, which flags the stall and shows the last known values", async () => {
     const volume = loopVolume("ext4", 200);
     const server = await startNornicd({ dataDir: path.join(volume.directory, "data") });
-    const scrape = async () => (await fetch(`${server.url}/metrics`)).text();
+    const scrape = async () =>
+      (await fetch(`${server.url}/metrics`, { signal: AbortSignal.timeout(10_000) })).text();
     const put = (id: string) =>
       fetch(`${server.url}/nodes/${id}`, {
         method: "PUT",
@@ -99,9 +100,13 @@ describe("a hung disk", requires("namespaces", "ext4"), () => {
         const text = await scrape();
         return text.includes('nornicdb_ready{check="log"} 0\n') && ofTheLog.test(text);
       };
-      await until("a scrape says so", isSaid);
-      expect(isAnswered).toBe(false);
-      volume.thaw();
+      try {
+        await until("a scrape says so", isSaid);
+        expect(isAnswered).toBe(false);
+      } finally {
+        // A process that waits for a frozen file system cannot be killed.
+        volume.thaw();
+      }
       await hanging;
     } finally {
       server.process.kill("SIGKILL");
