@@ -80,7 +80,7 @@ describe("HA-7 a semi_sync primary that has lost its standby", () => {
     return [...new Set(await nodes.run(Promise.all(writes)))];
   }
 
-  it("fails no write while the witness records that", async () => {
+  it("fails no write while the witness records the loss", async () => {
     const nodes = await startPair();
     nodes.network.setAll({ delayMsMin: 20, delayMsMax: 20 });
     expect(await outcomesWithoutStandby(nodes)).toEqual(["ok"]);

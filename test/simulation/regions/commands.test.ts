@@ -72,5 +72,5 @@ it.each(INJECTED_BUGS)("detects: %s", (name, rules) => {
   for (let run = 0; run < 500; run += 1) {
     if (new CommandSimulation(optionsOf(`${name}/${run}`, { rules })).run().length > 0) return;
   }
-  expect.fail("nobody noticed");
+  expect.fail("no checker detected the injected bug");
 });

@@ -84,7 +84,7 @@ it.each(INJECTED_BUGS)("detects: %s", (name, injected) => {
     const options = { seed: `${name}/${run}`, regions: 3, strategy: "last_write_wins" } as const;
     if (findProblems(ended({ ...options, steps: STEPS, ...injected })).length > 0) return;
   }
-  expect.fail("nobody noticed");
+  expect.fail("no checker detected the injected bug");
 });
 
 it("MR-8 the histories cover every scenario", () => {

@@ -58,7 +58,7 @@ it.each(INJECTED_BUGS)("detects: %s", (name, injected) => {
     const options = { seed: `${name}/${run}`, regions: 3, strategy: "last_write_wins" } as const;
     if (isFound({ ...options, ...injected })) return;
   }
-  expect.fail("nobody noticed");
+  expect.fail("no checker detected the injected bug");
 });
 
 function isFound(options: StreamOptions): boolean {
