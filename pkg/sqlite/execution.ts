@@ -82,6 +82,15 @@ export const DISPLACED: Rejection = {
   message: "the write was not applied, because the leader's log changed while it ran: retry it",
 };
 
+/**
+ * The result of an executed command whose predecessors did not take effect as they ran. It is not
+ * cached under the request id, and reaches no client: the leader's gate executes the write again.
+ */
+export const STALE: Rejection = {
+  code: "OVERLOADED",
+  message: "the write was not applied, because the entries before it changed after it ran",
+};
+
 export function encodeExecution(execution: Execution, data: Uint8Array): Buffer {
   const json = JSON.stringify(execution);
   const jsonBytes = Buffer.byteLength(json);

@@ -101,6 +101,19 @@ export type AcknowledgeCalls = (
   results: readonly ApplyResult[],
 ) => void;
 
+/** Omits the calls whose result is `OVERLOADED`, because the write gate may append them again. */
+function finalCalls(
+  entries: readonly Entry[],
+  calls: WaitingCalls,
+  results: readonly ApplyResult[],
+): WaitingCalls {
+  const repeatable = results.filter((result) => !result.ok && result.code === "OVERLOADED");
+  if (repeatable.length === 0) return calls;
+  const ids = [...calls.ids];
+  for (const { index } of repeatable) ids[index - (entries[0] as Entry).index] = 0;
+  return { ...calls, ids };
+}
+
 /** Serves a state machine of this thread to `connectStateMachine` at the other end of `port`. */
 export function serveStateMachine(
   port: CallPort,
@@ -125,9 +138,10 @@ function handlersOf(port: CallPort, stateMachine: StateMachine, acknowledge?: Ac
       const entries = unpackEntries(packed);
       const results = packResults(await stateMachine.applyBatch(entries, reportProgress));
       if (calls === undefined) return results;
-      return new ReplyWithFollowUp(results, () =>
-        acknowledge?.(entries, calls, unpackResults(results)),
-      );
+      return new ReplyWithFollowUp(results, () => {
+        const copies = unpackResults(results);
+        acknowledge?.(entries, finalCalls(entries, calls, copies), copies);
+      });
     },
     contentFix: () => contentOf(stateMachine).fix(),
     contentInspect: (query: ContentQuery) => contentOf(stateMachine).inspect(query),
@@ -211,8 +225,9 @@ export function connectStateMachine(
       const calls = local?.callsAcknowledgedBy(entries);
       const transfer = [packed.bytes.buffer as ArrayBuffer];
       const response = await remote.call("applyBatch", [packed, calls], transfer);
-      if (calls !== undefined) local?.onAcknowledged(calls);
-      return unpackResults(response);
+      const results = unpackResults(response);
+      if (calls !== undefined) local?.onAcknowledged(finalCalls(entries, calls, results));
+      return results;
     },
     snapshot: () => openRemoteSnapshot(remote),
     async restore(chunks, expected) {

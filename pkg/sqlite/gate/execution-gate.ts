@@ -13,7 +13,7 @@ import type { Entry } from "../../replication/ports/index.js";
 import type { Cancel } from "../../runtime/index.js";
 import { packEntries, unpackEntries } from "../../state-machine/packed-entries.js";
 import { connectCalls, type Remote } from "../../threads/thread-calls.js";
-import { DISPLACED, EXECUTE_FIRST_LEVEL, NOT_EXECUTED, withoutEffect } from "../execution.js";
+import { EXECUTE_FIRST_LEVEL, NOT_EXECUTED, STALE, withoutEffect } from "../execution.js";
 import type { GateHandlers } from "../handlers.js";
 import { SQLITE_LIMITS } from "../limits.js";
 import { type GateRequest, lockedError, lockWaitMs, type WriteClaim } from "./protocol.js";
@@ -25,11 +25,18 @@ interface Queued extends WriteClaim {
   readonly arrivedMs: number;
   /** When it stops waiting for the write lock. */
   readonly deadlineMs: number;
+  /** How often its entry was stale although it was the first of its group. */
+  staleCount: number;
 }
 
 const LOCK_CHECK_MS = 50;
-/** A part of a large call has no caller. If the log refuses it, the call is displaced. */
-const PART: GatedWrite = { payload: new Uint8Array(), onResult: () => {} };
+/** A part of a large call has no caller. If the log refuses it, the call is stale. */
+const PART: Queued = {
+  write: { payload: new Uint8Array(), onResult: () => {} },
+  arrivedMs: 0,
+  deadlineMs: 0,
+  staleCount: 0,
+};
 
 /**
  * Has the leader's writer execute each write before it is logged. SQLite cannot commit a part of a
@@ -47,11 +54,11 @@ export class ExecutionGate implements WriteGate {
   #executing: readonly GatedWrite[] = [];
   /** The term in which the queued work was accepted. */
   #term = 0;
-  /** The last group, which the log may not show yet. */
-  #inFlight = { lastIndex: 0, unanswered: 0, sinceMs: 0 };
+  /** The last group, which the log may not show yet. If it may be stale, the next awaits its results. */
+  #inFlight = { lastIndex: 0, unanswered: 0, sinceMs: 0, mayBeStale: false };
   /** Transactions and groups alternate, so that neither starves. */
   #isLockTurn = false;
-  /** A refused write displaces the rest of its group, so writes then go one by one for a while. */
+  /** A refused write makes the rest of its group stale, so writes then go one by one for a while. */
   #ungroupedUntilMs = 0;
   /** The last group left writes in the queue, so the next has no reason to wait. */
   #isBacklogged = false;
@@ -109,6 +116,7 @@ export class ExecutionGate implements WriteGate {
           write,
           arrivedMs: nowMs,
           deadlineMs: nowMs + waitMs,
+          staleCount: 0,
         });
     }
     this.stepped();
@@ -195,7 +203,8 @@ export class ExecutionGate implements WriteGate {
   }
 
   #isApplied(): boolean {
-    const { lastIndex, unanswered } = this.#inFlight;
+    const { lastIndex, unanswered, mayBeStale } = this.#inFlight;
+    if (mayBeStale && unanswered > 0) return false;
     return this.#host.appliedIndex() >= Math.max(this.#lastIndex(), unanswered && lastIndex);
   }
 
@@ -281,7 +290,7 @@ export class ExecutionGate implements WriteGate {
   #execute(group: readonly Queued[]): void {
     const writes = group.map(({ write }) => write);
     if (writes[0]?.kind !== undefined) {
-      this.#appendGroup(writes);
+      this.#appendGroup(group);
       return;
     }
     // Timestamps are assigned here, in log order, because a commit overtakes waiting writes.
@@ -297,15 +306,15 @@ export class ExecutionGate implements WriteGate {
       this.#calls.watch(
         this.#writer.call("execute", [packed, this.#lock.holder?.id], transfer),
         Math.max(...group.map(({ timeoutMs = 0 }) => timeoutMs)),
-        ({ entries, isLocked, parts }) => {
+        ({ entries, isLocked, parts, hasDeferredKeys }) => {
           this.#executing = [];
           if (!isLocked) this.#lock.holder = undefined;
           const executed = unpackEntries(entries);
-          const logged = writes.slice(0, executed.length - parts);
+          const logged = group.slice(0, executed.length - parts);
           this.#queue.unshift(...group.slice(logged.length));
           this.#isBacklogged ||= logged.length < group.length;
-          logged.splice(-1, 0, ...new Array<GatedWrite>(parts).fill(PART));
-          this.#appendGroup(logged, executed);
+          logged.splice(-1, 0, ...new Array<Queued>(parts).fill(PART));
+          this.#appendGroup(logged, executed, hasDeferredKeys && logged.length > 1);
         },
         (error) => this.#onFailure(writes, error),
       );
@@ -324,28 +333,53 @@ export class ExecutionGate implements WriteGate {
     this.#appendUnexecuted(writes);
   }
 
-  #appendGroup(writes: readonly GatedWrite[], executed: readonly Entry[] = []): void {
-    const { clock } = this.#deps;
-    const lastIndex = this.#lastIndex() + writes.length;
-    const group = { lastIndex, unanswered: writes.length, sinceMs: clock.monotonicMs() };
+  #appendGroup(
+    members: readonly Queued[],
+    executed: readonly Entry[] = [],
+    mayBeStale = false,
+  ): void {
+    const lastIndex = this.#lastIndex() + members.length;
+    const sinceMs = this.#deps.clock.monotonicMs();
+    const group = { lastIndex, unanswered: members.length, sinceMs, mayBeStale };
+    const term = this.#term;
+    const stale: number[] = [];
     this.#inFlight = group;
-    const observe = (outcome: WriteResult): void => {
+    const observe = (at: number, outcome: WriteResult): void => {
+      const isRefused = "refused" in outcome;
+      const isStale = !isRefused && !outcome.result.ok && outcome.result.message === STALE.message;
       group.unanswered -= 1;
-      if (group.unanswered === 0 && !this.#isBacklogged) this.#gather(writes.length);
-      if ("refused" in outcome) void Promise.resolve().then(() => this.stepped());
-      else if (!outcome.result.ok && outcome.result.message === DISPLACED.message)
-        this.#ungroupedUntilMs = clock.monotonicMs() + SQLITE_LIMITS.ungroupedMs;
+      group.mayBeStale ||= isRefused || isStale;
+      if (isStale) stale.push(at);
+      if (group.unanswered === 0) {
+        if (stale.length > 0) this.#requeue(members, stale, term);
+        else if (!this.#isBacklogged) this.#gather(members.length);
+        if (group.mayBeStale) void Promise.resolve().then(() => this.stepped());
+      }
+      if (!isStale) members[at]?.write.onResult(outcome);
     };
     this.#append(
-      writes.map((write, at) => ({
+      members.map(({ write }, at) => ({
         ...write,
         payload: (executed[at] ?? write).payload,
-        onResult: (outcome: WriteResult) => {
-          observe(outcome);
-          write.onResult(outcome);
-        },
+        onResult: (outcome: WriteResult) => observe(at, outcome),
       })),
     );
+  }
+
+  /** Stale writes return to the head of the queue, so that no later write overtakes them. */
+  #requeue(members: readonly Queued[], stale: readonly number[], term: number): void {
+    const { ungroupedMs, displacedRetriesMax } = SQLITE_LIMITS;
+    this.#ungroupedUntilMs = this.#deps.clock.monotonicMs() + ungroupedMs;
+    const first = members.find((one) => one !== PART);
+    const again = members.filter((one, at) => {
+      if (one === PART || !stale.includes(at)) return false;
+      if (one === first) one.staleCount += 1;
+      if (term !== this.#term) one.write.onResult({ refused: notLeading() });
+      else if (one.staleCount > displacedRetriesMax) one.write.onResult({ refused: changing() });
+      else return true;
+      return false;
+    });
+    this.#queue.unshift(...again);
   }
 
   /** At the current level, such an entry has no effect if the protocol accepts it. */
@@ -366,4 +400,8 @@ function notLeading(): ReplicationError {
 
 function stopping(): ReplicationError {
   return new ReplicationError("SHUTTING_DOWN", "the node is stopping");
+}
+
+function changing(): ReplicationError {
+  return new ReplicationError("OVERLOADED", `${STALE.message}: retry it`);
 }

@@ -15,7 +15,13 @@ import { readLevelEntry } from "../../state-machine/versions.js";
 import { commandChecksum, decodeCommand, type SqliteCommand, senderVersion } from "../command.js";
 import { type Connection, libraryVersion, type Statement } from "../connection.js";
 import { OutcomeMismatch, type Rejection, sqliteCodeOf, toRejection } from "../errors.js";
-import { DISPLACED, EXECUTE_FIRST_LEVEL, type Execution } from "../execution.js";
+import {
+  DISPLACED,
+  EXECUTE_FIRST_LEVEL,
+  type Execution,
+  NOT_EXECUTED,
+  STALE,
+} from "../execution.js";
 import { isDiskFull } from "../files.js";
 import { SQLITE_LIMITS } from "../limits.js";
 import { formatOf, type Metadata, readMetadata } from "../metadata.js";
@@ -144,6 +150,7 @@ export class Applier {
       held: held?.result,
     };
     const failure = execution && this.#failureOf(execution, index);
+    if (failure === STALE) request.requestId = "";
     if (failure !== undefined) this.#finish(request, { code: failure.code, text: failure.message });
     else {
       this.#checkSqliteVersion(data);
@@ -200,9 +207,10 @@ export class Applier {
   /** What the leader saw holds only if the earlier commands of its group took effect as they ran. */
   #failureOf(execution: Execution, actualIndex: number): Rejection | undefined {
     const { index, base = 0, error } = execution;
+    if (index === NOT_EXECUTED.index) return DISPLACED;
     const { failedCommitIndex = 0 } = this.metadata;
     const isInPlace = index === actualIndex && failedCommitIndex <= base;
-    return isInPlace && hasAllParts(this.connection, execution) ? error : DISPLACED;
+    return isInPlace && hasAllParts(this.connection, execution) ? error : STALE;
   }
 
   #raiseVersion(entry: Entry): Entry {

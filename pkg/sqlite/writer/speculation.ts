@@ -81,6 +81,7 @@ export class Speculation {
   #held: readonly Executed[] = [];
   #transaction: OpenTransaction | undefined;
   #parts: readonly Entry[] = [];
+  #hasDeferredKeys = false;
 
   constructor(applier: Applier, clock: Clock, random: Pick<Random, "bytes">) {
     this.#applier = applier;
@@ -97,6 +98,11 @@ export class Speculation {
     return this.#parts.length;
   }
 
+  /** Whether a command of the last group can fail at its commit, although it has succeeded here. */
+  get hasDeferredKeys(): boolean {
+    return this.#hasDeferredKeys;
+  }
+
   /**
    * @param entries - client commands, at the indexes that they will have
    * @param transaction - the transaction that the only entry commits
@@ -107,6 +113,7 @@ export class Speculation {
     this.#parts = [];
     if (metadata.level < EXECUTE_FIRST_LEVEL) return entries;
     if (transaction === undefined || transaction !== this.#transaction?.id) this.#start();
+    this.#hasDeferredKeys = this.#applier.executor.schema.hasDeferredKeys;
     const base = metadata.position.index;
     const endMs = this.#clock.monotonicMs() + SQLITE_LIMITS.groupMsMax;
     const group: Executed[] = [];
@@ -202,7 +209,7 @@ export class Speculation {
 
   /** A function must not run twice, which a failed commit earlier in its group would cause. */
   #canFollow(command: SqliteCommand | undefined): boolean {
-    if (command?.body[0] === "call") return !this.#applier.executor.schema.hasDeferredKeys;
+    if (command?.body[0] === "call") return !this.#hasDeferredKeys;
     return command !== undefined && isPlainWrite(command.body);
   }
 

@@ -153,3 +153,55 @@ it("survives a failing first command of a standalone log", async () => {
   const db = await open({ dataDir, migrations });
   expect(await db.query("SELECT a FROM f")).toHaveLength(2);
 });
+
+it.each([
+  ["standalone", true],
+  ["raft", true],
+  ["raft", false],
+  ["ha_standby", true],
+] as const)(
+  "keeps the order of pipelined writes after a failed commit: %s, leader %s",
+  async (mode, leads) => {
+    const schema = `CREATE TABLE p (id INTEGER PRIMARY KEY);
+    CREATE TABLE t (n, p REFERENCES p DEFERRABLE INITIALLY DEFERRED)`;
+    const places =
+      mode === "standalone"
+        ? [{ dataDir: scratchDirectory() }]
+        : (await clusterEnvironments(mode)).map((env) => ({ env }));
+    const nodes = await Promise.all(
+      places.map((place) => open({ ...place, migrations: [schema] })),
+    );
+    await until("a node leads", async () => nodes.some((db) => db.replicator.isLeader()));
+    const db = nodes.find(({ replicator }) => replicator.isLeader() === leads) as TestDatabase;
+    const statements = Array.from({ length: 300 }, (_, n) =>
+      n % 50 === 20
+        ? `INSERT INTO p VALUES (${n - 17})`
+        : `INSERT INTO t VALUES (${n}, ${parentOf(n)})`,
+    );
+    const oracle = new Database(":memory:").exec(schema);
+    const expected = statements.map((sql) => {
+      try {
+        return oracle.prepare(sql).run().lastInsertRowid;
+      } catch (error) {
+        return (error as { code: string }).code;
+      }
+    });
+    expect(expected.filter((one) => typeof one === "string")).toHaveLength(6);
+    const outcomes = statements.map((sql, n) =>
+      db.execute(sql, [], { ...PATIENT, ...(n % 2 === 0 && { requestId: `r${n}` }) }).then(
+        ({ lastInsertRowid }) => lastInsertRowid,
+        ({ code }) => code,
+      ),
+    );
+    expect(await Promise.all(outcomes)).toEqual(expected);
+    const rows = "SELECT rowid, * FROM t";
+    expect(await db.query(rows)).toEqual(oracle.prepare(rows).all());
+    expect(await db.execute(statements[4] as string, [], { requestId: "r4" })).toMatchObject({
+      replayed: true,
+      lastInsertRowid: expected[4],
+    });
+  },
+);
+
+/** Each parent is referenced once before it exists, and once after. */
+const parentOf = (n: number) => (n % 50 === 3 ? n : n % 50 === 33 ? n - 30 : null);
