@@ -20,6 +20,8 @@ import type { ConflictNotifications } from "../crdt/conflicts/notifications.js";
 import type { DecodedCommand } from "../graph/commands.js";
 import type { OperationResult } from "../graph/graph.js";
 import { ignoreCorruption } from "../integrity/corruption.js";
+import { type Connection, openConnection } from "../sqlite/connection.js";
+import { SqliteReader } from "../sqlite/graph/sqlite-reader.js";
 import { latestRegionLog } from "../sqlite/region-log.js";
 import type { GraphCommandRules } from "../sqlite/single-storage.js";
 import {
@@ -46,6 +48,8 @@ export interface StorageWriter {
   write(command: DecodedCommand): Awaitable<OperationResult>;
   conflictNews(after: number): Awaitable<ConflictNotifications>;
   findRequest(requestId: string): Awaitable<CachedRequest | undefined>;
+  /** Of the committed users; undefined while a restore replaces the file. */
+  usersChecksum(): Awaitable<string | undefined>;
   setPosition(position: Position): Awaitable<void>;
   close(): Awaitable<void>;
 }
@@ -118,6 +122,8 @@ export class LocalWriter implements StorageWriter {
   #writer: SqliteWriter<GraphCommandRules> | undefined;
   readonly #snapshots: StoreSnapshots;
   #checkpointing: Promise<void> | undefined;
+  #isOpen = false;
+  #reading: { readonly connection: Connection; readonly reader: SqliteReader } | undefined;
 
   constructor(deps: WriterDeps) {
     this.#deps = deps;
@@ -154,6 +160,7 @@ export class LocalWriter implements StorageWriter {
     const requestCheckpoint = () => this.#requestCheckpoint();
     const ports = { timers: systemTimers, logger, requestCheckpoint };
     this.#writer = openWriter({ model: threadModel(settings), ...settings, ...ports });
+    this.#isOpen = true;
   }
 
   /** See `SqliteWriter.applyIfShort`. */
@@ -181,19 +188,39 @@ export class LocalWriter implements StorageWriter {
     return this.#opened().findRequest(requestId);
   }
 
+  /** Uses its own connection, because a corrupt page would fail the writer's open transaction. */
+  usersChecksum(): string | undefined {
+    if (!this.#isOpen) return undefined;
+    if (this.#reading === undefined) {
+      const { path, identity } = this.#deps.settings;
+      const connection = openConnection(path, "read");
+      const reader = new SqliteReader(connection, identity.rememberedRequestsMax);
+      this.#reading = { connection, reader };
+    }
+    return this.#reading.reader.usersChecksum();
+  }
+
   setPosition(position: Position): void {
     this.#opened().setPosition(position);
   }
 
   async close(): Promise<void> {
-    await this.#snapshots.close(() => this.#writer?.close());
+    await this.#snapshots.close(() => this.#withoutReader(() => this.#writer?.close()));
   }
 
   /** Closes this writer, so that a writer in another thread can take over the database file. */
   async detach(): Promise<void> {
-    await this.#opened().detach();
+    await this.#withoutReader(() => this.#opened().detach());
     this.#writer = undefined;
     await this.#checkpointing;
+  }
+
+  /** The writer's connection must be the last to close. */
+  async #withoutReader(closeWriter: () => Awaitable<void>): Promise<void> {
+    this.#isOpen = false;
+    this.#reading?.connection.close();
+    this.#reading = undefined;
+    await closeWriter();
   }
 
   #opened(): SqliteWriter<GraphCommandRules> {
@@ -233,7 +260,9 @@ export class LocalWriter implements StorageWriter {
     const { owner, settings } = this.#deps;
     await owner.call("suspend", []);
     try {
-      await this.#writer?.close({ discard: true }).catch(ignoreCorruption);
+      await this.#withoutReader(() =>
+        this.#writer?.close({ discard: true }).catch(ignoreCorruption),
+      );
       installSnapshot(file, settings.path);
     } finally {
       try {

@@ -92,6 +92,7 @@ function writerIn(thread: string) {
     },
     conflictNews: () => expect.unreachable(),
     findRequest: () => undefined,
+    usersChecksum: () => "",
     setPosition: () => {},
     close: () => {},
   };

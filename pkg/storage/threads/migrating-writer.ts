@@ -112,6 +112,10 @@ export class MigratingWriter implements StorageWriter {
     return this.#run((writer) => writer.findRequest(requestId));
   }
 
+  usersChecksum(): Awaitable<string | undefined> {
+    return this.#run((writer) => writer.usersChecksum());
+  }
+
   setPosition(position: Position): Awaitable<void> {
     return this.#run((writer) => writer.setPosition(position));
   }

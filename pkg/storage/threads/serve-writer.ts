@@ -39,6 +39,7 @@ export function serveWriter(
     write: (command) => writer.write(command),
     conflictNews: (after) => writer.conflictNews(after),
     findRequest: (requestId) => writer.findRequest(requestId),
+    usersChecksum: () => writer.usersChecksum(),
     setPosition: (position) => writer.setPosition(position),
     close: () => writer.close(),
     ...extraHandlers,

@@ -9,6 +9,7 @@ import {
   type Position,
 } from "../../base/index.js";
 import type { Arguments, Method } from "../../base/methods.js";
+import type { User } from "../../base/user-roles.js";
 import { ReplicationError } from "../../replication/errors.js";
 import {
   callMethod,
@@ -223,6 +224,19 @@ export class WorkerStorage extends PointReads implements SqliteStorage, WriterPo
     return await this.withReader(atLeast, (reader) =>
       reader.isHub(query) ? this.#scanner().call("findEdges", [query]) : reader.findEdges(query),
     );
+  }
+
+  /**
+   * A poll, which names no position, reads in this thread only after a change. Even a read writes to
+   * SQLite's WAL index, so it would stop the health checks and metrics of a node whose disk hangs.
+   */
+  override async users(atLeast: Position): Promise<readonly User[]> {
+    if (atLeast.index > 0) return super.users(atLeast);
+    await this.committed(atLeast);
+    // If the error persists, the read below reports it.
+    const checksum = await this.callWriter("usersChecksum").catch(() => undefined);
+    const cached = checksum === undefined ? undefined : this.#reader?.cachedUsers(checksum);
+    return cached ?? super.users(atLeast);
   }
 
   changes(

@@ -73,6 +73,10 @@ export class WorkerWriter implements StorageWriter {
     return this.#control.call("findRequest", [requestId]);
   }
 
+  usersChecksum(): Promise<string | undefined> {
+    return this.#control.call("usersChecksum", []);
+  }
+
   setPosition(position: Position): Promise<void> {
     return this.#control.call("setPosition", [position]);
   }

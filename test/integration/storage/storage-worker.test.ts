@@ -3,11 +3,21 @@ import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { Readable } from "node:stream";
 import { pathToFileURL } from "node:url";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import Database from "better-sqlite3";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import type { Storage } from "../../../pkg/api/storage.js";
-import { deferred, parseRegionId, type RegionId, toLogIndex } from "../../../pkg/base/index.js";
+import {
+  deferred,
+  NO_POSITION,
+  parseRegionId,
+  type RegionId,
+  toLogIndex,
+} from "../../../pkg/base/index.js";
+import type { Entry } from "../../../pkg/replication/ports/index.js";
 import { systemTimers } from "../../../pkg/runtime/node/index.js";
+import { encodeUserCommand } from "../../../pkg/storage/index.js";
 import type { WorkerStorage } from "../../../pkg/storage/threads/worker-storage.js";
 import { Entries } from "../../contract/entries.js";
 import { stateMachineContract } from "../../contract/state-machine-contract.js";
@@ -292,4 +302,41 @@ test("ST-22 both digests of a verification have one position, whatever is writte
     expect(digests).toEqual([digest, digest]);
   }
   await machine.close();
+});
+
+test("a poll reads the users in the calling thread only after a change or a restore", async () => {
+  const storage = (await open()).machine as unknown as WorkerStorage;
+  const log = new Entries();
+  const commit = async (entry: Entry) => {
+    await storage.applyBatch([entry]);
+    await storage.committed(entry);
+  };
+  const create = (name: string) => {
+    const flags = { roles: [], changeRequired: false, suspended: false };
+    const user = { name, verifier: "v", generation: "g", mockKey: "k", ...flags };
+    return commit(log.plain(encodeUserCommand([{ op: "create", onConflict: "fail", ...user }])));
+  };
+  const transaction = vi.spyOn(Database.prototype, "transaction");
+  onTestFinished(() => transaction.mockRestore());
+  const poll = async () => {
+    transaction.mockClear();
+    const names = (await storage.users(NO_POSITION)).map(({ name }) => name);
+    return { names, reads: transaction.mock.calls.length };
+  };
+  await commit(log.level(9));
+  expect(await poll()).toEqual({ names: [], reads: 1 });
+  await commit(log.command([{ op: "put_node", id: "a" }]));
+  expect(await poll()).toEqual({ names: [], reads: 0 });
+  await create("ann");
+  expect(await poll()).toEqual({ names: ["ann"], reads: 1 });
+  const snapshot = await storage.snapshot();
+  const chunks = await Readable.from(snapshot.chunks()).toArray();
+  await snapshot.close();
+  await create("bob");
+  expect(await poll()).toEqual({ names: ["ann", "bob"], reads: 1 });
+  await storage.restore(Readable.from(chunks));
+  expect(await poll()).toEqual({ names: ["ann"], reads: 1 });
+  expect(await poll()).toEqual({ names: ["ann"], reads: 0 });
+  await storage.close();
+  expect(readdirSync(dirname(storage.path)).filter((name) => /-(wal|shm)$/.test(name))).toEqual([]);
 });

@@ -45,6 +45,7 @@ const nodeColumns = (charsMax?: number): string =>
 const edgeColumns = (charsMax?: number): string =>
   `id, from_id AS "from", to_id AS "to", type, ${propertiesUpTo(charsMax)}, version, hash`;
 
+const USERS = keyspaceTable(USER_KEYSPACE);
 const NO_USERS: readonly User[] = [];
 
 /** Sorting this many edges by id takes a few milliseconds. */
@@ -172,19 +173,28 @@ export class SqliteReader {
   /** Returns the same array for as long as no user changes, which makes polling cheap. */
   users(): readonly User[] {
     return this.#inSnapshot(() => {
-      const table = keyspaceTable(USER_KEYSPACE);
-      const exists = this.#prepared("SELECT 1 FROM sqlite_schema WHERE name = ?").get(table);
-      if (exists === undefined) return NO_USERS;
-      const summary = `SELECT count(*) || ' ' || coalesce(sum(hash % 1099511627776), 0) FROM ${table}`;
-      const checksum = this.#prepared(summary).pluck().get() as string;
+      const checksum = this.usersChecksum();
       if (checksum !== this.#users?.checksum) {
-        const sql = `SELECT key, data, version, hash FROM ${table} ORDER BY key`;
-        const rows = this.#prepared(sql).all() as RowRecord[];
-        const all = rows.map((row) => decodeUser({ ...row, space: USER_KEYSPACE }));
+        const sql = `SELECT key, data, version, hash FROM ${USERS} ORDER BY key`;
+        const rows = checksum === "" ? undefined : (this.#prepared(sql).all() as RowRecord[]);
+        const all = rows?.map((row) => decodeUser({ ...row, space: USER_KEYSPACE })) ?? NO_USERS;
         this.#users = { checksum, all };
       }
       return this.#users.all;
     });
+  }
+
+  /** Empty if no user was ever stored. */
+  usersChecksum(): string {
+    const exists = this.#prepared("SELECT 1 FROM sqlite_schema WHERE name = ?").get(USERS);
+    if (exists === undefined) return "";
+    const sql = `SELECT count(*) || ' ' || coalesce(sum(hash % 1099511627776), 0) FROM ${USERS}`;
+    return this.#prepared(sql).pluck().get() as string;
+  }
+
+  /** The last result of `users`, if it has this checksum. Does not access the file. */
+  cachedUsers(checksum: string): readonly User[] | undefined {
+    return checksum === this.#users?.checksum ? this.#users.all : undefined;
   }
 
   /** @throws ReplicationError `COMPACTED` */
