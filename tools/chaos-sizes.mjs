@@ -19,7 +19,6 @@ export const SHORT_CHAOS = {
   "ha-rejoin": { only: "are salvaged|lost its disk" },
   import: { only: "Cypher script" },
   "job-queue": { only: "raft" },
-  "key-value": { WRITES: 250_000 },
   "kill-loop": { KILLS: 5 },
   "live-changes": { ROUNDS: 1, only: "a cluster of three" },
   memory: { only: "transactions open|15 MiB" },

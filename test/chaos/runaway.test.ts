@@ -42,7 +42,7 @@ const RUNAWAYS: readonly Statement[] = [
   ),
   cypher("MATCH (a:K {i: 1})-[*]-(b) WHERE b.i < 0 RETURN count(*)"),
   sql("SELECT count(*) FROM generate_series(1, 10000000000) g WHERE g < 0"),
-  cypher("MATCH p = (a:K)-[*]->(b:K) WHERE length(p) < 0 RETURN p"),
+  cypher("MATCH p = (a:K)-[*]->(b:K) WHERE length(p) % 1000 = 999 RETURN p"),
   sql(
     "WITH RECURSIVE r(n) AS (SELECT 1::bigint UNION ALL SELECT n + 1 FROM r) SELECT count(*) FROM r WHERE n < 0",
   ),
