@@ -4,7 +4,7 @@ import { PROBLEMS } from "../admin/http/problem.js";
 import { ResponseStream } from "../admin/http/response-stream.js";
 import { toCredentials } from "../admin/http/route.js";
 import { ReplicationError } from "../replication/errors.js";
-import { SqliteError, sqliteCodeOf } from "../sqlite/errors.js";
+import { sqliteCodeOf } from "../sqlite/errors.js";
 import { Batons, closeStream, type HttpStream } from "./batons.js";
 import type { HranaContext } from "./context.js";
 import { Allocation, DECODED_FACTOR } from "./memory.js";
@@ -18,6 +18,7 @@ import {
   parseMessage,
 } from "./requests.js";
 import { encodeError, HranaError } from "./responses.js";
+import { isFinalStatement, type Resumption, responseHeader, routeOf } from "./resumption.js";
 import { shuttingDown } from "./stream.js";
 
 const ENDPOINT = /^\/(?:v1\/(?:execute|batch)|v[23]\/pipeline|v3\/cursor)$/;
@@ -66,7 +67,7 @@ export class HttpEndpoints {
     const { access, limits } = this.#context;
     const { method, url = "/", headers } = request;
     // Some clients append the endpoint to a URL that ends with a slash.
-    const path = url.replace(/\?.*/, "").replace(/^\/+/, "/");
+    const { path, resumption } = routeOf(request, url.replace(/\?.*/, "").replace(/^\/+/, "/"));
     access.checkOrigin(request);
     this.#addCorsHeaders(request, response);
     const isGet = method === "GET" || method === "HEAD";
@@ -80,13 +81,13 @@ export class HttpEndpoints {
     }
     const client = await access.signIn(credentialsOf(headers.authorization), request);
     const body = parseMessage(await readBody(request, limits.bodyBytesMax, memory));
-    const baton = isAbsent(body.baton) ? undefined : asString(body.baton, "baton");
+    const baton = isAbsent(body.baton) ? resumption.baton : asString(body.baton, "baton");
     const held = this.#batons.redeem(baton, client);
     // Without the response, the client has no baton with which to end its transaction.
     const abandon = (): void => closeStream(held);
     response.once("close", abandon).once("finish", () => response.off("close", abandon));
     try {
-      return await this.#execute(path.slice("/v1/".length), body, held, memory);
+      return await this.#execute(path.slice("/v1/".length), body, held, memory, resumption);
     } catch (error) {
       abandon();
       throw error;
@@ -98,14 +99,15 @@ export class HttpEndpoints {
     body: Fields,
     held: HttpStream,
     memory: Allocation,
+    resumption: Resumption,
   ): Promise<string> {
     const { stream, storedSql } = held;
     const lookup = storedSql.lookupFor(memory);
-    const header = (): string =>
-      `"baton":${JSON.stringify(this.#batons.issue(held))},"base_url":null`;
+    const header = (isKeptOpen = false): string =>
+      responseHeader(resumption, this.#batons.issue(held), isKeptOpen);
     if (endpoint === "pipeline") {
-      const results = await runPipeline(body, held, memory);
-      return `{${header()},"results":[${results.join()}]}`;
+      const { results, isKeptOpen } = await runPipeline(body, held, memory);
+      return `{${header(isKeptOpen)},"results":[${results.join()}]}`;
     }
     if (endpoint === "cursor") {
       const entries = await stream.openCursor(decodeBatch(body.batch, lookup), memory);
@@ -134,18 +136,24 @@ async function runPipeline(
   body: Fields,
   { stream, storedSql }: HttpStream,
   memory: Allocation,
-): Promise<string[]> {
+): Promise<{ readonly results: readonly string[]; readonly isKeptOpen: boolean }> {
   const lookup = storedSql.lookupFor(memory);
   // Everything is decoded first, so that an HTTP error means that no statement has run.
   const requests = asList(body.requests, "requests");
+  const mayCloseByMistake = !stream.isAutocommit && isFinalStatement(requests);
+  let isKeptOpen = false;
+  const close = async (): Promise<string> => {
+    isKeptOpen = mayCloseByMistake && !stream.isAutocommit;
+    if (!isKeptOpen) await stream.close();
+    return '{"type":"close"}';
+  };
   const calls = requests.map((fields): (() => Promise<string>) => {
-    if (fields.type === "close") return () => stream.close().then(() => '{"type":"close"}');
+    if (fields.type === "close") return close;
     const response = storedSql.handle(fields);
     if (response !== undefined) return async () => response;
     const request = decodeRequest(fields, lookup);
     return () => stream.respond(request, memory);
   });
-  const wasInTransaction = !stream.isAutocommit;
   const results: string[] = [];
   for (const call of calls) {
     try {
@@ -156,23 +164,7 @@ async function runPipeline(
       results.push(`{"type":"error","error":${error}}`);
     }
   }
-  if (wasInTransaction && closesByMistake(requests, results)) {
-    const message =
-      "the transaction was rolled back, because the driver closed its stream: prepare the statement inside the transaction";
-    results[0] = `{"type":"error","error":${encodeError(new SqliteError("SQLITE_ABORT", message))}}`;
-  }
-  return results;
-}
-
-/**
- * The `libsql` driver closes its stream after a statement that was prepared before `BEGIN`. Without
- * an error, it would go on to commit the rest of the transaction statement by statement.
- */
-function closesByMistake(requests: readonly Fields[], results: readonly string[]): boolean {
-  const types = requests.map(({ type }) => type).join();
-  return (
-    types === "batch,get_autocommit,close" && String(results[1]).includes('"is_autocommit":false')
-  );
+  return { results, isKeptOpen };
 }
 
 /** The token may be `user:password`, and so may contain spaces. */

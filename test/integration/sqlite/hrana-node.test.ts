@@ -23,11 +23,19 @@ it("serves a synchronous driver that blocks the application's thread of every no
   const follower = nodes.find((db) => db !== leader) as TestDatabase;
   const driver = new Libsql(String(follower.hranaUrl), { authToken: "ada:secret" } as object);
   const insert = driver.prepare("INSERT INTO t VALUES (?)");
-  driver.exec("BEGIN");
-  expect(() => insert.run("lost")).toThrow("prepare the statement inside the transaction");
-  driver.transaction(() =>
-    ["a", "b"].map((v) => driver.prepare("INSERT INTO t VALUES (?)").run(v)),
-  )();
+  const select = driver.prepare("SELECT v FROM t");
+  // MikroORM begins with `all`, so that the driver does not know of the transaction.
+  for (const begin of [() => driver.exec("BEGIN"), () => driver.prepare("BEGIN").all()]) {
+    begin();
+    driver.prepare("INSERT INTO t VALUES (?)").run("x");
+    insert.run("y");
+    expect(() => insert.run("y")).toThrow("UNIQUE");
+    expect(select.all()).toEqual([{ v: "x" }, { v: "y" }]);
+    insert.run("z");
+    driver.exec("ROLLBACK");
+    expect(select.all()).toEqual([]);
+  }
+  driver.transaction(() => ["a", "b"].map((v) => insert.run(v)))();
   expect(driver.prepare("SELECT v FROM t").all()).toEqual([{ v: "a" }, { v: "b" }]);
 
   const call = follower.transaction("add", "never");

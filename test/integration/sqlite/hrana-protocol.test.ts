@@ -227,6 +227,30 @@ it("runs nothing of a malformed request, serves cursors, and expires idle transa
   expect(await db.query("SELECT id FROM p")).toEqual([{ id: 1 }]);
 });
 
+it("resumes the transaction that a driver closes by mistake once, and rolls it back otherwise", async () => {
+  const { db, url, fire } = await serve();
+  const closeInTransaction = async (headers = {}) => {
+    const { baton } = await pipeline(url, { requests: [execute("BEGIN")] });
+    const batch = { steps: [{ stmt: { sql: "INSERT INTO p DEFAULT VALUES" } }] };
+    const requests = [{ type: "batch", batch }, { type: "get_autocommit" }, { type: "close" }];
+    return (await pipeline(url, { baton, requests }, headers)).base_url as string;
+  };
+  const commit = { requests: [execute("COMMIT")] };
+  const expired = { code: "STREAM_EXPIRED" };
+  const resuming = await closeInTransaction();
+  expect(await pipeline(resuming, commit)).toMatchObject({
+    base_url: url,
+    results: [{ type: "ok" }],
+  });
+  expect(await pipeline(resuming, commit)).toMatchObject(expired);
+
+  const proxied = await closeInTransaction({ "x-forwarded-proto": "https" });
+  expect(new URL(proxied).origin).toBe(url.replace("http", "https"));
+  fire(HRANA_LIMITS.streamIdleMs);
+  expect(await pipeline(proxied.replace("https", "http"), commit)).toMatchObject(expired);
+  expect(await db.query("SELECT id FROM p")).toEqual([{ id: 1 }]);
+});
+
 it("knows last_insert_rowid() of a reopened stream only after an insert", async () => {
   const { url, fire } = await serve();
   const insert = execute("INSERT INTO p DEFAULT VALUES");
