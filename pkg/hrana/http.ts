@@ -140,10 +140,12 @@ async function runPipeline(
   const lookup = storedSql.lookupFor(memory);
   // Everything is decoded first, so that an HTTP error means that no statement has run.
   const requests = asList(body.requests, "requests");
-  const mayCloseByMistake = !stream.isAutocommit && isFinalStatement(requests);
+  const wasInTransaction = !stream.isAutocommit;
   let isKeptOpen = false;
   const close = async (): Promise<string> => {
-    isKeptOpen = mayCloseByMistake && !stream.isAutocommit;
+    isKeptOpen =
+      isFinalStatement(requests) &&
+      (stream.guardLaterStreams() || (wasInTransaction && !stream.isAutocommit));
     if (!isKeptOpen) await stream.close();
     return '{"type":"close"}';
   };

@@ -1,7 +1,7 @@
 /**
- * The `libsql` driver closes its stream after each statement that it prepared without knowing of the
- * open transaction, and would commit the rest statement by statement. It then discards its baton but
- * keeps its base URL, so the stream stays open and that URL carries the baton for one request.
+ * The `libsql` driver closes its stream after each statement that it prepared without knowing of
+ * an open transaction. That would end such a transaction, and `foreign_keys = OFF`. It discards its
+ * baton but keeps its base URL, so the stream stays open and that URL carries the baton for one request.
  */
 
 import type { IncomingMessage } from "node:http";

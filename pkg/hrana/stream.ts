@@ -104,9 +104,18 @@ export class Stream {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#context.openStreams -= 1;
-    const isDiscarded = this.#foreignKeys === "carried" && this.#pragmas.get("foreign_keys") === 0;
-    if (isDiscarded && !this.#context.isClosing) this.#context.discardedPragmas.add(this.#client);
+    this.guardLaterStreams();
     await this.#connection.close();
+  }
+
+  /**
+   * Records that the client's next request may arrive on another stream.
+   * @returns whether it would then lose `foreign_keys = OFF`
+   */
+  guardLaterStreams(): boolean {
+    const isCarried = this.#foreignKeys === "carried" && this.#pragmas.get("foreign_keys") === 0;
+    if (isCarried && !this.#context.isClosing) this.#context.discardedPragmas.add(this.#client);
+    return isCarried;
   }
 
   expire(): void {

@@ -36,6 +36,14 @@ it("serves a synchronous driver that blocks the application's thread of every no
     expect(select.all()).toEqual([]);
   }
   driver.transaction(() => ["a", "b"].map((v) => insert.run(v)))();
+
+  const rebuild = `CREATE TABLE p (id PRIMARY KEY); CREATE TABLE c (p REFERENCES p ON DELETE CASCADE);
+    INSERT INTO p VALUES (1); INSERT INTO c VALUES (1); PRAGMA foreign_keys = OFF; BEGIN;
+    CREATE TABLE q (id PRIMARY KEY, v); INSERT INTO q SELECT id, 0 FROM p; DROP TABLE p;
+    ALTER TABLE q RENAME TO p; COMMIT; PRAGMA foreign_keys = ON`;
+  for (const sql of rebuild.split(";")) driver.prepare(sql).run();
+  expect(driver.prepare("SELECT * FROM c JOIN p ON id = p").all()).toEqual([{ p: 1, id: 1, v: 0 }]);
+  expect(() => driver.exec("INSERT INTO c VALUES (2)")).toThrow("FOREIGN KEY");
   expect(driver.prepare("SELECT v FROM t").all()).toEqual([{ v: "a" }, { v: "b" }]);
 
   const call = follower.transaction("add", "never");
