@@ -18,7 +18,7 @@ import {
   parseMessage,
 } from "./requests.js";
 import { encodeError, HranaError } from "./responses.js";
-import { isFinalStatement, type Resumption, responseHeader, routeOf } from "./resumption.js";
+import { isStatementAndClose, type Resumption, responseHeader, routeOf } from "./resumption.js";
 import { shuttingDown } from "./stream.js";
 
 const ENDPOINT = /^\/(?:v1\/(?:execute|batch)|v[23]\/pipeline|v3\/cursor)$/;
@@ -144,7 +144,7 @@ async function runPipeline(
   let isKeptOpen = false;
   const close = async (): Promise<string> => {
     isKeptOpen =
-      isFinalStatement(requests) &&
+      isStatementAndClose(requests) &&
       (stream.guardLaterStreams() || (wasInTransaction && !stream.isAutocommit));
     if (!isKeptOpen) await stream.close();
     return '{"type":"close"}';

@@ -30,7 +30,7 @@ export function routeOf(
 }
 
 /** Whether the requests are those with which that driver runs a statement and closes its stream. */
-export function isFinalStatement(requests: readonly Fields[]): boolean {
+export function isStatementAndClose(requests: readonly Fields[]): boolean {
   return requests.map(({ type }) => type).join() === "batch,get_autocommit,close";
 }
 

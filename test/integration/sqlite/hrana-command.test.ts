@@ -47,6 +47,20 @@ it("nornicd sqlite serves an existing file over TLS, and rereads its tokens", as
   write("tokens", "read app the-second-long-token");
   await until("the token is revoked", async () => /UNAUTHENTICATED/.test(await read("first")));
   expect(await read("second")).toContain('"kept"');
+
+  const post = async (base: unknown, body: object) => {
+    const headers = { authorization: "Bearer the-second-long-token" };
+    const options = { method: "POST", headers, body: JSON.stringify(body), dispatcher };
+    return (await (await fetch(`${base}/v3/pipeline`, options)).json()) as Record<string, unknown>;
+  };
+  const { baton } = await post(url, { requests: [execute("BEGIN")] });
+  const batch = { steps: [execute("SELECT v FROM t")] };
+  const requests = [{ type: "batch", batch }, { type: "get_autocommit" }, { type: "close" }];
+  const { base_url } = await post(url, { baton, requests });
+  expect(await post(base_url, { requests: [execute("COMMIT")] })).toMatchObject({
+    base_url: url,
+    results: [{ type: "ok" }],
+  });
   expect(await server.kill("SIGTERM")).toEqual({ code: 0, signal: null });
 });
 
