@@ -67,10 +67,13 @@ export function releaseSteps(root, isFull) {
     isBackground: false,
   });
   return [
-    ...sized(CHECK_STEPS, [
-      ...LINT_AND_TESTS.map(atFullScale),
-      installed("package", "--node 20,22,24,26 --from file,git"),
-    ]),
+    ...sized(
+      CHECK_STEPS.map((step) => ({ ...step, environment: { TEST_SCALE: "release" } })),
+      [
+        ...LINT_AND_TESTS.map(atFullScale),
+        installed("package", "--node 20,22,24,26 --from file,git"),
+      ],
+    ),
     installed("tutorial", "--node 24 --from file,git --tutorial"),
     installed("frameworks", `--node ${sized("20", "20,22,24,26")} --frameworks`),
     installed("clone", `--from clone ${sized("--node 22 --tests pkg/wal", "--node 26")}`),
