@@ -1,10 +1,10 @@
 /** The internal tables. They are in the application's file, so that both commit together. */
 
 import { NO_POSITION, type Position } from "../base/index.js";
+import { LEVEL_NEWEST } from "../replication/ports/format-level.js";
 import { StateMachineError } from "../replication/ports/index.js";
 import type { VersionedFormat } from "../state-machine/versions.js";
 import { type Connection, selectColumn } from "./connection.js";
-import { EXECUTE_FIRST_LEVEL } from "./execution.js";
 
 const LAYOUT = 1;
 const FIRST_LEVEL = 8;
@@ -99,7 +99,7 @@ export function formatOf(metadata: Metadata, newestVersion: number): VersionedFo
   const { level, version, commandIndex } = metadata;
   return {
     level,
-    newest: EXECUTE_FIRST_LEVEL,
+    newest: LEVEL_NEWEST,
     version,
     newestVersion,
     isEmpty: commandIndex === 0,

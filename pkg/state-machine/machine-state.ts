@@ -2,11 +2,7 @@ import { deserialize, serialize } from "node:v8";
 import { crc32 } from "node:zlib";
 import { type LogIndex, NO_POSITION, type Position } from "../base/index.js";
 import type { ErrorCode } from "../replication/errors.js";
-import {
-  APPLY_CHECKS_LEVEL,
-  FIRST_FORMAT,
-  VERSIONS_LEVEL,
-} from "../replication/ports/format-level.js";
+import { FIRST_FORMAT, LEVEL_NEWEST, VERSIONS_LEVEL } from "../replication/ports/format-level.js";
 import type { ApplyResult, Digest, Entry } from "../replication/ports/index.js";
 import { VERIFY_LIMITS } from "../replication/verification/core/limits.js";
 import { type AnyDefinition, ApplicationState } from "./application-state.js";
@@ -99,7 +95,7 @@ export class MachineState<State extends object> {
     const newestVersion = definition.version ?? FIRST_VERSION;
     this.#format = {
       level,
-      newest: APPLY_CHECKS_LEVEL,
+      newest: LEVEL_NEWEST,
       version,
       newestVersion,
       isEmpty,

@@ -11,7 +11,7 @@ import { scratchDirectory, sqlite } from "../support/sqlite/cluster.js";
 
 const RELEASE = "37652fb";
 const WAIT = { timeout: 60_000, interval: 50 };
-const LEVEL_REFUSAL = "has format level 9, but this program applies up to level 8";
+const LEVEL_REFUSAL = "has format level 10, but this program applies up to level 8";
 
 type Build = typeof RELEASE | "current";
 type Environment = Record<string, string>;
@@ -60,8 +60,8 @@ const statusOf = (node: Node | undefined) =>
 
 describe(`an application of ${RELEASE}`, requires("history"), () => {
   it.each([
-    { kind: "defineStateMachine", open: openDefined, newest: 9 },
-    { kind: "openSqlite", open: openSqlite, newest: 9 },
+    { kind: "defineStateMachine", open: openDefined, newest: 10 },
+    { kind: "openSqlite", open: openSqlite, newest: 10 },
   ])(
     "UP-1 $kind upgrades node by node, and can be downgraded at level 8",
     async ({ open, newest }) => {
@@ -92,8 +92,8 @@ describe(`an application of ${RELEASE}`, requires("history"), () => {
 
       await expect(replicator.finishUpgrade()).rejects.toThrow("runs an older version");
       await deploy(0, "current");
-      expect(await replicator.finishUpgrade()).toMatchObject({ level: 9, raised: true });
-      await expect.poll(() => statusOf(nodes[0]), WAIT).toMatchObject({ level: 9 });
+      expect(await replicator.finishUpgrade()).toMatchObject({ level: 10, raised: true });
+      await expect.poll(() => statusOf(nodes[0]), WAIT).toMatchObject({ level: 10 });
       await expect(deploy(0, RELEASE)).rejects.toThrow(LEVEL_REFUSAL);
       await deploy(0, "current");
     },

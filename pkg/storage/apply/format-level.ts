@@ -91,8 +91,7 @@ export type LevelFeature = keyof typeof FEATURE_LEVELS;
 /** The format level of stores written by the first release, which did not record a level. */
 export const LEVEL_FIRST = 1;
 
-/** The highest level that this version can apply. New clusters start at it. */
-export const LEVEL_NEWEST = Math.max(...Object.values(FEATURE_LEVELS));
+export { LEVEL_NEWEST } from "../../replication/ports/format-level.js";
 
 export function isFeatureEnabled(feature: LevelFeature, level: number): boolean {
   return level >= FEATURE_LEVELS[feature];
