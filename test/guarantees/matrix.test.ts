@@ -52,7 +52,7 @@ for (const driver of DRIVERS) {
   }
 }
 
-const PAGE = new URL("../../docs/operations/applications.md", import.meta.url);
+const PAGE = new URL("../../docs/reference/compatibility.md", import.meta.url);
 const GENERATED = /(?<=<!-- kinds: generated, do not edit -->\n).*(?=<!-- end of kinds -->)/s;
 
 const COLUMNS = {
@@ -99,7 +99,7 @@ it("whatever a kind declares unsupported has a row in the manual and a test of i
   }
 });
 
-it("docs/operations/applications.md is up to date; UPDATE=1 regenerates it", () => {
+it("docs/reference/compatibility.md is up to date; UPDATE=1 regenerates it", () => {
   const page = readFileSync(PAGE, "utf8");
   if (process.env.UPDATE === "1") writeFileSync(PAGE, page.replace(GENERATED, renderTable));
   else expect(GENERATED.exec(page)?.[0]).toBe(renderTable());

@@ -23,7 +23,7 @@ import { realTime } from "../harness/real-time.js";
 import type { CodeBlock } from "../harness/runbooks/markdown.js";
 import { installPrograms, Runbook } from "../harness/runbooks/runbook.js";
 
-const PAGE = "docs/operations/arbiter.md";
+const PAGE = "docs/operations/standby.md";
 const SECRET = "the secret of all pairs";
 const SERVES = "nornicd --witness";
 
@@ -32,7 +32,11 @@ const [A, B] = ["a", "b"].map((name) => parseNodeId(name) as NodeId) as [NodeId,
 /** Maps addresses and paths on the page to those of this test. */
 const substitutions = new Map<string, string>();
 const closing: (() => unknown)[] = [];
-const page = new Runbook(PAGE, { cwd: folder, shells: () => [{ substitutions }] });
+const page = new Runbook(PAGE, {
+  cwd: folder,
+  sections: (title) => title === "The arbiter",
+  shells: () => [{ substitutions }],
+});
 
 const here = (script: string) =>
   [...substitutions].reduce((now, [shown, real]) => now.replaceAll(shown, real), script);

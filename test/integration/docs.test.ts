@@ -111,14 +111,14 @@ async function subcommands(
   return new Set(names.filter((name) => name !== "help"));
 }
 
-describe("docs/operations/monitoring.md", () => {
+describe("docs/reference/events-and-metrics.md", () => {
   const sources = [...files("pkg", /\.ts$/), ...files("cmd", /\.ts$/)]
     .filter((file) => !file.endsWith(".test.ts"))
     .map(read)
     .join("\n");
 
   it("names only log events that the program writes", () => {
-    const events = rows("docs/operations/monitoring.md")
+    const events = rows("docs/reference/events-and-metrics.md")
       .filter(([level]) => level === "error" || level === "warn")
       .flatMap(([, names]) => [...(names as string).matchAll(/`(\w+)`/g)].map(([, name]) => name));
     expect(events.length).toBeGreaterThan(10);

@@ -12,7 +12,7 @@ import { Runbook } from "../harness/runbooks/runbook.js";
 import { until } from "../harness/until.js";
 
 const PAGE = "docs/operations/standby.md";
-/** The witness settings of `docs/operations/arbiter.md`, for a separate machine. */
+/** The page's witness settings, for a separate machine. */
 const WITNESS = `witness: true
 data_dir: /var/lib/nornic
 cluster: {bind_addr: "w.db.example:7688", secret_file: /etc/nornic/secret}
@@ -25,6 +25,7 @@ let machines: Machines;
 let file = "";
 const page = new Runbook(PAGE, {
   cwd: folder,
+  sections: (title) => title !== "The arbiter",
   attemptsMax: 100,
   shells: (step) =>
     machines.shells(step).map((place) => ({

@@ -7,7 +7,7 @@ const node = new TransferNode();
 it("the commands of the import guide print the output shown", async () => {
   installPrograms(node.file("bin"));
   const environment = { NORNICDB_ENDPOINT: node.graph.httpUrl as string };
-  const page = new Runbook("docs/guides/import.md", {
+  const page = new Runbook("docs/database/import.md", {
     cwd: node.file(""),
     shells: () => [{ environment }],
   });

@@ -15,7 +15,7 @@ import { Runbook } from "../harness/runbooks/runbook.js";
 import { until } from "../harness/until.js";
 import { storeFormat } from "../support/store-rows.js";
 
-const PAGE = "docs/operations/troubleshooting.md";
+const PAGE = "docs/operations/incidents.md";
 const BACKUP_PAGE = "docs/operations/backup-restore.md";
 const SLOW_SYNC = ["-e", "trace=fdatasync", "-e", "inject=fdatasync:delay_enter=300000"];
 

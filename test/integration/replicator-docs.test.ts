@@ -11,13 +11,13 @@ import { runNode } from "../harness/run-program.js";
 import { codeBlocks } from "../harness/runbooks/markdown.js";
 
 const read = (file: string) => readFileSync(path.join(ROOT, file), "utf8");
-const example = (call: string) =>
-  codeBlocks(read("docs/guides/replicator.md")).find(({ text }) => text.includes(call))?.text ??
+const example = (page: string, call: string) =>
+  codeBlocks(read(`docs/guides/${page}`)).find(({ text }) => text.includes(call))?.text ??
   "missing";
 
 it("the page shows the front end that CI runs", () => {
   const program = read("examples/front-end/server.mjs").replace(/^\/\/.*\n/, "");
-  expect(`${example("createServer(")}\n`).toBe(program);
+  expect(`${example("replicator.md", "createServer(")}\n`).toBe(program);
 });
 
 it("the page's contract test passes", async () => {
@@ -26,7 +26,10 @@ it("the page's contract test passes", async () => {
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const network = pathToFileURL(path.join(ROOT, "examples/front-end/unix-network.mjs")).href;
   const program = path.join(folder, "network.mjs");
-  writeFileSync(program, example("networkContract(").replace("./unix-network.mjs", network));
+  writeFileSync(
+    program,
+    example("storage-and-transport.md", "networkContract(").replace("./unix-network.mjs", network),
+  );
   const { code, out } = await runNode([program]);
   expect([code, out]).toEqual([0, expect.stringMatching(/pass [1-9]/)]);
 });

@@ -7,7 +7,7 @@ import { ROOT } from "../harness/nornicd.js";
 import { codeBlocks } from "../harness/runbooks/markdown.js";
 
 it("the search guide's program prints the output shown, also on a second run", async () => {
-  const page = readFileSync(path.join(ROOT, "docs/guides/search.md"), "utf8");
+  const page = readFileSync(path.join(ROOT, "docs/database/search.md"), "utf8");
   const [program, output] = codeBlocks(page).map(({ text }) => text);
   // Inside the package, so that the program can import it by name.
   const cwd = mkdtempSync(path.join(ROOT, "dist/page-"));

@@ -13,7 +13,7 @@ import { until } from "../harness/until.js";
 const run = promisify(execFile);
 const folder = mkdtempSync(path.join(tmpdir(), "readme-tour-"));
 let server: Nornicd;
-const tour = new Runbook("docs/getting-started.md", {
+const tour = new Runbook("docs/database/getting-started.md", {
   cwd: ROOT,
   shells: () => [{ substitutions: [["http://127.0.0.1:7474", server.url]] }],
 });
@@ -29,7 +29,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true });
 });
 
-describe("docs/getting-started.md", () => {
+describe("docs/database/getting-started.md", () => {
   it.each(tour.steps())(
     "the commands at line %i print the output shown",
     requires("curl"),

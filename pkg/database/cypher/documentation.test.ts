@@ -4,9 +4,9 @@ import { renderPlan } from "../../../test/support/cypher/plan-text.js";
 import { Session } from "../../../test/support/cypher/session.js";
 import { CypherEngine, CypherError } from "./index.js";
 
-const page = readFileSync("docs/reference/cypher.md", "utf8");
+const page = readFileSync("docs/database/cypher.md", "utf8");
 
-describe("docs/reference/cypher.md", () => {
+describe("docs/database/cypher.md", () => {
   const session = new Session(new CypherEngine());
   session.graph.addIndex("Person", "name");
   session.run(

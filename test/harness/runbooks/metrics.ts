@@ -2,9 +2,9 @@ import { readFileSync } from "node:fs";
 import path from "node:path";
 import { ROOT } from "../nornicd.js";
 
-/** The metric names in one section of docs/operations/monitoring.md. */
+/** The metric names in one section of docs/reference/events-and-metrics.md. */
 export function documentedMetrics(section: string): readonly string[] {
-  const page = readFileSync(path.join(ROOT, "docs/operations/monitoring.md"), "utf8");
+  const page = readFileSync(path.join(ROOT, "docs/reference/events-and-metrics.md"), "utf8");
   const [, own = ""] = page.split(new RegExp(`^#+ ${section}$`, "m"));
   const [table = ""] = own.split(/^#/m);
   const rows = [...table.matchAll(/^\| (`nornicdb_\w+`(?:, `nornicdb_\w+`)*) \|/gm)];

@@ -22,6 +22,8 @@ export interface Shell {
 
 export interface RunbookOptions {
   readonly cwd: string;
+  /** Selects sections by their heading, for a page that several tests share. */
+  readonly sections?: (title: string) => boolean;
   /** By default a step runs once, without substitutions. */
   readonly shells?: (step: CodeBlock) => readonly Shell[];
   /** Maximum attempts per step, for output that depends on asynchronous replication. */
@@ -52,7 +54,8 @@ export class Runbook {
 
   constructor(page: string, options: RunbookOptions) {
     this.text = readFileSync(path.join(ROOT, page), "utf8");
-    this.blocks = codeBlocks(this.text);
+    const { sections = () => true } = options;
+    this.blocks = codeBlocks(this.text).filter((block) => sections(this.titleOf(block)));
     this.#options = options;
   }
 

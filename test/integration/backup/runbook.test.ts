@@ -80,9 +80,14 @@ it(
       ["127.0.0.1:7475", `127.0.0.1:${(await freePorts(1))[0]}`],
     ] as const;
     const environment = { NORNICDB_ENDPOINT: leader.url };
-    const page = new Runbook(PAGE, { cwd: folder, shells: () => [{ environment, substitutions }] });
-    for (const [, step] of page.steps(({ text }) => !text.includes("nornicctl snapshot")))
-      await page.follow(step);
+    for (const file of [PAGE, "docs/database/operations.md"]) {
+      const page = new Runbook(file, {
+        cwd: folder,
+        shells: () => [{ environment, substitutions }],
+      });
+      for (const [, step] of page.steps(({ text }) => !/nornicctl snapshot|^# on /.test(text)))
+        await page.follow(step);
+    }
 
     for (const id of IDS) {
       const node = cluster.node(id);

@@ -102,11 +102,13 @@ it("examples/key-value serves HTTP, also after a restart", async () => {
   });
 });
 
-it.each(["state-machines.md", "state-machine-upgrades.md", "state-machine-interface.md"])(
+it.each(["state-machines.md", "state-machine-upgrades.md", "storage-and-transport.md"])(
   "docs/guides/%s is one program, which prints what the page shows",
   async (page) => {
     const [env] = await clusterEnvironments("standalone");
-    const blocks = codeBlocks(readFileSync(path.join(ROOT, "docs/guides", page), "utf8"));
+    const markdown = readFileSync(path.join(ROOT, "docs/guides", page), "utf8");
+    // The transport's example is a test file of its own: see replicator-docs.test.ts.
+    const blocks = codeBlocks(markdown.split("\n## Your own transport")[0]);
     const texts = (language: string) =>
       blocks.filter((block) => block.language === language).map(({ text }) => `${text}\n`);
     // Inside the package, so that the program can import it by name.

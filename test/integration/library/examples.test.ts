@@ -77,8 +77,8 @@ it("examples/people serves HTTP, also after a restart", async () => {
   expect(await stop(second.child)).toBe(0);
 });
 
-it("docs/guides/library.md is one program, which prints what the page shows", async () => {
-  const blocks = codeBlocks(readFileSync(path.join(ROOT, "docs/guides/library.md"), "utf8"));
+it("docs/database/embedded.md is one program, which prints what the page shows", async () => {
+  const blocks = codeBlocks(readFileSync(path.join(ROOT, "docs/database/embedded.md"), "utf8"));
   const texts = (language: string) =>
     blocks.filter((block) => block.language === language).map(({ text }) => text.trimEnd());
   // Inside the package, so that the program can import it by name.

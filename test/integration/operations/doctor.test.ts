@@ -289,6 +289,6 @@ it.each(Object.entries(INCIDENTS))("NC-56 doctor resolves: %s", async (_, stage)
 });
 
 it("stages every incident of the recovery page", () => {
-  const page = readFileSync(path.join(ROOT, "docs/operations/recovery.md"), "utf8");
+  const page = readFileSync(path.join(ROOT, "docs/operations/incidents.md"), "utf8");
   expect(page.match(/(?<=^### ).*/gm)).toEqual(Object.keys(INCIDENTS));
 });

@@ -217,7 +217,7 @@ describe("etcd with signed tokens", requires("etcd"), () => {
 });
 
 /**
- * Creates a user with access only to the keys below `/nornicdb/`, as docs/operations/arbiter.md
+ * Creates a user with access only to the keys below `/nornicdb/`, as docs/operations/standby.md
  * describes.
  */
 async function enableLogin(address: string, tls?: TlsOptions): Promise<void> {
