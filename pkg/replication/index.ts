@@ -23,6 +23,7 @@ export { describeFailure, type HostDeps, NodeHost } from "./client/node-host.js"
 export { ReplicatorClient } from "./client/replicator-client.js";
 export { type Command, CommandType } from "./command.js";
 export type { ArchiveHost, LogArchive } from "./driver/log-archive.js";
+export type { LogHold } from "./driver/log-retention.js";
 export type { WriteResult } from "./driver/tickets.js";
 export type { GatedWrite, GateHost, WriteGate } from "./driver/write-gate.js";
 export { type ErrorCode, fromErrorData, type Outcome, ReplicationError } from "./errors.js";

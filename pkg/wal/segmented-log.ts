@@ -138,6 +138,14 @@ export class SegmentedLog implements LogStore {
     return this.#older.reduce((sum, { sizeBytes }) => sum + sizeBytes, this.#active.sizeBytes);
   }
 
+  bytesAfter(index: number): number {
+    const first = Math.max(index + 1, this.firstIndex);
+    if (first > this.#map.lastIndex) return 0;
+    const { sequence, offset } = this.#map.locate(first);
+    const earlier = this.#older.filter((segment) => segment.sequence < sequence);
+    return earlier.reduce((rest, { sizeBytes }) => rest - sizeBytes, this.sizeBytes - offset);
+  }
+
   append(entries: readonly Entry[]): void {
     this.#checkOpen();
     assertEntries(entries, this.#map.last, this.#active.sizeBytes);

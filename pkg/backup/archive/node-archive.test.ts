@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { VirtualTime } from "../../../test/support/index.js";
-import { toLogIndex } from "../../base/index.js";
+import { compactableIndex } from "../../replication/driver/log-retention.js";
 import { silentLogger } from "../../runtime/index.js";
 import { BACKUP_LIMITS } from "../limits.js";
 import { NodeArchive, type NodeArchiveDeps } from "./node-archive.js";
@@ -8,7 +8,7 @@ import { NodeArchive, type NodeArchiveDeps } from "./node-archive.js";
 function open() {
   const time = new VirtualTime();
   const node = { term: 1, isLeader: false, sizeBytes: 100, spareBytes: 1e9 };
-  const host = { view: () => node, spareBytes: () => node.spareBytes };
+  const host = { view: () => node };
   const deps = { host, log: node, logBytesMax: 1_000, clock: time, logger: silentLogger };
   const completionFile = { read: () => undefined, write: () => {} };
   const archive = new NodeArchive({
@@ -23,7 +23,16 @@ function open() {
     node,
     archive,
     lead,
-    compactable: (at: number) => archive.compactable(toLogIndex(at)),
+    compactable: (target: number) =>
+      compactableIndex({
+        cause: "routine",
+        target,
+        holds: [archive.logHold(target)],
+        lastIndex: target,
+        logBytes: node.sizeBytes,
+        bytesAfter: () => node.sizeBytes,
+        spareBytes: node.spareBytes,
+      }),
   };
 }
 

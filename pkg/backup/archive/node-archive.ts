@@ -1,6 +1,6 @@
-import { type Deferred, deferred, type LogIndex, toLogIndex } from "../../base/index.js";
+import { type Deferred, deferred, toLogIndex } from "../../base/index.js";
 import type { History, NodeHistory } from "../../replication/history/index.js";
-import type { ArchiveHost, BackupHealth, LogArchive } from "../../replication/index.js";
+import type { ArchiveHost, BackupHealth, LogArchive, LogHold } from "../../replication/index.js";
 import type { OutcomeFiles } from "../../replication/outcomes/outcome-files.js";
 import { outcomeKey } from "../../replication/outcomes/outcome-log.js";
 import type { Entry } from "../../replication/ports/entry.js";
@@ -51,7 +51,7 @@ export interface NodeArchiveDeps extends RuntimeDeps {
 /** Earlier releases read a merged segment, but not while it is made, nor across a fork. */
 const MERGE_LEVEL = 8;
 
-/** The node's side of the backup: serves the archiver, and decides how long the log waits for it. */
+/** The node's side of the backup: serves the archiver, and holds the log for it. */
 export class NodeArchive implements LogArchive, ArchiveSource {
   readonly #deps: NodeArchiveDeps;
   readonly #startedAtMs: number;
@@ -117,9 +117,8 @@ export class NodeArchive implements LogArchive, ArchiveSource {
   }
 
   /** BK-4: the log waits for the backup only while it is small and the disk has room. */
-  compactable(upTo: LogIndex): LogIndex {
-    const { log, host, logBytesMax, clock } = this.#deps;
-    if (log.sizeBytes > Math.min(logBytesMax, host.spareBytes() / 2)) return upTo;
+  logHold(upTo: number): LogHold {
+    const { logBytesMax, clock } = this.#deps;
     if (this.#isResponsible()) {
       const retainFrom = this.#progress?.retainFrom ?? 0;
       this.#released = Math.max(this.#released, retainFrom - 1);
@@ -130,7 +129,7 @@ export class NodeArchive implements LogArchive, ArchiveSource {
       while ((this.#targets[0]?.atMs ?? atMs) <= atMs - BACKUP_LIMITS.followerRetainMs)
         this.#released = Math.max(this.#released, this.#targets.shift()?.upTo ?? 0);
     }
-    return toLogIndex(Math.min(upTo, this.#released));
+    return { holder: "backup", after: this.#released, logBytesMax };
   }
 
   #isResponsible(): boolean {

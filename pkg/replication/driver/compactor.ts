@@ -2,6 +2,7 @@ import type { LogIndex, Position } from "../../base/index.js";
 import type { Logger } from "../../runtime/index.js";
 import type { ReplicationLimits } from "../limits.js";
 import type { LogStore, StateMachine } from "../ports/index.js";
+import type { CompactionCause } from "./log-retention.js";
 
 export interface CompactorDeps {
   readonly log: LogStore;
@@ -13,8 +14,8 @@ export interface CompactorDeps {
    * about to be dropped. Returns the index up to which the log may be compacted.
    */
   beforeCompaction(upTo: LogIndex): Promise<LogIndex>;
-  /** Lowers the target of a compaction to keep entries that the continuous backup still needs. */
-  compactable?(upTo: LogIndex): LogIndex;
+  /** Lowers the target of a compaction to keep the entries that are held. */
+  compactable(target: number, cause: CompactionCause): LogIndex;
   cut(base: Position): void;
   /**
    * Checks whether the state machine has lost applied entries. Called before compaction relies on
@@ -39,6 +40,8 @@ export class Compactor {
   #ended = false;
   /** The part of the log that was closed for its size, and is dropped once its state is durable. */
   #closed = { index: 0, bytes: 0 };
+  /** The last index of the segment that was closed to free space. */
+  #closedForSpace = 0;
 
   constructor(deps: CompactorDeps) {
     this.#deps = deps;
@@ -60,11 +63,11 @@ export class Compactor {
   }
 
   /**
-   * Frees space on a nearly full disk by dropping all applied entries up to `upToMax`, including
-   * the trailing ones kept for lagging followers, which then need a snapshot. Never rejects.
-   * @param isRetry - drops only the closed segments that the state machine already holds durably
+   * Frees space on a nearly full disk by dropping all applied entries that are not held, including
+   * the trailing ones. Never rejects.
+   * @param isRetry - closes no further segment
    */
-  async freeDiskSpace(upToMax: LogIndex, isRetry = false): Promise<void> {
+  async freeDiskSpace(cause: CompactionCause, isRetry = false): Promise<void> {
     const { log, stateMachine, logger } = this.#deps;
     if (this.#waiting > 0 || this.#ended || log.sizeBytes < RECLAIM_LOG_BYTES_MIN) return;
     try {
@@ -72,8 +75,10 @@ export class Compactor {
         if (!isRetry) {
           await stateMachine.flush();
           await log.beginSegment?.();
-        }
-        await this.#compact(1, 0, upToMax);
+          this.#closedForSpace = log.last.index;
+        } else if ((await stateMachine.durablePosition()).index < this.#closedForSpace)
+          await stateMachine.flush();
+        await this.#compact(1, 0, cause);
       });
     } catch (error) {
       logger.log("warn", "compaction_failed", `Log compaction failed: ${String(error)}`);
@@ -136,16 +141,16 @@ export class Compactor {
   async #compact(
     entriesMin: number,
     trailingEntries = this.#deps.limits.trailingEntries,
-    upToMax = Number.POSITIVE_INFINITY,
+    cause: CompactionCause = "routine",
   ): Promise<void> {
     const { log, stateMachine } = this.#deps;
     await this.#deps.detectRollback();
     const durable = await stateMachine.durablePosition();
-    const upTo = Math.min(durable.index - trailingEntries, upToMax);
+    const upTo = durable.index - trailingEntries;
     if (upTo - log.firstIndex < entriesMin) return;
-    const released = this.#deps.compactable?.(upTo as LogIndex) ?? upTo;
+    const released = this.#deps.compactable(upTo, cause);
     if (released < log.firstIndex) return;
-    const allowed = await this.#deps.beforeCompaction(released as LogIndex);
+    const allowed = await this.#deps.beforeCompaction(released);
     if (allowed < log.firstIndex) return;
     await log.truncatePrefix(allowed);
     this.#deps.cut(log.base);

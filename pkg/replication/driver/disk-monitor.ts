@@ -39,6 +39,7 @@ export interface DiskMonitorDeps {
 export class DiskMonitor {
   readonly #deps: DiskMonitorDeps;
   readonly #report: (check: DiskCheck) => void;
+  readonly #onGrowth: () => void;
   /** Free space at the last check. Starts at 0, so that the first write triggers a check. */
   #freeBytes = 0;
   /**
@@ -54,7 +55,9 @@ export class DiskMonitor {
    */
   #bytesNeeded = 0;
 
-  constructor(deps: DiskMonitorDeps, report: (check: DiskCheck) => void) {
+  /** @param onGrowth - called when writes have caused a check of the free space */
+  constructor(deps: DiskMonitorDeps, report: (check: DiskCheck) => void, onGrowth: () => void) {
+    this.#onGrowth = onGrowth;
     this.#deps = deps;
     this.#report = report;
   }
@@ -73,6 +76,7 @@ export class DiskMonitor {
     const isFresh = this.#bytesSinceCheck < DISK_CHECK_BYTES;
     if (isFresh && DISK_BYTES_PER_BYTE * taken <= this.spareBytes()) return writes;
     this.check();
+    this.#onGrowth();
     const before = DISK_BYTES_PER_BYTE * Math.max(0, pendingBytes - bytes);
     let spare = this.spareBytes() - before;
     const hasSpaceToDelete = this.#freeBytes >= DELETE_BYTES_MIN;
@@ -111,6 +115,11 @@ export class DiskMonitor {
     return Math.min(withReuse, this.#freeBytes - freeBytesMin / 2);
   }
 
+  /** Whether writes are refused for lack of space. */
+  get isLow(): boolean {
+    return this.spareBytes() < this.#bytesNeeded;
+  }
+
   check(): void {
     const { fileSystem, logDirectory, dataDirectory } = this.#deps;
     try {
@@ -125,7 +134,7 @@ export class DiskMonitor {
       );
     }
     this.#bytesSinceCheck = 0;
-    const low = this.spareBytes() < this.#bytesNeeded;
+    const low = this.isLow;
     if (!low) this.#bytesNeeded = 0;
     this.#report({ low, refusesDeletes: this.#refusesDeletes() });
   }

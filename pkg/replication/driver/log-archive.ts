@@ -1,13 +1,12 @@
-import type { LogIndex, Position } from "../../base/index.js";
+import type { Position } from "../../base/index.js";
 import type { BackupHealth } from "../replicator.js";
 import type { CoreView } from "./effects.js";
+import type { LogHold } from "./log-retention.js";
 
 /** What a node provides to its continuous backup, besides the log and the state machine. */
 export interface ArchiveHost {
   view(): CoreView;
   applied(): Position;
-  /** Disk space that writes may still use, as of the last check. */
-  spareBytes(): number;
   /** Whether every write that the node has accepted is applied or refused. */
   isDrained(): boolean;
 }
@@ -25,8 +24,8 @@ export interface LogArchive {
   stateModified(): void;
   /** Called when the node has gained or lost leadership. */
   leadershipChanged(view: CoreView): void;
-  /** Lowers a compaction target to keep the entries that are not archived yet, within a bound. */
-  compactable(upTo: LogIndex): LogIndex;
+  /** The entries that may not be archived yet, for a compaction up to `target`. */
+  logHold(target: number): LogHold;
   health(): BackupHealth;
   /** Archives the remaining entries, for at most `timeoutMs`. Never rejects. */
   stop(timeoutMs: number): Promise<void>;

@@ -7,6 +7,7 @@ import type { Divergence, Health, ReadLevel, ReplicatorEvent } from "../replicat
 import type { Core, CoreView, Input } from "./effects.js";
 import type { EventTexts } from "./events.js";
 import type { LatencyMinute } from "./latency-history.js";
+import type { LogHold } from "./log-retention.js";
 import type { Condition } from "./status.js";
 import type { TicketBook, Write } from "./tickets.js";
 
@@ -183,6 +184,11 @@ export abstract class Mode<State, I, E> {
 
   /** Called for each protocol event, after it is logged. */
   onEvent(_event: string, _reason: string): void {}
+
+  /** The entries that compaction should keep for this mode. */
+  logHolds(): readonly LogHold[] {
+    return [];
+  }
 
   /**
    * Called before compaction up to `upTo`, to save state that only the log holds.

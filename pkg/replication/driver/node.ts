@@ -199,18 +199,16 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     this.#compactor = new Compactor({
       ...deps,
       beforeCompaction: (upTo) => mode.beforeCompaction(upTo),
-      compactable: (upTo) => this.#archive?.compactable(upTo) ?? upTo,
+      compactable: (target, cause) => this.#space.compactable(target, cause),
       cut: (base) => mode.compacted(base),
       detectRollback: () => this.#driver.applier.detectRollback(),
     });
-    this.#disk = new DiskMonitor(deps, (check) => this.#driver.input({ kind: "disk", ...check }));
-    this.#space = new SpaceReclaimer({
-      ...deps,
-      compactor: this.#compactor,
-      disk: this.#disk,
-      view: () => this.#lastView,
-      peers: () => mode.health().peers,
-    });
+    this.#disk = new DiskMonitor(
+      deps,
+      (check) => this.#driver.input({ kind: "disk", ...check }),
+      () => void this.#space.compactEarly(),
+    );
+    this.#space = this.#openSpaceReclaimer();
     this.#scrubber = new Scrubber({
       ...deps,
       intervalMs: deps.limits.scrubIntervalMs,
@@ -220,6 +218,16 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     this.#archive = deps.openArchive?.(this.#archiveHost());
     this.#history = deps.history && this.#openHistory(deps.history);
     mode.bind(this.#modeHost());
+  }
+
+  #openSpaceReclaimer(): SpaceReclaimer {
+    return new SpaceReclaimer({
+      ...this.#deps,
+      compactor: this.#compactor,
+      disk: this.#disk,
+      view: () => this.#lastView,
+      holds: (target) => this.#deps.mode.logHolds().concat(this.#archive?.logHold(target) ?? []),
+    });
   }
 
   #openHistory(history: NodeHistory): HistoryKeeper {
@@ -263,7 +271,6 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     return {
       view: () => driver.view(),
       applied: () => driver.applier.applied,
-      spareBytes: () => this.#disk.spareBytes(),
       isDrained: () =>
         this.#pendingCount === 0 && driver.applier.applied.index >= driver.view().commitIndex,
     };

@@ -1,11 +1,13 @@
 import type { JsonValue, LogIndex } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
+import type { Clock } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
 import { type LogStore, type StateMachine, StateMachineError } from "../ports/index.js";
-import type { PeerHealth } from "../replicator.js";
 import type { Compactor } from "./compactor.js";
+import { FULL } from "./disk-conditions.js";
 import type { DiskMonitor } from "./disk-monitor.js";
 import type { CoreView } from "./effects.js";
+import { type CompactionCause, compactableIndex, type LogHold } from "./log-retention.js";
 
 /** An early compaction flushes the state machine, so the log must have grown by this much. */
 const GROWTH_BYTES_MIN = 4 * 1024 * 1024;
@@ -15,8 +17,9 @@ export interface SpaceReclaimerDeps {
   readonly stateMachine: StateMachine;
   readonly compactor: Compactor;
   readonly disk: DiskMonitor;
+  readonly clock: Clock;
   view(): CoreView;
-  peers(): readonly PeerHealth[];
+  holds(target: number): readonly LogHold[];
 }
 
 /** Decides when the log and the state machine return disk space. */
@@ -24,6 +27,9 @@ export class SpaceReclaimer {
   readonly #deps: SpaceReclaimerDeps;
   /** The smallest size of the log since the last early compaction. */
   #logBytes = 0;
+  #isCompactingEarly = false;
+  /** Set while writes are refused for lack of space. */
+  #outage: { readonly sinceMs: number; readonly lastIndex: number } | undefined;
 
   constructor(deps: SpaceReclaimerDeps) {
     this.#deps = deps;
@@ -31,22 +37,34 @@ export class SpaceReclaimer {
 
   /** Compacts the log by its number of entries, or early if it exceeds the spare disk space. */
   async tick(): Promise<void> {
-    const { log, compactor, disk, view } = this.#deps;
-    if (view().state === "read_only") {
-      if (this.#replicatedIndex() === log.last.index) await compactor.freeDiskSpace(log.last.index);
+    const { log, compactor, disk, view, clock } = this.#deps;
+    if (disk.isLow || view().reason === FULL) {
+      const { appliedIndex } = view();
+      this.#outage ??= { sinceMs: clock.monotonicMs(), lastIndex: log.last.index };
+      const isHeld = this.compactable(appliedIndex, "space") < appliedIndex;
+      await compactor.freeDiskSpace("space", isHeld);
       return disk.refreshReusable();
     }
+    this.#outage = undefined;
+    await this.compactEarly();
+    if (view().state !== "read_only") await compactor.compactIfDue();
+  }
+
+  /** Also called between ticks, because fast writes can fill a small disk within one interval. */
+  async compactEarly(): Promise<void> {
+    const { log, compactor, disk } = this.#deps;
+    if (this.#isCompactingEarly) return;
     this.#logBytes = Math.min(this.#logBytes, log.sizeBytes);
-    if (log.sizeBytes > Math.max(disk.spareBytes(), GROWTH_BYTES_MIN)) {
-      await compactor.idle();
-      // A segment usually ends with entries that were not yet applied when it was closed.
-      const isRetry = log.sizeBytes < this.#logBytes + GROWTH_BYTES_MIN;
-      if (!isRetry) this.#logBytes = log.sizeBytes;
-      await compactor.freeDiskSpace(this.#replicatedIndex(), isRetry);
-      // What remains after a segment was dropped needs a new attempt.
-      if (log.sizeBytes < this.#logBytes) this.#logBytes = 0;
-    }
-    await compactor.compactIfDue();
+    if (log.sizeBytes <= Math.max(disk.spareBytes(), GROWTH_BYTES_MIN)) return;
+    this.#isCompactingEarly = true;
+    await compactor.idle();
+    // A segment usually ends with entries that were not yet applied when it was closed.
+    const isRetry = log.sizeBytes < this.#logBytes + GROWTH_BYTES_MIN;
+    if (!isRetry) this.#logBytes = log.sizeBytes;
+    await compactor.freeDiskSpace("space", isRetry);
+    // What remains after a segment was dropped needs a new attempt.
+    if (log.sizeBytes < this.#logBytes) this.#logBytes = 0;
+    this.#isCompactingEarly = false;
   }
 
   /** Runs the admin command. Never rejects. */
@@ -55,7 +73,7 @@ export class SpaceReclaimer {
     const logBytes = log.sizeBytes;
     try {
       await compactor.idle();
-      await compactor.freeDiskSpace(this.#replicatedIndex());
+      await compactor.freeDiskSpace("reclaim");
       const { beforeBytes = 0, afterBytes = 0 } = (await stateMachine.reclaimSpace?.()) ?? {};
       await disk.refreshReusable();
       disk.check();
@@ -72,10 +90,18 @@ export class SpaceReclaimer {
     }
   }
 
-  /** A leader keeps what a peer lacks, because that peer may have no space for a snapshot. */
-  #replicatedIndex(): LogIndex {
-    const { log, view, peers } = this.#deps;
-    const lags = view().isLeader ? peers().map(({ lag }) => lag ?? log.last.index) : [];
-    return (log.last.index - Math.max(0, ...lags)) as LogIndex;
+  compactable(target: number, cause: CompactionCause): LogIndex {
+    const { log, disk, holds, clock } = this.#deps;
+    const outage = this.#outage;
+    return compactableIndex({
+      cause,
+      target,
+      holds: holds(target),
+      lastIndex: log.last.index,
+      logBytes: log.sizeBytes,
+      bytesAfter: (index) => log.bytesAfter(index),
+      spareBytes: disk.spareBytes(),
+      outage: outage && { ...outage, durationMs: clock.monotonicMs() - outage.sinceMs },
+    });
   }
 }

@@ -1,6 +1,7 @@
 import type { JsonValue, LogIndex, NodeId, Position } from "../../base/index.js";
 import type { Acknowledgeable } from "../core/state.js";
 import type { Core } from "../driver/effects.js";
+import type { LogHold } from "../driver/log-retention.js";
 import type {
   AdminCommand,
   AdminTask,
@@ -40,6 +41,7 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
   readonly core: Core<HaState, HaInput, HaOwnEffect>;
   readonly events = HA_EVENTS;
   protected readonly transferAction = "switch over";
+  protected readonly retainedEntriesMax = RETAINED_ENTRIES_MAX;
   protected readonly writes: HaWrites;
   protected snapshots: HaSnapshots | undefined;
   readonly #deps: HaModeDeps;
@@ -282,11 +284,10 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
     return isAlive && this.#peers.isExtended(primary) && !this.#peers.isConnected(primary);
   }
 
-  override async beforeCompaction(upTo: LogIndex): Promise<LogIndex> {
-    const { core, log } = this.#deps;
-    const { retainFrom } = core.view(this.host.state());
-    const kept = Math.max(retainFrom, log.last.index - RETAINED_ENTRIES_MAX);
-    return Math.min(upTo, kept, this.snapshots?.neededAfter() ?? upTo) as LogIndex;
+  override logHolds(): readonly LogHold[] {
+    const state = this.host.state();
+    const after = state.lead === null ? this.#deps.core.view(state).retainFrom : state.applied;
+    return [...super.logHolds(), { holder: "salvage", after, entriesMax: RETAINED_ENTRIES_MAX }];
   }
 
   /** On shutdown, resolves when the primary's switchover has completed or timed out. */

@@ -45,6 +45,8 @@ export interface LogStore {
   readonly hardState: HardState;
   /** Bytes of all segments on disk. */
   readonly sizeBytes: number;
+  /** Bytes on disk of the entries after `index`, overestimated by at most 64 KiB. */
+  bytesAfter(index: number): number;
 
   /**
    * Appends entries. The first index must be `last.index + 1`, and terms must not decrease.

@@ -53,6 +53,8 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
   readonly core: RaftCore;
   readonly events: EventTexts = RAFT_EVENTS;
   protected readonly transferAction = "transfer leadership";
+  /** A follower catches up from the trailing entries. */
+  protected readonly retainedEntriesMax = 0;
   protected readonly writes: WriteRouter;
   protected snapshots: RaftSnapshots | undefined;
   readonly #deps: RaftModeDeps;
@@ -306,11 +308,8 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
     return this.#peers.isUnreachable(leader);
   }
 
-  override async beforeCompaction(upTo: LogIndex): Promise<LogIndex> {
-    const compactable = await this.#membershipCheckpoint.beforeCompaction(upTo, () =>
-      this.host.state(),
-    );
-    return Math.min(compactable, this.snapshots?.neededAfter() ?? compactable) as LogIndex;
+  override beforeCompaction(upTo: LogIndex): Promise<LogIndex> {
+    return this.#membershipCheckpoint.beforeCompaction(upTo, () => this.host.state());
   }
 
   /**

@@ -31,6 +31,7 @@ import {
   Upgrade,
 } from "../../upgrade/index.js";
 import { VERIFY_LIMITS, Verification, type VerificationHost } from "../../verification/index.js";
+import type { LogHold } from "../log-retention.js";
 import {
   type AdminCommand,
   type AdminResult,
@@ -101,6 +102,8 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
   protected abstract readonly writes: WriteRouter;
   /** The admin action that transfers leadership. */
   protected abstract readonly transferAction: string;
+  /** The most entries that routine compaction keeps for a member that lacks them. */
+  protected abstract readonly retainedEntriesMax: number;
   /** Undefined while the node is starting. */
   protected abstract snapshots: SnapshotTransfers | undefined;
 
@@ -476,6 +479,27 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
 
   override synced(ms: number): void {
     this.#slowLeader.onSync(ms);
+  }
+
+  override logHolds(): readonly LogHold[] {
+    const { base, last } = this.#deps.log;
+    const peers = this.host.state().lead === null ? [] : this.protocolHealth().peers;
+    const holds = peers.map(({ lag, healthy }) => {
+      const after = last.index - (lag ?? last.index);
+      const isResponsive = healthy && after >= base.index;
+      return {
+        holder: "member" as const,
+        after,
+        isResponsive,
+        entriesMax: this.retainedEntriesMax,
+      };
+    });
+    const sent = this.snapshots?.neededAfter() ?? null;
+    if (sent === null) return holds;
+    // The receiver of a snapshot no longer needs the entries that every member has.
+    const reached = holds.map(({ after, isResponsive }) => (isResponsive ? after : 0));
+    const after = holds.length === 0 ? sent : Math.max(sent, Math.min(...reached));
+    return [...holds, { holder: "member", after, isResponsive: true, entriesMax: last.index }];
   }
 
   override compacted(base: Position): void {
