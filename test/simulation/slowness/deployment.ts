@@ -13,7 +13,14 @@ import { openRegionStore, type Store } from "../accidents/stores.js";
 import { withoutSyncs } from "../support/without-syncs.js";
 import { configOf, type Layout } from "./layout.js";
 
-export type Invariant = "progress" | "readiness" | "traffic" | "linearizability" | "error";
+export type Invariant =
+  | "progress"
+  | "readiness"
+  | "traffic"
+  | "linearizability"
+  | "call order"
+  | "read availability"
+  | "error";
 export type Trace = (line: string) => void;
 
 /** More than a run writes. The default allocates megabytes. */

@@ -4,13 +4,15 @@ import { WITNESS } from "../../../pkg/simulation/topology.js";
 import type { SeededRandom } from "../../support/index.js";
 import { clusterConfigOf } from "../../support/sim-node.js";
 
-/** The nodes of a deployment. All timings are the defaults. */
+/** The nodes of a deployment. */
 export interface Layout {
   readonly mode: Mode;
   /** The nodes that share a log: one group for each region, otherwise a single one. */
   readonly groups: readonly (readonly string[])[];
   readonly arbiter?: "witness" | "peer";
   readonly syncMode?: "async" | "semi_sync" | "sync";
+  /** The settings of each node whose timings are not the defaults. */
+  readonly timings?: Readonly<Record<string, Readonly<Record<string, string>>>>;
 }
 
 export function chooseLayout(mode: Mode, random: SeededRandom): Layout {
@@ -44,7 +46,12 @@ export function configOf(layout: Layout, group: readonly string[], node: string)
   const { mode, groups, arbiter = "peer", syncMode = "async" } = layout;
   const single = { MODE: mode, NODE_ID: node, DATA_DIR: "/replication" };
   if (mode === "standalone") return clusterConfigOf(single);
-  const member = { ...single, BIND_ADDR: addressOf(node), INSECURE: "true" };
+  const member = {
+    ...single,
+    ...layout.timings?.[node],
+    BIND_ADDR: addressOf(node),
+    INSECURE: "true",
+  };
   const peers = group.map((one) => `${one}:${addressOf(one)}`).join();
   if (mode === "ha_standby") {
     return clusterConfigOf({

@@ -1,24 +1,29 @@
 import { parseArgs } from "node:util";
 import { MODES, type Mode } from "../../../pkg/replication/replicator.js";
-import { CLUSTER_FAULTS, MACHINE_FAULTS } from "./faults.js";
-import { runSeed } from "./run.js";
+import * as callerFaults from "../callers/faults.js";
+import { runSeed as runCallers } from "../callers/run.js";
+import * as slownessFaults from "./faults.js";
+import { runSeed as runSlowness } from "./run.js";
 
 const PROGRESS_SEEDS = 100;
-const FAULTS = Object.keys({ ...MACHINE_FAULTS, ...CLUSTER_FAULTS });
-const USAGE = `usage: npm run slowness -- [--seed N] [--count M] [--trace] [--fault NAME] [MODE …]
-modes: ${MODES.join(", ")}
-faults: ${FAULTS.join(", ")}`;
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     seed: { type: "string", default: "1" },
     count: { type: "string", default: "100" },
+    callers: { type: "boolean", default: false },
     fault: { type: "string" },
     trace: { type: "boolean", default: false },
   },
 });
-const { fault } = values;
+const { fault, callers } = values;
+const runSeed = callers ? runCallers : runSlowness;
+const { MACHINE_FAULTS, CLUSTER_FAULTS } = callers ? callerFaults : slownessFaults;
+const FAULTS = Object.keys({ ...MACHINE_FAULTS, ...CLUSTER_FAULTS });
+const USAGE = `usage: npm run slowness -- [--callers] [--seed N] [--count M] [--trace] [--fault NAME] [MODE …]
+modes: ${MODES.join(", ")}
+faults: ${FAULTS.join(", ")}`;
 const first = Number(values.seed);
 const count = values.trace ? 1 : Number(values.count);
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
@@ -41,6 +46,8 @@ async function sweep(mode: Mode): Promise<void> {
   const { user, system } = process.cpuUsage(before);
   const cpuMs = Math.round((user + system) / 1_000 / count);
   print(`${mode}: ${failed} of ${count} seeds failed; ${cpuMs} ms of CPU time per seed`);
+  if (failed > 0) process.exitCode = 1;
+  if (callers) return;
   print("  faults  longest pause with a quorum");
   for (const [title, all] of [...pauses].sort())
     print(
@@ -48,7 +55,6 @@ async function sweep(mode: Mode): Promise<void> {
         .toFixed(0)
         .padStart(7)} ms  ${title}`,
     );
-  if (failed > 0) process.exitCode = 1;
 }
 
 const chosen = MODES.filter((mode) => positionals.length === 0 || positionals.includes(mode));

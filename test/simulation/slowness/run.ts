@@ -15,7 +15,7 @@ import {
 } from "./invariants.js";
 import { chooseLayout, survives } from "./layout.js";
 
-interface RunOptions {
+export interface RunOptions {
   readonly trace?: Trace | undefined;
   /** Injects only the fault of this name. */
   readonly fault?: string | undefined;
@@ -108,14 +108,22 @@ class Run {
 }
 
 /** Runs one seed, and returns the deployment with the findings. */
-export async function runSeed(
+export function runSeed(
   mode: Mode,
   seed: number,
   { trace, fault }: RunOptions = {},
 ): Promise<Deployment> {
   const random = seededRandom(`slowness-${mode}-${seed}`);
   const deployment = new Deployment(chooseLayout(mode, random), random, trace);
-  trace?.(JSON.stringify(deployment.layout));
+  return simulate(deployment, () => new Run(deployment).play(fault));
+}
+
+/** Runs a script in virtual time, and records its failure as a finding. */
+export async function simulate(
+  deployment: Deployment,
+  play: () => Promise<void>,
+): Promise<Deployment> {
+  deployment.trace?.(JSON.stringify(deployment.layout));
   // The production values of these limits would dominate the CPU time.
   const restorers = [
     override(DEFAULT_HA_LIMITS, { skippedEntries: 20 }),
@@ -123,7 +131,7 @@ export async function runSeed(
   ];
   try {
     await deployment.openStores();
-    await deployment.time.run(new Run(deployment).play(fault), { ticksMax: 500_000 });
+    await deployment.time.run(play(), { ticksMax: 500_000 });
   } catch (error) {
     deployment.violate("error", `${(error as Error).stack}`);
   } finally {

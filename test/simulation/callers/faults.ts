@@ -1,0 +1,58 @@
+import type { RaftReplicator } from "../../../pkg/replication/client/index.js";
+import { type Deployment, Member } from "../slowness/deployment.js";
+
+export interface Target {
+  readonly deployment: Deployment;
+  readonly host: Deployment["hosts"][number];
+  /** The names of all other hosts. */
+  readonly peers: readonly string[];
+  /** Waits, and makes the callers busy at both ends of the wait. */
+  hold(ms: number): Promise<void>;
+}
+
+/** Each resolves when its fault has ended. */
+type Faults = Readonly<Record<string, (target: Target) => Promise<void>>>;
+
+export const MACHINE_FAULTS: Faults = {
+  kill: async ({ deployment, host, hold }) => {
+    host.crash("kill");
+    await hold(deployment.random.pick([100, 2_000]));
+    await host.start();
+  },
+  stalls: async ({ deployment: { random }, host, hold }) => {
+    for (let count = random.between(1, 3); count > 0; count -= 1) {
+      if (host instanceof Member) host.isSuspended = true;
+      host.system?.clock.pause();
+      await hold(random.pick([150, 600]));
+      if (host instanceof Member) host.isSuspended = false;
+      host.system?.clock.resume();
+      await hold(random.between(10, 200));
+    }
+  },
+};
+
+export const CLUSTER_FAULTS: Faults = {
+  resets: async ({ deployment: { network, random }, host, peers, hold }) => {
+    const heal = network.reject(host.name, peers);
+    await hold(random.pick([0, 100, 100, 600]));
+    heal();
+  },
+  silence: async ({ deployment: { network, random }, host, peers, hold }) => {
+    for (const peer of peers) {
+      network.setLink(host.name, peer, { cut: true });
+      network.setLink(peer, host.name, { cut: true });
+    }
+    await hold(random.pick([400, 2_000, 4_000]));
+    network.setAll({ cut: false });
+  },
+  "round trips of 300 ms": async ({ deployment: { network }, hold }) => {
+    network.setAll({ delayMsMin: 145, delayMsMax: 155 });
+    await hold(2_500);
+    network.setAll({ delayMsMin: 1, delayMsMax: 5 });
+  },
+  transfer: async ({ deployment: { members }, hold }) => {
+    const leader = members.find(({ isLeader, group }) => isLeader && group.length > 1);
+    await (leader?.replicator as RaftReplicator | undefined)?.transferLeadership({});
+    await hold(0);
+  },
+};

@@ -1,0 +1,74 @@
+/** The promises of `Replicator` and of the manual, checked against what one caller saw. */
+
+import { NO_POSITION } from "../../../pkg/base/index.js";
+import type { Deployment } from "../slowness/deployment.js";
+import type { Call, Caller } from "./caller.js";
+
+const TIMEOUT_MS = 5_000;
+/** Clock drift, and the time by which a node reports the cause before the caller's timeout. */
+const TOLERANCE_MS = 250;
+const OUTAGE_ERRORS = /^(NO_LEADER|NOT_LEADER|NO_STANDBY|NO_QUORUM|LAGGING|COMMIT_UNKNOWN)$/;
+
+export async function checkCaller(deployment: Deployment, caller: Caller): Promise<void> {
+  for (const call of caller.calls) {
+    checkErrors(deployment, call);
+    checkReadAvailability(deployment, call);
+    checkDurability(deployment, call);
+  }
+  await checkEffects(deployment, caller);
+}
+
+/** A fault causes only the errors of an outage, and a read never has an unknown outcome. */
+function checkErrors(deployment: Deployment, { id, write, read }: Call): void {
+  for (const error of [write?.error, read?.error])
+    if (error && !OUTAGE_ERRORS.test(error.code)) deployment.violate("error", `${id}: ${error}`);
+  if (read?.error?.outcome === "unknown") deployment.violate("error", `${id}: ${read.error}`);
+}
+
+/**
+ * A read does not fail where a write succeeds. It may time out beside a write that was late itself,
+ * because only the read needs this node to catch up.
+ */
+function checkReadAvailability(deployment: Deployment, { id, write, read }: Call): void {
+  if (write?.value === undefined || read?.error === undefined) return;
+  if (read.elapsedMs >= TIMEOUT_MS - TOLERANCE_MS && write.elapsedMs > TIMEOUT_MS / 2) return;
+  const times = `the write took ${write.elapsedMs.toFixed(0)} ms, the read ${read.elapsedMs.toFixed(0)} ms`;
+  deployment.violate("read availability", `${id}: ${times}: ${read.error}`);
+}
+
+/** A receipt states the mode's durability. Only `semi_sync` may fall back, and `async` exceed it. */
+function checkDurability(deployment: Deployment, { id, write }: Call): void {
+  const { mode, syncMode } = deployment.layout;
+  if (write?.value === undefined || syncMode === "async" || syncMode === "semi_sync") return;
+  const expected = syncMode ? "persisted" : mode === "standalone" ? "local" : "quorum";
+  if (write.value.durability !== expected)
+    deployment.violate("error", `${id} was acknowledged as ${write.value.durability}`);
+}
+
+/**
+ * Acknowledged writes are applied in call order, at the index of their receipt, and later reads see
+ * them. Refused writes have no effect. The version of a graph node is the index that created it.
+ */
+async function checkEffects(deployment: Deployment, { calls, member }: Caller): Promise<void> {
+  const mayLoseWrites = deployment.layout.syncMode === "async";
+  const violate = (detail: string): void => deployment.violate("linearizability", detail);
+  let last = { id: "", version: 0 };
+  for (const { id, write, read, previous } of calls) {
+    const node = await member.storage.getNode(id, NO_POSITION);
+    if (read?.value === false && !mayLoseWrites) violate(`the read ${id} missed ${previous}`);
+    if (node && write?.error?.outcome === "not_applied") violate(`${id} is refused but applied`);
+    if (write?.value === undefined) continue;
+    if (node === undefined) {
+      if (!mayLoseWrites) violate(`${id} is acknowledged but lost`);
+      continue;
+    }
+    if (!write.value.replayed && write.value.index !== node.version)
+      violate(`${id} is entry ${node.version}, but its receipt names ${write.value.index}`);
+    if (node.version < last.version)
+      deployment.violate(
+        "call order",
+        `${id} is entry ${node.version}, ${last.id} ${last.version}`,
+      );
+    last = node;
+  }
+}

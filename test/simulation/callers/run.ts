@@ -1,0 +1,113 @@
+import type { Mode } from "../../../pkg/replication/index.js";
+import { type SeededRandom, seededRandom } from "../../support/index.js";
+import { Deployment, type Member } from "../slowness/deployment.js";
+import { chooseLayout, type Layout } from "../slowness/layout.js";
+import { type RunOptions, simulate } from "../slowness/run.js";
+import { Caller } from "./caller.js";
+import { CLUSTER_FAULTS, MACHINE_FAULTS } from "./faults.js";
+import { checkCaller } from "./invariants.js";
+
+/** Calls are frequent only this long after each change, which keeps a seed cheap. */
+const BUSY_MS = 150;
+const RECOVERY_MS = 20_000;
+const RAFT_TIMINGS = [{}, { RAFT_ELECTION_TIMEOUT: "1500ms" }, { RAFT_HEARTBEAT_TIMEOUT: "50ms" }];
+const PAIR_TIMINGS = [{}, { HA_FAILOVER_TIMEOUT: "2s" }, { HA_HEARTBEAT_MS: "200" }];
+
+/** In one run of three, the members have different timings. */
+function withTimings(layout: Layout, random: SeededRandom): Layout {
+  if (!random.chance(1, 3)) return layout;
+  const timings: readonly object[] = layout.mode === "ha_standby" ? PAIR_TIMINGS : RAFT_TIMINGS;
+  const entries = layout.groups.flat().map((name) => [name, random.pick(timings)]);
+  return { ...layout, timings: Object.fromEntries(entries) };
+}
+
+/** One fault in a healthy deployment, with a caller on every node. */
+class Run {
+  readonly #deployment: Deployment;
+  readonly #callers: readonly Caller[];
+  #busyUntilMs = 0;
+  #isCalling = true;
+
+  constructor(deployment: Deployment) {
+    const acknowledged = new Map<Member["group"], string>();
+    this.#deployment = deployment;
+    this.#callers = deployment.members.map((one) => new Caller(one, deployment, acknowledged));
+    deployment.listeners.add(() => this.#beBusy());
+  }
+
+  async play(only: string | undefined): Promise<void> {
+    const deployment = this.#deployment;
+    const { hosts, members, random } = deployment;
+    for (const host of hosts) {
+      await host.start();
+      host.disk.syncDelayMs = random.pick([0, 0, 3]);
+    }
+    await this.#recover();
+    void this.#keepCalling();
+    await this.#hold(random.between(30, BUSY_MS));
+    await this.#injectFault(only);
+    await this.#hold(2 * BUSY_MS);
+    await this.#recover();
+    this.#isCalling = false;
+    if (!(await deployment.waitFor(RECOVERY_MS, () => this.#callers.every(({ isIdle }) => isIdle))))
+      deployment.violate("progress", "a call has outlasted its timeout");
+    await this.#recover();
+    await Promise.all(members.map(({ replicator }) => replicator.read("QUORUM")));
+    for (const caller of this.#callers) await checkCaller(deployment, caller);
+  }
+
+  async #injectFault(only: string | undefined): Promise<void> {
+    const deployment = this.#deployment;
+    const { hosts, members, random, trace } = deployment;
+    const leader = members.find(({ isLeader }) => isLeader);
+    const host = leader !== undefined && random.chance(2, 3) ? leader : random.pick(hosts);
+    const peers = hosts.filter((other) => other !== host).map(({ name }) => name);
+    const faults = Object.entries({ ...MACHINE_FAULTS, ...(peers.length > 0 && CLUSTER_FAULTS) });
+    const [title, inject] = random.pick(faults.filter(([name]) => name === (only ?? name)));
+    deployment.faults.push({ title });
+    trace?.(`FAULT ${title} at ${host.name}`);
+    await inject({ deployment, host, peers, hold: (ms) => this.#hold(ms) });
+    trace?.("HEALED");
+  }
+
+  #beBusy(): void {
+    this.#busyUntilMs = this.#deployment.time.monotonicMs() + BUSY_MS;
+  }
+
+  async #hold(ms: number): Promise<void> {
+    this.#beBusy();
+    await this.#deployment.sleep(ms);
+    this.#beBusy();
+  }
+
+  /** One caller makes most of the calls, so that several of them are in flight at a time. */
+  async #keepCalling(): Promise<void> {
+    const { random, time } = this.#deployment;
+    const busiest = random.pick(this.#callers);
+    while (this.#isCalling) {
+      if (time.monotonicMs() < this.#busyUntilMs || random.chance(1, 8))
+        void (random.chance(1, 2) ? busiest : random.pick(this.#callers)).call();
+      await this.#deployment.sleep(random.between(1, 25));
+    }
+  }
+
+  async #recover(): Promise<void> {
+    const deployment = this.#deployment;
+    const isHealthy = async ({ replicator }: Member): Promise<boolean> => {
+      const { healthy, isLeader, inSync, peers } = await replicator.health();
+      return healthy && (isLeader ? peers.every((peer) => peer.healthy) : inSync !== false);
+    };
+    const holds = async (): Promise<boolean> =>
+      (await Promise.all(deployment.members.map(isHealthy))).every(Boolean);
+    if (!(await deployment.waitFor(RECOVERY_MS, holds)))
+      deployment.violate("progress", `the nodes were not healthy within ${RECOVERY_MS} ms`);
+  }
+}
+
+/** Runs one seed, and returns the deployment with the findings. */
+export function runSeed(mode: Mode, seed: number, options: RunOptions = {}): Promise<Deployment> {
+  const random = seededRandom(`callers-${mode}-${seed}`);
+  const layout = withTimings(chooseLayout(mode, random), random);
+  const deployment = new Deployment(layout, random, options.trace);
+  return simulate(deployment, () => new Run(deployment).play(options.fault));
+}
