@@ -5,8 +5,10 @@ import { spaceShortage } from "../replication/ports/disk-space.js";
 import { type ReclaimedSpace, StateMachineError } from "../replication/ports/state-machine.js";
 import { nodeFileSystem } from "../runtime/node/file-system.js";
 import { fileBytes, usedBytes } from "../state-machine/sqlite-file/file-size.js";
+import { invalid } from "./errors.js";
 import type { SqliteMachine } from "./machine.js";
 import type { SqliteHandle } from "./types.js";
+import { STABLE_ROWIDS_LEVEL, tablesWithUnstableRowids } from "./writer/rowid-guards.js";
 
 /** The topic and the response are a peer format. */
 const TOPIC = "sqlite vacuum space";
@@ -33,6 +35,7 @@ export function serveReclaim(
     });
   replicator.memberCalls.serve(TOPIC, shortage);
   machine.reclaimSpace = async (): Promise<ReclaimedSpace> => {
+    await checkRowidsAreKept(machine, replicator);
     const others =
       replicator.mode() === "standalone"
         ? []
@@ -47,4 +50,19 @@ export function serveReclaim(
     await replicator.read("ONE", { after: { index, term }, timeoutMs });
     return { beforeBytes, afterBytes: await measure(fileBytes) };
   };
+}
+
+async function checkRowidsAreKept(
+  machine: SqliteMachine,
+  replicator: AnyReplicator,
+): Promise<void> {
+  const keepsRowids = (): boolean => machine.format().level >= STABLE_ROWIDS_LEVEL;
+  // This node may not have applied the upgrade, or a new table, yet.
+  if (!keepsRowids()) await replicator.read("LEADER");
+  await machine.replacing;
+  const tables = keepsRowids() ? [] : tablesWithUnstableRowids(machine.reader.connection);
+  if (tables.length === 0) return;
+  throw invalid(
+    `no space was reclaimed, because below format level ${STABLE_ROWIDS_LEVEL} that would change the rowids of ${tables.join(", ")}: create an index on each such table, or upgrade every node and run nornicctl upgrade finish`,
+  );
 }

@@ -23,6 +23,7 @@ import { checkParams, narrow, type SqlParams } from "../values.js";
 import { createClockGuards, dropClockGuards } from "./clock-guards.js";
 import { EntryFunctions } from "./entry-functions.js";
 import { optimize, publishStatistics, truncateFiles } from "./maintenance.js";
+import { createRowidGuards, dropRowidGuards, STABLE_ROWIDS_LEVEL } from "./rowid-guards.js";
 import { SchemaInfo } from "./schema-info.js";
 
 /** The values of `last_insert_rowid()` and `changes()`. They are replicated state. */
@@ -99,7 +100,9 @@ export class Executor {
   /** Call between transactions. Repeating it after a crash changes nothing. */
   vacuum(): void {
     this.invalidateSchema();
+    if (this.#level >= STABLE_ROWIDS_LEVEL) createRowidGuards(this.#connection);
     this.#connection.exec("VACUUM");
+    dropRowidGuards(this.#connection);
     this.#hasFreedPages = true;
   }
 

@@ -26,8 +26,8 @@ export function isVacuum(body: CommandBody): boolean {
 }
 
 /**
- * VACUUM cannot be rolled back, and a replica cannot skip it, because it renumbers some rowids. So
- * before it is logged, the leader builds the temporary copy once. Call between transactions.
+ * VACUUM cannot be rolled back, and a replica cannot skip it. So before it is logged, the leader
+ * builds the temporary copy once. Call between transactions.
  */
 export function tryVacuum(connection: Connection): void {
   const pragma = (name: string): number => connection.pragma(name, { simple: true }) as number;

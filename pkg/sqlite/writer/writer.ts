@@ -27,6 +27,7 @@ import { createInternalTables, formatOf, type Metadata, readMetadata } from "../
 import { assemble } from "./adopt.js";
 import { Applier } from "./applier.js";
 import type { WriterCallbacks } from "./callbacks.js";
+import { dropRowidGuards } from "./rowid-guards.js";
 import { Speculation } from "./speculation.js";
 
 /** On a small volume, the WAL file is checkpointed when it takes this share. */
@@ -278,6 +279,7 @@ function openForWriting({ file, newestVersion }: WriterDeps): Connection {
        PRAGMA journal_size_limit = ${Math.min(SQLITE_LIMITS.walBytesKept, 2 * walBytes)};
        SELECT 1 FROM _nornic_state`,
     );
+    dropRowidGuards(connection);
     syncDirectoryNow(dirname(file));
     return connection;
   } catch (error) {

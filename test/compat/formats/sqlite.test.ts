@@ -50,12 +50,12 @@ it("pins the commands, results, internal tables and checksums of openSqlite", as
   expectFixture("application-sqlite", cases);
 });
 
-/** A leader and a follower at format level 9. */
-function executingPair() {
+/** A leader and a follower at that format level. */
+function executingPair(number = 9) {
   const leader = new Replica();
   const follower = new Replica();
   const log = new Entries();
-  const level: Entry = { ...log.bytes('{"level":9}'), kind: "level" };
+  const level: Entry = { ...log.bytes(`{"level":${number}}`), kind: "level" };
   for (const replica of [leader, follower]) {
     onTestFinished(() => replica.destroy());
     replica.apply([level]);
@@ -122,6 +122,18 @@ it.each(["UPDATE t SET v = 2", "INSERT INTO t VALUES (1)"])(
   },
 );
 
+function killAfterVacuum(apply: () => void): void {
+  const { exec } = Database.prototype;
+  const spy = vi.spyOn(Database.prototype, "exec").mockImplementation(function (sql) {
+    exec.call(this, sql);
+    if (sql === "VACUUM") throw new Error("killed");
+    return this;
+  });
+  onTestFinished(() => spy.mockRestore());
+  expect(apply).toThrow("killed");
+  spy.mockRestore();
+}
+
 it("pins VACUUM, which gives the same rows after a crash before its entry is committed", () => {
   const { leader, follower, execute } = executingPair();
   const script = `CREATE TABLE t (v); CREATE TABLE k (v UNIQUE); INSERT INTO t VALUES (1), (2), (3);
@@ -134,15 +146,7 @@ it("pins VACUUM, which gives the same rows after a crash before its entry is com
     results.push(...leader.apply(executed));
     return executed;
   });
-  const { exec } = Database.prototype;
-  const spy = vi.spyOn(Database.prototype, "exec").mockImplementation(function (sql) {
-    exec.call(this, sql);
-    if (sql === "VACUUM") throw new Error("killed");
-    return this;
-  });
-  onTestFinished(() => spy.mockRestore());
-  expect(() => follower.apply(entries)).toThrow("killed");
-  spy.mockRestore();
+  killAfterVacuum(() => follower.apply(entries));
   for (const at of [1, 2]) {
     follower.crash();
     expect(follower.apply([entries[at]])).toEqual([results[at]]);
@@ -153,6 +157,42 @@ it("pins VACUUM, which gives the same rows after a crash before its entry is com
     entry: decodeEntry(entries[1])?.data ?? "",
     results: JSON.stringify(results),
   });
+});
+
+it("keeps every rowid in a VACUUM at level 10, also across a crash and a snapshot", async () => {
+  const { leader, follower, execute } = executingPair(10);
+  const tables = {
+    notes: "(v)",
+    '"a ""b"': "(v ANY, g TEXT AS (upper(v)) STORED, CHECK (date(v) IS NULL)) STRICT",
+    shadowed: "(v, rowid)",
+    indexed: "(v UNIQUE)",
+    descending: "(id INTEGER PRIMARY KEY DESC, v)",
+    counted: "(id INTEGER PRIMARY KEY AUTOINCREMENT, v)",
+  };
+  const script = Object.entries(tables).flatMap(([name, columns]) => [
+    `CREATE TABLE ${name} ${columns}`,
+    `INSERT INTO ${name} (v) VALUES ('apple'), ('banana'), ('cherry')`,
+    `DELETE FROM ${name} WHERE v = 'apple'`,
+  ]);
+  const created = execute([sqlCommand(...script)]);
+  for (const replica of [leader, follower]) replica.apply(created);
+  const queries = [
+    "SELECT name FROM sqlite_schema ORDER BY name",
+    ...Object.keys(tables).map((name) => `SELECT oid, v FROM ${name}`),
+  ];
+  const read = ({ file }: Replica) =>
+    withConnection(file, (one) => queries.map((sql) => selectAll(one, sql)));
+  const before = read(leader);
+  const vacuum = execute([sqlCommand("VACUUM")]);
+  const results = leader.apply(vacuum);
+  expect(results).toMatchObject([{ ok: true }]);
+  expect(read(leader)).toEqual(before);
+  killAfterVacuum(() => follower.apply(vacuum));
+  follower.crash();
+  expect(read(follower)).toEqual(before);
+  expect(follower.apply(vacuum)).toEqual(results);
+  await leader.restoreFrom(follower);
+  expect(read(leader)).toEqual(before);
 });
 
 it("pins the failed statements of a connection", () => {

@@ -2,9 +2,11 @@ import { statSync } from "node:fs";
 import path from "node:path";
 import Database from "better-sqlite3";
 import { expect, it } from "vitest";
+import { silentLogger } from "../../../pkg/runtime/logger.js";
 import { clusterEnvironments } from "../../harness/embedded-cluster.js";
+import { importReleased } from "../../harness/released.js";
 import { until } from "../../harness/until.js";
-import { open, scratchDirectory } from "../../support/sqlite/cluster.js";
+import { open, scratchDirectory, type sqlite } from "../../support/sqlite/cluster.js";
 import { contentOf, SCHEMA } from "../../support/sqlite/workload.js";
 
 const series = (count: number) =>
@@ -12,7 +14,7 @@ const series = (count: number) =>
 const shrinks = (file: string) =>
   until("the files shrink", async () => statSync(file).size + statSync(`${file}-wal`).size < 1e6);
 
-it("VACUUM returns space on every replica, also past a reader, with SQLite's rowids", async () => {
+it("VACUUM returns space on every replica, also past a reader, and keeps the rowids", async () => {
   const script = `${SCHEMA}; ${series(40)} INSERT INTO heap SELECT i, zeroblob(1e5) FROM n`;
   const migrations = [script, "DELETE FROM heap WHERE a <> 7"];
   const environments = await clusterEnvironments("ha_standby");
@@ -32,12 +34,30 @@ it("VACUUM returns space on every replica, also past a reader, with SQLite's row
   );
   const insert = "INSERT INTO heap VALUES (1, 2)";
   const after = await standby.execute(insert);
-  const plain = new Database(":memory:").exec([...migrations, "VACUUM", insert].join(";"));
+  const plain = new Database(":memory:").exec([...migrations, insert].join(";"));
   for (const db of [primary, standby]) {
     await db.query("SELECT 1", [], { after });
     expect(contentOf(db.path)).toEqual(contentOf(plain));
     expect(`${(await db.health()).reason}`).not.toContain("another program");
   }
+});
+
+it("reclaims space only at a level that keeps the rowids of a full-text index", async () => {
+  const from = path.join(scratchDirectory(), "app.db");
+  new Database(from)
+    .exec(`CREATE TABLE notes (body); INSERT INTO notes VALUES ('apple'), ('banana'), ('cherry');
+      DELETE FROM notes WHERE body = 'apple'; CREATE VIRTUAL TABLE f USING fts5(body, content=notes);
+      INSERT INTO f (f) VALUES ('rebuild')`)
+    .close();
+  const options = { dataDir: scratchDirectory(), from };
+  const released: typeof sqlite = await importReleased("689cf09", "sqlite");
+  const old = await released.openSqlite({ ...options, env: {}, logger: silentLogger });
+  await old.ready().finally(() => old.close());
+  const db = await open(options);
+  await expect(db.replicator.reclaimSpace()).rejects.toThrow(/rowids of notes\b.*upgrade finish/);
+  await db.replicator.finishUpgrade();
+  await db.replicator.reclaimSpace();
+  expect(await db.query("SELECT body FROM f('banana')")).toEqual([{ body: "banana" }]);
 });
 
 it("runs maintenance statements and unusual values as SQLite does", async () => {
