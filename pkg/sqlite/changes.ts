@@ -1,5 +1,6 @@
 import type { Position } from "../base/index.js";
 import type { WatchCodec } from "../state-machine/watchers.js";
+import { ROLLED_BACK } from "./batch.js";
 import {
   decodeCommand,
   loggedStatements,
@@ -33,6 +34,7 @@ export function changeCodec(machine: SqliteMachine): WatchCodec<State, SqliteCha
       const command = decodeCommand(type, data);
       if (value === undefined || command === undefined) return undefined;
       const { body } = command;
+      if (body[0] === "commit" && body[2] === ROLLED_BACK) return undefined;
       if (body[0] === "call") return { kind: "transaction", name: body[1], args: body[2] };
       if (body[0] === "sql" || body[0] === "statement" || body[0] === "commit") {
         const statements = loggedStatements(command).map(([sql, params]) => ({ sql, params }));

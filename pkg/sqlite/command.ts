@@ -5,6 +5,7 @@
 
 import { crc32 } from "node:zlib";
 import { isSafeCount } from "../base/index.js";
+import type { Batch, ROLLED_BACK } from "./batch.js";
 import type { Rejection } from "./errors.js";
 import {
   type ConnectionState,
@@ -24,7 +25,7 @@ const CALL_PREFIX = '["call"';
 export type CommandBody =
   | readonly [kind: "sql", statements: readonly (readonly [sql: string, params: SqlParams])[]]
   | readonly [kind: "statement", sql: string, params: SqlParams, state: ConnectionState]
-  | readonly [kind: "commit", result: unknown]
+  | readonly [kind: "commit", result: unknown, batch?: Batch | typeof ROLLED_BACK]
   | readonly [kind: "call", name: string, args: unknown]
   | readonly [kind: "part", number: number]
   | readonly [kind: "migrate", number: number, script: string]

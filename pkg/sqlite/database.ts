@@ -34,7 +34,11 @@ import { ReplicatedConnection } from "./session/connection.js";
 import type { ConnectionDeps } from "./session/deps.js";
 import { runTransaction, TRANSACTION_OPTIONS } from "./session/interactive.js";
 import type { Readers } from "./session/readers.js";
-import type { ConnectionOptions, TransactionConnection } from "./session/types.js";
+import type {
+  ConnectionOptions,
+  ListenerConnection,
+  TransactionConnection,
+} from "./session/types.js";
 import { Setup } from "./setup.js";
 import { checkLasting, classifyWrite, needsUpgrade } from "./sql/classify.js";
 import { closedError } from "./thread.js";
@@ -210,7 +214,7 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
   }
 
   /** A connection whose queries run on `readers`. One that a snapshot interrupts runs again. */
-  protected connectWith(readers: Readers, options: ConnectionOptions = {}): TransactionConnection {
+  protected connectWith(readers: Readers, options: ConnectionOptions = {}): ListenerConnection {
     const { machine } = this.#deps;
     const withReaders: ConnectionDeps["withReaders"] = (level, read) =>
       this.#afterBarrier(level, () => {

@@ -62,7 +62,7 @@ export function writerHandlers(port: MessagePort) {
 export type GateHandlers = ReturnType<typeof gateHandlers>;
 
 /** The calls of the leader's write gate, which do not pass through the application's thread. */
-function gateHandlers(writer: Writer) {
+export function gateHandlers(writer: Writer) {
   return {
     execute: (packed: PackedEntries, transaction: string | undefined) =>
       writer.speculate((speculation) => ({

@@ -61,6 +61,8 @@ export const SQLITE_LIMITS = {
   transcriptCharsMax: 128 * MIB,
   /** The statements of a function are held in the writer's heap, and logged in parts. */
   functionCharsMax: 1024 * MIB,
+  /** The results that a batch keeps for a retry, if it runs as an interactive transaction. */
+  batchResultCharsMax: MIB,
   partBytes: MIB,
   /** The reads of a deferred transaction that the leader repeats at its first write. */
   repeatedReadsMax: 100,

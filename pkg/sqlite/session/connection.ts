@@ -1,7 +1,8 @@
 import { type Awaitable, isPromiseLike, NO_POSITION } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { KEY_REUSED } from "../../state-machine/idempotency-cache.js";
-import type { PackedResult } from "../command.js";
+import type { CommandOptions } from "../../state-machine/replicated-state-machine.js";
+import type { CommandBody, PackedResult } from "../command.js";
 import { FailedStatement, fromRejection, SqliteError, sqliteCodeOf } from "../errors.js";
 import type { ConnectionState } from "../execution.js";
 import { LOCKED, lockWaitMs } from "../gate/protocol.js";
@@ -16,6 +17,7 @@ import { isFlag, isOn } from "../sql/fixed-pragmas.js";
 import { hideInternal } from "../sql/hide-internal.js";
 import { checkParams, type SqlParams } from "../values.js";
 import type { Session } from "../writer/executor.js";
+import { type BatchDeps, executeBatch } from "./batch-runner.js";
 import { type Control, parseControl } from "./control.js";
 import type { ConnectionDeps } from "./deps.js";
 import { LeaderTransaction } from "./leader-transaction.js";
@@ -23,12 +25,14 @@ import { ConnectionPragmas } from "./pragmas.js";
 import { ReadSnapshot } from "./read-snapshot.js";
 import type { BorrowedReader } from "./readers.js";
 import type {
+  BatchResult,
+  BatchStatement,
   Column,
   Committed,
   ConnectionOptions,
   ConnectionResult,
   Description,
-  TransactionConnection,
+  ListenerConnection,
   TransactionMode,
 } from "./types.js";
 
@@ -45,7 +49,7 @@ interface OpenTransaction {
 const NO_RESULT: PackedResult = [0, 0];
 
 /** Reads run on this node's file. From its first write on, a transaction runs on the leader. */
-export class ReplicatedConnection implements TransactionConnection {
+export class ReplicatedConnection implements ListenerConnection {
   readonly #deps: ConnectionDeps;
   readonly #options: ConnectionOptions;
   readonly #pragmas: ConnectionPragmas;
@@ -68,16 +72,30 @@ export class ReplicatedConnection implements TransactionConnection {
     return this.#open === undefined;
   }
 
-  async execute(sql: string, given?: SqlParams): Promise<ConnectionResult> {
+  async execute(sql: string, given?: SqlParams, requestId?: string): Promise<ConnectionResult> {
     const params = checkParams(given);
+    return this.#inOrder(async () => toResult(await this.#execute(sql, params, requestId)));
+  }
+
+  async batch(given: readonly BatchStatement[], requestId?: string): Promise<BatchResult> {
+    const statements = given.map(({ sql, params }) => [sql, checkParams(params)] as const);
     return this.#inOrder(async () => {
-      const control = parseControl(sql);
-      const ends = control?.kind === "commit" || control?.kind === "rollback";
-      if (this.#open?.failure !== undefined && !ends) throw this.#open.failure;
-      const packed = await (control ? this.#control(control) : this.#run(classify(sql), params));
-      const [changes, , , rows = []] = packed;
-      const { lastInsertRowid } = this.#session;
-      return { columns: columnsOf(packed), rows, changes, lastInsertRowid };
+      if (this.#open !== undefined) throw nestedTransaction();
+      this.#checkWritable();
+      const outcome = executeBatch(this.#batchDeps(requestId), statements);
+      const [, { changes, lastInsertRowid }, packed, failure] = await outcome.finally(() =>
+        this.#end(),
+      );
+      const error = failure && fromRejection(failure);
+      this.#session = { changes, lastInsertRowid: BigInt(lastInsertRowid) };
+      if (error instanceof FailedStatement) this.#session = error.session;
+      if (packed === null) {
+        const message =
+          "the batch was applied under this request id, but its results were too large to keep: read the data";
+        throw new ReplicationError("COMMIT_UNKNOWN", message, { outcome: "applied" });
+      }
+      const results = packed.map(toResult);
+      return error ? { results, error: toSqliteError(error) as Error } : { results };
     });
   }
 
@@ -132,14 +150,24 @@ export class ReplicatedConnection implements TransactionConnection {
     return result;
   }
 
-  async #run(info: StatementInfo, params: SqlParams): Promise<PackedResult> {
+  async #execute(sql: string, params: SqlParams, requestId?: string): Promise<PackedResult> {
+    const control = parseControl(sql);
+    const ends = control?.kind === "commit" || control?.kind === "rollback";
+    if (this.#open?.failure !== undefined && !ends) throw this.#open.failure;
+    const [changes, , names = [], rows = [], types = []] = await (control
+      ? this.#control(control, requestId)
+      : this.#run(classify(sql), params, requestId));
+    return [changes, this.#session.lastInsertRowid, names, rows, types];
+  }
+
+  async #run(info: StatementInfo, params: SqlParams, requestId?: string): Promise<PackedResult> {
     if (info.isReadOnly) return this.#read(this.#pragmas.showIn(hideInternal(info)), params);
     const { sql } = classifyWrite(info.sql);
     const open = this.#open;
     this.#checkWritable();
     if (open !== undefined && open.leader === undefined) await this.#lock(open);
     const packed = await (open?.leader?.execute("statement", sql, params) ??
-      this.#autocommit(info, params));
+      this.#autocommit(info, params, requestId));
     const changes = info.kind === "dml" ? packed[0] : this.#session.changes;
     this.#session = { changes, lastInsertRowid: BigInt(packed[1]) };
     if (packed[5] !== undefined) throw fromRejection(packed[5]);
@@ -169,37 +197,66 @@ export class ReplicatedConnection implements TransactionConnection {
     });
   }
 
-  async #autocommit(info: StatementInfo, params: SqlParams): Promise<PackedResult> {
-    const { sender, commitTimeoutMs } = this.#deps;
-    const { write = {} } = this.#options;
-    const waitMs = this.#pragmas.busyMs;
+  async #autocommit(
+    info: StatementInfo,
+    params: SqlParams,
+    requestId?: string,
+  ): Promise<PackedResult> {
     checkLasting(info);
-    const data = sender.encode(["statement", info.sql, params, this.#state()]);
+    const body = ["statement", info.sql, params, this.#state()] as const;
     this.#pragmas.toggled.delete("defer_foreign_keys");
-    await this.#deps.beforeWrite(write);
-    const timeoutMs = waitMs > this.#defaultWaitMs ? waitMs + commitTimeoutMs : write.timeoutMs;
-    const receipt = await sender.send<[PackedResult]>(data, { ...write, timeoutMs }, { waitMs });
-    return receipt.result[0];
+    return (await this.#send<[PackedResult]>(body, requestId))[0];
   }
 
-  async #control(control: Control): Promise<PackedResult> {
+  async #send<T>(body: CommandBody, requestId: string | undefined): Promise<T> {
+    const { sender, commitTimeoutMs } = this.#deps;
+    const write = this.#writeOptions(requestId);
+    const waitMs = this.#pragmas.busyMs;
+    const data = sender.encode(body);
+    await this.#deps.beforeWrite(write);
+    const timeoutMs = waitMs > this.#defaultWaitMs ? waitMs + commitTimeoutMs : write.timeoutMs;
+    return (await sender.send<T>(data, { ...write, timeoutMs }, { waitMs })).result;
+  }
+
+  #writeOptions(requestId: string | undefined): CommandOptions {
+    const { write = {} } = this.#options;
+    return requestId === undefined ? write : { ...write, requestId };
+  }
+
+  #batchDeps(requestId: string | undefined): BatchDeps {
+    return {
+      hasRequestId: this.#writeOptions(requestId).requestId !== undefined,
+      state: () => this.#state(),
+      rewriteRead: (info) => this.#pragmas.showIn(hideInternal(info)),
+      send: (body) => this.#send(body, requestId),
+      begin: () => this.#begin("immediate", true, requestId),
+      execute: (sql, params) => this.#execute(sql, params),
+      commit: async (result) => (await this.#commit(result, requestId)).result,
+    };
+  }
+
+  async #control(control: Control, requestId?: string): Promise<PackedResult> {
     if (control.kind === "pragma") return this.#pragma(control.pragma);
     if (control.kind === "begin") await this.#begin(control.mode);
     else if ("name" in control) await this.#savepoint(control.kind, control.name);
-    else if (control.kind === "commit") await this.#commit(undefined);
+    else if (control.kind === "commit") await this.#commit(undefined, requestId);
     else if (this.#open === undefined && !this.#hasFailedCommit)
       throw misuse("cannot rollback - no transaction is active");
     else this.#end();
     return NO_RESULT;
   }
 
-  async #begin(mode: TransactionMode, mayBeDuplicate = false): Promise<boolean> {
-    if (this.#open !== undefined) throw misuse("cannot start a transaction within a transaction");
+  async #begin(
+    mode: TransactionMode,
+    mayBeDuplicate = false,
+    requestId?: string,
+  ): Promise<boolean> {
+    if (this.#open !== undefined) throw nestedTransaction();
     this.#open = { mode, savepoints: [] };
     if (mode !== "immediate" || this.#options.isReadOnly) return false;
     try {
       this.#checkWritable();
-      return await this.#lock(this.#open, mayBeDuplicate);
+      return await this.#lock(this.#open, mayBeDuplicate, requestId);
     } catch (error) {
       this.#end();
       throw error;
@@ -207,8 +264,8 @@ export class ReplicatedConnection implements TransactionConnection {
   }
 
   /** @returns true if the connection's request id has been applied */
-  async #lock(open: OpenTransaction, mayBeDuplicate = false): Promise<boolean> {
-    const leader = new LeaderTransaction(this.#deps, this.#options.write ?? {});
+  async #lock(open: OpenTransaction, mayBeDuplicate = false, requestId?: string): Promise<boolean> {
+    const leader = new LeaderTransaction(this.#deps, this.#writeOptions(requestId));
     open.leader = leader;
     try {
       const { commandIndex, isDuplicate } = await leader.begin(this.#state(), this.#pragmas.busyMs);
@@ -231,12 +288,12 @@ export class ReplicatedConnection implements TransactionConnection {
     }
   }
 
-  async #commit(result: unknown): Promise<Committed> {
+  async #commit(result: unknown, requestId?: string): Promise<Committed> {
     const open = this.#open;
     if (open === undefined) throw misuse("cannot commit - no transaction is active");
     try {
       if (open.failure !== undefined) throw open.failure;
-      const receipt = await open.leader?.commit(result);
+      const receipt = await open.leader?.commit(result, this.#writeOptions(requestId));
       const position = open.snapshot?.position ?? NO_POSITION;
       this.#end();
       return receipt ?? { ...position, durability: "local", replayed: false, result };
@@ -295,6 +352,11 @@ export class ReplicatedConnection implements TransactionConnection {
   }
 }
 
+function toResult(packed: PackedResult): ConnectionResult {
+  const [changes, rowid, , rows = []] = packed;
+  return { columns: columnsOf(packed), rows, changes, lastInsertRowid: BigInt(rowid) };
+}
+
 function columnsOf([, , names = [], , types]: PackedResult): Column[] {
   return names.map((name, at) => ({ name, declaredType: types?.[at] ?? null }));
 }
@@ -304,6 +366,10 @@ function toSqliteError(error: unknown): unknown {
   if (!(error instanceof ReplicationError)) return error;
   if (error.details.verdict === LOCKED) return new SqliteError("SQLITE_BUSY", error.message);
   return fromRejection(error);
+}
+
+function nestedTransaction(): SqliteError {
+  return misuse("cannot start a transaction within a transaction");
 }
 
 function misuse(message: string): SqliteError {

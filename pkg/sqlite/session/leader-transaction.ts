@@ -91,10 +91,10 @@ export class LeaderTransaction {
   }
 
   /** The request id lets a new leader report a commit whose response was lost. */
-  async commit(result: unknown): Promise<Committed> {
+  async commit(result: unknown, options: CommandOptions): Promise<Committed> {
     const { sender } = this.#deps;
     const data = sender.encode(["commit", result]);
-    const receipt = await sender.send(data, this.#options, { transaction: this.#id });
+    const receipt = await sender.send(data, options, { transaction: this.#id });
     if (!receipt.replayed) this.#id = "";
     return receipt;
   }

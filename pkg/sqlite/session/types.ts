@@ -57,3 +57,25 @@ export interface TransactionConnection extends SqlConnection {
   /** @param result - what a retry with the same request id receives */
   commit(result?: unknown): Promise<Committed>;
 }
+
+export interface BatchStatement {
+  readonly sql: string;
+  readonly params?: SqlParams | undefined;
+}
+
+export interface BatchResult {
+  readonly results: readonly ConnectionResult[];
+  /** The error of the statement after the last result, or of the commit. Nothing was written. */
+  readonly error?: Error;
+}
+
+/** The connection of a remote client, whose requests a proxy may repeat. */
+export interface ListenerConnection extends TransactionConnection {
+  /** @param requestId - identifies a write outside a transaction, or a COMMIT */
+  execute(sql: string, params?: SqlParams, requestId?: string): Promise<ConnectionResult>;
+  /**
+   * Runs the statements as one immediate transaction, which the first error rolls back. Rejects if
+   * that transaction cannot begin, or its outcome is unknown.
+   */
+  batch(statements: readonly BatchStatement[], requestId?: string): Promise<BatchResult>;
+}

@@ -6,7 +6,16 @@ import { ReplicationError } from "../../replication/errors.js";
 import type { Entry } from "../../replication/ports/index.js";
 import type { Clock, Random } from "../../runtime/index.js";
 import { type DecodedEntry, decodeEntry } from "../../state-machine/decode-entry.js";
-import { decodeCommand, narrowed, SEED_BYTES, type SqliteCommand } from "../command.js";
+import { type Batch, ROLLED_BACK } from "../batch.js";
+import {
+  type CommandBody,
+  decodeCommand,
+  encodeCommand,
+  HEADER_BYTES,
+  narrowed,
+  SEED_BYTES,
+  type SqliteCommand,
+} from "../command.js";
 import { invalid, type Rejection, sqliteCodeOf, toRejection } from "../errors.js";
 import {
   type ConnectionState,
@@ -35,6 +44,7 @@ import { checkDeclared, isPlainWrite, runCommand } from "./commands.js";
 import { checkResultSize, type Session } from "./executor.js";
 import { isVacuum, tryVacuum } from "./maintenance.js";
 import { Recording, replay, transactionTooLarge } from "./recording.js";
+import { FailedBatch, isPlainBatch, runBatch } from "./run-batch.js";
 import { splitTranscript } from "./transcript-parts.js";
 
 /** The other kinds contain no SQL of the application. */
@@ -210,7 +220,7 @@ export class Speculation {
   /** A function must not run twice, which a failed commit earlier in its group would cause. */
   #canFollow(command: SqliteCommand | undefined): boolean {
     if (command?.body[0] === "call") return !this.#hasDeferredKeys;
-    return command !== undefined && isPlainWrite(command.body);
+    return command !== undefined && changesOnlyRows(command.body);
   }
 
   #hold(group: readonly Executed[]): void {
@@ -228,17 +238,25 @@ export class Speculation {
     const { executor } = this.#applier;
     const { entry, command, base } = proposal;
     const { body } = command;
-    const recording = body[0] === "call" ? this.#newRecording() : undefined;
-    const isAlone = recording === undefined && !isPlainWrite(body);
+    const batch = batchOf(body);
+    const recording = body[0] === "call" || batch ? this.#newRecording(batch?.state) : undefined;
+    const isAlone = body[0] !== "call" && !changesOnlyRows(body);
     try {
+      if (batch && recording) {
+        const run = (): Executed => this.#batch(proposal, batch, recording);
+        return isAlone ? run() : executor.atomically(run);
+      }
       if (body[0] === "commit") return this.#commit(proposal, body[1]);
       if (recording) return executor.atomically(() => this.#call(proposal, recording));
       if (isAlone) return this.#run(proposal, true);
       return executor.atomically(() => this.#run(proposal, false));
     } catch (thrown) {
       this.#parts = [];
-      const { code, message } = this.#toFailure(thrown);
+      const failure = thrown instanceof FailedBatch ? thrown : this.#toFailure(thrown);
       if (isAlone || recording?.isIsolated) this.discard();
+      const rolledBack = failure instanceof FailedBatch && toRolledBack(proposal, failure);
+      if (rolledBack) return { entry: rolledBack };
+      const { code, message } = failure instanceof FailedBatch ? transactionTooLarge() : failure;
       const error = { code, message: message.slice(0, ERROR_CHARS_MAX) };
       return noEffect(entry, { index: entry.index, base, error }, command);
     }
@@ -280,6 +298,15 @@ export class Speculation {
     this.#transaction = undefined;
     this.#applier.executor.session = shared;
     return this.#succeed(proposal, stringify(result), recording);
+  }
+
+  #batch(proposal: Proposal, batch: Batch, recording: Recording): Executed {
+    const { executor, metadata } = this.#applier;
+    checkNoUpload({ ...metadata }, proposal.decoded.timestampMs);
+    const outcome = runBatch(executor, recording, batch, proposal.timeMs);
+    // The transcript has the statements, so the logged command does not repeat them.
+    const command = withBody(proposal.command, ["commit", null]);
+    return this.#succeed({ ...proposal, command }, stringify(outcome), recording);
   }
 
   #call(proposal: Proposal, recording: Recording): Executed {
@@ -366,6 +393,35 @@ export class Speculation {
     const seed = Buffer.from(this.#random.bytes(SEED_BYTES)).toString("base64");
     return new Recording(this.#applier.executor, seed, state);
   }
+}
+
+function batchOf(body: CommandBody): Batch | undefined {
+  return body[0] === "commit" && body[2] !== ROLLED_BACK ? body[2] : undefined;
+}
+
+function changesOnlyRows(body: CommandBody): boolean {
+  const batch = batchOf(body);
+  return batch ? isPlainBatch(batch) : isPlainWrite(body);
+}
+
+function withBody({ data }: SqliteCommand, body: CommandBody): SqliteCommand {
+  return { body, data: encodeCommand(data.subarray(0, HEADER_BYTES), body), chunk: undefined };
+}
+
+/** A rejection cannot carry results, so a failed batch is logged as an empty transaction. */
+function toRolledBack(
+  { entry, command, base }: Proposal,
+  { outcome }: FailedBatch,
+): Entry | undefined {
+  const transcript = { seed: "", steps: [] };
+  const execution = {
+    index: entry.index,
+    base,
+    checksum: 0,
+    transcript,
+    result: stringify(outcome),
+  };
+  return toEntry(entry, execution, withBody(command, ["commit", null, ROLLED_BACK]).data);
 }
 
 /** @returns undefined if the entry would be too large */

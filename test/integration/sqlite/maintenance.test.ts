@@ -4,6 +4,7 @@ import Database from "better-sqlite3";
 import { expect, it } from "vitest";
 import { silentLogger } from "../../../pkg/runtime/logger.js";
 import { clusterEnvironments } from "../../harness/embedded-cluster.js";
+import { requires } from "../../harness/prerequisites.js";
 import { importReleased } from "../../harness/released.js";
 import { until } from "../../harness/until.js";
 import { open, scratchDirectory, type sqlite } from "../../support/sqlite/cluster.js";
@@ -42,7 +43,7 @@ it("VACUUM returns space on every replica, also past a reader, and keeps the row
   }
 });
 
-it("reclaims space only at a level that keeps the rowids of a full-text index", async () => {
+it("reclaims space only at a level that keeps the rowids", requires("history"), async () => {
   const from = path.join(scratchDirectory(), "app.db");
   new Database(from)
     .exec(`CREATE TABLE notes (body); INSERT INTO notes VALUES ('apple'), ('banana'), ('cherry');

@@ -1,0 +1,144 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import path from "node:path";
+import { onTestFinished } from "vitest";
+import type { AnyReplicator } from "../../../pkg/replication/client/index.js";
+import { SimNetwork, seededRandom, VirtualTime } from "../../../pkg/simulation/index.js";
+import type { SimWorld } from "../../../pkg/simulation/sim-machine.js";
+import { SimWitness } from "../../../pkg/simulation/sim-witness.js";
+import { type ModeName, sitesOf, WITNESS } from "../../../pkg/simulation/topology.js";
+import { commandHeader, type PackedResult } from "../../../pkg/sqlite/command.js";
+import { libraryVersion } from "../../../pkg/sqlite/connection.js";
+import { Sender } from "../../../pkg/sqlite/sender.js";
+import { ReplicatedConnection } from "../../../pkg/sqlite/session/connection.js";
+import type { ConnectionOptions } from "../../../pkg/sqlite/session/types.js";
+import type { CommandOptions } from "../../../pkg/state-machine/replicated-state-machine.js";
+import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
+import { SQLITE_KIND } from "../../../pkg/wiring/kinds/sqlite.js";
+import type { StateKind } from "../../../pkg/wiring/kinds/state-kind.js";
+import { configOf, SimNode } from "../../support/sim-node.js";
+import { SimWriter } from "./sim-writer.js";
+
+await preloadModes(SQLITE_KIND);
+
+interface Options {
+  readonly seed?: number;
+  readonly kind?: StateKind;
+  readonly settings?: Record<string, string>;
+}
+
+export class SqliteMember extends SimNode {
+  replicator!: AnyReplicator;
+  writer!: SimWriter;
+  readonly events: string[] = [];
+  #sender!: Sender;
+
+  constructor(
+    name: string,
+    world: SimWorld,
+    readonly file: string,
+    readonly options: Options,
+  ) {
+    super(name, world);
+  }
+
+  start(): Promise<void> {
+    const { kind = SQLITE_KIND, settings } = this.options;
+    const system = this.spawn();
+    const env = { NORNICDB_DATA_DIR: "/data", NORNICDB_CLUSTER_THREADS: "single", ...settings };
+    this.writer = new SimWriter(this.file, system);
+    const log = (_level: string, event: string) => void this.events.push(event);
+    const options = { kind, log, gatePort: this.writer.gatePort };
+    this.replicator = this.open(configOf(env), this.writer, options);
+    const header = commandHeader(system.random.bytes(16), libraryVersion());
+    this.#sender = new Sender(this.replicator, header);
+    return this.replicator.start();
+  }
+
+  kill(): void {
+    this.crash("kill");
+    this.writer.close();
+  }
+
+  /** Like `batch` of a database handle, with the statements of a script. */
+  execute(script: string, options?: CommandOptions) {
+    const data = this.#sender.encode(["sql", script.split(";").map((sql) => [sql, []])]);
+    return this.#sender.send<PackedResult[]>(data, options);
+  }
+
+  connect(options: ConnectionOptions = {}): ReplicatedConnection {
+    const { replicator, writer } = this;
+    return new ReplicatedConnection(
+      {
+        ...writer.system,
+        replicator,
+        sender: this.#sender,
+        commitTimeoutMs: 5_000,
+        withReaders: (level, read) => replicator.read(level).then(() => read(writer.readers)),
+        beforeWrite: async () => {},
+      },
+      options,
+    );
+  }
+}
+
+/** SQLite nodes with simulated time, network and logs. */
+export class SqliteCluster {
+  readonly time = new VirtualTime();
+  readonly world: SimWorld;
+  readonly members: SqliteMember[];
+  readonly #directory = mkdtempSync(path.join(tmpdir(), "sqlite-simulation-"));
+
+  private constructor(mode: ModeName, options: Options) {
+    const { time } = this;
+    const random = seededRandom(options.seed ?? 1);
+    const defaults = { delayMsMin: 1, delayMsMax: 3 };
+    const network = new SimNetwork({ time, random: random.fork("network"), defaults });
+    this.world = { time, random, network };
+    this.members = [...sitesOf(mode, "sync")[0].machines].map(([name, own]) => {
+      const file = path.join(this.#directory, name, "main.db");
+      const settings = { ...own, ...options.settings };
+      return new SqliteMember(name, this.world, file, { ...options, settings });
+    });
+  }
+
+  static async start(mode: ModeName, schema: string, options: Options = {}) {
+    const cluster = new SqliteCluster(mode, options);
+    onTestFinished(() => cluster.destroy());
+    if (mode === "ha_standby") await cluster.run(new SimWitness(WITNESS, cluster.world).start());
+    await cluster.run(Promise.all(cluster.members.map((member) => member.start())));
+    await cluster.time.advance(3_000);
+    await cluster.run(cluster.members[0].execute(schema));
+    return cluster;
+  }
+
+  get leader(): SqliteMember {
+    return this.members.find((one) => one.system && one.replicator.isLeader()) as SqliteMember;
+  }
+
+  /** The only node of a standalone cluster is returned too. */
+  get follower(): SqliteMember {
+    return this.members.find((one) => one.system && one !== this.leader) ?? this.leader;
+  }
+
+  run<T>(promise: Promise<T>): Promise<T> {
+    return this.time.run(promise, { ticksMax: 1_000_000 });
+  }
+
+  async rows(sql: string) {
+    return (await this.run(this.follower.connect().execute(sql))).rows;
+  }
+
+  isolate({ name }: SqliteMember, cut: boolean): void {
+    for (const other of [...this.members.map((one) => one.name), WITNESS]) {
+      if (other === name) continue;
+      this.world.network.setLink(name, other, { cut });
+      this.world.network.setLink(other, name, { cut });
+    }
+  }
+
+  destroy(): void {
+    for (const member of this.members.splice(0)) member.kill();
+    rmSync(this.#directory, { recursive: true, force: true });
+  }
+}
