@@ -11,12 +11,14 @@
  * - `BENCH_TIMEOUT_SECONDS`: the time limit of each engine (900)
  * - `BENCH_KEEP`: a directory that keeps the loaded stores for the next run
  */
+
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { buildReleased } from "../harness/released.js";
+import { PREVIOUS_RELEASE } from "../harness/released-files.js";
 import { PEOPLE_MIN, relationshipCount } from "./support/query-dataset.js";
 import { type EngineSpec, findPeer, PEER_PACKAGES, type Peer } from "./support/query-engines.js";
 import type { Job, Measurement } from "./support/query-process.js";
@@ -32,7 +34,7 @@ const VARIANTS = [
   { name: "warm", warmsUp: true },
   { name: "warm+writes", warmsUp: true, writesPerSecond: 200 },
 ];
-const BASELINE = "12f5ee3";
+const BASELINE = PREVIOUS_RELEASE;
 /** Benchmarks run from `dist/bench/test/bench`. */
 const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
 const PROGRAM = fileURLToPath(new URL("./support/query-process.js", import.meta.url));
@@ -61,7 +63,7 @@ async function selectEngines(): Promise<EngineSpec[]> {
   );
   if (ENGINES.test(BASELINE)) {
     const program = await buildReleased(BASELINE, ROOT);
-    const module = new URL("../../pkg/index.js", pathToFileURL(program)).href;
+    const module = new URL("../../lib/index.js", pathToFileURL(program)).href;
     engines.push({ name: BASELINE, kind: "library", module });
   }
   for (const peer of (Object.keys(PEER_PACKAGES) as Peer[]).filter((name) => ENGINES.test(name))) {

@@ -1,4 +1,4 @@
-/** openSqlite against dqlite, release 0.4.0, the key-value example and plain better-sqlite3. */
+/** openSqlite against dqlite, the previous release, the key-value example and plain better-sqlite3. */
 
 import { type ChildProcess, fork, spawnSync } from "node:child_process";
 import { once } from "node:events";
@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { loopbackAddresses, nodeEnvironment } from "../../cmd/testing/launcher/index.js";
 import { buildReleased } from "../harness/released.js";
+import { PREVIOUS_RELEASE } from "../harness/released-files.js";
 import { interleave, type Measured } from "./support/closed-loop.js";
 import { spawnMember, startMembers } from "./support/members.js";
 import { printTable, saveResults } from "./support/report.js";
@@ -16,11 +17,11 @@ const VOTERS = ["a", "b", "c"];
 const CASES: Readonly<Record<string, readonly string[]>> = {
   "openSqlite write, 64": [
     "dqlite write, 64",
-    "0.4.0 write, 64",
+    "previous write, 64",
     "key-value write, 64",
     "plain write, synchronous=FULL",
   ],
-  "openSqlite write, 1": ["dqlite write, 1", "0.4.0 write, 1"],
+  "openSqlite write, 1": ["dqlite write, 1", "previous write, 1"],
   "openSqlite transaction, 1": ["dqlite transaction, 1"],
   "openSqlite read, ONE": ["plain read"],
   "openSqlite read, LEADER": ["plain read"],
@@ -39,8 +40,8 @@ async function request<T>(node: ChildProcess, name: string): Promise<T> {
 
 async function startCluster(home: string, kind: string): Promise<Subject> {
   const lib =
-    kind === "0.4.0"
-      ? path.join(await buildReleased("37652fb", process.cwd()), "../../../lib")
+    kind === "previous"
+      ? path.join(await buildReleased(PREVIOUS_RELEASE, process.cwd()), "../../../lib")
       : "dist/lib";
   const addresses = await loopbackAddresses(VOTERS);
   const nodes = VOTERS.map((id) =>

@@ -5,6 +5,7 @@ import { fileURLToPath } from "node:url";
 import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
 import { PostgresProcess } from "../harness/peers/postgres-process.js";
 import { buildReleased } from "../harness/released.js";
+import { PREVIOUS_RELEASE } from "../harness/released-files.js";
 import {
   benchCluster,
   cpuSeconds,
@@ -25,7 +26,8 @@ import {
   type Workload,
 } from "./support/statement-workloads.js";
 
-const BASELINE = "20ce6cc";
+const BASELINE = PREVIOUS_RELEASE;
+const CPU_RATIO_MAX = 1.1;
 const ROUNDS = 3;
 const IDS = ["n1", "n2", "n3"];
 /** Benchmarks run from `dist/bench/test/bench`. */
@@ -59,8 +61,6 @@ interface Cost {
 
 interface Case {
   readonly name: string;
-  /** The highest permitted ratio of this build's CPU time to the baseline's. */
-  readonly limit: number;
   /** This build, the baseline, and PostgreSQL if it can run the workload. */
   readonly subjects: readonly Subject[];
 }
@@ -90,7 +90,7 @@ function print(cells: readonly string[]): void {
 }
 
 /** Alternates the subjects, so that noise affects all alike, and prints their medians. */
-async function compare({ name, limit, subjects }: Case): Promise<void> {
+async function compare({ name, subjects }: Case): Promise<void> {
   if (!FILTER.test(name)) return;
   for (const { workload } of subjects) await workload(STATEMENTS);
   const costs: Cost[][] = subjects.map(() => []);
@@ -106,8 +106,8 @@ async function compare({ name, limit, subjects }: Case): Promise<void> {
     name,
     ...[cpu, baselineCpu].map((micros) => micros.toFixed(0)),
     ratio.toFixed(2),
-    limit.toFixed(2),
-    ratio <= limit ? "met" : "MISSED",
+    CPU_RATIO_MAX.toFixed(2),
+    ratio <= CPU_RATIO_MAX ? "met" : "MISSED",
     ...rates.map((perSecond) => perSecond.toFixed(0)),
     ...(postgresRate === undefined ? [] : [(rate / postgresRate).toFixed(2)]),
   ]);
@@ -157,7 +157,7 @@ async function compareOneNode(
         servers,
         workload: sqlWorkload(directory, port, kind, protocol),
       }));
-      await compare({ name: `SQL ${kind}, ${protocol}`, limit: 1.1, subjects });
+      await compare({ name: `SQL ${kind}, ${protocol}`, subjects });
     }
   if (!FILTER.test("Bolt reads") && !FILTER.test("Bolt writes")) return;
   for (const { server } of nodes) await loadGraph(server.listening.bolt as string);
@@ -166,7 +166,7 @@ async function compareOneNode(
       servers: [server],
       workload: boltWorkload(server.listening.bolt as string, kind),
     }));
-    await compare({ name: `Bolt ${kind}`, limit: 1.1, subjects });
+    await compare({ name: `Bolt ${kind}`, subjects });
   }
 }
 
@@ -202,7 +202,7 @@ async function compareRaft(
   const subjectsOf = (workload: (leader: () => Promise<Server>) => Workload): Subject[] =>
     clusters.map(({ servers, leader }) => ({ servers, leader, workload: workload(leader) }));
   const http = subjectsOf((leader) => httpWorkload(async () => (await leader()).url));
-  await compare({ name, limit: 1.1, subjects: http });
+  await compare({ name, subjects: http });
   if (kinds.length === 0) return;
   const boltUrl = ({ listening }: Server): string => listening.bolt as string;
   for (const { leader } of clusters) await loadGraph(boltUrl(await leader()));
@@ -210,7 +210,7 @@ async function compareRaft(
     const subjects = subjectsOf((leader) =>
       executeQueryWorkload(() => leader().then(boltUrl), kind),
     );
-    await compare({ name: managedName(kind), limit: 0.6, subjects });
+    await compare({ name: managedName(kind), subjects });
   }
 }
 

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, it } from "vitest";
 import type { Graph, ImportOptions, ImportSource } from "../../pkg/api/index.js";
 import { openGraph } from "../harness/library.js";
 import { importReleased } from "../harness/released.js";
-import { RELEASES } from "../harness/released-files.js";
+import { PREVIOUS_RELEASE } from "../harness/released-files.js";
 import { graphContent } from "../support/graph-content.js";
 import { type SeededRandom, seededRandom } from "../support/index.js";
 import { partsOf, scaled } from "../support/lane-sampling.js";
@@ -22,7 +22,7 @@ let current: Graph;
 let previous: Graph;
 
 beforeAll(async () => {
-  const released = await importReleased<{ openGraph: typeof openGraph }>(RELEASES.at(-1)!, "index");
+  const released = await importReleased<{ openGraph: typeof openGraph }>(PREVIOUS_RELEASE, "index");
   const settings = { "cluster.threads": "single" } as const;
   previous = await released.openGraph({ settings });
   current = await openGraph({ settings });
@@ -91,36 +91,8 @@ interface Difference {
   readonly isRetyped: boolean;
 }
 
-/** The label or type, the name and the type of each property. */
-const typesIn = (content: readonly string[]): readonly string[] =>
-  content.flatMap((text) => {
-    const [owner, properties] = JSON.parse(text) as [unknown, string[][]];
-    return properties.map(([name, type]) => `${owner}.${name} ${type}`);
-  });
-
-function changesType(before: readonly string[], after: readonly string[]): boolean {
-  const stored = typesIn(before);
-  return typesIn(after).some(
-    (one) => !stored.includes(one) && stored.some((old) => old.startsWith(`${one.split(" ")[0]} `)),
-  );
-}
-
 /** Each has a line in the upgrade notes. Empty this list after a release. */
-const INTENDED: Readonly<Record<string, (difference: Difference) => boolean>> = {
-  "a column is read as its stored type": ({ before, old, now, isRetyped }) =>
-    changesType(before, old.content) ||
-    (isRetyped && before.length > 0 && !changesType(before, now.content)),
-  "a stored type resolves or precedes another error": ({ before, old, now }) =>
-    before.length > 0 &&
-    old.error !== "" &&
-    (/is ambiguous\n|exists with other content/.test(old.error) || /does not fit/.test(now.error)),
-  "a column of null markers is null": ({ old }) =>
-    typesIn(old.content).some((one) => /\.count STRING/.test(one)),
-  "a quantity is a number": ({ old }) =>
-    typesIn(old.content).some((one) => /\.(price|conversion_rate) STRING/.test(one)),
-  "the key of another label does not match rows without a key": ({ old, now, options }) =>
-    options.key?.join() === "P:id" && /has no key that shows/.test(old.error + now.error),
-};
+const INTENDED: Readonly<Record<string, (difference: Difference) => boolean>> = {};
 
 async function clear(): Promise<void> {
   for (const graph of [previous, current]) await graph.query("MATCH (n) DETACH DELETE n");

@@ -7,7 +7,7 @@ import { seededRandom } from "../../pkg/simulation/index.js";
 import { openGraph } from "../harness/library.js";
 import { requires } from "../harness/prerequisites.js";
 import { importReleased } from "../harness/released.js";
-import { RELEASES, type Release } from "../harness/released-files.js";
+import { PREVIOUS_RELEASE, type Release } from "../harness/released-files.js";
 import { SAMPLE_STATEMENTS } from "../support/cypher/work.js";
 import { judge, type Outcome, play, QUERIES_PER_SEED } from "../support/cypher-reference/check.js";
 import { Workload } from "../support/cypher-reference/cliffs/workload.js";
@@ -23,7 +23,6 @@ import {
 } from "../support/cypher-reference/scenario.js";
 import { scaled } from "../support/lane-sampling.js";
 
-const PREVIOUS = RELEASES.at(-1)!;
 const FIRST_SEED = Number(process.env.CYPHER_SEED ?? 1);
 const SEEDS = Number(process.env.CYPHER_QUERIES ?? scaled(200, 20_000)) / QUERIES_PER_SEED;
 const WORKLOAD = {
@@ -39,16 +38,10 @@ const TIMEOUT_MS = 3_600_000;
 /** The outcomes of a release that were changed on purpose. Each has a line in the upgrade notes. */
 const CORRECTIONS: Partial<
   Record<Release, Record<string, (text: string, old: Outcome) => boolean>>
-> = {
-  "37652fb": {
-    "an aggregate with <> between relationships": (text, old) =>
-      typeof old !== "string" && /hop\d <> hop\d.*(count|min|max|sum|avg|collect)\(/s.test(text),
-    "an error on a row that is not needed": (_, old) => String(old).includes("division by zero"),
-  },
-};
+> = {};
 
 async function openBoth(): Promise<[current: Graph, previous: Graph]> {
-  const released = await importReleased<{ openGraph: typeof openGraph }>(PREVIOUS, "index");
+  const released = await importReleased<{ openGraph: typeof openGraph }>(PREVIOUS_RELEASE, "index");
   const options = { settings: { "cluster.threads": "single" } } as const;
   const graphs = await Promise.all([openGraph(options), released.openGraph(options)]);
   for (const graph of graphs) onTestFinished(() => graph.close());
@@ -86,7 +79,7 @@ function compare(
   }
   if (typeof old !== "string" && !judge(old, statement)) return { kind: "same result" };
   const [name] =
-    Object.entries(CORRECTIONS[PREVIOUS] ?? {}).find(([, applies]) =>
+    Object.entries(CORRECTIONS[PREVIOUS_RELEASE] ?? {}).find(([, applies]) =>
       applies(statement.text, old),
     ) ?? [];
   return { kind: `corrected: ${name ?? "without an upgrade note"}`, isBug: name === undefined };
@@ -107,7 +100,7 @@ async function takesMoreCpu(text: string, graphs: readonly Graph[]): Promise<boo
   return true;
 }
 
-describe(`compared with ${PREVIOUS}`, requires("history"), () => {
+describe(`compared with ${PREVIOUS_RELEASE}`, requires("history"), () => {
   it("generated statements have the same results and errors", { timeout: TIMEOUT_MS }, async () => {
     const [current, previous] = await openBoth();
     const counts: Record<string, number> = {};
@@ -121,7 +114,9 @@ describe(`compared with ${PREVIOUS}`, requires("history"), () => {
         else if (statement.kind !== "audit") counts[kind] = (counts[kind] ?? 0) + 1;
       }
     }
-    process.stdout.write(`Statements compared with ${PREVIOUS}: ${JSON.stringify(counts)}\n`);
+    process.stdout.write(
+      `Statements compared with ${PREVIOUS_RELEASE}: ${JSON.stringify(counts)}\n`,
+    );
     if (bugs.length > 0) expect.fail(bugs.join("\n\n"));
     expect(counts["same error"]).toBeGreaterThan(0);
   });

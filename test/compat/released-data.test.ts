@@ -6,7 +6,13 @@ import type { Transaction } from "../../pkg/api/sqlite.js";
 import { httpRequest } from "../harness/http-request.js";
 import { openStateMachine } from "../harness/library.js";
 import { NORNICCTL, startNornicd } from "../harness/nornicd.js";
-import { releasedFile, releasedJson, unpackReleased } from "../harness/released-files.js";
+import {
+  RELEASE_LEVELS,
+  releasedFile,
+  releasedJson,
+  releasesFrom,
+  unpackReleased,
+} from "../harness/released-files.js";
 import { runNode } from "../harness/run-program.js";
 import { until } from "../harness/until.js";
 import { open } from "../support/sqlite/cluster.js";
@@ -28,6 +34,15 @@ async function start(dataDir: string, environment: Record<string, string> = {}):
   return node.url;
 }
 
+/** @returns the new data directory */
+async function restore(backup: string, environment: Record<string, string> = {}): Promise<string> {
+  const dataDir = newDirectory();
+  const args = ["restore", "--from", `file://${backup}`, "--data-dir", dataDir];
+  const { code, err } = await runNode([NORNICCTL, ...args], environment);
+  expect(code, err).toBe(0);
+  return dataDir;
+}
+
 async function expectGraphAndViewer(dataDir: string): Promise<void> {
   const url = await start(dataDir, { NORNICDB_AUTH: "admin:fixture-admin" });
   const run = (statement: string, password = "fixture-viewer") =>
@@ -42,7 +57,7 @@ async function expectGraphAndViewer(dataDir: string): Promise<void> {
   expect((await run(SUMMARY, "another-password")).status).toBe(401);
 }
 
-describe.each(["20ce6cc", "37652fb"] as const)("data written by %s opens intact", (release) => {
+describe.each(releasesFrom("20ce6cc"))("data written by %s opens intact", (release) => {
   const unpack = (name: string) => unpackReleased(release, name, newDirectory());
 
   it("an export", async () => {
@@ -58,13 +73,8 @@ describe.each(["20ce6cc", "37652fb"] as const)("data written by %s opens intact"
   it("a store with a user", () => expectGraphAndViewer(unpack("users")));
 
   it("an encrypted continuous backup", async () => {
-    const dataDir = newDirectory();
-    const { code, err } = await runNode(
-      [NORNICCTL, "restore", "--from", `file://${unpack("backup")}`, "--data-dir", dataDir],
-      { NORNICDB_BACKUP_ENCRYPTION_KEY: Buffer.alloc(32, 7).toString("base64") },
-    );
-    expect(code, err).toBe(0);
-    await expectGraphAndViewer(dataDir);
+    const environment = { NORNICDB_BACKUP_ENCRYPTION_KEY: Buffer.alloc(32, 7).toString("base64") };
+    await expectGraphAndViewer(await restore(unpack("backup"), environment));
   });
 
   it("a defined state machine, with the request ids of its snapshot and of its log", async () => {
@@ -86,8 +96,9 @@ describe.each(["20ce6cc", "37652fb"] as const)("data written by %s opens intact"
   });
 });
 
-describe("an application's data written by 37652fb opens intact", () => {
-  const unpack = (name: string) => unpackReleased("37652fb", name, newDirectory());
+describe.each(releasesFrom("37652fb"))("an application's data of %s opens intact", (release) => {
+  const level = RELEASE_LEVELS[release];
+  const unpack = (name: string) => unpackReleased(release, name, newDirectory());
 
   async function expectNotes(dataDir: string): Promise<void> {
     const hit = (tx: Transaction, { id }: { id: number }) =>
@@ -95,31 +106,20 @@ describe("an application's data written by 37652fb opens intact", () => {
     const migrations = ["ALTER TABLE notes ADD COLUMN hits INTEGER NOT NULL DEFAULT 0"];
     const db = await open({ dataDir, version: 1, migrations, transactions: { hit } });
     expect(await db.query("SELECT * FROM notes ORDER BY id")).toEqual(
-      releasedJson("37652fb", "sqlite"),
+      releasedJson(release, "sqlite"),
     );
     const retry = db.execute("INSERT INTO notes (body) VALUES (?)", ["note 7"], {
       requestId: "r7",
     });
     expect(await retry).toMatchObject({ lastInsertRowid: 9, replayed: true });
     expect(await db.transaction("hit", { id: 1 })).toMatchObject({ result: 11 });
-    expect(await db.replicator.order("upgrade status", {})).toMatchObject({ level: 8 });
+    expect(await db.replicator.order("upgrade status", {})).toMatchObject({ level });
   }
 
   it("a SQLite database", () => expectNotes(unpack("sqlite")));
 
   it("the continuous backup of a SQLite database", async () => {
-    const dataDir = newDirectory();
-    const from = `file://${unpack("sqlite-backup")}`;
-    const { code, err } = await runNode([
-      NORNICCTL,
-      "restore",
-      "--from",
-      from,
-      "--data-dir",
-      dataDir,
-    ]);
-    expect(code, err).toBe(0);
-    await expectNotes(dataDir);
+    await expectNotes(await restore(unpack("sqlite-backup")));
   });
 
   it("a defined state machine at version 2", async () => {
@@ -137,6 +137,26 @@ describe("an application's data written by 37652fb opens intact", () => {
     const node = await openStateMachine(definition, { dataDir: unpack("state-machine-v2") });
     onTestFinished(() => node.close());
     expect(await node.read(({ sum }) => sum)).toBe(120);
-    expect(await node.replicator.order("upgrade status", {})).toMatchObject({ level: 8 });
+    expect(await node.replicator.order("upgrade status", {})).toMatchObject({ level });
+  });
+});
+
+describe.each(releasesFrom("689cf09"))("SQLite transactions of %s are intact", (release) => {
+  const unpack = (name: string) => unpackReleased(release, name, newDirectory());
+
+  async function expectLists(dataDir: string): Promise<void> {
+    const db = await open({ dataDir });
+    const retry = db.transaction((tx) => tx.execute("DELETE FROM items"), { requestId: "t4" });
+    expect(await retry).toMatchObject({ result: 40, replayed: true });
+    expect({
+      lists: await db.query("SELECT * FROM lists ORDER BY id"),
+      items: await db.query("SELECT * FROM items ORDER BY id"),
+    }).toEqual(releasedJson(release, "transactions"));
+  }
+
+  it("in a data directory", () => expectLists(unpack("transactions")));
+
+  it("after a restore that replays every entry", async () => {
+    await expectLists(await restore(unpack("transactions-backup")));
   });
 });

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, expect, it } from "vitest";
 import { ROOT } from "../harness/nornicd.js";
-import { unpackReleased } from "../harness/released-files.js";
+import { releasesFrom, unpackReleased } from "../harness/released-files.js";
 import { findTypeBreaks } from "../support/type-breaks.js";
 
 const ENTRY_POINTS = [
@@ -16,12 +16,10 @@ const ENTRY_POINTS = [
 const folder = mkdtempSync(path.join(tmpdir(), "released-types-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-it.each([
-  ["20ce6cc", ENTRY_POINTS],
-  ["37652fb", [...ENTRY_POINTS, "pkg/api/sqlite"]],
-] as const)(
+it.each(releasesFrom("20ce6cc"))(
   "a program that compiles against the declarations of %s still compiles",
-  (release, entries) => {
+  (release) => {
+    const entries = release === "20ce6cc" ? ENTRY_POINTS : [...ENTRY_POINTS, "pkg/api/sqlite"];
     const root = unpackReleased(release, "types", path.join(folder, release));
     writeFileSync(path.join(root, "package.json"), '{"type": "module"}');
     symlinkSync(path.join(ROOT, "node_modules"), path.join(root, "node_modules"));

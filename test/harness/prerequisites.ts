@@ -12,6 +12,7 @@ import path from "node:path";
 import type { TestContext, TestOptions } from "vitest";
 import { ROOT } from "./nornicd.js";
 import { postgresProgram } from "./peers/postgres-process.js";
+import { RELEASES } from "./released-files.js";
 
 /** The openCypher TCK is a third-party suite and is not part of the repository. */
 export const TCK_DIRECTORY = process.env.TCK_DIR ?? path.resolve(ROOT, "../shared/tck");
@@ -91,12 +92,8 @@ const PREREQUISITES = {
       existsSync("/proc/mounts") && /^\S+ \S+ cgroup2 /m.test(readFileSync("/proc/mounts", "utf8")),
   },
   history: {
-    description:
-      "the releases cd62eb7, 12f5ee3, 20ce6cc and 37652fb in the git history (git fetch --unshallow)",
-    isMet: () =>
-      ["cd62eb7", "12f5ee3", "20ce6cc", "37652fb"].every((id) =>
-        succeeds("git", "cat-file", "-e", id),
-      ),
+    description: `the releases ${RELEASES.join(", ")} in the git history (git fetch --unshallow)`,
+    isMet: () => RELEASES.every((id) => succeeds("git", "cat-file", "-e", id)),
   },
   chinook: {
     description:

@@ -5,8 +5,24 @@ import { gunzipSync } from "node:zlib";
 import { ROOT } from "./nornicd.js";
 
 /** Commits whose stores and interfaces every later version supports. */
-export const RELEASES = ["cd62eb7", "12f5ee3", "20ce6cc", "37652fb"] as const;
+export const RELEASES = ["cd62eb7", "12f5ee3", "20ce6cc", "37652fb", "689cf09"] as const;
 export type Release = (typeof RELEASES)[number];
+
+/** The release of mixed clusters, downgrades, differential tests and benchmarks. */
+export const PREVIOUS_RELEASE = RELEASES.at(-1) as Release;
+
+/** The newest format level of each release. */
+export const RELEASE_LEVELS: Readonly<Record<Release, number>> = {
+  cd62eb7: 1,
+  "12f5ee3": 2,
+  "20ce6cc": 7,
+  "37652fb": 8,
+  "689cf09": 9,
+};
+export const PREVIOUS_LEVEL = RELEASE_LEVELS[PREVIOUS_RELEASE];
+
+export const releasesFrom = (first: Release): readonly Release[] =>
+  RELEASES.slice(RELEASES.indexOf(first));
 
 /** The releases before 0.3.0, whose stores are converted at the first start. */
 export const LAYOUT_1_RELEASES: readonly Release[] = ["cd62eb7", "12f5ee3"];
