@@ -2,19 +2,18 @@ import { type Deferred, deferred } from "../base/index.js";
 import type { AnyReplicator } from "../replication/client/index.js";
 import { lacksWrite } from "../replication/client/pending-writes.js";
 import { ReplicationError } from "../replication/errors.js";
-import {
-  READ_OPTIONS,
-  READ_RULES,
-  WRITE_OPTIONS,
-  WRITE_RULES,
-} from "../replication/options/call-options.js";
-import { OptionChecker } from "../replication/options/checker.js";
-import { BOOLEAN, OBJECT, oneOf } from "../replication/options/rules.js";
+import { READ_OPTIONS, WRITE_OPTIONS } from "../replication/options/call-options.js";
 import type { ApplyOptions, Health, ReadLevel } from "../replication/replicator.js";
 import type { Random, RuntimeDeps } from "../runtime/index.js";
 import { BaseNode, type Fence, type ReadyOptions } from "../state-machine/node-handle.js";
 import type { CommandOptions } from "../state-machine/replicated-state-machine.js";
 import { Watchers } from "../state-machine/watchers.js";
+import {
+  CONNECTION_OPTIONS,
+  checkStatements,
+  EXECUTE_OPTIONS,
+  QUERY_OPTIONS,
+} from "./arguments.js";
 import { changeCodec } from "./changes.js";
 import {
   type CommandBody,
@@ -63,15 +62,6 @@ export interface SqliteNodeDeps extends RuntimeDeps {
   readonly commitTimeoutMs: number;
   readonly random: Random;
 }
-
-const rowMode = oneOf(["object", "array"]);
-const EXECUTE_OPTIONS = new OptionChecker<ExecuteOptions>({ ...WRITE_RULES, rowMode });
-const QUERY_OPTIONS = new OptionChecker<QueryOptions>({ ...READ_RULES, rowMode });
-const CONNECTION_OPTIONS = new OptionChecker<ConnectionOptions>({
-  isReadOnly: { ...BOOLEAN, aliases: ["readOnly", "readonly"] },
-  read: OBJECT,
-  write: { ...OBJECT, resembles: /^(durability|term)$/ },
-});
 
 export type TransactionBody<T> = string | ((tx: InteractiveTransaction) => T | PromiseLike<T>);
 
@@ -192,8 +182,7 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
   ): Promise<ExecuteResult<R>[]> {
     const { rowMode, ...options } = EXECUTE_OPTIONS.check(given, this.#deps.logger);
     const asArrays = rowMode === "array";
-    if (!Array.isArray(statements)) throw invalid("batch() takes an array of { sql, params }");
-    const checked = statements.map(checkStatement);
+    const checked = checkStatements(statements);
     if (checked.length === 1) for (const [sql] of checked) checkLasting(classifyWrite(sql));
     const receipt = await this.#write<PackedResult[]>(["sql", checked], options);
     const { index, term, durability, replayed } = receipt;
@@ -361,18 +350,4 @@ export function fencedWrites(
         ? node.transaction(name, fence(TRANSACTION_OPTIONS, args ?? given))
         : node.transaction<T>(name, args, fence(WRITE_OPTIONS, given)),
   };
-}
-
-function checkStatement(statement: SqlStatement | string): readonly [string, SqlParams] {
-  if (typeof statement === "string") return [classifyWrite(statement).sql, []];
-  checkKeys(statement, ["sql", "params"]);
-  return [classifyWrite(statement.sql).sql, checkParams(statement.params)];
-}
-
-function checkKeys(object: object, keys: readonly string[]): void {
-  if (typeof object !== "object" || object === null)
-    throw invalid(`expected an object with ${keys.join(", ")}`);
-  for (const key in object) {
-    if (!keys.includes(key)) throw invalid(`${key} is not one of ${keys.join(", ")}`);
-  }
 }

@@ -73,6 +73,11 @@ export class OptionChecker<Options extends object> {
     return given as Options;
   }
 
+  /** Like `check`, but returns a plain object: a structured clone drops inherited options. */
+  copy(given: unknown, logger: Logger): Options {
+    return this.#normalize(this.check(given, logger) as Values, logger) as Options;
+  }
+
   #withoutOptions(given: unknown, logger: Logger): Options {
     const level = this.#rules.get("level")?.parse(given);
     if (level !== undefined) return { level } as Options;

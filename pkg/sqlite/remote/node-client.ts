@@ -102,7 +102,7 @@ export class NodeClient {
     if (message.kind === "status") this.status = message.status;
     else if (message.kind === "event")
       for (const listener of this.listeners) listener(message.event);
-    else {
+    else if (message.kind === "response") {
       this.#pending.get(message.id)?.resolve(message);
       this.#pending.delete(message.id);
     }

@@ -1,4 +1,9 @@
 import { once } from "../../base/once.js";
+import {
+  READ_OPTIONS,
+  WAIT_OPTIONS,
+  WRITE_OPTIONS,
+} from "../../replication/options/call-options.js";
 import type { Health } from "../../replication/replicator.js";
 import type { Logger } from "../../runtime/index.js";
 import {
@@ -9,10 +14,17 @@ import {
 } from "../../state-machine/node-handle.js";
 import type { CommandOptions } from "../../state-machine/replicated-state-machine.js";
 import { WATCH_OPTIONS } from "../../state-machine/watchers.js";
+import {
+  CONNECTION_OPTIONS,
+  checkStatements,
+  EXECUTE_OPTIONS,
+  QUERY_OPTIONS,
+} from "../arguments.js";
 import { fencedWrites, type TransactionBody } from "../database.js";
 import { runTransaction, TRANSACTION_OPTIONS } from "../session/interactive.js";
 import type { ConnectionOptions, TransactionConnection } from "../session/types.js";
 import type { InteractiveWrites, SqliteHandle, WriteReceipt } from "../types.js";
+import { checkParams, parse, stringify } from "../values.js";
 import type { NodeClient } from "./node-client.js";
 import { DATABASE, unwrap } from "./protocol.js";
 import { RemoteWatch } from "./remote-watch.js";
@@ -22,7 +34,10 @@ interface RemoteDeps extends NodeHandleDeps {
   readonly path: string;
 }
 
-/** The application's handle of a node that runs in a thread of its own. */
+/**
+ * The application's handle of a node that runs in a thread of its own. It checks arguments before it
+ * sends them, because a structured clone turns an instance of a class into a valid, different value.
+ */
 export class RemoteDatabase extends BaseNode<InteractiveWrites> implements SqliteHandle {
   readonly path: string;
   readonly #client: NodeClient;
@@ -43,14 +58,24 @@ export class RemoteDatabase extends BaseNode<InteractiveWrites> implements Sqlit
     return this.#client.status.hranaUrl ?? undefined;
   }
 
-  readonly query: SqliteHandle["query"] = (...args) =>
-    this.#client.call(DATABASE, "query", ...args);
-  readonly execute: SqliteHandle["execute"] = (...args) =>
-    this.#client.call(DATABASE, "execute", ...args);
-  readonly batch: SqliteHandle["batch"] = (...args) =>
-    this.#client.call(DATABASE, "batch", ...args);
+  readonly query: SqliteHandle["query"] = async (sql, params, given) => {
+    const options = QUERY_OPTIONS.copy(given, this.#logger);
+    return this.#client.call(DATABASE, "query", sql, checkParams(params), options);
+  };
+
+  readonly execute: SqliteHandle["execute"] = async (sql, params, given) => {
+    const options = EXECUTE_OPTIONS.copy(given, this.#logger);
+    return this.#client.call(DATABASE, "execute", sql, checkParams(params), options);
+  };
+
+  readonly batch: SqliteHandle["batch"] = async (statements, given) => {
+    const options = EXECUTE_OPTIONS.copy(given, this.#logger);
+    const checked = checkStatements(statements).map(([sql, params]) => ({ sql, params }));
+    return this.#client.call(DATABASE, "batch", checked, options);
+  };
+
   readonly watch: SqliteHandle["watch"] = (options = {}) =>
-    new RemoteWatch(this.#client, WATCH_OPTIONS.check(options, this.#logger) as typeof options);
+    new RemoteWatch(this.#client, WATCH_OPTIONS.copy(options, this.#logger) as typeof options);
 
   async transaction<T>(
     body: TransactionBody<T>,
@@ -58,13 +83,24 @@ export class RemoteDatabase extends BaseNode<InteractiveWrites> implements Sqlit
     options?: CommandOptions,
   ): Promise<WriteReceipt & { readonly result: T }> {
     if (typeof body !== "function")
-      return this.#client.call(DATABASE, "transaction", body, args, options);
+      return this.#client.call(
+        DATABASE,
+        "transaction",
+        body,
+        checkValue(args),
+        WRITE_OPTIONS.copy(options, this.#logger),
+      );
     return runTransaction(this, body, TRANSACTION_OPTIONS.check(args ?? options, this.#logger));
   }
 
   connect(options?: ConnectionOptions): TransactionConnection {
     const client = this.#client;
-    const { id, created } = client.create(DATABASE, "connect", options);
+    const { isReadOnly, read, write } = CONNECTION_OPTIONS.check(options, this.#logger);
+    const { id, created } = client.create(DATABASE, "connect", {
+      isReadOnly,
+      read: READ_OPTIONS.copy(read, this.#logger),
+      write: WRITE_OPTIONS.copy(write, this.#logger),
+    });
     let isAutocommit = true;
     const call = async <T>(method: string, ...args: unknown[]): Promise<T> => {
       const response = await client.request(id, method, args);
@@ -77,16 +113,20 @@ export class RemoteDatabase extends BaseNode<InteractiveWrites> implements Sqlit
       get isAutocommit() {
         return isAutocommit;
       },
-      execute: (sql, params) => call("execute", sql, params),
+      execute: async (sql, params) => call("execute", sql, checkParams(params)),
       describe: (sql) => call("describe", sql),
       begin: (mode) => call("begin", mode),
-      commit: (result) => call("commit", result),
+      commit: async (result) => call("commit", checkValue(result)),
       close: once(() => call("close").then(release, release)),
     };
   }
 
-  override ready(options?: ReadyOptions): Promise<void> {
-    return this.#client.call(DATABASE, "ready", options);
+  override async ready(options?: ReadyOptions): Promise<void> {
+    return this.#client.call(
+      DATABASE,
+      "ready",
+      options && WAIT_OPTIONS.copy(options, this.#logger),
+    );
   }
 
   override health(): Promise<Health> {
@@ -96,4 +136,9 @@ export class RemoteDatabase extends BaseNode<InteractiveWrites> implements Sqlit
   protected leaderWrites(fence: Fence): InteractiveWrites {
     return fencedWrites(this, fence);
   }
+}
+
+/** Returns the value as the log would store it, or throws if it cannot be replicated. */
+function checkValue(value: unknown): unknown {
+  return parse(stringify(value));
 }

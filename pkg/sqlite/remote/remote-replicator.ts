@@ -37,7 +37,8 @@ export function remoteReplicator(
   for (let from = prototype; from !== Object.prototype; from = Object.getPrototypeOf(from)) {
     for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(from))) {
       if (typeof value === "function" && name !== "constructor")
-        remote[name] = (...args: unknown[]) => client.call(REPLICATOR, name, ...args);
+        remote[name] = (...args: unknown[]) =>
+          client.call(REPLICATOR, name, ...args.map(withInherited));
     }
   }
   // The type makes a new synchronous method fail to compile until it is listed here.
@@ -60,9 +61,23 @@ export function remoteReplicator(
   return Object.assign(remote, synchronous, { kind: mode, shutdown, snapshot });
 }
 
+/** A structured clone would drop the options that an object inherits, such as the getters of its class. */
+function withInherited(argument: unknown): unknown {
+  if (Object.prototype.toString.call(argument) !== "[object Object]") return argument;
+  const fields: Record<string, unknown> = { ...(argument as object) };
+  let from: object | null = Object.getPrototypeOf(argument);
+  for (; from && Object.getPrototypeOf(from); from = Object.getPrototypeOf(from)) {
+    for (const name of Object.getOwnPropertyNames(from)) {
+      const value: unknown = Reflect.get(argument as object, name);
+      if (typeof value !== "function") fields[name] = value;
+    }
+  }
+  return fields;
+}
+
 async function openSnapshot(client: NodeClient, options: unknown): Promise<SnapshotReader> {
   type Header = Pick<SnapshotReader, "position" | "sizeBytes">;
-  const reader = client.create<Header>(REPLICATOR, "snapshot", options);
+  const reader = client.create<Header>(REPLICATOR, "snapshot", withInherited(options));
   let closing: Promise<void> | undefined;
   return {
     ...(await reader.created),

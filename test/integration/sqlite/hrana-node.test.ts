@@ -10,7 +10,10 @@ import { open, scratchDirectory, sqlite, type TestDatabase } from "../../support
 const settings = { "hrana.addr": "127.0.0.1:0" };
 const migrations = ["CREATE TABLE t (v UNIQUE)"];
 const INSERT = "INSERT INTO t VALUES (?) RETURNING v";
-const transactions = { add: (tx: Transaction, v: string) => tx.execute(INSERT, [v]).rows };
+const transactions = {
+  add: (tx: Transaction, v: string) => tx.execute(INSERT, [v]).rows,
+  echo: (_: Transaction, args: unknown) => args,
+};
 
 it("serves a synchronous driver that blocks the application's thread of every node", async () => {
   const environments = await clusterEnvironments("raft", { NORNICDB_AUTH: "ada:secret" });
@@ -64,6 +67,41 @@ it("serves a synchronous driver that blocks the application's thread of every no
   expect(driver.prepare("SELECT group_concat(v, '') AS v FROM t").all()).toEqual([{ v: "abcde" }]);
 });
 
+class Price {
+  readonly #cents = 5;
+  get cents(): number {
+    return this.#cents;
+  }
+}
+
+class RetryOptions {
+  get requestId(): string {
+    return "once";
+  }
+}
+
+/** Calls with arguments that a structured clone would change or refuse. */
+async function passInstances(db: TestDatabase): Promise<unknown[]> {
+  const connection = db.connect();
+  const calls = [new Price(), new URL("file:///"), Math.abs, new Proxy({ cents: 1 }, {})].flatMap(
+    (price) => [
+      () => db.transaction("echo", { price }),
+      () => db.transaction((tx) => tx.execute("DELETE FROM t WHERE 0").then(() => price)),
+      () => db.query("SELECT :cents", price),
+      () => db.query("SELECT 1", [], { price }),
+      () => db.execute(INSERT, [price]),
+      () => db.batch([{ sql: INSERT, params: [price] }]),
+      () => connection.execute("SELECT :cents", price),
+    ],
+  );
+  const retried = () => db.transaction("echo", { signal: 1, read: {} }, new RetryOptions());
+  const inherited = () => db.replicator.read(Object.create({ level: "NEWEST" }));
+  const outcomes: unknown[] = [];
+  for (const call of [...calls, retried, retried, inherited])
+    outcomes.push(await call().then(({ index, term, ...rest }) => rest, String));
+  return outcomes;
+}
+
 async function useHandle(db: TestDatabase): Promise<unknown[]> {
   const failure = (error: Error & { code: string }) => [
     error.constructor,
@@ -92,6 +130,7 @@ async function useHandle(db: TestDatabase): Promise<unknown[]> {
     await db.execute(INSERT, ["c"], { signal: controller.signal }).catch(failure),
     await db.query("SELECT v, :signal FROM t", { signal: 1 }, { rowMode: "array" }),
     [replicator.isLeader(), replicator.mode(), (await db.health()).healthy],
+    await passInstances(db),
   );
   const snapshot = await replicator.snapshot();
   let missing = snapshot.sizeBytes;
