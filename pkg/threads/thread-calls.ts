@@ -1,4 +1,5 @@
 import type { Transferable } from "node:worker_threads";
+import { hasField } from "../base/has-field.js";
 import { type Deferred, deferred } from "../base/index.js";
 import { messageOf } from "../base/message-of.js";
 import type { Arguments, Method, Result } from "../base/methods.js";
@@ -50,7 +51,9 @@ export type Handlers = Readonly<Record<string, (...args: never[]) => unknown>>;
 
 /** Serves RPC calls that arrive on `port`. Synchronous handlers run in order of arrival. */
 export function serveCalls(port: CallPort, handlers: Handlers): void {
-  port.on("message", (call: Call) => void dispatch(port, handlers, call));
+  port.on("message", (call: Call) => {
+    if (call?.method !== undefined) void dispatch(port, handlers, call);
+  });
 }
 
 async function dispatch(port: CallPort, handlers: Handlers, call: Call): Promise<void> {
@@ -142,8 +145,8 @@ export class CallClient {
   }
 
   #onReply(reply: Reply): void {
-    if (reply.id === undefined) {
-      this.onProgress?.();
+    if (reply?.id === undefined) {
+      if (hasField(reply, "progress")) this.onProgress?.();
       return;
     }
     const waiting = this.#pending.get(reply.id);

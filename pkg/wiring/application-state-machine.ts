@@ -6,12 +6,12 @@
  */
 
 import type { MessagePort } from "node:worker_threads";
+import { hasField } from "../base/has-field.js";
 import { InFlightMap } from "../base/index.js";
 import { toWriteResultData } from "../replication/client/node-host.js";
 import type { WaitingCalls } from "../replication/driver/tickets.js";
 import type { FromNode, WriteResultData } from "../replication/index.js";
 import type { Entry, StateMachine } from "../replication/ports/index.js";
-import { isWatchMessage } from "../runtime/node/threads.js";
 import {
   type LocalAcknowledgement,
   serveStateMachine,
@@ -24,7 +24,7 @@ type Port = Pick<MessagePort, "postMessage"> & {
 };
 
 /** Whether a message belongs to the replicator's channel, as opposed to a state machine call. */
-export const isChannelMessage = (message: object): boolean => "kind" in message;
+export const isChannelMessage = (message: object): boolean => hasField(message, "kind");
 
 /**
  * Carries state machine calls over the port of the replicator's channel. One port keeps both in
@@ -38,11 +38,7 @@ export function callsOver(port: Port): CallPort {
     on(event, listener) {
       const notify = listener as (message?: object) => void;
       if (event === "close") onClose = notify;
-      else
-        port.on(
-          "message",
-          (message) => isChannelMessage(message) || isWatchMessage(message) || notify(message),
-        );
+      else port.on("message", (message) => isChannelMessage(message) || notify(message));
     },
     postMessage(message, transfer) {
       if (!isClosed) port.postMessage(message, transfer);

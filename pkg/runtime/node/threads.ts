@@ -38,8 +38,3 @@ function withinPlan(options: WorkerOptions): WorkerOptions {
   const maxYoungGenerationSizeMb = Math.min(wanted, plan.youngGenerationBytes / 2 ** 20);
   return { ...options, resourceLimits: { ...limits, maxYoungGenerationSizeMb } };
 }
-
-/** Under `node --watch`, Node.js posts the modules that a worker loads to the worker's parent. */
-export function isWatchMessage(message: object): boolean {
-  return "watch:import" in message || "watch:require" in message;
-}

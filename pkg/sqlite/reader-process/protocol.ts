@@ -15,8 +15,12 @@ export type ReadRequest = { readonly id: number; readonly room?: ResultRoom | un
     }
 );
 
-/** The process sends one when it has started, and one for each request but `release`. */
 export interface ReadResponse {
   readonly value?: unknown;
   readonly error?: Rejection;
 }
+
+/** The process reports progress once, when it is ready for calls. */
+export type ReaderCalls = {
+  run(request: ReadRequest): ReadResponse;
+};

@@ -2,9 +2,11 @@ import { type ChildProcess, fork } from "node:child_process";
 import { type Deferred, deferred } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { Clock } from "../../runtime/index.js";
+import { processPort } from "../../threads/process-port.js";
+import { connectCalls, type Remote } from "../../threads/thread-calls.js";
 import { fromRejection } from "../errors.js";
 import type { ResultRoom } from "../session/result-room.js";
-import type { ReadRequest, ReadResponse } from "./protocol.js";
+import type { ReaderCalls, ReadRequest } from "./protocol.js";
 
 export interface Query {
   readonly request: ReadRequest;
@@ -30,6 +32,8 @@ export class ReaderProcess {
   failure: Error | undefined;
   hasExited = false;
   readonly #child: ChildProcess;
+  readonly #calls: Remote<ReaderCalls>;
+  readonly #onChange: () => void;
   readonly #clock: Clock;
   readonly #exited = deferred();
 
@@ -44,13 +48,12 @@ export class ReaderProcess {
       serialization: "advanced",
       stdio: ["ignore", "ignore", "ignore", "ipc"],
     });
-    this.#child.on("message", ({ value, error }: ReadResponse) => {
-      if (error === undefined) this.query?.response.resolve(value);
-      else this.query?.response.reject(fromRejection(error));
-      this.query = undefined;
+    this.#onChange = onChange;
+    this.#calls = connectCalls(processPort(this.#child, (call) => this.#child.send(call)));
+    this.#calls.onProgress = () => {
       this.hasStarted = true;
       onChange();
-    });
+    };
     this.#child.on("error", ({ message }) => void this.kill(processFailed(message)));
     this.#child.on("close", (code, signal) => {
       void this.kill(processFailed(signal ?? `exit code ${code}`));
@@ -67,17 +70,26 @@ export class ReaderProcess {
   run(query: Query, room: ResultRoom | undefined): void {
     this.query = query;
     this.sinceMs = this.#clock.monotonicMs();
-    this.#child.send({ room, ...query.request });
+    this.#calls.call("run", [{ room, ...query.request }]).then(
+      ({ value, error }) => {
+        if (error === undefined) query.response.resolve(value);
+        else query.response.reject(fromRejection(error));
+        this.query = undefined;
+        this.#onChange();
+      },
+      ({ message }: Error) => this.kill(processFailed(message)),
+    );
   }
 
   release(id: number): void {
-    if (this.failure === undefined) this.#child.send({ kind: "release", id } satisfies ReadRequest);
+    this.#calls.tell("run", [{ kind: "release", id }]);
   }
 
   /** Fails the running query, and resolves when the process no longer has the file open. */
   kill(failure: Error): Promise<void> {
     if (this.failure === undefined) {
       this.failure = failure;
+      this.#calls.fail(failure);
       this.query?.response.reject(failure);
       this.query = undefined;
       if (this.#child.pid !== undefined) this.#child.kill("SIGKILL");

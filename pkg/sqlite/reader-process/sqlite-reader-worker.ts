@@ -5,11 +5,13 @@ import { messageOf } from "../../base/message-of.js";
 import { collectThisThread } from "../../runtime/node/garbage-collection.js";
 import { systemTimers } from "../../runtime/node/time.js";
 import { trimAllocator } from "../../runtime/node/trim-allocator.js";
+import { processPort } from "../../threads/process-port.js";
+import { sendProgress, serveCalls } from "../../threads/thread-calls.js";
 import { toRejection } from "../errors.js";
 import { SQLITE_LIMITS } from "../limits.js";
 import { type PooledReader, ReaderPool } from "../session/reader-pool.js";
 import { classify } from "../sql/classify.js";
-import type { ReadRequest, ReadResponse } from "./protocol.js";
+import type { ReaderCalls, ReadRequest, ReadResponse } from "./protocol.js";
 
 const GARBAGE_BYTES_MAX = 24 * 1024 * 1024;
 
@@ -59,10 +61,8 @@ if (isMainThread) {
   // A signal to the process group must not fail the queries that the node is draining.
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => {});
   process.on("disconnect", () => process.exit());
-  process.on("message", (request: ReadRequest) => {
-    const response = respond(request);
-    if (request.kind !== "release") process.send?.(response, collectIfGrown);
-  });
-  process.send?.({});
+  const port = processPort(process, (reply) => process.send?.(reply, collectIfGrown));
+  serveCalls(port, { run: respond } satisfies ReaderCalls);
+  sendProgress(port);
   new Worker(new URL(import.meta.url), { argv });
 } else watchNode();

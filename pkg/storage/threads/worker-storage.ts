@@ -1,4 +1,5 @@
 import { MessageChannel, type MessagePort, type Worker } from "node:worker_threads";
+import { hasField } from "../../base/has-field.js";
 import {
   type Awaitable,
   closeAllInOrder,
@@ -28,7 +29,7 @@ import {
   THREAD_LIMITS,
   WIDE_THREAD_LIMITS,
 } from "../../runtime/node/thread-limits.js";
-import { isWatchMessage, startThread, threadProgram } from "../../runtime/node/threads.js";
+import { startThread, threadProgram } from "../../runtime/node/threads.js";
 import {
   APPLY_AHEAD_MAX,
   connectStateMachine,
@@ -393,7 +394,7 @@ export class WorkerStorage extends PointReads implements SqliteStorage, WriterPo
       resourceLimits: isWide ? MERGE_THREAD_LIMITS : limits,
     });
     worker.on("message", (line: WorkerLogLine) => {
-      if (isWatchMessage(line)) return;
+      if (!hasField(line, "event")) return;
       this.#options.logger.log(line.level, line.event, line.message, line.fields);
       if (this.#cancelTimeout !== undefined) this.#startTimeout();
     });

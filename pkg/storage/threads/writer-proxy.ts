@@ -1,8 +1,9 @@
 import { MessageChannel, type Worker } from "node:worker_threads";
+import { hasField } from "../../base/has-field.js";
 import type { Position } from "../../base/index.js";
 import { type StateMachine, StateMachineError } from "../../replication/ports/index.js";
 import { WIDE_THREAD_LIMITS } from "../../runtime/node/thread-limits.js";
-import { isWatchMessage, startThread, threadProgram } from "../../runtime/node/threads.js";
+import { startThread, threadProgram } from "../../runtime/node/threads.js";
 import { APPLY_AHEAD_MAX, connectStateMachine } from "../../state-machine/state-machine-port.js";
 import { connectCalls, type Remote, relayCalls } from "../../threads/thread-calls.js";
 import type { CachedRequest } from "../apply/state-engine.js";
@@ -45,7 +46,7 @@ export class WorkerWriter implements StorageWriter {
       resourceLimits: WIDE_THREAD_LIMITS,
     });
     this.#worker.on("message", (line: WorkerLogLine) => {
-      if (!isWatchMessage(line)) logger.log(line.level, line.event, line.message, line.fields);
+      if (hasField(line, "event")) logger.log(line.level, line.event, line.message, line.fields);
     });
     this.#worker.on("error", (error) => this.#onDeath(error.message));
     this.#worker.on("exit", (code) => this.#onDeath(`exited with code ${code}`));

@@ -1,12 +1,13 @@
 import path from "node:path";
 import type { Worker } from "node:worker_threads";
+import { hasField } from "../../base/has-field.js";
 import { type Deferred, deferred, once } from "../../base/index.js";
 import type { Config } from "../../config/index.js";
 import { sqliteFile } from "../../data-dir/layout.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { noMetrics } from "../../runtime/index.js";
 import { WIDE_THREAD_LIMITS } from "../../runtime/node/thread-limits.js";
-import { isWatchMessage, startThread, threadProgram } from "../../runtime/node/threads.js";
+import { startThread, threadProgram } from "../../runtime/node/threads.js";
 import { systemClock, systemTimers } from "../../runtime/node/time.js";
 import { blockingChannel } from "../../sqlite/blocking-port.js";
 import type { CheckedDefinition } from "../../sqlite/definition.js";
@@ -88,7 +89,7 @@ async function listen(
   let hasOpened = false;
   let hasStopped = false;
   worker.on("message", (message: NodeThreadMessage) => {
-    if (isWatchMessage(message)) return;
+    if (!hasField(message, "kind")) return;
     if (message.kind === "log")
       logger.log(message.level, message.event, message.message, message.fields);
     else if (message.kind === "metric_updates")

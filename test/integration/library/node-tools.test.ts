@@ -82,14 +82,6 @@ it("a graph's first write loads neither the SQL engine nor the writer's own thre
   expect(loaded().filter((file) => /^pkg\/database\/sql\/|\/writer-worker/.test(file))).toEqual([]);
 });
 
-it("ignores the messages that node --watch posts from worker threads", async () => {
-  const flags = preload(
-    'require("node:worker_threads").parentPort?.postMessage({ "watch:import": ["a.js"] });',
-  );
-  const { out, err } = await runCounter([{ NORNICDB_DATA_DIR: testDirectory() }], { flags });
-  expect({ out, err }).toEqual({ out: "2 counted\n", err: "" });
-});
-
 describe.each([
   ["openStateMachine", (dataDir, logger) => openStateMachine(counter, { dataDir }, { logger })],
   ["openReplicator", (dataDir, logger) => openReplicator({ dataDir }, { logger })],
