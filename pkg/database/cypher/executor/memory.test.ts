@@ -121,3 +121,15 @@ describe("CY-50 the limit of changes", () => {
     expect(session.run("MATCH (n) RETURN count(n)").rows).toEqual([[0]]);
   });
 });
+
+it.each([
+  ["memory", "UNWIND range(1, 150) AS i CALL (i) { CREATE ({list: range(1, 10000)}) }"],
+  ["entities", "UNWIND range(1, 600) AS i CALL (i) { CREATE () }"],
+])("a batch that exceeds the limit of %s advises smaller batches, which work", (limit, query) => {
+  const memory = { queryBytesMax: 8 * MIB, total: byteBudget(64 * MIB) };
+  const session = new Session(engine, new TestGraph(), { memory, changesMax: 500 });
+  expect(() => session.run(`${query} IN TRANSACTIONS OF 10000 ROWS`)).toThrow(
+    new RegExp(`${limit}.*smaller batches`),
+  );
+  session.run(`${query} IN TRANSACTIONS OF 10 ROWS`);
+});

@@ -1,5 +1,6 @@
 import type { QueryMemory } from "../../../base/index.js";
 import { estimateBytes, isList, type Value } from "../../../storage/values/index.js";
+import { SMALLER_BATCHES } from "../change-limit.js";
 import { type CypherError, runtimeError } from "../errors.js";
 
 /** The shared budget is drawn in such parts. The first is free, so that small statements never fail. */
@@ -15,6 +16,8 @@ const ITEMS_MAX = 2 ** 26;
 export class MemoryTracker {
   /** Counts the large values that have been built, so that a loop can tell when to look. */
   allocated = 0;
+  /** The running batches whose commit frees their memory, so that smaller ones would need less. */
+  openBatches = 0;
   readonly #limits: QueryMemory | undefined;
   readonly #bytesMax: number;
   #used = 0;
@@ -29,14 +32,14 @@ export class MemoryTracker {
   grow(bytes: number): void {
     const used = this.#used + bytes;
     if (used > this.#bytesMax)
-      throw exceeded("The query needs", this.#bytesMax, "NORNICDB_QUERY_MEMORY_BYTES");
+      throw this.#exceeded("The query needs", this.#bytesMax, "NORNICDB_QUERY_MEMORY_BYTES");
     if (used > this.#granted) {
       const { total, overloaded } = this.#limits ?? {};
       const more = Math.ceil((used - this.#granted) / GRANT_BYTES) * GRANT_BYTES;
       if (total?.reserve(more) === false)
         throw (
           overloaded?.() ??
-          exceeded(
+          this.#exceeded(
             "The running queries together need",
             total.bytesMax,
             "NORNICDB_QUERY_MEMORY_TOTAL_BYTES",
@@ -80,6 +83,13 @@ export class MemoryTracker {
 
   close(): void {
     this.#giveBack(1);
+  }
+
+  #exceeded(subject: string, bytesMax: number, setting: string): CypherError {
+    const limit = `${Math.round((bytesMax / 2 ** 20) * 10) / 10} MiB`;
+    const batches = this.openBatches > 0 ? `use ${SMALLER_BATCHES}, ` : "";
+    const message = `${subject} more than ${limit} of memory: ${batches}filter or LIMIT earlier, collect less, or raise ${setting}`;
+    return runtimeError("ArgumentError", "MemoryLimit", message);
   }
 
   #giveBack(grantsKept: number): void {
@@ -176,10 +186,4 @@ export function checkLength(length: number): void {
   if (length < ITEMS_MAX) return;
   const message = `A list or an intermediate result has more than ${ITEMS_MAX} items: process it in parts`;
   throw runtimeError("ArgumentError", "MemoryLimit", message);
-}
-
-function exceeded(subject: string, bytesMax: number, setting: string): CypherError {
-  const limit = `${Math.round((bytesMax / 2 ** 20) * 10) / 10} MiB`;
-  const message = `${subject} more than ${limit} of memory: filter or LIMIT earlier, collect less, or raise ${setting}`;
-  return runtimeError("ArgumentError", "MemoryLimit", message);
 }

@@ -125,7 +125,9 @@ export function* commitBatch(
       deletedNodes: [...run.deletedNodes],
       commits: writeSet.commits,
     };
+    run.memory.openBatches += Number(commits);
     const failure = yield* attempt(work, run, commits);
+    run.memory.openBatches -= Number(commits);
     run.deletedNodes = [];
     if (commits) run.written.release();
     if (failure === undefined) return undefined;
@@ -152,9 +154,9 @@ function* attempt(
     if (violation !== undefined)
       throw runtimeError("ConstraintValidationFailed", "ConstraintViolated", violation);
   } catch (error) {
-    if (error instanceof ChangeLimitError && !commits) {
+    if (error instanceof ChangeLimitError) {
       const cause = run.context.commitsBatches ? "batchAfterWrite" : "batchInTransaction";
-      throw new ChangeLimitError(error.changesMax, cause);
+      throw new ChangeLimitError(error.changesMax, commits ? "batch" : cause);
     }
     if (!(error instanceof CypherError) || ENDS_STATEMENT.has(error.detail)) throw error;
     writeSet.undoTo(mark());
