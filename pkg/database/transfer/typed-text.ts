@@ -35,11 +35,15 @@ export function textTypeNamed(given: string): TextType | undefined {
 export const typeName = (type: string): string =>
   type === "long" ? "integer" : type === "double" ? "float" : type;
 
+export const ASSUMED_UTC = "values without a time zone are read as UTC";
+
 export interface TextStyle {
   readonly decimal?: Decimal | undefined;
   readonly dateOrder?: "dmy" | "mdy" | undefined;
   /** The zone of a `datetime` or `time` that has none. */
   readonly timezone?: string | undefined;
+  /** Called for a value that is read as UTC, because neither it nor `timezone` names a zone. */
+  readonly onAssumedUtc?: ((type: "datetime" | "time") => void) | undefined;
   readonly crs?: string | undefined;
 }
 
@@ -108,10 +112,14 @@ function parseInstant(text: string, type: Temporal["kind"], style: TextStyle): V
   const iso = type.includes("date")
     ? isoDate(text, style.dateOrder).replace(/^(\S+) (?=\d)/, "$1T")
     : isoTime(text);
-  const hasZone = /(Z|:\d\d(\.\d+)?[-+]\d\d(:?\d\d)?|\])$/.test(iso);
+  const hasZone = (type.includes("date") ? /[Z\]]$|T.*[-+]\d/ : /[Z\]]$|[-+]\d/).test(iso);
   const { timezone } = style;
-  if (timezone === undefined || hasZone) return parseTemporal(type, iso);
-  return parseTemporal(type, /^[-+Z]/.test(timezone) ? iso + timezone : `${iso}[${timezone}]`);
+  if (hasZone) return parseTemporal(type, iso);
+  if (timezone !== undefined)
+    return parseTemporal(type, /^[-+Z]/.test(timezone) ? iso + timezone : `${iso}[${timezone}]`);
+  const value = parseTemporal(type, iso);
+  if (type === "datetime" || type === "time") style.onAssumedUtc?.(type);
+  return value;
 }
 
 /** Rewrites `9:05` and `9:05 PM` as ISO 8601. */

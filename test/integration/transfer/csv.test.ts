@@ -265,8 +265,6 @@ describe("conflicting evidence", () => {
   const values = () => node.values("MATCH (n) RETURN n.v ORDER BY elementId(n)");
 
   it.each<[string, string, unknown[]]>([
-    ["id,v\n1,3.1\n2,3.10\n", "--column v=string", ["3.1", "3.10"]],
-    ["id,v\n1,9.5\n2,9.50\n", "--column v=decimal-point", [9.5, 9.5]],
     ["id;price;v\n1;9,5;52.520\n", "--column v=decimal-point", [52.52]],
     ['id,price,v\n1,9.5,"101,102"\n', "--column v=string", ["101,102"]],
     ['id,price,v\n1,9.5,"101,102,103"\n', "--column v=string", ["101,102,103"]],
@@ -282,6 +280,9 @@ describe("conflicting evidence", () => {
   });
 
   it.each<[string, string, unknown[]]>([
+    ["id,v\n1,3.5\n2,3.50\n", "", [3.5, 3.5]],
+    ["id,v\n1,3.1\n2,3.10\n", "--column v=string", ["3.1", "3.10"]],
+    ["id,v\n1,3.1\n2,3.10\n", "--key P:id,v", ["3.1", "3.10"]],
     ["id,v\n1,9.50\n2,12.25\n", "", [9.5, 12.25]],
     ["id;price;v\n1;1.234,5;12.000\n", "", [12000]],
     ["id,v\n1,1e-400\n", "", ["1e-400"]],
@@ -308,6 +309,8 @@ describe("conflicting evidence", () => {
   it.each([
     ['id\tv\n1\t"Heroes\n2\tLow\n3\tSingle 12"\n', "--quote none reads them as rows"],
     [":ID,v:boolean\na,yes\n", "neo4j-admin reads it as false"],
+    ["id,gpa\n1,3.5\n2,3.50\n", '"3.50" loses its last zero; --column gpa=string'],
+    ["id,version_used\n1,3.11\n2,3.10\n", '"3.10" loses its last zero'],
     ["id,version\n1,3.9\n2,3.10\n", "version string"],
     ["Title\n\nid,v\n1,a\n,\nid,v\n", "5 read: 1 created, 0 matched, 4 skipped"],
   ])("in %j is reported", async (text, message) => {

@@ -62,6 +62,12 @@ it.each([
   [withValue("1"), "id:ID,:LABEL,v\n2,P,5\n", "f.csv", "CREATE (:P {id: 2, v: 5})"],
   [withValue("1"), "id,v\n1,02\n", `${BY_ID} --column v=string`, "MATCH (p) SET p.v = '02'"],
   [withValue("1.234"), "id;v\n1;1.234\n", `${BY_ID} --decimal ,`, "MATCH (p) SET p.v = 1234.0"],
+  [
+    `${withValue("'tbd'")}, (:P {v: 1.5})`,
+    "id,v\n1,9.5\n",
+    `${BY_ID} --column v=decimal-point`,
+    "MATCH (p {id: 1}) SET p.v = 9.5",
+  ],
   [withValue("'x'"), "id,v:int\n1,2\n", BY_ID, "MATCH (p) SET p.v = 2"],
   [
     "CREATE (:P {id: 1, v: 1}), (:P {id: 2, v: '1'}), (:P {id: 3, v: 1.0})",
@@ -105,7 +111,15 @@ it.each([
   [withValue("1"), "id,v\n2,5\n1,02134\n", BY_ID, "line 3.*--column v=string"],
   [withValue("1.5"), "id,v\n2,free\n", BY_ID, "--column v=string"],
   [withValue("1.5"), "id,v\n1,9007199254740993\n", BY_ID, "--header"],
-  [withValue("['a']"), "id,v\n1,a;b\n", BY_ID, "--header"],
+  [withValue("['a']"), "id,v\n1,a;b\n", BY_ID, "--header.* v:string\\[]"],
+  [withValue("[1]"), "id,v\n1,1;2\n", BY_ID, "--header.* v:integer\\[]"],
+  [withValue("true"), "id,v\n1,maybe\n", BY_ID, 'stores \\(boolean\\): write it like "true"'],
+  [
+    withValue("date('2026-01-31')"),
+    "id,v\n1,2021-03-04 00:00:00\n",
+    BY_ID,
+    'stores \\(date\\): write it like "2026-01-31".* v:localdatetime',
+  ],
   [withValue("date('2026-01-31')"), "id,v\n1,01/02/2026\n", BY_ID, "--date-order"],
   [withValue("'01'"), "id,v\n1,\\N\n2,5\n", BY_ID, "--null"],
   [withValue("1"), "ID,V\n1,2\n", "--nodes P=f.csv", 'nodes of P have "id".*--header'],
@@ -130,6 +144,46 @@ it.each([
   );
   expect(await node.content({ withIds: false })).toEqual(before);
 });
+
+const TOKYO = "datetime('2020-01-01T10:00+09:00')";
+const DATE = "date('1985-12-10')";
+const apoc = (v: unknown, id = 1) =>
+  JSON.stringify({ type: "node", id: "0", labels: ["P"], properties: { id, v } });
+const graphml = (v: string) =>
+  `<graphml><key id="id" attr.name="id" attr.type="long"/><key id="v" attr.name="v"/><graph>
+   <node id="n0" labels=":P"><data key="id">1</data><data key="v">${v}</data></node></graph></graphml>`;
+
+it.each([
+  ["'tbd'", "csv", "id,v\n1,9.5\n2,7\n", /"v" holds only numbers.*--column v=decimal-point/],
+  ["'tbd'", "csv", "id;v\n2;9,5\n", /--column v=decimal-comma/],
+  ["'tbd'", "csv", "id,v\n1,true\n", /"v" holds only booleans.*v:boolean/],
+  ["'tbd'", "csv", "id,v\n1,02134\n2,10001\n", undefined],
+  ["'tbd'", "csv", "id,v:float\n1,9.5\n", undefined],
+  [TOKYO, "csv", "id,v\n1,2020-01-01 10:00:00\n", /"v".*read as UTC.*v:datetime\{timezone/],
+  [TOKYO, "csv", "id,v:datetime\n1,2020-01-01\n", /read as UTC/],
+  [TOKYO, "csv", "id,v:datetime{timezone:+09:00}\n1,2020-01-01 10:00:00\n", undefined],
+  [TOKYO, "csv", "id,v\n1,2020-01-01 10:00:00Z\n2,20200101T1000-0500\n", undefined],
+  ["time('10:00+09:00')", "csv", "id,v\n2,10:00\n", /read as UTC.*v:time\{timezone/],
+  [`[${TOKYO}]`, "json", apoc(["2020-01-01T10:00"]), /"v".*read as UTC/],
+  [DATE, "json", apoc("10/12/1985"), /"v" changes from date to string.*line 1/],
+  [`[${DATE}]`, "json", apoc(["10/12/1985"]), /from date\[] to string\[]/],
+  [DATE, "json", apoc("1985-12-11", 2), /"v" is imported as string.*P stores date/],
+  [DATE, "json", apoc("1985-12-11"), undefined],
+  ["7", "json", apoc("7"), /from integer to string/],
+  ["7", "json", apoc(7.5), undefined],
+  [DATE, "graphml", graphml("1985-12-10"), /from date to string/],
+])(
+  "beside the stored value %s, the %s file %j warns: %s",
+  async (stored, format, text, warning) => {
+    await node.graph.query(withValue(stored));
+    const file = node.file(`f.${format}`, text);
+    const source = format === "csv" ? { nodes: [{ file, labels: ["P"] }] } : file;
+    const { warnings } = await node.graph.import(source, { key: ["P:id"] });
+    expect(warnings.filter((one) => one.includes('"v"'))).toEqual(
+      warning ? [expect.stringMatching(warning)] : [],
+    );
+  },
+);
 
 const VALUES = `[7, 7.0, 1e20, 0.0 / 0.0, 9007199254740993, '10001', 'true', '', ' x ', 'NULL', '[1]',
   true, date('2026-01-31'), datetime('2026-01-31T10:00[Europe/Rome]'), localtime('10:00'),

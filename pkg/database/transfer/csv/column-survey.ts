@@ -101,7 +101,10 @@ export async function surveyColumns(
       if (loss !== undefined) {
         note(`is read as strings, because ${loss}; ${asNumbers(name, reading.decimal)}`);
         reading = { ...reading, type: "string" };
-      } else if (stats.padded !== undefined && stats.fractionLengths.size > 1)
+      } else if (
+        stats.padded !== undefined &&
+        (stats.fractionLengths.size > 1 || meaningOf(name) === "ambiguous")
+      )
         note(
           `is read as floats, so ${shown(stats.padded)} loses its last zero; --column ${name}=string keeps it`,
         );
@@ -141,13 +144,10 @@ async function visitValues(
   }
 }
 
-const asNumbers = (name: string, decimal: Decimal | undefined): string =>
+export const asNumbers = (name: string, decimal: Decimal | undefined): string =>
   `--column ${name}=decimal-${decimal === "," ? "comma" : "point"} reads numbers`;
 
-/**
- * @returns the evidence that trailing zeros distinguish the column's values, if there is any
- * @throws TransferError if the column may hold either numbers or a numbering
- */
+/** @returns the evidence that trailing zeros distinguish the values of a key or a numbering */
 async function lossAsFloat(
   run: ImportRun,
   table: CsvTable,
@@ -156,17 +156,10 @@ async function lossAsFloat(
 ): Promise<string | undefined> {
   const { name, isKey, stats } = column;
   const meaning = meaningOf(name);
-  if (stats.padded === undefined || meaning === "quantity") return undefined;
-  const loss =
-    meaning === undefined
-      ? await findCollision(run, table, column, decimal)
-      : `${shown(stats.padded)} would lose its last zero`;
-  if (loss === undefined || meaning === "numbering" || isKey) return loss;
-  throw inputError(
-    table.path,
-    `column ${shown(name)} may hold numbers or text: as a number, ${loss}`,
-    `${asNumbers(name, decimal)}, and --column ${name}=string reads strings`,
-  );
+  if (stats.padded === undefined || (meaning !== "numbering" && !isKey)) return undefined;
+  return meaning === undefined
+    ? findCollision(run, table, column, decimal)
+    : `${shown(stats.padded)} would lose its last zero`;
 }
 
 /** Looks for two values that differ only in trailing zeros. */

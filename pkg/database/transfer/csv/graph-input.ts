@@ -20,14 +20,16 @@ import { isNumeric } from "../import/untyped-values.js";
 import { TRANSFER_LIMITS } from "../limits.js";
 import type { ImportPlan, NodeFiles, RelationshipFiles } from "../options.js";
 import {
+  ASSUMED_UTC,
   parseText,
   type TextStyle,
   type TextType,
   textTypeNamed,
   typeName,
 } from "../typed-text.js";
+import { meaningOf } from "./column-names.js";
 import type { ColumnStats } from "./column-stats.js";
-import { type OpenColumn, surveyColumns } from "./column-survey.js";
+import { asNumbers, type OpenColumn, surveyColumns } from "./column-survey.js";
 import { CsvTable } from "./csv-table.js";
 import { assignColumns, type GraphColumns } from "./graph-columns.js";
 import { type GraphHeader, type HeaderColumn, parseGraphHeader } from "./graph-header.js";
@@ -161,7 +163,13 @@ export class CsvGraphInput implements GraphInput {
       const { at, name, isList = false, dimensions, options } = column;
       const own = surveyed.get(at);
       const separator = own?.decimal ?? decimal ?? (other === undefined ? common : undefined);
-      const style = { decimal: separator, dateOrder, timezone: options.timezone, crs: options.crs };
+      const onAssumedUtc = (zoned: string): void =>
+        this.#note(
+          name,
+          `${ASSUMED_UTC}; the header ${name}:${zoned}{timezone:+01:00} names another`,
+        );
+      const { timezone, crs } = options;
+      const style = { decimal: separator, dateOrder, timezone, crs, onAssumedUtc };
       const declared = this.#declaredType(column);
       const type = declared ?? own?.type ?? "string";
       const mayBeJson =
@@ -212,7 +220,27 @@ export class CsvGraphInput implements GraphInput {
       hasNullMarkers: !isText && !isId && this.#run.options.null === undefined,
       use: isId ? "id" : isKey ? "key" : "property",
       style: { ...style, decimal },
+      onString: isText || isId || isKey ? undefined : this.#stringWarning(name, stats, decimal),
     });
+  }
+
+  /** The stored strings may be only the result of one bad field in an earlier file. */
+  #stringWarning(
+    name: string,
+    stats: ColumnStats,
+    decimal: TextStyle["decimal"],
+  ): (() => void) | undefined {
+    if (stats.padded !== undefined && meaningOf(name) === "numbering") return undefined;
+    const { candidates, isBoolean } = stats;
+    const remedy = isBoolean
+      ? `the header ${name}:boolean reads booleans`
+      : asNumbers(name, candidates.length === 1 ? candidates[0] : decimal);
+    const warning = `${this.table.path}: column ${shown(name)} holds only ${isBoolean ? "booleans" : "numbers"}, but is read as strings, like its stored values; ${remedy}, and --column ${name}=string confirms strings`;
+    return () => this.#run.warn(warning);
+  }
+
+  isDeclared(key: string): boolean {
+    return !this.properties.some((one) => one.key === key && this.#stored.isInferred(one.at));
   }
 
   plan(): ImportPlan {

@@ -2,6 +2,7 @@ import type { JsonObject, JsonValue } from "../../../base/index.js";
 import { setOwn } from "../../../storage/values/stored.js";
 import { RecordError, shown } from "../errors.js";
 import {
+  describeType,
   exportedText,
   isNumeric,
   ownValue,
@@ -10,7 +11,7 @@ import {
   typeOf,
   type ValueType,
 } from "../import/untyped-values.js";
-import { type TextStyle, type TextType, typeName } from "../typed-text.js";
+import { type TextStyle, type TextType, textTypeNamed, typeName } from "../typed-text.js";
 import { isNumber, NULL_MARKER } from "./numbers.js";
 
 export interface StoredColumnOptions {
@@ -28,6 +29,10 @@ export interface StoredColumnOptions {
   /** The text of an `id` becomes part of the element id. */
   readonly use: "id" | "key" | "property";
   readonly style: TextStyle;
+  /** An option asks for numbers, so a stored value of another type decides nothing. */
+  readonly wantsNumbers?: boolean;
+  /** Called for each field that becomes a string. */
+  readonly onString?: (() => void) | undefined;
 }
 
 export interface Field {
@@ -38,6 +43,14 @@ export interface Field {
 }
 
 const A_FLOAT = 0.5;
+/** The types that an error may suggest for a field that the stored type cannot hold. */
+const ALTERNATIVES: readonly JsonValue[] = [
+  0,
+  A_FLOAT,
+  { $date: "2000-01-01" },
+  { $localdatetime: "2000-01-01T00:00" },
+  { $datetime: "2000-01-01T00:00Z" },
+];
 
 /** A column without a declared type whose property already has values in the store. */
 export class StoredColumn {
@@ -79,15 +92,20 @@ export class StoredColumn {
    * @throws RecordError if neither that value nor the others of the property decide the type
    */
   resolve({ text, value }: Field, stored: JsonObject, target: Record<string, JsonValue>): void {
-    const { key, style } = this.#options;
-    const old = ownValue(stored, key);
-    if (old === value) return;
+    const { key, style, wantsNumbers, onString } = this.#options;
+    let old = ownValue(stored, key);
+    if (wantsNumbers && old !== null && !isNumeric(typeOf(old))) old = null;
+    if (old === value) {
+      if (typeof value === "string") onString?.();
+      return;
+    }
     let result = value;
     // An export has decimal points. With a decimal comma, 1.234 is another number.
     const mayBeExport = style.decimal !== "," || this.#others.length > 0;
     if (old !== null && mayBeExport && exportedText(old) === text) result = old;
     else if (old !== null && !this.#isMarker(text)) result = readLike(text, old, style) ?? value;
     if (result === undefined) throw new RecordError(this.#problem(text));
+    if (typeof result === "string") onString?.();
     if (result === null) delete target[key];
     else setOwn(target, key, result);
   }
@@ -133,7 +151,23 @@ export class StoredColumn {
     const verdict = this.#readings(text).length > 1 ? "fits several of" : "does not fit";
     const types = this.types.map(typeName).join(", ");
     const order = /date/.test(types) && text.includes("/") ? "--date-order reads such dates, " : "";
-    return `${field} ${verdict} the types that ${owner} stores (${types}): ${order}--header declares a type, as in ${name}:int, and ${asString}`;
+    return `${field} ${verdict} the types that ${owner} stores (${types}): ${order}${this.#advice(text)}, and ${asString}`;
+  }
+
+  /** Shows the notation of the stored type, and a declaration that suits the field. */
+  #advice(text: string): string {
+    const { name, examples, style } = this.#options;
+    const fits = (one: JsonValue) => readLike(text, one, style) !== undefined;
+    const stored =
+      examples.find((one) => !["string", "list"].includes(describeType(one))) ??
+      (examples[0] as JsonValue);
+    const notation = fits(stored) ? "" : `write it like ${shown(exportedText(stored))}; `;
+    const suited = Array.isArray(stored)
+      ? stored
+      : ([stored, ...ALTERNATIVES].find(fits) ?? stored);
+    const type = describeType(suited).replace(/^list$/, "string[]");
+    const declared = textTypeNamed(type.replace(/\[]$/, "")) ? type : "json";
+    return `${notation}--header declares a type, as in ${name}:${declared}`;
   }
 }
 

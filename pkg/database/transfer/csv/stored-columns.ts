@@ -38,6 +38,11 @@ export class StoredColumns {
     this.#untyped = untyped.filter(({ name }) => this.#overrides.get(name) !== "string");
   }
 
+  /** Whether neither the header nor an option gives the column a type. */
+  isInferred(at: number): boolean {
+    return this.#untyped.some((one) => one.at === at && !this.#overrides.has(one.name));
+  }
+
   /** @returns whether further rows with these owners can add nothing */
   addRow(owners: Owners, fields: Fields): boolean {
     const name = groupName(owners);
@@ -88,9 +93,11 @@ export class StoredColumns {
 
   /** Adds what the survey of the file has found out about a column. */
   define(at: number, options: Omit<StoredColumnOptions, "owner" | "examples">): void {
+    const wantsNumbers = this.#overrides.has(options.name);
     for (const { sources, columns } of this.#groups.values()) {
       const source = sources.get(at);
-      if (source !== undefined) columns.set(at, new StoredColumn({ ...options, ...source }));
+      if (source !== undefined)
+        columns.set(at, new StoredColumn({ ...options, ...source, wantsNumbers }));
     }
   }
 

@@ -28,6 +28,7 @@ import {
   prefixOf,
 } from "./graph-input.js";
 import type { ImportRun } from "./import-run.js";
+import { TypeChanges } from "./type-changes.js";
 
 /** The key spaces. Those of the constraints come last. */
 const SPACES = {
@@ -111,6 +112,7 @@ export class GraphCheck {
     const { idPrefix = "" } = run.options;
     const start = this.#position;
     const content = createHash("sha256").update(idPrefix);
+    const changes = new TypeChanges(run, input);
     let hasKeylessRows = false;
     for (const batch of inBatches(this.#read(input, kind, start))) {
       const entities = batch.filter((record) => "put" in record);
@@ -123,6 +125,7 @@ export class GraphCheck {
         input,
         kind,
         impliedGroup ? await this.#missing(impliedGroup, entities) : entities,
+        changes,
       );
       for (const record of batch) {
         const reason = "put" in record ? reasons.get(record) : record.reason;
@@ -134,6 +137,7 @@ export class GraphCheck {
       if (!impliedGroup) run.records.read += batch.length;
       await run.advance(batch.length);
     }
+    await changes.finish(kind);
     let digest = content.digest("base64url");
     // Two files of one import may have the same rows.
     while (this.#digests.has(digest)) digest = hash("sha256", digest, "base64url");
@@ -181,6 +185,7 @@ export class GraphCheck {
     input: GraphInput,
     kind: EntityKind,
     records: readonly KeyedRecord[],
+    changes: TypeChanges,
   ): Promise<ReadonlyMap<KeyedRecord, string>> {
     const reasons = new Map<KeyedRecord, string>();
     const valid = (some = records) =>
@@ -207,7 +212,7 @@ export class GraphCheck {
     }
     this.#matcher.checkKeys(valid(), input, reject);
     if (this.#isStored[kind]) await this.#matcher.match(kind, valid(), input, reject);
-    const written = await this.#checkExisting(kind, valid(), reject);
+    const written = await this.#checkExisting(kind, valid(), reject, changes);
     const searchesStore = this.#isStored[kind] && this.#run.options.existing !== "replace";
     for (const [at, constraint] of this.#constraints.entries()) {
       if (constraint.kind !== kind) continue;
@@ -222,8 +227,10 @@ export class GraphCheck {
     kind: EntityKind,
     records: readonly KeyedRecord[],
     reject: Reject,
+    changes: TypeChanges,
   ): Promise<readonly KeyedRecord[]> {
     const isNeeded =
+      changes.needsStored ||
       records.some(({ policy, key, retype }) => policy === "fail" || key || retype) ||
       this.#constraints.some((one) => one.kind === kind);
     if (!isNeeded || !this.#isStored[kind]) return records;
@@ -237,12 +244,14 @@ export class GraphCheck {
       const stored = existing.get(put.id);
       const problem = applyStoredTypes(record, stored);
       if (problem !== undefined) reject(record, problem);
+      else if (stored === undefined) changes.add(record, undefined);
       if (stored === undefined || problem !== undefined) return problem === undefined;
       const { outcome, result } = decide(record, stored);
       if (outcome === "bad") reject(record, differs(record));
       else if (!this.#keys.add(SPACES.matched, `${kind} ${put.id}`))
         reject(record, `an earlier row matches the same stored ${kind} ${shown(put.id)}`);
       Object.assign(put, result);
+      if (result !== undefined) changes.add(record, stored);
       return result !== undefined || record.policy === "replace";
     });
   }

@@ -84,6 +84,8 @@ export interface GraphInput {
   readonly idSource?: NodeGroup | undefined;
   /** The stored names of the properties that an update removes if a record has no value for them. */
   readonly columns?: readonly string[];
+  /** Whether the user chose a property's type. An input with this method reads all others as their stored types. */
+  isDeclared?(key: string): boolean;
   readonly endpoints?: { readonly from: NodeGroup; readonly to: NodeGroup } | undefined;
   /** Set if the nodes are the endpoints of other records, rather than records themselves. */
   readonly impliedGroup?: NodeGroup;

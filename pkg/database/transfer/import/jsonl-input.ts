@@ -7,6 +7,7 @@ import type { InputFile } from "../input-file.js";
 import { type DumpLine, FORMAT_NAME, FORMAT_VERSION, typeOfLine } from "../jsonl.js";
 import { copyLine } from "../quoting.js";
 import type { SqlUnit } from "../tables/sql-unit.js";
+import { ASSUMED_UTC } from "../typed-text.js";
 import { fromApoc, isMap, withTypedNumbers } from "./apoc-values.js";
 import {
   ENTITY_KINDS,
@@ -101,7 +102,11 @@ export class JsonlInput implements GraphInput {
   *read(kind: EntityKind): Generator<GraphRecord> {
     const file = this.#file.path;
     const schema: SchemaRecord[] = [];
-    const retype = this.isLossless ? undefined : restoreProperties;
+    const onAssumedUtc = (key: string): void =>
+      this.#run.warn(`${file}: in property ${shown(key)}, ${ASSUMED_UTC}; append their offset`);
+    const retype = this.isLossless
+      ? undefined
+      : (given: JsonObject, stored: JsonObject) => restoreProperties(given, stored, onAssumedUtc);
     for (const [line, text] of this.#lines()) {
       let type: unknown = typeOfLine(text);
       if (type !== kind && SKIPPABLE.includes(type)) continue;

@@ -9,7 +9,7 @@ import { RecordError } from "../errors.js";
 import { plainJson } from "../export/apoc-writer.js";
 import { resultCell } from "../export/csv-writer.js";
 import { tagOf } from "../export/graph-data.js";
-import { parseText, type TextStyle, type TextType, toText } from "../typed-text.js";
+import { parseText, type TextStyle, type TextType, toText, typeName } from "../typed-text.js";
 import { fromApoc, isMap, withTypedNumbers } from "./apoc-values.js";
 
 export type ValueType = Exclude<TextType, "json"> | "list" | "map" | "bytes";
@@ -20,6 +20,19 @@ export function typeOf(value: JsonValue): ValueType {
   const [type] = toText(value);
   if (type !== "json") return type;
   return tagOf(value as JsonObject)?.[0] === "$bytes" ? "bytes" : "map";
+}
+
+/** The name of a value's type, such as `integer`, or `date[]` for a list of dates. */
+export function describeType(value: JsonValue): string {
+  if (!Array.isArray(value)) return typeName(typeOf(value));
+  const types = new Set(value.filter((item) => item !== null).map(describeType));
+  if (types.has("float")) types.delete("integer");
+  return types.size === 0
+    ? "list"
+    : [...types]
+        .sort()
+        .map((type) => `${type}[]`)
+        .join(" and ");
 }
 
 export const isNumeric = (type: string): boolean => type === "long" || type === "double";
@@ -46,7 +59,7 @@ export function readLike(
       return Buffer.from(text, "base64").toString("base64") === text ? { $bytes: text } : undefined;
     if (type !== "list" && type !== "map") return parseText(text, type, style);
     const value = toStored(fromApoc(JSON.parse(withTypedNumbers(text))));
-    return typeOf(value) === type ? restoreTypes(value, example) : undefined;
+    return typeOf(value) === type ? restoreTypes(value, example, style.onAssumedUtc) : undefined;
   } catch (error) {
     if (error instanceof RecordError || error instanceof ValueError || error instanceof SyntaxError)
       return undefined;
@@ -66,33 +79,43 @@ function readNumber(text: string, type: TextType, { decimal }: TextStyle): JsonV
 }
 
 /** Plain JSON has strings for temporal values and bytes, and many programs rewrite 7.0 as 7. */
-export function restoreTypes(value: JsonValue, stored: JsonValue): JsonValue {
+export function restoreTypes(
+  value: JsonValue,
+  stored: JsonValue,
+  onAssumedUtc?: TextStyle["onAssumedUtc"],
+): JsonValue {
   if (value === null || stored === null) return value;
   if (plainJson(value) === plainJson(stored)) return stored;
   const type = typeOf(stored);
   if (Array.isArray(value) && Array.isArray(stored)) {
     const isUniform = new Set(stored.map((item) => item !== null && typeOf(item))).size === 1;
-    return value.map((item, at) => restoreTypes(item, stored[isUniform ? 0 : at] ?? null));
+    return value.map((item, at) =>
+      restoreTypes(item, stored[isUniform ? 0 : at] ?? null, onAssumedUtc),
+    );
   }
   if (type === "map" && typeOf(value) === type && isMap(value) && isMap(stored))
-    return restoreProperties(value, stored);
+    return restoreProperties(value, stored, (_, zoned) => onAssumedUtc?.(zoned));
   const isLost =
     typeof value === "string"
       ? type === "bytes" || TEMPORAL_KINDS.some((kind) => kind === type)
       : type === "double" && Number.isSafeInteger(value);
-  return (isLost && readLike(String(value), stored, {})) || value;
+  return (isLost && readLike(String(value), stored, { onAssumedUtc })) || value;
 }
 
 export const ownValue = (properties: JsonObject, key: string): JsonValue =>
   Object.hasOwn(properties, key) ? (properties[key] ?? null) : null;
 
-export const restoreProperties = (given: JsonObject, stored: JsonObject): JsonObject =>
+export const restoreProperties = (
+  given: JsonObject,
+  stored: JsonObject,
+  onAssumedUtc?: (key: string, type: "datetime" | "time") => void,
+): JsonObject =>
   Object.keys(stored).length === 0
     ? given
     : Object.fromEntries(
         Object.entries(given).map(([key, value]) => [
           key,
-          restoreTypes(value, ownValue(stored, key)),
+          restoreTypes(value, ownValue(stored, key), (type) => onAssumedUtc?.(key, type)),
         ]),
       );
 
