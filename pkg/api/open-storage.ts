@@ -57,7 +57,10 @@ function checked<Open extends (options: never) => Promise<unknown>>(
   return openChecked as unknown as Open;
 }
 
-/** Opens the graph's store, and creates its file if it is missing. */
+/**
+ * Opens the graph's store, and creates its file if it is missing. To replicate your own SQLite
+ * database, use `openSqlite` of `nornic-replication/sqlite` instead.
+ */
 export const openSqliteStorage = checked(graph.openSqliteStorage, GRAPH_RULES);
 /** Opens the graph's store for the mode `multi_region`. */
 export const openRegionStorage = checked(region.openRegionStorage, REGION_RULES);

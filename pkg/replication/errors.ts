@@ -72,7 +72,23 @@ export interface ErrorDetails {
   readonly verdict?: string | undefined;
 }
 
-/** A replication failure with a stable error code. Match on `code`, never on the message. */
+/**
+ * A replication failure with a stable error code. Match on `code`, never on the message.
+ * @example
+ * ```ts
+ * import { openGraph, ReplicationError } from "nornic-replication";
+ *
+ * const graph = await openGraph({ env: process.env });
+ * const write = () => graph.put("ada", { labels: ["Person"] }, { requestId: "signup-17" });
+ * try {
+ *   await write();
+ * } catch (error) {
+ *   if (!(error instanceof ReplicationError) || error.outcome !== "unknown") throw error;
+ *   await write(); // applied once, because the request id is the same
+ * }
+ * await graph.close();
+ * ```
+ */
 export class ReplicationError extends Error {
   override readonly name = "ReplicationError";
   constructor(

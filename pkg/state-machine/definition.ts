@@ -23,8 +23,21 @@ export interface Rejection {
 }
 
 /**
- * The same as `context.reject`, for `apply` and `validate`. TypeScript narrows types after a call
- * of this function; after `context.reject` it does so only if `context` has a type annotation.
+ * Fails a command, in `apply` or `validate`. It rolls nothing back, so call it before you change the
+ * state. TypeScript narrows types after a call of this function; after the equivalent
+ * `context.reject` it does so only if `context` has a type annotation.
+ * @example
+ * ```ts
+ * import { defineStateMachine, reject } from "nornic-replication";
+ *
+ * export const account = defineStateMachine({
+ *   initial: () => ({ balance: 100 }),
+ *   apply(state, amount: number) {
+ *     if (amount > state.balance) reject("CONFLICT", "insufficient funds");
+ *     state.balance -= amount;
+ *   },
+ * });
+ * ```
  */
 export function reject(code: RejectionCode, message: string): never {
   // Peers and clients know only the library's codes, so another one travels in the message.
@@ -205,6 +218,18 @@ export function defineStateMachine<
  * Checks a definition and infers its types. Pass the result to `openStateMachine`, or to `simulate`
  * of `nornic-replication/testing`. It holds no state, so any number of nodes can share it.
  * @throws TypeError for a missing, unknown or asynchronous member
+ * @example
+ * ```ts
+ * import { defineStateMachine } from "nornic-replication";
+ *
+ * export const notes = defineStateMachine({
+ *   initial: () => ({ texts: new Map<number, string>() }),
+ *   apply(state, text: string, context) {
+ *     state.texts.set(context.index, text);
+ *     return context.index;
+ *   },
+ * });
+ * ```
  */
 export function defineStateMachine<State extends object, Command, Result, Snapshot = State>(
   definition: StateMachineDefinition<State, Command, Result, Snapshot, CommandContext>,

@@ -47,6 +47,17 @@ export interface EncodedCommand {
  * Encodes operations that passed `validateOperations` as one atomic command.
  * @throws ReplicationError `TOO_LARGE`; `INVALID` for NaN or an infinity, which JSON turns into
  * null
+ * @example
+ * ```ts
+ * import { encodeOperations } from "nornic-replication/storage";
+ *
+ * // Pass the result to `replicator.apply`.
+ * export const command = encodeOperations([
+ *   { op: "put_node", id: "ada", properties: { name: "Ada" } },
+ *   { op: "put_node", id: "charles" },
+ *   { op: "put_edge", id: "letter", from: "ada", to: "charles", type: "WROTE_TO" },
+ * ]);
+ * ```
  */
 export function encodeOperations(operations: readonly Operation[]): EncodedCommand {
   const text = JSON.stringify({ ops: operations });
