@@ -55,12 +55,23 @@ async function transpile(source, output) {
   renameSync(staging, output);
 }
 
+/** The modules contain absolute paths, so those of a copied or moved checkout are discarded. */
+function discardForeignOutput(root) {
+  const output = path.join(root, OUTPUT);
+  const stamp = path.join(output, "checkout.txt");
+  if (existsSync(stamp) && readFileSync(stamp, "utf8") === root) return;
+  rmSync(output, { recursive: true, force: true });
+  mkdirSync(output, { recursive: true });
+  writeFileSync(stamp, root);
+}
+
 /**
  * Brings `dist/modules` up to date.
  * @param {string} root - the checkout
  * @returns a Vite plugin that resolves the imports of test files to it
  */
 export async function nativeSources(root) {
+  discardForeignOutput(root);
   const sources = FOLDERS.flatMap((folder) => filesIn(path.join(root, folder))).filter(isSource);
   const outputs = new Set(sources.map((source) => outputOf(root, source)));
   for (const file of filesIn(path.join(root, OUTPUT)))
