@@ -3,6 +3,8 @@
 import { chmodSync, mkdtempSync, readFileSync, rmSync, statfsSync } from "node:fs";
 import path from "node:path";
 import { scaled } from "../support/lane-sampling.js";
+import { ROOT } from "./nornicd.js";
+import { precompile } from "./precompiled.js";
 
 const TMPFS = "/dev/shm";
 const TMPFS_BYTES_MIN = 6 * 2 ** 30;
@@ -24,6 +26,7 @@ function isTmpfsUsable(): boolean {
 export function setup(): (() => void) | undefined {
   // Tests trust only their own certificates, and Node.js 20 parses this file at every start.
   delete process.env.NODE_EXTRA_CA_CERTS;
+  precompile(ROOT);
   if (process.env.TMPDIR !== undefined || !scaled(isTmpfsUsable(), false)) return undefined;
   const directory = mkdtempSync(path.join(TMPFS, "nornic-"));
   // PostgreSQL and nginx run as other users.

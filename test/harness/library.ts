@@ -1,5 +1,7 @@
+import { bundleUrl } from "./nornicd.js";
+
 /** Loads the built package, because worker threads cannot run the TypeScript sources. */
-const built = (name: string) => import(new URL(`../../dist/lib/${name}.js`, import.meta.url).href);
+const built = (name: string) => import(bundleUrl(name));
 
 export const {
   createReplicator,

@@ -1,13 +1,20 @@
 import path from "node:path";
-import { fileURLToPath } from "node:url";
+import { fileURLToPath, pathToFileURL } from "node:url";
 import { type ProcessOptions, type Server, spawnServer } from "../../cmd/testing/launcher/index.js";
 
 export type { Exit } from "../../cmd/testing/launcher/index.js";
 
 export const ROOT = path.resolve(path.dirname(fileURLToPath(import.meta.url)), "../..");
-export const NORNICD = path.join(ROOT, "dist/cmd/nornicd/main.js");
-export const LAUNCHER = path.join(ROOT, "dist/cmd/testing/main.js");
-export const NORNICCTL = path.join(ROOT, "dist/cmd/nornicctl/main.js");
+/** The folder of the build under test, relative to its checkout. See `precompiled.ts`. */
+export const BUILD = process.env.TEST_PRECOMPILED === "1" ? "dist/precompiled" : "dist";
+
+/** The URL of a bundle, such as `index`. A process must take all its bundles from one build. */
+export const bundleUrl = (name: string): string =>
+  pathToFileURL(path.join(ROOT, BUILD, `lib/${name}.js`)).href;
+
+export const NORNICD = path.join(ROOT, BUILD, "cmd/nornicd/main.js");
+export const LAUNCHER = path.join(ROOT, BUILD, "cmd/testing/main.js");
+export const NORNICCTL = path.join(ROOT, BUILD, "cmd/nornicctl/main.js");
 
 export type Nornicd = Server;
 

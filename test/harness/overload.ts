@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished } from "vitest";
 import { createMemoryCgroup } from "../chaos/support/memory-cgroup.js";
 import { scaled } from "../support/lane-sampling.js";
-import { type Nornicd, type NornicdOptions, startNornicd } from "./nornicd.js";
+import { type Nornicd, type NornicdOptions, ROOT, startNornicd } from "./nornicd.js";
 
 export const MIB = 1024 * 1024;
 const BUDGET_BYTES = 512 * MIB;
@@ -56,6 +56,8 @@ export async function startBudgeted(
   };
   const wrapper = cgroup?.wrapper ?? [];
   const server = await startNornicd({
+    // Precompiled code would take more of the budget than a user's node does.
+    program: `${ROOT}/dist/cmd/nornicd/main.js`,
     ...options,
     dataDir: `${directory}/data`,
     environment,

@@ -14,7 +14,8 @@ import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { build } from "esbuild";
 import { takeKernelLock } from "../../pkg/runtime/node/kernel-lock.js";
-import { ROOT } from "./nornicd.js";
+import { BUILD, ROOT } from "./nornicd.js";
+import { precompile } from "./precompiled.js";
 import { LAYOUT_1_RELEASES, type Release } from "./released-files.js";
 import { until } from "./until.js";
 
@@ -28,17 +29,17 @@ const BUILD_POLLS_MAX = 12_000;
  */
 export async function buildReleased(release: Release, root: string = ROOT): Promise<string> {
   const folder = path.join(root, "dist/released", release);
-  const program = path.join(folder, "dist/cmd/nornicd/main.js");
-  if (existsSync(program)) return program;
+  const isBundled = !LAYOUT_1_RELEASES.includes(release);
   mkdirSync(path.dirname(folder), { recursive: true });
   const tryLock = async () => takeKernelLock(`${folder}.lock`);
   const lock = await until(`another process has built ${release}`, tryLock, BUILD_POLLS_MAX);
   try {
-    if (!existsSync(program)) await buildInto(folder, release, root);
+    if (!existsSync(folder)) await buildInto(folder, release, root);
+    if (isBundled) precompile(folder);
   } finally {
     lock.release();
   }
-  return program;
+  return path.join(folder, isBundled ? BUILD : "dist", "cmd/nornicd/main.js");
 }
 
 /** Imports an entry point of a release from 0.3.0 on. */

@@ -6,13 +6,13 @@ import { expect, it, vi } from "vitest";
 import { freePorts } from "../../../cmd/testing/launcher/free-ports.js";
 import { testDirectory } from "../../harness/access.js";
 import { openReplicator, openStateMachine } from "../../harness/library.js";
-import { ROOT } from "../../harness/nornicd.js";
+import { bundleUrl, ROOT } from "../../harness/nornicd.js";
 import { inTerminal, linkedProject, POLLS_MAX, saveFiles } from "../../harness/runbooks/project.js";
 import { until } from "../../harness/until.js";
 import { scaled } from "../../support/lane-sampling.js";
 
-const { openSqlite } = await import(path.join(ROOT, "dist/lib/sqlite.js"));
-const { openSqliteStorage } = await import(path.join(ROOT, "dist/lib/storage.js"));
+const { openSqlite } = await import(bundleUrl("sqlite"));
+const { openSqliteStorage } = await import(bundleUrl("storage"));
 const counter = { initial: () => ({ n: 0 }), apply: (state, add) => (state.n += add) };
 
 /** Uses a new connection each time, which `node:cluster` gives to the next worker. */

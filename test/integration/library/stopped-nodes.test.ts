@@ -5,10 +5,11 @@ import { describe, expect, it } from "vitest";
 import { testDirectory } from "../../harness/access.js";
 import { directoryHashes } from "../../harness/directory-hashes.js";
 import { openGraph, openStateMachine } from "../../harness/library.js";
+import { bundleUrl } from "../../harness/nornicd.js";
 import { run } from "../../support/nornicctl.js";
 import { set, store } from "../../support/release-cluster.js";
 
-const { openSqlite } = await import(new URL("../../../dist/lib/sqlite.js", import.meta.url).href);
+const { openSqlite } = await import(bundleUrl("sqlite"));
 
 const source = (dataDir) => ({ dataDir, env: { NORNICDB_CLUSTER_THREADS: "single" } });
 const migrations = ["CREATE TABLE t (key TEXT); CREATE INDEX by_key ON t (key)"];

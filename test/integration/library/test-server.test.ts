@@ -7,12 +7,12 @@ import path from "node:path";
 import { createInterface } from "node:readline";
 import neo4j, { type Driver } from "neo4j-driver";
 import { afterAll, expect, it } from "vitest";
-import { NORNICCTL, ROOT } from "../../harness/nornicd.js";
+import { bundleUrl, NORNICCTL, ROOT } from "../../harness/nornicd.js";
 import { runNode } from "../../harness/run-program.js";
 
 type Testing = typeof import("../../../cmd/testing/index.js");
 
-const { startTestServer } = (await import(path.join(ROOT, "dist/lib/testing.js"))) as Testing;
+const { startTestServer } = (await import(bundleUrl("testing"))) as Testing;
 
 /** A private temporary directory, because other tests start servers concurrently. */
 const temporary = mkdtempSync(path.join(tmpdir(), "test-server-"));

@@ -1,11 +1,10 @@
 import { describe, expect, expectTypeOf, it } from "vitest";
 import type * as api from "../../../pkg/api/index.js";
 import { NO_POSITION } from "../../../pkg/base/index.js";
+import { bundleUrl } from "../../harness/nornicd.js";
 import { put, replicators, type TestNode, WAIT } from "../../harness/replicators.js";
 
-const library: typeof api = await import(
-  new URL("../../../dist/lib/index.js", import.meta.url).href
-);
+const library: typeof api = await import(bundleUrl("index"));
 
 const nameOf = async ({ store }: Pick<TestNode<api.Mode>, "store">, id: string) =>
   (await store.getNode(id, NO_POSITION))?.properties.name;

@@ -22,6 +22,7 @@ import type { WorkerStorage } from "../../../pkg/storage/threads/worker-storage.
 import { Entries } from "../../contract/entries.js";
 import { stateMachineContract } from "../../contract/state-machine-contract.js";
 import { GRAPH_SAMPLES, storageContract } from "../../contract/storage-contract.js";
+import { bundleUrl } from "../../harness/nornicd.js";
 
 type StorageRoom = typeof import("../../../pkg/api/storage.js");
 
@@ -31,7 +32,7 @@ let made = 0;
 
 beforeAll(async () => {
   // Workers start from JavaScript files, so these tests need a build.
-  storagePackage = await import(new URL("../../../dist/lib/storage.js", import.meta.url).href);
+  storagePackage = await import(bundleUrl("storage"));
   folder = mkdtempSync(join(tmpdir(), "storage-worker-"));
 });
 
@@ -81,7 +82,7 @@ describe("state machine contract: a writer that shares its thread, and migrates 
     writeFileSync(
       writerProgram,
       `import { workerData } from "node:worker_threads";
-       import { serveSharedWriter } from "${new URL("../../../dist/lib/storage.js", import.meta.url)}";
+       import { serveSharedWriter } from "${bundleUrl("storage")}";
        serveSharedWriter(workerData, (machine, setup, port) => port.postMessage("shared"));`,
     );
     const storage = await storagePackage.openSqliteStorage({ ...settings, writerProgram });
@@ -214,8 +215,8 @@ test("ST-33 when a thread dies, every call fails and the owner is notified (FC-1
   const source = storage as typeof storage & import("../../../pkg/api/storage.js").WriterPortSource;
   const remote = storagePackage.connectStateMachine(source.writerPort());
   await remote.getWALPosition();
-  // No real caller sends null; it simulates a bug that crashes the thread.
-  source.writerPort().postMessage(null);
+  // A one-way call without a handler simulates a bug that crashes the thread.
+  source.writerPort().postMessage({ method: "missing", args: [] });
   // In-flight calls may still succeed; after the first failure, every call fails.
   let refused: unknown;
   for (let tries = 0; refused === undefined && tries < 10_000; tries += 1) {
@@ -231,7 +232,7 @@ test("ST-33 when a thread dies, every call fails and the owner is notified (FC-1
   await storage.close();
 });
 
-const packageUrl = new URL("../../../dist/lib/storage.js", import.meta.url).href;
+const packageUrl = bundleUrl("storage");
 
 /** Starts a process that keeps the file open until it is killed. */
 async function openElsewhere(path: string): Promise<ChildProcess> {

@@ -4,8 +4,9 @@ import path from "node:path";
 import { onTestFinished } from "vitest";
 import type { SqliteHandle, SqliteOptions } from "../../../pkg/api/sqlite.js";
 import { type LogLine, recordingLogger } from "../../harness/embedded-cluster.js";
+import { bundleUrl } from "../../harness/nornicd.js";
 
-export const BUILT = new URL("../../../dist/lib/", import.meta.url);
+export const BUILT = new URL(".", bundleUrl("sqlite"));
 
 export const sqlite: typeof import("../../../pkg/api/sqlite.js") = await import(
   new URL("sqlite.js", BUILT).href
