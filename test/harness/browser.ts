@@ -17,6 +17,8 @@ export class ConsoleBrowser {
   static async launch(): Promise<ConsoleBrowser> {
     const args = [
       "--disable-background-networking",
+      // Without a GPU, Chromium would emulate one.
+      "--disable-gpu",
       "--no-proxy-server",
       "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
     ];

@@ -24,7 +24,7 @@ export const LUCENE_JARS = ["core", "analyzers-common", "queryparser"].map(
   (name) => `/usr/share/maven-repo/org/apache/lucene/lucene-${name}/8.x/lucene-${name}-8.x.jar`,
 );
 
-export const CHROMIUM = "/usr/bin/chromium";
+export const CHROMIUM = "/usr/bin/chromium-headless-shell";
 
 export const JDBC_DRIVER = "/usr/share/java/postgresql.jar";
 
@@ -43,7 +43,7 @@ const program = (debianPackage: string, command: string, flag = "--version"): Pr
 });
 
 const PREREQUISITES = {
-  chromium: program("chromium", CHROMIUM),
+  chromium: program("chromium-headless-shell", CHROMIUM),
   curl: program("curl", "curl"),
   etcd: program("etcd-server", "etcd"),
   ext4: program("e2fsprogs", "mkfs.ext4", "-V"),
