@@ -31,9 +31,11 @@ export async function clusterEnvironments(
   const addresses = await loopbackAddresses(ids);
   const address = (id: string) => addresses.get(id) as string;
   const topology = { mode, voters: ids, members: ids };
+  const { NORNICDB_CLUSTER_THREADS } = process.env;
   return ids.map((id) => ({
     ...nodeEnvironment(topology, id, path.join(home, id), address),
     ...(mode === "ha_standby" && FAST_RECONNECT),
+    ...(NORNICDB_CLUSTER_THREADS !== undefined && { NORNICDB_CLUSTER_THREADS }),
     ...settings,
   }));
 }

@@ -1,8 +1,11 @@
-/** For each test file: seeds the property tests, restores the environment, and measures CPU time. */
+/** For each test file: seeds the property tests, selects tests and threads, measures CPU time. */
 
 import { readFileSync } from "node:fs";
 import fc from "fast-check";
-import { afterAll } from "vitest";
+import { afterAll, beforeAll, expect } from "vitest";
+import { placeNodesOf } from "./placement.js";
+import { REPETITIONS } from "./repetitions.js";
+import { skipRepetitions } from "./skip-repetitions.js";
 
 declare module "vitest" {
   interface TaskMeta {
@@ -36,6 +39,13 @@ const environment = { ...process.env };
 afterAll(() => {
   for (const name of Object.keys(process.env)) if (!(name in environment)) delete process.env[name];
   Object.assign(process.env, environment);
+});
+
+placeNodesOf(expect.getState().testPath ?? "");
+
+// biome-ignore lint/correctness/noEmptyPattern: vitest requires a pattern, in which it looks for fixtures
+beforeAll(({}, file) => {
+  skipRepetitions(file, REPETITIONS[file.name.replace(/^test\/|\.test\.ts$/g, "")] ?? []);
 });
 
 const before = cpuSeconds();

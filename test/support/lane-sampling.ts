@@ -11,7 +11,7 @@ if (SCALE !== undefined && SCALE !== "release" && SCALE !== "full")
   throw new Error(`TEST_SCALE is ${SCALE}, but must be release, full or unset`);
 
 const IS_FULL_SCALE = SCALE === "full";
-const SEED_DIVISOR = 8;
+const SEED_DIVISOR = SCALE === undefined ? 24 : 8;
 
 /** Selects a count, or a list of equivalent cases, that `npm run release-check` extends. */
 export const repeated = <Size>(once: Size, release: Size): Size =>

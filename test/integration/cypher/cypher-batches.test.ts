@@ -3,6 +3,7 @@ import { type SeededRandom, seededRandom } from "../../../pkg/simulation/seeded-
 import { useCypherServer } from "../../harness/cypher-server.js";
 import { httpRequest } from "../../harness/http-request.js";
 import { until } from "../../harness/until.js";
+import { repeated } from "../../support/lane-sampling.js";
 
 const { rows, value, clear, dump, driver, url } = useCypherServer();
 
@@ -205,7 +206,7 @@ describe("equivalent statements write the same graph", () => {
   }
 
   it("with and without IN TRANSACTIONS", async () => {
-    for (let seed = 1; seed <= 40; seed += 1) {
+    for (let seed = 1; seed <= repeated(10, 40); seed += 1) {
       const random = seededRandom(seed);
       const { setup, call } = generate(random);
       const tail = random.pick(["", "RETURN a.v, r.v, labels(b)", "SET a.v = a.v + 1"]);
@@ -217,7 +218,7 @@ describe("equivalent statements write the same graph", () => {
   });
 
   it("with and without a trailing LIMIT", async () => {
-    for (let seed = 1; seed <= 30; seed += 1) {
+    for (let seed = 1; seed <= repeated(10, 30); seed += 1) {
       const random = seededRandom(`limit ${seed}`);
       const { setup, source, body, call } = generate(random);
       const write = random.pick([`${source} ${body}`, call, `${call} IN TRANSACTIONS OF 2 ROWS`]);
