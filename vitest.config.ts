@@ -1,14 +1,14 @@
 import { availableParallelism } from "node:os";
 import { defineConfig } from "vitest/config";
-import { BaseSequencer, type ProjectConfig, type TestSpecification } from "vitest/node";
+import type { ProjectConfig } from "vitest/node";
 import { nativeSources } from "./tools/native-sources.mjs";
 import {
-  LONGEST,
   PROJECT_FILES,
   QUICK_INTEGRATION,
   QUICK_SIMULATIONS,
   SLOW_UNITS,
 } from "./tools/test-lanes.js";
+import { RecordedSequencer } from "./tools/test-sequencer.mjs";
 
 /** Coverage and watch mode need the sources in Vite's module graph. */
 const isPlainRun = process.argv.includes("run") && !process.argv.includes("--coverage");
@@ -33,6 +33,20 @@ const project = (name: keyof typeof PROJECT_FILES, options: ProjectConfig = {}) 
   test: { ...COMMON, name, include: PROJECT_FILES[name], ...options },
 });
 
+/**
+ * Simulations allocate many short-lived objects, and other workers occupy the remaining cores. With
+ * V8's defaults, a quarter of their CPU time optimizes code that then runs only briefly.
+ */
+const THROUGHPUT_FLAGS = [
+  "--max-semi-space-size=64",
+  "--initial-old-space-size=768",
+  "--single-threaded-gc",
+  "--no-flush-bytecode",
+  "--max-inlined-bytecode-size=80",
+  // Later versions of V8 lack this flag.
+  ...(process.version.startsWith("v20.") ? ["--interrupt-budget=500000"] : []),
+];
+
 const isSweep = process.env.SIM_COUNT !== undefined || process.env.TEST_SCALE === "full";
 
 const simulations = (options: ProjectConfig = {}) =>
@@ -40,8 +54,7 @@ const simulations = (options: ProjectConfig = {}) =>
     // The only timeout of a simulation: CI runs them at low priority, where one may get a fiftieth
     // of a core. The duration of a sweep depends on its number of seeds, so it has none.
     testTimeout: isSweep ? 0 : 2_400_000,
-    // They allocate many short-lived objects, and other workers occupy the remaining cores.
-    execArgv: ["--max-semi-space-size=64", "--single-threaded-gc"],
+    execArgv: THROUGHPUT_FLAGS,
     ...options,
   });
 
@@ -76,21 +89,12 @@ const LANES = {
   ],
 };
 
-/** A fresh clone has no recorded durations, and vitest then orders the files by their size. */
-class LongestFirst extends BaseSequencer {
-  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const rank = ({ moduleId }: TestSpecification): number =>
-      LONGEST.some((file) => moduleId.endsWith(file)) ? 0 : 1;
-    return (await super.sort(files)).sort((a, b) => rank(a) - rank(b));
-  }
-}
-
 export default defineConfig({
   test: {
     // By default vitest leaves one core unused, which halves the throughput on two cores.
     maxWorkers: availableParallelism(),
     globalSetup: "test/harness/global-setup.ts",
-    sequence: { sequencer: LongestFirst },
+    sequence: { sequencer: RecordedSequencer },
     reporters: ["default", "./tools/summary-reporter.mjs"],
     projects: LANES[(process.env.LANE ?? "all") as keyof typeof LANES],
     coverage: {

@@ -13,6 +13,8 @@ import { SHORT_CHAOS } from "./chaos-sizes.mjs";
  * @property {boolean} [isBackground] - does not depend on real time, so it can use the CPU time
  *   that other steps leave idle
  * @property {boolean} [isExclusive] - measures real time, so it waits for the background steps
+ * @property {boolean} [isDivisible] - runs many files, of which a shard or a change selects a part
+ * @property {boolean} [isAlwaysAffected] - runs whole after any change
  */
 
 /** Tests of real servers spend about a third of their time waiting for timeouts. */
@@ -22,24 +24,28 @@ const slowTests = (name, ...flags) => ({
   name,
   command: "run test:slow",
   flags: [`--project=${name}`, ...flags],
+  isDivisible: true,
 });
 
-/** @type {Step[]} */
-const LINT_AND_TESTS = [
-  { name: "lint", command: "run lint", isBackground: true },
-  { name: "quick", command: "test", flags: [] },
-  slowTests("unit"),
-  { ...slowTests("simulation"), isBackground: true },
-  slowTests("scenario", "--project=scenario-threads", MORE_WORKERS),
-  slowTests("compat", MORE_WORKERS),
-  slowTests("guarantees", MORE_WORKERS),
-  slowTests("integration", MORE_WORKERS),
-];
+const serverTests = (name) => ({
+  ...slowTests(name, MORE_WORKERS),
+  environment: { TEST_PRECOMPILED: "1" },
+});
+
+const installed = (name, args) => ({ name, command: `run package -- ${args}` });
 
 /** @type {Step[]} */
 export const CHECK_STEPS = [
-  ...LINT_AND_TESTS,
-  { name: "package", command: "run package -- --node 20,26 --modes raft" },
+  { name: "lint", command: "run lint", isBackground: true, isAlwaysAffected: true },
+  { name: "quick", command: "test", flags: [], isDivisible: true },
+  // This step uses one core, so it runs while the background steps still have work.
+  installed("package", "--node 20,26 --modes raft"),
+  serverTests("scenario"),
+  serverTests("guarantees"),
+  serverTests("compat"),
+  serverTests("integration"),
+  slowTests("unit"),
+  { ...slowTests("simulation"), isBackground: true },
 ];
 
 /** Instrumenting all tests takes longer than CI, so the short run measures only these packages. */
@@ -55,25 +61,20 @@ const SHORT_COVERAGE = ["pkg/wal/", "pkg/config/"].flatMap((folder) => [
  */
 export function releaseSteps(root, isFull) {
   const sized = (short, full) => (isFull ? full : short);
-  const installed = (name, args) => ({ name, command: `run package -- ${args}` });
   const simulated = (name, command) => ({
     name,
     command: `run ${command} --count ${sized(10, 2000)}`,
     isBackground: !isFull,
   });
-  const atFullScale = (step) => ({
+  const atScale = (step) => ({
     ...step,
-    environment: { TEST_SCALE: "full" },
-    isBackground: false,
+    environment: { TEST_SCALE: sized("release", "full") },
+    isBackground: step.isBackground && !isFull,
   });
   return [
-    ...sized(
-      CHECK_STEPS.map((step) => ({ ...step, environment: { TEST_SCALE: "release" } })),
-      [
-        ...LINT_AND_TESTS.map(atFullScale),
-        installed("package", "--node 20,22,24,26 --from file,git"),
-      ],
-    ),
+    ...CHECK_STEPS.filter(({ name }) => name !== "package").map(atScale),
+    atScale(serverTests("scenario-threads")),
+    installed("package", sized("--node 20,26 --modes raft", "--node 20,22,24,26 --from file,git")),
     installed("tutorial", "--node 24 --from file,git --tutorial"),
     installed("frameworks", `--node ${sized("20", "20,22,24,26")} --frameworks`),
     installed("clone", `--from clone ${sized("--node 22 --tests pkg/wal", "--node 26")}`),

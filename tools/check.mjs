@@ -16,39 +16,40 @@ import os from "node:os";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
 import { npmCommand } from "./programs.mjs";
+import { selectSteps } from "./select-steps.mjs";
+import { recordTimes } from "./test-times.mjs";
 
 const SUMMARY_REPORTER = fileURLToPath(new URL("./summary-reporter.mjs", import.meta.url));
 const REPORTERS = ["default", "json", SUMMARY_REPORTER].map((name) => `--reporter=${name}`);
 const EXIT_USAGE = 64;
+const USAGE =
+  "Options: --list, --resume, --changed, --since REVISION, --shard INDEX/COUNT, --record";
 
 const print = (line) => process.stdout.write(`${line}\n`);
 const readJson = (file) => (existsSync(file) ? JSON.parse(readFileSync(file, "utf8")) : undefined);
 const secondsSince = (startMs) => Math.round((performance.now() - startMs) / 1000);
 
-/** `chaos` selects every step `chaos/…`. */
-const selects = (word, { name }) => name === word || name.startsWith(`${word}/`);
-
 /**
  * @param {import("./check-steps.mjs").Step[]} all
- * @param {string[]} args - names of steps, `--list`, or `--resume` to skip the steps that have passed
+ * @param {string[]} args - see `selectSteps`
  * @param {{ root: string, results: string }} folders - the checkout, and where results are kept
  * @returns {Promise<number>} the exit code
  */
 export async function check(all, args, { root, results }) {
-  const names = args.filter((arg) => arg !== "--list" && arg !== "--resume");
-  const unknown = names.find((word) => !all.some((step) => selects(word, step)));
-  if (unknown !== undefined) {
-    const known = all.map(({ name }) => name).join(", ");
-    process.stderr.write(`Unknown step ${unknown}. Options: --list, --resume. Steps: ${known}\n`);
+  let options;
+  try {
+    options = selectSteps(all, args, root);
+  } catch (error) {
+    process.stderr.write(`${error.message}\n${USAGE}\n`);
     return EXIT_USAGE;
   }
-  const steps = all.filter((step) => names.length === 0 || names.some((w) => selects(w, step)));
-  if (args.includes("--list")) {
+  const { steps } = options;
+  if (options.list) {
     for (const { name } of steps) print(name);
     return 0;
   }
   const startMs = performance.now();
-  const run = { root, results, revision: revisionOf(root), resumes: args.includes("--resume") };
+  const run = { root, results, revision: revisionOf(root), resumes: options.resume };
   const foreground = steps.filter((step) => !step.isBackground || steps.length === 1);
   const background = steps.filter((step) => !foreground.includes(step));
   const outcomes = new Map();
@@ -60,6 +61,8 @@ export async function check(all, args, { root, results }) {
     outcomes.set(step, await outcomeOf({ ...step, isBackground: false }, run));
   }
   await backgroundDone;
+  const times = steps.map(({ name }) => path.join(results, name, "times.tsv"));
+  if (options.record) recordTimes(root, times);
   print(`\nFinished after ${secondsSince(startMs)} s. The time of each file is in ${results}.`);
   return summarize(steps.map((step) => outcomes.get(step)));
 }
@@ -89,12 +92,14 @@ async function outcomeOf(step, { root, results, revision, resumes }) {
   const folder = path.join(results, step.name);
   const record = path.join(folder, "outcome.json");
   const earlier = resumes && revision !== undefined ? readJson(record) : undefined;
-  if (earlier?.failed === 0 && earlier.revision === revision)
+  // A shard, or the tests of a change, must not count for the whole step.
+  const selection = step.flags?.join(" ");
+  if (earlier?.failed === 0 && earlier.revision === revision && earlier.selection === selection)
     return { ...earlier, summary: `${earlier.summary}, in an earlier run` };
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });
   const outcome = await runStep(step, root, folder);
-  writeFileSync(record, JSON.stringify({ ...outcome, revision }));
+  writeFileSync(record, JSON.stringify({ ...outcome, revision, selection }));
   print(`== ${outcome.summary}`);
   return outcome;
 }

@@ -4,7 +4,7 @@ import path from "node:path";
 import { expect, it, vi } from "vitest";
 import { testDirectory } from "../test/harness/access.js";
 import { requires } from "../test/harness/prerequisites.js";
-import { LONGEST, QUICK_INTEGRATION, QUICK_SIMULATIONS, SLOW_UNITS } from "./test-lanes.js";
+import { QUICK_INTEGRATION, QUICK_SIMULATIONS, SLOW_UNITS } from "./test-lanes.js";
 import { ROOT } from "./tidy/sources.js";
 
 const { check } = await import(path.join(ROOT, "tools/check.mjs"));
@@ -64,7 +64,7 @@ it("steps are listed, and an unknown step is rejected", requires("git"), async (
 });
 
 it("the lanes name only files that exist", () => {
-  const files = [...LONGEST, ...QUICK_INTEGRATION, ...QUICK_SIMULATIONS, ...SLOW_UNITS];
+  const files = [...QUICK_INTEGRATION, ...QUICK_SIMULATIONS, ...SLOW_UNITS];
   expect(files.filter((file) => !existsSync(path.join(ROOT, file)))).toEqual([]);
 });
 

@@ -1,7 +1,7 @@
 // A vitest reporter that ends a run with the slowest files and the skipped tests, by reason.
 // It writes the time of every file to `TEST_TIMES`, if that is set.
-import { writeFileSync } from "node:fs";
 import path from "node:path";
+import { writeTimes } from "./test-times.mjs";
 
 const SLOWEST_FILES = 10;
 
@@ -18,21 +18,16 @@ function skipReasonOf(test) {
 function timesOf(files) {
   const times = files.map(({ name, module }) => {
     const { collectDuration, duration } = module.diagnostic();
-    const seconds = ((collectDuration + duration) / 1000).toFixed(1);
-    const cpu = module.meta().cpuSeconds?.toFixed(1) ?? "-";
-    return { seconds, cpu, project: module.project.name, name };
+    const seconds = (collectDuration + duration) / 1000;
+    return [name, { seconds, cpu: module.meta().cpuSeconds ?? 0 }];
   });
-  return times.sort((a, b) => b.seconds - a.seconds);
+  return times.sort(([, a], [, b]) => b.seconds - a.seconds);
 }
 
 function slowestFiles(times) {
-  const line = ({ seconds, cpu, name }) => `${seconds.padStart(7)} s ${cpu.padStart(6)} s  ${name}`;
+  const column = (seconds) => `${seconds.toFixed(1).padStart(6)} s`;
+  const line = ([name, { seconds, cpu }]) => `${column(seconds)} ${column(cpu)}  ${name}`;
   return ["Slowest files, elapsed and CPU time:", ...times.slice(0, SLOWEST_FILES).map(line)];
-}
-
-function recordTimes(file, times) {
-  const rows = [Object.keys(times[0]), ...times.map(Object.values)];
-  writeFileSync(file, rows.map((row) => `${row.join("\t")}\n`).join(""));
 }
 
 function skippedTests(files) {
@@ -61,7 +56,7 @@ export default class SummaryReporter {
     if (modules.length === 0) return;
     const files = modules.map((module) => ({ name: path.relative(".", module.moduleId), module }));
     const times = timesOf(files);
-    if (process.env.TEST_TIMES) recordTimes(process.env.TEST_TIMES, times);
+    if (process.env.TEST_TIMES) writeTimes(process.env.TEST_TIMES, times);
     const timing = files.length > 1 ? [...slowestFiles(times), ""] : [];
     process.stdout.write(`${[...timing, ...skippedTests(files)].join("\n")}\n`);
   }

@@ -103,17 +103,3 @@ export const QUICK_INTEGRATION = testFiles("test/integration", [
   "docs",
   "limits-page",
 ]);
-
-/** These start first, so that a run does not end with one busy worker. */
-export const LONGEST = [
-  ...testFiles("test/compat", ["upgrade-round-trip", "released-stores", "mixed-transactions"]),
-  ...testFiles("test/integration", [
-    "cluster-docs",
-    "disk-accidents-docs",
-    "ha-docs",
-    "live-changes-docs",
-    "operations/rejoin",
-    "regions-docs",
-    "transactions/schedules",
-  ]),
-];

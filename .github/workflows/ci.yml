@@ -16,11 +16,16 @@ concurrency:
 jobs:
   check:
     runs-on: ubuntu-latest
-    timeout-minutes: 120
+    timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [1, 2, 3, 4]
     # .ci/run installs Debian packages, and its tests create namespaces and mount file systems.
     container:
       image: node:20-bookworm
-      options: --init --privileged --shm-size=4g
+      # The tests keep their data on tmpfs only if it has 6 GiB free.
+      options: --init --privileged --shm-size=8g
     steps:
       - uses: actions/checkout@v5
         with:
@@ -32,9 +37,15 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
-      - run: .ci/run
+      - uses: actions/cache@v4
+        with:
+          path: |
+            ~/.cache/nornic-replication
+            dist/released
+          key: builds-${{ hashFiles('package-lock.json', 'test/harness/released*.ts') }}-${{ matrix.shard }}
+      - run: .ci/run --shard ${{ matrix.shard }}/${{ strategy.job-total }}
       - uses: actions/upload-artifact@v4
         if: failure()
         with:
-          name: results
+          name: results-${{ matrix.shard }}
           path: dist/check
