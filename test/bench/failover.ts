@@ -50,6 +50,11 @@ async function startOurs(folder: string, topology: Topology): Promise<Deployment
   await Promise.all(IDS.map((id) => cluster.launch(id)));
   const members = topology.mode === "ha_standby" ? topology.members : IDS;
   const leader = await waitFor("a leader", () => cluster.findLeader(members));
+  for (const id of members)
+    await waitFor(
+      `${id} to be ready`,
+      async () => (await cluster.isOk(id, "/readyz")) || undefined,
+    );
   return {
     leader: cluster.node(leader).process,
     survivors: members.filter((id) => id !== leader).map((id) => cluster.node(id).url),
@@ -80,8 +85,6 @@ async function measure(
   { leader, survivors, write }: Deployment,
   signal: NodeJS.Signals,
 ): Promise<Round> {
-  for (const url of survivors)
-    await waitFor("a first write", async () => !(await write(url, "ready")) || undefined);
   const round: Round = { pauseMs: 0, slowestMs: 0, errors: [] };
   const writes: Promise<void>[] = [];
   let faultMs = Infinity;

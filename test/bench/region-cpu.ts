@@ -88,9 +88,8 @@ export async function run(): Promise<void> {
   try {
     for (const cluster of [baseline, current]) {
       await Promise.all(REGIONS.map((id) => cluster.launch(id)));
-      await waitFor("a leader", () =>
-        send(cluster, cypher("CREATE INDEX IF NOT EXISTS FOR (p:P) ON (p.k)", 0)),
-      );
+      for (const id of REGIONS) await waitFor("a leader", () => cluster.findLeader([id]));
+      await send(cluster, cypher("CREATE INDEX IF NOT EXISTS FOR (p:P) ON (p.k)", 0));
     }
     let first = 0;
     for (const [name, workload] of Object.entries(WORKLOADS)) {

@@ -49,7 +49,8 @@ async function costs(directory: string): Promise<Costs> {
   const library = await openRegion(pair.environmentOf("eu"));
   let server: Server | undefined;
   try {
-    await waitFor("a first write", () => library.write().then(() => true));
+    await library.replicator.waitForLeader(30_000);
+    await library.write();
     await writeMany(library, ENTRIES / 10);
     const beforeUs = ownCpuUs();
     await writeMany(library, ENTRIES);
@@ -153,7 +154,7 @@ async function benchLag(directory: string): Promise<void> {
   try {
     await waitFor("the regions to connect", () => remoteLag(library));
     const visibility = new VisibilityLag(library);
-    await waitFor("a first write", () => visibility.write().then(() => true));
+    await visibility.write();
     const watching = visibility.watch(server.url);
     const measured = await openLoop(STEADY, () => visibility.write());
     await visibility.write();
@@ -192,7 +193,8 @@ async function catchUp(directory: string, { api, nornicd }: Build): Promise<Timi
   const library = await openLibrary(pair.environmentOf("eu"), load, api.openRegionStorage, api);
   let server: Server | undefined;
   try {
-    await waitFor("a first write", () => library.write().then(() => true));
+    await library.replicator.waitForLeader(30_000);
+    await library.write();
     await writeMany(library, BACKLOG);
     server = await pair.launch("us");
     const startCpu = cpuSeconds(server.process);

@@ -14,6 +14,7 @@ import { httpRequest } from "../harness/http-request.js";
 import { type NornicdOptions, startNornicd } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
 import { RegionsCluster } from "../harness/regions-cluster.js";
+import { ignoreUnavailable } from "../harness/until.js";
 import { strayLabelEntry } from "../support/stray-label-entry.js";
 import { Clients } from "./support/clients.js";
 import { HaPair } from "./support/ha-pair.js";
@@ -367,7 +368,8 @@ function write(url: string, clients: number): () => Promise<unknown> {
   const running = Array.from({ length: clients }, async (_, client) => {
     for (let at = 0; !isOver; at += 1) {
       const node = `${url}/nodes/w${client}-${at}`;
-      await httpRequest(node, "PUT", { labels: ["W"] }).catch(() => sleep(100));
+      const response = await httpRequest(node, "PUT", { labels: ["W"] }).catch(ignoreUnavailable);
+      if (response === undefined) await sleep(100);
     }
   });
   return () => {

@@ -12,7 +12,7 @@ import { ConsoleBrowser, sees } from "../harness/browser.js";
 import { type Environment, FAST_RECONNECT } from "../harness/embedded-cluster.js";
 import { ROOT } from "../harness/nornicd.js";
 import { runNode } from "../harness/run-program.js";
-import { until } from "../harness/until.js";
+import { untilSucceeds } from "../harness/until.js";
 
 const app = mkdtempSync(path.join(tmpdir(), "job-queue-"));
 const installed = path.join(app, "node_modules/nornic-replication");
@@ -81,7 +81,7 @@ class Process {
 }
 
 const wait = <T>(what: string, probe: () => Promise<T | undefined | false>) =>
-  until(what, probe, 2_400);
+  untilSucceeds(what, probe, 2_400);
 
 it.each(["raft", "ha_standby"] as const)(
   "%s: the job queue is upgraded under load and kills, then restored to a point in time",

@@ -2,7 +2,7 @@ import { availableParallelism } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, expect, it } from "vitest";
 import { type Environment, numberedIds, type Topology } from "../../cmd/testing/launcher/index.js";
-import { until } from "../harness/until.js";
+import { until, untilSucceeds } from "../harness/until.js";
 import { percentile } from "./support/leader-kills.js";
 import { createNodes, destroyNodes, type RaftNode } from "./support/raft-cluster.js";
 
@@ -107,7 +107,7 @@ function leaderOf(nodes: readonly RaftNode[]): Promise<RaftNode> {
     for (const node of nodes) if ((await node.health())?.is_leader) return node;
     return undefined;
   };
-  return until("a node leads", find, POLLS_MAX);
+  return untilSucceeds("a node leads", find, POLLS_MAX);
 }
 
 /** Injects the fault. @returns the write pause in milliseconds */

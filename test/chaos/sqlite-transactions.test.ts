@@ -3,7 +3,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { freePorts, nodeEnvironment } from "../../cmd/testing/launcher/index.js";
 import { FAST_RECONNECT } from "../harness/embedded-cluster.js";
 import { RegionProxy } from "../harness/faults/region-proxy.js";
-import { until } from "../harness/until.js";
+import { untilSucceeds } from "../harness/until.js";
 import { scratchDirectory } from "../support/sqlite/cluster.js";
 import { callAny, leaderOf, SqliteProcess } from "../support/sqlite/node-process.js";
 import {
@@ -71,13 +71,13 @@ const FAULTS: readonly ((cluster: Cluster) => Promise<unknown>)[] = [
     for (const proxy of proxies) proxy.heal();
   },
   (cluster) =>
-    until(
+    untilSucceeds(
       "the leader changes",
       async () => (await roles(cluster)).leader.call("transferLeadership"),
       10,
     ),
   (cluster) =>
-    until(
+    untilSucceeds(
       "a snapshot is installed",
       async () => {
         const { leader, follower } = await roles(cluster);

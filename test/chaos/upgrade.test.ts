@@ -11,7 +11,7 @@ import { RaftCluster } from "../harness/raft-cluster.js";
 import { RegionsCluster } from "../harness/regions-cluster.js";
 import { buildReleased } from "../harness/released.js";
 import { runNode } from "../harness/run-program.js";
-import { until } from "../harness/until.js";
+import { until, untilSucceeds } from "../harness/until.js";
 import { replicasConverge, writeEveryKind } from "../harness/workloads/upgrade-workload.js";
 
 /** Members of the released version and of this one, under writes, before and after the format level is raised. */
@@ -150,7 +150,7 @@ it(
     regions.programs.set("us1", program);
     await regions.startAll();
     const reach = (level: number) =>
-      until(`both regions are at level ${level}`, async () => {
+      untilSucceeds(`both regions are at level ${level}`, async () => {
         const all = await Promise.all(
           ["eu1", "us1"].map((id) => regions.ctl(id, "--json", "upgrade", "status")),
         );

@@ -12,10 +12,11 @@ import { openRegionStorage, openSqliteStorage } from "../../pkg/storage/index.js
 import { BackupModel, readGraph } from "../support/backup/model.js";
 import { type SeededRandom, seededRandom } from "../support/index.js";
 import { run } from "../support/nornicctl.js";
-import { httpRequest } from "./http-request.js";
+import { healthOf, httpRequest } from "./http-request.js";
 import { NORNICD, type Nornicd } from "./nornicd.js";
 import { BUCKET, type SeaweedProcess } from "./peers/seaweed-process.js";
-import { until } from "./until.js";
+import { untilWritable } from "./readiness.js";
+import { ignoreUnavailable, until } from "./until.js";
 
 export interface BackupStatus {
   readonly state: string;
@@ -26,7 +27,7 @@ export interface BackupStatus {
 }
 
 export async function backupStatus({ url }: Pick<Nornicd, "url">): Promise<BackupStatus> {
-  const { replication } = JSON.parse((await httpRequest(`${url}/health`)).text);
+  const replication = await healthOf(url);
   return { ...replication.backup, appliedIndex: replication.applied_index };
 }
 
@@ -119,21 +120,21 @@ class Rounds {
 
   /** No position before it can be restored, and a new bucket may take seconds to accept it. */
   async untilFirstSnapshot(): Promise<void> {
+    if (this.mode === "multi_region") await untilWritable(this.cluster, "u", ["u"]);
     await untilArchived(this.cluster.node(await this.#leader()));
   }
 
-  /** @returns whether the write was acknowledged */
-  async #write(id: string): Promise<boolean> {
+  async #write(id: string): Promise<void> {
     const commands = this.#model.nextWrite((bound) => this.random.below(bound), id === "u");
     const url = `${this.cluster.node(id).url}/commands`;
-    const response = await httpRequest(url, "POST", { commands }).catch(() => undefined);
-    return response !== undefined && response.status < 300;
+    const { status, text } = await httpRequest(url, "POST", { commands });
+    expect(status, text).toBe(200);
   }
 
   async #writeSome(): Promise<void> {
     for (let count = this.random.between(5, 25); count > 0; count -= 1) {
       if (this.mode === "multi_region" && this.random.chance(1, 4)) await this.#write("u");
-      await until("a write is acknowledged", async () => this.#write(await this.#leader()));
+      await this.#write(await this.#leader());
     }
   }
 
@@ -153,7 +154,7 @@ class Rounds {
       const standby = victim === "a" ? "b" : "a";
       await until("the standby is in sync", () => cluster.isOk(standby, "/sync"), 1_200);
     }
-    const inFlight = Array.from({ length: 8 }, () => this.#write(victim));
+    const inFlight = Array.from({ length: 8 }, () => this.#write(victim).catch(ignoreUnavailable));
     await Promise.race(inFlight);
     await cluster.kill(victim);
     if (this.mode !== "standalone") await this.#writeSome();

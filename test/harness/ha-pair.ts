@@ -3,7 +3,7 @@ import {
   LocalCluster,
   loopbackAddresses,
 } from "../../cmd/testing/launcher/index.js";
-import { httpRequest } from "./http-request.js";
+import { healthOf, httpRequest } from "./http-request.js";
 import { NORNICD, type Nornicd } from "./nornicd.js";
 import { until } from "./until.js";
 
@@ -59,7 +59,7 @@ export class HaPair extends LocalCluster {
   }
 
   async health(id: string): Promise<Health> {
-    return (await httpRequest(`${this.node(id).url}/health`)).body.replication;
+    return healthOf(this.node(id).url);
   }
 
   /** Waits until the standby is in sync and has no lag. */

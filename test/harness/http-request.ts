@@ -30,6 +30,23 @@ export async function httpRequest(
   };
 }
 
+const failureOf = (url: string, { status, text, body }: HttpResponse): Error =>
+  Object.assign(new Error(`${url}: ${status} ${text}`), { status, code: body?.code });
+
+/** The body of a GET request. Any status but 200 throws an error with its `status` and `code`. */
+export async function getJson(url: string): Promise<HttpResponse["body"]> {
+  const response = await httpRequest(url);
+  if (response.status !== 200) throw failureOf(url, response);
+  return response.body;
+}
+
+/** The replication status of a server, healthy or not. */
+export async function healthOf(baseUrl: string): Promise<HttpResponse["body"]> {
+  const response = await httpRequest(`${baseUrl}/health`);
+  if (response.body?.replication === undefined) throw failureOf(baseUrl, response);
+  return response.body.replication;
+}
+
 /** Reads a change stream, as server-sent events or JSON lines, until `onChange` returns true. */
 export async function readChanges<T>(
   url: string,

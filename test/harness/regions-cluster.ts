@@ -9,7 +9,7 @@ import {
   type Topology,
 } from "../../cmd/testing/launcher/index.js";
 import { RegionProxy } from "./faults/region-proxy.js";
-import { type HttpResponse, httpRequest } from "./http-request.js";
+import { getJson, type HttpResponse, healthOf, httpRequest } from "./http-request.js";
 import { NORNICCTL, NORNICD, type Nornicd } from "./nornicd.js";
 import { type ProgramResult, runNode } from "./run-program.js";
 import { until } from "./until.js";
@@ -157,7 +157,7 @@ export class RegionsCluster extends LocalCluster {
   }
 
   async health(id: string): Promise<Json> {
-    return (await this.request(id, "/health")).body.replication;
+    return healthOf(this.node(id).url);
   }
 
   /** The entry for a remote region in a node's health report. */
@@ -175,9 +175,7 @@ export class RegionsCluster extends LocalCluster {
   }
 
   async conflicts(id: string): Promise<readonly Json[]> {
-    const { status, text, body } = await this.request(id, `/admin/conflicts?limit=${PAGE}`);
-    if (status !== 200) throw new Error(`${id}: ${text}`);
-    return body.conflicts;
+    return (await getJson(`${this.node(id).url}/admin/conflicts?limit=${PAGE}`)).conflicts;
   }
 
   conflict(id: string, entityId: string): Promise<Json> {
@@ -194,7 +192,9 @@ export class RegionsCluster extends LocalCluster {
     let cursor: string | undefined;
     do {
       const after = cursor === undefined ? "" : `&cursor=${encodeURIComponent(cursor)}`;
-      const { body } = await this.request(id, `/nodes?consistency=ONE&limit=${PAGE}${after}`);
+      const body = await getJson(
+        `${this.node(id).url}/nodes?consistency=ONE&limit=${PAGE}${after}`,
+      );
       for (const { version: _version, ...node } of body.items) nodes.push(node);
       cursor = body.cursor;
     } while (cursor !== undefined);

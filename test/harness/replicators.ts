@@ -12,6 +12,7 @@ import {
   recordingLogger,
 } from "./embedded-cluster.js";
 import { createReplicator, loadConfig, storage } from "./library.js";
+import { untilReplicating, untilServing } from "./readiness.js";
 
 export const WAIT = { timeout: 30_000, interval: 50 };
 
@@ -71,8 +72,10 @@ export async function replicators<M extends Mode>(mode: M, ids: readonly string[
   /** Resolves once each of the nodes has had a write acknowledged. */
   async function startAll<const Ids extends readonly string[]>(some: Ids, settings?: Environment) {
     const nodes = await Promise.all(some.map((id) => start(id, settings)));
+    await untilServing(nodes);
     for (const [at, { replicator }] of nodes.entries()) {
-      await expect.poll(() => replicator.apply(put(`ready-${at}`)), WAIT).toBeDefined();
+      if (settings?.NORNICDB_CLUSTER_WRITE_CONSISTENCY) await untilReplicating(replicator);
+      await replicator.apply(put(`ready-${at}`));
     }
     return nodes as { [At in keyof Ids]: TestNode<M> };
   }

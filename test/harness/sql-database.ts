@@ -4,7 +4,7 @@ import path from "node:path";
 import pg from "pg";
 import { httpRequest } from "./http-request.js";
 import { RaftCluster } from "./raft-cluster.js";
-import { until } from "./until.js";
+import { untilSucceeds } from "./until.js";
 
 /** The target of the PostgreSQL client tests: a three-node cluster, or PostgreSQL itself. */
 export interface Database {
@@ -86,4 +86,4 @@ async function createDatabase(server: string): Promise<Database> {
 
 /** Polls until a write is visible on the follower. */
 export const replicated = <T>(probe: () => Promise<T | undefined | false>) =>
-  until("the write is visible on the follower", probe);
+  untilSucceeds("the write is visible on the follower", probe);

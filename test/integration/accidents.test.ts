@@ -7,6 +7,7 @@ import { HaPair } from "../harness/ha-pair.js";
 import { httpRequest } from "../harness/http-request.js";
 import { NORNICCTL } from "../harness/nornicd.js";
 import { RaftCluster } from "../harness/raft-cluster.js";
+import { untilWritable } from "../harness/readiness.js";
 import { runNode } from "../harness/run-program.js";
 import { until } from "../harness/until.js";
 
@@ -24,8 +25,11 @@ const nornicctl = (cluster: LocalCluster, node: string, ...args: string[]) =>
   runNode([NORNICCTL, "--endpoint", cluster.node(node).url, ...args]);
 
 async function write(cluster: LocalCluster, node: string, ids: readonly string[]): Promise<void> {
-  for (const id of ids)
-    await until(`${id} is written`, async () => (await put(cluster, node, id)).status < 300);
+  await untilWritable(cluster, node);
+  for (const id of ids) {
+    const { status, text } = await put(cluster, node, id);
+    expect(status, text).toBeLessThan(300);
+  }
 }
 
 /** The writes that a local read returns. */

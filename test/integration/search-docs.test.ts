@@ -13,9 +13,8 @@ it("the search guide's program prints the output shown, also on a second run", a
   const cwd = mkdtempSync(path.join(ROOT, "dist/page-"));
   onTestFinished(() => rmSync(cwd, { recursive: true }));
   writeFileSync(path.join(cwd, "search.mjs"), program as string);
-  const env = { ...process.env, NORNICDB_CLUSTER_RAFT_COMMIT_TIMEOUT: "60s" };
   for (const run of ["first", "second"]) {
-    const { stdout } = await promisify(execFile)(process.execPath, ["search.mjs"], { cwd, env });
+    const { stdout } = await promisify(execFile)(process.execPath, ["search.mjs"], { cwd });
     expect(stdout.trim(), run).toBe(output);
   }
 });

@@ -29,6 +29,12 @@ export const repetition = (isRepetition = true): Pick<TestOptions, "skip" | "met
 /** Selects a size, or a list of equivalent cases, for the scale of this run. */
 export const scaled = <Size>(reduced: Size, full: Size): Size => (IS_FULL_SCALE ? full : reduced);
 
+/** Options for an `it` or `describe` that runs only at full scale, and counts as skipped elsewhere. */
+export const AT_FULL_SCALE: Pick<TestOptions, "skip" | "meta"> = scaled(
+  { skip: true, meta: { skipReason: "needs TEST_SCALE=full" } },
+  {},
+);
+
 /** The number of simulation runs, given that of the full scale. `SIM_COUNT` overrides it. */
 export const runsOf = (full: number): number =>
   Number(process.env.SIM_COUNT ?? scaled(Math.ceil(full / SEED_DIVISOR), full));

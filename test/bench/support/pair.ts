@@ -78,7 +78,7 @@ export async function openPair(directory: string, more: Environment = {}): Promi
   };
   try {
     await waitFor("a standby in sync", () => standbyLag(library.replicator));
-    await waitFor("a first write", () => library.write().then(() => true));
+    await library.write();
     return { ...library, close, standby: server };
   } catch (error) {
     await close();

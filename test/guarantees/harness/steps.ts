@@ -45,7 +45,8 @@ export async function compactLogs(cluster: Cluster): Promise<void> {
       await replicator.compact();
       return (await replicator.health()).firstIndex;
     };
-    await expect.poll(compact, { interval: 5 }).toBeGreaterThan(2);
+    for (let writes = 0; (await compact()) <= 2; writes += 1)
+      expect(writes, "writes without a compaction").toBeLessThan(5_000);
   }
 }
 

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { ROTS, type Rot, rot } from "../../simulation/rot.js";
 import { seededRandom } from "../../support/index.js";
-import { httpRequest } from "../http-request.js";
+import { healthOf, httpRequest } from "../http-request.js";
 import { NORNICCTL, type Nornicd, startNornicd } from "../nornicd.js";
 import type { RaftCluster } from "../raft-cluster.js";
 import { until } from "../until.js";
@@ -121,7 +121,7 @@ export async function corruptFollower(
     properties: { seed: null },
   });
   if (patch.status !== 200) throw new Error(`seed ${seed}: ${patch.status} ${patch.text}`);
-  const health = async () => (await httpRequest(`${url}/health`)).body.replication;
+  const health = () => healthOf(url);
   const isHealthy = async () => (await checksOf(url)) > 0 && (await health()).healthy === true;
   await until(`${victim} is healthy after ${done}`, isHealthy).catch(async (cause) => {
     const log = cluster.node(victim).log().slice(-3_000);

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { httpRequest } from "../http-request.js";
 import { type Nornicd, startNornicd } from "../nornicd.js";
-import { until } from "../until.js";
+import { ignoreUnavailable, repeatUntil, until } from "../until.js";
 import { verifyDigest } from "../workloads/pair-writers.js";
 import { memoryVolume, type Volume } from "./volumes.js";
 
@@ -32,7 +32,7 @@ class DiskFiller {
         const id = `${prefix}-${next++}`;
         const body = { properties: { text: TEXT } };
         const response = await httpRequest(`${url}/nodes/${id}`, "PUT", body).catch(
-          () => undefined,
+          ignoreUnavailable,
         );
         if (response === undefined || response.body?.code === "SHUTTING_DOWN") return;
         if (response.status === 201) this.acknowledged.push(id);
@@ -93,8 +93,12 @@ export async function fullDiskLoop(options: {
         check(`deleting ${id}: ${status} ${text}`, status === 200);
       }
       const body = { properties: { text: TEXT } };
-      const write = async () => (await httpRequest(`${url}/nodes/after`, "PUT", body)).status < 300;
-      await until("a write succeeds after the deletes", write);
+      // The node refuses writes, with status 429, until it has reclaimed the space.
+      await repeatUntil("a write succeeds after the deletes", async () => {
+        const { status, text } = await httpRequest(`${url}/nodes/after`, "PUT", body);
+        check(`writing after the deletes: ${status} ${text}`, status < 300 || status === 429);
+        return status < 300;
+      });
       await verifyDigest(url);
       check("the second shutdown was not clean", (await server.kill("SIGTERM")).code === 0);
       if (round % 5 === 0)
@@ -140,7 +144,7 @@ export async function longestPause(
     while (!over) {
       const url = urls[next++ % urls.length];
       const response = await httpRequest(`${url}/nodes/w${next}?timeout=1s`, "PUT", {}).catch(
-        () => undefined,
+        ignoreUnavailable,
       );
       if (response !== undefined && response.status < 300) {
         longest = Math.max(longest, performance.now() - last);

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { S3mini } from "s3mini";
 import { freePorts } from "../../../cmd/testing/launcher/free-ports.js";
-import { until } from "../until.js";
+import { untilSucceeds } from "../until.js";
 
 export const BUCKET = "backups";
 const CREDENTIALS = { accessKeyId: "nornic", secretAccessKey: "a secret of the tests" };
@@ -56,7 +56,7 @@ export class SeaweedProcess {
       await client.createBucket();
       return (await client.putObject("ready", "yes")).ok;
     };
-    await until("SeaweedFS accepts objects", isWritable, 2_400).catch(async (error) => {
+    await untilSucceeds("SeaweedFS accepts objects", isWritable, 2_400).catch(async (error) => {
       await server.close();
       throw error;
     });

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { promisify } from "node:util";
 import { ROOT } from "../nornicd.js";
-import { until } from "../until.js";
+import { until, untilSucceeds } from "../until.js";
 
 /** `$1` is a scratch directory for the overlay, `$2` the checkout, `$3` the Node.js binary. */
 const BOOT = `
@@ -75,7 +75,7 @@ export class SystemdMachine {
       spawn("bash", args, { stdio: ["ignore", "inherit", "inherit"] }),
     );
     try {
-      await until("systemd runs", () => machine.run("systemctl is-system-running"));
+      await untilSucceeds("systemd runs", () => machine.run("systemctl is-system-running"));
       return machine;
     } catch (error) {
       await machine[Symbol.asyncDispose]();

@@ -21,7 +21,7 @@ import { backupStatus, untilArchived } from "../../harness/backup-rounds.js";
 import { directoryHashes } from "../../harness/directory-hashes.js";
 import { httpRequest } from "../../harness/http-request.js";
 import { type Nornicd, startNornicd } from "../../harness/nornicd.js";
-import { until } from "../../harness/until.js";
+import { repeatUntil, until, untilSucceeds } from "../../harness/until.js";
 import { run } from "../../support/nornicctl.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "backup-commands-"));
@@ -265,17 +265,18 @@ describe("a running node", () => {
         NORNICDB_BACKUP_RETENTION: "0s",
       });
       const verify = () => json(["backup", "verify", "--from", urlOf(name)], {});
-      await until("the first snapshot has expired", async () => {
+      await untilArchived(node);
+      await repeatUntil("the first snapshot has expired", async () => {
         await put(node, "changing");
         return !objectsOf(name, "snapshot")[0]?.includes("snapshot-0000000000000000");
       });
-      await until("the backup is valid", async () => (await verify()).snapshots === 2);
-      await until(
+      await untilSucceeds("the backup is valid", async () => (await verify()).snapshots === 2);
+      await untilSucceeds(
         "the directory is removed",
         async () => rmSync(at(name), { recursive: true }) ?? true,
       );
       await put(node, "other");
-      await until("the backup is complete again", async () => (await verify()).nodes === 2);
+      await untilSucceeds("the backup is complete again", async () => (await verify()).nodes === 2);
       expect(await backupStatus(node)).toMatchObject({ state: "archiving" });
       await node.kill("SIGTERM");
     },
@@ -300,7 +301,7 @@ describe("a running node", () => {
     };
     await untilArchived(node);
     await expectAll(0);
-    await until("a file replaces the directory", async () => {
+    await untilSucceeds("a file replaces the directory", async () => {
       rmSync(at("nested/backup"), { recursive: true });
       return writeFileSync(at("nested/backup"), "") ?? true;
     });

@@ -16,6 +16,7 @@ import { directoryHashes } from "../../harness/directory-hashes.js";
 import { httpRequest } from "../../harness/http-request.js";
 import { type Nornicd, startNornicd } from "../../harness/nornicd.js";
 import { requires } from "../../harness/prerequisites.js";
+import { untilOk } from "../../harness/readiness.js";
 import { buildReleased } from "../../harness/released.js";
 import { runNode } from "../../harness/run-program.js";
 import { until } from "../../harness/until.js";
@@ -34,9 +35,9 @@ async function start(name: string, environment: Settings, program?: string): Pro
 }
 
 async function put(node: Nornicd, id: string): Promise<void> {
-  // On a busy machine, the first write after a start can time out.
-  const send = () => httpRequest(`${node.url}/nodes/${id}`, "PUT", {});
-  await until("the write is acknowledged", async () => (await send()).status < 300);
+  await untilOk(`${node.url}/leader`);
+  const { status, text } = await httpRequest(`${node.url}/nodes/${id}`, "PUT", {});
+  expect(status, text).toBeLessThan(300);
 }
 
 /** Runs a node for one write. */

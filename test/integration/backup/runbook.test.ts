@@ -9,7 +9,7 @@ import { httpRequest } from "../../harness/http-request.js";
 import { requires } from "../../harness/prerequisites.js";
 import { RaftCluster } from "../../harness/raft-cluster.js";
 import { installPrograms, Runbook } from "../../harness/runbooks/runbook.js";
-import { until } from "../../harness/until.js";
+import { untilSucceeds } from "../../harness/until.js";
 import { scaled } from "../../support/lane-sampling.js";
 import { run } from "../../support/nornicctl.js";
 
@@ -41,9 +41,8 @@ it(
     const cluster = await RaftCluster.make(folder, IDS, {
       NORNICDB_BACKUP_URL: `file://${backups}/nornic`,
       NORNICDB_CLUSTER_READ_CONSISTENCY: "ONE",
-      // On a busy machine, applying 30,000 entities can outlast the default timeouts.
+      // On a busy machine, applying 30,000 entities can outlast the election timeout.
       NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "4s",
-      NORNICDB_CLUSTER_RAFT_COMMIT_TIMEOUT: "1m",
     });
     onTestFinished(async () => {
       const pidFile = path.join(backups, "before.pid");
@@ -92,7 +91,10 @@ it(
     for (const id of IDS) {
       const node = cluster.node(id);
       const count = async () => (await query("MATCH ()-[r]->() RETURN count(r)", node))[0][0];
-      await until(`${id} has applied the import`, async () => (await count()) === 2 * COUNT + 99);
+      await untilSucceeds(
+        `${id} has applied the import`,
+        async () => (await count()) === 2 * COUNT + 99,
+      );
       expect(await query(CUSTOMERS, node)).toEqual(customers);
       expect(await query(LATER, node)).toEqual([["after", 100]]);
     }

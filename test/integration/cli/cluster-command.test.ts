@@ -9,6 +9,7 @@ import { freePorts } from "../../../cmd/testing/launcher/free-ports.js";
 import { rowsOf } from "../../harness/cypher-server.js";
 import { httpRequest } from "../../harness/http-request.js";
 import { LAUNCHER, ROOT } from "../../harness/nornicd.js";
+import { untilOk } from "../../harness/readiness.js";
 import { until } from "../../harness/until.js";
 import { scaled } from "../../support/lane-sampling.js";
 
@@ -73,10 +74,10 @@ it("the local cluster and a driver seeded with its leader survive a kill of that
     cluster.out().includes(`${leader} - term - down (SIGKILL)`),
   );
   const left = nodes.filter(({ id }) => id !== leader);
-  const wrote = await until("a write goes through", async () => {
-    const answer = await httpRequest(`${left[0]?.url}/nodes/after`, "PUT", {});
-    return answer.status < 300 && answer;
-  });
+  await until("a successor leads", async () =>
+    new RegExp(`^(?!${leader})n\\d leader term`, "m").test(cluster.out()),
+  );
+  const wrote = await httpRequest(`${left[0]?.url}/nodes/after`, "PUT", {});
   expect(wrote.body.receipt.durability).toBe("quorum");
   const kept = await driver.executeQuery("MATCH (k:Kept) SET k.number = 2 RETURN k.number");
   expect(kept.records).toHaveLength(1);
@@ -141,10 +142,8 @@ it("the local pair fails over through its witness when the primary is killed", a
   const pair = launch(args, { NORNICDB_CLUSTER_MODE: "ha_standby" });
   await until("n1 is primary", async () => /^n1 primary term/m.test(pair.out()));
   const [first, second] = urls(pair.out());
-  const before = await until("a standby takes part", async () => {
-    const answer = await httpRequest(`${first?.url}/nodes/before`, "PUT", {});
-    return answer.body.receipt?.durability !== "local" && answer;
-  });
+  await untilOk(`${second?.url}/sync`);
+  const before = await httpRequest(`${first?.url}/nodes/before`, "PUT", {});
   expect(before.body.receipt.durability).toMatch(/received|persisted/);
   process.kill(pidOf("n1", pair.out()), "SIGKILL");
   await until("n2 is primary", async () => /^n2 primary term/m.test(pair.out()));
@@ -188,14 +187,10 @@ it("two regions replicate their writes to each other", async () => {
   const regions = launch([...args, "--cluster-port", ports]);
   const find = (id: string) => new RegExp(`^${id} (http:\\S+)$`, "m").exec(regions.out())?.[1];
   const eu = await until("there is an address", async () => find("eu1"));
-  await until(
-    "eu writes",
-    async () => (await httpRequest(`${eu}/nodes/a`, "PUT", {})).status < 300,
-  );
-  await until(
-    "us has it",
-    async () => (await httpRequest(`${find("us1")}/nodes/a`)).status === 200,
-  );
+  const us = await until("there is an address", async () => find("us1"));
+  await untilOk(`${eu}/leader`);
+  expect((await httpRequest(`${eu}/nodes/a`, "PUT", {})).status).toBe(201);
+  await untilOk(`${us}/nodes/a`);
 });
 
 it("an import of cities keeps a correct counter per country on every node, despite a concurrent writer", async () => {

@@ -16,8 +16,7 @@ beforeAll(async () => {
   cluster = await RaftCluster.make(folder, IDS, {
     NORNICDB_BOLT_ENABLED: "true",
     NORNICDB_BOLT_ADDR: "127.0.0.1:0",
-    // The store does not retry, so a slow machine must not cause a timeout or a second election.
-    NORNICDB_CLUSTER_RAFT_COMMIT_TIMEOUT: "60s",
+    // The store does not retry, so a slow machine must not cause a second election.
     NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "4s",
     NORNICDB_CLUSTER_RAFT_LEADER_LEASE_TIMEOUT: "4s",
   });

@@ -6,6 +6,7 @@ import { ConsoleBrowser, region, sees, signIn } from "../../harness/browser.js";
 import { clusterEnvironments, recordingLogger } from "../../harness/embedded-cluster.js";
 import { openStateMachine } from "../../harness/library.js";
 import { requires } from "../../harness/prerequisites.js";
+import { untilServing } from "../../harness/readiness.js";
 import { run } from "../../support/nornicctl.js";
 
 const WAIT = { timeout: 60_000, interval: 200 };
@@ -33,7 +34,8 @@ it("shows an application's diverged cluster, keeps one replica and backs it up",
     return node;
   };
   const nodes = await Promise.all(environments.map(open));
-  await expect.poll(() => nodes[0]!.apply(null, { requestId: "r" }), WAIT).toBeDefined();
+  await untilServing(nodes);
+  await nodes[0]!.apply(null, { requestId: "r" });
   const kept = nodes.find(({ replicator }) => !replicator.isLeader())!;
   const url = kept.replicator.adminUrl()!;
   const ctl = (...args: string[]) =>

@@ -18,7 +18,7 @@ import { type Nornicd, startNornicd } from "../../harness/nornicd.js";
 import { requires } from "../../harness/prerequisites.js";
 import { RaftCluster } from "../../harness/raft-cluster.js";
 import { RegionsCluster } from "../../harness/regions-cluster.js";
-import { until } from "../../harness/until.js";
+import { until, untilSucceeds } from "../../harness/until.js";
 
 const MARKUP = "<img/src=x/onerror=alert(1)>";
 const TOKENS = {
@@ -121,7 +121,7 @@ describe("the console in Chromium", requires("chromium"), () => {
       await keyboard.press("Control+A");
       await keyboard.type("MATCH (n:No");
       const option = page.getByRole("option", { name: /^Norn/, selected: true });
-      await until("Norn is selected", () =>
+      await untilSucceeds("Norn is selected", () =>
         keyboard.press("ArrowDown").then(() => option.isVisible()),
       );
       await keyboard.press("Enter");
@@ -530,15 +530,12 @@ describe("the console in Chromium", requires("chromium"), () => {
       const page = await browser.open(url);
       const authorization = `Basic ${btoa("ann:long-secret")}`;
       const whoami = () => httpRequest(`${url}/whoami`, "GET", undefined, { authorization });
-      /** The scripts are idempotent, because an election may interrupt one. */
       const complete = async (script: string) => {
-        await until("the script completes", async () => {
-          const shown = await page.locator(".result > *").first().elementHandle();
-          await runStatement(page, script);
-          await shown?.waitForElementState("hidden");
-          const outcome = await region(page, "Script").getByRole("status").textContent();
-          return outcome?.endsWith("statements completed");
-        });
+        const shown = await page.locator(".result > *").first().elementHandle();
+        await runStatement(page, script);
+        await shown?.waitForElementState("hidden");
+        const outcome = await region(page, "Script").getByRole("status").textContent();
+        expect(outcome).toMatch(/statements completed$/);
       };
       await signIn(page, "alice", "pässword");
       await sees(page, /The graph is empty|Run a statement/);

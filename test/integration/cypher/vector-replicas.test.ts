@@ -77,11 +77,15 @@ class Workload {
     this.#random = seededRandom(JSON.stringify(groups));
   }
 
-  /** Repeats an idempotent request on the group's leader until it is acknowledged. */
+  /** Sends an idempotent request to the group's leader, and again only if the test kills that node. */
   async #send(group: readonly string[], send: (url: string) => Promise<unknown>): Promise<void> {
-    await until("a write is acknowledged", async () => {
-      const leader = await this.cluster.findLeader(group);
-      return leader !== undefined && (await send(this.cluster.node(leader).url));
+    const { cluster } = this;
+    const leader = await until("there is a leader", async () =>
+      cluster.find((await cluster.findLeader(group)) ?? ""),
+    );
+    await send(leader.url).catch((error) => {
+      if (!leader.process.killed) throw error;
+      return this.#send(group, send);
     });
   }
 
@@ -126,7 +130,9 @@ class Workload {
       const statement = `MATCH (n:A)-[r]->() WHERE elementId(n) = $id ${change}`;
       await this.#send(group, async (url) =>
         choice === 0
-          ? (await httpRequest(`${url}/commands?types=exact`, "POST", { commands })).status === 200
+          ? expect(
+              await httpRequest(`${url}/commands?types=exact`, "POST", { commands }),
+            ).toMatchObject({ status: 200 })
           : query(url, statement, { id, node, edge, text }),
       );
     }

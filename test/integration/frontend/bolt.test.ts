@@ -154,7 +154,7 @@ describe("in a cluster", () => {
     const leader = await cluster.leader();
     const driver = await driverOf(cluster.node(await cluster.follower()));
     await until("the leader's address is known", async () => {
-      const { summary } = await driver.executeQuery("CREATE (:Thing)");
+      const { summary } = await driver.executeQuery("RETURN 1", {}, { routing: "WRITE" });
       return summary.server.address?.endsWith(String(portOf(cluster.node(leader).log())));
     });
     const before = await count(driver);

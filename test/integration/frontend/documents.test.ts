@@ -8,7 +8,7 @@ import { openGraph } from "../../harness/library.js";
 import { NORNICCTL, ROOT, startNornicd } from "../../harness/nornicd.js";
 import { RegionsCluster } from "../../harness/regions-cluster.js";
 import { runNode } from "../../harness/run-program.js";
-import { until } from "../../harness/until.js";
+import { untilSucceeds } from "../../harness/until.js";
 
 const installed = (file: string): unknown =>
   JSON.parse(readFileSync(path.join(ROOT, "node_modules", file), "utf8"));
@@ -89,7 +89,10 @@ it("documents replicate unchanged to another region", async () => {
     await regions.startAll();
     await writeAll(regions.node("eu1").url);
     const there = overHttp(regions.node("us1").url);
-    await until("the last one has come", async () => (await there("measured")) !== undefined);
+    await untilSucceeds(
+      "the last one has come",
+      async () => (await there("measured")) !== undefined,
+    );
     expect(await changed(there)).toEqual([]);
   } finally {
     await regions.close();

@@ -12,7 +12,7 @@ import {
 } from "../../harness/peers/proxies.js";
 import { requires } from "../../harness/prerequisites.js";
 import { RaftCluster } from "../../harness/raft-cluster.js";
-import { until } from "../../harness/until.js";
+import { ignoreUnavailable, repeatUntil, until } from "../../harness/until.js";
 
 const IDS = ["n1", "n2", "n3"];
 const STEPS = 40;
@@ -100,19 +100,20 @@ describe("docs: examples/proxies in front of three nodes", requires(...PROXY_NAM
   });
 });
 
-/** Writes the steps in sequence, each conditional on the previous version, and retries failures. */
+/**
+ * Writes the steps in sequence, each conditional on the previous version. A proxy may send one to
+ * the killed leader, so gateway errors are retried under the same idempotency key.
+ */
 async function writeSteps(node: string): Promise<void> {
   let guard: Record<string, string> = { "if-none-match": "*" };
   for (let step = 1; step <= STEPS; step += 1) {
     const key = { "idempotency-key": `${node.split("/").at(-1)}-${step}` };
-    await until(`step ${step} is written`, async () => {
-      const { status, body } = await ask(
-        "PUT",
-        node,
-        { properties: { step } },
-        { ...guard, ...key },
+    await repeatUntil(`step ${step} is written`, async () => {
+      const response = await ask("PUT", node, { properties: { step } }, { ...guard, ...key }).catch(
+        ignoreUnavailable,
       );
-      if (status >= 429) return false;
+      if (response === undefined || [502, 503, 504].includes(response.status)) return false;
+      const { status, body } = response;
       expect({ step, status, body }).toMatchObject({ status: step === 1 ? 201 : 200 });
       guard = { "if-match": `"${body.version}"` };
       return true;

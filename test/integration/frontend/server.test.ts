@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { httpRequest, readChanges } from "../../harness/http-request.js";
 import { type Nornicd, startNornicd } from "../../harness/nornicd.js";
 import { documentedMetrics, exposedMetrics } from "../../harness/runbooks/metrics.js";
+import { ignoreUnavailable } from "../../harness/until.js";
 import { scaled } from "../../support/lane-sampling.js";
 
 interface Change {
@@ -262,7 +263,7 @@ describe("a restarted server", () => {
       for (let n = 0; ; n += 1) {
         const id = `k${writer}-${n}`;
         const answer = await httpRequest(`${first.url}/nodes/${id}`, "PUT", {}).catch(
-          () => undefined,
+          ignoreUnavailable,
         );
         if (answer?.status !== 201) return;
         acknowledged.add(id);

@@ -16,6 +16,7 @@ import {
   openReplicator,
   openStateMachine,
 } from "../../harness/library.js";
+import { untilServing } from "../../harness/readiness.js";
 import { CounterMachine } from "../../support/counter-machine.js";
 import { run } from "../../support/nornicctl.js";
 
@@ -50,7 +51,8 @@ it.each(["raft", "ha_standby"] as const)(
     const members = await Promise.all(environments.map((env) => openCounter(env)));
     for (const { url } of members)
       await expect.poll(() => statusOf(`${url}/readyz`), WAIT).toBe(200);
-    await expect.poll(() => members[0]!.node.apply(1, { requestId: "r" }), WAIT).toBeDefined();
+    await untilServing(members.map(({ node }) => node));
+    await members[0]!.node.apply(1, { requestId: "r" });
     const { node, url } = members.find((one) => !one.node.replicator.isLeader())!;
     const ctl = (...args: string[]) => run([...args, "--endpoint", url]);
     const links = async () =>

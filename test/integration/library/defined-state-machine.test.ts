@@ -14,7 +14,9 @@ import {
 } from "../../harness/embedded-cluster.js";
 import { loadConfig, openStateMachine } from "../../harness/library.js";
 import { ROOT } from "../../harness/nornicd.js";
+import { untilServing } from "../../harness/readiness.js";
 import { codeBlocks } from "../../harness/runbooks/markdown.js";
+import { repeatUntil } from "../../harness/until.js";
 import { writeKillAndCount } from "../../harness/workloads/key-value-run.js";
 import { run } from "../../support/nornicctl.js";
 
@@ -29,6 +31,7 @@ async function start(mode: EmbeddedMode, definition: typeof keyValue) {
     environments.map((env) => openStateMachine(definition, loadConfig({ env }).config, { logger })),
   );
   onTestFinished(async () => void (await Promise.allSettled(nodes.map((node) => node.close()))));
+  await untilServing(nodes);
   return { nodes, node: nodes.at(-1) as (typeof nodes)[number], lines };
 }
 
@@ -39,11 +42,17 @@ describe.each(["raft", "ha_standby"] as const)("a running %s cluster", (mode) =>
       apply: (state, command, context) =>
         keyValue.apply(state, { ...PUT, key: command.key, value: `${performance.now()}` }, context),
     });
-    const writeAndLook = async () => {
-      await node.apply(PUT).catch(() => {});
-      return lines.map(({ event }) => event);
-    };
-    await expect.poll(writeAndLook, WAIT).toContain("apply_not_deterministic");
+    await repeatUntil(
+      "the node reports it",
+      async () => {
+        // The replicas diverge, so a repair can interrupt a write.
+        await node
+          .apply(PUT)
+          .catch((error) => expect(error.code).toMatch(/^(NO_|LAGGING|COMMIT_UNKNOWN)/));
+        return lines.some(({ event }) => event === "apply_not_deterministic");
+      },
+      600,
+    );
   });
 
   it("SM-3 reports a snapshot that omits a field", async () => {
@@ -51,7 +60,7 @@ describe.each(["raft", "ha_standby"] as const)("a running %s cluster", (mode) =>
       ...keyValue,
       snapshot: ({ items }) => ({ items: [...items], revision: 0 }),
     });
-    await expect.poll(() => node.apply(PUT), WAIT).toBeDefined();
+    await node.apply(PUT);
     await expect
       .poll(() => lines.find(({ event }) => event === "snapshot_incomplete")?.message, WAIT)
       .toContain("state.revision differs");
@@ -59,7 +68,7 @@ describe.each(["raft", "ha_standby"] as const)("a running %s cluster", (mode) =>
 
   it("finds nothing wrong with the example, and reseeds a replica that was changed directly", async () => {
     const { nodes, node, lines } = await start(mode, keyValue);
-    await expect.poll(() => node.apply(PUT, { requestId: "first" }), WAIT).toBeDefined();
+    await node.apply(PUT, { requestId: "first" });
     const verify = () => node.replicator.order("verify", {}, { timeoutMs: 30_000 });
     for (const one of nodes)
       await expect.poll(() => one.read(({ items }) => items.size), WAIT).toBe(1);

@@ -9,6 +9,7 @@ import type { Logger, Network, OpenGraphOptions } from "../../../pkg/api/index.j
 import { clusterEnvironments } from "../../harness/embedded-cluster.js";
 import { loadConfig, openGraph, openReplicator, storage } from "../../harness/library.js";
 import { ROOT } from "../../harness/nornicd.js";
+import { untilServing } from "../../harness/readiness.js";
 import { runNode } from "../../harness/run-program.js";
 
 let folder: string;
@@ -94,10 +95,8 @@ describe("openReplicator", () => {
       );
       onTestFinished(async () => void (await Promise.all(nodes.map((node) => node.close()))));
       const wait = { timeout: 120_000 };
-      const { index, term } = await vi.waitFor(
-        async () => nodes[0]!.replicator.apply(put("a")),
-        wait,
-      );
+      await untilServing(nodes);
+      const { index, term } = await nodes[0]!.replicator.apply(put("a"));
       for (const node of nodes) {
         const read = async () =>
           node.storage.getNode("a", await node.replicator.read("ONE", { after: { index, term } }));

@@ -98,12 +98,10 @@ describe("a cluster of three", () => {
     const evicted = await write(second.replicator, { op: "evict", objects });
     expect(evicted.result).toEqual({ op: "evict", evicted: ["k3"], kept: ["k1", "k2"] });
     await leader.replicator.shutdown();
-    const late = await until("the others go on", () =>
-      write(
-        second.replicator,
-        { op: "put_start", key: "late", replicas: [{ segment: "s1", offset: 0, bytes: 1 }] },
-        "late",
-      ),
+    const late = await write(
+      second.replicator,
+      { op: "put_start", key: "late", replicas: [{ segment: "s1", offset: 0, bytes: 1 }] },
+      "late",
     );
     await until(
       "both have it",

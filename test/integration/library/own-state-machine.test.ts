@@ -10,6 +10,8 @@ import {
   recordingLogger,
 } from "../../harness/embedded-cluster.js";
 import { createReplicator, loadConfig } from "../../harness/library.js";
+import { untilServing } from "../../harness/readiness.js";
+import { repeatUntil } from "../../harness/until.js";
 import { CounterMachine, increment } from "../../support/counter-machine.js";
 
 const WAIT = { timeout: 20_000, interval: 50 };
@@ -44,7 +46,8 @@ async function start(mode: EmbeddedMode, settings: Environment) {
   const leader = findLeader() as Node;
   const follower = nodes.find((node) => node !== leader) ?? leader;
   const first = { ...increment("n"), requestId: "first" as never };
-  await expect.poll(() => follower.replicator.apply(first), WAIT).toBeDefined();
+  await untilServing(nodes);
+  await follower.replicator.apply(first);
   for (const { machine } of nodes) await expect.poll(() => machine.state.counters.n, WAIT).toBe(1);
   return { nodes, leader, follower };
 }
@@ -145,7 +148,8 @@ describe.each(["worker", "single"])("threads: %s", (threads) => {
       expect(await leader.state()).toBe("unavailable");
       expect(leader.logged("apply_stalled")).toMatchObject({ index: lastIndex + 1 });
       const next = { ...increment("n"), requestId: "next" as never };
-      await expect.poll(() => follower.replicator.apply(next), WAIT).toMatchObject({ result: 3 });
+      await untilServing([follower]);
+      expect(await follower.replicator.apply(next)).toMatchObject({ result: 3 });
     });
   });
 
@@ -196,12 +200,10 @@ describe.each(["worker", "single"])("threads: %s", (threads) => {
       largest = Math.max(largest, entries.length);
       return applyBatch(entries);
     };
-    await expect
-      .poll(async () => {
-        await leader.replicator.applyBatch(Array(2_000).fill(increment("n")));
-        return largest;
-      }, WAIT)
-      .toBeGreaterThan(64);
+    await repeatUntil("a backlog has formed", async () => {
+      await leader.replicator.applyBatch(Array(2_000).fill(increment("n")));
+      return largest > 64;
+    });
     expect(largest).toBeLessThanOrEqual(512);
   });
 

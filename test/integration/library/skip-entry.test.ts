@@ -13,6 +13,7 @@ import {
 } from "../../harness/embedded-cluster.js";
 import { createReplicator, loadConfig, openStateMachine } from "../../harness/library.js";
 import { NORNICCTL } from "../../harness/nornicd.js";
+import { untilServing } from "../../harness/readiness.js";
 import { runNode } from "../../harness/run-program.js";
 import { until } from "../../harness/until.js";
 import { CounterMachine, increment } from "../../support/counter-machine.js";
@@ -40,7 +41,8 @@ it("SM-12 nornicctl takes a cluster past a command that throws", async () => {
   let nodes = await start();
   const close = async () => void (await Promise.allSettled(nodes.map((node) => node.close())));
   onTestFinished(close);
-  await expect.poll(() => nodes[0]?.apply(set("before")), WAIT).toBeDefined();
+  await untilServing(nodes);
+  await nodes[0]?.apply(set("before"));
   const leader = await until("a node leads", async () =>
     nodes.find(({ replicator }) => replicator.isLeader()),
   );
@@ -49,7 +51,8 @@ it("SM-12 nornicctl takes a cluster past a command that throws", async () => {
   expect(await followHint(lines, env)).toContain('"key":5');
   await close();
   nodes = await start();
-  await expect.poll(() => nodes[0]?.apply(set("after")), WAIT).toBeDefined();
+  await untilServing(nodes);
+  await nodes[0]?.apply(set("after"));
   for (const node of nodes)
     await expect
       .poll(() => node.read(({ values }) => [...values.keys()]), WAIT)

@@ -2,6 +2,7 @@ import { describe, expect, expectTypeOf, it } from "vitest";
 import type * as api from "../../../pkg/api/index.js";
 import { NO_POSITION } from "../../../pkg/base/index.js";
 import { bundleUrl } from "../../harness/nornicd.js";
+import { untilServing } from "../../harness/readiness.js";
 import { put, replicators, type TestNode, WAIT } from "../../harness/replicators.js";
 
 const library: typeof api = await import(bundleUrl("index"));
@@ -113,7 +114,7 @@ describe("HaStandbyReplicator", () => {
     let [a, b] = await pair.startAll(["a", "b"], manual);
     await b.replicator.shutdown();
     const write = { ...put("n", { name: "Ada" }), requestId: "lost" as never };
-    await expect.poll(() => a.replicator.apply(write), WAIT).toBeDefined();
+    await a.replicator.apply(write);
     await a.replicator.shutdown();
 
     b = await pair.start("b", manual);
@@ -147,7 +148,8 @@ describe("MultiRegionReplicator", () => {
     await eu.replicator.apply(put("n", { name: "eu" }));
     await eu.replicator.shutdown();
     us = await world.start("us", manual);
-    await expect.poll(() => us.replicator.apply(put("n", { name: "us" })), WAIT).toBeDefined();
+    await untilServing([us]);
+    await us.replicator.apply(put("n", { name: "us" }));
     eu = await world.start("eu", manual);
 
     const open = async (node: typeof eu) => (await node.replicator.listConflicts()).conflicts;

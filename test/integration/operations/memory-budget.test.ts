@@ -34,7 +34,6 @@ beforeAll(async () => {
     ...QUERY_LISTENERS,
     [SETTING]: String(BUDGET_BYTES),
     NORNICDB_QUERY_TEMP_FILE_BYTES: String(4 * MIB),
-    NORNICDB_CLUSTER_RAFT_COMMIT_TIMEOUT: "60s",
   };
   node = await startNornicd({ dataDir, environment });
   driver = connectBolt(queryPortsOf(node));
@@ -172,7 +171,12 @@ it("refuses further transactions, but not statements, until some have ended", as
   const insert = () => sql.query("INSERT INTO t VALUES (0, 'retried')");
   await expect(insert()).rejects.toMatchObject(failure("53000", SETTING));
   await Promise.all(clients.map((client) => client.end()));
-  await until("the refused statement runs", () => sql.query("ROLLBACK TO s").then(insert));
+  await until(
+    "the other transactions have ended",
+    async () => (await runCypher(driver, "SHOW TRANSACTIONS")).length <= 2,
+  );
+  await sql.query("ROLLBACK TO s");
+  await insert();
   await sql.query("COMMIT");
   expect((await sql.query("SELECT v FROM t WHERE id = 0")).rows).toEqual([{ v: "retried" }]);
 });

@@ -13,7 +13,8 @@ import { loadConfig, openStateMachine } from "../../harness/library.js";
 import { startNornicd } from "../../harness/nornicd.js";
 import { requires } from "../../harness/prerequisites.js";
 import { RaftCluster } from "../../harness/raft-cluster.js";
-import { until } from "../../harness/until.js";
+import { untilServing, untilWritable } from "../../harness/readiness.js";
+import { untilSucceeds } from "../../harness/until.js";
 import { run } from "../../support/nornicctl.js";
 
 const IDS = ["n1", "n2", "n3"];
@@ -42,13 +43,13 @@ function operate(cluster: LocalCluster) {
     stop: (...ids: string[]) => Promise.all(ids.map((id) => cluster.kill(id, "SIGTERM"))),
     local: (id: string, ...args: string[]) => run(args, cluster.environmentOf(id)),
     remote: (id: string, ...args: string[]) => run([...args, "--endpoint", url(id)]),
-    write: (id: string, name: string) =>
-      until(`${id} accepts a write`, async () => {
-        const { status } = await httpRequest(`${url(id)}/nodes/${name}`, "PUT", {
-          properties: { name },
-        });
-        return status < 300;
-      }),
+    async write(id: string, name: string) {
+      await untilWritable(cluster, id);
+      const { status, text } = await httpRequest(`${url(id)}/nodes/${name}`, "PUT", {
+        properties: { name },
+      });
+      expect(status, text).toBeLessThan(300);
+    },
     async expectAll(ids: readonly string[], names: readonly string[]) {
       for (const id of ids) await expect.poll(() => namesAt(url(id)), WAIT).toEqual(names);
       for (const id of ids)
@@ -212,7 +213,7 @@ it("VF-20 a standby keeps its replaced state, and its repair waits at the bound"
   expect(await nodes.remote("a", "reseed", "b")).toMatchObject({ exit: 0 });
   await nodes.write("a", "new");
   // A reseed can also fail before it reaches the bound, and then asks to be run again.
-  await until("a reseed reaches the bound", async () => {
+  await untilSucceeds("a reseed reaches the bound", async () => {
     expect(await nodes.remote("a", "reseed", "b")).toMatchObject({ exit: 1 });
     return (await nodes.remote("b", "status")).out.includes("NORNICDB_SET_ASIDE_MAX_BYTES");
   });
@@ -253,7 +254,8 @@ it("an application's state machine keeps its repaired state, and rejoins", async
   };
   const nodes = await Promise.all(environments.map(open));
   const put = { op: "put", key: "a", value: "1" } as const;
-  await expect.poll(() => nodes[0]?.apply(put), WAIT).toBeDefined();
+  await untilServing(nodes);
+  await nodes[0]?.apply(put);
   const at = nodes.findIndex(({ replicator }) => !replicator.isLeader());
   const follower = nodes[at]!;
   const ctl = (...args: string[]) => run(args, environments[at] as Record<string, string>);

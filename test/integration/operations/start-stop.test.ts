@@ -8,6 +8,7 @@ import { afterAll, describe, expect, it } from "vitest";
 import { httpRequest } from "../../harness/http-request.js";
 import { NORNICD, type Nornicd, startNornicd } from "../../harness/nornicd.js";
 import { runNornicd } from "../../harness/run-program.js";
+import { ignoreUnavailable } from "../../harness/until.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "nornicd-start-"));
 const running = new Set<Nornicd>();
@@ -191,7 +192,7 @@ describe("shutdown", () => {
       for (let n = 0; ; n += 1) {
         const id = `w${writer}-${n}`;
         const answer = await httpRequest(`${server.url}/nodes/${id}`, "PUT", {}).catch(
-          () => undefined,
+          ignoreUnavailable,
         );
         if (answer === undefined) return;
         if (answer.status !== 201) {

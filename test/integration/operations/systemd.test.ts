@@ -5,7 +5,7 @@ import { ROOT } from "../../harness/nornicd.js";
 import { requires } from "../../harness/prerequisites.js";
 import { codeBlocks } from "../../harness/runbooks/markdown.js";
 import { SystemdMachine } from "../../harness/runbooks/systemd-machine.js";
-import { until } from "../../harness/until.js";
+import { untilSucceeds } from "../../harness/until.js";
 
 const PAGE = "docs/operations/deploy.md";
 const OPTIONS = requires("namespaces", "cgroup2", "systemd", "ip", "curl", "openssl");
@@ -55,7 +55,8 @@ describe(`${PAGE}: the unit under systemd`, OPTIONS, () => {
       echo 'tls: ${tls}' >> nornicd.yaml
       echo '127.0.0.1 n1.db.example' >> /etc/hosts
       ${commands.join("\n")}`);
-    await until("it takes writes", () => create("kept"));
+    await untilSucceeds("it leads", () => call("/leader"));
+    await create("kept");
     expect(await call("/query", { statement: "MATCH (n) RETURN count(n) AS n" })).toContain(
       "[[1]]",
     );
@@ -73,15 +74,15 @@ describe(`${PAGE}: the unit under systemd`, OPTIONS, () => {
     expect(await shown()).toContain("first");
     await certify("second");
     await run("systemctl reload nornicd");
-    await until("the new one is shown", async () => (await shown()).includes("second"));
+    await untilSucceeds("the new one is shown", async () => (await shown()).includes("second"));
   });
 
   it("restarts a killed node with its data", async () => {
     await run("systemctl kill --signal=SIGKILL --kill-whom=main nornicd");
-    await until("it was started again", async () =>
+    await untilSucceeds("it was started again", async () =>
       (await run("systemctl show --property NRestarts nornicd")).includes("=1"),
     );
-    await until("it has the data", () => call("/nodes/kept"));
+    await untilSucceeds("it has the data", () => call("/nodes/kept"));
   });
 
   it("stops the node gracefully", async () => {

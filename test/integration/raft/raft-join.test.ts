@@ -4,7 +4,7 @@ import path from "node:path";
 import { afterEach, expect, it } from "vitest";
 import type { Environment } from "../../../cmd/testing/launcher/index.js";
 import { type Authority, issueCertificate, makeAuthority } from "../../harness/certificates.js";
-import { httpRequest } from "../../harness/http-request.js";
+import { getJson, httpRequest } from "../../harness/http-request.js";
 import { NORNICCTL } from "../../harness/nornicd.js";
 import { requires } from "../../harness/prerequisites.js";
 import { RaftCluster } from "../../harness/raft-cluster.js";
@@ -32,9 +32,7 @@ async function write(): Promise<Environment> {
 
 async function untilVoter(id: string): Promise<void> {
   await until(`${id} votes and has the data`, async () => {
-    const { body } = await httpRequest(
-      `${cluster.node(await cluster.leader()).url}/cluster/status`,
-    );
+    const body = await getJson(`${cluster.node(await cluster.leader()).url}/cluster/status`);
     const role = body.members.find((one: { id: string }) => one.id === id)?.role;
     return ["follower", "leader"].includes(role) && cluster.isOk(id, "/nodes/kept?consistency=ONE");
   });

@@ -2,11 +2,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { httpRequest } from "../../harness/http-request.js";
+import { getJson, httpRequest } from "../../harness/http-request.js";
 import { NORNICCTL } from "../../harness/nornicd.js";
 import { RaftCluster } from "../../harness/raft-cluster.js";
 import { type ProgramResult, runNode } from "../../harness/run-program.js";
-import { until } from "../../harness/until.js";
+import { repeatUntil, until, untilSucceeds } from "../../harness/until.js";
 
 const FOUNDERS = ["n1", "n2", "n3"];
 const folder = mkdtempSync(path.join(tmpdir(), "raft-operations-"));
@@ -43,7 +43,7 @@ async function ok(at: string, ...args: string[]): Promise<ProgramResult> {
 }
 
 async function members(at: string): Promise<readonly Member[]> {
-  return (await httpRequest(`${cluster.node(at).url}/cluster/status`)).body.members;
+  return (await getJson(`${cluster.node(at).url}/cluster/status`)).members;
 }
 
 async function write(at: string, id: string) {
@@ -111,8 +111,10 @@ describe("a cluster of three", () => {
     const [leader, follower] = [await cluster.leader(), await cluster.follower()];
     await write(follower, "forwarded");
     const url = `${cluster.node(follower).url}/nodes/redirected?redirect=true`;
-    const answer = await until("the leader's address is known", async () => {
+    const answer = await repeatUntil("the leader's address is known", async () => {
       const found = await httpRequest(url, "PUT", {});
+      // Until the follower knows the address, it forwards the write.
+      expect([200, 201, 307], found.text).toContain(found.status);
       return found.status === 307 && found;
     });
     const location = answer.headers.get("location") as string;
@@ -230,6 +232,6 @@ describe("a cluster of three", () => {
       return next !== killed && next;
     });
     const row = new RegExp(`^${killed} +\\S+ +follower +no +- +-$`, "m");
-    await until("it is missed", async () => row.test((await ok(at, "member", "list")).out));
+    await untilSucceeds("it is missed", async () => row.test((await ok(at, "member", "list")).out));
   });
 });

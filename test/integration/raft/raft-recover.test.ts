@@ -71,7 +71,7 @@ it("NC-14 after quorum loss, the surviving node becomes the only voter with all 
     expect((await runNode([NORNICCTL, ...args])).code).toBe(0);
     await until(`${id} votes and has all`, async () => {
       const { body } = await httpRequest(`${cluster.node(last).url}/cluster/status`);
-      const member = body.members.find((one: { id: string }) => one.id === id);
+      const member = body.members?.find((one: { id: string }) => one.id === id);
       return member?.role === "follower" && (await has(id, "alone"));
     });
   }

@@ -7,7 +7,7 @@ import { httpRequest } from "../../harness/http-request.js";
 import { NORNICCTL } from "../../harness/nornicd.js";
 import { RaftCluster } from "../../harness/raft-cluster.js";
 import { runNode } from "../../harness/run-program.js";
-import { until } from "../../harness/until.js";
+import { ignoreUnavailable, until } from "../../harness/until.js";
 import { pace } from "../../harness/workloads/pace.js";
 
 const IDS = ["n1", "n2", "n3"];
@@ -28,8 +28,8 @@ async function write(): Promise<number> {
       [`row${150 + (i % 50)}`, `new${i}`].map((id) =>
         httpRequest(`${url}/nodes/${id}`, "PUT", body),
       ),
-    ).catch(() => []);
-    written += answers.filter(({ status }) => status < 300).length;
+    ).catch(ignoreUnavailable);
+    written += (answers ?? []).filter(({ status }) => status < 300).length;
     await pace();
   }
   return written;

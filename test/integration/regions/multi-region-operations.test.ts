@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, it } from "vitest";
 import { NORNICCTL } from "../../harness/nornicd.js";
 import { RegionsCluster } from "../../harness/regions-cluster.js";
 import { runNode } from "../../harness/run-program.js";
-import { until } from "../../harness/until.js";
+import { until, untilSucceeds } from "../../harness/until.js";
 import { CounterWorkload } from "../../harness/workloads/counter-workload.js";
 
 let folder: string;
@@ -137,7 +137,7 @@ it("MR-50 promotes a region after another is lost, whose unreplicated writes arr
   await regions.waitForProperties("us1", "late", { v: 2 });
   await regions.waitForProperties("eu1", "x", { v: 3 });
   await regions.converged();
-  await until("the other one knows it, too", async () => {
+  await untilSucceeds("the other one knows it, too", async () => {
     const other = JSON.parse((await regions.ctl("eu1", "--json", "region", "status")).out);
     return other.promoted === "us";
   });

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
 import { type Json, RegionsCluster, type RegionsOptions } from "../../harness/regions-cluster.js";
-import { until } from "../../harness/until.js";
+import { repeatUntil, until } from "../../harness/until.js";
 
 const TWO = { eu: 1, us: 1 };
 const SILENT_LOOKS = 10;
@@ -195,7 +195,7 @@ describe("two regions of one node, with other settings", () => {
     await running({ skewed: ["us1"] });
     regions.skew("us1", 3_600_000);
     let v = 0;
-    await until("the clock is ahead", async () => {
+    await repeatUntil("the clock is ahead", async () => {
       await put("us1", "x", { v: ++v });
       const { text } = await regions.request("eu1", "/metrics");
       const ahead = /^nornicdb_region_clock_ahead_seconds\{region="us"\} (\S+)$/m.exec(text);

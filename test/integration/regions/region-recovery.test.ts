@@ -4,6 +4,7 @@ import path from "node:path";
 import Database from "better-sqlite3";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { NORNICCTL } from "../../harness/nornicd.js";
+import { untilWritable } from "../../harness/readiness.js";
 import { RegionsCluster } from "../../harness/regions-cluster.js";
 import { runNode } from "../../harness/run-program.js";
 import { until } from "../../harness/until.js";
@@ -28,10 +29,10 @@ async function start(nodes: Readonly<Record<string, number>>): Promise<void> {
 }
 
 async function write(at: string, prefix: string, count: number): Promise<void> {
+  await untilWritable(regions, at, regions.members(at.slice(0, 2)));
   for (let n = 0; n < count; n += 1) {
-    await until(`${at} accepts a write`, async () => {
-      return (await regions.put(at, `${prefix}${n}`, { n })).status < 300;
-    });
+    const { status, text } = await regions.put(at, `${prefix}${n}`, { n });
+    expect(status, text).toBeLessThan(300);
   }
 }
 

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { expect, it, onTestFinished } from "vitest";
 import { WebSocket } from "ws";
 import { readChanges } from "../../harness/http-request.js";
-import { until } from "../../harness/until.js";
+import { untilSucceeds } from "../../harness/until.js";
 import { basic } from "../../harness/users.js";
 import { AS_ROOT, type CurrentRoute, clientsOf, unique } from "./route.js";
 
@@ -117,10 +117,10 @@ function queryFeatures(route: CurrentRoute): void {
     await rows(`CREATE FULLTEXT INDEX ${label} FOR (n:${label}) ON EACH [n.text]`);
     expect((await query(`CREATE (:${label} {k: 1})`)).status).toBe(409);
     const search = `CALL db.index.fulltext.queryNodes('${label}', 'fox') YIELD node RETURN node.k`;
-    expect(await until("the index is filled", () => rows(search))).toEqual([[1]]);
+    expect(await untilSucceeds("the index is filled", () => rows(search))).toEqual([[1]]);
     await rows(`CREATE VECTOR INDEX ${label}_v FOR (n:${label}) ON (n.v)`);
     const nearest = `CALL db.index.vector.queryNodes('${label}_v', 1, [1.0, 0.5]) YIELD node RETURN node.k`;
-    expect(await until("the index is filled", () => rows(nearest))).toEqual([[1]]);
+    expect(await untilSucceeds("the index is filled", () => rows(nearest))).toEqual([[1]]);
     const streamed = await query("UNWIND [1, 2] AS n RETURN n", { accept: "application/x-ndjson" });
     expect(streamed.text.split("\n").slice(1, 3)).toEqual(["[1]", "[2]"]);
     const statement = `CREATE (n:${label} {k: 2}) RETURN n.k`;

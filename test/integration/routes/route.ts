@@ -1,6 +1,7 @@
 import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
+import { expect } from "vitest";
 import {
   LocalCluster,
   loopbackAddresses,
@@ -8,7 +9,7 @@ import {
 } from "../../../cmd/testing/launcher/index.js";
 import { httpRequest } from "../../harness/http-request.js";
 import { NORNICD, type Nornicd } from "../../harness/nornicd.js";
-import { until } from "../../harness/until.js";
+import { untilWritable } from "../../harness/readiness.js";
 import { ALL_PROTOCOLS, basic } from "../../harness/users.js";
 import { run } from "../../support/nornicctl.js";
 
@@ -32,7 +33,6 @@ export async function startCluster(
   topology: Topology,
   members: readonly string[],
   others: readonly string[] = [],
-  commitTimeout = "30s",
 ): Promise<LocalCluster> {
   const ids = [...members, ...others];
   const directory = mkdtempSync(path.join(tmpdir(), "routes-"));
@@ -47,8 +47,7 @@ export async function startCluster(
       ...ALL_PROTOCOLS,
       NORNICDB_AUTH: ROOT_USER.join(":"),
       NORNICDB_IMPORT_DIR: imports,
-      // The long timeouts keep a loaded machine from failing a write or changing the leader.
-      NORNICDB_CLUSTER_RAFT_COMMIT_TIMEOUT: commitTimeout,
+      // The long timeout keeps a loaded machine from changing the leader.
       ...(topology.mode !== "ha_standby" && { NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "4s" }),
     }),
     process: { program: NORNICD },
@@ -56,10 +55,9 @@ export async function startCluster(
   await Promise.all(ids.map((id) => cluster.launch(id)));
   for (const id of ids) {
     const url = `${cluster.node(id).url}/nodes/ready-${id}`;
-    await until(
-      `${id} writes`,
-      async () => (await httpRequest(url, "PUT", {}, AS_ROOT)).status < 300,
-    );
+    await untilWritable(cluster, id);
+    const { status, text } = await httpRequest(url, "PUT", {}, AS_ROOT);
+    expect(status, text).toBeLessThan(300);
   }
   return cluster;
 }

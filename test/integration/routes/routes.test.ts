@@ -5,7 +5,7 @@ import type { LocalCluster } from "../../../cmd/testing/launcher/index.js";
 import { PROXY_NAMES, type RunningProxy, startProxy } from "../../harness/peers/proxies.js";
 import { requires } from "../../harness/prerequisites.js";
 import { until } from "../../harness/until.js";
-import { scaled } from "../../support/lane-sampling.js";
+import { AT_FULL_SCALE, scaled } from "../../support/lane-sampling.js";
 import { boltFeatures } from "./bolt-features.js";
 import { cliFeatures } from "./cli-features.js";
 import { httpFeatures } from "./http-features.js";
@@ -70,14 +70,12 @@ describe("a Raft cluster", { timeout: 120_000 }, () => {
   }
 
   // A transfer can time out on a loaded machine, so CI leaves it to the simulations.
-  for (const _ of scaled([], ["full"])) {
-    it("a follower passes a leadership transfer to the leader", async () => {
-      const route = await direct("follower");
-      const id = IDS.find((one) => cluster().node(one).url === route.url) as string;
-      await clientsOf(route).ctl(["transfer-leader", id]);
-      await until(`${id} leads`, () => cluster().isOk(id, "/leader"));
-    });
-  }
+  it("a follower passes a leadership transfer to the leader", AT_FULL_SCALE, async () => {
+    const route = await direct("follower");
+    const id = IDS.find((one) => cluster().node(one).url === route.url) as string;
+    await clientsOf(route).ctl(["transfer-leader", id]);
+    await until(`${id} leads`, () => cluster().isOk(id, "/leader"));
+  });
 
   it("TX-9 HT-42 a stopped member is reported, and its transactions are not guessed at", async () => {
     const [leader, , holder] = await nodes();
@@ -106,9 +104,9 @@ describe("through a standby", { timeout: 120_000 }, () => {
   features(() => direct("standby"), scaled([ownWrites], ALL));
 });
 
-for (const _ of scaled([], ["full"])) {
-  describe("a Raft cluster with the default write timeout", { timeout: 300_000 }, () => {
-    const { nodes } = useCluster({ mode: "raft", voters: IDS }, IDS, [], "5s");
+describe("further deployments", AT_FULL_SCALE, () => {
+  describe("a Raft cluster under a large statement", { timeout: 300_000 }, () => {
+    const { nodes } = useCluster({ mode: "raft", voters: IDS }, IDS);
 
     it("DR-19 small writes on every node succeed while a large statement is applied", async () => {
       const all = (await nodes()).map(clientsOf);
@@ -148,4 +146,4 @@ for (const _ of scaled([], ["full"])) {
     const { direct } = useCluster({ mode: "multi_region", regions }, IDS, regions.us);
     features(() => direct("follower"), ALL);
   });
-}
+});

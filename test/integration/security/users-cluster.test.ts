@@ -7,8 +7,9 @@ import { HaPair } from "../../harness/ha-pair.js";
 import { httpRequest } from "../../harness/http-request.js";
 import { type Nornicd, startNornicd } from "../../harness/nornicd.js";
 import { RaftCluster } from "../../harness/raft-cluster.js";
+import { untilWritable } from "../../harness/readiness.js";
 import { RegionsCluster } from "../../harness/regions-cluster.js";
-import { until } from "../../harness/until.js";
+import { until, untilSucceeds } from "../../harness/until.js";
 import {
   ACCEPTED,
   ALL_PROTOCOLS,
@@ -104,7 +105,13 @@ describe("a Raft cluster", { timeout: 120_000 }, () => {
     await expect(client.query("CREATE TABLE t (n int)")).rejects.toMatchObject({ code: "42501" });
     await expect(session.run("CREATE ()")).rejects.toThrow("role read");
     await ctl(one, ["user", "role", "fay", "--grant", "write"]);
-    await until("the role applies", () => client.query("CREATE TABLE t (n int)"));
+    const headers = { authorization: `Basic ${Buffer.from(`fay:${PASSWORD}`).toString("base64")}` };
+    await until(
+      "the role applies",
+      async () =>
+        (await httpRequest(`${other.url}/whoami`, "GET", undefined, headers)).body.role === "write",
+    );
+    await client.query("CREATE TABLE t (n int)");
     await session.run("CREATE ()");
   });
 
@@ -132,17 +139,17 @@ describe("a Raft cluster", { timeout: 120_000 }, () => {
     const leader = await cluster.leader();
     await cluster.kill(leader);
     const next = cluster.node(await cluster.leader());
-    await until("a write succeeds", () => addUser(next, "gus", "read"));
+    await addUser(next, "gus", "read");
     for (const id of cluster.running())
       for (const name of ["ann", "gus"])
         expect(await signIn(cluster.node(id), name, PASSWORD)).toEqual(ACCEPTED);
     await start(leader);
-    await until("the node has its snapshot", () => ctl(next, ["reseed", leader]));
+    await untilSucceeds("the node has its snapshot", () => ctl(next, ["reseed", leader]));
     await until("it accepts the user", async () => {
       const { http, bolt, sql } = await signIn(cluster.node(leader), "gus", PASSWORD);
       return http === 200 && bolt === "ok" && sql === "ok";
     });
-    await until("the replicas are equal", () => ctl(next, ["verify"]));
+    await untilSucceeds("the replicas are equal", () => ctl(next, ["verify"]));
   });
 
   it("restores the users from a snapshot that the role backup has saved", async () => {
@@ -184,9 +191,10 @@ it("a pair keeps its users through a switchover", async () => {
   const pair = await HaPair.make(testDirectory(), { environment });
   onTestFinished(() => pair.close());
   await Promise.all([pair.launch("a"), pair.launch("b")]);
-  await until("a write succeeds", () => addUser(pair.node("b"), "ann", "read"));
+  await untilWritable(pair, "b");
+  await addUser(pair.node("b"), "ann", "read");
   expect(await signIn(pair.node("b"), "ann", PASSWORD)).toEqual(ACCEPTED);
-  await until("the standby takes over", () => ctl(pair.node("a"), ["switchover"]));
+  await untilSucceeds("the standby takes over", () => ctl(pair.node("a"), ["switchover"]));
   await pair.kill("a");
   expect(await signIn(pair.node("b"), "ann", PASSWORD)).toEqual(ACCEPTED);
 }, 120_000);
@@ -205,7 +213,8 @@ it("MR-55 users cross regions, and concurrent changes favour less access", async
       "both regions list the same users",
       async () => (await listed(eu)) === (await listed(us)),
     );
-  await until("a write succeeds", () => addUser(eu, "ann", "write"));
+  for (const region of ["eu", "us"]) await regions.leader(region);
+  await addUser(eu, "ann", "write");
   await addUser(eu, "bob", "read");
   await converged();
   expect(await signIn(us, "ann", PASSWORD)).toEqual(ACCEPTED);

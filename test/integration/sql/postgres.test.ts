@@ -11,7 +11,7 @@ import { issueCertificate, makeAuthority } from "../../harness/certificates.js";
 import { type Nornicd, startNornicd } from "../../harness/nornicd.js";
 import { PYTHON, requires } from "../../harness/prerequisites.js";
 import { RaftCluster } from "../../harness/raft-cluster.js";
-import { until } from "../../harness/until.js";
+import { untilSucceeds } from "../../harness/until.js";
 import { scaled } from "../../support/lane-sampling.js";
 
 const run = promisify(execFile);
@@ -209,7 +209,7 @@ describe("a cluster", () => {
         user: "me",
         database: "graph",
       });
-      const { rows } = await until("the follower has it", async () => {
+      const { rows } = await untilSucceeds("the follower has it", async () => {
         const found = await client.query("select name from person");
         return found.rowCount === 1 && found;
       });

@@ -4,7 +4,7 @@ import path from "node:path";
 import pg from "pg";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { startServingNode, testDirectory } from "../../harness/access.js";
-import { httpRequest } from "../../harness/http-request.js";
+import { healthOf, httpRequest } from "../../harness/http-request.js";
 import { RaftCluster } from "../../harness/raft-cluster.js";
 import { until } from "../../harness/until.js";
 
@@ -126,7 +126,12 @@ describe("on three nodes", () => {
     const { process } = cluster.node(id);
     process.kill("SIGSTOP");
     try {
-      await until("the new leader accepts a write", () => other.run("update setting set n = 1"));
+      const others = cluster.running().filter((one) => one !== id);
+      await until("the others follow a new leader", async () => {
+        const all = await Promise.all(others.map((one) => healthOf(cluster.node(one).url)));
+        return all.every(({ leader_id }) => others.includes(leader_id));
+      });
+      await other.run("update setting set n = 1");
       // The query waits in the socket, so the old leader reads it before it hears of its successor.
       const read = old.run("select n from setting where id = 1");
       process.kill("SIGCONT");

@@ -7,7 +7,7 @@ import pg from "pg";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { NORNICCTL, type Nornicd, startNornicd } from "../../harness/nornicd.js";
 import { RaftCluster } from "../../harness/raft-cluster.js";
-import { until } from "../../harness/until.js";
+import { until, untilSucceeds } from "../../harness/until.js";
 
 const run = promisify(execFile);
 const folder = mkdtempSync(path.join(tmpdir(), "sql-tables-"));
@@ -115,7 +115,7 @@ it("SQ-12 SQ-14 SQ-15 transfers stay atomic while leaders are killed, and surviv
 
   const { url } = cluster.node(await cluster.leader());
   const ctl = (...args: readonly string[]) => run(process.execPath, [NORNICCTL, ...args]);
-  const compared = await until("all members answer", async () => {
+  const compared = await untilSucceeds("all members answer", async () => {
     const { stdout } = await ctl("--endpoint", url, "verify");
     return stdout.includes("replicas: equal") && stdout;
   });
@@ -143,16 +143,12 @@ it("SQ-12 loses no increment of one row by clients on all nodes", async () => {
   await Promise.all(
     clients.map(async (client) => {
       await client.query("SET default_transaction_read_only = off");
+      await untilSucceeds(
+        "the row is here",
+        async () => (await client.query("SELECT n FROM counter")).rowCount === 1,
+      );
       for (let time = 0; time < 10; time += 1)
-        await until("the table is here", async () => {
-          const { rowCount } = await client
-            .query("UPDATE counter SET n = n + 1 WHERE id = 1")
-            .catch((error) => {
-              if (error.code !== "42P01") throw error;
-              return { rowCount: 0 };
-            });
-          return rowCount === 1;
-        });
+        await client.query("UPDATE counter SET n = n + 1 WHERE id = 1");
     }),
   );
   expect(await one(setup, "SELECT n FROM counter")).toBe(30);

@@ -4,7 +4,8 @@ import { expect, it } from "vitest";
 import type { RaftReplicator } from "../../../pkg/api/index.js";
 import type { SqliteWrites, Transaction } from "../../../pkg/api/sqlite.js";
 import { clusterEnvironments, type LogLine } from "../../harness/embedded-cluster.js";
-import { until } from "../../harness/until.js";
+import { untilServing } from "../../harness/readiness.js";
+import { until, untilSucceeds } from "../../harness/until.js";
 import { open, scratchDirectory, type TestDatabase } from "../../support/sqlite/cluster.js";
 import { contentOf } from "../../support/sqlite/workload.js";
 
@@ -24,7 +25,7 @@ async function roles(nodes: readonly TestDatabase[]) {
 
 async function expectEqual(nodes: readonly TestDatabase[]): Promise<void> {
   const { leader } = await roles(nodes);
-  await until(
+  await untilSucceeds(
     "the replicas are equal",
     async () => (await admin(leader).verify()).result === "equal",
   );
@@ -74,14 +75,16 @@ it.each(["raft", "ha_standby"] as const)(
 
     const task = await new Promise<SqliteWrites>((resolve) => leader.whileLeader(resolve));
     await task.execute(INSERT);
-    await until("the leader changes", () => admin(leader).transferLeadership());
+    await untilSucceeds("the leader changes", () => admin(leader).transferLeadership());
     await expect(task.execute(INSERT)).rejects.toMatchObject({ code: "NOT_LEADER" });
 
     for (const [at, old] of nodes.entries()) {
       await old.close();
       const db = await start(at, { version: 2, transactions: { stamp, added: stamp } });
       nodes[at] = db;
-      await until("it has rejoined", async () => (await db.health()).healthy && db.execute(INSERT));
+      await until("it has rejoined", async () => (await db.health()).healthy);
+      await untilServing(nodes);
+      await db.execute(INSERT);
       if (at === nodes.length - 1) break;
       expect((await db.transaction("stamp")).result).toBe(1);
       await expect(db.transaction("added")).rejects.toThrow("does not exist in version 1");

@@ -10,8 +10,9 @@ import {
   recordingLogger,
 } from "../../harness/embedded-cluster.js";
 import { requires } from "../../harness/prerequisites.js";
+import { untilServing } from "../../harness/readiness.js";
 import { importReleased } from "../../harness/released.js";
-import { until } from "../../harness/until.js";
+import { until, untilSucceeds } from "../../harness/until.js";
 import { run } from "../../support/nornicctl.js";
 import { open, scratchDirectory, sqlite, type TestDatabase } from "../../support/sqlite/cluster.js";
 import { createAtLevel8 } from "../../support/sqlite/level-8.js";
@@ -208,9 +209,12 @@ describe.each(["raft", "ha_standby"] as const)(
       await db.ready();
       expect(await totals(db)).toEqual(ACKNOWLEDGED);
       const admin = leader.replicator as RaftReplicator;
-      await until("the leader changes", () => admin.transferLeadership(db.replicator.nodeId()));
+      await untilSucceeds("the leader changes", () =>
+        admin.transferLeadership(db.replicator.nodeId()),
+      );
       // A new primary refuses writes until the old one responds as its standby.
-      await until("it leads", async () => db.replicator.isLeader() && db.execute("SELECT 1"));
+      await until("it leads", async () => db.replicator.isLeader());
+      await untilServing([db]);
       await expect(db.execute("INSERT INTO t (rowid) VALUES (1)")).rejects.toThrow("UNIQUE");
     });
 
@@ -218,7 +222,7 @@ describe.each(["raft", "ha_standby"] as const)(
       const { env } = await missCalls();
       const lines: LogLine[] = [];
       const db = await open({ ...program(() => 3, lines), env });
-      expect(await until("it serves a read", () => totals(db))).toEqual(ACKNOWLEDGED);
+      expect(await untilSucceeds("it serves a read", () => totals(db))).toEqual(ACKNOWLEDGED);
       expect(lines.map(({ event }) => event)).toContain("storage_lost");
     });
   },
@@ -234,7 +238,7 @@ it("every member serves the leader's outcome of a function that differs on each 
   );
   await leader.transaction("add");
   for (const db of nodes)
-    expect(await until("it serves a read", () => totals(db))).toEqual([
+    expect(await untilSucceeds("it serves a read", () => totals(db))).toEqual([
       { rows: 1, total: nodes.indexOf(leader) },
     ]);
 });

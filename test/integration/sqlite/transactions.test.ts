@@ -8,8 +8,9 @@ import type {
 } from "../../../pkg/api/sqlite.js";
 import { clusterEnvironments, type LogLine } from "../../harness/embedded-cluster.js";
 import { requires } from "../../harness/prerequisites.js";
+import { untilServing } from "../../harness/readiness.js";
 import { importReleased } from "../../harness/released.js";
-import { until } from "../../harness/until.js";
+import { until, untilSucceeds } from "../../harness/until.js";
 import { open, scratchDirectory, type TestDatabase } from "../../support/sqlite/cluster.js";
 import { createAtLevel8 } from "../../support/sqlite/level-8.js";
 import { contentOf } from "../../support/sqlite/workload.js";
@@ -121,7 +122,7 @@ it.each(["raft", "ha_standby"] as const)(
         const { rows } = await tx.execute(
           "INSERT INTO r (rowid, v) VALUES (-1, random()) RETURNING v",
         );
-        await until(
+        await untilSucceeds(
           "a marker passes the lock",
           async () => (await admin.verify()).result === "equal",
         );
@@ -137,13 +138,12 @@ it.each(["raft", "ha_standby"] as const)(
     const lost = follower.connect();
     await lost.execute("BEGIN");
     await lost.execute("DELETE FROM n");
-    await until("the leader changes", () => admin.transferLeadership());
+    await untilSucceeds("the leader changes", () => admin.transferLeadership());
     for (const sql of ["DELETE FROM r", "DELETE FROM r", "COMMIT"])
       await expect(lost.execute(sql)).rejects.toMatchObject({ code: "SQLITE_ABORT_ROLLBACK" });
     await lost.execute("ROLLBACK");
-    const after = await until("it writes", () =>
-      leader.transaction(increment, { requestId: "last" }),
-    );
+    await untilServing(nodes);
+    const after = await leader.transaction(increment, { requestId: "last" });
     expect(after.result).toBe(31);
     for (const db of nodes) await db.replicator.read("ONE", { after });
     for (const db of nodes) expect(contentOf(db.path)).toEqual(contentOf(leader.path));

@@ -86,9 +86,8 @@ beforeAll(async () => {
     more: (id) => (id === "w" ? {} : frontEnds(id)),
   });
   await pair.startBoth();
-  await until("tables can be created", () =>
-    sql("a", "CREATE TABLE counters (id integer PRIMARY KEY, n integer)").catch(() => false),
-  );
+  await pair.leads("a");
+  await sql("a", "CREATE TABLE counters (id integer PRIMARY KEY, n integer)");
   await sql("a", "INSERT INTO counters VALUES (1, 0)");
   await cypher("a", "CREATE (:Counter {id: 'quiet', n: 0}), (:Counter {id: 'contended', n: 0})");
   kept = await held(await put("a", "kept", { n: 0 }));

@@ -110,11 +110,13 @@ describe("operating a pair", () => {
 
   it("HB-32 a salvage replay does not overwrite a user that has changed since", async () => {
     await running({ environment: { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" }, witness: true });
-    const cypher = (at: string, statement: string) =>
-      until(statement, async () => {
-        const { status } = await httpRequest(`${pair.node(at).url}/query`, "POST", { statement });
-        return status === 200;
+    const cypher = async (at: string, statement: string) => {
+      await pair.leads(at);
+      const { status, text } = await httpRequest(`${pair.node(at).url}/query`, "POST", {
+        statement,
       });
+      expect(status, text).toBeLessThan(300);
+    };
     const names = ["app", "other"];
     for (const name of names) await cypher("a", `CREATE USER ${name} SET PASSWORD 'password0'`);
     const { applied_index: shared } = await pair.health("a");

@@ -6,7 +6,7 @@ import { HaPair, type PairOptions } from "../../harness/ha-pair.js";
 import { httpRequest } from "../../harness/http-request.js";
 import { NORNICCTL, startNornicd } from "../../harness/nornicd.js";
 import { runNode } from "../../harness/run-program.js";
-import { until } from "../../harness/until.js";
+import { repeatUntil, until } from "../../harness/until.js";
 
 let folder: string;
 let pair: HaPair;
@@ -263,8 +263,10 @@ describe("a pair of processes", () => {
       }
     }
     await pair.kill("b");
-    const refused = await until("the standby is missed", async () => {
+    const refused = await repeatUntil("the standby is missed", async () => {
       const answer = await write("a", "alone", "received");
+      // A write that the primary logs before it misses the standby has an unknown outcome.
+      expect([503, 504], answer.text).toContain(answer.status);
       return answer.status === 503 && answer;
     });
     expect(refused.body).toMatchObject({ code: "NO_STANDBY", outcome: "not_applied" });

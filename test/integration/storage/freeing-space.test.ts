@@ -14,7 +14,7 @@ import { httpRequest } from "../../harness/http-request.js";
 import { NORNICD } from "../../harness/nornicd.js";
 import { requires } from "../../harness/prerequisites.js";
 import { connectSql, QUERY_LISTENERS, queryPortsOf } from "../../harness/query-clients.js";
-import { until } from "../../harness/until.js";
+import { repeatUntil, until } from "../../harness/until.js";
 
 const MIB = 2 ** 20;
 const RESERVE = 64 * MIB;
@@ -51,8 +51,9 @@ async function start(mode: keyof typeof TOPOLOGIES, threads: string) {
       .status;
   await until("the deployment is ready", async () => {
     const { body } = await httpRequest(`${node.url}/admin/upgrade`);
-    return body.level === LEVEL_NEWEST && (await put("first")) < 300;
+    return body.level === LEVEL_NEWEST && cluster.findLeader();
   });
+  expect(await put("first")).toBe(201);
   /** Also takes the space that the node has freed since, by compacting its log. */
   const leaveFree = (bytes: number) => {
     const excess = Math.max(0, freeBytes(volume.directory) - bytes);
@@ -86,14 +87,14 @@ describe("DR-12 on a nearly full disk", requires("namespaces"), () => {
       leaveFree(RESERVE - 4 * MIB);
       return put("probe");
     };
-    await until("writes are refused", async () => (await putBelowReserve()) === 429);
+    await repeatUntil("writes are refused", async () => (await putBelowReserve()) === 429);
     const statement = "MATCH (n:L) DETACH DELETE n";
     const headers = { "Idempotency-Key": "delete" };
     const deleted = await httpRequest(`${node.url}/query`, "POST", { statement }, headers);
     expect(deleted.status, deleted.text).toBe(200);
     // Several in a row, because a checkpoint frees space on the volume for a moment.
     let accepted = 0;
-    await until("writes are accepted", async () => {
+    await repeatUntil("writes are accepted", async () => {
       leaveFree(RESERVE - 4 * MIB);
       accepted = (await put("probe", "y".repeat(3e5 + accepted))) < 300 ? accepted + 1 : 0;
       return accepted === 5;
@@ -125,7 +126,7 @@ describe("DR-12 on a nearly full disk", requires("namespaces"), () => {
       await cypher("CREATE USER ann SET PASSWORD 'password1'");
       leaveFree(RESERVE / 4);
       await untilAllAreReadOnly();
-      await until("writes are refused", async () => (await put("probe")) === 429);
+      await repeatUntil("writes are refused", async () => (await put("probe")) === 429);
 
       for (const write of [
         "INSERT INTO child VALUES (1)",

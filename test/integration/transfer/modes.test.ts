@@ -7,7 +7,7 @@ import {
   loopbackAddresses,
   type Topology,
 } from "../../../cmd/testing/launcher/index.js";
-import { httpRequest } from "../../harness/http-request.js";
+import { getJson, httpRequest } from "../../harness/http-request.js";
 import { NORNICD } from "../../harness/nornicd.js";
 import { until } from "../../harness/until.js";
 import { run } from "../../support/nornicctl.js";
@@ -54,7 +54,7 @@ it.each(CASES)("an import in $topology.mode reaches the other node", async ({ to
     const { url } = cluster.node(id);
     const isComplete = async () => {
       const { nodes, edges } = JSON.parse((await httpRequest(`${url}/counts`)).text);
-      const markers = JSON.parse((await httpRequest(`${url}/nodes?label=Scripted`)).text).items;
+      const markers = (await getJson(`${url}/nodes?label=Scripted`)).items;
       return nodes === PEOPLE + 1 && edges === PEOPLE && markers.length === 1;
     };
     await until(`${id} has the import`, isComplete, 1_200);

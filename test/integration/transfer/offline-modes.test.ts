@@ -9,6 +9,7 @@ import {
 } from "../../../cmd/testing/launcher/index.js";
 import { httpRequest } from "../../harness/http-request.js";
 import { NORNICD } from "../../harness/nornicd.js";
+import { untilWritable } from "../../harness/readiness.js";
 import { until } from "../../harness/until.js";
 import { run } from "../../support/nornicctl.js";
 
@@ -47,8 +48,9 @@ it.each(TOPOLOGIES)(
     const { url } = cluster.node("b");
     await until("b has the data", () => cluster.isOk("b", "/nodes/a?consistency=ONE"), POLLS);
     const edge = { from: "a", to: "a", type: "R" };
-    const write = async () => (await httpRequest(`${url}/edges/e`, "PUT", edge)).status < 300;
-    await until("b takes a write", write, POLLS);
+    await untilWritable(cluster, "b");
+    const { status, text } = await httpRequest(`${url}/edges/e`, "PUT", edge);
+    expect(status, text).toBeLessThan(300);
     await until("a has the write", () => cluster.isOk("a", "/edges/e?consistency=ONE"), POLLS);
     const verify = async () => (await run(["verify", "--endpoint", url])).exit === 0;
     await until("the replicas are equal", verify, POLLS);

@@ -117,11 +117,12 @@ export class Deployment extends BackupSimulation {
     await this.boot();
     for (const id of ids) {
       const command = encodeOperations([{ op: "put_node", id, labels: ["Write"], properties: {} }]);
-      const apply = () =>
-        this.leader()
-          ?.process?.replicator?.apply(command)
-          .catch(() => undefined);
-      await this.#run(this.until("a write", apply));
+      const findLeader = async () => {
+        const replicator = this.leader()?.process?.replicator;
+        return (await replicator?.health())?.state === "ready" ? replicator : undefined;
+      };
+      const leader = await this.#run(this.until("a leader", findLeader));
+      await this.#run(leader.apply(command));
     }
     await this.#run(this.wait(4_000));
     const settled = async () => {

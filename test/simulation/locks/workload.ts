@@ -56,7 +56,7 @@ class Workload {
     const cluster = this.#cluster;
     const first = running(await cluster.leader()) as Running;
     const operations = NAMES.map((id) => ({ op: "put_node", id, properties: { value: 0 } }));
-    while (!(await first.service.write(operations).catch(() => {}))) await cluster.wait(100);
+    await first.service.write(operations);
     const clients = Array.from({ length: CLIENTS }, (_, at) => this.#client(at < 2));
     for (let fault = 0; fault < FAULTS; fault += 1) {
       await cluster.wait(200, 1_500);

@@ -265,7 +265,11 @@ async function history(seed: number, keptChangesMax: number): Promise<unknown> {
     const node = await lab.leader(random.pick(regions));
     await lab.time.advance(2);
     if (step % 9 === 0)
-      await lab.run(node.client.apply(encodeUserCommand(userOperations(random))).catch(() => {}));
+      await lab.run(
+        node.client
+          .apply(encodeUserCommand(userOperations(random)))
+          .catch((error) => expect(error.outcome).toBe("not_applied")),
+      );
     else await node.write(step % 9 === 1 ? schemaOperations(random) : mixedOperations(random));
   }
   await lab.time.advance(1_500);

@@ -75,13 +75,13 @@ it("QU-27 an index changes no query result, for any value type", async () => {
   const nodes = Array.from({ length: 200 }, (_, id) => create()(id));
   await room.rows(`CREATE ${nodes.join(", ")}`);
   const statements = Array.from({ length: Number(process.env.SIM_OPERATIONS ?? 150) }, statement);
-  const outcome = async (text: string) => room.rows(text).catch((error) => String(error));
-  const before: unknown[] = [];
-  for (const text of statements) before.push(await outcome(text));
+  const before: (readonly unknown[])[] = [];
+  for (const text of statements) before.push(await room.rows(text));
+  expect(before.filter((rows) => rows.length > 0).length).toBeGreaterThan(statements.length / 3);
   await room.rows("CREATE INDEX FOR (n:P) ON (n.a)");
   await room.rows("CREATE INDEX FOR (n:P) ON (n.b, n.c)");
   for (const [at, text] of statements.entries())
-    expect([text, await outcome(text)]).toEqual([text, before[at]]);
+    expect([text, await room.rows(text)]).toEqual([text, before[at]]);
 });
 
 const leafOf = (step?: PlanStep): PlanStep =>
