@@ -10,8 +10,6 @@ export const TXN_LIMITS = {
   leaseGraceMs: 7_000,
   /** Maximum wait of a lock request for a leader. */
   leaderWaitMs: 15_000,
-  /** Maximum wait of a statement in a pair for a primary to confirm its read barrier. */
-  switchoverWaitMs: 2_000,
   /** Maximum wait of a rollback for the leader to confirm that its locks are released. */
   releaseWaitMs: 1_000,
   /** Lock timeout of a write that is not part of a query, unless the request sets its own timeout. */

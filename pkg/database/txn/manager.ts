@@ -8,7 +8,7 @@ import {
   ReplicationError,
   type ReplicatorClient,
 } from "../../replication/index.js";
-import { delay, type Metrics, type Random, type RuntimeDeps } from "../../runtime/index.js";
+import type { Metrics, Random, RuntimeDeps } from "../../runtime/index.js";
 import { isFeatureEnabled } from "../../storage/apply/format-level.js";
 import type { Operation, SqliteStorage } from "../../storage/index.js";
 import type { SessionClient } from "./activity.js";
@@ -124,27 +124,7 @@ export class TransactionManager {
     const isReplicated = replicator.mode() !== "standalone";
     const isCurrent = isReplicated && (level === "LEADER" || replicator.isLeader());
     const after = index === 0 || isCurrent ? undefined : positionAt(index);
-    const isPairsLeader = level === "LEADER" && replicator.mode() === "ha_standby";
-    return isPairsLeader
-      ? this.#readAtPrimary(options)
-      : replicator.read(level, { ...STABLE_SHAPE, ...options, after, ignoresUncommitted: true });
-  }
-
-  /** Unlike a Raft node, a node of a pair refuses the barrier at once during a switchover. */
-  async #readAtPrimary(options: ReadOptions): Promise<Position> {
-    const { replicator, clock, timers } = this.#deps;
-    const { switchoverWaitMs } = TXN_LIMITS;
-    const endMs = clock.monotonicMs() + Math.min(options.timeoutMs ?? Infinity, switchoverWaitMs);
-    for (;;) {
-      try {
-        return await replicator.read("LEADER", options);
-      } catch (error) {
-        const code = error instanceof ReplicationError ? error.code : undefined;
-        const isLeaderless = code === "NO_LEADER" || code === "NOT_LEADER";
-        if (!isLeaderless || options.signal?.aborted || clock.monotonicMs() >= endMs) throw error;
-        await delay(timers, SWITCHOVER_POLL_MS);
-      }
-    }
+    return replicator.read(level, { ...STABLE_SHAPE, ...options, after, ignoresUncommitted: true });
   }
 
   /** The leader has applied a grant's index before it sends the grant, so it needs no barrier. */
@@ -219,7 +199,6 @@ export class TransactionManager {
   }
 }
 
-const SWITCHOVER_POLL_MS = 20;
 const EMBEDDER: SessionClient = { protocol: "library", user: "" };
 
 const positionAt = (index: number): Position => ({ ...NO_POSITION, index: index as LogIndex });

@@ -15,12 +15,38 @@ import type { ForwardedWrite } from "./forwarder.js";
 /** Maximum number of writes in one forwarded message. */
 export const FORWARDED_WRITES_MAX = 16_384;
 
+/** A message's place among those of its sender. Releases up to 0.5.0 neither send nor read it. */
+export interface Link {
+  readonly seq: number;
+  /** The preceding message, unless all earlier ones have been answered. */
+  readonly after: number | undefined;
+}
+
+/** The response to a message whose predecessor the leader has not accepted. Nothing was proposed. */
+export const OUT_OF_ORDER_RESPONSE: PeerMessage = {
+  type: MessageType.forwardResponse,
+  payload: { answers: [], out_of_order: true },
+};
+
+export function isOutOfOrder({ payload }: PeerMessage): boolean {
+  return Object(payload).out_of_order === true;
+}
+
+/** @throws ReplicationError `INVALID` naming the invalid field */
+export function linkOf(payload: PeerPayload): Link | undefined {
+  const { seq, after } = Object(payload);
+  if (seq === undefined) return undefined;
+  if (!isSafeCount(seq)) throw badField("forward.seq", "a sequence number");
+  if (after === undefined || isSafeCount(after)) return { seq, after };
+  throw badField("forward.after", "a sequence number");
+}
+
 /**
  * Encodes writes for the leader. For each write that requests a durability level, the wire field
  * `wants` holds a pair of its position in the message and that level. `claims` holds, for each write
  * with a claim, its position, the claim, and whether the write is a retry.
  */
-export function forwardMessage(writes: readonly ForwardedWrite[]): PeerMessage {
+export function forwardMessage(writes: readonly ForwardedWrite[], link?: Link): PeerMessage {
   const ends: number[] = [];
   const durabilities: [number, Durability][] = [];
   const claims: PeerPayload[] = [];
@@ -33,8 +59,12 @@ export function forwardMessage(writes: readonly ForwardedWrite[]): PeerMessage {
   }
   const data = new Uint8Array(end);
   for (const [at, { payload }] of writes.entries()) data.set(payload, at === 0 ? 0 : ends[at - 1]);
-  const body = durabilities.length === 0 ? { ends, data } : { ends, wants: durabilities, data };
-  return { type: MessageType.forward, payload: claims.length === 0 ? body : { ...body, claims } };
+  const body: Record<string, PeerPayload> =
+    durabilities.length === 0 ? { ends, data } : { ends, wants: durabilities, data };
+  if (claims.length > 0) body.claims = claims;
+  if (link?.seq !== undefined) body.seq = link.seq;
+  if (link?.after !== undefined) body.after = link.after;
+  return { type: MessageType.forward, payload: body };
 }
 
 /**

@@ -5,6 +5,9 @@ import { isFenced } from "../driver/term-fence.js";
 import type { Write, WriteResult } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import { toLeaderCallError } from "../leader-call-error.js";
+import { Backoff } from "./backoff.js";
+import type { Link } from "./forward-wire.js";
+import { ROUTING_RULES } from "./rules.js";
 
 export interface ForwarderDeps {
   readonly clock: Clock;
@@ -20,7 +23,11 @@ export interface ForwarderDeps {
   /** Proposes writes to this node's own replication protocol, without forwarding them. */
   append(writes: readonly Write[]): void;
   /** Sends writes to the leader. Rejects if no response arrives; their outcome is then unknown. */
-  forward(leader: NodeId, writes: readonly ForwardedWrite[]): Promise<readonly WriteResult[]>;
+  forward(
+    leader: NodeId,
+    writes: readonly ForwardedWrite[],
+    link: Link,
+  ): Promise<readonly WriteResult[] | "out of order">;
   /** Builds the error for writes that timed out waiting for a leader. */
   noLeader(): ReplicationError;
 }
@@ -35,6 +42,10 @@ export type ForwardedWrite = Pick<Write, "payload" | "durability" | "claim" | "i
 interface PendingWrite extends Write {
   readonly onFinalResult: Write["onResult"];
   readonly sinceMs: number;
+  /** Its place in call order. */
+  readonly order: number;
+  /** Set while the write is in flight. */
+  attempt: Attempt | undefined;
   /**
    * True if an earlier attempt may have reached the leader's log. A later refusal then does not
    * prove that the write had no effect.
@@ -44,32 +55,53 @@ interface PendingWrite extends Write {
   hasWaited: boolean;
 }
 
-/** Forwarded writes that wait for the response of `leader`. */
-interface InFlightCall {
+/** Writes that were sent together to `leader`, which may be this node. */
+interface Attempt {
   readonly leader: NodeId;
-  readonly writes: readonly Write[];
+  readonly writes: readonly PendingWrite[];
+  unanswered: number;
+  /** When this node, having proposed the writes itself, learned of its successor. */
+  deposedMs: number | undefined;
 }
 
 /** Errors that concern routing, not the write itself, and are therefore retried. */
 const ROUTING_ERRORS: ReadonlySet<string> = new Set(["NOT_LEADER", "NO_LEADER"]);
 
-/** Maximum pause before writes are sent again to a leader that has refused them. */
-const BACKOFF_MS_MAX = 200;
-/** The pause is this share of the time for which it has refused, so a handover stays short. */
-const BACKOFF_SHARE = 1 / 4;
+/** A backlog is resent in messages of about this size, because a frame is limited. */
+const MESSAGE_BYTES = 8 * 1024 * 1024;
+/**
+ * A deposed leader refuses its uncommitted writes within a tick. Those that are unanswered after this
+ * time are committed, and wait only for its state machine.
+ */
+const DEPOSED_MS = 100;
 
 /**
- * Routes this node's writes to the leader and retries them across leader changes. The request id
- * makes a write take effect once, even if it is appended several times.
+ * DR-40: routes this node's writes to the leader in call order, and retries them across leader
+ * changes. The request id makes a write take effect once, even if it is appended several times.
+ *
+ * While *streaming*, no write waits, and new ones are sent at once. Each message names its
+ * predecessor, so the leader refuses all that follow a lost or refused one. The first write that needs
+ * a retry begins *draining*: new writes queue behind it until the attempts in flight have ended. The
+ * queue is then *waiting* for a leader, is resent in call order, and streaming resumes.
  */
 export class Forwarder {
   readonly #deps: ForwarderDeps;
-  readonly #inFlight = new Set<InFlightCall>();
-  #parked: PendingWrite[] = [];
-  #backoff: { readonly leader: NodeId; readonly sinceMs: number; untilMs: number } | undefined;
+  readonly #inFlight = new Set<Attempt>();
+  readonly #backoff = new Backoff();
+  /** Bounded by the node's limit of pending writes. */
+  #queue: PendingWrite[] = [];
+  #lastOrder = 0;
+  /** The order of the latest call that has a result. */
+  #appliedOrder = 0;
+  #lastSeq: number;
+  #messagesInFlight = 0;
+  /** The node to which writes were last sent. */
+  #leader: NodeId | null = null;
 
   constructor(deps: ForwarderDeps) {
     this.#deps = deps;
+    // The leader may still remember a sequence number of this node's previous process.
+    this.#lastSeq = Math.floor(deps.clock.wallMs());
   }
 
   submit(writes: readonly Write[]): void {
@@ -84,59 +116,121 @@ export class Forwarder {
         onResult,
         onFinalResult,
         sinceMs,
+        order: ++this.#lastOrder,
+        attempt: undefined,
         isRetry: false,
         hasWaited: false,
       };
       return write;
     });
-    this.#send(pending);
+    const leader = this.#deps.leader();
+    const isSameLeader = leader === this.#leader || this.#inFlight.size === 0;
+    // A fenced write is never forwarded: this node refuses it at once unless it leads.
+    const routed = leader === this.#deps.self ? pending : this.#withoutFenced(pending);
+    if (leader !== null && isSameLeader && ROUTING_RULES.maySendNew(this.#queue.length))
+      this.#send(leader, routed);
+    else for (const write of routed) this.#queue.push(write);
+  }
+
+  #withoutFenced(writes: PendingWrite[]): PendingWrite[] {
+    if (!writes.some(isFenced)) return writes;
+    this.#deps.append(writes.filter(isFenced));
+    return writes.filter((write) => !isFenced(write));
   }
 
   #onAttemptResult(write: PendingWrite, result: WriteResult): void {
-    if (!("refused" in result)) write.onFinalResult(result);
-    else if (this.#shouldRetry(write, result.refused)) this.#parked.push(write);
-    else refuse(write, result.refused);
+    const { attempt } = write;
+    write.attempt = undefined;
+    if (attempt !== undefined && --attempt.unanswered === 0) this.#inFlight.delete(attempt);
+    if (!("refused" in result)) {
+      this.#appliedOrder = Math.max(this.#appliedOrder, write.order);
+      this.#backoff.leader = undefined;
+      write.onFinalResult(result);
+    } else if (this.#shouldRetry(write, result.refused)) {
+      write.hasWaited = true;
+      this.#queue.push(write);
+    } else refuse(write, result.refused);
   }
 
   /** Retries the writes that wait for a leader. Called on every tick and on leader change. */
   retry(): void {
+    if (this.#queue.length === 0 && this.#inFlight.size === 0) return;
+    const { self, clock, noLeader, append } = this.#deps;
     const leader = this.#deps.leader();
-    if (leader !== null) this.#abandonCalls(leader);
-    if (this.#parked.length === 0) return;
-    for (const write of this.#parked) write.hasWaited = true;
-    if (leader === null) this.#expire();
-    else if (this.#mayResend(leader))
-      this.#send(this.#parked.splice(0).sort((a, b) => a.sinceMs - b.sinceMs));
+    if (leader !== null) this.#abandonAttempts(leader);
+    if (this.#queue.length === 0) return;
+    if (leader !== self && this.#queue.some(isFenced)) {
+      // Appending can change the leader, so the others wait for the next tick.
+      append(this.#take(isFenced));
+      return;
+    }
+    if (leader === null || leader !== this.#leader)
+      for (const write of this.#queue) write.hasWaited = true;
+    if (leader === null || this.#isDraining(leader)) {
+      const late = this.#take((write) => this.#hasTimedOut(write));
+      if (late.length === 0) return;
+      const error =
+        leader === null ? noLeader() : unordered("an earlier write has no response yet");
+      for (const write of late) refuse(write, error);
+    } else if (leader === self || this.#backoff.take(leader, clock.monotonicMs()))
+      this.#resend(leader);
   }
 
-  /** A leader that does not serve yet would otherwise be sent every waiting write on every tick. */
-  #mayResend(leader: NodeId): boolean {
-    const nowMs = this.#deps.clock.monotonicMs();
-    if (this.#backoff?.leader !== leader)
-      this.#backoff = { leader, sinceMs: nowMs, untilMs: nowMs };
-    const backoff = this.#backoff;
-    if (leader !== this.#deps.self && nowMs < backoff.untilMs) return false;
-    backoff.untilMs = nowMs + Math.min(BACKOFF_SHARE * (nowMs - backoff.sinceMs), BACKOFF_MS_MAX);
-    return true;
+  #take(matches: (write: PendingWrite) => boolean): PendingWrite[] {
+    const taken: PendingWrite[] = [];
+    for (const write of this.#queue.splice(0)) (matches(write) ? taken : this.#queue).push(write);
+    return taken;
+  }
+
+  /** This node's own refusals arrive at once, so as the leader it need not await earlier writes. */
+  #isDraining(leader: NodeId): boolean {
+    if (leader !== this.#deps.self) return this.#inFlight.size > 0;
+    const first = this.#queue.reduce((min, { order }) => Math.min(min, order), Infinity);
+    return [...this.#inFlight].some(({ writes }) =>
+      writes.some(({ order, attempt }) => order > first && attempt !== undefined),
+    );
+  }
+
+  /** An older leader accepts a message after refusing its predecessor, which must then fail. */
+  #resend(leader: NodeId): void {
+    const overtaken = this.#take(
+      // The commit of a graph transaction, which holds a lease, is ordered by its locks.
+      ({ isRetry, order, claim }) =>
+        !isRetry &&
+        Object(claim).lease === undefined &&
+        ROUTING_RULES.isOvertaken(order, this.#appliedOrder),
+    );
+    for (const write of overtaken)
+      refuse(write, unordered("the leader refused it, and then applied a later write"));
+    this.#send(
+      leader,
+      this.#queue.splice(0).sort((a, b) => a.order - b.order),
+    );
   }
 
   /**
    * Stops waiting for former leaders. One that is suspended, cut off or unable to apply entries
    * would hold its writes until they time out.
    */
-  #abandonCalls(successor: NodeId): void {
-    for (const call of this.#inFlight) {
-      if (call.leader === successor) continue;
-      this.#inFlight.delete(call);
-      const refused = toLeaderCallError(call.leader, new Error("it is no longer the leader"));
-      for (const write of call.writes) write.onResult({ refused });
+  #abandonAttempts(successor: NodeId): void {
+    const { self, clock } = this.#deps;
+    for (const attempt of this.#inFlight) {
+      if (attempt.leader === successor) continue;
+      if (attempt.leader === self) {
+        attempt.deposedMs ??= clock.monotonicMs();
+        if (clock.monotonicMs() - attempt.deposedMs >= DEPOSED_MS) this.#inFlight.delete(attempt);
+        continue;
+      }
+      this.#messagesInFlight -= 1;
+      const refused = toLeaderCallError(attempt.leader, new Error("it is no longer the leader"));
+      for (const write of attempt.writes) write.onResult({ refused });
     }
   }
 
   /** Refuses the writes that still wait for a leader. */
   close(): void {
     const error = new ReplicationError("SHUTTING_DOWN", "this node is stopping");
-    for (const write of this.#parked.splice(0)) refuse(write, error);
+    for (const write of this.#queue.splice(0)) refuse(write, error);
   }
 
   #shouldRetry(write: PendingWrite, error: ReplicationError): boolean {
@@ -160,38 +254,52 @@ export class Forwarder {
     return elapsedMs >= retryMs + (isDelayed ? GRACE_MS_MAX : 0);
   }
 
-  #send(writes: readonly PendingWrite[]): void {
-    const leader = this.#deps.leader();
-    if (leader === this.#deps.self) this.#deps.append(writes);
-    else if (writes.some(isFenced)) {
-      this.#deps.append(writes.filter(isFenced));
-      if (!writes.every(isFenced)) this.#send(writes.filter((write) => !isFenced(write)));
-    } else if (leader === null) this.#parked.push(...writes);
-    else void this.#forward(leader, writes);
+  #send(leader: NodeId, writes: readonly PendingWrite[]): void {
+    if (writes.length === 0) return;
+    const isLocal = leader === this.#deps.self;
+    let count = 0;
+    let bytes = 0;
+    for (const { payload } of writes) {
+      if (!isLocal && bytes >= MESSAGE_BYTES) break;
+      bytes += payload.length;
+      count += 1;
+    }
+    const sent = count === writes.length ? writes : writes.slice(0, count);
+    const attempt: Attempt = { leader, writes: sent, unanswered: count, deposedMs: undefined };
+    for (const write of sent) write.attempt = attempt;
+    this.#inFlight.add(attempt);
+    this.#leader = leader;
+    if (isLocal) this.#deps.append(sent);
+    else void this.#forward(attempt);
+    if (count < writes.length) this.#send(leader, writes.slice(count));
   }
 
-  async #forward(leader: NodeId, writes: readonly Write[]): Promise<void> {
-    const call: InFlightCall = { leader, writes };
-    this.#inFlight.add(call);
-    let results: readonly WriteResult[];
+  async #forward(attempt: Attempt): Promise<void> {
+    const { leader, writes } = attempt;
+    const after = this.#messagesInFlight === 0 ? undefined : this.#lastSeq;
+    this.#lastSeq += 1;
+    this.#messagesInFlight += 1;
+    let results: readonly WriteResult[] | "out of order";
     try {
-      results = await this.#deps.forward(leader, writes);
+      results = await this.#deps.forward(leader, writes, { seq: this.#lastSeq, after });
     } catch (error) {
       const refused = toLeaderCallError(leader, error);
       results = writes.map(() => ({ refused }));
     }
-    if (!this.#inFlight.delete(call)) return;
-    if (results.some((result) => !("refused" in result))) this.#backoff = undefined;
-    for (const [at, write] of writes.entries()) write.onResult(fromLeader(results[at]));
+    if (!this.#inFlight.delete(attempt)) return;
+    this.#messagesInFlight -= 1;
+    for (const [at, write] of writes.entries()) {
+      write.attempt = undefined;
+      if (results === "out of order") this.#queue.push(write);
+      else write.onResult(fromLeader(results[at]));
+    }
   }
+}
 
-  #expire(): void {
-    const late = this.#parked.filter((write) => this.#hasTimedOut(write));
-    if (late.length === 0) return;
-    this.#parked = this.#parked.filter((write) => !late.includes(write));
-    const error = this.#deps.noLeader();
-    for (const write of late) refuse(write, error);
-  }
+function unordered(cause: string): ReplicationError {
+  return new ReplicationError("NO_LEADER", `the write cannot be applied in call order: ${cause}`, {
+    retryAfterMs: 100,
+  });
 }
 
 function refuse(write: PendingWrite, error: ReplicationError): void {

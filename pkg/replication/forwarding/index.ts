@@ -1,5 +1,6 @@
 /**
- * Forwards writes to the leader and retries them across leader changes under the same request id.
+ * Routes reads and writes to the leader, and retries them across leader changes. Writes keep their
+ * call order and their request id.
  *
  * Once an attempt may have been appended, the write is never reported as not applied: any later
  * refusal becomes `COMMIT_UNKNOWN`.
@@ -7,4 +8,6 @@
 
 export { decodeForwardResponse, forwardMessage } from "./forward-wire.js";
 export type { ForwardedWrite } from "./forwarder.js";
-export { WriteRouter, type WriteRouterDeps } from "./write-router.js";
+export type { LeaderRead } from "./leader-reads.js";
+export { READ_HERE } from "./read-levels.js";
+export { Router, type RouterDeps } from "./router.js";

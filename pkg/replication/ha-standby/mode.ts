@@ -2,22 +2,16 @@ import type { JsonValue, LogIndex, NodeId, Position } from "../../base/index.js"
 import type { Acknowledgeable } from "../core/state.js";
 import type { Core } from "../driver/effects.js";
 import type { LogHold } from "../driver/log-retention.js";
-import type {
-  AdminCommand,
-  AdminTask,
-  ModeHealth,
-  SettleAdminCommand,
-  SettleRead,
-} from "../driver/mode.js";
+import type { AdminCommand, AdminTask, ModeHealth, SettleAdminCommand } from "../driver/mode.js";
 import { PeerMode } from "../driver/peers/peer-mode.js";
 import { ReplicationError } from "../errors.js";
+import { READ_HERE } from "../forwarding/index.js";
 import type { TimelineCause } from "../history/index.js";
 import { type Entry, MessageType, type PeerConnection, type PeerMessage } from "../ports/index.js";
-import type { ReadLevel } from "../replicator.js";
 import { type Done, PRIMARY_ACTIONS, toAdminResult, toCoreRequest } from "./admin-commands.js";
+import { AppliedWaits } from "./applied-waits.js";
 import type { HaInput } from "./core/effects.js";
 import type { HaState } from "./core/state.js";
-import { HaWrites } from "./ha-writes.js";
 import { haHealth, primaryOf, replicaPosition } from "./health.js";
 import { LeaseKeeper } from "./lease-keeper.js";
 import { HaMetrics } from "./metrics.js";
@@ -25,7 +19,7 @@ import type { HaModeDeps, HaOwnEffect } from "./mode-deps.js";
 import { NodeNames } from "./node-names.js";
 import { HA_EVENTS } from "./notes.js";
 import { HaPeers } from "./peers.js";
-import { HaReads, READ_LOCAL_ACTION } from "./reads.js";
+import { HaRouter } from "./router.js";
 import { SalvageCommands } from "./salvage/salvage-commands.js";
 import { SALVAGE_READ_BYTES } from "./salvage/salvage-files.js";
 import { HaSnapshots } from "./snapshots.js";
@@ -42,21 +36,21 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
   readonly events = HA_EVENTS;
   protected readonly transferAction = "switch over";
   protected readonly retainedEntriesMax = RETAINED_ENTRIES_MAX;
-  protected readonly writes: HaWrites;
+  protected readonly router: HaRouter;
   protected snapshots: HaSnapshots | undefined;
   readonly #deps: HaModeDeps;
   readonly #names: NodeNames;
   readonly #peers: HaPeers;
   readonly #streamer: WalStreamer;
   readonly #lease: LeaseKeeper;
-  readonly #reads: HaReads;
+  readonly #applied: AppliedWaits;
   readonly #salvage: SalvageCommands;
   readonly #metrics: HaMetrics;
   #probeMs: number;
 
   constructor(deps: HaModeDeps) {
     super(deps);
-    const { clock, timing, own } = deps;
+    const { clock, timing } = deps;
     this.#deps = deps;
     this.core = {
       ...deps.core,
@@ -69,12 +63,9 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
     this.#peers = this.#openPeers();
     this.#streamer = this.#openStreamer();
     this.#lease = this.#openLease();
-    this.writes = new HaWrites({
-      ...timing,
-      self: own.id,
-      clock,
+    this.router = new HaRouter({
+      ...this.routing(),
       view: () => deps.core.view(this.host.state()),
-      graceMs: () => this.host.graceMs(),
       isExtended: (id) => this.#peers.isExtended(id),
       isConnected: (id) => this.#peers.isConnected(id),
       withLeader: (error) => this.#names.toLeader(error),
@@ -82,24 +73,19 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
         this.append(writes);
         this.#streamer.flushFor(writes);
       },
-      call: (to, message, timeoutMs) => this.call(to, message, timeoutMs),
+      requestIndex: (callback) => this.submitRequest({ kind: "read" }, callback),
+      replicas: () => this.otherMembers(),
     });
     this.#salvage = new SalvageCommands({
       files: deps.salvage,
       guards: deps.guards,
       primary: () => this.leader(),
-      offer: (writes) => this.writes.offer(writes),
+      offer: (writes) => this.router.offer(writes),
     });
-    this.#reads = new HaReads({
-      ...deps,
-      self: own.id,
-      applyTimeoutMs: timing.retryMs,
-      nameOf: (id) => this.#peers.nameOf(id),
-      primary: () => this.leader(),
-      position: () => this.host.applied(),
-      ask: (owner) => this.submitRequest({ kind: "read" }, owner),
-      runCommand: (node, command) => this.admin.at(node, command),
-      quarantine: () => this.verification.quarantine(),
+    this.#applied = new AppliedWaits({
+      timers: deps.timers,
+      timeoutMs: timing.retryMs,
+      applied: () => this.host.applied().index,
     });
   }
 
@@ -233,8 +219,10 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
     return this.#names.toLeader(refusal);
   }
 
-  override read(level: ReadLevel, _key: string | undefined, settle: SettleRead): void {
-    this.#reads.begin(level, settle);
+  async #readHere(): Promise<JsonValue> {
+    const position = await this.router.reads.here();
+    await this.#applied.until(position.index);
+    return position;
   }
 
   /** A promotion that may lack committed entries opens its epoch with a marker (HA-40). */
@@ -256,8 +244,8 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
   }
 
   override stepped(): void {
-    this.#reads.release();
-    this.writes.followPrimary();
+    this.#applied.release();
+    this.router.followPrimary();
   }
 
   protected override protocolHealth(): ModeHealth {
@@ -292,7 +280,7 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
 
   /** On shutdown, resolves when the primary's switchover has completed or timed out. */
   override async leaving(): Promise<void> {
-    this.writes.close();
+    this.router.close();
     await this.waitForSuccessor(() => (this.host.state().lead?.switchover ?? null) !== null);
   }
 
@@ -354,8 +342,7 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
 
   protected override taskOf(command: AdminCommand): AdminTask | undefined {
     const { action, args } = command;
-    if (action === READ_LOCAL_ACTION)
-      return () => this.host.withImmediateApply(() => this.#reads.readLocally());
+    if (action === READ_HERE) return () => this.host.withImmediateApply(() => this.#readHere());
     const task = this.#deps.pause.work(action, args) ?? this.#salvage.work(action, args);
     return task ?? super.taskOf(command);
   }
@@ -366,7 +353,7 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
   }
 
   protected override onTick(nowMs: number): void {
-    this.writes.retry();
+    this.router.retry();
     if (nowMs - this.#probeMs < this.#deps.timing.probeMs) return;
     this.#probeMs = nowMs;
     this.#peers.probe();

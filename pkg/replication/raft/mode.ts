@@ -2,20 +2,13 @@ import type { JsonValue, LogIndex, NodeId, Position } from "../../base/index.js"
 import type { Acknowledgeable } from "../core/state.js";
 import type { Effect } from "../driver/effects.js";
 import type { EventTexts } from "../driver/events.js";
-import type {
-  AdminCommand,
-  AdminTask,
-  ModeHealth,
-  SettleAdminCommand,
-  SettleRead,
-} from "../driver/mode.js";
+import type { AdminCommand, AdminTask, ModeHealth, SettleAdminCommand } from "../driver/mode.js";
 import { PeerMode } from "../driver/peers/peer-mode.js";
 import { sendEntries } from "../driver/peers/send-entries.js";
 import type { ReplicationError } from "../errors.js";
-import { WriteRouter } from "../forwarding/index.js";
+import { READ_HERE, Router } from "../forwarding/index.js";
 import type { PeerConnection } from "../ports/index.js";
 import { lagBytes } from "../progress/index.js";
-import type { ReadLevel } from "../replicator.js";
 import { RaftAdminCommands, toId } from "./admin-commands.js";
 import { CommitTimes } from "./commit-times.js";
 import type { RaftEffect, RaftInput } from "./core/effects.js";
@@ -38,8 +31,7 @@ import { RaftPeers } from "./peers.js";
 import { recoveredInput } from "./recovered.js";
 import { LeaderWrites } from "./requests/leader-writes.js";
 import { noLeader } from "./requests/no-leader.js";
-import { READ_HERE, ReadLevels } from "./requests/read-levels.js";
-import { RaftReads } from "./requests/reads.js";
+import { ReadIndexes } from "./requests/read-index.js";
 import { RaftSnapshots } from "./snapshots.js";
 
 /** The effects that the driver leaves to this mode. */
@@ -55,12 +47,11 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
   protected readonly transferAction = "transfer leadership";
   /** A follower catches up from the trailing entries. */
   protected readonly retainedEntriesMax = 0;
-  protected readonly writes: WriteRouter;
+  protected readonly router: Router;
   protected snapshots: RaftSnapshots | undefined;
   readonly #deps: RaftModeDeps;
   readonly #peers: RaftPeers;
-  readonly #reads: RaftReads;
-  readonly #levels: ReadLevels;
+  readonly #reads: ReadIndexes;
   readonly #leaderWrites: LeaderWrites;
   readonly #commitTimes = new CommitTimes();
   readonly #commands: RaftAdminCommands;
@@ -79,42 +70,28 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
 
   constructor(deps: RaftModeDeps) {
     super(deps);
-    const { clock, timing, own } = deps;
+    const { timing, own } = deps;
     this.core = deps.core;
     this.#deps = deps;
     this.#membershipCheckpoint = new MembershipCheckpoint(deps.members, deps.log);
     this.#peers = this.#openPeers();
-    const routing = {
-      clock,
-      leaderWaitMs: timing.leaderWaitMs,
-      self: own.id,
-      leader: () => this.#leader,
-      noLeader: () => this.#noLeader(),
-    };
     const command = (node: NodeId, command: AdminCommand) => this.admin.at(node, command);
     const membership = () => this.#membership();
     this.#leaderWrites = this.#openLeaderWrites();
-    this.writes = new WriteRouter({
-      ...routing,
-      retryMs: timing.retryMs,
-      graceMs: () => this.host.graceMs(),
+    this.router = new Router({
+      ...this.routing(),
+      leader: () => this.#leader,
+      noLeader: () => this.#noLeader(),
       append: (writes) => this.#leaderWrites.take(writes),
-      call: (to, message, timeoutMs) => this.call(to, message, timeoutMs),
+      confirm: (_leader, read, settle) => this.#reads.request(read, settle),
+      replicas: () => memberIds({ ...membership(), learners: [] }).filter((id) => id !== own.id),
     });
-    this.#reads = new RaftReads({
-      ...routing,
+    this.#reads = new ReadIndexes({
+      leads: () => this.#leader === own.id,
       requestIndex: (level, callback) => this.submitRequest({ kind: "read", level }, callback),
       term: () => this.host.view().term,
       blockedBy: (key) => this.#leaderWrites.blockedBy(key),
       applied: () => this.host.applied().index,
-    });
-    this.#levels = new ReadLevels({
-      self: own.id,
-      reads: this.#reads,
-      position: () => this.host.applied(),
-      membership,
-      quarantine: () => this.verification.quarantine(),
-      sendCommand: command,
     });
     this.#commands = new RaftAdminCommands({
       submit: (request, callback) => this.submitRequest(request, callback),
@@ -220,10 +197,6 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
     return { batches: this.host.state().waiting, durability: "quorum" };
   }
 
-  override read(level: ReadLevel, key: string | undefined, settle: SettleRead): void {
-    this.#levels.begin(level, key, settle);
-  }
-
   override isReadable(durationMs: number): boolean {
     const view = this.core.view(this.host.state());
     if (!view.isLeader) return false;
@@ -250,7 +223,7 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
 
   protected override taskOf(command: AdminCommand): AdminTask | undefined {
     if (command.action === READ_HERE)
-      return () => this.host.withImmediateApply(() => this.#levels.here());
+      return () => this.host.withImmediateApply(() => this.router.reads.here());
     if (command.action === BOOTSTRAP_REPORT_ACTION)
       return async () => encodeBootstrapReport(this.#discovery.report());
     return super.taskOf(command);
@@ -317,7 +290,7 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
    * are other voters.
    */
   override async leaving(): Promise<void> {
-    this.writes.close();
+    this.router.close();
     const isCluster = this.#membership().voters.length > 1;
     await this.waitForSuccessor(() => isCluster && this.host.state().role === "leader");
   }
@@ -374,8 +347,7 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
     this.#announceMembers(state);
     if (state.leader === this.#leader) return;
     this.#leader = state.leader;
-    this.writes.retry();
-    this.#reads.retry();
+    this.router.retry();
   }
 
   /** RB-11: emits a membership event, except for configurations replayed during catch-up. */
@@ -392,10 +364,9 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
     const peer = this.#leader;
     if (peer !== null && this.#deps.settings.earlyElection && this.#peers.isRefused(peer))
       this.input({ kind: "refused", peer });
-    this.writes.retry();
+    this.router.retry();
     this.#leaderWrites.tick();
     this.#commands.tick();
-    this.#reads.retry();
     const { hard, leaderCommit } = this.host.state();
     this.#commitTimes.record(Math.max(hard.commit, leaderCommit) as LogIndex, nowMs);
   }

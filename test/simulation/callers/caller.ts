@@ -1,4 +1,3 @@
-import { NO_POSITION } from "../../../pkg/base/index.js";
 import type { Receipt, ReplicationError } from "../../../pkg/replication/index.js";
 import { encodeOperations } from "../../../pkg/storage/index.js";
 import type { Deployment, Member } from "../slowness/deployment.js";
@@ -55,9 +54,7 @@ export class Caller {
     const read = async (): Promise<void> => {
       const seesPrevious = replicator
         .read(random.pick(["LEADER", "QUORUM"] as const))
-        .then(
-          async () => !previous || (await storage.getNode(previous, NO_POSITION)) !== undefined,
-        );
+        .then(async (at) => !previous || (await storage.getNode(previous, at)) !== undefined);
       call.read = await this.#outcomeOf(call, "read", seesPrevious);
     };
     this.calls.push(call);

@@ -1,6 +1,5 @@
 /** The promises of `Replicator` and of the manual, checked against what one caller saw. */
 
-import { NO_POSITION } from "../../../pkg/base/index.js";
 import type { Deployment } from "../slowness/deployment.js";
 import type { Call, Caller } from "./caller.js";
 
@@ -52,9 +51,10 @@ function checkDurability(deployment: Deployment, { id, write }: Call): void {
 async function checkEffects(deployment: Deployment, { calls, member }: Caller): Promise<void> {
   const mayLoseWrites = deployment.layout.syncMode === "async";
   const violate = (detail: string): void => deployment.violate("linearizability", detail);
+  const position = await member.replicator.read("QUORUM");
   let last = { id: "", version: 0 };
   for (const { id, write, read, previous } of calls) {
-    const node = await member.storage.getNode(id, NO_POSITION);
+    const node = await member.storage.getNode(id, position);
     if (read?.value === false && !mayLoseWrites) violate(`the read ${id} missed ${previous}`);
     if (node && write?.error?.outcome === "not_applied") violate(`${id} is refused but applied`);
     if (write?.value === undefined) continue;

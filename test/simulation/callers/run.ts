@@ -37,7 +37,7 @@ class Run {
 
   async play(only: string | undefined): Promise<void> {
     const deployment = this.#deployment;
-    const { hosts, members, random } = deployment;
+    const { hosts, random } = deployment;
     for (const host of hosts) {
       await host.start();
       host.disk.syncDelayMs = random.pick([0, 0, 3]);
@@ -52,7 +52,6 @@ class Run {
     if (!(await deployment.waitFor(RECOVERY_MS, () => this.#callers.every(({ isIdle }) => isIdle))))
       deployment.violate("progress", "a call has outlasted its timeout");
     await this.#recover();
-    await Promise.all(members.map(({ replicator }) => replicator.read("QUORUM")));
     for (const caller of this.#callers) await checkCaller(deployment, caller);
   }
 

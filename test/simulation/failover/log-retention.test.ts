@@ -23,6 +23,8 @@ function durable(): Program {
 }
 
 async function growLog(nodes: ConfiguredNodes, mib: number): Promise<void> {
+  // Nothing reads the hash of the events, which costs CPU time for every byte.
+  Object.assign(nodes.time.trace, { noteBytes: () => {} });
   for (let count = 0; count < 4 * mib; count += 1) {
     const write = nodes.run(nodes.node("a").replicator.apply(LARGE));
     await expect(write).rejects.toMatchObject({ code: "VERSION_MISMATCH" });

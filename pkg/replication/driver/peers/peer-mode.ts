@@ -10,7 +10,7 @@ import {
 } from "../../diagnostics.js";
 import { ReplicationError } from "../../errors.js";
 import { FailoverLog } from "../../failover-log.js";
-import type { WriteRouter } from "../../forwarding/index.js";
+import type { Router, RouterDeps } from "../../forwarding/index.js";
 import {
   type ContentCheck,
   type Entry,
@@ -19,7 +19,7 @@ import {
   type PeerMessage,
 } from "../../ports/index.js";
 import { CatchUp, type ReplicaPosition } from "../../progress/index.js";
-import type { Divergence } from "../../replicator.js";
+import type { Divergence, ReadLevel } from "../../replicator.js";
 import type { SnapshotTransfers, SnapshotTransfersHost } from "../../snapshot/index.js";
 import {
   FORMAT_QUERY,
@@ -40,6 +40,7 @@ import {
   type ModeHealth,
   type ModeHost,
   type SettleAdminCommand,
+  type SettleRead,
 } from "../mode.js";
 import type { CoreRequest, Refusal, Write } from "../tickets.js";
 import { COORDINATE_ACTION } from "../write-gate.js";
@@ -99,7 +100,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
   protected readonly initialLevel: InitialLevel;
   protected readonly sharedSettings: SharedSettings;
   protected readonly admin: AdminRouter;
-  protected abstract readonly writes: WriteRouter;
+  protected abstract readonly router: Router;
   /** The admin action that transfers leadership. */
   protected abstract readonly transferAction: string;
   /** The most entries that routine compaction keeps for a member that lacks them. */
@@ -308,8 +309,29 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
     return this.initialLevel.isUndecided || this.initialLevel.isChoosing;
   }
 
+  /** The dependencies of the router that are the same in every mode. */
+  protected routing(): Omit<RouterDeps, "leader" | "noLeader" | "append" | "confirm" | "replicas"> {
+    const { clock, own, timing } = this.#deps;
+    return {
+      clock,
+      self: own.id,
+      leaderWaitMs: timing.leaderWaitMs,
+      retryMs: timing.retryMs,
+      graceMs: () => this.host.graceMs(),
+      position: () => this.host.applied(),
+      nameOf: (id) => this.nameOf(id),
+      quarantine: () => this.verification.quarantine(),
+      call: (to, message, timeoutMs) => this.call(to, message, timeoutMs),
+      sendCommand: (node, command) => this.admin.at(node, command),
+    };
+  }
+
+  override read(level: ReadLevel, key: string | undefined, settle: SettleRead): void {
+    this.router.reads.begin(level, key, settle);
+  }
+
   override propose(writes: readonly Write[]): void {
-    this.writes.submit(writes);
+    this.router.submit(writes);
   }
 
   /**
@@ -384,7 +406,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
     const { type } = message;
     if (type === MessageType.installSnapshot && this.snapshots !== undefined)
       return this.snapshots.handle(from, message);
-    if (type === MessageType.forward) return this.writes.take(message);
+    if (type === MessageType.forward) return this.router.remote.take(from, message);
     if (type === MessageType.verify) return this.verification.handle(message);
     if (type === MessageType.order) return this.admin.handle(message);
     if (type === MessageType.coordinate)

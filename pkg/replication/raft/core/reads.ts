@@ -10,6 +10,12 @@ import type { Turn } from "./turn.js";
 
 type Of<Kind extends RaftInput["kind"]> = Extract<RaftInput, { kind: Kind }>;
 
+/**
+ * While the leader is heard, a ReadIndex request may take this many election timeouts. It needs up to
+ * three round trips: its own, the leader's current heartbeat round, and the next.
+ */
+const READ_INDEX_TIMEOUTS_MAX = 4;
+
 /** RA-13 to RA-16: serves a linearizable read, using the leader lease or the ReadIndex protocol. */
 export function onRead(turn: Turn, input: Of<"read">): void {
   const { s, options, rules } = turn;
@@ -146,8 +152,11 @@ export function onReadIndexResponse(turn: Turn, from: NodeId, response: ReadInde
 
 /** FC-077: fails the reads of a timed-out ReadIndex request instead of serving stale data. */
 export function expireForwarded(turn: Turn): void {
-  const { s } = turn;
+  const { s, options } = turn;
   if (s.forwarded === null || s.now < s.forwarded.deadline) return;
+  const { electionTicks } = options.ticks;
+  const extended = s.forwarded.deadline + (READ_INDEX_TIMEOUTS_MAX - 1) * electionTicks;
+  if (s.sinceLeader < electionTicks && s.now < extended) return;
   refuse(turn, s.forwarded.tickets, "NO_QUORUM", "the leader did not confirm the read in time");
   s.forwarded = null;
   forwardReads(turn);

@@ -51,12 +51,19 @@ export class BlockedWrites {
    */
   admit(writes: readonly Write[]): readonly Write[] {
     if (!this.#isOutage) return writes;
+    let isBehindRefusal = false;
     return writes.filter(({ payload, claim, onResult }) => {
       // A transaction waits for the earlier write's lock instead, within its own lock timeout.
       if (typeof claim === "object") return true;
       const key = this.#keys.blocking(payload);
-      if (key !== undefined) onResult({ refused: this.#blocked(key) });
-      return key === undefined;
+      if (key === undefined && !isBehindRefusal) return true;
+      // DR-40: the blocked write may be retried, so the router must resend the later ones after it.
+      isBehindRefusal = true;
+      const text = "an earlier write is waiting for a majority of the voters";
+      onResult({
+        refused: key === undefined ? new ReplicationError("NO_LEADER", text) : this.#blocked(key),
+      });
+      return false;
     });
   }
 

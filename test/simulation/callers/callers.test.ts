@@ -1,0 +1,70 @@
+import { expect, it, onTestFinished } from "vitest";
+import { ROUTING_RULES } from "../../../pkg/replication/forwarding/rules.js";
+import { MODES } from "../../../pkg/replication/replicator.js";
+import { repeated, runsOf } from "../../support/lane-sampling.js";
+import { override } from "../accidents/override.js";
+import { CLUSTER_FAULTS, MACHINE_FAULTS } from "./faults.js";
+import { runSeed } from "./run.js";
+
+const FIRST = Number(process.env.SIM_SEED ?? 1);
+const COUNT = runsOf(8);
+/** A change of timing shifts the seed that exposes a planted bug. */
+const SEARCH_SEEDS = 400;
+
+const CASES = MODES.flatMap((mode) => {
+  const faults = { ...MACHINE_FAULTS, ...(mode !== "standalone" && CLUSTER_FAULTS) };
+  const all = Object.keys(faults);
+  // A region routes as Raft does, and its store makes a run several times as expensive.
+  return (mode === "multi_region" ? repeated(["resets"], all) : all).map((fault) => ({
+    mode,
+    fault,
+  }));
+});
+
+it.each(CASES)(
+  "DR-40 DR-41 $mode keeps its promises to callers: $fault",
+  async ({ mode, fault }) => {
+    for (let seed = FIRST; seed < FIRST + COUNT; seed += 1) {
+      const command = `npm run slowness -- --callers --trace --seed ${seed} --fault "${fault}" ${mode}`;
+      expect((await runSeed(mode, seed, { fault })).violations, command).toEqual([]);
+    }
+  },
+);
+
+it.each([
+  {
+    title: "new writes that pass the queue",
+    mode: "raft",
+    fault: "resets",
+    invariant: "call order",
+    first: 7,
+    bug: { maySendNew: () => true },
+  },
+  {
+    title: "a leader that ignores a refused predecessor",
+    mode: "ha_standby",
+    fault: "transfer",
+    invariant: "call order",
+    first: 52,
+    bug: { continuesChain: () => true, isOvertaken: () => false },
+  },
+  {
+    title: "reads that are not retried",
+    mode: "ha_standby",
+    fault: "transfer",
+    invariant: "read availability",
+    first: 3,
+    bug: { retriesRead: () => false },
+  },
+] as const)("the callers expose $title", async ({ mode, fault, invariant, first, bug }) => {
+  const restore = override(ROUTING_RULES, bug);
+  onTestFinished(restore);
+  for (let seed = first; seed < first + SEARCH_SEEDS; seed += 1) {
+    const { violations } = await runSeed(mode, seed, { fault });
+    if (!violations.some((one) => one.invariant === invariant)) continue;
+    restore();
+    expect((await runSeed(mode, seed, { fault })).violations).toEqual([]);
+    return;
+  }
+  expect.fail(`no violation in ${SEARCH_SEEDS} seeds`);
+});
