@@ -1,27 +1,36 @@
-import { createServer, type IncomingMessage, type RequestListener, type Server } from "node:http";
-import { createServer as createTlsServer } from "node:https";
-import type { AddressInfo } from "node:net";
-import { AuditLog } from "../../pkg/admin/auth/audit-log.js";
-import { Authenticator } from "../../pkg/admin/auth/authentication.js";
-import { OriginGuard } from "../../pkg/admin/http/origin-guard.js";
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { HTTP_LIMITS } from "../../pkg/admin/http/limits.js";
 import { PROBLEMS } from "../../pkg/admin/http/problem.js";
 import { toCredentials } from "../../pkg/admin/http/route.js";
+import { Access } from "../../pkg/admin/listeners/access.js";
 import { authenticationOf } from "../../pkg/admin/listeners/authentication.js";
-import { bind } from "../../pkg/admin/listeners/bind.js";
 import { clientTlsOf } from "../../pkg/admin/listeners/client-tls.js";
+import { HttpPort } from "../../pkg/admin/listeners/http-port.js";
 import { originPolicyOf } from "../../pkg/admin/listeners/origin-policy.js";
+import { type ProbedNode, parseTarget, probe } from "../../pkg/admin/listeners/probes.js";
 import { ProcessGauges } from "../../pkg/admin/monitoring/process-gauges.js";
 import { closeAllInOrder, once } from "../../pkg/base/index.js";
+import { messageOf } from "../../pkg/base/message-of.js";
 import { type Config, formatHostPort } from "../../pkg/config/index.js";
 import type { RunningServer } from "../../pkg/database/server/index.js";
 import { ReplicationError } from "../../pkg/replication/errors.js";
-import { listenError } from "../../pkg/replication/listen-error.js";
+import { explainAddressError } from "../../pkg/replication/listen-error.js";
 import type { Logger } from "../../pkg/runtime/index.js";
 import { prometheusMetrics, systemClock, systemTimers } from "../../pkg/runtime/node/index.js";
 import { openWitness, type RunningWitness } from "../../pkg/wiring/open-witness.js";
 
-const REQUEST_TIMEOUT_MS = 5_000;
-const CONNECTIONS_MAX = 64;
+const LIMITS = {
+  ...HTTP_LIMITS,
+  headersTimeoutMs: 5_000,
+  requestTimeoutMs: 5_000,
+  keepAliveTimeoutMs: 5_000,
+  connectionsMax: 64,
+};
+
+/** A witness exits when it fails, so every check passes while it responds. */
+const WITNESS: ProbedNode = {
+  checks: async (names) => names.map((name) => ({ name, ok: true, reason: null })),
+};
 
 /** @throws if startup fails, after closing whatever had started */
 export async function startWitness(config: Config, logger: Logger): Promise<RunningServer> {
@@ -34,22 +43,37 @@ export async function startWitness(config: Config, logger: Logger): Promise<Runn
       gauges.measure();
       return metrics.text();
     };
-    const audit = new AuditLog({ logger: lines, timers: systemTimers });
-    const authenticator = new Authenticator(authenticationOf(config), systemClock, {
+    const deps = {
+      address: config.http.address,
       logger: lines,
-      audit,
-      nodeId: witness.nodeId,
-    });
-    const pages = { witness, metricsText, authenticator };
-    const server = config.http.enabled ? await listen(config, pages) : undefined;
+      clock: systemClock,
+      timers: systemTimers,
+    };
+    const authentication = authenticationOf(config);
+    const access = new Access(
+      { ...deps, ...originPolicyOf(config), nodeId: witness.nodeId, authentication },
+      "http",
+    );
+    const pages = { witness, metricsText, access };
+    const port = config.http.enabled
+      ? new HttpPort(
+          { ...deps, limits: LIMITS, tls: clientTlsOf(config) },
+          (request, response) => void serve(pages, request, response),
+        )
+      : undefined;
+    const bound = await port?.listen().catch(explainAddressError("http"));
     const close = () =>
-      closeAllInOrder([() => server && closed(server), () => audit.close(), () => witness.close()]);
+      closeAllInOrder([
+        () => port?.sockets.destroyAll(),
+        () => port?.close(),
+        () => access.close(),
+        () => witness.close(),
+      ]);
     return {
       nodeId: witness.nodeId,
-      httpUrl:
-        server === undefined
-          ? null
-          : `http${config.clientTls.enabled ? "s" : ""}://${addressOf(server)}`,
+      httpUrl: bound
+        ? `http${config.clientTls.enabled ? "s" : ""}://${formatHostPort(bound)}`
+        : null,
       boltUrl: null,
       sqlUrl: null,
       clusterAddress: formatHostPort(witness.address),
@@ -58,9 +82,8 @@ export async function startWitness(config: Config, logger: Logger): Promise<Runn
         const tls = clientTlsOf(next);
         const policy = authenticationOf(next);
         await witness.renew(next);
-        authenticator.reload(policy);
-        if (tls !== undefined && server !== undefined && "setSecureContext" in server)
-          server.setSecureContext(tls);
+        access.reload(policy);
+        port?.reloadTls(tls);
         gauges.readCertificates(next);
       },
       close: once(close),
@@ -74,79 +97,57 @@ export async function startWitness(config: Config, logger: Logger): Promise<Runn
 interface Pages {
   readonly witness: RunningWitness;
   readonly metricsText: () => Promise<string>;
-  readonly authenticator: Authenticator;
+  readonly access: Access;
 }
 
-/**
- * Serves the read-only health and metrics endpoints of a witness. As on a database node, metrics
- * require credentials if authentication is configured.
- */
-async function listen(config: Config, { witness, metricsText, authenticator }: Pages) {
-  const guard = new OriginGuard(originPolicyOf(config), config.http.address.host, authenticator);
-  const refusal = async (request: IncomingMessage): Promise<ReplicationError | undefined> => {
-    if (request.url !== "/metrics" || !authenticator.required) return undefined;
-    try {
-      const credentials = toCredentials(request.headers.authorization);
-      const origin = { protocol: "http", address: request.socket.remoteAddress };
-      const principal = await authenticator.signIn(credentials, origin);
-      authenticator.authorize(principal, "read", () => ({ ...origin, action: "GET /metrics" }));
-      return undefined;
-    } catch (error) {
-      if (error instanceof ReplicationError) return error;
-      throw error;
-    }
+interface Page {
+  readonly status: number;
+  readonly body: string | object;
+  readonly type?: string;
+}
+
+async function serve(
+  pages: Pages,
+  request: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
+  const { status, body, type = "text/plain" } = await pageOf(pages, request).catch(errorPage);
+  const isText = typeof body === "string";
+  response.statusCode = status;
+  if (status === 401) response.setHeader("www-authenticate", 'Basic realm="nornic"');
+  response.setHeader("content-type", isText ? type : "application/json");
+  response.end(isText ? body : JSON.stringify(body));
+}
+
+/** As on a database node, metrics require credentials if authentication is configured. */
+async function pageOf(
+  { witness, metricsText, access }: Pages,
+  request: IncomingMessage,
+): Promise<Page> {
+  const { path, query } = parseTarget(request.url);
+  const notFound = {
+    status: 404,
+    body: "a witness serves only /health, /livez, /readyz, /metrics\n",
   };
-  const health = () =>
-    JSON.stringify({
-      status: "ok",
-      witness: { node_id: witness.nodeId, clusters: witness.clusters() },
-    });
-  const pages = new Map<string, readonly [string, () => string | Promise<string>]>([
-    ["/health", ["application/json", health]],
-    ["/livez", ["text/plain", () => "ok\n"]],
-    ["/readyz", ["text/plain", () => "ok\n"]],
-    ["/metrics", ["text/plain; version=0.0.4", metricsText]],
-  ]);
-  const handler: RequestListener = async (request, response) => {
-    const refused = guard.check(request.headers) ?? (await refusal(request));
-    if (refused !== undefined) {
-      const { status } = PROBLEMS[refused.code];
-      const challenge = status === 401 ? { "www-authenticate": 'Basic realm="nornic"' } : {};
-      const { hint } = refused.details;
-      response.writeHead(status, { "content-type": "text/plain", ...challenge });
-      response.end(`${refused.code}: ${refused.message}${hint ? `; ${hint}` : ""}\n`);
-      return;
-    }
-    const page = pages.get(request.url ?? "");
-    if (page === undefined || (request.method !== "GET" && request.method !== "HEAD")) {
-      response.writeHead(404, { "content-type": "text/plain" });
-      response.end(`a witness serves only ${[...pages.keys()].join(", ")}\n`);
-      return;
-    }
-    const [type, text] = page;
-    const body = await text();
-    response.writeHead(200, { "content-type": type, "content-length": Buffer.byteLength(body) });
-    response.end(request.method === "HEAD" ? undefined : body);
-  };
-  const tls = clientTlsOf(config);
-  const server = tls === undefined ? createServer(handler) : createTlsServer(tls, handler);
-  server.requestTimeout = REQUEST_TIMEOUT_MS;
-  server.headersTimeout = REQUEST_TIMEOUT_MS;
-  server.maxConnections = CONNECTIONS_MAX;
-  await bind(server, config.http.address).catch((cause: Error) => {
-    throw listenError("http", cause);
-  });
-  return server;
+  const rejection = access.guard.check(request.headers);
+  if (rejection !== undefined) throw rejection;
+  if (request.method !== "GET" && request.method !== "HEAD") return notFound;
+  if (path === "/metrics") {
+    await access.signIn(toCredentials(request.headers.authorization), request);
+    return { status: 200, body: await metricsText(), type: "text/plain; version=0.0.4" };
+  }
+  if (path === "/health") {
+    const own = { node_id: witness.nodeId, clusters: witness.clusters() };
+    return { status: 200, body: { status: "ok", witness: own } };
+  }
+  const page = (await probe(WITNESS, path, query, false)) ?? notFound;
+  // Existing probes of a witness may compare this text.
+  return typeof page.body === "string" ? page : { ...page, body: "ok\n" };
 }
 
-function addressOf(server: Server): string {
-  const { address, port } = server.address() as AddressInfo;
-  return formatHostPort({ host: address, port });
-}
-
-function closed(server: Server): Promise<void> {
-  return new Promise((resolve) => {
-    server.close(() => resolve());
-    server.closeAllConnections();
-  });
+function errorPage(error: unknown): Page {
+  if (!(error instanceof ReplicationError)) return { status: 500, body: `${messageOf(error)}\n` };
+  const { code, message, details } = error;
+  const body = `${code}: ${message}${details.hint ? `; ${details.hint}` : ""}\n`;
+  return { status: PROBLEMS[code].status, body };
 }

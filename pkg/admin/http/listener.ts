@@ -1,14 +1,12 @@
 import type { RequestListener, Server } from "node:http";
-import type { Server as TlsServer } from "node:https";
 import type { Duplex } from "node:stream";
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
-import { deferred } from "../../base/index.js";
 import { once } from "../../base/once.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { Address, Timers } from "../../runtime/index.js";
 import { invalid } from "../invalid-field.js";
-import { bind } from "../listeners/bind.js";
-import { type ClientTls, tlsOptions } from "../listeners/client-tls.js";
+import type { ClientTls } from "../listeners/client-tls.js";
+import { HttpPort } from "../listeners/http-port.js";
 import { admitExecution } from "./body-memory.js";
 import { clientAddresses } from "./client-address.js";
 import { ConnectionSignals } from "./connection-signals.js";
@@ -18,8 +16,6 @@ import { addCorsHeaders, addPreflightHeaders } from "./cors.js";
 import { dialectOf } from "./dialect.js";
 import { readJsonBody } from "./json-body.js";
 import { HTTP_LIMITS, type HttpLimits } from "./limits.js";
-import { makeServer } from "./make-server.js";
-import { OpenSockets } from "./open-sockets.js";
 import { isBrowserNavigation, OriginGuard, type OriginPolicy } from "./origin-guard.js";
 import { PathTable } from "./path-table.js";
 import { declarePrincipal } from "./principal.js";
@@ -56,7 +52,6 @@ export interface HttpServer {
   close(): Promise<void>;
 }
 
-const DRAIN_STEP_MS = 20;
 /** The error code for a plaintext HTTP request on a TLS port. */
 const NOT_ENCRYPTED = "ERR_SSL_HTTP_REQUEST";
 /** Parsing a body of this size blocks the event loop long enough to delay other requests. */
@@ -80,8 +75,7 @@ class FastifyHttpServer implements HttpServer {
   readonly #deps: ListenerDeps;
   readonly #context: AdminContext;
   readonly #closing = new AbortController();
-  readonly #server: Server | TlsServer;
-  readonly #sockets: OpenSockets;
+  readonly #port: HttpPort;
   readonly #app: FastifyInstance;
   readonly #events: EventSockets;
 
@@ -107,8 +101,9 @@ class FastifyHttpServer implements HttpServer {
     };
     this.#events = new EventSockets(this.#context);
     let listener: RequestListener = () => {};
-    this.#server = makeServer((request, response) => listener(request, response), limits, deps.tls);
-    this.#sockets = new OpenSockets(this.#server);
+    this.#port = new HttpPort({ ...deps, limits }, (request, response) =>
+      listener(request, response),
+    );
     this.#app = fastify({
       logger: false,
       bodyLimit: limits.bodyBytesMax,
@@ -125,14 +120,14 @@ class FastifyHttpServer implements HttpServer {
         handleClientError(
           this.#context,
           error,
-          String(error.code) === NOT_ENCRYPTED ? this.#sockets.underlying(socket) : socket,
+          String(error.code) === NOT_ENCRYPTED ? this.#port.sockets.underlying(socket) : socket,
         ),
       serverFactory: (handler) => {
         listener = handler;
-        return this.#server as Server;
+        return this.#port.server as Server;
       },
     });
-    this.#server.on("upgrade", (request, socket, head) =>
+    this.#port.server.on("upgrade", (request, socket, head) =>
       this.#events.onUpgrade(request, socket, head),
     );
   }
@@ -198,18 +193,12 @@ class FastifyHttpServer implements HttpServer {
     });
   }
 
-  async listen(): Promise<Address> {
-    const bound = await bind(this.#server, this.#deps.address);
-    this.#server.on("error", (error) =>
-      this.#context.logger.log("error", "http_server_error", "The HTTP listener failed", {
-        reason: error.message,
-      }),
-    );
-    return bound;
+  listen(): Promise<Address> {
+    return this.#port.listen();
   }
 
   reloadTls(tls: ClientTls): void {
-    if ("setSecureContext" in this.#server) this.#server.setSecureContext(tlsOptions(tls));
+    this.#port.reloadTls(tls);
   }
 
   readonly close = once(() => this.#close());
@@ -218,36 +207,20 @@ class FastifyHttpServer implements HttpServer {
     const { limits, signals, timers } = this.#context;
     this.#closing.abort(new Error("the node is shutting down"));
     this.#events.close();
-    if (this.#server.listening) {
-      const stopped = deferred();
-      this.#server.close(() => stopped.resolve());
+    if (this.#port.server.listening) {
       const cancels = [
         timers.after(limits.drainMs, () =>
           signals.abortAll(new Error("the node is shutting down")),
         ),
         timers.after(limits.drainMs + limits.forceCloseMs, () => {
           this.#events.terminate();
-          this.#sockets.destroyAll();
+          this.#port.sockets.destroyAll();
         }),
-        this.#closeIdle(),
       ];
-      await stopped.promise;
+      await this.#port.close();
       for (const cancel of cancels) cancel();
     }
     await this.#app.close();
-  }
-
-  /** During shutdown, repeatedly closes the connections that have no response pending. */
-  #closeIdle(): () => void {
-    const { timers } = this.#context;
-    let cancel = () => {};
-    const step = () => {
-      this.#server.closeIdleConnections();
-      this.#sockets.closeUnused();
-      cancel = timers.after(DRAIN_STEP_MS, step);
-    };
-    step();
-    return () => cancel();
   }
 }
 

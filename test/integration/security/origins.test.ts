@@ -80,4 +80,8 @@ it("guards the HTTP port of a witness", async () => {
   expect(await status({ origin: "https://other.example" })).toBe(403);
   expect(await status({ host: "other.example", "user-agent": FIREFOX })).toBe(403);
   expect(await status({ host: "other.example" })).toBe(200);
+  const page = async (path: string) => (await fetch(witness.server.url + path)).text();
+  expect(await page("/readyz")).toBe("ok\n");
+  expect(await page("/readyz?verbose")).toContain("[+] loop ok\n");
+  expect(await page("/readyz/other")).toContain("unknown health check");
 });

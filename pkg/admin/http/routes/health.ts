@@ -1,13 +1,6 @@
 import type { FastifyInstance } from "fastify";
-import type { Health } from "../../../replication/index.js";
-import {
-  CHECK_NAMES,
-  type CheckName,
-  type CheckResult,
-  toCheckName,
-} from "../../monitoring/health-checks.js";
+import { type ProbeResult, probe } from "../../listeners/probes.js";
 import type { AdminContext } from "../context.js";
-import { booleanParam, integerParam } from "../query-string.js";
 import { sendJson } from "../response.js";
 import { addRoute, type RouteCall } from "../route.js";
 import { ANY, type Schema } from "../schemas.js";
@@ -22,6 +15,30 @@ const open = {
   responses: HEALTH_RESPONSES,
 } as const;
 const verbose: Readonly<Record<string, Schema>> = { verbose: { type: "boolean" } };
+
+const PROBES: readonly (readonly [
+  url: string,
+  summary: string,
+  query?: Readonly<Record<string, Schema>>,
+])[] = [
+  ["/livez", "Liveness probe: the event loop responds. Restart the process if it fails", verbose],
+  [
+    "/readyz",
+    "Readiness probe: the node can serve its role",
+    { ...verbose, exclude: { type: "string", description: "A check to skip. May be repeated." } },
+  ],
+  ["/readyz/:check", "Run a single readiness check", verbose],
+  ["/startupz", "Startup probe: the node has finished log recovery"],
+  ["/primary", "200 on the node that accepts writes"],
+  ["/leader", "200 on the node that accepts writes"],
+  [
+    "/replica",
+    "200 on a replica that lags by at most ?lag= entries",
+    { lag: { type: "integer", minimum: 0 } },
+  ],
+  ["/read-only", "200 on a node that serves reads"],
+  ["/sync", "200 on a standby that has every acknowledged write"],
+];
 
 /** The probes for orchestrators and load balancers. None requires authentication. */
 export function addHealthRoutes(app: FastifyInstance, context: AdminContext): void {
@@ -38,118 +55,19 @@ export function addHealthRoutes(app: FastifyInstance, context: AdminContext): vo
       });
     },
   });
-  addRoute(app, context, {
-    ...open,
-    url: "/livez",
-    summary: "Liveness probe: the event loop responds. Restart the process if it fails",
-    query: verbose,
-    handle: (call) => sendChecks(context, call, ["loop"]),
-  });
-  addRoute(app, context, {
-    ...open,
-    url: "/readyz",
-    summary: "Readiness probe: the node can serve its role",
-    query: {
-      ...verbose,
-      exclude: { type: "string", description: "A check to skip. May be repeated." },
-    },
-    handle: (call) => {
-      const given = call.query.exclude ?? [];
-      const excluded = (typeof given === "string" ? [given] : given).map(toCheckName);
-      const names = CHECK_NAMES.filter((name) => !excluded.includes(name));
-      return sendChecks(context, call, names, context.closing.aborted);
-    },
-  });
-  addRoute(app, context, {
-    ...open,
-    url: "/readyz/:check",
-    summary: "Run a single readiness check",
-    query: verbose,
-    handle: (call) => {
-      const { check } = call.request.params as { readonly check: string };
-      return sendChecks(context, call, [toCheckName(check)]);
-    },
-  });
-  addRoute(app, context, {
-    ...open,
-    url: "/startupz",
-    summary: "Startup probe: the node has finished log recovery",
-    handle: async ({ reply }) => {
-      const { state, reason } = await context.service.health();
-      sendJson(reply, state === "starting" || state === "failed" ? 503 : 200, { state, reason });
-    },
-  });
-  addBalancerRoutes(app, context);
-}
-
-function addBalancerRoutes(app: FastifyInstance, context: AdminContext): void {
-  const serves = ({ state, catchingUp }: Health) =>
-    (state === "ready" || state === "read_only") && !catchingUp;
-  const roles: readonly {
-    readonly url: string;
-    readonly summary: string;
-    readonly query?: Readonly<Record<string, Schema>>;
-    readonly matches: (health: Health, call: RouteCall) => boolean;
-  }[] = [
-    ...["/primary", "/leader"].map((url) => ({
-      url,
-      summary: "200 on the node that accepts writes",
-      matches: (health: Health) => health.isLeader && health.state === "ready",
-    })),
-    {
-      url: "/replica",
-      summary: "200 on a replica that lags by at most ?lag= entries",
-      query: { lag: { type: "integer", minimum: 0 } },
-      matches: (health, { query }) => {
-        const lagMax = integerParam(query, "lag", { min: 0, max: Number.MAX_SAFE_INTEGER });
-        const follows = !health.isLeader && serves(health) && health.leaderId !== null;
-        return follows && health.lagEntries <= (lagMax ?? Infinity);
-      },
-    },
-    { url: "/read-only", summary: "200 on a node that serves reads", matches: serves },
-    {
-      url: "/sync",
-      summary: "200 on a standby that has every acknowledged write",
-      matches: (health) => serves(health) && !health.isLeader && health.inSync === true,
-    },
-  ];
-  for (const { url, summary, query, matches } of roles) {
-    addRoute(app, context, {
-      ...open,
-      url,
-      summary,
-      ...(query ? { query } : {}),
-      handle: async (call) => {
-        const health = await context.service.health();
-        const isMatch = matches(health, call) && !context.closing.aborted;
-        const { role, state, lagEntries } = health;
-        sendJson(call.reply, isMatch ? 200 : 503, { role, state, lag_entries: lagEntries });
-      },
-    });
+  for (const [url, summary, query] of PROBES) {
+    const handle = (call: RouteCall): Promise<void> => sendProbe(context, url, call);
+    addRoute(app, context, { ...open, url, summary, ...(query && { query }), handle });
   }
 }
 
-async function sendChecks(
-  context: AdminContext,
-  { reply, query }: RouteCall,
-  names: readonly CheckName[],
-  closing = false,
+async function sendProbe(
+  { service, closing }: AdminContext,
+  url: string,
+  { request, reply, query }: RouteCall,
 ): Promise<void> {
-  const results = await context.service.checks(names);
-  const ok = !closing && results.every((result) => result.ok);
-  if (booleanParam(query, "verbose")) {
-    reply.code(ok ? 200 : 503).header("content-type", "text/plain; charset=utf-8");
-    reply.send(`${results.map(line).join("\n")}\n${closing ? "the node is shutting down\n" : ""}`);
-    return;
-  }
-  const failed = results.filter((result) => !result.ok);
-  sendJson(reply, ok ? 200 : 503, {
-    status: ok ? "ok" : "failed",
-    ...(closing ? { reason: "the node is shutting down" } : {}),
-    failed: failed.map(({ name, reason }) => ({ name, reason })),
-  });
-}
-
-function line({ name, ok, reason }: CheckResult): string {
-  return ok ? `[+] ${name} ok` : `[-] ${name} failed: ${reason}`;
+  const path = url.replace(":check", () => (request.params as { readonly check: string }).check);
+  const { status, body } = (await probe(service, path, query, closing.aborted)) as ProbeResult;
+  if (typeof body !== "string") sendJson(reply, status, body);
+  else reply.code(status).header("content-type", "text/plain; charset=utf-8").send(body);
 }

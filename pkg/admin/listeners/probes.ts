@@ -1,0 +1,95 @@
+/** The probes for orchestrators and load balancers, which every HTTP listener answers alike. */
+
+import { parse } from "node:querystring";
+import type { Health } from "../../replication/index.js";
+import { booleanParam, integerParam, type Query } from "../http/query-string.js";
+import {
+  CHECK_NAMES,
+  type CheckName,
+  type CheckResult,
+  toCheckName,
+} from "../monitoring/health-checks.js";
+
+export interface ProbedNode {
+  checks(names: readonly CheckName[]): Promise<readonly CheckResult[]>;
+  /** Absent on a witness, which has no role. */
+  health?(): Promise<Health>;
+}
+
+export interface ProbeResult {
+  readonly status: 200 | 503;
+  /** Plain text, or an object to send as JSON. */
+  readonly body: string | object;
+}
+
+const serves = ({ state, catchingUp }: Health): boolean =>
+  (state === "ready" || state === "read_only") && !catchingUp;
+const leads = ({ isLeader, state }: Health): boolean => isLeader && state === "ready";
+
+function follows(health: Health, query: Query): boolean {
+  const lagMax = integerParam(query, "lag", { min: 0, max: Number.MAX_SAFE_INTEGER });
+  const hasLeader = !health.isLeader && health.leaderId !== null;
+  return hasLeader && serves(health) && health.lagEntries <= (lagMax ?? Infinity);
+}
+
+const ROLE_PROBES = new Map<string, (health: Health, query: Query) => boolean>([
+  ["/primary", leads],
+  ["/leader", leads],
+  ["/replica", follows],
+  ["/read-only", serves],
+  ["/sync", (health) => serves(health) && !health.isLeader && health.inSync === true],
+]);
+
+/** Splits a request's target. Some clients append a path to a URL that ends with a slash. */
+export function parseTarget(url = "/"): { readonly path: string; readonly query: Query } {
+  const [path = "", query = ""] = url.split("?", 2);
+  return { path: path.replace(/^\/+/, "/").replace(/(?<=.)\/$/, ""), query: parse(query) as Query };
+}
+
+/**
+ * @returns undefined if the path is not a probe
+ * @throws ReplicationError `INVALID` for an unknown check or an invalid parameter
+ */
+export async function probe(
+  node: ProbedNode,
+  path: string,
+  query: Query,
+  isClosing: boolean,
+): Promise<ProbeResult | undefined> {
+  const names = checksOf(path, query);
+  if (names !== undefined)
+    return report(await node.checks(names), query, isClosing && path === "/readyz");
+  const matches = ROLE_PROBES.get(path);
+  if (node.health === undefined || (matches === undefined && path !== "/startupz"))
+    return undefined;
+  const health = await node.health();
+  const { role, state, reason, lagEntries } = health;
+  if (matches === undefined)
+    return result(state !== "starting" && state !== "failed", { state, reason });
+  return result(matches(health, query) && !isClosing, { role, state, lag_entries: lagEntries });
+}
+
+function checksOf(path: string, { exclude = [] }: Query): readonly CheckName[] | undefined {
+  if (path === "/livez") return ["loop"];
+  if (path.startsWith("/readyz/")) return [toCheckName(path.slice("/readyz/".length))];
+  if (path !== "/readyz") return undefined;
+  const excluded = [exclude].flat().map(toCheckName);
+  return CHECK_NAMES.filter((name) => !excluded.includes(name));
+}
+
+function report(checks: readonly CheckResult[], query: Query, isClosing: boolean): ProbeResult {
+  const failed = checks.filter(({ ok }) => !ok).map(({ name, reason }) => ({ name, reason }));
+  const isOk = !isClosing && failed.length === 0;
+  const reason = "the node is shutting down";
+  if (booleanParam(query, "verbose"))
+    return result(isOk, `${checks.map(line).join("\n")}\n${isClosing ? `${reason}\n` : ""}`);
+  return result(isOk, { status: isOk ? "ok" : "failed", ...(isClosing && { reason }), failed });
+}
+
+function result(isOk: boolean, body: ProbeResult["body"]): ProbeResult {
+  return { status: isOk ? 200 : 503, body };
+}
+
+function line({ name, ok, reason }: CheckResult): string {
+  return ok ? `[+] ${name} ok` : `[-] ${name} failed: ${reason}`;
+}
