@@ -6,6 +6,7 @@
 import { crc32 } from "node:zlib";
 import { isSafeCount } from "../base/index.js";
 import type { Batch, ROLLED_BACK } from "./batch.js";
+import { type FlagChanges, isFlagChanges } from "./client-flags.js";
 import type { Rejection } from "./errors.js";
 import {
   type ConnectionState,
@@ -30,6 +31,7 @@ export type CommandBody =
   | readonly [kind: "part", number: number]
   | readonly [kind: "migrate", number: number, script: string]
   | readonly [kind: "declare", version: number, functions: readonly string[], replaces: boolean]
+  | readonly [kind: "flags", changes: FlagChanges]
   | readonly [kind: "chunk", checksum: string, number: number]
   | readonly [kind: "adopt", checksum: string, chunks: number];
 
@@ -160,6 +162,8 @@ function isBody(body: unknown, hasChunk: boolean): body is CommandBody {
       return isSafeCount(first) && first > 0 && typeof second === "string";
     case "declare":
       return isSafeCount(first) && Array.isArray(second);
+    case "flags":
+      return isFlagChanges(first);
     case "chunk":
     case "adopt":
       return typeof first === "string" && isSafeCount(second) && hasChunk === (kind === "chunk");

@@ -15,6 +15,7 @@ import {
   QUERY_OPTIONS,
 } from "./arguments.js";
 import { changeCodec } from "./changes.js";
+import type { FlagChanges } from "./client-flags.js";
 import {
   type CommandBody,
   commandHeader,
@@ -202,17 +203,30 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
     });
   }
 
-  /** A connection whose queries run on `readers`. One that a snapshot interrupts runs again. */
-  protected connectWith(readers: Readers, options: ConnectionOptions = {}): ListenerConnection {
+  protected writeClientFlags(changes: FlagChanges): Promise<WriteReceipt> {
+    return this.#write(["flags", changes], {});
+  }
+
+  /**
+   * A connection whose queries run on `readers`. One that a snapshot interrupts runs again.
+   * @param beforeRead - a barrier in addition to that of the read level
+   */
+  protected connectWith(
+    readers: Readers,
+    options: ConnectionOptions = {},
+    beforeRead?: () => Promise<void>,
+  ): ListenerConnection {
     const { machine } = this.#deps;
-    const withReaders: ConnectionDeps["withReaders"] = (level, read) =>
-      this.#afterBarrier(level, () => {
+    const withReaders: ConnectionDeps["withReaders"] = async (level, read) => {
+      await beforeRead?.();
+      return this.#afterBarrier(level, () => {
         if (machine.feed.isClosed) throw closedError();
         return read(readers).catch((error: unknown) => {
           if (machine.replacing === undefined) throw error;
           return withReaders(level, read);
         });
       });
+    };
     return new ReplicatedConnection({ ...this.#connectionDeps, withReaders }, options);
   }
 

@@ -4,6 +4,7 @@ import { NO_POSITION, type Position } from "../base/index.js";
 import { LEVEL_NEWEST } from "../replication/ports/format-level.js";
 import { StateMachineError } from "../replication/ports/index.js";
 import type { VersionedFormat } from "../state-machine/versions.js";
+import type { ClientFlags } from "./client-flags.js";
 import { type Connection, selectColumn } from "./connection.js";
 
 const LAYOUT = 1;
@@ -35,6 +36,7 @@ export interface Metadata {
   markedTrace: number;
   /** The adoption in progress. */
   upload: { readonly checksum: string; readonly chunks: number; readonly atMs: number } | null;
+  clientFlags?: ClientFlags;
   /** The checksum of the adopted file. */
   adopted: string | null;
   /** The last executed command that a deferred foreign key failed at its commit. */

@@ -25,6 +25,7 @@ const { readerProcessesMax, slowQueryMs, abandonedQueryMs, contendedQueryMs, idl
 type ReaderProcessesDeps = ReaderProcessDeps & {
   readonly timers: Timers;
   readonly processesMax?: number | undefined;
+  readonly timeoutMs?: number | null;
   /** Called as each query starts. */
   resultRoom?(): ResultRoom;
 };
@@ -140,6 +141,9 @@ export class ReaderProcesses implements Readers {
     const runningMs = this.#runningMs(one);
     if (runningMs >= abandonedQueryMs && one.query?.isAbandoned())
       return "its connection was closed";
+    const { timeoutMs } = this.#deps;
+    if (timeoutMs && runningMs >= timeoutMs)
+      return `it exceeded NORNICDB_QUERY_TIMEOUT (${timeoutMs / 1_000} s)`;
     if (runningMs >= contendedQueryMs && this.#delaysOthers(one))
       return `it had run for ${contendedQueryMs / 1_000} s, and delayed other queries: make it faster, or run it on an idle node`;
     const isUnused = one.isIdle && ![...this.#pinned.values()].includes(one);

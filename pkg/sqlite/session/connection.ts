@@ -33,6 +33,7 @@ import type {
   ConnectionResult,
   Description,
   ListenerConnection,
+  SavedConnection,
   TransactionMode,
 } from "./types.js";
 
@@ -119,6 +120,20 @@ export class ReplicatedConnection implements ListenerConnection {
 
   commit(result?: unknown): Promise<Committed> {
     return this.#inOrder(() => this.#commit(result));
+  }
+
+  save(): SavedConnection {
+    const { isQueryOnly, busyMs } = this.#pragmas;
+    return { isQueryOnly, busyMs, hasFailedCommit: this.#hasFailedCommit, ...this.#state() };
+  }
+
+  restore(saved: SavedConnection, failure?: Error): void {
+    this.#session = { changes: saved.changes, lastInsertRowid: BigInt(saved.lastInsertRowid) };
+    for (const flag of saved.toggled) this.#pragmas.toggled.add(flag);
+    this.#pragmas.isQueryOnly = saved.isQueryOnly;
+    this.#pragmas.set("busy_timeout", String(saved.busyMs));
+    this.#hasFailedCommit = saved.hasFailedCommit;
+    if (failure !== undefined) this.#open = { mode: "deferred", savepoints: [], failure };
   }
 
   async close(): Promise<void> {
@@ -238,7 +253,7 @@ export class ReplicatedConnection implements ListenerConnection {
   async #control(control: Control, requestId?: string): Promise<PackedResult> {
     if (control.kind === "pragma") return this.#pragma(control.pragma);
     if (control.kind === "begin") await this.#begin(control.mode);
-    else if ("name" in control) await this.#savepoint(control.kind, control.name);
+    else if ("name" in control) await this.#savepoint(control.kind, control.name, requestId);
     else if (control.kind === "commit") await this.#commit(undefined, requestId);
     else if (this.#open === undefined && !this.#hasFailedCommit)
       throw misuse("cannot rollback - no transaction is active");
@@ -304,12 +319,17 @@ export class ReplicatedConnection implements ListenerConnection {
     }
   }
 
-  async #savepoint(kind: "savepoint" | "release" | "rollback to", name: string): Promise<void> {
+  async #savepoint(
+    kind: "savepoint" | "release" | "rollback to",
+    name: string,
+    requestId?: string,
+  ): Promise<void> {
     if (kind === "savepoint") this.#open ??= { mode: "savepoint", savepoints: [] };
     const { savepoints = [], leader, mode } = this.#open ?? {};
     const at = kind === "savepoint" ? savepoints.length : savepoints.lastIndexOf(name);
     if (at < 0) throw misuse(`no such savepoint: ${name}`);
-    if (kind === "release" && at === 0 && mode === "savepoint") await this.#commit(undefined);
+    if (kind === "release" && at === 0 && mode === "savepoint")
+      await this.#commit(undefined, requestId);
     else await leader?.execute("control", `${kind.toUpperCase()} s${at}`);
     savepoints.length = at;
     if (kind !== "release") savepoints.push(name);

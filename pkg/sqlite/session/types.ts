@@ -1,5 +1,6 @@
 import type { Receipt, StateReadOptions } from "../../replication/replicator.js";
 import type { CommandOptions } from "../../state-machine/replicated-state-machine.js";
+import type { ConnectionState } from "../execution.js";
 import type { SqlParams, SqlValue } from "../values.js";
 
 export interface Column {
@@ -69,8 +70,18 @@ export interface BatchResult {
   readonly error?: Error;
 }
 
+/** What a connection keeps between transactions. It is part of a Hrana baton, and so a peer format. */
+export type SavedConnection = ConnectionState & {
+  readonly isQueryOnly: boolean;
+  readonly busyMs: number;
+  readonly hasFailedCommit: boolean;
+};
+
 /** The connection of a remote client, whose requests a proxy may repeat. */
 export interface ListenerConnection extends TransactionConnection {
+  save(): SavedConnection;
+  /** @param failure - if given, the connection is in a failed transaction, whose statements throw it */
+  restore(saved: SavedConnection, failure?: Error): void;
   /** @param requestId - identifies a write outside a transaction, or a COMMIT */
   execute(sql: string, params?: SqlParams, requestId?: string): Promise<ConnectionResult>;
   /**

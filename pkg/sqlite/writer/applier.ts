@@ -12,6 +12,7 @@ import { malformedCommand, resultUnavailable } from "../../state-machine/check-r
 import { type DecodedEntry, decodeEntry } from "../../state-machine/decode-entry.js";
 import { deduplicate, type RetryRules } from "../../state-machine/deduplicate.js";
 import { readLevelEntry } from "../../state-machine/versions.js";
+import { CLIENT_FLAGS_LEVEL } from "../client-flags.js";
 import { commandChecksum, decodeCommand, type SqliteCommand, senderVersion } from "../command.js";
 import { type Connection, libraryVersion, type Statement } from "../connection.js";
 import { OutcomeMismatch, type Rejection, sqliteCodeOf, toRejection } from "../errors.js";
@@ -199,6 +200,7 @@ export class Applier {
 
   #decode({ type, data }: DecodedEntry): SqliteCommand | undefined {
     const command = decodeCommand(type, data);
+    if (command?.body[0] === "flags" && this.metadata.level < CLIENT_FLAGS_LEVEL) return undefined;
     if (command?.execution) return this.metadata.level < EXECUTE_FIRST_LEVEL ? undefined : command;
     const kind = command?.body[0];
     return kind === "statement" || kind === "commit" || kind === "part" ? undefined : command;

@@ -1,5 +1,6 @@
 import { crc32 } from "node:zlib";
 import { ReplicationError } from "../../replication/errors.js";
+import { changeFlags } from "../client-flags.js";
 import type { CommandBody, SqliteCommand } from "../command.js";
 import type { Connection } from "../connection.js";
 import { invalid, OutcomeMismatch, toRejection } from "../errors.js";
@@ -63,6 +64,10 @@ export function runCommand(
     metadata.functions = replaces
       ? { ...functions, [version]: names }
       : { [version]: names, ...functions };
+    return "null";
+  }
+  if (body[0] === "flags") {
+    metadata.clientFlags = changeFlags(metadata.clientFlags ?? [], body[1], entry.timestampMs);
     return "null";
   }
   if (body[0] === "chunk" || body[0] === "adopt") {
