@@ -26,7 +26,7 @@ module.exports = {
   "pkg/state-machine": "runtime runtime/node replication threads",
   "pkg/sqlite": "runtime runtime/node replication threads state-machine",
   "pkg/admin": "runtime runtime/node replication config",
-  "pkg/hrana": "runtime replication/errors sqlite admin",
+  "pkg/hrana": "runtime replication/{errors,client/member-calls} sqlite admin",
   "pkg/wiring": `runtime runtime/node replication wal transport config backup data-dir threads
     state-machine sqlite admin hrana`,
 

@@ -15,7 +15,7 @@ import { packConfig } from "../../pkg/wiring/sqlite/thread-messages.js";
 /** The port of libSQL's own server. */
 const DEFAULT_ADDRESS = { host: "127.0.0.1", port: 8080 };
 const UNUSED =
-  /^(import_dir|read_cache_bytes|http\.(enabled|(advertise_)?addr)|(bolt|sql|query)\.)/;
+  /^(import_dir|read_cache_bytes|http\.(enabled|(advertise_)?addr)|(bolt|sql)\.|query\.(?!timeout|slow_threshold))/;
 
 /** Starts a SQLite node that has no program, and serves libSQL clients. */
 export async function startSqlite(

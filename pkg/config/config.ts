@@ -75,6 +75,8 @@ export interface ClusterConfig {
    */
   readonly writeConsistency: NonNullable<Values["cluster.write_consistency"]>;
   readonly readConsistency: ReadLevel;
+  /** Present if `readConsistency` was set, and is not merely the default of the mode. */
+  readonly isReadConsistencySet?: true;
 }
 
 export interface RaftConfig {
@@ -359,6 +361,7 @@ export function buildConfig(v: Values, derived: Derived): Config {
       writeConsistency:
         v["cluster.write_consistency"] ?? (mode === "ha_standby" ? "ONE" : "QUORUM"),
       readConsistency: v["cluster.read_consistency"] ?? defaultReadLevel(mode),
+      ...(v["cluster.read_consistency"] && { isReadConsistencySet: true }),
     },
     logKeeping: {
       snapshotIntervalMs: v["cluster.raft.snapshot_interval"],

@@ -1,23 +1,22 @@
+import type { Principal } from "../admin/auth/principal.js";
+import type { Client } from "../admin/listeners/access.js";
 import type { Cancel } from "../runtime/index.js";
-import type { Client } from "./access.js";
+import { type Baton, encodeBaton } from "./baton-format.js";
 import type { HranaContext } from "./context.js";
 import { StoredSql } from "./stored-sql.js";
-import { Stream, streamExpired } from "./stream.js";
+import { Stream } from "./stream.js";
 
 const BATON_BYTES = 18;
-/**
- * Marks the baton of a stream without state, which any node can reopen. The `libsql` driver keeps
- * such a baton indefinitely.
- */
-const STATELESS = "idle.";
 
 export interface HttpStream {
   readonly stream: Stream;
   readonly storedSql: StoredSql;
-  readonly client: Client;
 }
 
-/** The HTTP streams that wait for their next request. A baton is valid once, for its own client. */
+/**
+ * The HTTP streams with a transaction or stored SQL, while they wait for their next request. Any
+ * other stream exists only in its baton.
+ */
 export class Batons {
   readonly #context: HranaContext;
   readonly #idle = new Map<string, { readonly held: HttpStream; readonly cancels: Cancel[] }>();
@@ -26,54 +25,51 @@ export class Batons {
     this.#context = context;
   }
 
-  /** Returns the stream of a baton, or a new one. The caller passes it to `issue` or `closeStream`. */
-  redeem(baton: string | undefined, client: Client): HttpStream {
-    if (baton !== undefined) {
-      const isOwn = this.#idle.get(baton)?.held.client.principal === client.principal;
-      if (isOwn) return this.#remove(baton) as HttpStream;
-      if (!baton.startsWith(STATELESS)) throw streamExpired();
-    }
-    this.#evictStateless();
-    const stream = new Stream(this.#context, client, baton !== undefined);
-    return { stream, client, storedSql: new StoredSql(this.#context) };
+  /** The caller passes the stream to `issue` or `closeStream`, as it does that of `open`. */
+  redeem(key: string, { name, role }: Pick<Principal, "name" | "role">): HttpStream | undefined {
+    const owner = this.#idle.get(key)?.held.stream.client.principal;
+    return owner?.name === name && owner.role === role ? this.#remove(key) : undefined;
+  }
+
+  /** Opens a stream with the state in the baton. A transaction that it had has failed. */
+  open(client: Client, baton: Baton | undefined): HttpStream {
+    return {
+      stream: new Stream(this.#context, client, baton),
+      storedSql: new StoredSql(this.#context),
+    };
   }
 
   /** @returns null if the stream is closed */
   issue(held: HttpStream): string | null {
-    const { stream, storedSql, client } = held;
-    const { random, timers, limits } = this.#context;
-    if (stream.isClosed) {
-      storedSql.clear();
-      return null;
+    const { stream, storedSql } = held;
+    const { random, timers, limits, members, isClosing } = this.#context;
+    if (stream.isClosed || (stream.isAutocommit && (storedSql.isEmpty || isClosing))) {
+      const baton = stream.isClosed ? null : encodeBaton(stream.save());
+      closeStream(held);
+      return baton;
     }
-    const prefix = !stream.hasState && storedSql.isEmpty ? STATELESS : "";
-    const baton = prefix + Buffer.from(random.bytes(BATON_BYTES)).toString("base64url");
-    const cancels = [timers.after(limits.streamIdleMs, () => this.#expire(baton))];
-    this.#idle.set(baton, { held, cancels });
-    cancels.push(client.grant.onRevoked(() => this.#expire(baton)));
+    const key = Buffer.from(random.bytes(BATON_BYTES)).toString("base64url");
+    const baton = encodeBaton({ held: { node: members?.nodeId(), key }, ...stream.save() });
+    const cancels = [timers.after(limits.streamIdleMs, () => this.#expire(key))];
+    this.#idle.set(key, { held, cancels });
+    stream.onExpired = () => this.#expire(key);
+    cancels.push(stream.client.grant.onRevoked(stream.onExpired));
     return baton;
   }
 
-  close(): void {
-    for (const baton of this.#idle.keys()) this.#expire(baton);
+  close(keepsTransactions: boolean): void {
+    for (const [key, { held }] of this.#idle)
+      if (!keepsTransactions || held.stream.isAutocommit) this.#expire(key);
   }
 
-  /** Clients that never send `close` must not use up the streams. */
-  #evictStateless(): void {
-    for (const baton of this.#idle.keys()) {
-      if (this.#context.openStreams < this.#context.limits.streamsMax / 2) return;
-      if (baton.startsWith(STATELESS)) this.#expire(baton);
-    }
-  }
-
-  #expire(baton: string): void {
-    const held = this.#remove(baton);
+  #expire(key: string): void {
+    const held = this.#remove(key);
     if (held !== undefined) closeStream(held);
   }
 
-  #remove(baton: string): HttpStream | undefined {
-    const idle = this.#idle.get(baton);
-    this.#idle.delete(baton);
+  #remove(key: string): HttpStream | undefined {
+    const idle = this.#idle.get(key);
+    this.#idle.delete(key);
     for (const cancel of idle?.cancels ?? []) cancel();
     return idle?.held;
   }
@@ -81,5 +77,5 @@ export class Batons {
 
 export function closeStream({ stream, storedSql }: HttpStream): void {
   storedSql.clear();
-  void stream.close();
+  void stream.release();
 }

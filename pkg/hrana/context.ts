@@ -1,18 +1,36 @@
-import type { Random, Timers } from "../runtime/index.js";
-import type { ConnectionSource } from "../sqlite/session/types.js";
-import type { Access } from "./access.js";
+import type { Access } from "../admin/listeners/access.js";
+import type { ProbedNode } from "../admin/listeners/probes.js";
+import type { MemberCalls } from "../replication/client/member-calls.js";
+import type { Clock, Random, Timers } from "../runtime/index.js";
+import type { ConnectionOptions, ListenerConnection } from "../sqlite/session/types.js";
+import type { FlagStore } from "./client-flags.js";
 import type { DiscardedPragmas } from "./foreign-keys.js";
 import type { MemoryPool } from "./memory.js";
+import type { OpenStreams } from "./open-streams.js";
+import type { Semaphore } from "./semaphore.js";
+
+/** What the listener needs of its SQLite node. */
+export interface HranaNode {
+  readonly source: { connect(options: ConnectionOptions): ListenerConnection };
+  readonly probed: ProbedNode;
+  readonly flagStore: FlagStore;
+  /** Undefined on a standalone node. */
+  readonly members: { nodeId(): string; readonly memberCalls: MemberCalls } | undefined;
+}
 
 /** What the HTTP and WebSocket variants of one listener share. */
-export interface HranaContext extends MemoryPool {
-  readonly source: ConnectionSource;
+export interface HranaContext extends MemoryPool, HranaNode {
   readonly access: Access;
   readonly discardedPragmas: DiscardedPragmas;
+  readonly streams: OpenStreams;
+  readonly readBatches: Semaphore;
+  readonly clock: Clock;
   readonly timers: Timers;
   readonly random: Random;
   /** Collects garbage unless the process can grow by this much. Absent without a memory budget. */
   readonly makeRoom: ((bytes: number) => Promise<unknown>) | undefined;
-  openStreams: number;
+  /** New streams are refused. */
   isClosing: boolean;
+  /** False once a shutdown has stopped waiting for open transactions. */
+  keepsTransactions: boolean;
 }

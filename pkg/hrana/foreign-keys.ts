@@ -3,57 +3,93 @@
  * The `DROP TABLE` of their table rebuild would then delete the rows that reference the table.
  */
 
-import type { Cancel, Timers } from "../runtime/index.js";
+import type { Client } from "../admin/listeners/access.js";
 import { invalid } from "../sqlite/errors.js";
 import type { ConnectionResult, SqlConnection } from "../sqlite/session/types.js";
 import { targetsOf, verbOf } from "../sqlite/sql/classify.js";
-import { StatementCache } from "../sqlite/sql/statement-cache.js";
 import { tableNames } from "../sqlite/sql/table-names.js";
-import { leadingWords, type Token } from "../sqlite/sql/tokens.js";
-import type { Client } from "./access.js";
+import { closingParenthesis, leadingWords, type Token } from "../sqlite/sql/tokens.js";
+import type { BufferedFlags } from "./client-flags.js";
 
 const REMEMBERED_MS = 600_000;
 const GUARDED_MS = 86_400_000;
 const HAS_DELETE_ACTION = `SELECT 1 FROM sqlite_schema s, pragma_foreign_key_list(s.name) k
   WHERE s.type = 'table' AND k."table" = ? COLLATE NOCASE
   AND k.on_delete NOT IN ('NO ACTION', 'RESTRICT') LIMIT 1`;
+const HAS_UPDATE_ACTION = `SELECT 1 FROM sqlite_schema s, pragma_foreign_key_list(s.name) k, pragma_table_info(k."table") c
+  WHERE s.type = 'table' AND k."table" = ? COLLATE NOCASE
+  AND k.on_update NOT IN ('NO ACTION', 'RESTRICT') AND coalesce(c.name = k."to" COLLATE NOCASE, c.pk)
+  AND lower(c.name) IN (SELECT value FROM json_each(?)) LIMIT 1`;
 
-const keyOf = ({ principal, origin }: Client): string => `${origin.address} ${principal.name}`;
+/**
+ * The names of the flags are a stored format. Processes may share a name and an address, so `ON`
+ * clears only `off`. A client may also have several addresses, so the other two omit the address.
+ */
+const offFlag = ({ principal, origin }: Client): string =>
+  JSON.stringify(["off", principal.name, origin.address?.replace(/^::ffff:/, "")]);
+const guardedFlag = ({ principal }: Client): string => JSON.stringify(["guarded", principal.name]);
+/** The rows of the table have been copied, as a rebuild does before it drops one. */
+const copiedFlag = ({ principal }: Client, table: string): string =>
+  JSON.stringify(["copied", principal.name, table.slice(0, 200)]);
 
-/** Processes may share a name and an address, so it is unknown which of them sends a statement. */
-interface Discarded {
-  /** False after `foreign_keys = ON`, which another process may have sent when it connected. */
-  isOff: boolean;
-  /** The tables whose rows have been copied since, as a rebuild does before it drops one. */
-  readonly copied: StatementCache<true>;
-  cancelExpiry?: Cancel;
+/** What a statement does that foreign keys, or a rebuild, depend on. */
+interface Effects {
+  readonly isDrop: boolean;
+  readonly losesRows: string | undefined;
+  readonly updates: { readonly table: string; readonly columns: readonly string[] } | undefined;
+  readonly copies: readonly string[];
 }
+
+type Flags = ReadonlyMap<string, number>;
 
 /** The clients that have recently closed a stream with foreign keys off. */
 export class DiscardedPragmas {
-  readonly #timers: Timers;
-  readonly #clients = new Map<string, Discarded>();
+  readonly #flags: BufferedFlags;
 
-  constructor(timers: Timers) {
-    this.#timers = timers;
+  constructor(flags: BufferedFlags) {
+    this.#flags = flags;
   }
 
-  has(client: Client): boolean {
-    return this.#clients.has(keyOf(client));
+  /** A migration may outlast the first period, so its rebuilds stay guarded for a second one. */
+  turnOff(client: Client): Promise<void> {
+    this.#flags.set([
+      [guardedFlag(client), REMEMBERED_MS + GUARDED_MS],
+      [offFlag(client), REMEMBERED_MS],
+    ]);
+    return this.flush();
   }
 
-  add(client: Client): void {
-    const discarded = this.#clients.get(keyOf(client)) ?? {
-      isOff: true,
-      copied: new StatementCache(),
-    };
-    discarded.isOff = true;
-    this.#remember(keyOf(client), discarded);
+  /** For a client that keeps its stream: writes at most once a minute. */
+  async keepOff(client: Client): Promise<void> {
+    const leftMs = (await this.#flags.read(false)).get(offFlag(client)) ?? 0;
+    if (leftMs < 0.9 * REMEMBERED_MS) await this.turnOff(client);
   }
 
-  turnOn(client: Client): void {
-    const discarded = this.#clients.get(keyOf(client));
-    if (discarded !== undefined) discarded.isOff = false;
+  async turnOn(client: Client): Promise<void> {
+    if ((await this.#flags.read(false)).has(offFlag(client)))
+      await this.#flags.clear(offFlag(client));
+  }
+
+  /** Replicates what `run` has recorded in a transaction. */
+  flush(): Promise<void> {
+    return this.#flags.flush();
+  }
+
+  /** @returns the client's flags if one of the statements must go through `run` */
+  async guardOf(
+    client: Client,
+    statements: readonly (readonly Token[])[],
+  ): Promise<Flags | undefined> {
+    const all = statements.flatMap((tokens) => effectsOf(tokens) ?? []);
+    if (all.length === 0) return undefined;
+    const mayRebuild = all.some(({ isDrop, copies }) => isDrop || copies.length > 0);
+    // Updates are frequent and lose no rows, so they skip the round trip to the leader.
+    const flags = await this.#flags.read(
+      mayRebuild || all.some(({ losesRows }) => losesRows !== undefined),
+    );
+    return flags.has(offFlag(client)) || (mayRebuild && flags.has(guardedFlag(client)))
+      ? flags
+      : undefined;
   }
 
   /**
@@ -61,44 +97,71 @@ export class DiscardedPragmas {
    * statement that might cascade unintentionally is refused.
    */
   async run(
-    client: Client,
-    connection: SqlConnection,
+    { client, connection, flags }: { client: Client; connection: SqlConnection; flags: Flags },
     statement: readonly Token[],
     run: () => Promise<ConnectionResult>,
   ): Promise<ConnectionResult> {
-    const { isOff, copied } = this.#clients.get(keyOf(client)) as Discarded;
-    const tokens = statement.filter(({ word }) => word !== ";");
-    const isDrop = leadingWords(tokens).startsWith("drop table");
-    const table = tableLosingRows(tokens);
+    const { isDrop, losesRows, updates, copies } = effectsOf(statement) as Effects;
+    const isOff = flags.has(offFlag(client));
+    const copied = copiedFlag(client, losesRows ?? "");
+    const dropsCopied = isDrop && flags.has(copied);
     const suspends = isOff && isDrop && connection.isAutocommit;
+    if (!suspends && losesRows !== undefined && (isOff || dropsCopied))
+      await checkNoCascade(connection, HAS_DELETE_ACTION, losesRows);
+    if (isOff && updates !== undefined)
+      await checkNoCascade(
+        connection,
+        HAS_UPDATE_ACTION,
+        updates.table,
+        JSON.stringify(updates.columns),
+      );
+    const names = copies
+      .map((table) => copiedFlag(client, table))
+      .filter((name) => (flags.get(name) ?? 0) < GUARDED_MS / 2);
+    this.#flags.set(names.map((name) => [name, GUARDED_MS]));
+    if (connection.isAutocommit) await this.flush();
     if (suspends) await connection.execute("PRAGMA foreign_keys = OFF");
-    else if (table !== undefined && (isOff || (isDrop && copied.has(table))))
-      await checkNoCascade(connection, table);
     const result = await run().finally(
       () => suspends && connection.execute("PRAGMA foreign_keys = ON"),
     );
-    if (isDrop) copied.delete(table as string);
-    for (const name of copiedTables(tokens)) copied.add(name, true);
+    // The statement has succeeded, and a flag that remains only refuses a later one.
+    if (dropsCopied && connection.isAutocommit) await this.#flags.clear(copied).catch(() => {});
     return result;
-  }
-
-  close(): void {
-    for (const { cancelExpiry } of this.#clients.values()) cancelExpiry?.();
-  }
-
-  /** A migration may outlast the first period, so its rebuilds stay guarded for a second one. */
-  #remember(key: string, discarded: Discarded): void {
-    discarded.cancelExpiry?.();
-    this.#clients.set(key, discarded);
-    discarded.cancelExpiry = this.#timers.after(REMEMBERED_MS, () => {
-      discarded.isOff = false;
-      discarded.cancelExpiry = this.#timers.after(GUARDED_MS, () => this.#clients.delete(key));
-    });
   }
 }
 
-async function checkNoCascade(connection: SqlConnection, table: string): Promise<void> {
-  if ((await connection.execute(HAS_DELETE_ACTION, [table])).rows.length === 0) return;
+function effectsOf(statement: readonly Token[]): Effects | undefined {
+  const verb = verbOf(statement);
+  if (!/^(insert|replace|update|delete|create|drop)$/.test(verb)) return undefined;
+  const tokens = statement.filter(({ word }) => word !== ";");
+  const losesRows = tableLosingRows(tokens);
+  const copies = copiedTables(tokens);
+  const columns = verb === "create" ? [] : assignedColumns(tokens);
+  const updates = columns.length === 0 ? undefined : { table: targetsOf(tokens)[0] ?? "", columns };
+  if (losesRows === undefined && updates === undefined && copies.length === 0) return undefined;
+  return { isDrop: verb === "drop", losesRows, updates, copies };
+}
+
+/** The columns that an UPDATE or an upsert sets. */
+function assignedColumns(tokens: readonly Token[]): string[] {
+  const columns: string[] = [];
+  const first = tokens.findIndex(({ word }) => word === "set");
+  for (let at = first + 1; first >= 0 && at < tokens.length; at += 1) {
+    const last = tokens[at]?.word === "(" ? closingParenthesis(tokens, at) : at;
+    if (/^(set|,)$/.test(tokens[at - 1]?.word ?? "") && tokens[last + 1]?.word === "=")
+      for (const { name } of tokens.slice(at, last + 1)) columns.push(name);
+    at = last;
+  }
+  return columns;
+}
+
+async function checkNoCascade(
+  connection: SqlConnection,
+  query: string,
+  table: string,
+  ...more: string[]
+): Promise<void> {
+  if ((await connection.execute(query, [table, ...more])).rows.length === 0) return;
   throw invalid(
     `the statement was not run: it would cascade from ${table}, because PRAGMA foreign_keys = OFF ended when the driver closed its stream. Send the statement in one script after PRAGMA foreign_keys = OFF, or after ON to cascade; or use migrate()`,
   );

@@ -1,25 +1,20 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Credentials } from "../admin/auth/authentication.js";
-import { PROBLEMS } from "../admin/http/problem.js";
+import type { Query } from "../admin/http/query-string.js";
 import { ResponseStream } from "../admin/http/response-stream.js";
 import { toCredentials } from "../admin/http/route.js";
+import { parseTarget, probe } from "../admin/listeners/probes.js";
+import { VERSION } from "../base/version.js";
 import { ReplicationError } from "../replication/errors.js";
-import { sqliteCodeOf } from "../sqlite/errors.js";
-import { Batons, closeStream, type HttpStream } from "./batons.js";
+import { decodeBaton } from "./baton-format.js";
+import { Batons, closeStream } from "./batons.js";
 import type { HranaContext } from "./context.js";
+import { Forwarding } from "./forwarding.js";
 import { Allocation, DECODED_FACTOR } from "./memory.js";
-import {
-  asList,
-  asString,
-  decodeBatch,
-  decodeRequest,
-  type Fields,
-  isAbsent,
-  parseMessage,
-} from "./requests.js";
-import { encodeError, HranaError } from "./responses.js";
-import { isStatementAndClose, type Resumption, responseHeader, routeOf } from "./resumption.js";
-import { shuttingDown } from "./stream.js";
+import { type HttpCall, runHttpCall } from "./pipeline.js";
+import { asString, isAbsent, parseMessage } from "./requests.js";
+import { encodeError, statusOf } from "./responses.js";
+import { routeOf } from "./resumption.js";
 
 const ENDPOINT = /^\/(?:v1\/(?:execute|batch)|v[23]\/pipeline|v3\/cursor)$/;
 
@@ -27,10 +22,12 @@ const ENDPOINT = /^\/(?:v1\/(?:execute|batch)|v[23]\/pipeline|v3\/cursor)$/;
 export class HttpEndpoints {
   readonly #context: HranaContext;
   readonly #batons: Batons;
+  readonly #forwarding: Forwarding;
 
   constructor(context: HranaContext) {
     this.#context = context;
     this.#batons = new Batons(context);
+    this.#forwarding = new Forwarding(context, this.#batons);
   }
 
   /** Never rejects. */
@@ -39,14 +36,15 @@ export class HttpEndpoints {
     const memory = new Allocation(this.#context);
     const options = { stallMs: limits.streamStallMs, heartbeatMs: 0, heartbeat: "" };
     const output = new ResponseStream(response, timers, options);
+    response.setHeader("content-type", "application/json");
     const body = await this.#route(request, response, memory)
       .catch((error: unknown) => {
         response.statusCode = statusOf(error);
         if (response.statusCode === 401) response.setHeader("www-authenticate", "Bearer");
         return encodeError(error);
       })
-      .then((text) => Buffer.from(text));
-    response.setHeader("content-type", "application/json").setHeader("content-length", body.length);
+      .then((text) => (typeof text === "string" ? Buffer.from(text) : text));
+    response.setHeader("content-length", body.length);
     if (this.#context.isClosing) response.setHeader("connection", "close");
     for (let at = 0; at < body.length; at += limits.chunkBytes) {
       if (!(await output.write(body.subarray(at, at + limits.chunkBytes)))) break;
@@ -56,72 +54,78 @@ export class HttpEndpoints {
   }
 
   close(): void {
-    this.#batons.close();
+    this.#batons.close(this.#context.keepsTransactions);
   }
 
   async #route(
     request: IncomingMessage,
     response: ServerResponse,
     memory: Allocation,
-  ): Promise<string> {
-    const { access, limits } = this.#context;
-    const { method, url = "/", headers } = request;
-    // Some clients append the endpoint to a URL that ends with a slash.
-    const { path, resumption } = routeOf(request, url.replace(/\?.*/, "").replace(/^\/+/, "/"));
-    access.checkOrigin(request);
+  ): Promise<string | Buffer> {
+    const { method } = request;
+    const target = parseTarget(request.url);
+    const { path, resumption } = routeOf(request, target.path);
+    this.#context.access.checkOrigin(request);
     this.#addCorsHeaders(request, response);
     const isGet = method === "GET" || method === "HEAD";
     if (method === "OPTIONS" || (isGet && /^\/v[123]$/.test(path))) return "{}";
-    if (isGet && path === "/health") return this.#health();
+    const page = isGet ? await this.#page(path, target.query, response) : undefined;
+    if (page !== undefined) return page;
     if (method !== "POST" || !ENDPOINT.test(path)) {
       const hint = "this port serves Hrana in JSON: use a libSQL client, or POST /v3/pipeline";
       throw new ReplicationError("NOT_FOUND", `${method} ${path.slice(0, 200)}: no such route`, {
         hint,
       });
     }
-    const client = await access.signIn(credentialsOf(headers.authorization), request);
-    const body = parseMessage(await readBody(request, limits.bodyBytesMax, memory));
-    const baton = isAbsent(body.baton) ? resumption.baton : asString(body.baton, "baton");
-    const held = this.#batons.redeem(baton, client);
-    // Without the response, the client has no baton with which to end its transaction.
-    const abandon = (): void => closeStream(held);
-    response.once("close", abandon).once("finish", () => response.off("close", abandon));
-    try {
-      return await this.#execute(path.slice("/v1/".length), body, held, memory, resumption);
-    } catch (error) {
-      abandon();
-      throw error;
-    }
+    return this.#post(request, response, {
+      endpoint: path.slice("/v1/".length),
+      resumption,
+      memory,
+    });
   }
 
-  async #execute(
-    endpoint: string,
-    body: Fields,
-    held: HttpStream,
-    memory: Allocation,
-    resumption: Resumption,
-  ): Promise<string> {
-    const { stream, storedSql } = held;
-    const lookup = storedSql.lookupFor(memory);
-    const header = (isKeptOpen = false): string =>
-      responseHeader(resumption, this.#batons.issue(held), isKeptOpen);
-    if (endpoint === "pipeline") {
-      const { results, isKeptOpen } = await runPipeline(body, held, memory);
-      return `{${header(isKeptOpen)},"results":[${results.join()}]}`;
+  async #post(
+    request: IncomingMessage,
+    response: ServerResponse,
+    { endpoint, resumption, memory }: Pick<HttpCall, "endpoint" | "resumption" | "memory">,
+  ): Promise<string | Buffer> {
+    const { access, limits } = this.#context;
+    const client = await access.signIn(credentialsOf(request.headers.authorization), request);
+    const bytes = await readBody(request, limits.bodyBytesMax, memory);
+    const body = parseMessage(bytes);
+    const text = isAbsent(body.baton) ? resumption.baton : asString(body.baton, "baton");
+    const baton = text === undefined ? undefined : decodeBaton(text);
+    const owner = baton?.held;
+    const key = owner?.key ?? request.headers["idempotency-key"]?.toString();
+    const call = { endpoint, resumption, memory, bytes, body, key };
+    const own = owner && this.#batons.redeem(owner.key, client.principal);
+    const node = owner?.node;
+    if (owner && own === undefined && typeof node === "string") {
+      onAbandoned(response, () => this.#forwarding.abandon(node, owner.key));
+      const reply = await this.#forwarding.send(node, client.principal, call);
+      response.statusCode = reply?.status ?? 200;
+      if (reply !== undefined) return reply.body;
     }
-    if (endpoint === "cursor") {
-      const entries = await stream.openCursor(decodeBatch(body.batch, lookup), memory);
-      return [`{${header()}}`, ...entries, ""].join("\n");
-    }
-    const request = decodeRequest({ ...body, type: endpoint }, lookup);
-    return stream.respond(request, memory).finally(() => stream.close());
+    const held = own ?? this.#batons.open(client, baton);
+    onAbandoned(response, () => closeStream(held));
+    return runHttpCall(this.#batons, held, call);
   }
 
-  async #health(): Promise<string> {
-    if (this.#context.isClosing) throw shuttingDown();
-    const connection = this.#context.source.connect({ isReadOnly: true });
-    await connection.execute("SELECT 1").finally(() => connection.close());
-    return '{"status":"ok"}';
+  /** The pages that need no authentication. */
+  async #page(path: string, query: Query, response: ServerResponse): Promise<string | undefined> {
+    const { probed, isClosing } = this.#context;
+    const page =
+      path === "/version"
+        ? { status: 200, body: `nornic-replication ${VERSION}\n` }
+        : await probe(probed, path === "/health" ? "/readyz" : path, query, isClosing);
+    if (page === undefined) return undefined;
+    response.statusCode = page.status;
+    if (typeof page.body !== "string")
+      return path === "/health" && page.status === 200
+        ? '{"status":"ok"}'
+        : JSON.stringify(page.body);
+    response.setHeader("content-type", "text/plain; charset=utf-8");
+    return page.body;
   }
 
   #addCorsHeaders({ method, headers }: IncomingMessage, response: ServerResponse): void {
@@ -132,41 +136,10 @@ export class HttpEndpoints {
   }
 }
 
-async function runPipeline(
-  body: Fields,
-  { stream, storedSql }: HttpStream,
-  memory: Allocation,
-): Promise<{ readonly results: readonly string[]; readonly isKeptOpen: boolean }> {
-  const lookup = storedSql.lookupFor(memory);
-  // Everything is decoded first, so that an HTTP error means that no statement has run.
-  const requests = asList(body.requests, "requests");
-  const wasInTransaction = !stream.isAutocommit;
-  let isKeptOpen = false;
-  const close = async (): Promise<string> => {
-    isKeptOpen =
-      isStatementAndClose(requests) &&
-      (stream.guardLaterStreams() || (wasInTransaction && !stream.isAutocommit));
-    if (!isKeptOpen) await stream.close();
-    return '{"type":"close"}';
-  };
-  const calls = requests.map((fields): (() => Promise<string>) => {
-    if (fields.type === "close") return close;
-    const response = storedSql.handle(fields);
-    if (response !== undefined) return async () => response;
-    const request = decodeRequest(fields, lookup);
-    return () => stream.respond(request, memory);
-  });
-  const results: string[] = [];
-  for (const call of calls) {
-    try {
-      results.push(`{"type":"ok","response":${await call()}}`);
-    } catch (thrown) {
-      const error = encodeError(thrown);
-      memory.add(error.length);
-      results.push(`{"type":"error","error":${error}}`);
-    }
-  }
-  return { results, isKeptOpen };
+/** Without the response, the client has no baton with which to end its transaction. */
+function onAbandoned(response: ServerResponse, abandon: () => void): void {
+  if (response.destroyed) abandon();
+  else response.once("close", abandon).once("finish", () => response.off("close", abandon));
 }
 
 /** The token may be `user:password`, and so may contain spaces. */
@@ -197,9 +170,4 @@ async function readBody(
     // Discards the rest of a refused body. Many clients read no response until they have sent it.
     request.resume();
   }
-}
-
-export function statusOf(error: unknown): number {
-  if (error instanceof ReplicationError) return PROBLEMS[error.code].status;
-  return error instanceof HranaError || sqliteCodeOf(error) !== undefined ? 400 : 500;
 }

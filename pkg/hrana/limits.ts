@@ -13,6 +13,13 @@ export const HRANA_LIMITS = {
   streamsMax: 4_096,
   /** An HTTP stream, or any stream in a transaction, is closed after this long without a request. */
   streamIdleMs: 60_000,
+  /** How long a planned stop waits for open transactions. It is part of `drainMs`. */
+  transactionDrainMs: 3_000,
+  /** Read-only batches that run at a time, each on a reader of its own. Further ones wait. */
+  readBatchesMax: 64,
+  /** The response to a request that another node has forwarded. Beyond it: `TOO_LARGE`. */
+  forwardedBytesMax: 16 * MIB,
+  forwardedMsMax: 3_600_000,
   /** A WebSocket is not read while it has this many unanswered requests. */
   socketRequestsMax: 4_096,
   /** The requests of a WebSocket wait while it has this much to send. */

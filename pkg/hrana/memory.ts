@@ -24,10 +24,12 @@ export function resultRoom({ limits, usedBytes }: MemoryPool): ResultRoom {
 /** The part of the pool that one request, or one client's stored state, holds. */
 export class Allocation {
   readonly #pool: MemoryPool;
+  readonly #bytesMax: number;
   #bytes = 0;
 
-  constructor(pool: MemoryPool) {
+  constructor(pool: MemoryPool, bytesMax = Infinity) {
     this.#pool = pool;
+    this.#bytesMax = Math.min(bytesMax, pool.limits.responseBytesMax);
   }
 
   get bytes(): number {
@@ -36,10 +38,10 @@ export class Allocation {
 
   /** @throws ReplicationError `TOO_LARGE` or `OVERLOADED`, having reserved nothing */
   reserve(bytes: number): void {
-    const { memoryBytesMax, responseBytesMax, largeBodyBytes } = this.#pool.limits;
+    const { memoryBytesMax, largeBodyBytes } = this.#pool.limits;
     const total = this.#bytes + bytes;
-    if (total > responseBytesMax) {
-      const message = `the request and its response exceed ${responseBytesMax} bytes`;
+    if (total > this.#bytesMax) {
+      const message = `the request and its response exceed ${this.#bytesMax} bytes`;
       throw new ReplicationError("TOO_LARGE", message, { hint: "read in pages, with LIMIT" });
     }
     const share = total > largeBodyBytes ? LARGE_SHARE : 1;

@@ -1,9 +1,9 @@
 /** Hrana binds by SQLite's parameter numbers and full names. better-sqlite3 exposes neither. */
 
-import { SqliteError } from "../sqlite/errors.js";
-import type { Token } from "../sqlite/sql/tokens.js";
+import { invalid, SqliteError } from "../sqlite/errors.js";
+import { type Token, tokenize } from "../sqlite/sql/tokens.js";
 import type { SqlParams, SqlValue } from "../sqlite/values.js";
-import type { Statement } from "./requests.js";
+import type { SqlText, Statement } from "./requests.js";
 
 /** `SQLITE_MAX_VARIABLE_NUMBER` */
 const PARAMETERS_MAX = 32_766;
@@ -46,15 +46,34 @@ export function parametersOf(sql: string, tokens: readonly Token[]): Parameters 
   return { names, indexes, uses };
 }
 
+export interface BoundStatement {
+  readonly sql: string;
+  readonly params: SqlParams;
+  readonly tokens: readonly Token[];
+  readonly wantsRows: boolean;
+}
+
+export function resolveSql(sql: SqlText): string {
+  if (typeof sql === "string") return sql;
+  throw invalid(`sql_id ${sql} is not stored: send store_sql first`);
+}
+
+export function bindStatement(statement: Statement): BoundStatement {
+  const text = resolveSql(statement.sql);
+  const tokens = tokenize(text);
+  const [sql, params] = bindArguments(text, tokens, statement);
+  return { sql, params, tokens, wantsRows: statement.wantsRows };
+}
+
 /** Returns the statement and its arguments in a form that better-sqlite3 binds. */
-export function bindArguments(
+function bindArguments(
   sql: string,
   tokens: readonly Token[],
   statement: Statement,
 ): readonly [string, SqlParams] {
   const parameters = parametersOf(sql, tokens);
   const { names, indexes, uses } = parameters;
-  const values = valuesOf(parameters, statement);
+  const values = valuesOf(parameters, statement, tokens[0]?.word === "explain");
   if (indexes.size === 0) return [sql, values];
   const named = new Map(names.map((name, index) => [name?.slice(1), values[index]]));
   if (named.size === names.length && !named.has(undefined)) return [sql, Object.fromEntries(named)];
@@ -69,6 +88,7 @@ export function bindArguments(
 function valuesOf(
   { names, indexes, uses }: Parameters,
   { args, namedArgs }: Statement,
+  isExplain: boolean,
 ): SqlValue[] {
   if (args.length > names.length)
     throw mismatch(`the statement has ${names.length} parameters, but ${args.length} arguments`);
@@ -78,6 +98,7 @@ function valuesOf(
     if (matches.length === 0) throw mismatch(`the statement has no parameter named ${name}`);
     for (const index of matches) values[index] = value;
   }
+  if (isExplain) return names.map((_, index) => values[index] ?? null);
   const missing = uses.find(({ index }) => values[index] === undefined);
   if (missing === undefined) return values;
   throw mismatch(`parameter ${names[missing.index] ?? missing.index + 1} has no argument`);

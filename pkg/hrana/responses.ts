@@ -1,5 +1,6 @@
 /** Encodes results as Hrana's JSON. Text is built directly, so that its size is known row by row. */
 
+import { PROBLEMS } from "../admin/http/problem.js";
 import { messageOf } from "../base/message-of.js";
 import { ReplicationError } from "../replication/errors.js";
 import { sqliteCodeOf } from "../sqlite/errors.js";
@@ -40,7 +41,10 @@ export function encodeError(error: unknown): string {
   if (error instanceof HranaError) return JSON.stringify({ message, code: error.code });
   if (!(error instanceof ReplicationError)) return JSON.stringify({ message, code: "INTERNAL" });
   const { code, outcome, details } = error;
-  const hint = details.hint === undefined ? "" : `; ${details.hint}`;
+  // A libSQL client cannot send a request id.
+  const isRetryHint = code === "COMMIT_UNKNOWN" && details.hint?.includes("request id");
+  const advice = isRetryHint ? "read the data before you repeat the write" : details.hint;
+  const hint = advice === undefined ? "" : `; ${advice}`;
   return JSON.stringify({ message: message + hint, code, outcome });
 }
 
@@ -82,4 +86,21 @@ export function* cursorEntries(outcomes: readonly StepOutcome[]): Generator<stri
     for (const row of result.rows) yield `{"type":"row","row":${row}}`;
     yield `{"type":"step_end",${result.counters}}`;
   }
+}
+
+export function statusOf(error: unknown): number {
+  if (error instanceof ReplicationError) return PROBLEMS[error.code].status;
+  return error instanceof HranaError || sqliteCodeOf(error) !== undefined ? 400 : 500;
+}
+
+export function streamExpired(): HranaError {
+  return new HranaError(
+    "STREAM_EXPIRED",
+    "the stream has expired or its node has stopped, and the request was not executed; roll back or open a new stream, and repeat an unfinished transaction",
+  );
+}
+
+export function shuttingDown(): ReplicationError {
+  const hint = "nothing was executed; connect to another node";
+  return new ReplicationError("SHUTTING_DOWN", "this node is shutting down", { hint });
 }

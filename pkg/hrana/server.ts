@@ -2,29 +2,28 @@ import { type IncomingMessage, STATUS_CODES } from "node:http";
 import type { Duplex } from "node:stream";
 import { WebSocketServer } from "ws";
 import type { AuthenticationPolicy } from "../admin/auth/authentication.js";
-import { makeServer } from "../admin/http/make-server.js";
-import { OpenSockets } from "../admin/http/open-sockets.js";
-import { bind } from "../admin/listeners/bind.js";
-import { type ClientTls, tlsOptions } from "../admin/listeners/client-tls.js";
+import { Access, type AccessDeps } from "../admin/listeners/access.js";
+import type { ClientTls } from "../admin/listeners/client-tls.js";
+import { HttpPort } from "../admin/listeners/http-port.js";
+import { deferred } from "../base/index.js";
 import type { Address, Random } from "../runtime/index.js";
 import { invalid } from "../sqlite/errors.js";
 import type { ResultRoom } from "../sqlite/session/result-room.js";
-import type { ConnectionSource } from "../sqlite/session/types.js";
-import { Access, type AccessDeps } from "./access.js";
-import type { HranaContext } from "./context.js";
+import { BufferedFlags } from "./client-flags.js";
+import type { HranaContext, HranaNode } from "./context.js";
 import { DiscardedPragmas } from "./foreign-keys.js";
-import { HttpEndpoints, statusOf } from "./http.js";
+import { HttpEndpoints } from "./http.js";
 import { HRANA_LIMITS, type HranaLimits } from "./limits.js";
 import { resultRoom } from "./memory.js";
-import { encodeError } from "./responses.js";
-import { shuttingDown } from "./stream.js";
+import { OpenStreams, type OpenStreamsDeps } from "./open-streams.js";
+import { encodeError, shuttingDown, statusOf } from "./responses.js";
+import { Semaphore } from "./semaphore.js";
 import { SocketSession } from "./websocket.js";
 
 /** In order of preference. Each version is a superset of the next. */
 const SUBPROTOCOLS = ["hrana3", "hrana2", "hrana1"];
 
-export interface HranaServerDeps extends AccessDeps {
-  readonly source: ConnectionSource;
+export interface HranaServerDeps extends AccessDeps, HranaNode, OpenStreamsDeps {
   readonly random: Random;
   readonly tls?: ClientTls | undefined;
   readonly limits?: Partial<HranaLimits> | undefined;
@@ -33,38 +32,33 @@ export interface HranaServerDeps extends AccessDeps {
 
 /** Serves libSQL's protocol, Hrana, over HTTP and WebSocket on one port. */
 export class HranaServer {
-  readonly #deps: HranaServerDeps;
+  readonly streams: OpenStreams;
   readonly #context: HranaContext;
   readonly #endpoints: HttpEndpoints;
-  readonly #server: ReturnType<typeof makeServer>;
-  readonly #sockets: OpenSockets;
+  readonly #port: HttpPort;
   readonly #upgrader: WebSocketServer;
   readonly #sessions = new Set<SocketSession>();
 
   constructor(deps: HranaServerDeps) {
-    const { source, timers, random, makeRoom } = deps;
     const limits = { ...HRANA_LIMITS, ...deps.limits };
-    const access = new Access(deps);
-    this.#deps = deps;
+    this.streams = new OpenStreams(deps);
     this.#context = {
-      source,
-      timers,
-      random,
-      makeRoom,
+      ...deps,
+      makeRoom: deps.makeRoom,
       limits,
-      access,
-      discardedPragmas: new DiscardedPragmas(timers),
+      access: new Access(deps, "hrana"),
+      discardedPragmas: new DiscardedPragmas(new BufferedFlags(deps.flagStore, deps.clock)),
+      streams: this.streams,
+      readBatches: new Semaphore(limits.readBatchesMax),
       usedBytes: 0,
-      openStreams: 0,
       isClosing: false,
+      keepsTransactions: true,
     };
     this.#endpoints = new HttpEndpoints(this.#context);
-    this.#server = makeServer(
+    this.#port = new HttpPort(
+      { ...deps, limits },
       (request, response) => void this.#endpoints.serve(request, response),
-      limits,
-      deps.tls,
     );
-    this.#sockets = new OpenSockets(this.#server);
     this.#upgrader = new WebSocketServer({
       noServer: true,
       clientTracking: false,
@@ -75,12 +69,14 @@ export class HranaServer {
       allowSynchronousEvents: false,
       handleProtocols: (offered) => SUBPROTOCOLS.find((name) => offered.has(name)) ?? false,
     });
-    this.#server.on("upgrade", (request, socket, head) => this.#onUpgrade(request, socket, head));
+    this.#port.server.on("upgrade", (request, socket, head) =>
+      this.#onUpgrade(request, socket, head),
+    );
   }
 
   /** What the clients hold at present. */
   get usage(): { readonly bytes: number; readonly streams: number } {
-    return { bytes: this.#context.usedBytes, streams: this.#context.openStreams };
+    return { bytes: this.#context.usedBytes, streams: this.streams.all.size };
   }
 
   get resultRoom(): ResultRoom {
@@ -88,36 +84,47 @@ export class HranaServer {
   }
 
   /** @throws the operating system's error, such as `EADDRINUSE` */
-  async listen(): Promise<Address> {
-    const { address, logger } = this.#deps;
-    const bound = await bind(this.#server, address);
-    this.#server.on("error", ({ message }) =>
-      logger.log("error", "http_server_error", "The Hrana listener failed", { reason: message }),
-    );
-    return bound;
+  listen(): Promise<Address> {
+    return this.#port.listen();
   }
 
   /** Closes the streams of revoked credentials. The certificate affects only new connections. */
   reload(authentication: AuthenticationPolicy, tls: ClientTls | undefined): void {
-    if (tls && "setSecureContext" in this.#server) this.#server.setSecureContext(tlsOptions(tls));
+    this.#port.reloadTls(tls);
     this.#context.access.reload(authentication);
   }
 
-  /** Lets the requests in flight finish for `drainMs`, and rolls back open transactions. */
+  /**
+   * Refuses new streams. Open transactions may finish within `transactionDrainMs`, and the requests
+   * in flight within `drainMs`.
+   */
   async close(): Promise<void> {
     const { timers, limits, access } = this.#context;
+    const drained = deferred();
+    const cancels = [
+      timers.after(limits.transactionDrainMs, () => drained.resolve()),
+      timers.after(limits.drainMs, () => {
+        drained.resolve();
+        this.#port.sockets.destroyAll();
+      }),
+    ];
     this.#context.isClosing = true;
-    const stopped = new Promise((resolve) => this.#server.close(resolve));
-    const cancel = timers.after(limits.drainMs, () => this.#sockets.destroyAll());
-    this.#sockets.closeUnused();
+    this.streams.onEmpty = () => drained.resolve();
+    this.#closeIdleStreams();
+    if (this.streams.all.size > 0) await drained.promise;
     // An idle transaction may hold the lock for which a request in flight waits.
+    this.#context.keepsTransactions = false;
+    this.#closeIdleStreams();
+    await this.#port.close();
+    for (const cancel of cancels) cancel();
+    // A forwarded request has no socket here, and may still be running.
+    for (const { stream } of this.streams.all) stream.expire();
+    access.close();
+  }
+
+  #closeIdleStreams(): void {
     this.#endpoints.close();
     for (const session of this.#sessions) session.closeIfIdle();
-    await stopped;
-    cancel();
-    this.#endpoints.close();
-    this.#context.discardedPragmas.close();
-    access.close();
   }
 
   #onUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {

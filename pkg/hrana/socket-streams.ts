@@ -1,11 +1,12 @@
+import type { Client } from "../admin/listeners/access.js";
 import type { Cancel } from "../runtime/index.js";
 import { invalid } from "../sqlite/errors.js";
-import type { Client } from "./access.js";
 import type { HranaContext } from "./context.js";
 import { Allocation } from "./memory.js";
 import { asInteger, decodeBatch, decodeRequest, type Fields } from "./requests.js";
 import { StoredSql } from "./stored-sql.js";
 import { Stream } from "./stream.js";
+import { openCursor, respond } from "./stream-requests.js";
 
 /** An id stays in use even if its stream or cursor failed to open. */
 const ID_BYTES = 256;
@@ -45,6 +46,10 @@ export class SocketStreams {
     this.#ids = new Allocation(context);
   }
 
+  get hasTransaction(): boolean {
+    return [...this.#open].some(({ isAutocommit }) => !isAutocommit);
+  }
+
   /** Throws for a violation of the protocol, and rejects if only this request fails. */
   handle(fields: Fields, memory: Allocation): Promise<string> {
     const done = (): string => `{"type":"${fields.type}"}`;
@@ -65,11 +70,13 @@ export class SocketStreams {
     const response = this.#storedSql.handle(fields);
     if (response !== undefined) return Promise.resolve(response);
     const request = decodeRequest(fields, this.#storedSql.lookupFor(memory));
-    return this.#enqueue(this.#idleSlot(streamId()), (stream) => stream.respond(request, memory));
+    return this.#enqueue(this.#idleSlot(streamId()), (stream) =>
+      respond(stream, request, { memory }),
+    );
   }
 
   close(): void {
-    for (const stream of this.#open) void stream.close();
+    for (const stream of this.#open) stream.close().catch(ignore);
     for (const slot of this.#slots.values()) slot.cancelExpiry?.();
     for (const id of this.#cursors.keys()) void this.#closeCursor(id);
     this.#storedSql.clear();
@@ -128,7 +135,7 @@ export class SocketStreams {
     if (this.#cursors.has(id)) throw invalid(`cursor ${id} is already open`);
     const steps = decodeBatch(batch, this.#storedSql.lookupFor(request));
     const memory = new Allocation(this.#context);
-    const entries = this.#enqueue(slot, (stream) => stream.openCursor(steps, memory));
+    const entries = this.#enqueue(slot, (stream) => openCursor(stream, steps, { memory }));
     slot.cursorId = id;
     this.#cursors.set(id, { slot, entries, memory });
     return entries;

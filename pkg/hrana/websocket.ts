@@ -1,18 +1,17 @@
 import type { IncomingMessage } from "node:http";
 import type { WebSocket } from "ws";
 import type { Credentials } from "../admin/auth/authentication.js";
+import type { Client } from "../admin/listeners/access.js";
 import { messageOf } from "../base/message-of.js";
 import { type ErrorCode, ReplicationError } from "../replication/errors.js";
 import type { Cancel } from "../runtime/index.js";
 import { invalid } from "../sqlite/errors.js";
-import type { Client } from "./access.js";
 import type { HranaContext } from "./context.js";
 import { Allocation, DECODED_FACTOR } from "./memory.js";
 import { asFields, asInteger, asString, type Fields, isAbsent, parseMessage } from "./requests.js";
-import { encodeError } from "./responses.js";
+import { encodeError, shuttingDown } from "./responses.js";
 import { SocketSender } from "./socket-sender.js";
 import { SocketStreams } from "./socket-streams.js";
-import { shuttingDown } from "./stream.js";
 
 /** RFC 6455, sections 5.2 and 7.4. */
 const FRAME_HEADER_BYTES_MAX = 14;
@@ -64,9 +63,11 @@ export class SocketSession {
     socket.on("close", () => this.#end());
   }
 
-  /** During a shutdown, closes the connection unless a response is outstanding. */
+  /** During a shutdown, closes the connection unless a response or a transaction is outstanding. */
   closeIfIdle(): void {
-    if (this.#context.isClosing && this.#pending === 0) this.#fail(shuttingDown());
+    const { isClosing, keepsTransactions } = this.#context;
+    if (!isClosing || this.#pending > 0) return;
+    if (!keepsTransactions || !this.#signedIn?.streams.hasTransaction) this.#fail(shuttingDown());
   }
 
   #onData(bytes: number): void {

@@ -266,6 +266,10 @@ export function toConfig(given: NodeArguments, kind?: StateKind): Config {
   if (kind) checkMode(kind, loaded.config.mode);
   const reason = "only openGraph and nornicd serve and authenticate clients";
   const servesHrana = loaded.config.hrana !== undefined && kind?.servesHrana === true;
+  if (!servesHrana) {
+    const scope = "it applies only to the clients of openGraph, nornicd and hrana.addr";
+    warnOfUnused(loaded, /^(memory_bytes|query\.(timeout|slow_threshold))$/, scope, given);
+  }
   if (loaded.config.admin === undefined && !servesHrana) {
     const remedy = "for health routes, metrics and nornicctl, set NORNICDB_ADMIN_ADDR";
     warnOfUnused(loaded, /^(auth|import_dir|(http|bolt|sql|tls)\.)/, `${reason}; ${remedy}`, given);

@@ -1,20 +1,26 @@
+import { SERVICE_LIMITS } from "../../admin/limits.js";
 import { authenticationOf } from "../../admin/listeners/authentication.js";
 import { clientTlsOf } from "../../admin/listeners/client-tls.js";
 import { originPolicyOf } from "../../admin/listeners/origin-policy.js";
 import type { MemoryMonitor } from "../../admin/memory/memory-monitor.js";
-import { monitorProcess } from "../../admin/memory/process-budget.js";
+import { monitorProcess, planOfBudget } from "../../admin/memory/process-budget.js";
+import { runChecks } from "../../admin/monitoring/health-checks.js";
 import { formatHostPort, isLoopback } from "../../config/address.js";
 import type { Config } from "../../config/index.js";
+import type { HranaNode } from "../../hrana/context.js";
 import { limitsWithin } from "../../hrana/limits.js";
 import { HranaServer } from "../../hrana/server.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { explainAddressError } from "../../replication/listen-error.js";
 import type { Address } from "../../runtime/index.js";
+import { nodeFileSystem } from "../../runtime/node/file-system.js";
 import { processMemoryPlan } from "../../runtime/node/process-memory.js";
 import { threadProgram } from "../../runtime/node/threads.js";
 import { SqliteNode, type SqliteNodeDeps } from "../../sqlite/database.js";
 import { ReaderProcesses } from "../../sqlite/reader-process/reader-processes.js";
 import { type SecretWatcher, secretDigests, watchSecretFiles } from "../settings/secret-files.js";
+import { flagStore } from "./flag-store.js";
+import { standbyBarrier } from "./standby-reads.js";
 
 /** The rest of the memory budget is for the processes that run queries. */
 const OWN_SHARE = 5 / 8;
@@ -64,12 +70,15 @@ export class ServingNode extends SqliteNode {
     }
     const tls = clientTlsOf(config);
     const program = threadProgram("sqlite-reader-worker", import.meta.url);
-    const plan = processMemoryPlan();
-    this.#monitor = plan && monitorProcess(OWN_SHARE * plan.budgetBytes, this.#deps);
+    // In an application, the budget limits the listener and its readers, but not the process.
+    const ofProcess = processMemoryPlan();
+    const plan = ofProcess ?? planOfBudget(config.memoryBytes, false, this.#deps.logger);
+    this.#monitor = ofProcess && monitorProcess(OWN_SHARE * ofProcess.budgetBytes, this.#deps);
     const readers = new ReaderProcesses({
       ...this.#deps,
       file: this.path,
       program,
+      timeoutMs: config.query.timeoutMs,
       processesMax: plan?.workersMax,
       heapMib: plan && Math.floor(plan.budgetBytes / 4 / 2 ** 20),
       resultRoom: () => server.resultRoom,
@@ -78,7 +87,8 @@ export class ServingNode extends SqliteNode {
     const server: HranaServer = new HranaServer({
       ...this.#deps,
       ...originPolicyOf(config),
-      source: { connect: (options) => this.connectWith(readers, options) },
+      ...this.#nodeOf(readers),
+      slowQueryMs: config.query.slowThresholdMs,
       limits: plan && limitsWithin(plan.budgetBytes),
       makeRoom: this.#monitor?.makeRoom,
       address,
@@ -98,6 +108,27 @@ export class ServingNode extends SqliteNode {
     logger.log("info", "hrana_listening", "The listener for libSQL clients is open", {
       url,
     });
+  }
+
+  #nodeOf(readers: ReaderProcesses): HranaNode {
+    const { replicator, machine, timers } = this.#deps;
+    const { mode, cluster, dataDir } = this.#config;
+    const barrier = mode === "ha_standby" ? standbyBarrier(replicator) : undefined;
+    const beforeRead = cluster.isReadConsistencySet ? undefined : barrier;
+    const sources = {
+      replicator,
+      timers,
+      storage: machine,
+      limits: SERVICE_LIMITS,
+      freeBytes: () => nodeFileSystem().freeBytes(dataDir),
+      workers: { stuckReason: () => this.pendingSetup() ?? null },
+    };
+    return {
+      source: { connect: (options) => this.connectWith(readers, options, beforeRead) },
+      probed: { health: () => replicator.health(), checks: (names) => runChecks(names, sources) },
+      flagStore: flagStore(this.#deps, (changes) => this.writeClientFlags(changes)),
+      members: mode === "standalone" ? undefined : replicator,
+    };
   }
 
   #closeListener(): Promise<void> | undefined {

@@ -22,6 +22,7 @@ const CI_MODES: Readonly<Record<string, readonly [Mode, ...Mode[]]>> = {
   graph: ["multi_region"],
   replicator: ["ha_standby"],
   defined: ["ha_standby", "standalone"],
+  hrana: ["ha_standby"],
   sqlite: ["raft"],
   own: ["raft", "standalone"],
   ledger: ["raft"],
@@ -31,7 +32,7 @@ const CI_MODES: Readonly<Record<string, readonly [Mode, ...Mode[]]>> = {
 export const unsupportedMode = ({ kind }: Driver, mode: Mode): string | undefined =>
   (kind.unsupported as Partial<Record<Mode, string>>)[mode];
 
-function cellsOf(driver: Driver, topic: string, guarantee: Guarantee): readonly Cell[] {
+export function cellsOf(driver: Driver, topic: string, guarantee: Guarantee): readonly Cell[] {
   const modes = (guarantee.modes ?? MODES).filter((mode) => !unsupportedMode(driver, mode));
   const [preferred, ...more] = CI_MODES[driver.name] ?? ["raft"];
   const fallback = modes.length === 1 ? modes[0] : "raft";
@@ -54,9 +55,9 @@ export function isSelected({ path, isInCi }: Cell): boolean {
 }
 
 /** Defines a test for each cell of a driver. Those that are not selected count as skipped. */
-export function testGuarantees(driver: Driver): void {
+export function testGuarantees(driver: Driver, all: readonly Cell[] = CELLS): void {
   for (const mode of MODES) {
-    const cells = CELLS.filter((cell) => cell.driver === driver && cell.mode === mode);
+    const cells = all.filter((cell) => cell.driver === driver && cell.mode === mode);
     for (const setup of new Set(cells.map(({ guarantee }) => guarantee.setup))) {
       const sharing = cells.filter(({ guarantee }) => guarantee.setup === setup);
       describe(mode, () => testOnOneCluster(sharing, setup));

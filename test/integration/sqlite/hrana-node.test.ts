@@ -38,6 +38,10 @@ it("serves a synchronous driver that blocks the application's thread of every no
     driver.exec("ROLLBACK");
     expect(select.all()).toEqual([]);
   }
+  driver.exec("SAVEPOINT s");
+  insert.run("undone");
+  driver.exec("ROLLBACK TO s");
+  driver.exec("RELEASE s");
   driver.transaction(() => ["a", "b"].map((v) => insert.run(v)))();
 
   const rebuild = `CREATE TABLE p (id PRIMARY KEY); CREATE TABLE c (p REFERENCES p ON DELETE CASCADE);

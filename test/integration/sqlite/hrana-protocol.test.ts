@@ -14,6 +14,9 @@ import { open, scratchDirectory } from "../../support/sqlite/cluster.js";
 import { execute, pipeline, rawSocket } from "../../support/sqlite/hrana.js";
 
 const MIB = 2 ** 20;
+const LOST = { status: 200, results: [{ error: { code: "STREAM_EXPIRED" } }] };
+/** A baton of version 0.5.0, which has no counters. */
+const RELEASED_BATON = "idle.AAAAAAAAAAAAAAAAAAAAAAAA";
 const SCHEMA = `CREATE TABLE p (id INTEGER PRIMARY KEY, v TEXT UNIQUE);
   CREATE TABLE c (p INTEGER REFERENCES p ON DELETE CASCADE)`;
 
@@ -27,15 +30,21 @@ async function serve(more: Partial<HranaServerDeps> = {}) {
     pending.add(timer);
     return () => void pending.delete(timer);
   };
+  let skippedMs = 0;
   const fire = (ms: number) => {
+    skippedMs += ms;
     for (const timer of [...pending]) if (timer.ms === ms && pending.delete(timer)) timer.run();
   };
   const server = new HranaServer({
     source: db,
+    members: undefined,
+    probed: { checks: async () => [] },
+    // As below format level 10. The guarantees of a balancer cover the replicated flags.
+    flagStore: { read: async () => [], write: async () => false },
     address: { host: "127.0.0.1", port: 0 },
     nodeId: "a",
     authentication: { kind: "none" },
-    clock: systemClock,
+    clock: { ...systemClock, wallMs: () => systemClock.wallMs() + skippedMs },
     timers: { ...systemTimers, after },
     random: systemRandom,
     logger: recordingLogger(lines),
@@ -78,6 +87,19 @@ async function transcript(client: Client): Promise<unknown[]> {
   for (const sql of ["INSERT INTO p (v) VALUES (';')", "SELEC", "SELECT 9e999, -9e999"])
     await run(client, sql);
   seen.push(await client.batch(["DELETE FROM p", "SELECT x"], "write").catch(({ code }) => code));
+  for (const last of [
+    "SELECT changes(), last_insert_rowid()",
+    "INSERT INTO c VALUES (99)",
+    "SELEC",
+  ]) {
+    const batch = ["INSERT INTO p (v) VALUES (NULL)", "SELECT count(*) FROM c", last];
+    seen.push(
+      await client.batch(batch).then(
+        (all) => all.map(({ rows }) => rows),
+        ({ code, statementIndex }) => [code, statementIndex],
+      ),
+    );
+  }
   for (const end of ["rollback", "commit"] as const) {
     const tx = await client.transaction("write");
     const { rowsAffected, lastInsertRowid } = await tx.execute(
@@ -168,7 +190,7 @@ it("checks tokens, roles and origins, and ends the transactions of a revoked tok
   const requests = [execute("BEGIN"), execute("INSERT INTO p VALUES (1, 'revoked')")];
   const { baton } = await pipeline(url, { requests }, as("write"));
   const commit = { baton, requests: [execute("COMMIT")] };
-  expect(await pipeline(url, commit, as("read"))).toMatchObject({ code: "STREAM_EXPIRED" });
+  expect(await pipeline(url, commit, as("read"))).toMatchObject(LOST);
   const { closed } = await rawSocket(url, token("write"));
   server.reload(parsePasswordPolicy("ada:a b:c"), undefined);
   expect(server.usage.streams).toBe(0);
@@ -215,14 +237,16 @@ it("runs nothing of a malformed request, serves cursors, and expires idle transa
   await request(execute("BEGIN"));
   const writing = await pipeline(url, { requests: [execute("BEGIN"), insert] });
   const altered = await pipeline(url, { requests: [execute("PRAGMA query_only = 1")] });
-  const idle = await pipeline(url, { requests: [execute("PRAGMA foreign_keys = ON")] });
   fire(HRANA_LIMITS.streamIdleMs);
   const expired = { code: "STREAM_EXPIRED" };
   expect(await request(insert)).toMatchObject(expired);
-  for (const { baton } of [writing, altered])
-    expect(await pipeline(url, { baton, requests: [insert] })).toMatchObject(expired);
+  expect(await pipeline(url, { baton: writing.baton, requests: [insert] })).toMatchObject(LOST);
+  expect(await pipeline(url, { baton: altered.baton, requests: [insert] })).toMatchObject({
+    results: [{ error: { code: "SQLITE_READONLY" } }],
+  });
+  expect(await pipeline(url, { baton: "state.e30", requests: [insert] })).toMatchObject(expired);
   const requests = [execute("SELECT last_insert_rowid()"), insert];
-  const { results } = await pipeline(url, { baton: idle.baton, requests });
+  const { results } = await pipeline(url, { baton: RELEASED_BATON, requests });
   expect(results).toMatchObject([{ error: expired }, { type: "ok" }]);
   expect(await db.query("SELECT id FROM p")).toEqual([{ id: 1 }]);
 });
@@ -236,27 +260,34 @@ it("resumes the transaction that a driver closes by mistake once, and rolls it b
     return (await pipeline(url, { baton, requests }, headers)).base_url as string;
   };
   const commit = { requests: [execute("COMMIT")] };
-  const expired = { code: "STREAM_EXPIRED" };
   const resuming = await closeInTransaction();
   expect(await pipeline(resuming, commit)).toMatchObject({
     base_url: url,
     results: [{ type: "ok" }],
   });
-  expect(await pipeline(resuming, commit)).toMatchObject(expired);
+  expect(await pipeline(resuming, commit)).toMatchObject({ results: [{ type: "ok" }] });
+  expect(await pipeline(resuming, { requests: [execute("DELETE FROM p")] })).toMatchObject(LOST);
 
   const proxied = await closeInTransaction({ "x-forwarded-proto": "https" });
   expect(new URL(proxied).origin).toBe(url.replace("http", "https"));
   fire(HRANA_LIMITS.streamIdleMs);
-  expect(await pipeline(proxied.replace("https", "http"), commit)).toMatchObject(expired);
+  expect(await pipeline(proxied.replace("https", "http"), commit)).toMatchObject(LOST);
   expect(await db.query("SELECT id FROM p")).toEqual([{ id: 1 }]);
 });
 
-it("knows last_insert_rowid() of a reopened stream only after an insert", async () => {
-  const { url, fire } = await serve();
+it("knows last_insert_rowid() of an older node's stream only after an insert", async () => {
+  const { url } = await serve();
   const insert = execute("INSERT INTO p DEFAULT VALUES");
   const rowid = execute("SELECT last_insert_rowid()");
-  const { baton } = await pipeline(url, { requests: [insert] });
-  fire(HRANA_LIMITS.streamIdleMs);
+  const baton = RELEASED_BATON;
+  const table = [
+    execute("CREATE TABLE changes (v)"),
+    execute("INSERT INTO changes (v) VALUES (1)"),
+    insert,
+  ];
+  expect((await pipeline(url, { baton, requests: table })).results).toMatchObject(
+    table.map(() => ({ type: "ok" })),
+  );
   const requests = [
     execute("UPDATE p SET v = 1"),
     execute("SELECT changes()"),

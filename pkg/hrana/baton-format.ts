@@ -1,0 +1,58 @@
+/**
+ * A baton is `KIND.STATE`, with the stream's state as JSON in Base64. Any node reads it, so it is a
+ * peer format. It is not signed: it holds only what its client could set with statements.
+ */
+
+import { isSafeCount } from "../base/index.js";
+import type { SavedConnection } from "../sqlite/session/types.js";
+import { isFlag } from "../sqlite/sql/fixed-pragmas.js";
+import { streamExpired } from "./responses.js";
+
+/** Version 0.5.0 replaces the stream of such a baton with a new one, and refuses any other. */
+const IDLE = "idle";
+const COUNTERS = ["last_insert_rowid", "changes"];
+
+/** `carried`: the pragma ended its request, so the client means it for later requests. */
+export type ForeignKeysUse = "set" | "carried";
+
+export interface SavedStream {
+  readonly connection?: SavedConnection;
+  readonly transaction?: { readonly savepoint?: string | undefined } | undefined;
+  readonly foreignKeys?: ForeignKeysUse | undefined;
+  /** The functions whose values are unknown, because a baton of version 0.5.0 lacks them. */
+  readonly lostCounters: readonly string[];
+}
+
+export interface Baton extends SavedStream {
+  /** Present while a node holds the stream. `key` is random, and valid for one request. */
+  readonly held?: { readonly node?: string | undefined; readonly key: string };
+}
+
+export function encodeBaton(baton: Baton): string {
+  const { held, connection } = baton;
+  const hasState = held !== undefined || connection?.isQueryOnly || connection?.toggled.length;
+  return `${hasState ? "state" : IDLE}.${Buffer.from(JSON.stringify(baton)).toString("base64url")}`;
+}
+
+export function decodeBaton(text: string): Baton {
+  const [kind, state = ""] = text.split(".", 2);
+  const baton = parseState(state);
+  if (baton !== undefined) return baton;
+  if (kind === IDLE) return { lostCounters: COUNTERS };
+  throw streamExpired();
+}
+
+function parseState(state: string): Baton | undefined {
+  try {
+    const baton = JSON.parse(Buffer.from(state, "base64url").toString()) as Required<Baton>;
+    const { changes, lastInsertRowid, toggled } = baton.connection;
+    const isValid =
+      isSafeCount(changes) &&
+      String(BigInt.asIntN(64, BigInt(lastInsertRowid))) === lastInsertRowid &&
+      toggled.every((flag) => typeof flag === "string" && isFlag(flag)) &&
+      baton.lostCounters.every((name) => COUNTERS.includes(name));
+    return isValid ? baton : undefined;
+  } catch {
+    return undefined;
+  }
+}

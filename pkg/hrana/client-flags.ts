@@ -1,0 +1,63 @@
+import type { Clock } from "../runtime/index.js";
+import { type ClientFlags, changeFlags, type FlagChanges } from "../sqlite/client-flags.js";
+
+export interface FlagStore {
+  read(isLinearizable: boolean): Promise<ClientFlags>;
+  /** @returns false if the cluster's format level cannot store flags */
+  write(changes: FlagChanges): Promise<boolean>;
+}
+
+/**
+ * The replicated flags, with those that only this node has: a flag cannot be written while its
+ * client holds the write lock, without a leader, or below format level 10.
+ */
+export class BufferedFlags {
+  readonly #store: FlagStore;
+  readonly #clock: Clock;
+  #unwritten: ClientFlags = [];
+  #lastWrite: Promise<unknown> = Promise.resolve();
+
+  constructor(store: FlagStore, clock: Clock) {
+    this.#store = store;
+    this.#clock = clock;
+  }
+
+  /** @returns the remaining lifetime of each flag that is set, in milliseconds */
+  async read(isLinearizable: boolean): Promise<ReadonlyMap<string, number>> {
+    const unwritten = this.#unwritten;
+    const flags = [...(await this.#store.read(isLinearizable)), ...unwritten];
+    const nowMs = this.#clock.wallMs();
+    return new Map(
+      flags.filter(([, atMs]) => atMs > nowMs).map(([name, atMs]) => [name, atMs - nowMs]),
+    );
+  }
+
+  /** Takes effect on this node at once, and on the others with the next `flush`. */
+  set(changes: FlagChanges): void {
+    this.#unwritten = changeFlags(this.#unwritten, changes, this.#clock.wallMs());
+  }
+
+  flush(): Promise<void> {
+    return this.#inOrder(async () => {
+      const written = new Map(this.#unwritten);
+      if (written.size === 0) return;
+      const nowMs = this.#clock.wallMs();
+      const changes = [...written]
+        .filter(([, atMs]) => atMs > nowMs)
+        .map(([name, atMs]) => [name, Math.ceil(atMs - nowMs)] as const);
+      if (await this.#store.write(changes))
+        this.#unwritten = this.#unwritten.filter(([name, atMs]) => written.get(name) !== atMs);
+    });
+  }
+
+  clear(name: string): Promise<void> {
+    this.set([[name, 0]]);
+    return this.#inOrder(async () => void (await this.#store.write([[name, 0]])));
+  }
+
+  #inOrder(write: () => Promise<void>): Promise<void> {
+    const written = this.#lastWrite.then(write);
+    this.#lastWrite = written.catch(() => {});
+    return written;
+  }
+}

@@ -1,0 +1,138 @@
+/** Runs one HTTP request on its stream, on the node that has the stream. */
+
+import { messageOf } from "../base/message-of.js";
+import { ReplicationError } from "../replication/errors.js";
+import { type Batons, closeStream, type HttpStream } from "./batons.js";
+import type { Allocation } from "./memory.js";
+import { type Call, partOf, RequestIds } from "./request-ids.js";
+import type { StreamRequest } from "./requests.js";
+import { asList, decodeBatch, decodeRequest, type Fields } from "./requests.js";
+import { encodeError } from "./responses.js";
+import { isStatementAndClose, type Resumption, responseHeader } from "./resumption.js";
+import type { Stream } from "./stream.js";
+import { openCursor, respond } from "./stream-requests.js";
+
+const CLOSED = '{"type":"close"}';
+const success = (response: string): string => `{"type":"ok","response":${response}}`;
+
+export interface HttpCall {
+  /** The last segment of the path. */
+  readonly endpoint: string;
+  readonly bytes: Buffer;
+  readonly body: Fields;
+  readonly resumption: Resumption;
+  /** Equal in a repetition of the request. */
+  readonly key: string | undefined;
+  readonly memory: Allocation;
+}
+
+/** @returns the body of the response. The stream then has a new baton, or is closed. */
+export async function runHttpCall(
+  batons: Batons,
+  held: HttpStream,
+  given: HttpCall,
+): Promise<string> {
+  const { endpoint, body, resumption, memory } = given;
+  const { stream, storedSql } = held;
+  const lookup = storedSql.lookupFor(memory);
+  const header = (isKeptOpen = false): string =>
+    responseHeader(resumption, batons.issue(held), isKeptOpen);
+  try {
+    if (endpoint === "pipeline") {
+      const { results, isKeptOpen } = await runPipeline(held, given);
+      return `{${header(isKeptOpen)},"results":[${results.join()}]}`;
+    }
+    if (endpoint === "cursor") {
+      const steps = decodeBatch(body.batch, lookup);
+      const entries = await openCursor(
+        stream,
+        steps,
+        callOf(stream, given, [{ type: "batch", steps }]),
+      );
+      return [`{${header()}}`, ...entries, ""].join("\n");
+    }
+    const request = decodeRequest({ ...body, type: endpoint }, lookup);
+    return await respond(stream, request, callOf(stream, given, [request])).finally(() =>
+      stream.close(),
+    );
+  } catch (error) {
+    closeStream(held);
+    throw error;
+  }
+}
+
+function callOf(
+  { client }: Stream,
+  { key, bytes, memory }: HttpCall,
+  requests: readonly StreamRequest[],
+): Call {
+  return {
+    memory,
+    ids: key ? new RequestIds(client.principal.name, key, bytes, requests) : undefined,
+  };
+}
+
+async function runPipeline(
+  { stream, storedSql }: HttpStream,
+  given: HttpCall,
+): Promise<{ readonly results: readonly string[]; readonly isKeptOpen: boolean }> {
+  const lookup = storedSql.lookupFor(given.memory);
+  const fields = asList(given.body.requests, "requests");
+  // Everything is decoded first, so that an HTTP error means that no statement has run.
+  const requests = fields.map((one) =>
+    one.type === "close" ? CLOSED : (storedSql.handle(one) ?? decodeRequest(one, lookup)),
+  );
+  const call = callOf(
+    stream,
+    given,
+    requests.filter((one) => typeof one !== "string"),
+  );
+  const wasInTransaction = !stream.isAutocommit;
+  const failure = (thrown: unknown): string => {
+    const error = encodeError(thrown);
+    given.memory.add(error.length);
+    return `{"type":"error","error":${error}}`;
+  };
+  const results: string[] = [];
+  let isKeptOpen = false;
+  for (const [at, request] of requests.entries()) {
+    if (request === CLOSED) {
+      isKeptOpen = isStatementAndClose(fields) && outlivesClose(stream, wasInTransaction);
+      // Clients ignore the result of `close`, so the request before it reports the failure.
+      await (isKeptOpen ? keepOpen(stream) : stream.close()).catch((error: unknown) => {
+        if (at > 0) results[at - 1] = failure(pragmaNotRecorded(error));
+      });
+    }
+    results.push(
+      typeof request === "string"
+        ? success(request)
+        : await respond(stream, request, partOf(call, at)).then(success, failure),
+    );
+  }
+  return { results, isKeptOpen };
+}
+
+function outlivesClose(stream: Stream, wasInTransaction: boolean): boolean {
+  if (stream.isClosed) return false;
+  const { transaction } = stream.save();
+  return (
+    stream.carriesForeignKeysOff ||
+    (transaction !== undefined && (wasInTransaction || transaction.savepoint !== undefined))
+  );
+}
+
+/** The stream keeps its pragma. The flags only guard against a client that ignores `base_url`. */
+async function keepOpen({
+  context,
+  client,
+  carriesForeignKeysOff,
+  isAutocommit,
+}: Stream): Promise<void> {
+  if (carriesForeignKeysOff && isAutocommit)
+    await context.discardedPragmas.keepOff(client).catch(() => {});
+}
+
+function pragmaNotRecorded(cause: unknown): ReplicationError {
+  const message = `the request has run, but its PRAGMA foreign_keys = OFF may not hold on other nodes: ${messageOf(cause)}`;
+  return new ReplicationError("COMMIT_UNKNOWN", message, { hint: "send the pragma again" });
+}

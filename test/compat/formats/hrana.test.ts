@@ -1,0 +1,50 @@
+import { expect, it, onTestFinished } from "vitest";
+import { decodeBaton, encodeBaton } from "../../../pkg/hrana/baton-format.js";
+import { RequestIds } from "../../../pkg/hrana/request-ids.js";
+import { withConnection } from "../../../pkg/sqlite/connection.js";
+import { readMetadata } from "../../../pkg/sqlite/metadata.js";
+import { Entries } from "../../contract/entries.js";
+import { command, Replica } from "../../support/sqlite/replica.js";
+import { expectFixture } from "./fixture.js";
+
+it("pins batons, derived request ids and client flags, which need level 10", () => {
+  const replica = new Replica();
+  onTestFinished(() => replica.destroy());
+  const log = new Entries();
+  const flags = command([
+    "flags",
+    [
+      ["kept", 600_000],
+      ["cleared", 1_000],
+      ["cleared", 0],
+    ],
+  ]);
+  const applyAt = (level: number) =>
+    replica.apply([{ ...log.bytes(`{"level":${level}}`), kind: "level" }, log.plain(flags)]).at(-1);
+  expect(applyAt(9)).toMatchObject({
+    code: "INVALID",
+    message: "the command is not one of openSqlite",
+  });
+  expect(applyAt(10)).toMatchObject({ ok: true });
+  replica.crash();
+  const { clientFlags, timestampMs } = withConnection(replica.file, readMetadata);
+  expect(clientFlags).toEqual([["kept", timestampMs + 600_000]]);
+
+  const connection = {
+    changes: 1,
+    lastInsertRowid: "2",
+    toggled: ["foreign_keys"],
+    isQueryOnly: false,
+    busyMs: 3,
+    hasFailedCommit: false,
+  };
+  const baton = { held: { node: "a", key: "k" }, connection, transaction: {}, lostCounters: [] };
+  expect(decodeBaton(encodeBaton(baton))).toEqual(baton);
+  const ids = new RequestIds("ada", "key", Buffer.from("{}"), []);
+  expectFixture("hrana", {
+    flags: flags.data,
+    baton: encodeBaton(baton),
+    write: ids.ofWrite("/0"),
+    commit: ids.ofCommit(undefined),
+  });
+});

@@ -1,0 +1,37 @@
+import type { SqliteDatabase } from "../../../pkg/api/sqlite.js";
+import { roundRobin } from "../../support/sqlite/round-robin.js";
+import type { Driver } from "./driver.js";
+import { sqlite } from "./sqlite.js";
+
+/** Hrana has no receipts, so a repeated result marks a replay. */
+const tokens = new Set<unknown>();
+
+function execute({ hranaUrl }: SqliteDatabase, sql: string, args: string[], requestId?: string) {
+  return roundRobin(() => [String(hranaUrl)], requestId ? { "idempotency-key": requestId } : {})
+    .execute(sql, args)
+    .catch(({ cause: { proto } }) => {
+      throw { outcome: "not_applied", ...proto };
+    });
+}
+
+/** A libSQL client of a node with `hrana.addr`. Its only option is the request id. */
+export const hrana: Driver<SqliteDatabase> = {
+  ...sqlite,
+  name: "hrana",
+  duplicateCode: "SQLITE_CONSTRAINT",
+  async put(node, key, value, options) {
+    const sql = "REPLACE INTO items VALUES (?, ?) RETURNING hex(randomblob(8))";
+    const response = await execute(node, sql, [key, value], options?.requestId);
+    const result = response.rows[0]?.[0];
+    const replayed = tokens.has(result);
+    tokens.add(result);
+    return { receipt: { result, replayed }, response };
+  },
+  insert: (node, key, value, options) =>
+    execute(node, "INSERT INTO items VALUES (?, ?)", [key, value], options?.requestId),
+  remove: (node, key) => execute(node, "DELETE FROM items WHERE key = ?", [key]),
+  async read(node) {
+    const { rows } = await execute(node, "SELECT key, value FROM items", []);
+    return Object.fromEntries(rows.map(({ key, value }) => [key, value]));
+  },
+};
