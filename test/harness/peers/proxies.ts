@@ -25,12 +25,18 @@ export async function startProxy(
   name: ProxyName,
   folder: string,
   nodes: readonly string[],
+  prefix: "" | "sqlite-" = "",
 ): Promise<RunningProxy> {
   const { file, args } = PROXIES[name];
   const [port] = await freePorts(1);
-  const text = readFileSync(path.join(ROOT, "examples/proxies", file), "utf8")
-    .replace(/127\.0\.0\.1:808\d/, `127.0.0.1:${port}`)
-    .replace(/127\.0\.0\.1:747(\d)/g, (_, at: string) => new URL(nodes[Number(at) - 4] ?? "").host);
+  const servers = prefix === "" ? ["7474", "7475", "7476"] : ["8081", "8082", "8083"];
+  const text = readFileSync(path.join(ROOT, "examples/proxies", prefix + file), "utf8").replace(
+    /127\.0\.0\.1:(\d+)/g,
+    (_, given: string) =>
+      servers.includes(given)
+        ? new URL(nodes[servers.indexOf(given)] ?? "").host
+        : `127.0.0.1:${port}`,
+  );
   const own = path.join(folder, name);
   mkdirSync(own);
   // When started by root, nginx runs its workers as another user, which needs access to the
