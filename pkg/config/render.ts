@@ -46,9 +46,31 @@ export function shownValue(loaded: LoadedConfig, name: SettingName): string | nu
   return value === null ? null : settingOf(name).kind.format(value);
 }
 
-/** The table of all settings, in Markdown. */
+/** The topics of the reference page. A setting belongs to the last one that matches its name. */
+const TOPICS: readonly (readonly [string, RegExp])[] = [
+  ["Node", /./],
+  ["Replication", /^cluster\./],
+  ["Raft, snapshots and write timeout", /^cluster\.raft\./],
+  ["Pair", /^cluster\.ha\.|^witness$/],
+  ["Regions", /^cluster\..*(region|conflict|tombstone)/],
+  ["Backup", /^backup\./],
+  ["Security", /^(auth|tls\.|cluster\.(tls\.|insecure|.*secret))/],
+  ["Listeners", /^(admin|hrana|http|bolt|sql)\./],
+  ["Queries and the graph", /^(query\.|import_dir|read_cache|change_history)/],
+];
+
+/** The tables of all settings by topic, in Markdown. */
 export function renderReference(): string {
-  const rows = SETTING_NAMES.map((name) => {
+  const topicOf = (name: string): string | undefined =>
+    TOPICS.findLast(([, pattern]) => pattern.test(name))?.[0];
+  return TOPICS.map(([topic]) => {
+    const names = SETTING_NAMES.filter((name) => topicOf(name) === topic);
+    return `### ${topic}\n\n${renderTable(names)}`;
+  }).join("\n\n");
+}
+
+function renderTable(names: readonly SettingName[]): string {
+  const rows = names.map((name) => {
     const setting = settingOf(name);
     const shown = setting.defaultNote ?? (setting.default === "" ? "(none)" : setting.default);
     const flag = setting.flag ? `<br>\`--${setting.flag}\`` : "";
