@@ -24,6 +24,10 @@ const PROGRAMS = {
     replicator: "db.replicator",
     read: '(await db.query("SELECT name FROM people WHERE name = ?", [name], { level: "QUORUM" }))[0]?.name',
   },
+  openStateMachine: {
+    replicator: "node.replicator",
+    read: 'await node.read(({ names }) => (names.has(name) ? name : undefined), { level: "QUORUM" })',
+  },
   "neo4j.driver": { read: `(await driver.executeQuery(${FIND})).records[0]?.get("name")` },
   openGraph: {
     replicator: "graph.replicator",

@@ -12,9 +12,9 @@ x-node: &node
   security_opt: ["no-new-privileges:true"]
 
 x-settings: &settings
-  NORNICDB_AUTH: ${NORNICDB_AUTH:?set it in .env; see docs/operations/deploy.md}
+  NORNICDB_AUTH: ${NORNICDB_AUTH:?set it in .env; see docs/database/operations.md}
   NORNICDB_TOKEN: ${NORNICDB_AUTH} # for nornicctl in the container
-  NORNICDB_CLUSTER_SECRET: ${NORNICDB_CLUSTER_SECRET:?set it in .env; see docs/operations/deploy.md}
+  NORNICDB_CLUSTER_SECRET: ${NORNICDB_CLUSTER_SECRET:?set it in .env; see docs/database/operations.md}
   NORNICDB_CLUSTER_MODE: raft
   NORNICDB_CLUSTER_RAFT_BOOTSTRAP: once
   NORNICDB_CLUSTER_RAFT_PEERS: n1:n1:7688,n2:n2:7688,n3:n3:7688

@@ -1,4 +1,4 @@
-# Runs nornicctl on the volume of a stopped pod. docs/operations/deploy.md fills in the two placeholders.
+# Runs nornicctl on the volume of a stopped pod. docs/database/operations.md fills in the two placeholders.
 apiVersion: batch/v1
 kind: Job
 metadata:

@@ -1,4 +1,4 @@
-# Three nodes, each with its own volume. See docs/operations/deploy.md for the secret and for scaling.
+# Three nodes, each with its own volume. See docs/database/operations.md for the secret and for scaling.
 apiVersion: v1
 kind: Service
 metadata:

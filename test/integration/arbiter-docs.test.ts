@@ -101,7 +101,7 @@ function transportOf(): Transport {
 
 describe(PAGE, () => {
   it("every YAML example is a valid configuration", () => {
-    expect(page.of("yaml")).toHaveLength(3);
+    expect(page.of("yaml")).toHaveLength(2);
     for (const block of page.of("yaml")) {
       expect(() => loadConfig({ file: { path: "n.yaml", text: block.text } })).not.toThrow();
     }

@@ -7,11 +7,10 @@ import type { Nornicd } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
 import { Machines } from "../harness/runbooks/machines.js";
 import type { CodeBlock } from "../harness/runbooks/markdown.js";
-import { Runbook } from "../harness/runbooks/runbook.js";
+import { Runbook, type Shell } from "../harness/runbooks/runbook.js";
 import { until } from "../harness/until.js";
-import { Writer } from "../harness/workloads/writer.js";
+import { run } from "../support/nornicctl.js";
 
-const PAGE = "docs/operations/raft.md";
 const FOUNDERS = ["n1", "n2", "n3"];
 const IDS = [...FOUNDERS, "n4", "n5"];
 
@@ -20,21 +19,30 @@ const HOST_OF_CERTIFICATE = ["DNS:$node.db.example", "IP:127.0.0.1"] as const;
 
 const folder = mkdtempSync(path.join(tmpdir(), "cluster-docs-"));
 let machines: Machines;
-const page = new Runbook(PAGE, {
-  cwd: folder,
-  attemptsMax: 100,
-  shells: (step) =>
-    machines.shells(step).map((place) => ({
-      ...place,
-      substitutions: [...(place.substitutions ?? []), HOST_OF_CERTIFICATE],
-    })),
-});
-const [settings] = page.of("yaml") as [CodeBlock];
+const [shown] = new Runbook("docs/operations/deploy.md", { cwd: folder }).of("yaml") as [CodeBlock];
+/** The deployment's settings for `nornicd`, without a backup or authentication. */
+const settings = shown.text.replace(/^(auth_tokens_file|admin|backup):.*\n/gm, "");
+
+/** Runs a step with the variables that the deployment page exports. */
+function shells(step: CodeBlock): readonly Shell[] {
+  const endpoints = FOUNDERS.map((id) => `http://${id}.db.example:7474`).join();
+  return machines.shells(step).map(({ environment, substitutions = [] }) => {
+    const etc = new Map(substitutions).get("/etc/nornic");
+    return {
+      environment: {
+        ...environment,
+        NORNICDB_ENDPOINT: machines.localize("n1", endpoints),
+        ...(etc && { NORNICDB_CONFIG: `${etc}/nornicd.yaml` }),
+      },
+      substitutions: [...substitutions, HOST_OF_CERTIFICATE],
+    };
+  });
+}
 
 beforeAll(async () => {
   machines = await Machines.open(folder, IDS);
-  for (const id of IDS) configure(id, settings.text);
-  configure("n5", settings.text.replace("cluster_id: nornicdb", "cluster_id: copy"));
+  for (const id of IDS) configure(id, settings);
+  configure("n5", settings.replace("cluster_id: nornicdb", "cluster_id: copy"));
   await Promise.all(FOUNDERS.map((id) => machines.start(id)));
   await until("n1 leads", async () => (await leader()) === machines.node("n1") || handOver());
 });
@@ -84,125 +92,121 @@ const write = async (nodeId: string) => {
   expect(status, text).toBe(201);
 };
 
-/** Restarts the nodes with their original addresses and settings. */
-async function restartNodes(ids: readonly string[]): Promise<void> {
-  for (const id of ids) {
-    await machines.stop(id);
-    configure(id, settings.text);
+const nornicctl = async (...args: string[]) => run([...args, "--endpoint", (await leader()).url]);
+
+function installCertificates(): void {
+  for (const id of FOUNDERS) {
+    const copy = (name: string, as: string) =>
+      copyFileSync(path.join(folder, name), path.join(machines.settingsOf(id), as));
+    copy("ca.pem", "ca.pem");
+    copy(`${id}.pem`, "node.pem");
+    copy(`${id}.key`, "node.key");
   }
-  await Promise.all(ids.map((id) => machines.start(id)));
-  await until("all are well", async () => {
-    const { members } = (await httpRequest(`${(await leader()).url}/cluster/status`)).body;
-    return members.every(({ healthy }: { healthy: boolean }) => healthy);
-  });
 }
 
-let writer: Writer;
-let story = "";
-let lost = "";
+const covered = new Set<string>();
 
-/** Setup that the page describes in prose, keyed by the section that needs it. */
-const BEFORE: Readonly<Record<string, () => Promise<void>>> = {
-  "Rolling restart": async () => {
-    const urls = FOUNDERS.map((id) => machines.node(id).url);
-    writer = new Writer(urls, "none is asked for");
-    await writer.more();
-  },
-  "Diagnose an incident": async () => {
-    const gone = await leader();
-    lost = IDS.find((id) => FOUNDERS.includes(id) && machines.node(id) === gone) as string;
-    await machines.stop(lost, "SIGKILL");
-    await leader();
-  },
-  "Back up and restore": () => write("saved"),
-  "Change all addresses": () => restartNodes(["n2"]),
-  "Rename a node": async () => {
-    await restartNodes(FOUNDERS);
-    expect((await httpRequest(`${machines.node("n5").url}/nodes/saved`)).status).toBe(200);
-    await machines.stop("n5");
-    await write("kept");
-  },
-  "Rename a cluster": async () => {
-    for (const id of ["n2", "n3"]) configure(id, settings.text);
-  },
-  "Convert a single node": async () => {
-    for (const id of FOUNDERS) await machines.stop(id, "SIGKILL");
-    for (const id of FOUNDERS) rmSync(machines.dataOf(id), { recursive: true });
-    configure("n1", "data_dir: /var/lib/nornic");
-    await machines.start("n1");
-    expect((await httpRequest(`${machines.node("n1").url}/nodes/alone`, "PUT", {})).status).toBe(
-      201,
-    );
-    await machines.stop("n1");
-    configure("n1", settings.text.replace(/^ *node_id: .*$/m, ""));
-    for (const id of ["n2", "n3"]) configure(id, settings.text);
-  },
-};
-
-/** Manual steps and checks that follow a block, keyed by a substring of the block. */
-const AFTER: readonly (readonly [string, () => unknown])[] = [
-  [
-    "restart nornicd\nuntil",
-    async () => {
-      await writer.more();
-      await writer.stop();
-      const { nodes } = (await httpRequest(`${(await leader()).url}/counts`)).body;
-      expect(nodes).toBeGreaterThanOrEqual(writer.acknowledged);
-    },
-  ],
-  [
-    "openssl",
-    () => {
-      for (const id of FOUNDERS) {
-        const copy = (name: string, as: string) =>
-          copyFileSync(path.join(folder, name), path.join(machines.settingsOf(id), as));
-        copy("ca.pem", "ca.pem");
-        copy(`${id}.pem`, "node.pem");
-        copy(`${id}.key`, "node.key");
+/**
+ * Declares the test of one section. The sections share a cluster, and run in order.
+ * @param around - adds the setup that the page describes in prose, and the checks
+ */
+function section(
+  file: string,
+  title: string,
+  around = (follow: () => Promise<void>): Promise<void> => follow(),
+): void {
+  const sections = (one: string) => one === title;
+  const page = new Runbook(`docs/operations/${file}`, {
+    cwd: folder,
+    attemptsMax: 100,
+    shells,
+    sections,
+  });
+  covered.add(title);
+  it(`${file}: ${title}`, requires("curl", "openssl"), () =>
+    around(async () => {
+      expect(page.of("sh")).not.toEqual([]);
+      for (const step of page.of("sh")) {
+        await page.follow(step);
+        if (step.text.includes("openssl")) installCertificates();
       }
-    },
-  ],
-];
+    }),
+  );
+}
 
-const REJOIN_SECTION = "Rejoin the other nodes";
-/** The graph node that every member must have after a section. */
-const THEN_ALL_HAVE: Readonly<Record<string, string>> = {
-  "Back up and restore": "saved",
-  "Rename a cluster": "kept",
-  "Convert a single node": "alone",
-};
-const begun = new Set<string>();
-
-it.each(page.steps())(
-  `${PAGE}: runs the commands at line %i`,
-  requires("curl", "openssl"),
-  async (_, step) => {
-    const title = page.titleOf(step);
-    if (!begun.has(title)) await BEFORE[title]?.();
-    begun.add(title);
-    const output = await page.follow(step);
-    for (const [text, work] of AFTER) if (step.text.includes(text)) await work();
-    if (title === "Diagnose an incident" && story === "") story = output;
-    const nodeId = THEN_ALL_HAVE[title];
-    if (nodeId === undefined || !page.isLastOfSection(step)) return;
-    if (title === "Back up and restore") {
-      for (const [, more] of page.steps((one) => page.titleOf(one) === REJOIN_SECTION))
-        await page.follow(more);
-    }
-    if (title === "Convert a single node") for (const id of ["n2", "n3"]) await machines.start(id);
-    await holds(FOUNDERS, nodeId);
-  },
-);
+section("raft.md", "Check status");
+section("raft.md", "Add a node");
+section("raft.md", "Remove a node");
+section("raft.md", "Move the leader");
 
 it(
-  `${PAGE}: explain reports node names, durations and the next command`,
+  "explain reports node names, durations and the next command",
   requires("curl", "openssl"),
-  () => {
-    expect(story).toMatch(/^ {2}n\d has been the leader since \S+, for \d+ (s|min): /m);
-    expect(story).toMatch(/^ {2}\S+: n\d became leader: n\d has been silent for [\d.]+ s\.$/m);
-    expect(story).toMatch(/^ {2}Writes paused for [\d.]+ s\.$/m);
-    expect(story).toContain("  No acknowledged write was lost: ");
-    expect(story).toContain(`  ${lost} does not answer`);
-    expect(story).toContain(`  next: start ${lost}`);
+  async () => {
+    await write("saved");
+    await holds(FOUNDERS, "saved");
+    expect(await leader()).toBe(machines.node("n2"));
+    await machines.stop("n2", "SIGKILL");
+    await until("n2 is reported", async () =>
+      (await nornicctl("explain")).out.includes("next: start n2"),
+    );
+    const { out } = await nornicctl("explain");
+    expect(out).toMatch(/^ {2}n\d has been the leader since \S+, for \d+ (s|min): /m);
+    expect(out).toMatch(/^ {2}\S+: n\d became leader: n\d has been silent for [\d.]+ s\.$/m);
+    expect(out).toMatch(/^ {2}Writes paused for [\d.]+ s\.$/m);
+    expect(out).toContain("  No acknowledged write was lost: ");
+    expect(out).toContain("  n2 does not answer");
   },
 );
+
+section("incidents.md", "Writes fail with `NO_LEADER` or `NO_QUORUM`", async (follow) => {
+  for (const id of ["n2", "n3"]) await machines.stop(id, "SIGKILL");
+  await follow();
+  await holds(FOUNDERS, "saved");
+});
+
+section("backup-restore.md", "Clone a cluster", async (follow) => {
+  const snapshot = machines.localize("n1", "/var/backups/nornic.snap");
+  expect(await nornicctl("snapshot", "save", snapshot)).toMatchObject({ exit: 0 });
+  await follow();
+  const { url } = machines.node("n5");
+  await until("n5 leads", async () => (await httpRequest(`${url}/leader`)).status === 200);
+  expect((await httpRequest(`${url}/nodes/saved`)).status).toBe(200);
+  await machines.stop("n5");
+});
+
+section("raft.md", "Change the address of a node");
+section("raft.md", "Rename a node");
+
+section("backup-restore.md", "Rename a cluster", async (follow) => {
+  for (const id of ["n2", "n3"]) configure(id, settings);
+  await follow();
+  await holds(FOUNDERS, "saved");
+});
+
+section("security.md", "Enable TLS between nodes");
+section("raft.md", "Change all addresses");
+
+section("raft.md", "Convert a single node", async (follow) => {
+  for (const id of FOUNDERS) await machines.stop(id, "SIGKILL");
+  for (const id of FOUNDERS) rmSync(machines.dataOf(id), { recursive: true });
+  configure("n1", "data_dir: /var/lib/nornic");
+  await machines.start("n1");
+  await write("alone");
+  await machines.stop("n1");
+  configure("n1", settings.replace(/^ *node_id: .*$/m, ""));
+  for (const id of ["n2", "n3"]) configure(id, settings);
+  await follow();
+  for (const id of ["n2", "n3"]) await machines.start(id);
+  await holds(FOUNDERS, "alone");
+});
+
+it("raft.md has no other commands than those that deploy-docs.test.ts runs", () => {
+  const page = new Runbook("docs/operations/raft.md", {
+    cwd: folder,
+    sections: (title) => !covered.has(title),
+  });
+  expect(new Set(page.of("sh").map((step) => page.titleOf(step)))).toEqual(
+    new Set(["Replace a disk"]),
+  );
+});

@@ -3,13 +3,12 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { httpRequest } from "../harness/http-request.js";
-import { NORNICCTL } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
-import { runNode } from "../harness/run-program.js";
 import { Machines } from "../harness/runbooks/machines.js";
 import type { CodeBlock } from "../harness/runbooks/markdown.js";
 import { Runbook } from "../harness/runbooks/runbook.js";
 import { until } from "../harness/until.js";
+import { run } from "../support/nornicctl.js";
 
 const PAGE = "docs/operations/standby.md";
 /** The page's witness settings, for a separate machine. */
@@ -32,6 +31,12 @@ const page = new Runbook(PAGE, {
       ...place,
       substitutions: [...(place.substitutions ?? []), ...["show", "replay", "discard"].map(named)],
     })),
+});
+const restore = new Runbook("docs/operations/backup-restore.md", {
+  cwd: folder,
+  sections: (title) => title === "Restore a pair",
+  continues: page,
+  shells: (step) => machines.shells(step),
 });
 const named = (verb: string) => [`salvage ${verb} ID`, `salvage ${verb} ${file}`] as const;
 const [settings] = page.of("yaml") as [CodeBlock];
@@ -85,18 +90,11 @@ const BEFORE: readonly (readonly [string, () => Promise<unknown>])[] = [
     },
   ],
   ["salvage list", loseWrites],
-  ["snapshot save", () => write("b", "saved")],
   ["# on a and b\nsystemctl restart", startStandalone],
 ];
 
-/** The graph node that both replicas must have at the end of a section. */
-const THEN_BOTH_HAVE: Readonly<Record<string, string>> = {
-  "Restore a pair": "saved",
-  "Convert a single node": "alone",
-};
-
 const order = async (id: string, ...args: string[]) =>
-  (await runNode([NORNICCTL, "--endpoint", url(id), ...args])).code === 0;
+  (await run(["--endpoint", url(id), ...args])).exit === 0;
 
 async function emptyAll(): Promise<void> {
   for (const id of ["w", "a", "b"]) {
@@ -126,8 +124,12 @@ async function startNewPair(yaml: string): Promise<void> {
 /** Makes the former primary rejoin with an unreplicated write, which creates a salvage file. */
 async function loseWrites(): Promise<void> {
   await startNewPair(settings.text);
+  const logged = machines.node("a").log().length;
   await machines.stop("b", "SIGKILL");
-  await until("a goes on alone", () => write("a", "lost").then(() => true));
+  await until("a continues alone", async () =>
+    machines.node("a").log().includes('"event":"degraded"', logged),
+  );
+  await write("a", "lost");
   await machines.stop("a", "SIGKILL");
   await machines.start("b");
   await until("b takes over", () => order("b", "promote", "--force", "--others-stopped"));
@@ -146,16 +148,36 @@ async function restoreRoles(): Promise<void> {
   });
 }
 
-it.each(page.steps())(
+const isConversion = (step: CodeBlock) => page.titleOf(step) === "Convert a single node";
+
+async function follow(step: CodeBlock): Promise<void> {
+  for (const [text, work] of BEFORE) if (step.text.includes(text)) await work();
+  const title = page.isLastOfSection(step) ? page.titleOf(step) : "";
+  if (title === "Change the address of a node") await restoreRoles();
+  await page.follow(step);
+}
+
+async function bothHave(nodeId: string): Promise<void> {
+  for (const id of ["a", "b"]) await until(`${id} has ${nodeId}`, () => has(id, nodeId));
+}
+
+it.each(page.steps((step) => !isConversion(step)))(
   `${PAGE}: runs the commands at line %i`,
   requires("curl"),
-  async (_, step) => {
-    for (const [text, work] of BEFORE) if (step.text.includes(text)) await work();
-    const title = page.isLastOfSection(step) ? page.titleOf(step) : "";
-    if (title === "Change the address of a node") await restoreRoles();
-    await page.follow(step);
-    const thing = THEN_BOTH_HAVE[title];
-    if (!thing) return;
-    for (const id of ["a", "b"]) await until(`${id} has ${thing}`, () => has(id, thing));
-  },
+  (_, step) => follow(step),
 );
+
+it("docs/operations/backup-restore.md: restores a pair", requires("curl"), async () => {
+  await write("b", "saved");
+  const snapshot = machines.localize("b", "/var/backups/nornic.snap");
+  expect(await order("b", "snapshot", "save", snapshot)).toBe(true);
+  await write("b", "later");
+  for (const step of restore.of("sh")) await restore.follow(step);
+  await bothHave("saved");
+  expect([await has("a", "later"), await has("b", "later")]).toEqual([false, false]);
+});
+
+it(`${PAGE}: converts a single node`, requires("curl"), async () => {
+  for (const [, step] of page.steps(isConversion)) await follow(step);
+  await bothHave("alone");
+});

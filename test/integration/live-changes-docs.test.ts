@@ -1,8 +1,9 @@
 import { afterAll, beforeAll, describe, it } from "vitest";
 import { requires } from "../harness/prerequisites.js";
-import { KINDS, LiveChanges } from "../harness/runbooks/live-changes.js";
+import { DISTINCT_KINDS, KINDS, LiveChanges } from "../harness/runbooks/live-changes.js";
+import { repeated } from "../support/lane-sampling.js";
 
-describe.each(KINDS)(
+describe.each(repeated(DISTINCT_KINDS, KINDS))(
   "docs/operations/security.md: in $name, under writes,",
   requires("curl", "openssl"),
   (kind) => {

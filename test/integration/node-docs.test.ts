@@ -26,6 +26,8 @@ const [backup, troubleshooting, upgrading] = [BACKUP_PAGE, PAGE, "docs/operation
   (page) =>
     new Runbook(page, {
       cwd: folder,
+      // These sections need several nodes: see the tests of deploy.md, raft.md and standby.md.
+      sections: (title) => !/cluster|pair|NO_LEADER/.test(title),
       attemptsMax: 100,
       shells: (step) =>
         machines.shells(step).map((place) => ({

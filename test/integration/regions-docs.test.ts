@@ -3,11 +3,10 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { loadConfig } from "../../pkg/config/index.js";
-import { NORNICCTL } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
 import { RegionsCluster } from "../harness/regions-cluster.js";
-import { runNode } from "../harness/run-program.js";
 import { installPrograms, Runbook } from "../harness/runbooks/runbook.js";
+import { run } from "../support/nornicctl.js";
 
 const PAGE = "docs/operations/regions.md";
 
@@ -120,8 +119,8 @@ it.each([OLDER, NAMESAKE])(
     if (why === NAMESAKE) await copyOfEu(why);
     await regions.kill("asia1");
     regions.wipe("asia1");
-    const restore = [NORNICCTL, "snapshot", "restore", path.join(folder, why)];
-    expect(await runNode(restore, regions.environment("asia1"))).toMatchObject({ code: 0 });
+    const restore = ["snapshot", "restore", path.join(folder, why)];
+    expect(await run(restore, regions.environment("asia1"))).toMatchObject({ exit: 0 });
     await regions.start("asia1");
     await regions.leader("asia");
     const row = page.text.split("\n").find((line) => line.includes(why));

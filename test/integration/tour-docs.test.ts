@@ -38,6 +38,18 @@ describe("docs/database/getting-started.md", () => {
     },
   );
 
+  it("the world example also loads cities", async () => {
+    const program = path.join(ROOT, "dist/examples/world/main.js");
+    const { stdout } = await run(process.execPath, [
+      program,
+      "--cities",
+      "100",
+      "--endpoint",
+      server.url,
+    ]);
+    expect(stdout).toContain("cities: 200 written, 200 new or changed");
+  });
+
   it("has expected output for its commands", () => {
     const steps = tour.steps();
     const shown = steps.filter(([, step]) => tour.expectedOutput(step) !== undefined);
@@ -68,6 +80,10 @@ describe("the README", () => {
 
   it("its library example runs unchanged, in plain JavaScript", async () => {
     expect(await runExample("openGraph(")).toBe("[ { name: 'Ada' } ]");
+  });
+
+  it("its state machine runs unchanged", async () => {
+    expect(await runExample("openStateMachine(")).toBe("[ 'Ada' ]");
   });
 
   it("its Replicator example runs unchanged", async () => {

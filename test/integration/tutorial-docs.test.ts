@@ -1,3 +1,4 @@
+import { readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { expect, it } from "vitest";
 import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
@@ -22,6 +23,13 @@ function project(): string {
     "nornic-replication": `exec "${process.execPath}" "${LAUNCHER}" "$@"`,
   });
   return cwd;
+}
+
+/** Replaces the definition in seats.mjs by the page's second version. */
+function editSeats(page: Runbook, cwd: string): void {
+  const file = path.join(cwd, "seats.mjs");
+  const [edited] = page.of("js").filter(({ text }) => text.startsWith("const seats"));
+  writeFileSync(file, readFileSync(file, "utf8").replace(/^const seats.*?^\}\);/ms, edited.text));
 }
 
 it("the tutorial has no other section with commands", () => {
@@ -50,6 +58,7 @@ it.each(SECTIONS)("the tutorial: $title", async ({ title, nodes, programs, goal 
   let commands = 1;
   let afterThree = "";
   for (const step of steps) {
+    if (step.text.startsWith("for node in")) editSeats(page, cwd);
     const output = await page.follow(step);
     commands += step.text.replaceAll("\\\n", "").split("\n").length;
     if (commands <= 3) afterThree += output;

@@ -66,7 +66,7 @@ export async function compareInRounds(
       else {
         runs.delete(subject);
         process.stderr.write(
-          `${subject.name} is skipped: docs/benchmarks.md names the packages that it needs\n`,
+          `${subject.name} is skipped: test/bench/README.md or docs/benchmarks.md names the packages that it needs\n`,
         );
       }
     }

@@ -153,7 +153,9 @@ const REGIONS: DeploymentKind = {
   },
 };
 
-export const KINDS = [STANDALONE, CLUSTER, pairOf(true), pairOf(false), REGIONS];
+/** Between them, these have every kind of connection; a region of three is also a Raft cluster. */
+export const DISTINCT_KINDS = [STANDALONE, pairOf(true), REGIONS];
+export const KINDS = [...DISTINCT_KINDS, CLUSTER, pairOf(false)];
 
 /** TLS settings of a standalone node. */
 const CLIENT_TLS =
@@ -179,6 +181,8 @@ export class LiveChanges {
     this.#kind = kind;
     this.#page = new Runbook(PAGE, {
       cwd: this.#folder,
+      // Enabling TLS needs a restart: see cluster-docs.test.ts.
+      sections: (title) => title !== "Enable TLS between nodes",
       attemptsMax: 100,
       shells: (step) => this.#shells(step),
     });

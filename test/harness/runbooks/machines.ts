@@ -22,7 +22,7 @@ export class Machines {
   readonly #boot: Boot;
   readonly #nodes = new Map<string, Nornicd>();
   /**
-   * Maps the runbook's addresses to loopback ports: `a.db.example:7688`, `a.db.example:7474`, and
+   * Maps the runbook's addresses to loopback ports: those of `a.db.example`, and
    * `a-new.db.example:7688` for a node that moves.
    */
   readonly #addresses = new Map<string, string>();
@@ -46,7 +46,7 @@ export class Machines {
     const shown = [
       // Substituted first, because such a name may end with the name of another machine.
       ...ids.map((id) => `${id}-new.db.example:7688`),
-      ...ids.flatMap((id) => [`${id}.db.example:7688`, `${id}.db.example:7474`]),
+      ...ids.flatMap((id) => [7688, 7474, 8080].map((port) => `${id}.db.example:${port}`)),
     ];
     const ports = await freePorts(shown.length);
     for (const [at, address] of shown.entries()) {
@@ -77,12 +77,16 @@ export class Machines {
    * Writes the runbook's YAML, with local paths and addresses, and a cluster secret to the machine.
    */
   configure(id: string, yaml: string): void {
-    const here = this.#substitutionsOf(id).reduce(
-      (text, [shown, real]) => text.replaceAll(shown, real),
-      yaml,
-    );
-    writeFileSync(path.join(this.settingsOf(id), "nornicd.yaml"), here);
+    writeFileSync(path.join(this.settingsOf(id), "nornicd.yaml"), this.localize(id, yaml));
     writeFileSync(path.join(this.settingsOf(id), "secret"), "the secret of all nodes");
+  }
+
+  /** Replaces the runbook's paths and addresses in a text by those of the machine. */
+  localize(id: string, text: string): string {
+    return this.#substitutionsOf(id).reduce(
+      (now, [shown, real]) => now.replaceAll(shown, real),
+      text,
+    );
   }
 
   #bootHere(id: string): Promise<Nornicd> {

@@ -9,7 +9,8 @@ import { type CodeBlock, codeBlocks } from "./markdown.js";
 
 /** The wildcard in a page's expected output. */
 const WILDCARD = "…";
-const RETRY_MS = 50;
+/** An attempt starts a process, so frequent attempts would take the CPU from the nodes. */
+const RETRY_MS = 500;
 /** The exit code of a `nornicctl` command that succeeded and reported a problem. */
 const PROBLEM_FOUND = 2;
 
@@ -24,6 +25,8 @@ export interface RunbookOptions {
   readonly cwd: string;
   /** Selects sections by their heading, for a page that several tests share. */
   readonly sections?: (title: string) => boolean;
+  /** The page whose exported variables this one assumes. */
+  readonly continues?: Runbook;
   /** By default a step runs once, without substitutions. */
   readonly shells?: (step: CodeBlock) => readonly Shell[];
   /** Maximum attempts per step, for output that depends on asynchronous replication. */
@@ -110,11 +113,12 @@ export class Runbook {
   }
 
   async #execute(script: string, { environment = {}, substitutions = [] }: Shell): Promise<string> {
-    const { cwd } = this.#options;
+    const { cwd, continues } = this.#options;
+    const exports = (continues === undefined ? "" : continues.#exports) + this.#exports;
     const pairs = [...substitutions];
     const typed = pairs.reduce(
       (text, [shown, here]) => text.replaceAll(shown, here),
-      `set -euo pipefail\n${this.#exports}${script}`,
+      `set -euo pipefail\n${exports}${script}`,
     );
     const env = { ...process.env, ...environment, PATH: `${cwd}/bin:${process.env.PATH}` };
     const { stdout } = await promisify(execFile)("bash", ["-c", typed], { env, cwd }).catch(

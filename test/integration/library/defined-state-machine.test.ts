@@ -6,6 +6,7 @@ import { createInterface } from "node:readline";
 import { promisify } from "node:util";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { keyValue } from "../../../examples/key-value/key-value.js";
+import { testDirectory } from "../../harness/access.js";
 import {
   clusterEnvironments,
   type EmbeddedMode,
@@ -114,7 +115,6 @@ it("examples/key-value serves HTTP, also after a restart", async () => {
 it.each(["state-machines.md", "state-machine-upgrades.md", "storage-and-transport.md"])(
   "docs/guides/%s is one program, which prints what the page shows",
   async (page) => {
-    const [env] = await clusterEnvironments("standalone");
     const markdown = readFileSync(path.join(ROOT, "docs/guides", page), "utf8");
     // The transport's example is a test file of its own: see replicator-docs.test.ts.
     const blocks = codeBlocks(markdown.split("\n## Your own transport")[0]);
@@ -124,7 +124,10 @@ it.each(["state-machines.md", "state-machine-upgrades.md", "storage-and-transpor
     const program = path.join(ROOT, "dist", `state-machines-page-${process.pid}.mjs`);
     writeFileSync(program, texts("js").join(""));
     onTestFinished(() => rmSync(program));
-    const output = await promisify(execFile)(process.execPath, [program], { env });
+    const output = await promisify(execFile)(process.execPath, [program], {
+      env: {},
+      cwd: testDirectory(),
+    });
     expect(output).toEqual({ stdout: texts("text").join(""), stderr: "" });
   },
 );

@@ -7,7 +7,7 @@ import { codeBlocks } from "../../harness/runbooks/markdown.js";
 import { SystemdMachine } from "../../harness/runbooks/systemd-machine.js";
 import { untilSucceeds } from "../../harness/until.js";
 
-const PAGE = "docs/operations/deploy.md";
+const PAGE = "docs/database/operations.md";
 const OPTIONS = requires("namespaces", "cgroup2", "systemd", "ip", "curl", "openssl");
 const NODE = "https://127.0.0.1:7474";
 /**
