@@ -8,13 +8,35 @@ import { ConfiguredNodes, type Program, type Settings } from "../raft/configured
 
 const SECRET = "a secret of the pair and its witness";
 
+class PairNodes extends ConfiguredNodes {
+  readonly witness: SimWitness = new SimWitness("w", this);
+
+  startWitness(): Promise<void> {
+    return this.run(this.witness.start(Buffer.from(SECRET)));
+  }
+}
+
+/** Stops the hosts' event loops for a while, as `SIGSTOP` and `SIGCONT` do. */
+export async function suspend(
+  nodes: ConfiguredNodes,
+  hosts: readonly string[],
+  durationMs: number,
+): Promise<void> {
+  const machines = hosts.map((host) =>
+    nodes instanceof PairNodes && host === "w" ? nodes.witness : nodes.machine(host),
+  );
+  for (const { system } of machines) system!.clock.pause();
+  await nodes.time.advance(durationMs);
+  for (const { system } of machines) system!.clock.resume();
+}
+
 /** Starts the primary `a`, the standby `b` and the witness `w`, with default timings. */
 export async function startPair(
   settings: Settings = {},
   primary: Program = {},
-): Promise<ConfiguredNodes> {
-  const nodes = new ConfiguredNodes();
-  await nodes.run(new SimWitness("w", nodes).start(Buffer.from(SECRET)));
+): Promise<PairNodes> {
+  const nodes = new PairNodes();
+  await nodes.startWitness();
   const common = {
     MODE: "ha_standby",
     SECRET,

@@ -339,10 +339,13 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
    * other input, so that the core never relies on an expired lease.
    */
   #advanceTime(): void {
-    const ticks = this.#ticks.advance();
+    let ticks = this.#ticks.advance();
     const host: ModeHost<State, I | TickInput> = this.host;
-    if (ticks === "stalled") host.input({ kind: "stalled" });
-    else for (let tick = 0; tick < ticks; tick += 1) host.input({ kind: "tick" });
+    if (ticks === "stalled") {
+      host.input({ kind: "stalled" });
+      ticks = host.state().lead === null ? this.#ticks.ticksAfterStall : 0;
+    }
+    for (let tick = 0; tick < ticks; tick += 1) host.input({ kind: "tick" });
   }
 
   /** Submits a read or an admin request to the core under a new ticket. */

@@ -26,6 +26,15 @@ export class TickClock {
     this.#tickedMs = this.#lastCallMs;
   }
 
+  /**
+   * RA-49, HA-47: the ticks that a follower still counts for a stall, besides the stall's own one.
+   * Counting the whole stall would time out a leader whose heartbeats wait in the socket. Counting
+   * none of it would stop the timeouts of a process that stalls most of the time.
+   */
+  get ticksAfterStall(): number {
+    return Math.floor(this.#deps.stallMs / this.#deps.tickMs) - 1;
+  }
+
   /** Discards the time elapsed so far. */
   restart(): void {
     this.#lastCallMs = this.#deps.clock.monotonicMs();

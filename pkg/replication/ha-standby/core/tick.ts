@@ -106,9 +106,6 @@ export function onStalled(turn: Turn): void {
   const { s, options } = turn;
   s.now += 1;
   s.floor = s.now;
-  // A node that skips the failover timeout is not judging a silence that the stall could explain.
-  if (Number.isFinite(s.quietSince))
-    s.quietSince = Math.max(s.quietSince, s.now - options.ticks.contactTicks);
   if (s.lead === null) return;
   noteAuthority(turn);
   if (options.arbiter === "lease") renewLease(turn);

@@ -35,6 +35,8 @@ describe("raft core: reads", () => {
     const late = cluster.messages.map(({ to, body }) => ({ to, body }));
     cluster.messages = [];
     cluster.input("n1", { kind: "stalled" });
+    // Drops the heartbeats that follow the stall, which would renew the lease.
+    cluster.messages = [];
     for (const { to, body } of late) cluster.message("n1", to, body);
     cluster.deliver();
     expect(read(cluster, "n1", "LEADER")).toEqual([]);

@@ -6,7 +6,7 @@ import { hearsQuorum } from "./leader-quorum.js";
 import { broadcastHeartbeat } from "./leadership.js";
 import { reconcileMembership } from "./membership-changes.js";
 import { expireForwarded, repeatForwarded } from "./reads.js";
-import { becomeFollower, ELECTION_BACKOFF_MAX, restartElectionTimer } from "./roles.js";
+import { becomeFollower, ELECTION_BACKOFF_MAX } from "./roles.js";
 import { expireTransfer, transferIfDiskFull } from "./transfer.js";
 import type { Turn } from "./turn.js";
 
@@ -74,13 +74,13 @@ function followerTick(turn: Turn): void {
 }
 
 /**
- * RA-15: handles an event loop stall. Raft measures time in timer ticks, which are missed during a
- * stall, so a leader gives up its read lease and a follower restarts its election timer.
+ * RA-15, RA-49: handles an event loop stall. A leader gives up its read lease and renews it at once.
+ * A follower's election timer keeps its count, or repeated stalls would prevent every election.
  */
 export function onStalled(turn: Turn): void {
   const { s, rules } = turn;
   s.now += 1;
-  if (s.lead !== null) {
-    setLead(turn, { leaseFloor: rules.leaseFloor(s.now, s.lead.leaseFloor) });
-  } else restartElectionTimer(turn);
+  if (s.lead === null) return;
+  setLead(turn, { leaseFloor: rules.leaseFloor(s.now, s.lead.leaseFloor) });
+  broadcastHeartbeat(turn);
 }
