@@ -30,6 +30,35 @@ export async function suspend(
   for (const { system } of machines) system!.clock.resume();
 }
 
+/** Drops all packets between a host and the peers, whose names are the letters of `peers`. */
+export function cutOff({ network }: ConfiguredNodes, host: string, peers: string): void {
+  for (const peer of peers) {
+    network.setLink(host, peer, { cut: true });
+    network.setLink(peer, host, { cut: true });
+  }
+}
+
+/** The virtual time until `work` resolves. */
+export async function elapsedMs(nodes: ConfiguredNodes, work: Promise<unknown>): Promise<number> {
+  const startMs = nodes.time.monotonicMs();
+  await nodes.run(work);
+  return nodes.time.monotonicMs() - startMs;
+}
+
+function othersThanA(peers: string): string[] {
+  return peers.split(",").map((peer) => peer.slice(0, peer.indexOf(":"))).filter((host) => host !== "a");
+}
+
+export function pairSettings(settings: Settings = {}): Settings & { HA_PEERS: string } {
+  return {
+    MODE: "ha_standby",
+    SECRET,
+    HA_PEERS: "a:a:7688,b:b:7688",
+    ...(settings.HA_ARBITER !== "peer" && { HA_ARBITER: "witness", HA_ARBITER_ADDR: "w:7688" }),
+    ...settings,
+  };
+}
+
 /** Starts the primary `a`, the standby `b` and the witness `w`, with default timings. */
 export async function startPair(
   settings: Settings = {},
@@ -37,15 +66,9 @@ export async function startPair(
 ): Promise<PairNodes> {
   const nodes = new PairNodes();
   await nodes.startWitness();
-  const common = {
-    MODE: "ha_standby",
-    SECRET,
-    HA_PEERS: "a:a:7688,b:b:7688",
-    ...(settings.HA_ARBITER !== "peer" && { HA_ARBITER: "witness", HA_ARBITER_ADDR: "w:7688" }),
-    ...settings,
-  };
+  const common = pairSettings(settings);
   await nodes.start(["a"], { ...common, HA_ROLE: "primary" }, primary);
-  await nodes.start(["b"], { ...common, HA_ROLE: "standby" });
+  await nodes.start(othersThanA(common.HA_PEERS), { ...common, HA_ROLE: "standby" });
   await nodes.leader();
   await nodes.time.advance(6_000);
   return nodes;
@@ -55,11 +78,12 @@ export async function startPair(
 export async function startRaft(
   leader: Program = {},
   more: Settings = {},
+  ofLeader: Settings = {},
 ): Promise<ConfiguredNodes> {
   const nodes = new ConfiguredNodes();
   const settings = { RAFT_BOOTSTRAP: "once", RAFT_PEERS: "a:a:7688,b:b:7688,c:c:7688", ...more };
-  await nodes.start(["a"], settings, leader);
-  await nodes.start(["b", "c"], settings);
+  await nodes.start(["a"], { ...settings, ...ofLeader }, leader);
+  await nodes.start(othersThanA(settings.RAFT_PEERS), settings);
   await transferToA(nodes);
   return nodes;
 }
