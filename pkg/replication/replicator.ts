@@ -216,6 +216,11 @@ export interface Health {
   readonly address: string | null;
   readonly role: string;
   readonly isLeader: boolean;
+  /**
+   * Set on a Raft leader: for how many more milliseconds no other node starts its leader tasks. It
+   * is 0 while the previous leader's tasks may still run, or if no quorum has renewed the lease.
+   */
+  readonly taskLeaseMs?: number;
   readonly leaderId: NodeId | null;
   readonly leaderAddr: string | null;
   /**

@@ -2,11 +2,11 @@ import { isError } from "../base/built-ins.js";
 import { deferred } from "../base/index.js";
 import { ReplicationError } from "../replication/errors.js";
 import type { Replicator, ReplicatorEvent } from "../replication/replicator.js";
-import { delay, type Logger, type Timers } from "../runtime/index.js";
+import { type Cancel, delay, type Logger, type Timers } from "../runtime/index.js";
 
 /** One period in which this node leads. */
 export interface Leadership {
-  /** Aborts when this node learns that it no longer leads, or closes. */
+  /** Aborts when this node no longer leads, cannot renew its lease, or closes. */
   readonly signal: AbortSignal;
   /** A fencing token: every later leader has a greater term. */
   readonly term: number;
@@ -23,6 +23,8 @@ interface Task {
 }
 
 const RESTART_DELAY_MS = 1_000;
+/** How often a leader without a lease for its tasks checks whether it has one. */
+const LEASE_POLL_MS = 25;
 /** A task may ignore its signal, or may itself be waiting for `close`. */
 const CLOSE_WAIT_MS = 5_000;
 
@@ -36,6 +38,7 @@ export class LeaderTasks {
   /** Counts events, so that a health report which one of them has outdated is ignored. */
   #events = 0;
   #isClosed = false;
+  #cancelRefresh: Cancel | undefined;
 
   constructor(replicator: Replicator, deps: LeaderTasksDeps) {
     this.#replicator = replicator;
@@ -70,6 +73,7 @@ export class LeaderTasks {
 
   #stop(): void {
     this.#isClosed = true;
+    this.#cancelRefresh?.();
     this.#tasks.forEach(abort);
     this.#tasks.clear();
   }
@@ -86,12 +90,15 @@ export class LeaderTasks {
     if (this.#tasks.size === 0) return;
     const events = this.#events;
     const health = await this.#replicator.health().catch(() => undefined);
-    if (events !== this.#events) return;
+    if (events !== this.#events || this.#isClosed) return;
     if (health === undefined) {
-      this.#deps.timers.after(RESTART_DELAY_MS, () => void this.#refresh());
+      this.#refreshAfter(RESTART_DELAY_MS);
       return;
     }
-    const term = health.isLeader ? health.term : undefined;
+    // RA-50: no event reports the start or the end of a lease, because the leader stays the same.
+    const { isLeader, taskLeaseMs } = health;
+    if (taskLeaseMs !== undefined) this.#refreshAfter(taskLeaseMs || LEASE_POLL_MS);
+    const term = isLeader && taskLeaseMs !== 0 ? health.term : undefined;
     for (const task of this.#tasks) {
       if (task.current?.term === term) continue;
       abort(task);
@@ -99,6 +106,11 @@ export class LeaderTasks {
       const run: Promise<void> = this.#run(task, term).finally(() => this.#runs.delete(run));
       this.#runs.add(run);
     }
+  }
+
+  #refreshAfter(delayMs: number): void {
+    this.#cancelRefresh?.();
+    this.#cancelRefresh = this.#deps.timers.after(delayMs, () => void this.#refresh());
   }
 
   async #run(task: Task, term: number): Promise<void> {

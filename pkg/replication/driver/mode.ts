@@ -55,7 +55,7 @@ export interface ModeHost<State, I> {
 
 /** The mode-specific part of the health report. */
 export type ModeHealth = Pick<Health, "address" | "leaderAddr" | "peers" | "lagMs"> &
-  Partial<Pick<Health, "region" | "regions" | "catchingUp" | "faultTolerance">> & {
+  Partial<Pick<Health, "region" | "regions" | "catchingUp" | "faultTolerance" | "taskLeaseMs">> & {
     readonly condition?: Condition;
   };
 

@@ -63,6 +63,8 @@ export interface VoteResponse {
   readonly granted: boolean;
   readonly refusal: VoteRefusal | null;
   readonly disk: string;
+  /** In a granted vote: how long an earlier leader's tasks may still run. Not sent up to 0.5.0. */
+  readonly taskDelayMs?: number;
 }
 
 /** Wire type 3 with entries. `entries[i].index === prevIndex + 1 + i`. */
@@ -141,6 +143,13 @@ export interface HeartbeatResponse {
   readonly intact: boolean;
   /** The sender's disk is too full for writes, so it should not become leader. */
   readonly diskFull?: true;
+  /** The sender is shutting down, so it will not campaign. */
+  readonly stopping?: true;
+  /**
+   * The sender refuses votes for `ms` in any case, and for `electionMs` unless the leader's host
+   * refuses connections. Releases up to 0.5.0 confirm neither.
+   */
+  readonly promise?: { readonly ms: number; readonly electionMs: number } | undefined;
   readonly disk: string;
 }
 

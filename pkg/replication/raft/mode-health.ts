@@ -11,6 +11,9 @@ export interface ModeHealthDeps {
   readonly view: RaftView;
   readonly own: { readonly id: NodeId; readonly address: string };
   readonly tickMs: number;
+  readonly electionMs: number;
+  /** The time that the core has not counted yet. */
+  readonly sinceTickMs: number;
   /** Time without leader contact; 0 on the leader and while contact is recent. */
   readonly leaderSilentMs: number;
   /** What a node without a membership waits for. */
@@ -38,12 +41,18 @@ export function modeHealth(deps: ModeHealthDeps): ModeHealth {
     (view.reason === null ? (deps.waitingFor ?? quorumReason(view)) : undefined);
   return {
     ...(reason !== undefined && { condition: { reason } }),
+    ...(view.isLeader && { taskLeaseMs: taskLeaseMs(deps) }),
     address: own.address,
     leaderAddr: leaderAddr ?? null,
     peers: peerHealth(deps),
     faultTolerance: faultTolerance(deps),
     lagMs: Math.max(deps.behindMs(view.appliedIndex), deps.leaderSilentMs),
   };
+}
+
+/** RA-50: the lease of a sole voter is reported as finite too, because voters can be added. */
+function taskLeaseMs({ view, tickMs, sinceTickMs, electionMs }: ModeHealthDeps): number {
+  return Math.max(0, Math.min(electionMs, Math.floor(view.taskLeaseTicks * tickMs - sinceTickMs)));
 }
 
 /** DR-21: undefined while the node is finding or joining its cluster. */

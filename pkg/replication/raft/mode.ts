@@ -268,6 +268,8 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
       behindMs: (index) => this.#commitTimes.behindMs(index, nowMs),
       behindBytes: (index) => lagBytes(log, index),
       waitingFor: this.#discovery.reason,
+      electionMs: timing.electionMs,
+      sinceTickMs: this.sinceTickMs(),
       leaderSilentMs: silentMs(state, timing),
     });
   }
@@ -292,7 +294,11 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
   override async leaving(): Promise<void> {
     this.router.close();
     const isCluster = this.#membership().voters.length > 1;
-    await this.waitForSuccessor(() => isCluster && this.host.state().role === "leader");
+    await this.waitForSuccessor(() => {
+      const { role, held } = this.host.state();
+      // RA-50: the vote for the successor is held until it is durable.
+      return isCluster && (role === "leader" || held.length > 0);
+    });
   }
 
   protected override async closeComponents(): Promise<void> {

@@ -115,8 +115,9 @@ export abstract class CoreWorld<K extends SimKind, Node extends SimProcess<K>> {
   /** Reports a stall before any other input, as the real driver does. */
   protected detectStall(node: Node): void {
     if (this.now - node.lastTickAt <= DRIVER_STALL) return;
+    const missedTicks = Math.ceil((this.now - node.lastTickAt) / TICK);
     node.lastTickAt = this.now;
-    this.input(node, { kind: "stalled" });
+    this.input(node, { kind: "stalled", missedTicks });
   }
 
   crash(node: Node): void {

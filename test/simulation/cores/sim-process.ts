@@ -16,7 +16,8 @@ export const firstDiskOf = (id: NodeId) => `${id}-disk-0`;
 export type SharedInput<Message> =
   | Input
   | EntriesSent
-  | { readonly kind: "tick" | "stalled" }
+  | { readonly kind: "tick" }
+  | { readonly kind: "stalled"; readonly missedTicks: number }
   | { readonly kind: "compacted"; readonly base: Position }
   | { readonly kind: "message"; readonly from: NodeId; readonly body: Message };
 

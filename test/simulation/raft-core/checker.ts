@@ -20,6 +20,11 @@ interface Ticket {
   readonly floor: number;
 }
 
+function runsTasks(node: SimNode): boolean {
+  if (!node.up || node.state.lead === null || !node.isOnTime()) return false;
+  return node.core.view(node.state).taskLeaseTicks > 0;
+}
+
 /** Checks the safety properties at every step, with a global view of all nodes. */
 export class Checker {
   readonly #history = new RaftHistory((text) => {
@@ -55,6 +60,8 @@ export class Checker {
   onStep(node: SimNode, before: RaftState, nodes: ReadonlyMap<NodeId, SimNode>): void {
     const after = node.state;
     this.#checkHard(node, after);
+    if (runsTasks(node) && [...nodes.values()].some((other) => other !== node && runsTasks(other)))
+      throw new Violation(`${node.id} runs leader tasks while another node does`);
     if (after.lost) throw new Violation(`${node.id} reports a lost log, but its disk lost nothing`);
     if (after.role === "leader" && before.role !== "leader") {
       this.#checkElection(node, before, nodes);

@@ -3,7 +3,7 @@ import { RULES, type Rules } from "../../../pkg/replication/raft/index.js";
 /** A planted bug: the production rules with one decision replaced by a wrong one. */
 export interface Mutation {
   readonly name: string;
-  /** The first seed that detects it within 4,000 steps. */
+  /** A seed that detects it within 4,000 steps. */
   readonly seed: number;
   readonly rules: Partial<Rules>;
 }
@@ -19,14 +19,14 @@ export const MUTATIONS: readonly Mutation[] = [
     rules: { upToDate: (candidate, own) => candidate.index >= own.index },
   },
   { name: "any log wins", seed: 1, rules: { upToDate: always } },
-  { name: "a second vote in one term (FC-003)", seed: 3, rules: { mayVote: always } },
+  { name: "a second vote in one term (FC-003)", seed: 2, rules: { mayVote: always } },
   { name: "every step down clears the vote (FC-003)", seed: 1, rules: { voteAfter: () => null } },
   {
     name: "the vote is kept into the next term",
     seed: 1,
     rules: { voteAfter: (votedFor) => votedFor },
   },
-  { name: "no leader stickiness (FC-020)", seed: 80, rules: { hasLiveLeader: never } },
+  { name: "no leader stickiness (FC-020)", seed: 28, rules: { hasLiveLeader: never } },
   {
     name: "messages are sent before the term and vote are durable (FC-002)",
     seed: 1,
@@ -54,7 +54,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: "a follower commits beyond its matched index (FC-011)",
-    seed: 1,
+    seed: 9,
     rules: { commitBound: (leaderCommit) => leaderCommit },
   },
   { name: "no log consistency check", seed: 1, rules: { matchesPrevEntry: always } },
@@ -65,12 +65,12 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: "every append truncates the log after it (FC-006)",
-    seed: 1,
+    seed: 4,
     rules: { cutFrom: (_, afterPrev) => afterPrev },
   },
   {
     name: "a leader of an older term is followed (FC-016)",
-    seed: 64,
+    seed: 22,
     rules: { acceptsLeaderTerm: always },
   },
   {
@@ -80,12 +80,12 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: "joint consensus uses only the new voters",
-    seed: 18,
+    seed: 13,
     rules: { electorate: ({ voters }) => ({ voters, outgoing: [] }) },
   },
   {
     name: "joint consensus uses only the old voters",
-    seed: 5,
+    seed: 6,
     rules: {
       electorate: ({ voters, outgoing }) => ({
         voters: outgoing.length > 0 ? outgoing : voters,
@@ -95,7 +95,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: "learners count (FC-068)",
-    seed: 7,
+    seed: 6,
     rules: {
       electorate: ({ voters, outgoing, learners }) => ({
         voters: [...voters, ...learners],
@@ -105,41 +105,41 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: "a wiped voter still counts toward quorum (FC-071)",
-    seed: 2,
+    seed: 11,
     rules: { matchesDisk: always },
   },
   {
     name: "a membership change starts before the last one is committed (FC-063)",
-    seed: 8,
+    seed: 22,
     rules: { mayChange: always },
   },
   {
     name: "a truncated configuration stays in effect (FC-064)",
-    seed: 280,
+    seed: 20,
     rules: { keepsConfig: always },
   },
   {
     name: "reads before the first commit of the term (FC-075)",
-    seed: 1,
+    seed: 2,
     rules: { mayRead: always },
   },
-  { name: "reads without a heartbeat round (FC-074)", seed: 140, rules: { confirms: always } },
-  { name: "a lease that never expires (FC-074)", seed: 18, rules: { leaseHolds: always } },
+  { name: "reads without a heartbeat round (FC-074)", seed: 67, rules: { confirms: always } },
+  { name: "a lease that never expires (FC-074)", seed: 2, rules: { leaseHolds: always } },
   {
     name: "a lease as long as two election timeouts",
-    seed: 57,
+    seed: 2,
     rules: {
-      leaseHolds: ({ now, requestedAt, leaseTicks }) => now - requestedAt < 4 * leaseTicks,
+      leaseHolds: ({ now, deadline }) => now < deadline + 18,
     },
   },
   {
     name: "the lease survives a leadership transfer",
-    seed: 43,
+    seed: 2,
     rules: { leaseHolds: (lease) => RULES.leaseHolds({ ...lease, forfeited: false }) },
   },
   {
     name: "the lease survives a stall (FC-079)",
-    seed: 104,
+    seed: 9,
     rules: { leaseFloor: (_, before) => before },
   },
   {
@@ -157,7 +157,13 @@ export const MUTATIONS: readonly Mutation[] = [
     seed: 1,
     rules: { staysPending: always },
   },
-  { name: "an old snapshot is installed (FC-055)", seed: 25, rules: { isNewerSnapshot: always } },
+  {
+    name: "the leader assumes its own lease",
+    seed: 28,
+    rules: { leaseTicks: (_, configured) => configured },
+  },
+  { name: "a new leader starts its tasks at once", seed: 36, rules: { mayRunTasks: always } },
+  { name: "an old snapshot is installed (FC-055)", seed: 13, rules: { isNewerSnapshot: always } },
 ];
 
 export function mutate(mutation: Mutation): Rules {

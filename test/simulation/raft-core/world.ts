@@ -40,6 +40,8 @@ export class World extends CoreWorld<RaftKind, SimNode> {
     this.ids.forEach((id, at) => {
       const drift = this.random.between(-swarm.driftPercent, swarm.driftPercent);
       const bootstrap = at < swarm.voters && (at === 0 || !swarm.singleBootstrapper);
+      // In one run of four, a node has a lease that exceeds the election timeout of the others.
+      const scale = shared.app === undefined && swarm.seed % 4 === 0 && at === 0 ? 3 : 1;
       const optionsOf = (disk: string, incarnation: number) => ({
         id,
         disk,
@@ -50,10 +52,10 @@ export class World extends CoreWorld<RaftKind, SimNode> {
         initialVoters,
         ticks: {
           heartbeatTicks: 2,
-          electionTicks: ELECTION_TICKS,
-          leaseTicks: 6,
-          driftTicks: 2,
-          diskStallTicks: 20,
+          electionTicks: scale * ELECTION_TICKS,
+          leaseTicks: scale * 6,
+          driftTicks: scale * 2,
+          diskStallTicks: scale * 20,
           transferTicks: 10,
         },
         limits: {

@@ -34,7 +34,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: "MR-34 the position is reported before the entry is applied",
-    seed: 18,
+    seed: 11,
     stream: { contained: join },
   },
   {
@@ -44,7 +44,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: "MR-30 a deposed leader keeps streaming",
-    seed: 23,
+    seed: 3,
     binding: { leads: (raftLeads, led) => raftLeads || led },
   },
   {

@@ -75,7 +75,9 @@ export interface PeerModeDeps extends PeerDeps {
 }
 
 type PeerState = LogState & { readonly lead: { readonly readyIndex: LogIndex } | null };
-type TickInput = { readonly kind: "tick" } | { readonly kind: "stalled" };
+type TickInput =
+  | { readonly kind: "tick" }
+  | { readonly kind: "stalled"; readonly missedTicks: number };
 
 /**
  * Base class of the replication modes that have peers. It sends timer ticks to the core, and
@@ -342,10 +344,14 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
     let ticks = this.#ticks.advance();
     const host: ModeHost<State, I | TickInput> = this.host;
     if (ticks === "stalled") {
-      host.input({ kind: "stalled" });
+      host.input({ kind: "stalled", missedTicks: this.#ticks.missedTicks });
       ticks = host.state().lead === null ? this.#ticks.ticksAfterStall : 0;
     }
     for (let tick = 0; tick < ticks; tick += 1) host.input({ kind: "tick" });
+  }
+
+  protected sinceTickMs(): number {
+    return this.#ticks.sinceTickMs();
   }
 
   /** Submits a read or an admin request to the core under a new ticket. */

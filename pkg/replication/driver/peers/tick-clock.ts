@@ -19,6 +19,7 @@ export class TickClock {
   readonly #deps: TickClockDeps;
   #lastCallMs: number;
   #tickedMs: number;
+  #missedTicks = 0;
 
   constructor(deps: TickClockDeps) {
     this.#deps = deps;
@@ -33,6 +34,15 @@ export class TickClock {
    */
   get ticksAfterStall(): number {
     return Math.floor(this.#deps.stallMs / this.#deps.tickMs) - 1;
+  }
+
+  /** The length of the last stall, rounded up. */
+  get missedTicks(): number {
+    return this.#missedTicks;
+  }
+
+  sinceTickMs(): number {
+    return this.#deps.clock.monotonicMs() - this.#tickedMs;
   }
 
   /** Discards the time elapsed so far. */
@@ -51,6 +61,7 @@ export class TickClock {
     const gapMs = nowMs - this.#lastCallMs;
     this.#lastCallMs = nowMs;
     if (gapMs > stallMs) {
+      this.#missedTicks = Math.ceil((nowMs - this.#tickedMs) / tickMs);
       this.#tickedMs = nowMs;
       return "stalled";
     }

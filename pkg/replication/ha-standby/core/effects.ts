@@ -53,8 +53,9 @@ export type HaInput =
   /**
    * The event loop stalled for longer than the configured threshold. Delivered before any other
    * input after the stall.
+   * `missedTicks` is the length of the stall, rounded up; without it, the length is unknown.
    */
-  | { readonly kind: "stalled" }
+  | { readonly kind: "stalled"; readonly missedTicks?: number }
   | { readonly kind: "message"; readonly from: NodeId; readonly body: HaMessage }
   | EntriesSent
   /**

@@ -8,6 +8,7 @@ import { advanceCommit, applyCommitted } from "./commit.js";
 import type { RaftInput } from "./effects.js";
 import { countOwnVote } from "./election.js";
 import { followCommit, sendPendingAck } from "./follower.js";
+import { recordPromise } from "./lease.js";
 import { syncPeers } from "./peers.js";
 import { becomeFollower, restartElectionTimer } from "./roles.js";
 import { isBootstrapLog, type Turn } from "./turn.js";
@@ -25,6 +26,7 @@ export function onRecovered(turn: Turn, input: Of<"recovered">): void {
   }
   const { electionTicks } = options.ticks;
   s.sinceLeader = isBootstrapLog(s) ? electionTicks : rules.leaderSilenceAtRestart(electionTicks);
+  if (!isBootstrapLog(s)) recordPromise(turn);
   bootstrapAtStart(turn);
 }
 

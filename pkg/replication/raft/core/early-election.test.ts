@@ -9,6 +9,8 @@ const FOLLOWERS = ["n2", "n3"];
 function ticksUntilElection(promiseMs: number | undefined, refused: readonly string[]): number {
   const cluster = new TestCluster(["n1", ...FOLLOWERS]);
   for (const id of ["n1", ...FOLLOWERS]) cluster.boot(id, [1], {}, { ticks: DEFAULT_TICKS });
+  // The promises from before the start end after one election timeout.
+  for (let tick = 1; tick < DEFAULT_TICKS.electionTicks; tick += 1) cluster.tick(FOLLOWERS);
   const sent = { term: 1, prevIndex: 0, prevTerm: 0, commit: 0, round: 1, at: 0, disk: null };
   for (const id of FOLLOWERS)
     cluster.message("n1", id, { kind: "heartbeat", ...sent, promiseMs } as Heartbeat);

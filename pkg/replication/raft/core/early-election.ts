@@ -1,7 +1,6 @@
 import type { NodeId } from "../../../base/index.js";
 import type { Turn } from "./turn.js";
 
-const TICK_MS_DEFAULT = 10;
 /** A leader that refuses connections but still sends heartbeats is alive. */
 const SILENT_HEARTBEATS_MIN = 3;
 
@@ -11,19 +10,11 @@ export function onRefused({ s }: Turn, peer: NodeId): void {
   s.suspicion ??= { term: s.hard.term, hasYielded: false };
 }
 
-/** How long a heartbeat's receiver must refuse votes: the leader's lease plus the clock drift. */
-export function requestedPromiseMs({ options }: Turn): number {
-  const { leaseTicks, driftTicks, electionTicks } = options.ticks;
-  const leaseMs = leaseTicks * (options.tickMs ?? TICK_MS_DEFAULT);
-  return Math.ceil((leaseMs * electionTicks) / (electionTicks - driftTicks));
-}
-
 /** RA-5, RA-48: the ticks after the last leader contact during which this node refuses votes. */
 export function stickinessTicks({ s, options, rules }: Turn): number {
   const { electionTicks, heartbeatTicks } = options.ticks;
-  if (s.suspicion === null || s.promiseMs === null) return electionTicks;
-  // The first tick may follow the contact at once.
-  const promised = Math.ceil(s.promiseMs / (options.tickMs ?? TICK_MS_DEFAULT)) + 1;
+  if (s.suspicion === null) return electionTicks;
+  const promised = s.promisedUntil - s.lastLeaderAt;
   const silence = rules.silenceAfterHint(promised, SILENT_HEARTBEATS_MIN * heartbeatTicks);
   return Math.min(electionTicks, silence);
 }

@@ -57,8 +57,9 @@ export type RaftInput =
   /**
    * The event loop was blocked for too long. Delivered before any other input after the stall, so
    * that no read is served under a lease that expired during it.
+   * `missedTicks` is the length of the stall, rounded up; without it, the length is unknown.
    */
-  | { readonly kind: "stalled" }
+  | { readonly kind: "stalled"; readonly missedTicks?: number }
   | { readonly kind: "message"; readonly from: NodeId; readonly body: RaftMessage }
   | EntriesSent
   /** A send to the peer failed, or its connection broke. */

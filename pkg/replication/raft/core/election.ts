@@ -6,6 +6,7 @@ import type { TimeoutNow, VoteRefusal, VoteRequest, VoteResponse } from "../mess
 import { holdsNoData } from "./bootstrap.js";
 import { stickinessTicks } from "./early-election.js";
 import { becomeLeader } from "./leadership.js";
+import { delayTasks, taskDelayMs } from "./lease.js";
 import { findVoter, includes, isVoter, type Member, memberIds } from "./membership.js";
 import {
   becomeFollower,
@@ -223,6 +224,7 @@ function sendVoteResponse(
     granted: refusal === null,
     refusal,
     disk: turn.s.disk,
+    ...(refusal === null && !request.preVote && { taskDelayMs: taskDelayMs(turn) }),
   });
 }
 
@@ -235,6 +237,9 @@ export function onVoteResponse(turn: Turn, from: NodeId, response: VoteResponse)
   if (response.disk !== "") s.voterDisks = new Map(s.voterDisks).set(from, response.disk);
   const campaignTerm = s.role === "precandidate" ? s.hard.term + 1 : s.hard.term;
   if (!rules.isCurrentTermResponse(response.forTerm, campaignTerm as Term)) return;
+  // The other voters may have decided the election before the previous leader's vote arrives.
+  if (from === s.lead?.handedOverBy && response.granted && !response.preVote)
+    delayTasks(turn, from, response);
   if (s.role !== (response.preVote ? "precandidate" : "candidate")) return;
   if (
     response.refusal === "removed" ||
@@ -246,8 +251,7 @@ export function onVoteResponse(turn: Turn, from: NodeId, response: VoteResponse)
     becomeFollower(turn, s.hard.term, null, reason);
     return;
   }
-  const { granted, refusal, disk } = response;
-  s.votes = new Map(s.votes).set(from, { granted, refusal, disk });
+  s.votes = new Map(s.votes).set(from, response);
   tally(turn);
 }
 

@@ -4,9 +4,10 @@ import { note, send } from "../../core/turn.js";
 import { diskPressureReason } from "../../driver/disk-conditions.js";
 import type { Entry } from "../../ports/index.js";
 import { firstOfTerm, termAt } from "../../progress/index.js";
-import type { Append, Heartbeat } from "../messages.js";
+import type { Append, Heartbeat, HeartbeatResponse } from "../messages.js";
 import { replacesBootstrap, unverifiedBootstrap } from "./bootstrap.js";
 import { setCommit } from "./commit.js";
+import { givePromise } from "./lease.js";
 import { decodeMembership } from "./membership.js";
 import { areValidEntries } from "./replication.js";
 import { recordLeaderContact } from "./roles.js";
@@ -151,13 +152,14 @@ function reject(turn: Turn, to: NodeId, prevIndex: LogIndex): void {
  */
 export function onHeartbeat(turn: Turn, from: NodeId, message: Heartbeat): void {
   const { s, rules } = turn;
+  let promise: HeartbeatResponse["promise"];
   if (rules.acceptsLeaderTerm(message.term, s.hard.term)) {
     if (s.role === "leader" && message.term === s.hard.term) {
       note(turn, "message_refused", `${from} claims to be leader of the term that this node leads`);
       return;
     }
     recordLeaderContact(turn, from, message.term, message.commit);
-    s.promiseMs = message.promiseMs ?? null;
+    promise = givePromise(turn, message);
     detectLostEntries(turn, message);
     if (!s.lost && s.installing === null) followCommit(turn, message.commit);
   }
@@ -170,6 +172,8 @@ export function onHeartbeat(turn: Turn, from: NodeId, message: Heartbeat): void 
     verified: s.verified,
     intact: !s.lost,
     disk: s.disk,
+    promise,
+    ...(s.phase === "stopping" && { stopping: true as const }),
     ...(diskPressureReason(s.space) === null ? {} : { diskFull: true as const }),
   });
 }

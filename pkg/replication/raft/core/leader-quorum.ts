@@ -35,21 +35,6 @@ export function hearsQuorum(turn: Turn): boolean {
   return quorumSilence(turn) < turn.options.ticks.electionTicks;
 }
 
-/** RA-15: true if the leader lease guarantees that no other leader can exist, `inTicks` from now. */
-export function holdsLease(turn: Turn, inTicks = 0): boolean {
-  const { s, options, rules } = turn;
-  if (s.lead === null) return false;
-  const { leaseFloor } = s.lead;
-  return rules.leaseHolds({
-    now: s.now + inTicks,
-    requestedAt: reachedByQuorum(turn, s.now, ({ requestedAt }) =>
-      requestedAt >= leaseFloor ? requestedAt : Number.NEGATIVE_INFINITY,
-    ),
-    leaseTicks: options.ticks.leaseTicks,
-    forfeited: s.lead.leaseForfeited,
-  });
-}
-
 /** True if the peer responded within one election timeout. */
 export function isActive(state: RaftState, peer: Peer, electionTicks: number): boolean {
   return !peer.lost && peer.disk !== null && state.now - peer.lastContactAt < electionTicks;

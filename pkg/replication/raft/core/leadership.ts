@@ -4,7 +4,7 @@ import { inSeconds, leadershipOf, note, send, setLead, setPeer } from "../../cor
 import { onAcknowledged, onHeartbeatAcknowledged, termAt } from "../../progress/index.js";
 import type { HeartbeatResponse } from "../messages.js";
 import { advanceCommit } from "./commit.js";
-import { requestedPromiseMs } from "./early-election.js";
+import { delayTasks, grantAfter, requestedPromiseMs } from "./lease.js";
 import type { Membership } from "./membership.js";
 import { recordPeerContact, syncPeers } from "./peers.js";
 import { replicateTo } from "./replication.js";
@@ -23,6 +23,7 @@ export function becomeLeader(turn: Turn): void {
   const bootstrapping = isBootstrapLog(s);
   const votes = s.votes;
   const reason = electionReason(turn, bootstrapping);
+  const handedOverBy = s.handedOver ? s.lastLeader : null;
   s.role = "leader";
   s.leader = options.id;
   s.handedOver = false;
@@ -34,6 +35,8 @@ export function becomeLeader(turn: Turn): void {
     heartbeatElapsed: 0,
     sentCommit: 0 as LogIndex,
     leaseFloor: s.now,
+    stalledTaskDeadline: s.now,
+    handedOverBy,
     leaseForfeited: false,
     queuedReads: [],
     readRound: null,
@@ -41,6 +44,11 @@ export function becomeLeader(turn: Turn): void {
     changeTicket: null,
     leaving: [],
   };
+  const hasHandoverVote = handedOverBy !== null && votes.get(handedOverBy)?.granted;
+  for (const [id, vote] of votes) {
+    if (!vote.granted) continue;
+    if (hasHandoverVote ? id === handedOverBy : id !== options.id) delayTasks(turn, id, vote);
+  }
   note(turn, "became_leader", reason);
   if (bootstrapping) {
     const membership = withDisks(
@@ -98,7 +106,7 @@ function sendHeartbeat(turn: Turn, to: NodeId): void {
     round: s.round,
     at: s.now,
     disk: peer.disk,
-    promiseMs: requestedPromiseMs(turn),
+    promiseMs: requestedPromiseMs(turn, peer),
   });
 }
 
@@ -134,7 +142,8 @@ export function onHeartbeatResponse(turn: Turn, from: NodeId, response: Heartbea
     lost: !response.intact || (peer.lost && progress.match > s.log.base.index),
     full: response.diskFull === true,
     round: Math.max(peer.round, response.round),
-    requestedAt: Math.max(peer.requestedAt, response.at),
+    grant: grantAfter(turn, peer, response),
+    stopping: response.stopping === true,
     progress,
   });
   if (progress.match > peer.progress.match) advanceCommit(turn);

@@ -2,8 +2,15 @@ import type { LogIndex, NodeId } from "../../../base/index.js";
 import { leadershipOf, note, setLead, setPeer } from "../../core/turn.js";
 import { createProgress } from "../../progress/index.js";
 import { memberIds } from "./membership.js";
-import type { Peer } from "./state.js";
+import type { Grant, Peer } from "./state.js";
 import { membershipOf, type Turn } from "./turn.js";
+
+const NO_GRANT: Grant = {
+  requestedAt: Number.NEGATIVE_INFINITY,
+  roundTripTicks: 0,
+  readTicks: 0,
+  taskTicks: 0,
+};
 
 /** Updates the leader's peer map to match the newest configuration. */
 export function syncPeers(turn: Turn): void {
@@ -17,7 +24,8 @@ export function syncPeers(turn: Turn): void {
       disk: null,
       lastContactAt: s.now,
       round: 0,
-      requestedAt: Number.NEGATIVE_INFINITY,
+      grant: NO_GRANT,
+      stopping: false,
       lost: false,
       full: false,
       cutOff: false,

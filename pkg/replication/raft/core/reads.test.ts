@@ -44,6 +44,27 @@ describe("raft core: reads", () => {
     expect(cluster.takeResponses("n1")).toMatchObject([{ kind: "read_ready" }]);
   });
 
+  it("RA-15 followers that confirm no promise grant no read lease, but tasks keep running", () => {
+    const cluster = withLeader();
+    for (let tick = 0; tick < 40; tick += 1) cluster.tick(["n1"]);
+    const { hard, now, round, log, lead } = cluster.node("n1").state;
+    const positions = { matchIndex: log.last, verified: log.last, intact: true };
+    const response = {
+      kind: "heartbeat_response",
+      term: hard.term,
+      at: now,
+      round,
+      ...positions,
+    } as const;
+    for (const [id, { disk }] of lead!.peers)
+      cluster.message(id, "n1", { ...response, disk: disk! });
+    expect(read(cluster, "n1", "LEADER")).toEqual([]);
+    const { core, state } = cluster.node("n1");
+    expect(core.view(state).taskLeaseTicks).toBeGreaterThan(0);
+    cluster.deliver();
+    expect(cluster.takeResponses("n1")).toMatchObject([{ kind: "read_ready" }]);
+  });
+
   it("RA-15 a leadership transfer revokes the lease for the rest of the term", () => {
     const cluster = withLeader();
     cluster.input("n1", { kind: "transfer", ticket: 1, target: null });

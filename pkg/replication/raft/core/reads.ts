@@ -3,8 +3,9 @@ import { leadershipOf, refuse, send, setLead } from "../../core/turn.js";
 import type { ReadIndex, ReadIndexResponse } from "../messages.js";
 import type { RaftInput } from "./effects.js";
 import { followCommit } from "./follower.js";
-import { holdsLease, reachedByQuorum } from "./leader-quorum.js";
+import { reachedByQuorum } from "./leader-quorum.js";
 import { broadcastHeartbeat } from "./leadership.js";
+import { holdsLease } from "./lease.js";
 import type { Reader } from "./state.js";
 import type { Turn } from "./turn.js";
 

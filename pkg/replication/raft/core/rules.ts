@@ -99,10 +99,13 @@ export interface Rules {
    */
   leaseHolds(lease: {
     readonly now: number;
-    readonly requestedAt: number;
-    readonly leaseTicks: number;
+    readonly deadline: number;
     readonly forfeited: boolean;
   }): boolean;
+  /** RA-15: the lease lasts as long as the follower confirms, whatever the leader's setting. */
+  leaseTicks(confirmedTicks: number, configuredTicks: number): number;
+  /** RA-50: a leader's tasks wait until those of earlier leaders are aborted. */
+  mayRunTasks(now: number, tasksFreeAt: number): boolean;
   /**
    * RA-15: called after an event loop stall. Returns the tick from which newly sent heartbeats may
    * grant a leader lease; heartbeats sent before the stall must not grant one.
@@ -149,8 +152,9 @@ export const RULES: Rules = {
   keepsConfig: (configIndex, cutFrom) => configIndex < cutFrom,
   mayRead: (commit, readyIndex) => commit >= readyIndex,
   confirms: (acknowledgedRound, readRound) => acknowledgedRound >= readRound,
-  leaseHolds: ({ now, requestedAt, leaseTicks, forfeited }) =>
-    !forfeited && now - requestedAt < leaseTicks,
+  leaseHolds: ({ now, deadline, forfeited }) => !forfeited && now < deadline,
+  leaseTicks: (confirmedTicks) => confirmedTicks,
+  mayRunTasks: (now, tasksFreeAt) => now >= tasksFreeAt,
   leaseFloor: (now) => now,
   hasReached: (applied, index) => applied >= index,
   mayApply: (commit, durable) => Math.min(commit, durable),

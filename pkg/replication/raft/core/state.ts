@@ -10,6 +10,16 @@ export interface Vote {
   readonly granted: boolean;
   readonly refusal: VoteRefusal | null;
   readonly disk: string;
+  readonly taskDelayMs?: number;
+}
+
+/** The lease that a peer's newest heartbeat response grants. */
+export interface Grant {
+  /** The leader's tick when that heartbeat was sent. The durations count from it. */
+  readonly requestedAt: number;
+  readonly roundTripTicks: number;
+  readonly readTicks: number;
+  readonly taskTicks: number;
 }
 
 /** The leader's state for one other member. */
@@ -22,12 +32,11 @@ export interface Peer {
   readonly disk: string | null;
   /** Tick of the peer's last response. */
   readonly lastContactAt: number;
-  /**
-   * The newest heartbeat round that the peer acknowledged, and the leader's tick when that round
-   * was sent.
-   */
+  /** The newest heartbeat round that the peer acknowledged. */
   readonly round: number;
-  readonly requestedAt: number;
+  readonly grant: Grant;
+  /** True if the peer has begun a clean shutdown. */
+  readonly stopping: boolean;
   /** True if the peer lost entries that it had acknowledged. It is then excluded from quorums. */
   readonly lost: boolean;
   /** True if the peer's disk is too full for writes. */
@@ -72,6 +81,10 @@ export interface Leadership {
    * sent before this tick do not count towards the read lease.
    */
   readonly leaseFloor: number;
+  /** The deadline of leader tasks that was confirmed before the last stall, less the missed ticks. */
+  readonly stalledTaskDeadline: number;
+  /** The leader of the preceding term, if it transferred leadership to this node. */
+  readonly handedOverBy: NodeId | null;
   /**
    * True once this leader has sent TimeoutNow to transfer leadership. The target may then be
    * elected at any moment, so lease reads are disabled for the rest of the term.
@@ -127,8 +140,10 @@ export interface RaftState extends LogState<RaftMessage> {
   readonly electionElapsed: number;
   readonly electionTimeout: number;
   readonly sinceLeader: number;
-  /** The promise that the last heartbeat requested; null if that is unknown. */
-  readonly promiseMs: number | null;
+  /** This node has promised to refuse votes until this tick, even if the leader seems to be dead. */
+  readonly promisedUntil: number;
+  /** The tick by which the tasks of all other leaders known to this node are aborted. */
+  readonly tasksFreeAt: number;
   /**
    * Set if the leader of `term` has refused a connection and has not been heard since. `hasYielded`
    * means that this node supports another candidate.
@@ -187,7 +202,8 @@ export const INITIAL_RAFT_STATE: RaftState = {
   electionElapsed: 0,
   electionTimeout: 0,
   sinceLeader: 0,
-  promiseMs: null,
+  promisedUntil: 0,
+  tasksFreeAt: 0,
   suspicion: null,
   lastLeader: null,
   lastLeaderAt: 0,
@@ -241,7 +257,8 @@ export function copyState(s: RaftState): RaftState {
     electionElapsed: s.electionElapsed,
     electionTimeout: s.electionTimeout,
     sinceLeader: s.sinceLeader,
-    promiseMs: s.promiseMs,
+    promisedUntil: s.promisedUntil,
+    tasksFreeAt: s.tasksFreeAt,
     suspicion: s.suspicion,
     lastLeader: s.lastLeader,
     lastLeaderAt: s.lastLeaderAt,

@@ -131,7 +131,7 @@ function handle(turn: Turn, input: RaftInput): void {
       onTick(turn);
       break;
     case "stalled":
-      onStalled(turn);
+      onStalled(turn, input.missedTicks);
       break;
     case "message":
       if (turn.s.phase !== "starting") onMessage(turn, input.from, input.body);

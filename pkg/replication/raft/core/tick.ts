@@ -4,10 +4,11 @@ import { isEarlyElectionDue } from "./early-election.js";
 import { campaignEarly, onElectionTimeout } from "./election.js";
 import { hearsQuorum } from "./leader-quorum.js";
 import { broadcastHeartbeat } from "./leadership.js";
+import { chargeStall } from "./lease.js";
 import { reconcileMembership } from "./membership-changes.js";
 import { expireForwarded, repeatForwarded } from "./reads.js";
 import { becomeFollower, ELECTION_BACKOFF_MAX } from "./roles.js";
-import { expireTransfer, transferIfDiskFull } from "./transfer.js";
+import { expireTransfer, transferAtShutdown, transferIfDiskFull } from "./transfer.js";
 import type { Turn } from "./turn.js";
 
 export function onTick(turn: Turn): void {
@@ -43,6 +44,7 @@ function leaderTick(turn: Turn): void {
   // the commit up to one heartbeat interval late.
   if (due || s.hard.commit > lead.sentCommit) broadcastHeartbeat(turn);
   expireTransfer(turn);
+  if (s.phase === "stopping") transferAtShutdown(turn);
   transferIfDiskFull(turn);
   reconcileMembership(turn);
 }
@@ -77,10 +79,10 @@ function followerTick(turn: Turn): void {
  * RA-15, RA-49: handles an event loop stall. A leader gives up its read lease and renews it at once.
  * A follower's election timer keeps its count, or repeated stalls would prevent every election.
  */
-export function onStalled(turn: Turn): void {
-  const { s, rules } = turn;
+export function onStalled(turn: Turn, missedTicks: number = Number.POSITIVE_INFINITY): void {
+  const { s } = turn;
   s.now += 1;
   if (s.lead === null) return;
-  setLead(turn, { leaseFloor: rules.leaseFloor(s.now, s.lead.leaseFloor) });
+  chargeStall(turn, missedTicks);
   broadcastHeartbeat(turn);
 }

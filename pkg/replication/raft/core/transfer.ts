@@ -44,24 +44,29 @@ export function onStepDown(turn: Turn, { ticket }: Of<"step_down">): void {
   onTransfer(turn, { kind: "transfer", ticket, target: null });
 }
 
-/** Transfers leadership at shutdown, if there is an eligible successor. */
+/** RA-27: transfers leadership at shutdown, and chooses again if the target goes away meanwhile. */
 export function transferAtShutdown(turn: Turn): void {
-  if (turn.s.lead === null || turn.s.lead.transfer !== null) return;
+  const { lead } = turn.s;
+  if (lead === null) return;
+  const { transfer, peers } = lead;
+  const isRunning = (id: NodeId) => isEligibleSuccessor(turn, id) && !peers.get(id)?.cutOff;
+  if (transfer !== null && (transfer.ticket !== null || isRunning(transfer.target))) return;
   const target = bestSuccessor(turn);
-  if (target !== undefined) startTransfer(turn, target, null);
+  if (target !== undefined && isRunning(target)) startTransfer(turn, target, null);
 }
 
 function isEligibleSuccessor(turn: Turn, id: NodeId): boolean {
   const { s, options, rules } = turn;
   const peer = leadershipOf(turn).peers.get(id);
-  if (peer === undefined || !isActive(s, peer, options.ticks.electionTicks)) return false;
+  if (peer === undefined || peer.stopping || !isActive(s, peer, options.ticks.electionTicks))
+    return false;
   const member = membershipOf(s).voters.find((candidate) => candidate.id === id);
   return member !== undefined && rules.matchesDisk(member, peer.disk, false);
 }
 
 /**
- * Returns the active voter best suited to become leader, if any. Prefers a voter with free disk
- * space, then the highest match index.
+ * Returns the active voter best suited to become leader, if any. Prefers a connected voter, then
+ * free disk space, then the highest match index.
  */
 function bestSuccessor(turn: Turn): NodeId | undefined {
   let best: readonly [NodeId, Peer] | undefined;
@@ -76,6 +81,7 @@ function bestSuccessor(turn: Turn): NodeId | undefined {
 }
 
 function isBetter(candidate: Peer, other: Peer): boolean {
+  if (candidate.cutOff !== other.cutOff) return other.cutOff;
   return candidate.full === other.full
     ? candidate.progress.match > other.progress.match
     : !candidate.full;

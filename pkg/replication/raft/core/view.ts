@@ -2,7 +2,8 @@ import type { LogIndex, NodeId, Term } from "../../../base/index.js";
 import { beginTurn } from "../../core/turn.js";
 import { diskPressureReason } from "../../driver/disk-conditions.js";
 import type { CoreView } from "../../driver/effects.js";
-import { hearsQuorum, holdsLease, quorumSilence } from "./leader-quorum.js";
+import { hearsQuorum, quorumSilence } from "./leader-quorum.js";
+import { holdsLease, taskLeaseTicks } from "./lease.js";
 import { findVoter, isJoint, type Member, type Membership } from "./membership.js";
 import type { RaftState } from "./state.js";
 import {
@@ -51,6 +52,8 @@ export interface RaftView extends CoreView {
    * reads at consistency level `LEADER` without a heartbeat round to confirm its leadership.
    */
   hasLease(inTicks?: number): boolean;
+  /** The ticks for which leader tasks may still run; 0 if they may not run now. */
+  readonly taskLeaseTicks: number;
   readonly hearsQuorum: boolean;
   /** Timer ticks since the leader last heard from a quorum; 0 on a node that is not the leader. */
   readonly silentTicks: number;
@@ -143,6 +146,9 @@ class StateView implements RaftView {
   }
   hasLease(inTicks = 0) {
     return holdsLease(this.#turn(), inTicks);
+  }
+  get taskLeaseTicks() {
+    return this.isLeader ? taskLeaseTicks(this.#turn()) : 0;
   }
   get hearsQuorum() {
     return this.#s.lead !== null && hearsQuorum(this.#turn());

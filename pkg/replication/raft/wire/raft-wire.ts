@@ -65,8 +65,16 @@ export function toPeerMessage(body: RaftMessage, sender: WireSender): PeerMessag
     case "append_response":
       return appendResponse(body, sender);
     case "heartbeat_response": {
-      const { round, at, matchIndex, verified, disk, intact } = body;
-      const x = { round, at, verified, disk, ...(body.diskFull === true ? { full: true } : {}) };
+      const { round, at, matchIndex, verified, disk, intact, promise } = body;
+      const x = {
+        round,
+        at,
+        verified,
+        disk,
+        ...(body.diskFull === true ? { full: true } : {}),
+        ...(body.stopping && { stopping: true }),
+        ...(promise && { promise_ms: promise.ms, election_ms: promise.electionMs }),
+      };
       return response({
         term,
         success: intact,
@@ -112,6 +120,7 @@ function voteResponse(body: VoteResponse, sender: WireSender): PeerMessage {
         for: body.forTerm,
         refusal: body.refusal && VOTE_REFUSALS[body.refusal],
         disk: body.disk,
+        ...(body.taskDelayMs !== undefined && { task_delay_ms: body.taskDelayMs }),
       },
     },
   };
@@ -265,6 +274,7 @@ function toVoteResponse(from: NodeId, payload: PeerPayload, preVote: boolean): V
     granted,
     refusal,
     disk: diskId(x),
+    ...(x?.value("task_delay_ms") !== undefined && { taskDelayMs: x.count("task_delay_ms") }),
   };
 }
 
@@ -308,6 +318,10 @@ function toResponse(from: NodeId, payload: PeerPayload): AppendResponse | Heartb
       intact: success,
       disk,
       ...(x.value("full") !== undefined && x.flag("full") ? { diskFull: true as const } : {}),
+      ...(x.value("stopping") !== undefined && x.flag("stopping") && { stopping: true as const }),
+      ...(x.value("promise_ms") !== undefined && {
+        promise: { ms: x.count("promise_ms"), electionMs: x.count("election_ms") },
+      }),
     };
   }
   const kind = "append_response";
