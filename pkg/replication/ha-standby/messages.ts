@@ -89,6 +89,8 @@ export interface HaHeartbeatResponse {
   readonly diskFull?: true;
   /** A sync of the standby's log is overdue, so writes should not wait for it. */
   readonly syncOverdue?: true;
+  /** The sender is shutting down. Releases up to 0.5.0 ignore this, and wait for a timeout. */
+  readonly stopping?: true;
 }
 
 /**

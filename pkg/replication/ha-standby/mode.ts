@@ -11,6 +11,7 @@ import { type Entry, MessageType, type PeerConnection, type PeerMessage } from "
 import { type Done, PRIMARY_ACTIONS, toAdminResult, toCoreRequest } from "./admin-commands.js";
 import { AppliedWaits } from "./applied-waits.js";
 import type { HaInput } from "./core/effects.js";
+import { isLeavingInSyncSet } from "./core/standby/wal-receiver.js";
 import type { HaState } from "./core/state.js";
 import { haHealth, primaryOf, replicaPosition } from "./health.js";
 import { LeaseKeeper } from "./lease-keeper.js";
@@ -278,10 +279,13 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
     return [...super.logHolds(), { holder: "salvage", after, entriesMax: RETAINED_ENTRIES_MAX }];
   }
 
-  /** On shutdown, resolves when the primary's switchover has completed or timed out. */
+  /** On shutdown, waits for the primary's switchover, or for the standby to leave the in-sync set. */
   override async leaving(): Promise<void> {
     this.router.close();
-    await this.waitForSuccessor(() => (this.host.state().lead?.switchover ?? null) !== null);
+    await this.waitForSuccessor(() => {
+      const state = this.host.state();
+      return state.lead === null ? isLeavingInSyncSet(state) : state.lead.switchover !== null;
+    });
   }
 
   protected override async closeComponents(): Promise<void> {

@@ -24,6 +24,8 @@ export interface CallOptions {
   readonly timeoutMs: number;
   /** Restart the timeout whenever the peer receives more of this request or of an earlier one. */
   readonly extendsOnProgress?: boolean | undefined;
+  /** If the connection is down, dial at once instead of failing. The caller paces its retries. */
+  readonly skipsBackoff?: boolean | undefined;
   /**
    * The call's priority. `bulk` messages are sent in chunks, so that other traffic can overtake
    * them. Heartbeats and votes are `urgent`.

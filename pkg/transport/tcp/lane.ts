@@ -238,6 +238,14 @@ export class Lane {
   }
 
   call(message: PeerMessage, options: CallOptions): Promise<PeerMessage> {
+    if (
+      options.skipsBackoff &&
+      this.#state === "waiting" &&
+      this.#lastError.code === "DISCONNECTED"
+    ) {
+      this.#retry?.();
+      this.#redial();
+    }
     if (this.#state === "closed" || this.#state === "waiting")
       return Promise.reject(unsent(this.#lastError));
     if (options.signal?.aborted) return Promise.reject(aborted(options.signal));

@@ -27,12 +27,12 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: "a lease never expires (FC-086)",
-    seed: 10,
+    seed: 24,
     rules: { isUnexpired: ({ requestedAt }) => requestedAt > 0 },
   },
   {
     name: "a lease is trusted for twice its TTL",
-    seed: 118,
+    seed: 109,
     steps: 7000,
     rules: {
       isUnexpired: (request) => RULES.isUnexpired({ ...request, ttlTicks: 2 * request.ttlTicks }),
@@ -45,12 +45,12 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: "a primary without its arbiter continues without promises (FC-087)",
-    seed: 11,
+    seed: 17,
     rules: { hasAllPromises: always },
   },
   {
     name: "write authority is not checked before the response (FC-101)",
-    seed: 286,
+    seed: 6,
     rules: { mayAcknowledge: always },
   },
   {
@@ -98,22 +98,22 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: "committed entries are truncated (FC-092)",
-    seed: 3,
+    seed: 29,
     rules: { needsSnapshot: (common) => common === null },
   },
   {
     name: "a standby that was not reported in sync is promoted (FC-095)",
-    seed: 150,
+    seed: 1,
     rules: { isReady: always },
   },
   {
     name: "the standby that is behind is promoted (FC-090)",
-    seed: 10,
+    seed: 11,
     rules: { hasNewestLog: always },
   },
   {
     name: "a standby that may have a newer log is not consulted",
-    seed: 91,
+    seed: 34,
     rules: { haveAllResponded: always },
   },
   {
@@ -123,7 +123,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: "a standby's commit index passes its durable index",
-    seed: 31,
+    seed: 1,
     rules: { commitBound: (reported, verified) => Math.min(reported, verified) },
   },
   { name: "a wiped standby keeps its old progress", seed: 1, rules: { isSameDisk: always } },

@@ -107,10 +107,10 @@ export class WitnessArbiter implements Arbiter {
     if (this.#closing !== undefined) throw new ArbiterError("CLOSED", "the arbiter is closed");
     const timeoutMs = this.#deps.timeoutMs + heldOpenMs;
     const priority = request.kind === "wait" ? "normal" : "urgent";
+    // HA-4: the reconnection backoff can outlast the lease.
+    const options = { timeoutMs, priority, signal, skipsBackoff: true } as const;
     try {
-      return toResponse(
-        await this.#connection.call(requestMessage(request), { timeoutMs, priority, signal }),
-      );
+      return toResponse(await this.#connection.call(requestMessage(request), options));
     } catch (cause) {
       throw this.#failure(cause);
     }

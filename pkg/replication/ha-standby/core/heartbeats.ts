@@ -57,12 +57,15 @@ export function onHeartbeatResponse(turn: Turn, from: NodeId, response: HaHeartb
   const peer = leadershipOf(turn).peers.get(from) as StandbyProgress;
   setPeer(turn, from, {
     applied: response.applied,
+    stopping: response.stopping === true,
     full: response.diskFull === true,
     overdueSince: response.syncOverdue === true ? (peer.overdueSince ?? s.now) : null,
     promisedAt: response.leasePromise ? Math.max(peer.promisedAt, response.at) : peer.promisedAt,
   });
   recordPositions(turn, from, response);
   const now = leadershipOf(turn).peers.get(from) as StandbyProgress;
+  // A standby that returns from a clean stop needs the epoch table before it can rejoin.
+  if (peer.stopping && response.stopping !== true) sendHeartbeat(turn, from);
   if (!now.aligned) return;
   const round = { at: response.at, verified: response.received };
   const { heartbeatTicks } = turn.options.ticks;

@@ -145,6 +145,8 @@ export interface Rules {
    * may be running on an older disk image.
    */
   mustCompareLogs(hasRestarted: boolean): boolean;
+  /** HA-48: a standby that has announced its stop counts as lost without a timeout. */
+  isLostAtOnce(isStopping: boolean): boolean;
   /** HA-42: whether a node still has the epoch and the entries that it is known to have stored. */
   isIntact(stored: StoredExtent, required: StoredExtent): boolean;
 }
@@ -191,5 +193,6 @@ export const RULES: Rules = {
   commitBound: (reported, verified, durable) => least([reported, verified, durable]),
   isSameDisk: (known, disk) => known === disk,
   mustCompareLogs: (hasRestarted) => hasRestarted,
+  isLostAtOnce: (isStopping) => isStopping,
   isIntact: (stored, required) => stored.epoch >= required.epoch && stored.index >= required.index,
 };

@@ -14,5 +14,6 @@ export function newStandbyProgress(now: number, disk: string | null): StandbyPro
     evenAt: now,
     full: false,
     overdueSince: null,
+    stopping: false,
   };
 }

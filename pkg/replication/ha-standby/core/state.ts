@@ -37,6 +37,8 @@ export interface StandbyProgress {
   readonly full: boolean;
   /** Tick since which the standby reports an overdue sync; null if it reports none. */
   readonly overdueSince: number | null;
+  /** The standby has announced a clean shutdown. */
+  readonly stopping: boolean;
 }
 
 export interface PendingInSyncUpdate {
@@ -100,6 +102,10 @@ export interface PrimaryState {
   /** Tick of the last contact with the previous primary; null if unknown. */
   readonly pausedSince: number | null;
   readonly hadAuthority: boolean;
+  /** The end of the authority that this primary had before its last stall, less the missed ticks. */
+  readonly stalledDeadline: number;
+  /** Until this tick, a node that was alive at the promotion is expected to join the in-sync set. */
+  readonly joinDeadline: number;
   /** Tick since which no standby has been in sync. */
   readonly aloneSince: number;
 }
@@ -204,6 +210,10 @@ export interface HaState extends LogState<HaMessage> {
    * lengthens its failover timeout, to damp flapping.
    */
   readonly backoffCount: number;
+  /** The tick at which `backoffCount` is reset. */
+  readonly dampedUntil: number;
+  /** A stopping standby waits until this tick to be removed from the in-sync set. */
+  readonly leaveDeadline: number;
   /**
    * A copy of the arbiter's lease record (epoch, holder and in-sync set), used to decide whether
    * this node may be promoted. The copy is taken before the node acquires the lease, because
@@ -247,6 +257,8 @@ export const INITIAL_HA_STATE: HaState = {
   claimAfter: 0,
   failedClaims: 0,
   backoffCount: 0,
+  dampedUntil: 0,
+  leaveDeadline: 0,
   basis: null,
   fenced: false,
   floor: 0,
@@ -293,6 +305,8 @@ export function copyState(s: HaState): HaState {
     claimAfter: s.claimAfter,
     failedClaims: s.failedClaims,
     backoffCount: s.backoffCount,
+    dampedUntil: s.dampedUntil,
+    leaveDeadline: s.leaveDeadline,
     basis: s.basis,
     fenced: s.fenced,
     floor: s.floor,

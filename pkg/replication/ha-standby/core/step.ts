@@ -125,7 +125,7 @@ const HANDLERS: {
   disk: onDisk,
   stop: onStop,
   tick: onTick,
-  stalled: onStalled,
+  stalled: (turn, { missedTicks }) => onStalled(turn, missedTicks),
   message: (turn, { from, body }) => {
     if (turn.s.phase !== "starting") onMessage(turn, from, body);
   },

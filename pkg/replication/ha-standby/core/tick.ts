@@ -5,7 +5,7 @@ import {
   switchOverIfDiskFull,
   switchOverIfSyncOverdue,
 } from "./failover/admin-commands.js";
-import { isRenewingAfterStall, noteAuthority } from "./failover/authority.js";
+import { authorityDeadline, isRenewingAfterStall, noteAuthority } from "./failover/authority.js";
 import { updateInSyncSet } from "./failover/in-sync.js";
 import { maintainLease, renewLease } from "./failover/lease.js";
 import {
@@ -23,6 +23,7 @@ export function onTick(turn: Turn): void {
   const { s } = turn;
   s.now += 1;
   if (s.phase === "starting") return;
+  if (s.now > s.dampedUntil) s.backoffCount = 0;
   if (s.lead !== null) primaryTick(turn);
   else standbyTick(turn);
 }
@@ -45,9 +46,6 @@ function primaryTick(turn: Turn): void {
   switchOverIfSyncOverdue(turn);
   advanceSwitchover(turn);
   updateInSyncSet(turn);
-  if (s.lead !== null && s.backoffCount > 0 && s.now - s.lead.since > options.ticks.dampingTicks) {
-    s.backoffCount = 0;
-  }
 }
 
 /**
@@ -99,12 +97,17 @@ function staggerTicks(turn: Turn): number {
 
 /**
  * HA-4: handles an event loop stall. A primary may acknowledge writes only while it holds a lease,
- * or its standbys' time-limited promises not to seek promotion. The stall's length is unknown, so
+ * or its standbys' time-limited promises not to seek promotion. After a stall,
  * both count as expired. The primary renews them at once, so writes pause for one round trip only.
+ * Its leader tasks continue, unless the stall has used up the rest of the lease.
  */
-export function onStalled(turn: Turn): void {
+export function onStalled(turn: Turn, missedTicks: number = Number.POSITIVE_INFINITY): void {
   const { s, options } = turn;
   s.now += 1;
+  if (s.lead !== null) {
+    const deadline = Math.max(s.lead.stalledDeadline, authorityDeadline(turn));
+    setLead(turn, { stalledDeadline: deadline + 1 - missedTicks });
+  }
   s.floor = s.now;
   if (s.lead === null) return;
   noteAuthority(turn);

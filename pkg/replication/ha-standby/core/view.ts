@@ -74,7 +74,7 @@ export function viewOf(deps: CoreDeps, s: HaState): HaView {
     reason: failed
       ? "committed entries are missing: a snapshot from a primary is needed"
       : (readOnlyReason ?? (followed(deps, s) === null ? s.blocked : null)),
-    isLeader: serves && authority,
+    isLeader: serves && (authority || s.now < (s.lead?.stalledDeadline ?? 0)),
     term: s.hard.term,
     epoch: s.hard.term,
     commitIndex: s.hard.commit,

@@ -10,6 +10,7 @@ import { hasAuthority, isRenewingAfterStall } from "./failover/authority.js";
 import { abortPromotion } from "./failover/roles.js";
 import { noStandbyRefusal } from "./no-standby.js";
 import { replicateAll } from "./replication.js";
+import { announceStop } from "./standby/wal-receiver.js";
 import type { StandbyProgress } from "./state.js";
 import type { Turn } from "./turn.js";
 
@@ -44,8 +45,8 @@ function refuseUnattainable(turn: Turn, proposals: readonly Proposal[]): readonl
   if (needingStandby.length === 0) return proposals;
   const { s, options } = turn;
   const peers = [...(s.lead?.peers.values() ?? [])];
-  const isInContact = ({ aligned, lastContactAt }: StandbyProgress) =>
-    aligned && s.now - lastContactAt < options.ticks.contactTicks;
+  const isInContact = ({ aligned, stopping, lastContactAt }: StandbyProgress) =>
+    aligned && !stopping && s.now - lastContactAt < options.ticks.contactTicks;
   if (peers.some(isInContact)) return proposals;
   const tickets = needingStandby.map(({ ticket }) => ticket);
   refuse(turn, tickets, "NO_STANDBY", "no standby is in contact to acknowledge the write");
@@ -74,7 +75,11 @@ export function refusalOf(turn: Turn): Refusal | undefined {
       ? { code: "NO_LEADER", reason: "the lease expired and could not be renewed" }
       : { code: "NO_STANDBY", reason: "a standby does not answer, and could become primary" };
   }
-  return noStandbyRefusal(turn) ?? diskFullRefusal(turn);
+  const noStandby = noStandbyRefusal(turn);
+  // HA-8: writes wait on `NO_LEADER`, whereas `NO_STANDBY` fails them.
+  if (noStandby !== undefined && s.now < s.lead.joinDeadline && s.lead.inSync.length === 0)
+    return { code: "NO_LEADER", reason: "no standby is in sync with the new primary yet" };
+  return noStandby ?? diskFullRefusal(turn);
 }
 
 function notPrimaryRefusal(turn: Turn): Refusal {
@@ -118,12 +123,13 @@ export function onRead(turn: Turn, input: Of<"read">): void {
   }
 }
 
-/** Begins shutdown: a primary switches over, and a candidate abandons its promotion attempt. */
+/** Begins shutdown: a primary switches over, a standby says so, and a candidate gives up. */
 export function onStop(turn: Turn): void {
   if (turn.s.phase === "stopping") return;
   turn.s.phase = "stopping";
   note(turn, "stopping", "shutdown requested");
   abortPromotion(turn, "the node is stopping");
+  announceStop(turn);
   startAutomaticSwitchover(turn);
 }
 

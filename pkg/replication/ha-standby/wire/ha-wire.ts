@@ -136,7 +136,19 @@ function heartbeatResponse(body: HaHeartbeatResponse, sender: HaSender): PeerPay
     Role: sender.role,
     WALPosition: durable,
     Lag: Math.max(0, sender.primaryLastIndex - durable),
-    x: { epoch, at, round, disk, aligned, received, applied, promise, ...full, ...overdue },
+    x: {
+      epoch,
+      at,
+      round,
+      disk,
+      aligned,
+      received,
+      applied,
+      promise,
+      ...full,
+      ...overdue,
+      ...(body.stopping && { stopping: true }),
+    },
   };
 }
 
@@ -278,6 +290,7 @@ function toHeartbeatResponse(payload: PeerPayload, authenticated: NodeId | null)
     leasePromise: x.flag("promise"),
     ...(x.value("full") !== undefined && x.flag("full") ? { diskFull: true as const } : {}),
     ...(x.value("overdue") !== undefined && x.flag("overdue") && { syncOverdue: true as const }),
+    ...(x.value("stopping") !== undefined && x.flag("stopping") && { stopping: true as const }),
   };
 }
 

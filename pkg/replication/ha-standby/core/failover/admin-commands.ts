@@ -4,6 +4,7 @@ import { diskPressureReason } from "../../../driver/disk-conditions.js";
 import { lastPosition } from "../../../progress/index.js";
 import type { Promote } from "../../messages.js";
 import type { HaInput } from "../effects.js";
+import { sendHeartbeat } from "../heartbeats.js";
 import { noStandbyRefusal } from "../no-standby.js";
 import type { Turn } from "../turn.js";
 import {
@@ -14,6 +15,7 @@ import {
   possiblyInSync,
 } from "./authority.js";
 import { isReplicating } from "./in-sync.js";
+import { renewLease } from "./lease.js";
 import { AUTOMATIC, startPromotion } from "./promotion.js";
 import { ARBITER_UNREACHABLE, isAutomatic, isReady } from "./promotion-reason.js";
 import { releaseLease, stepDown } from "./roles.js";
@@ -162,18 +164,37 @@ function blockingStandbys(turn: Turn): readonly NodeId[] {
 }
 
 function bestStandby(turn: Turn): NodeId | null {
-  const ids = definitelyInSync(turn).filter((id) => turn.s.lead?.peers.get(id)?.aligned === true);
+  const ids = definitelyInSync(turn).filter((id) => {
+    const peer = turn.s.lead?.peers.get(id);
+    return peer?.aligned === true && !peer.stopping;
+  });
   const match = (id: NodeId) => turn.s.lead?.peers.get(id)?.progress.match ?? 0;
   const isFull = (id: NodeId) => Number(turn.s.lead?.peers.get(id)?.full === true);
   return ids.sort((a, b) => isFull(a) - isFull(b) || match(b) - match(a))[0] ?? null;
+}
+
+/**
+ * HA-25: a standby that has only just restarted. It can take over once it has joined the in-sync
+ * set, so a stopping primary waits for that.
+ */
+function joiningStandby(turn: Turn): NodeId | null {
+  const { s, options } = turn;
+  if (s.phase !== "stopping") return null;
+  for (const [id, { disk, stopping, overdueSince, lastContactAt }] of leadershipOf(turn).peers) {
+    const isResponding = disk !== null && s.now - lastContactAt < 2 * options.ticks.heartbeatTicks;
+    if (isResponding && !stopping && overdueSince === null) return id;
+  }
+  return null;
 }
 
 /** Starts a switchover that no admin command waits for, on shutdown or a disk problem. */
 export function startAutomaticSwitchover(turn: Turn): void {
   const { s, options } = turn;
   if (s.lead === null || s.lead.switchover !== null) return;
-  const target = bestStandby(turn);
+  const target = bestStandby(turn) ?? joiningStandby(turn);
   if (target === null) return;
+  // The arbiter may have returned since the last renewal failed.
+  if (!hasArbiter(turn)) renewLease(turn);
   const deadline = s.now + options.ticks.switchoverTicks;
   setLead(turn, { switchover: { target, ticket: null, deadline } });
   advanceSwitchover(turn);
@@ -223,19 +244,29 @@ export function advanceSwitchover(turn: Turn): void {
   const cannotApply = isApplyStalled === true || s.space.storageFull;
   const isQuiesced = s.hard.commit === last && (isDrained || cannotApply);
   const canTakeOver = definitelyInSync(turn).includes(target) && hasArbiter(turn);
-  if (isCaughtUp && (isQuiesced || s.isSyncOverdue) && canTakeOver) {
+  const startedAt = deadline - turn.options.ticks.switchoverTicks;
+  const mayStop = isCaughtUp && s.lead.renewal?.sentAt !== startedAt;
+  if (peer?.stopping) {
+    setLead(turn, { switchover: null });
+    const reason = `${target} is stopping; this node stays primary`;
+    if (ticket !== null) refuse(turn, [ticket], "NO_STANDBY", reason, `start ${target} first`);
+    note(turn, "switchover_failed", reason);
+    if (s.phase === "stopping") startAutomaticSwitchover(turn);
+  } else if (isCaughtUp && (isQuiesced || s.isSyncOverdue) && canTakeOver) {
     const epoch = s.hard.term;
     setLead(turn, { switchover: null });
     if (ticket !== null) {
       turn.effects.push({ kind: "done", ticket, index: last, term: epoch, successor: target });
     }
-    stepDown(turn, `handed over to ${target}`);
+    // A target that has just restarted takes over only once it knows that it is in sync.
+    sendHeartbeat(turn, target);
+    stepDown(turn, `handed over to ${target}`, { isPlanned: ticket !== null });
     releaseLease(turn, epoch);
     const reason = ticket === null ? "shutdown" : "switchover";
     send(turn, target, { kind: "promote", epoch, last: lastPosition(s.log), reason });
-  } else if (isArbiterUnreachable(turn) && (s.phase !== "stopping" || isCaughtUp)) {
+  } else if (isArbiterUnreachable(turn) && (s.phase !== "stopping" || mayStop)) {
     // Abort the switchover: no standby can take over while the arbiter is unreachable. A primary
-    // that is shutting down first waits until the standby has caught up.
+    // that is shutting down first waits until the standby has caught up, and for one renewal.
     setLead(turn, { switchover: null });
     if (ticket !== null) refuse(turn, [ticket], "CONFLICT", NO_SUCCESSOR, ARBITER_UNREACHABLE.hint);
     note(turn, "switchover_failed", NO_SUCCESSOR);

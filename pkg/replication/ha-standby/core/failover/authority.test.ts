@@ -79,17 +79,22 @@ describe("a lease", () => {
 });
 
 describe("a renewal that fails at once", () => {
-  it("HA-4 is retried after one heartbeat interval, and at the normal interval after a success", () => {
+  it("HA-4 is retried every tick until the lease ends, and then once per heartbeat interval", () => {
     const cluster = new TestCluster(["a", "b"]).bootstrap();
     const leftAt: number[] = [];
     cluster.arbiter.outcome = (_, { op }) => {
       if (op === "renew") leftAt.push(cluster.state("a").now + 1);
-      return leftAt.length <= 3 ? "failed" : "answered";
+      return leftAt.length <= TICKS.ttlTicks ? "failed" : "answered";
     };
-    cluster.tick(12);
+    cluster.tick(4 * TICKS.ttlTicks);
     const gaps = leftAt.slice(1).map((at, index) => at - (leftAt[index] ?? 0));
-    const { heartbeatTicks, renewTicks } = TICKS;
-    expect(gaps.slice(0, 4)).toEqual([heartbeatTicks, heartbeatTicks, heartbeatTicks, renewTicks]);
+    const { heartbeatTicks, renewTicks, ttlTicks, driftTicks } = TICKS;
+    const quick = ttlTicks - driftTicks - renewTicks;
+    expect(gaps.slice(0, ttlTicks + 1)).toEqual([
+      ...Array(quick).fill(1),
+      ...Array(ttlTicks - quick).fill(heartbeatTicks),
+      renewTicks,
+    ]);
   });
 });
 

@@ -18,6 +18,18 @@ export function hasAuthority(turn: Turn): boolean {
   return s.lead.inSync.length === 0 || hasAllPromises(turn);
 }
 
+/** HA-4: the tick at which the lease and the promises obtained since the last stall end. */
+export function authorityDeadline(turn: Turn): number {
+  const { s, options } = turn;
+  const promises = peersOf(turn, possiblyInSync(turn)).map(({ promisedAt }) => promisedAt);
+  const requestedAt = Math.max(
+    options.arbiter === "lease" ? (s.lead?.leaseAt ?? NEVER) : NEVER,
+    promises.length > 0 ? Math.min(...promises) : NEVER,
+  );
+  const { ttlTicks, driftTicks } = options.ticks;
+  return requestedAt >= s.floor ? requestedAt + ttlTicks - driftTicks : NEVER;
+}
+
 /** Whether the arbiter's lease is valid. Always true without an external arbiter. */
 export function hasArbiter(turn: Turn): boolean {
   const { lead } = turn.s;

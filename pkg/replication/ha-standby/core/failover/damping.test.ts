@@ -32,6 +32,16 @@ function outage(cluster: TestCluster, primary: Id): number {
 }
 
 describe("damping", () => {
+  it("HA-31 expires on a standby", () => {
+    const cluster = new TestCluster(["a", "b"], {
+      ticks: { ...TICKS, dampingTicks: DAMPING },
+    }).bootstrap();
+    const first = outage(cluster, "a");
+    outage(cluster, "b");
+    cluster.tick(DAMPING + 1);
+    expect(outage(cluster, "a")).toBeLessThanOrEqual(first + TICKS.heartbeatTicks);
+  });
+
   it("HA-31 lengthens the failover timeout after each short term, up to a limit, and resets it after a long one (FC-098)", () => {
     const cluster = new TestCluster(["a", "b"], {
       ticks: { ...TICKS, dampingTicks: DAMPING },

@@ -39,7 +39,9 @@ export function onFence(turn: Turn, from: NodeId, message: Fence): void {
     setEpoch(turn, message.epoch, message.candidate);
   } else if (message.epoch > term) {
     if (s.lead !== null) releaseLease(turn, term);
-    stepDown(turn, `${message.candidate} fenced this node: ${message.reason}`);
+    stepDown(turn, `${message.candidate} fenced this node: ${message.reason}`, {
+      isPlanned: message.reason === "ordered",
+    });
     abortPromotion(turn, `${message.candidate} seeks epoch ${message.epoch}`);
     setEpoch(turn, message.epoch, message.candidate);
     // Delay this node's own attempt to become primary by only one failover timeout. A candidate

@@ -114,6 +114,7 @@ function mayDrop(turn: Turn, id: NodeId): boolean {
   const { ticks, syncMode, arbiter, policy, limits } = options;
   const { peer, silent, missing } = contact;
   const lost =
+    turn.rules.isLostAtOnce(peer.stopping) ||
     peer.overdueSince !== null ||
     missing >= ticks.lostTicks ||
     (!peer.aligned && silent >= ticks.contactTicks);
@@ -133,11 +134,11 @@ function othersRemain(turn: Turn, id: NodeId): boolean {
   return (turn.s.lead?.inSync ?? []).some((other) => other !== id && isReplicating(turn, other));
 }
 
-/** HA-44: whether the standby is in contact, follows the log, and reports no overdue sync. */
+/** HA-44: whether the standby is in contact, follows the log, and reports no overdue sync or stop. */
 export function isReplicating(turn: Turn, id: NodeId): boolean {
   const contact = contactOf(turn, id);
   if (contact === undefined || contact.silent >= turn.options.ticks.contactTicks) return false;
-  return contact.peer.aligned && contact.peer.overdueSince === null;
+  return contact.peer.aligned && contact.peer.overdueSince === null && !contact.peer.stopping;
 }
 
 export function adoptInSyncSet(turn: Turn, next: readonly NodeId[]): void {
@@ -153,7 +154,10 @@ export function adoptInSyncSet(turn: Turn, next: readonly NodeId[]): void {
     note(turn, "standby_in_sync", id);
     sendHeartbeat(turn, id);
   }
-  for (const id of dropped) note(turn, "standby_out_of_sync", id);
+  for (const id of dropped) {
+    note(turn, "standby_out_of_sync", id);
+    if (peers.get(id)?.stopping) sendHeartbeat(turn, id);
+  }
   if (dropped.length > 0 && next.length === 0 && turn.options.syncMode !== "async") {
     note(turn, "degraded", "no standby is in sync: acknowledged writes exist only on this node");
   }

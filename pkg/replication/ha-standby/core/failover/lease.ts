@@ -4,7 +4,7 @@ import type { LeaseRecord } from "../../../ports/index.js";
 import { advanceCommit, releaseDeferredAcks } from "../commit.js";
 import type { ArbiterOutcome } from "../effects.js";
 import { requestArbiter, type Turn } from "../turn.js";
-import { hasAuthority } from "./authority.js";
+import { hasAuthority, holdsLease } from "./authority.js";
 import { adoptInSyncSet } from "./in-sync.js";
 import { stepDown } from "./roles.js";
 
@@ -58,7 +58,8 @@ export function onLeaseResponse(turn: Turn, { id, answer }: ArbiterOutcome): boo
   const { renewal, pending } = s.lead;
   if (renewal?.id === id) {
     const { heartbeatTicks, renewTicks } = turn.options.ticks;
-    setLead(turn, { renewal: null, renewAt: s.now + heartbeatTicks });
+    // While the lease can still be saved, a failed renewal is retried at the next tick.
+    setLead(turn, { renewal: null, renewAt: s.now + (holdsLease(turn) ? 1 : heartbeatTicks) });
     if (answer === null) return true;
     if (turn.rules.mustStepDown(answer.ok)) onLeaseLost(turn, answer.record);
     else setLead(turn, { leaseAt: renewal.sentAt, renewAt: renewal.sentAt + renewTicks });

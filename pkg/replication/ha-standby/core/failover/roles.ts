@@ -12,6 +12,8 @@ import { ARBITER_UNREACHABLE } from "./promotion-reason.js";
 import { rolledBackPrimary } from "./rolled-back.js";
 
 const DAMPING_STEPS_MAX = 4;
+/** To join the in-sync set takes an exchange with the standby, and then one with the arbiter. */
+const JOIN_REQUESTS = 2;
 
 /**
  * HA-18: makes this node primary, and persists the new epoch and its first log entries. The node
@@ -27,7 +29,9 @@ export function becomePrimary(
   const lossText = describeDataLoss(turn, attempt);
   const opening = openingEntries(turn, attempt);
   const pausedSince = attempt.promotionReason === "own" ? null : (s.follow?.lastContactAt ?? null);
+  const hasLivePeer = attempt.answers.size + attempt.fenced.size > 0 || s.follow?.yielded === true;
   setEpoch(turn, grant.epoch, options.id);
+  s.dampedUntil = s.now + options.ticks.dampingTicks;
   s.claim = null;
   s.failedClaims = 0;
   s.blocked = null;
@@ -57,6 +61,8 @@ export function becomePrimary(
     cause,
     pausedSince,
     hadAuthority: true,
+    stalledDeadline: s.now,
+    joinDeadline: s.now + (hasLivePeer ? JOIN_REQUESTS * options.ticks.requestTicks : 0),
     aloneSince: s.now,
   };
   appendOwn(turn, opening);
@@ -129,14 +135,15 @@ function recordOf(turn: Turn, epoch: Term, inSync: readonly NodeId[]): LeaseReco
 
 /**
  * HA-6, HA-23: gives up the primary role. No further write is acknowledged, and pending writes have
- * an unknown outcome.
+ * an unknown outcome. Only a step-down that is not planned counts as flapping (HA-31).
  */
-export function stepDown(turn: Turn, reason: string): void {
+export function stepDown(turn: Turn, reason: string, { isPlanned = false } = {}): void {
   const { s, options } = turn;
   if (s.lead === null) return;
   const { ticket, switchover, since } = leadershipOf(turn);
-  if (s.now - since < options.ticks.dampingTicks) {
+  if (!isPlanned && s.now - since < options.ticks.dampingTicks) {
     s.backoffCount = Math.min(s.backoffCount + 1, DAMPING_STEPS_MAX);
+    s.dampedUntil = s.now + options.ticks.dampingTicks;
   }
   s.lead = null;
   s.fenced = true;
@@ -162,9 +169,7 @@ export function promoteWithoutDelay({ s }: Turn): void {
  * lengthens the node's failover timeout to damp flapping; this one does not.
  */
 export function stepDownToReclaim(turn: Turn, reason: string): void {
-  const { backoffCount } = turn.s;
-  stepDown(turn, reason);
-  turn.s.backoffCount = backoffCount;
+  stepDown(turn, reason, { isPlanned: true });
   promoteWithoutDelay(turn);
 }
 

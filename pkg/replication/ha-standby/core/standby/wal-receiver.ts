@@ -7,7 +7,7 @@ import { termAt } from "../../../progress/index.js";
 import type { HaHeartbeat, WalBatch } from "../../messages.js";
 import { abortPromotion, followPrimary } from "../failover/roles.js";
 import { promiseTicks } from "../options.js";
-import type { FollowedPrimary } from "../state.js";
+import type { FollowedPrimary, HaState } from "../state.js";
 import { setEpoch, type Turn } from "../turn.js";
 import { onEpochTable } from "./rejoin.js";
 import { acknowledge, followCommit, reportedPositions } from "./reported-positions.js";
@@ -74,17 +74,48 @@ export function onHeartbeat(turn: Turn, from: NodeId, message: HaHeartbeat): voi
     if (message.table !== null) onEpochTable(turn, message.table);
     if (s.aligned) followCommit(turn);
   }
-  send(turn, from, {
+  sendStatus(turn, from, message, promise);
+}
+
+/**
+ * HA-48: tells the primary that this standby is stopping. If the primary may continue without it,
+ * the standby keeps acknowledging writes until it has left the in-sync set.
+ */
+export function announceStop(turn: Turn): void {
+  const { s, options } = turn;
+  if (s.follow?.epoch !== s.hard.term) return;
+  sendStatus(turn, s.follow.primary, { at: 0, round: 0 }, false);
+  const { arbiter, policy, syncMode, peers, ticks } = options;
+  const hasSubstitute = arbiter === "lease" && peers.length > 1;
+  if (arbiter === "peer" && policy === "consistency") return;
+  if (syncMode === "sync" && ticks.fallbackTicks === null && !hasSubstitute) return;
+  s.leaveDeadline = s.now + ticks.fenceTicks;
+}
+
+/** HA-48: whether a stopping standby still waits to be removed from the in-sync set. */
+export function isLeavingInSyncSet({ follow, now, leaveDeadline }: HaState): boolean {
+  return follow?.reportedInSync === true && !follow.gone && now < leaveDeadline;
+}
+
+function sendStatus(
+  turn: Turn,
+  to: NodeId,
+  message: Pick<HaHeartbeat, "at" | "round">,
+  promise: boolean,
+): void {
+  const { s, options } = turn;
+  send(turn, to, {
     kind: "heartbeat_response",
     epoch: s.hard.term,
     at: message.at,
     round: message.round,
     disk: options.disk,
-    ...reportedPositions(turn, from),
+    ...reportedPositions(turn, to),
     applied: s.applied,
     leasePromise: promise,
     ...(diskPressureReason(s.space) === null ? {} : { diskFull: true as const }),
     ...(s.isSyncOverdue && { syncOverdue: true as const }),
+    ...(s.phase === "stopping" && { stopping: true as const }),
   });
 }
 

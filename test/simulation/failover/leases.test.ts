@@ -1,0 +1,102 @@
+import { describe, expect, it } from "vitest";
+import type { RaftReplicator } from "../../../pkg/replication/client/index.js";
+import { silentLogger } from "../../../pkg/runtime/index.js";
+import { LeaderTasks } from "../../../pkg/state-machine/leader-tasks.js";
+import type { ConfiguredNodes } from "../raft/configured-nodes.js";
+import { create, cutOff, elapsedMs, startPair, startRaft, suspend } from "./deployments.js";
+
+const LONG_TIMINGS = {
+  RAFT_ELECTION_TIMEOUT: "5s",
+  RAFT_HEARTBEAT_TIMEOUT: "500ms",
+  RAFT_LEADER_LEASE_TIMEOUT: "2500ms",
+};
+
+/** Adds a leader task on each host. Returns a live list of the tasks' starts and aborts. */
+async function recordTasks(nodes: ConfiguredNodes, hosts: string): Promise<string[]> {
+  const events: string[] = [];
+  for (const host of hosts) {
+    const deps = { timers: nodes.machine(host).system!.timers, logger: silentLogger };
+    new LeaderTasks(nodes.node(host).replicator, deps).add(({ signal }) => {
+      events.push(`start ${host}`);
+      signal.addEventListener("abort", () => events.push(`abort ${host}`));
+    });
+  }
+  await nodes.until("the first task", () => events.length > 0);
+  return events;
+}
+
+describe("RA-15 the read lease", () => {
+  it("ends with the promise of followers whose timeouts are shorter", async () => {
+    const nodes = await startRaft({}, {}, LONG_TIMINGS);
+    cutOff(nodes, "a", "bc");
+    await nodes.until("a successor", () =>
+      ["b", "c"].some((host) => nodes.node(host).replicator.isLeader()),
+    );
+    expect(await nodes.run(create(nodes, "b", "k"))).toBe("ok");
+    const read = nodes.node("a").replicator.read("LEADER", { timeoutMs: 100 });
+    await expect(nodes.run(read)).rejects.toMatchObject({ name: "ReplicationError" });
+  });
+
+  it.each([200, 300, 500])("covers a round trip of %i ms", async (roundTripMs) => {
+    const nodes = await startRaft();
+    nodes.network.setAll({ delayMsMin: roundTripMs / 2, delayMsMax: roundTripMs / 2 + 10 });
+    await nodes.time.advance(3 * roundTripMs);
+    for (let read = 0; read < 20; read += 1) {
+      await nodes.time.advance(37);
+      expect(await elapsedMs(nodes, nodes.node("a").replicator.read("LEADER"))).toBe(0);
+    }
+  });
+});
+
+describe("RA-50 a leader task", () => {
+  it.each([
+    ["resets", {}],
+    ["resets", LONG_TIMINGS],
+    ["silence", LONG_TIMINGS],
+  ])("is aborted before its successor starts, after %s: %o", async (fault, ofLeader) => {
+    const nodes = await startRaft({}, {}, ofLeader);
+    const events = await recordTasks(nodes, "abc");
+    if (fault === "resets") nodes.network.reject("a", ["b", "c"]);
+    else cutOff(nodes, "a", "bc");
+    await nodes.time.advance(2_000);
+    expect(events).toEqual(["start a", "abort a", expect.stringMatching(/start [bc]/)]);
+  });
+
+  it.each(["transfer", "shutdown"])("moves without delay in a %s", async (action) => {
+    const nodes = await startRaft();
+    const events = await recordTasks(nodes, "abc");
+    const replicator = nodes.node("a").replicator as RaftReplicator;
+    // The old leader's vote then arrives after the election.
+    nodes.disk("a").syncDelayMs = 70;
+    const done = action === "transfer" ? replicator.transferLeadership({}) : replicator.shutdown();
+    await nodes.time.advance(300);
+    expect(events).toEqual(["start a", "abort a", expect.stringMatching(/start [bc]/)]);
+    await nodes.run<unknown>(done);
+  });
+
+  it.each([
+    ["abc", startRaft],
+    ["ab", startPair],
+  ])("continues when the leader of %s pauses for 600 ms", async (hosts, start) => {
+    const nodes = await start();
+    const events = await recordTasks(nodes, hosts);
+    for (let pause = 0; pause < 5; pause += 1) {
+      await suspend(nodes, ["a"], 600);
+      await nodes.time.advance(310 + 50 * pause);
+    }
+    expect(events).toEqual(["start a"]);
+  });
+});
+
+it("HA-4 a primary keeps its authority through resets that last half of its lease", async () => {
+  const nodes = await startPair();
+  const events = await recordTasks(nodes, "ab");
+  for (let round = 0; round < 6; round += 1) {
+    const heal = nodes.network.reject("a", ["b", "w"]);
+    await nodes.time.advance(600);
+    heal();
+    await nodes.time.advance(3_000 + 45 * round);
+  }
+  expect(nodes.events).not.toContain("a authority_lost");
+  expect(events).toEqual(["start a"]);
+});

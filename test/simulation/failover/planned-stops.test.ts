@@ -1,0 +1,105 @@
+import { describe, expect, it } from "vitest";
+import type { RaftReplicator } from "../../../pkg/replication/client/index.js";
+import type { ConfiguredNodes } from "../raft/configured-nodes.js";
+import { create, cutOff, elapsedMs, pairSettings, startPair, startRaft } from "./deployments.js";
+
+const THREE_NODES = { HA_PEERS: "a:a:7688,b:b:7688,c:c:7688" };
+const SLOW_LINK = { delayMsMin: 150, delayMsMax: 150 };
+/** Several round trips of up to 20 ms, and far below every timeout. */
+const PAUSE_MS_MAX = 400;
+
+const stop = (nodes: ConfiguredNodes, host: string) => nodes.node(host).replicator.shutdown();
+
+/** The time that it takes to stop the hosts together, and then to write through another. */
+function stopAndWriteMs(nodes: ConfiguredNodes, hosts: string, through: string): Promise<number> {
+  const stopped = Promise.all([...hosts].map((host) => stop(nodes, host)));
+  const written = stopped.then(() => create(nodes, through, "k"));
+  return elapsedMs(nodes, expect(written).resolves.toBe("ok"));
+}
+
+async function switchOver(nodes: ConfiguredNodes, from: string): Promise<void> {
+  await nodes.run((nodes.node(from).replicator as RaftReplicator).transferLeadership({}));
+}
+
+describe("HA-48 a standby that stops cleanly", () => {
+  it.each([
+    {},
+    { HA_SYNC_MODE: "sync", HA_SYNC_FALLBACK: "async:0s" },
+    { HA_SYNC_MODE: "sync", ...THREE_NODES },
+  ])("does not pause writes: %o", async (settings) => {
+    expect(await stopAndWriteMs(await startPair(settings), "b", "a")).toBeLessThan(PAUSE_MS_MAX);
+  });
+
+  it("leaves `sync` strict", async () => {
+    const nodes = await startPair({ HA_SYNC_MODE: "sync" });
+    expect(await elapsedMs(nodes, stop(nodes, "b"))).toBeLessThan(PAUSE_MS_MAX);
+    expect(await nodes.run(create(nodes, "a", "k"))).toMatch(/NO_STANDBY|COMMIT_UNKNOWN/);
+  });
+
+  it("can take over as soon as it has returned", async () => {
+    const nodes = await startPair();
+    await stopAndWriteMs(nodes, "b", "a");
+    await nodes.start(["b"], { ...pairSettings(), HA_ROLE: "standby" });
+    await nodes.until("b follows", () => nodes.node("b").replicator.leaderId() === "a");
+    await nodes.time.advance(15);
+    await nodes.run(stop(nodes, "a"));
+    expect(await nodes.run(create(nodes, "b", "after"))).toBe("ok");
+    expect(await nodes.has("b", "k")).toBe(true);
+  });
+
+  it("does not hold up a primary that stops at the same time", async () => {
+    const nodes = await startPair();
+    const work = [create(nodes, "a", "k"), stop(nodes, "a"), stop(nodes, "b")];
+    expect(await elapsedMs(nodes, Promise.all(work))).toBeLessThan(1_000);
+  });
+});
+
+it.each([
+  ["a", "b"],
+  ["b", "a"],
+])("HA-25 %s can stop as soon as the witness has restarted", async (host, other) => {
+  const nodes = await startPair();
+  nodes.witness.crash("kill");
+  await nodes.time.advance(4_100);
+  await nodes.startWitness();
+  expect(await stopAndWriteMs(nodes, host, other)).toBeLessThan(PAUSE_MS_MAX);
+});
+
+it("HA-31 switchovers do not delay a later failover", async () => {
+  const nodes = await startPair();
+  for (const primary of "abab") {
+    await switchOver(nodes, primary);
+    await nodes.time.advance(1_000);
+  }
+  cutOff(nodes, "a", "bw");
+  await nodes.time.advance(3_800);
+  expect(nodes.node("b").replicator.isLeader()).toBe(true);
+});
+
+describe("HA-8 writes in `sync` wait for a live standby to join the new primary", () => {
+  it("after a failover", async () => {
+    const nodes = await startPair({ HA_SYNC_MODE: "sync", ...THREE_NODES });
+    nodes.network.setLink("b", "c", SLOW_LINK);
+    nodes.kill("a");
+    const writes = ["b", "c"].map((host) => create(nodes, host, host));
+    expect(await nodes.run(Promise.all(writes))).toEqual(["ok", "ok"]);
+  });
+
+  it("after a switchover", async () => {
+    const nodes = await startPair({ HA_SYNC_MODE: "sync" });
+    nodes.network.setLink("b", "a", SLOW_LINK);
+    await switchOver(nodes, "a");
+    expect(await nodes.run(create(nodes, "b", "k"))).toBe("ok");
+  });
+});
+
+describe("RA-27 a leader hands over to a voter that keeps running", () => {
+  it.each([0, 30])("when another began to stop %i ms earlier", async (delayMs) => {
+    const peers = [..."abcde"].map((host) => `${host}:${host}:7688`).join();
+    const nodes = await startRaft({}, { RAFT_PEERS: peers, RAFT_EARLY_ELECTION: "false" });
+    const stopped = stop(nodes, "b");
+    await nodes.time.advance(delayMs);
+    expect(await stopAndWriteMs(nodes, "a", "c")).toBeLessThan(PAUSE_MS_MAX);
+    await nodes.run(stopped);
+  });
+});
