@@ -6,6 +6,7 @@ export interface Outcome<Value> {
   readonly value?: Value;
   readonly error?: ReplicationError;
   readonly elapsedMs: number;
+  readonly isOnStoppingNode: boolean;
 }
 
 /** A write, and a read that began at the same time. Both have the default timeout. */
@@ -40,7 +41,7 @@ export class Caller {
 
   async call(): Promise<void> {
     const { name, group, replicator, storage, isRunning, system } = this.member;
-    if (!isRunning) return;
+    if (this.member.isRestarting || !isRunning) return;
     const { time, random } = this.#deployment;
     const id = `${name}-${this.calls.length}`;
     const previous = this.#acknowledged.get(group);
@@ -71,6 +72,10 @@ export class Caller {
     );
     const text = "error" in result ? `${result.error.code}: ${result.error.message}` : "ok";
     trace?.(`${kind} ${call.id} from ${call.startMs.toFixed(0)}: ${text}`);
-    return { ...result, elapsedMs: time.monotonicMs() - call.startMs };
+    return {
+      ...result,
+      elapsedMs: time.monotonicMs() - call.startMs,
+      isOnStoppingNode: this.member.isRestarting,
+    };
   }
 }

@@ -1,5 +1,7 @@
 import { expect, it, onTestFinished } from "vitest";
 import { ROUTING_RULES } from "../../../pkg/replication/forwarding/rules.js";
+import { RULES as PAIR_RULES } from "../../../pkg/replication/ha-standby/core/rules.js";
+import { RULES as RAFT_RULES } from "../../../pkg/replication/raft/core/rules.js";
 import { MODES } from "../../../pkg/replication/replicator.js";
 import { repeated, runsOf } from "../../support/lane-sampling.js";
 import { override } from "../accidents/override.js";
@@ -38,7 +40,7 @@ it.each([
     fault: "resets",
     invariant: "call order",
     first: 7,
-    bug: { maySendNew: () => true },
+    plant: () => override(ROUTING_RULES, { maySendNew: () => true }),
   },
   {
     title: "a leader that ignores a refused predecessor",
@@ -46,7 +48,7 @@ it.each([
     fault: "transfer",
     invariant: "call order",
     first: 52,
-    bug: { continuesChain: () => true, isOvertaken: () => false },
+    plant: () => override(ROUTING_RULES, { continuesChain: () => true, isOvertaken: () => false }),
   },
   {
     title: "reads that are not retried",
@@ -54,10 +56,26 @@ it.each([
     fault: "transfer",
     invariant: "read availability",
     first: 3,
-    bug: { retriesRead: () => false },
+    plant: () => override(ROUTING_RULES, { retriesRead: () => false }),
   },
-] as const)("the callers expose $title", async ({ mode, fault, invariant, first, bug }) => {
-  const restore = override(ROUTING_RULES, bug);
+  {
+    title: "a successor that does not delay its tasks",
+    mode: "raft",
+    fault: "resets",
+    invariant: "leader tasks",
+    first: 1,
+    plant: () => override(RAFT_RULES, { mayRunTasks: () => true }),
+  },
+  {
+    title: "a primary that waits for a stopped standby",
+    mode: "ha_standby",
+    fault: "rolling restart",
+    invariant: "planned stop",
+    first: 1,
+    plant: () => override(PAIR_RULES, { isLostAtOnce: () => false }),
+  },
+] as const)("the callers expose $title", async ({ mode, fault, invariant, first, plant }) => {
+  const restore = plant();
   onTestFinished(restore);
   for (let seed = first; seed < first + SEARCH_SEEDS; seed += 1) {
     const { violations } = await runSeed(mode, seed, { fault });

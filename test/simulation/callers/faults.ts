@@ -1,5 +1,6 @@
 import type { RaftReplicator } from "../../../pkg/replication/client/index.js";
 import { type Deployment, Member } from "../slowness/deployment.js";
+import { survives } from "../slowness/layout.js";
 
 export interface Target {
   readonly deployment: Deployment;
@@ -31,7 +32,32 @@ export const MACHINE_FAULTS: Faults = {
   },
 };
 
+export const ROLLING_RESTART = "rolling restart";
+
+/** Restarts each host that its group can spare, as soon as the previous one is ready. */
+async function restartInTurn({ deployment, hold }: Target): Promise<void> {
+  const { layout, random, hosts, trace } = deployment;
+  for (const host of random.shuffle([...hosts])) {
+    if (!layout.groups.every((group) => survives(layout, group, host.name))) continue;
+    trace?.(`RESTART ${host.name}`);
+    if (host instanceof Member) {
+      host.isRestarting = true;
+      await host.replicator.shutdown();
+    }
+    host.crash("kill");
+    await hold(random.pick([200, 1_500]));
+    await host.start();
+    if (host instanceof Member) {
+      if (!(await deployment.waitFor(10_000, () => host.isReady())))
+        deployment.violate("planned stop", `${host.name} is not ready after its restart`);
+      host.isRestarting = false;
+    }
+    await hold(random.between(0, 100));
+  }
+}
+
 export const CLUSTER_FAULTS: Faults = {
+  [ROLLING_RESTART]: restartInTurn,
   resets: async ({ deployment: { network, random }, host, peers, hold }) => {
     const heal = network.reject(host.name, peers);
     await hold(random.pick([0, 100, 100, 600]));

@@ -2,7 +2,10 @@
 
 import type { Deployment } from "../slowness/deployment.js";
 import type { Call, Caller } from "./caller.js";
+import { ROLLING_RESTART } from "./faults.js";
 
+/** The shortest timeout after which a node is replaced. */
+const PLANNED_PAUSE_MS_MAX = 1_000;
 const TIMEOUT_MS = 5_000;
 /** Clock drift, and the time by which a node reports the cause before the caller's timeout. */
 const TOLERANCE_MS = 250;
@@ -10,11 +13,24 @@ const OUTAGE_ERRORS = /^(NO_LEADER|NOT_LEADER|NO_STANDBY|NO_QUORUM|LAGGING|COMMI
 
 export async function checkCaller(deployment: Deployment, caller: Caller): Promise<void> {
   for (const call of caller.calls) {
-    checkErrors(deployment, call);
+    if (deployment.faults[0]?.title === ROLLING_RESTART) checkPlannedStop(deployment, call);
+    else checkErrors(deployment, call);
     checkReadAvailability(deployment, call);
     checkDurability(deployment, call);
   }
   await checkEffects(deployment, caller);
+}
+
+/** A planned stop fails no request through another node, and none waits for a timeout. */
+function checkPlannedStop(deployment: Deployment, { id, write, read }: Call): void {
+  for (const outcome of [write, read]) {
+    if (outcome === undefined || outcome.isOnStoppingNode) continue;
+    if (outcome.error || outcome.elapsedMs >= PLANNED_PAUSE_MS_MAX)
+      deployment.violate(
+        "planned stop",
+        `${id} took ${outcome.elapsedMs.toFixed(0)} ms: ${outcome.error ?? "ok"}`,
+      );
+  }
 }
 
 /** A fault causes only the errors of an outage, and a read never has an unknown outcome. */
@@ -29,7 +45,7 @@ function checkErrors(deployment: Deployment, { id, write, read }: Call): void {
  * because only the read needs this node to catch up.
  */
 function checkReadAvailability(deployment: Deployment, { id, write, read }: Call): void {
-  if (write?.value === undefined || read?.error === undefined) return;
+  if (write?.value === undefined || read?.error === undefined || read.isOnStoppingNode) return;
   if (read.elapsedMs >= TIMEOUT_MS - TOLERANCE_MS && write.elapsedMs > TIMEOUT_MS / 2) return;
   const times = `the write took ${write.elapsedMs.toFixed(0)} ms, the read ${read.elapsedMs.toFixed(0)} ms`;
   deployment.violate("read availability", `${id}: ${times}: ${read.error}`);

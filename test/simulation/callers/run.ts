@@ -6,6 +6,7 @@ import { type RunOptions, simulate } from "../slowness/run.js";
 import { Caller } from "./caller.js";
 import { CLUSTER_FAULTS, MACHINE_FAULTS } from "./faults.js";
 import { checkCaller } from "./invariants.js";
+import { TaskChecker } from "./leader-tasks.js";
 
 /** Calls are frequent only this long after each change, which keeps a seed cheap. */
 const BUSY_MS = 150;
@@ -25,6 +26,7 @@ function withTimings(layout: Layout, random: SeededRandom): Layout {
 class Run {
   readonly #deployment: Deployment;
   readonly #callers: readonly Caller[];
+  readonly #tasks: TaskChecker;
   #busyUntilMs = 0;
   #isCalling = true;
 
@@ -32,6 +34,8 @@ class Run {
     const acknowledged = new Map<Member["group"], string>();
     this.#deployment = deployment;
     this.#callers = deployment.members.map((one) => new Caller(one, deployment, acknowledged));
+    this.#tasks = new TaskChecker(deployment);
+    for (const member of deployment.members) member.onStarted = () => this.#tasks.add(member);
     deployment.listeners.add(() => this.#beBusy());
   }
 
@@ -97,6 +101,7 @@ class Run {
       return healthy && (isLeader ? peers.every((peer) => peer.healthy) : inSync !== false);
     };
     const holds = async (): Promise<boolean> =>
+      this.#tasks.isSettled &&
       (await Promise.all(deployment.members.map(isHealthy))).every(Boolean);
     if (!(await deployment.waitFor(RECOVERY_MS, holds)))
       deployment.violate("progress", `the nodes were not healthy within ${RECOVERY_MS} ms`);

@@ -46,7 +46,10 @@ export async function elapsedMs(nodes: ConfiguredNodes, work: Promise<unknown>):
 }
 
 function othersThanA(peers: string): string[] {
-  return peers.split(",").map((peer) => peer.slice(0, peer.indexOf(":"))).filter((host) => host !== "a");
+  return peers
+    .split(",")
+    .map((peer) => peer.slice(0, peer.indexOf(":")))
+    .filter((host) => host !== "a");
 }
 
 export function pairSettings(settings: Settings = {}): Settings & { HA_PEERS: string } {

@@ -20,6 +20,8 @@ export type Invariant =
   | "linearizability"
   | "call order"
   | "read availability"
+  | "leader tasks"
+  | "planned stop"
   | "error";
 export type Trace = (line: string) => void;
 
@@ -35,6 +37,9 @@ export class Member extends SimNode {
   storage!: Storage;
   replicator!: ReplicatorClient;
   isSuspended = false;
+  /** True from a planned stop until the node is ready again. Its application makes no calls. */
+  isRestarting = false;
+  onStarted: (() => void) | undefined;
 
   constructor(name: string, group: readonly string[], deployment: Deployment) {
     super(name, deployment);
@@ -68,6 +73,7 @@ export class Member extends SimNode {
       for (const listener of listeners) listener(this, event);
     });
     await this.replicator.start();
+    this.onStarted?.();
   }
 
   /** The verdict of `/readyz`. */
