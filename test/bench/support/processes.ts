@@ -13,7 +13,7 @@ import {
 export type { Environment, LocalCluster, Server };
 
 /** Benchmarks run from `dist/bench`, next to the bundled server. */
-const NORNICD = {
+export const NORNICD = {
   program: fileURLToPath(new URL("../../../../cmd/nornicd/main.js", import.meta.url)),
   stderr: "inherit",
 } as const;
