@@ -5,8 +5,8 @@ import type { StateMachine } from "../../pkg/replication/ports/index.js";
 import type { Logger } from "../../pkg/runtime/index.js";
 import { SimMachine } from "../../pkg/simulation/index.js";
 import {
-  type CreateReplicatorOptions,
   createReplicatorOn,
+  type NodeOptions,
   preloadModes,
 } from "../../pkg/wiring/create-replicator.js";
 import type { StateKind } from "../../pkg/wiring/kinds/state-kind.js";
@@ -34,7 +34,7 @@ export function clusterConfigOf(settings: Variables): Config {
   );
 }
 
-interface OpenOptions extends Pick<CreateReplicatorOptions, "limits" | "metrics"> {
+interface OpenOptions extends Pick<NodeOptions, "isRestored" | "limits" | "metrics"> {
   /** By default the graph. */
   readonly kind?: StateKind | undefined;
   readonly log?: Logger["log"];

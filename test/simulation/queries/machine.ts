@@ -9,13 +9,12 @@ import { openQueries, type Queries } from "../../../pkg/database/session/index.j
 import { TransactionManager } from "../../../pkg/database/txn/index.js";
 import { DEFAULT_LIMITS, type ReplicatorClient } from "../../../pkg/replication/index.js";
 import { type Logger, noMetrics } from "../../../pkg/runtime/index.js";
-import { ProcessNetwork } from "../../../pkg/simulation/process-network.js";
+import type { ProcessNetwork } from "../../../pkg/simulation/process-network.js";
 import {
   openRegionStorage,
   openSqliteStorage,
   type SqliteStorage,
 } from "../../../pkg/storage/index.js";
-import { createReplicatorOn } from "../../../pkg/wiring/create-replicator.js";
 import {
   type NodeTime,
   type SeededRandom,
@@ -23,6 +22,7 @@ import {
   type SimNetwork,
   type VirtualTime,
 } from "../../support/index.js";
+import { SimNode } from "../../support/sim-node.js";
 import { hasLocalLocks, type PlantedBug, withPlantedBug } from "./planted-bugs.js";
 
 interface MachineContext {
@@ -71,7 +71,7 @@ export class Machine {
   readonly config: Config;
   readonly #context: MachineContext;
   readonly #random: SeededRandom;
-  readonly #disk: SimDisk;
+  readonly #node: SimNode;
   #incarnation = 0;
   /** The length of SQLite's -wal file that survives a power failure. */
   #syncedBytes = 0;
@@ -83,8 +83,9 @@ export class Machine {
     this.name = name;
     this.#context = context;
     this.#random = context.random.fork(`machine-${name}`);
-    this.#disk = new SimDisk({ time: context.time, random: this.#random.fork("disk") });
-    this.#disk.syncDelayMs = this.#random.below(4);
+    this.#node = new SimNode(name, context);
+    this.#node.disk = new SimDisk({ time: context.time, random: this.#random.fork("disk") });
+    this.#node.disk.syncDelayMs = this.#random.below(4);
     const own = { NORNICDB_DATA_DIR: "/data", NORNICDB_CLUSTER_DATA_DIR: "/replication" };
     const env = { ...own, NORNICDB_CLUSTER_THREADS: "single", ...settings };
     this.config = loadConfig({ env }).config;
@@ -97,27 +98,24 @@ export class Machine {
 
   /** The simulated disk with the replication directory, and the real file of the store. */
   get files(): { readonly disk: SimDisk; readonly store: string } {
-    return { disk: this.#disk, store: this.#path };
+    return { disk: this.#node.disk, store: this.#path };
   }
 
   boot(): void {
     if (this.process !== undefined) return;
-    const { time, network } = this.#context;
-    const clock = time.clock({ skewMs: this.#random.between(-500, 500) });
-    const process: NodeProcess = {
-      clock,
-      network: new ProcessNetwork(network.host(this.name), clock),
-      ended: deferred(),
-    };
+    const clock = this.#context.time.clock({ skewMs: this.#random.between(-500, 500) });
+    const random = this.#random.fork(`life-${this.#incarnation}`);
+    const { network } = this.#node.spawn({ clock, random });
+    const process: NodeProcess = { clock, network, ended: deferred() };
     this.process = process;
     this.#opened.push(process);
-    this.#open(process).catch((error: Error) => {
+    this.#open(process, random).catch((error: Error) => {
       if (this.process === process) this.#context.report(`${this.name} does not start: ${error}`);
     });
   }
 
-  async #open(process: NodeProcess): Promise<void> {
-    const { clock, network } = process;
+  async #open(process: NodeProcess, random: SeededRandom): Promise<void> {
+    const { clock } = process;
     const { bug, trailingEntries, report } = this.#context;
     const { config } = this;
     const logger: Logger = {
@@ -128,12 +126,11 @@ export class Machine {
       },
       child: () => logger,
     };
-    const random = this.#random.fork(`life-${this.#incarnation}`);
     const context = { clock, timers: clock, random, logger };
     const storage = await this.#openStorage(clock, logger);
     process.storage = storage;
+    if (this.process !== process) return;
     const backupStore = this.#context.backupStore?.(clock);
-    const system = { ...context, fileSystem: this.#disk, network, backupStore };
     const limits = {
       trailingEntries,
       segmentEntries: this.#context.segmentEntries ?? DEFAULT_LIMITS.segmentEntries,
@@ -142,8 +139,9 @@ export class Machine {
         DEFAULT_LIMITS.compactionThresholdEntries,
       ),
     };
-    const replicator = createReplicatorOn(system, config, storage, {
-      logger,
+    const replicator = this.#node.open(config, storage, {
+      log: logger.log,
+      services: { backupStore },
       limits,
       kind: kindOf(storage),
       isRestored: true,
@@ -209,17 +207,8 @@ export class Machine {
   end(how: "kill" | "power"): void {
     const { process } = this;
     if (process === undefined) return;
-    const { network } = this.#context;
     this.process = undefined;
-    process.clock.halt();
-    process.network.end();
-    if (how === "power") {
-      this.#disk.crash();
-      network.vanishHost(this.name);
-    } else {
-      this.#disk.kill();
-      network.killHost(this.name);
-    }
+    this.#node.crash(how === "power" ? "power failure" : "kill");
     this.#copyFilesForRestart(how);
     process.ended.resolve();
   }
