@@ -17,9 +17,9 @@ import { RegionsCluster } from "../harness/regions-cluster.js";
 import { ignoreUnavailable } from "../harness/until.js";
 import { strayLabelEntry } from "../support/stray-label-entry.js";
 import { Clients } from "./support/clients.js";
-import { HaPair } from "./support/ha-pair.js";
+import { ChaosPair } from "./support/ha-pair.js";
 import { Prometheus } from "./support/prometheus.js";
-import { RaftCluster, type RaftNode } from "./support/raft-cluster.js";
+import { ChaosCluster, type RaftNode } from "./support/raft-cluster.js";
 
 const MINUTES = Number(process.env.CHAOS_MINUTES ?? 10);
 const MINUTE_MS = 60_000;
@@ -42,19 +42,19 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
   });
 
   const named = (name: string) => ({ NORNICDB_CLUSTER_RAFT_CLUSTER_ID: name });
-  const watched = <C extends RaftCluster>(name: string, cluster: C): C => {
+  const watched = <C extends ChaosCluster>(name: string, cluster: C): C => {
     prometheus.watch(name, Object.fromEntries(cluster.nodes.map(({ id, url }) => [id, url])));
     return cluster;
   };
   const three = async (name: string, more = {}) =>
-    watched(name, await RaftCluster.start({ nodes: 3, environment: { ...named(name), ...more } }));
+    watched(name, await ChaosCluster.start({ nodes: 3, environment: { ...named(name), ...more } }));
   const pairOf = async (name: string) =>
     watched(
       name,
-      await HaPair.open({ arbiter: "witness", syncMode: "semi_sync", environment: named(name) }),
+      await ChaosPair.open({ arbiter: "witness", syncMode: "semi_sync", environment: named(name) }),
     );
   /** Writes continuously while each write to one follower's store takes two seconds. */
-  const writeToSlowStore = async (cluster: RaftCluster) => {
+  const writeToSlowStore = async (cluster: ChaosCluster) => {
     const leader = await cluster.leader();
     const [follower] = cluster.followers(leader) as [RaftNode];
     const store = path.join(follower.dataDir, "graph.db-wal");

@@ -2,8 +2,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it } from "vitest";
 import { BOLT, checkSum, driverAt, driverOf, Writers } from "./support/application.js";
 import { CLIENTS, contend } from "./support/contended-work.js";
-import { HaPair } from "./support/ha-pair.js";
-import { RaftCluster } from "./support/raft-cluster.js";
+import { ChaosPair } from "./support/ha-pair.js";
+import { ChaosCluster } from "./support/raft-cluster.js";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 100);
 const WRITERS = Number(process.env.CHAOS_CLIENTS ?? 32);
@@ -15,13 +15,13 @@ const BETWEEN_KILLS_MS = 15_000;
 /** Transactions between a leader's election and its kill. */
 const BETWEEN = 200;
 
-const openThree = () => RaftCluster.start({ nodes: 3, environment: BOLT });
+const openThree = () => ChaosCluster.start({ nodes: 3, environment: BOLT });
 /**
  * In this sync mode a primary without a standby accepts no writes, so clients wait until the other
  * node is back.
  */
 const openPair = () =>
-  HaPair.open({ arbiter: "witness", syncMode: "semi_sync", environment: BOLT });
+  ChaosPair.open({ arbiter: "witness", syncMode: "semi_sync", environment: BOLT });
 
 it.each([true, false])(
   `${ROUNDS} x kill -9 of a raft leader under managed transactions (named: %s): none fails`,
@@ -90,7 +90,7 @@ it(`${100 * ROUNDS} x a read at a write's bookmark sees that write on every foll
 });
 
 async function killLeaders(
-  cluster: RaftCluster,
+  cluster: ChaosCluster,
   rounds: number,
   { named, waitsForRestart }: { readonly named: boolean; readonly waitsForRestart: boolean },
 ): Promise<void> {

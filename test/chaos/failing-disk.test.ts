@@ -9,7 +9,7 @@ import { loopVolume, memoryVolume } from "../harness/faults/volumes.js";
 import { startNornicd } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
 import { checkPairs, PairWriters, verifyDigest } from "../harness/workloads/pair-writers.js";
-import { HaPair } from "./support/ha-pair.js";
+import { ChaosPair } from "./support/ha-pair.js";
 import { sendWrite } from "./support/http-calls.js";
 import type { RaftNode } from "./support/raft-cluster.js";
 
@@ -156,7 +156,7 @@ describe("a failed fsync", requires("strace"), () => {
 
 describe("a hung fsync", requires("strace"), () => {
   it("HA-43 makes a primary unready and replaces it, and it rejoins afterwards", async () => {
-    await using pair = await HaPair.open({ arbiter: "witness", syncMode: "semi_sync" });
+    await using pair = await ChaosPair.open({ arbiter: "witness", syncMode: "semi_sync" });
     const primary = await pair.waitUntilInSync();
     const standby = pair.other(primary);
     const put = ({ pool }: RaftNode, id: string) =>

@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import { Acknowledgements } from "./support/acknowledgements.js";
 import { Clients } from "./support/clients.js";
 import { finalCheck } from "./support/final-check.js";
-import { FAST_PAIR, HaPair } from "./support/ha-pair.js";
+import { ChaosPair, FAST_PAIR } from "./support/ha-pair.js";
 import { firstEntryOf, killAtAck, notSalvaged, promoted } from "./support/primary-kills.js";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 20);
@@ -16,7 +16,7 @@ describe("both nodes of a pair killed right after an acknowledgement", () => {
   it.each(["async", "semi_sync", "sync"] as const)(
     `${ROUNDS} x %s: the restarted pair has every write; a standby restarted alone has what its sync mode guarantees`,
     async (syncMode) => {
-      await using pair = await HaPair.open({
+      await using pair = await ChaosPair.open({
         arbiter: "witness",
         syncMode,
         environment: FAST_PAIR,

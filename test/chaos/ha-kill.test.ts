@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { Clients } from "./support/clients.js";
 import { finalCheck } from "./support/final-check.js";
-import { FAST_PAIR, HaPair, skipWithoutArbiter } from "./support/ha-pair.js";
+import { ChaosPair, FAST_PAIR, skipWithoutArbiter } from "./support/ha-pair.js";
 import { percentile } from "./support/leader-kills.js";
 import { losePrimaries, lossesText } from "./support/primary-kills.js";
 
@@ -34,7 +34,7 @@ describe("a pair without its primary", () => {
     `${ROUNDS} x kill -9 of the primary, $syncMode, $arbiter, $timings: no guaranteed write is lost, and the old primary rejoins automatically`,
     async ({ syncMode, arbiter, timings, environment, p50, p99 }, context) => {
       skipWithoutArbiter(context, arbiter);
-      await using pair = await HaPair.open({ arbiter, syncMode, environment });
+      await using pair = await ChaosPair.open({ arbiter, syncMode, environment });
       const clients = new Clients({
         clients: CLIENTS,
         seed: SEED,
@@ -58,7 +58,7 @@ describe("a pair without its primary", () => {
   );
 
   it(`${ROUNDS} x kill -9 of an asynchronous primary with a lagging standby: every lost write is salvaged`, async () => {
-    await using pair = await HaPair.open({ arbiter: "witness", syncMode: "async" });
+    await using pair = await ChaosPair.open({ arbiter: "witness", syncMode: "async" });
     const clients = new Clients({
       clients: CLIENTS,
       seed: SEED,

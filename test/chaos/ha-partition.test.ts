@@ -4,7 +4,7 @@ import { requires } from "../harness/prerequisites.js";
 import { Acknowledgements } from "./support/acknowledgements.js";
 import { Clients } from "./support/clients.js";
 import { finalCheck } from "./support/final-check.js";
-import { HaPair, type HaPairOptions } from "./support/ha-pair.js";
+import { ChaosPair, type ChaosPairOptions } from "./support/ha-pair.js";
 import { sendRead, sendWrite } from "./support/http-calls.js";
 import { NetworkLab } from "./support/network-lab.js";
 import type { RaftNode } from "./support/raft-cluster.js";
@@ -28,7 +28,7 @@ const TIMING = {
 
 type Writers = "primary" | "standby" | "nobody" | "both" | "somebody";
 
-interface Pair extends Pick<HaPairOptions, "arbiter" | "syncMode"> {
+interface Pair extends Pick<ChaosPairOptions, "arbiter" | "syncMode"> {
   readonly name: string;
   readonly policy: "consistency" | "availability";
   /** Which node accepts writes during a full partition between the two. */
@@ -155,7 +155,7 @@ for (const pair of PAIRS) {
 
 function partitionTests(pair: (typeof PAIRS)[number]): void {
   let lab: NetworkLab;
-  let nodes: HaPair;
+  let nodes: ChaosPair;
   let clients: Clients;
   const acknowledgements = new Acknowledgements();
   const isCertain = pair.policy === "consistency";
@@ -167,7 +167,7 @@ function partitionTests(pair: (typeof PAIRS)[number]): void {
 
   beforeAll(async () => {
     lab = await NetworkLab.create(3);
-    nodes = await HaPair.open({
+    nodes = await ChaosPair.open({
       ...pair,
       lab,
       environment: { ...TIMING, NORNICDB_CLUSTER_HA_PARTITION_POLICY: pair.policy },

@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import { Acknowledgements } from "./support/acknowledgements.js";
 import { Clients } from "./support/clients.js";
 import { finalCheck } from "./support/final-check.js";
-import { HaPair, type HaPairOptions, skipWithoutArbiter } from "./support/ha-pair.js";
+import { ChaosPair, type ChaosPairOptions, skipWithoutArbiter } from "./support/ha-pair.js";
 import { type ReadReply, sendRead, sendWrite, type WriteReply } from "./support/http-calls.js";
 import type { RaftNode } from "./support/raft-cluster.js";
 import { salvagedOn } from "./support/salvaged.js";
@@ -22,7 +22,7 @@ const TIMING = {
   NORNICDB_CLUSTER_HA_MAX_RECONNECT_BACKOFF: "100ms",
 };
 
-interface Pair extends Pick<HaPairOptions, "arbiter" | "syncMode"> {
+interface Pair extends Pick<ChaosPairOptions, "arbiter" | "syncMode"> {
   readonly name: string;
   readonly policy: "consistency" | "availability";
 }
@@ -40,7 +40,7 @@ describe("a pair with a paused primary", () => {
     async (pair, context) => {
       skipWithoutArbiter(context, pair.arbiter);
       const environment = { ...TIMING, NORNICDB_CLUSTER_HA_PARTITION_POLICY: pair.policy };
-      await using nodes = await HaPair.open({ ...pair, environment });
+      await using nodes = await ChaosPair.open({ ...pair, environment });
       const isCertain = pair.policy === "consistency";
       const acknowledgements = new Acknowledgements();
       const clients = new Clients({ clients: 8, seed: 5, thinkMs: 5, nodes: () => nodes.nodes });

@@ -7,7 +7,12 @@ import { memoryVolume } from "../harness/faults/volumes.js";
 import { requires } from "../harness/prerequisites.js";
 import { Clients } from "./support/clients.js";
 import { finalCheck } from "./support/final-check.js";
-import { FAST_PAIR, HaPair, type HaPairOptions, skipWithoutArbiter } from "./support/ha-pair.js";
+import {
+  ChaosPair,
+  type ChaosPairOptions,
+  FAST_PAIR,
+  skipWithoutArbiter,
+} from "./support/ha-pair.js";
 import { killAtAck, promoted, salvagedRequestIds } from "./support/primary-kills.js";
 import type { RaftNode } from "./support/raft-cluster.js";
 
@@ -19,12 +24,17 @@ const LOAD_MS = 1_000;
 const AWAY_MS = 5_000;
 const MIB = 1024 * 1024;
 
-let pair: HaPair;
+let pair: ChaosPair;
 let clients: Clients;
 
-async function open(options: Partial<HaPairOptions> = {}): Promise<void> {
+async function open(options: Partial<ChaosPairOptions> = {}): Promise<void> {
   const environment = { ...FAST_PAIR, ...options.environment };
-  pair = await HaPair.open({ arbiter: "witness", syncMode: "semi_sync", ...options, environment });
+  pair = await ChaosPair.open({
+    arbiter: "witness",
+    syncMode: "semi_sync",
+    ...options,
+    environment,
+  });
   clients = new Clients({
     clients: CLIENTS,
     seed: 1,

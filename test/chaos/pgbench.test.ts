@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { expect, it } from "vitest";
 import { requires } from "../harness/prerequisites.js";
-import { RaftCluster } from "./support/raft-cluster.js";
+import { ChaosCluster } from "./support/raft-cluster.js";
 
 const run = promisify(execFile);
 
@@ -28,7 +28,7 @@ interface Report {
 }
 
 /** A multi-host connection string; libpq picks the writable node. */
-const addressOf = ({ nodes }: RaftCluster) =>
+const addressOf = ({ nodes }: ChaosCluster) =>
   [
     `host=${nodes.map(() => "127.0.0.1")}`,
     `port=${nodes.map(({ sqlPort }) => sqlPort)}`,
@@ -96,7 +96,7 @@ async function findLeader(address: string): Promise<number> {
 }
 
 /** Verifies the replicas, and retries while some are unreachable and the result is `unknown`. */
-async function compare(cluster: RaftCluster): Promise<unknown> {
+async function compare(cluster: ChaosCluster): Promise<unknown> {
   for (let attempt = 1; ; attempt += 1) {
     const leader = await cluster.leader();
     const { body } = await leader.post("/admin/verify", {}, VERIFY_MS_MAX);
@@ -109,7 +109,7 @@ it(
   requires("pgbench", "psql"),
   async () => {
     const environment = { NORNICDB_SQL_ENABLED: "true" };
-    await using cluster = await RaftCluster.start({ nodes: 3, environment });
+    await using cluster = await ChaosCluster.start({ nodes: 3, environment });
     const address = addressOf(cluster);
     await fill(address);
     const moved = async () =>

@@ -3,7 +3,7 @@ import { expect, it } from "vitest";
 import { Clients } from "./support/clients.js";
 import { finalCheck } from "./support/final-check.js";
 import { spread } from "./support/leader-kills.js";
-import { RaftCluster, type RaftNode } from "./support/raft-cluster.js";
+import { ChaosCluster, type RaftNode } from "./support/raft-cluster.js";
 
 const ENTRIES = Number(process.env.CHAOS_ENTRIES ?? 30_000);
 const CLIENTS = Number(process.env.CHAOS_CLIENTS ?? 64);
@@ -13,7 +13,7 @@ const MIB = 1024 * 1024;
 const PAD_BYTES = Math.ceil((200 * MIB) / ENTRIES);
 
 it(`a follower frozen for ${ENTRIES} entries catches up from a snapshot while writes continue`, async () => {
-  await using cluster = await RaftCluster.start({
+  await using cluster = await ChaosCluster.start({
     nodes: 3,
     environment: {
       NORNICDB_CLUSTER_RAFT_TRAILING_LOGS: "1000",

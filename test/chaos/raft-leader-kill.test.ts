@@ -3,7 +3,7 @@ import { Clients } from "./support/clients.js";
 import { FAST_ELECTIONS } from "./support/fast-elections.js";
 import { finalCheck } from "./support/final-check.js";
 import { loseLeaders, percentile, spread } from "./support/leader-kills.js";
-import { RaftCluster } from "./support/raft-cluster.js";
+import { ChaosCluster } from "./support/raft-cluster.js";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 50);
 const CLIENTS = Number(process.env.CHAOS_CLIENTS ?? 64);
@@ -16,7 +16,7 @@ describe("Raft leader failure", () => {
   ])(
     `${ROUNDS} x kill -9 of the leader at $timings: nothing acknowledged is lost, every history is linearizable, p50 <= $p50 ms`,
     async ({ timings, environment, p50, p99 }) => {
-      await using cluster = await RaftCluster.start({ nodes: 3, environment });
+      await using cluster = await ChaosCluster.start({ nodes: 3, environment });
       const clients = new Clients({
         clients: CLIENTS,
         seed: SEED,
@@ -42,7 +42,7 @@ describe("Raft leader failure", () => {
   );
 
   it(`${ROUNDS} x SIGTERM of the leader transfers leadership: no write waits longer than 200 ms for an acknowledgement`, async () => {
-    await using cluster = await RaftCluster.start({ nodes: 3 });
+    await using cluster = await ChaosCluster.start({ nodes: 3 });
     const clients = new Clients({
       clients: CLIENTS / 4,
       seed: SEED,

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it } from "vitest";
 import { Clients } from "./support/clients.js";
 import { finalCheck } from "./support/final-check.js";
-import { RaftCluster, type RaftNode } from "./support/raft-cluster.js";
+import { ChaosCluster, type RaftNode } from "./support/raft-cluster.js";
 
 const CLIENTS = Number(process.env.CHAOS_CLIENTS ?? 24);
 const CALM_MS = 4_000;
@@ -11,7 +11,7 @@ const ORDER_MS_MAX = 10_000;
 const VOTER_MS_MAX = 60_000;
 
 it("members are added, removed, killed and wiped under load, and no acknowledged write is lost", async () => {
-  await using cluster = await RaftCluster.start({ nodes: 6, initialVoters: 3 });
+  await using cluster = await ChaosCluster.start({ nodes: 6, initialVoters: 3 });
   const membership = new MembershipDriver(cluster);
   const { clients } = membership;
   clients.start();
@@ -53,12 +53,12 @@ it("members are added, removed, killed and wiped under load, and no acknowledged
 
 /** Tracks the expected membership, and sends the admin commands that change it. */
 class MembershipDriver {
-  readonly cluster: RaftCluster;
+  readonly cluster: ChaosCluster;
   readonly clients: Clients;
   readonly members: Set<RaftNode>;
   #acks = 0;
 
-  constructor(cluster: RaftCluster) {
+  constructor(cluster: ChaosCluster) {
     this.cluster = cluster;
     this.members = new Set(cluster.running());
     this.clients = new Clients({
@@ -167,7 +167,7 @@ class MembershipDriver {
 }
 
 /** The bootstrap settings of an initial member, also for a node that was added later. */
-function bootstrapSettings(cluster: RaftCluster): Readonly<Record<string, string>> {
+function bootstrapSettings(cluster: ChaosCluster): Readonly<Record<string, string>> {
   const peers = cluster.nodes.map(({ id, clusterAddress }) => `${id}:${clusterAddress}`);
   return {
     NORNICDB_CLUSTER_RAFT_PEERS: peers.join(","),

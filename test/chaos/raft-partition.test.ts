@@ -5,7 +5,7 @@ import { Clients } from "./support/clients.js";
 import { finalCheck } from "./support/final-check.js";
 import { sendRead, sendWrite } from "./support/http-calls.js";
 import { NetworkLab } from "./support/network-lab.js";
-import { RaftCluster, type RaftNode } from "./support/raft-cluster.js";
+import { ChaosCluster, type RaftNode } from "./support/raft-cluster.js";
 
 const CLIENTS = Number(process.env.CHAOS_CLIENTS ?? 24);
 const CUT_MS = Number(process.env.CHAOS_CUT_MS ?? 6_000);
@@ -88,13 +88,13 @@ const CUTS: readonly Cut[] = [
 
 describe("Raft under network partitions", requires("namespaces", "ip"), () => {
   let lab: NetworkLab;
-  let cluster: RaftCluster;
+  let cluster: ChaosCluster;
   let clients: Clients;
 
   beforeAll(async () => {
     lab = await NetworkLab.create(3);
     const environment = { NORNICDB_CLUSTER_SECRET: "a secret of the chaos lane" };
-    cluster = await RaftCluster.start({ nodes: 3, lab, environment });
+    cluster = await ChaosCluster.start({ nodes: 3, lab, environment });
     clients = new Clients({ clients: CLIENTS, seed: 2, nodes: () => cluster.nodes, thinkMs: 5 });
     clients.start();
   });

@@ -4,7 +4,7 @@ import { Clients } from "./support/clients.js";
 import { FAST_ELECTIONS } from "./support/fast-elections.js";
 import { finalCheck } from "./support/final-check.js";
 import { type ReadReply, sendRead, sendWrite } from "./support/http-calls.js";
-import { RaftCluster, type RaftNode } from "./support/raft-cluster.js";
+import { ChaosCluster, type RaftNode } from "./support/raft-cluster.js";
 
 const ROUNDS = Number(process.env.CHAOS_PAUSES ?? 200);
 const LONG_ROUNDS = Number(process.env.CHAOS_LONG_PAUSES ?? Math.ceil(ROUNDS / 40));
@@ -18,7 +18,7 @@ describe("Raft with a paused leader", () => {
   ])(
     "SIGSTOP at $timings, $rounds rounds of reads queued in its sockets: none returns a stale value (FC-060)",
     async ({ environment, pauseMs, rounds }) => {
-      await using cluster = await RaftCluster.start({ nodes: 3, environment });
+      await using cluster = await ChaosCluster.start({ nodes: 3, environment });
       const clients = new Clients({
         clients: 8,
         seed: 3,

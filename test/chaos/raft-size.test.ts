@@ -3,7 +3,7 @@ import { expect, it } from "vitest";
 import { Clients } from "./support/clients.js";
 import { finalCheck } from "./support/final-check.js";
 import { spread } from "./support/leader-kills.js";
-import { RaftCluster } from "./support/raft-cluster.js";
+import { ChaosCluster } from "./support/raft-cluster.js";
 
 const WRITES = Number(process.env.CHAOS_WRITES ?? 100_000);
 const CLIENTS = Number(process.env.CHAOS_CLIENTS ?? 64);
@@ -15,7 +15,7 @@ const RSS_MIB_MAX = 250;
 const LOG_MIB_MAX = 160;
 
 it(`log size and memory stay bounded over ${WRITES} writes`, async () => {
-  await using cluster = await RaftCluster.start({ nodes: 3 });
+  await using cluster = await ChaosCluster.start({ nodes: 3 });
   const mix = { write: 0, cas: 0, read: 0 };
   const clients = new Clients({
     clients: CLIENTS,

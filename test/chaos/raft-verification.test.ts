@@ -3,7 +3,7 @@ import { expect, it } from "vitest";
 import { Clients } from "./support/clients.js";
 import { finalCheck } from "./support/final-check.js";
 import { spread } from "./support/leader-kills.js";
-import { RaftCluster, type RaftNode } from "./support/raft-cluster.js";
+import { ChaosCluster, type RaftNode } from "./support/raft-cluster.js";
 
 const MINUTES = Number(process.env.CHAOS_MINUTES ?? 1);
 const CLIENTS = Number(process.env.CHAOS_CLIENTS ?? 64);
@@ -15,7 +15,7 @@ const EPOCH_MS = 20_000;
 const MIX = { write: 5, cas: 3, read: 7 };
 
 it(`VF-2 replicas compared every second for ${MINUTES} minutes of full load: no false alarm, no election (FC-123, FC-128)`, async () => {
-  await using cluster = await RaftCluster.start({
+  await using cluster = await ChaosCluster.start({
     nodes: 3,
     environment: { NORNICDB_CLUSTER_VERIFY_INTERVAL: `${INTERVAL_MS}ms` },
   });

@@ -19,7 +19,7 @@ import {
   sqlLists,
 } from "./support/list-append-clients.js";
 import { NetworkLab } from "./support/network-lab.js";
-import { RaftCluster, type RaftNode } from "./support/raft-cluster.js";
+import { ChaosCluster, type RaftNode } from "./support/raft-cluster.js";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 2);
 const KEYS = 24;
@@ -27,7 +27,7 @@ const RELEASE_MS_MAX = 15_000;
 const POLLS_MAX = 1_200;
 
 let lab: NetworkLab;
-let cluster: RaftCluster;
+let cluster: ChaosCluster;
 let ports: readonly QueryPorts[];
 
 const portsOf = (node: RaftNode) => ports[node.index] as QueryPorts;
@@ -119,7 +119,7 @@ describe("transactions under leader kills and partitions", requires("namespaces"
       ...QUERY_LISTENERS,
       NORNICDB_CLUSTER_SECRET: "a secret of the chaos lane",
     };
-    cluster = await RaftCluster.start({ nodes: 3, lab, environment });
+    cluster = await ChaosCluster.start({ nodes: 3, lab, environment });
     ports = await Promise.all(
       cluster.nodes.map(async ({ index, boltAddress, sqlPort }) => ({
         bolt: await lab.forward(index, Number(boltAddress.split(":")[1])),

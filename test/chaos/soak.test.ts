@@ -4,7 +4,7 @@ import { expect, it } from "vitest";
 import { STORAGE_LIMITS } from "../../pkg/storage/limits.js";
 import { type SeededRandom, seededRandom } from "../support/index.js";
 import { verify } from "./support/final-check.js";
-import { bytesUnder, RaftCluster, type RaftNode } from "./support/raft-cluster.js";
+import { bytesUnder, ChaosCluster, type RaftNode } from "./support/raft-cluster.js";
 import { SoakClients } from "./support/soak-clients.js";
 
 const MINUTES = Number(process.env.CHAOS_MINUTES ?? 30);
@@ -27,7 +27,7 @@ const RESOURCES = {
 };
 
 /** The first node is never restarted, so that a leak in it accumulates for the whole run. */
-async function injectFault(cluster: RaftCluster, random: SeededRandom): Promise<void> {
+async function injectFault(cluster: ChaosCluster, random: SeededRandom): Promise<void> {
   const node = random.chance(1, 2) ? await cluster.leader() : random.pick(cluster.nodes);
   const signal =
     node.index === 0 ? "SIGSTOP" : random.pick(["SIGKILL", "SIGTERM", "SIGSTOP"] as const);
@@ -49,7 +49,7 @@ async function fillRetention(clients: SoakClients): Promise<void> {
 }
 
 /** @returns the number of faults */
-async function soak(cluster: RaftCluster, clients: SoakClients): Promise<number> {
+async function soak(cluster: ChaosCluster, clients: SoakClients): Promise<number> {
   await fillRetention(clients);
   const random = seededRandom(1);
   const startMs = performance.now();
@@ -74,7 +74,7 @@ const timeout = DURATION_MS + 1_800_000;
 it(`${MINUTES} minutes of load and faults on ${NODES} nodes lose nothing`, {
   timeout,
 }, async () => {
-  await using cluster = await RaftCluster.start({ nodes: NODES });
+  await using cluster = await ChaosCluster.start({ nodes: NODES });
   const clients = new SoakClients(cluster.nodes, CLIENTS);
   const faults = await soak(cluster, clients).finally(() => clients.stop());
   console.log(`${clients.writes} writes, ${clients.reads} reads, ${faults} faults`);

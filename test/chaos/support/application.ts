@@ -1,5 +1,5 @@
 import neo4j, { type Driver, type ManagedTransaction, type Session } from "neo4j-driver";
-import type { RaftCluster, RaftNode } from "./raft-cluster.js";
+import type { ChaosCluster, RaftNode } from "./raft-cluster.js";
 
 /** Enables Bolt on every node, at an address that stays the same across restarts. */
 export const BOLT = { NORNICDB_BOLT_ENABLED: "true" };
@@ -12,7 +12,7 @@ export function driverAt(node: RaftNode): Driver {
 }
 
 /** A routing driver that is seeded with the addresses of all nodes. */
-export function driverOf(cluster: RaftCluster): Driver {
+export function driverOf(cluster: ChaosCluster): Driver {
   return neo4j.driver("neo4j://127.0.0.1:7687", undefined, {
     ...CONFIG,
     resolver: async () => cluster.nodes.map((node) => node.boltAddress),

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Clients } from "./clients.js";
-import type { JsonResponse, RaftCluster, RaftNode } from "./raft-cluster.js";
+import type { ChaosCluster, JsonResponse, RaftNode } from "./raft-cluster.js";
 
 const TRIES_MAX = 20;
 const TRY_MS = 250;
@@ -16,7 +16,7 @@ export interface FinalCheck {
  * Stops the load and checks every running node: all hold the same data, each acknowledged element
  * is present once, the digest matches the rows, and no term had two leaders.
  */
-export async function finalCheck(cluster: RaftCluster, clients: Clients): Promise<FinalCheck> {
+export async function finalCheck(cluster: ChaosCluster, clients: Clients): Promise<FinalCheck> {
   await clients.stop();
   const problems: string[] = [];
   const history = await clients.nextEpoch(0);

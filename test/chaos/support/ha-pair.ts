@@ -5,17 +5,17 @@ import { skipUnless } from "../../harness/prerequisites.js";
 import { LabEtcd } from "./lab-etcd.js";
 import type { NetworkLab } from "./network-lab.js";
 import {
+  ChaosCluster,
   createNodes,
   type NodeHealth,
   type Nodes,
-  RaftCluster,
   type RaftNode,
 } from "./raft-cluster.js";
 
 export type ArbiterKind = "peer" | "witness" | "etcd";
 export type SyncMode = "async" | "semi_sync" | "sync";
 
-export interface HaPairOptions {
+export interface ChaosPairOptions {
   readonly arbiter: ArbiterKind;
   readonly syncMode: SyncMode;
   readonly environment?: Readonly<Record<string, string>>;
@@ -54,7 +54,7 @@ export interface ArbiterProcess {
 }
 
 /** A primary and a standby process, with an optional arbiter. */
-export class HaPair extends RaftCluster {
+export class ChaosPair extends ChaosCluster {
   readonly arbiter: ArbiterProcess | undefined;
 
   private constructor(all: Nodes, arbiter: ArbiterProcess | undefined) {
@@ -63,7 +63,7 @@ export class HaPair extends RaftCluster {
   }
 
   /** Starts `n1` as primary and `n2` as standby, and waits until `n2` is in sync. */
-  static async open(options: HaPairOptions): Promise<HaPair> {
+  static async open(options: ChaosPairOptions): Promise<ChaosPair> {
     const { lab, standbyDir } = options;
     const witness = options.arbiter === "witness" ? "witness" : undefined;
     const etcd = options.arbiter === "etcd" ? await startEtcd(lab) : undefined;
@@ -83,7 +83,7 @@ export class HaPair extends RaftCluster {
       },
     );
     const witnessNode = all.nodes[MEMBERS.length];
-    const pair = new HaPair(all, witnessNode === undefined ? etcd : asArbiter(witnessNode));
+    const pair = new ChaosPair(all, witnessNode === undefined ? etcd : asArbiter(witnessNode));
     try {
       if (witnessNode !== undefined) await pair.arbiter?.start();
       await Promise.all(pair.nodes.map((node) => node.start()));

@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { NetworkLab } from "./network-lab.js";
 import {
+  ChaosCluster,
   createNodes,
   destroyNodes,
   type NodeHealth,
   type Nodes,
-  RaftCluster,
   type RaftNode,
 } from "./raft-cluster.js";
 
@@ -43,7 +43,7 @@ export interface ShownNode {
 }
 
 /** The Raft cluster of one region. */
-export class LabRegion extends RaftCluster {
+export class LabRegion extends ChaosCluster {
   readonly name: string;
   #lastLeader: RaftNode | undefined;
 

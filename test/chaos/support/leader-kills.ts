@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Clients } from "./clients.js";
-import type { RaftCluster } from "./raft-cluster.js";
+import type { ChaosCluster } from "./raft-cluster.js";
 
 const SETTLE_MS = 700;
 
@@ -15,7 +15,7 @@ export interface LeaderLosses {
 
 /** In each round, stops the leader and restarts it once another node has been elected. */
 export async function loseLeaders(options: {
-  readonly cluster: RaftCluster;
+  readonly cluster: ChaosCluster;
   readonly clients: Clients;
   readonly rounds: number;
   readonly signal: "SIGKILL" | "SIGTERM";

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Acknowledgements } from "./acknowledgements.js";
 import type { AcknowledgedWrite, Clients } from "./clients.js";
-import type { HaPair, SyncMode } from "./ha-pair.js";
+import type { ChaosPair, SyncMode } from "./ha-pair.js";
 import { spread } from "./leader-kills.js";
 import type { RaftNode } from "./raft-cluster.js";
 import { salvagedOn } from "./salvaged.js";
@@ -29,7 +29,7 @@ export interface PrimaryLosses {
  * is promoted. The old primary must rejoin without intervention.
  */
 export async function losePrimaries(options: {
-  readonly pair: HaPair;
+  readonly pair: ChaosPair;
   readonly clients: Clients;
   readonly rounds: number;
   readonly syncMode: SyncMode;

@@ -44,7 +44,7 @@ export interface NodesOptions {
   readonly dataDirs?: Readonly<Record<string, string>>;
 }
 
-export interface RaftClusterOptions extends NodesOptions {
+export interface ChaosClusterOptions extends NodesOptions {
   readonly nodes: number;
   /** How many of the nodes bootstrap the cluster. The test adds the others. */
   readonly initialVoters?: number;
@@ -259,8 +259,11 @@ export async function destroyNodes({ launcher, nodes }: Nodes): Promise<void> {
   console.log(`kept: ${launcher.directory}`);
 }
 
-/** Queries and waits across the members of one replication group. */
-export class RaftCluster implements AsyncDisposable {
+/**
+ * One replication group of any mode under faults. Its requests have timeouts and can enter network
+ * namespaces, so it also observes suspended and partitioned nodes.
+ */
+export class ChaosCluster implements AsyncDisposable {
   readonly nodes: readonly RaftNode[];
   readonly #all: Nodes;
 
@@ -271,10 +274,10 @@ export class RaftCluster implements AsyncDisposable {
   }
 
   /** Starts the initial members and waits for a leader. */
-  static async start(options: RaftClusterOptions): Promise<RaftCluster> {
+  static async start(options: ChaosClusterOptions): Promise<ChaosCluster> {
     const ids = numberedIds(options.nodes);
     const voters = ids.slice(0, options.initialVoters);
-    const cluster = new RaftCluster(await createNodes(ids, { mode: "raft", voters }, options));
+    const cluster = new ChaosCluster(await createNodes(ids, { mode: "raft", voters }, options));
     try {
       await Promise.all(voters.map((id) => cluster.node(id).start()));
       await cluster.leader();

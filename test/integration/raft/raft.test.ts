@@ -2,14 +2,14 @@ import { describe, expect, it } from "vitest";
 import { Clients } from "../../chaos/support/clients.js";
 import { finalCheck } from "../../chaos/support/final-check.js";
 import { loseLeaders, spread } from "../../chaos/support/leader-kills.js";
-import { RaftCluster } from "../../chaos/support/raft-cluster.js";
+import { ChaosCluster } from "../../chaos/support/raft-cluster.js";
 import { scaled } from "../../support/lane-sampling.js";
 
 const ROUNDS = 2;
 
 describe("three processes", () => {
   it("RA-1 RA-8 RA-14 kill -9 of the leader loses no acknowledged write, and every history is linearizable", async () => {
-    await using cluster = await RaftCluster.start({ nodes: 3 });
+    await using cluster = await ChaosCluster.start({ nodes: 3 });
     const clients = new Clients({
       clients: 16,
       seed: 6,
