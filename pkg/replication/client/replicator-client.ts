@@ -456,6 +456,7 @@ export class ReplicatorClient implements Replicator {
     if (this.#phase !== "open" && this.#phase !== "closing") throw this.#refusal();
     const order = (call: number): ToNode => ({ kind: "order", call, order: { action, args } });
     const result = (await this.#request(order, options, "COMMIT_UNKNOWN")) as JsonValue;
+    if (action === "give up region" || action === "readmit region") this.#consistency?.invalidate();
     // Later reads must see the new format level, whose log entry has no receipt.
     if (action === "finish upgrade" && this.#deps.mode === "standalone") {
       const { appliedIndex: index, term } = await this.health();

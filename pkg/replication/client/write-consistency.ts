@@ -119,6 +119,11 @@ export class WriteConsistency {
     });
   }
 
+  /** Makes the next write fetch the leader's report again, because the replicas have changed. */
+  invalidate(): void {
+    this.#admitUntilMs = Number.NEGATIVE_INFINITY;
+  }
+
   /** Resolves when no admitted write is in flight, or after `timeoutMs`. */
   async drain(timeoutMs: number): Promise<void> {
     if (this.#inFlight === 0) return;

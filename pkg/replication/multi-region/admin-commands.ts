@@ -19,6 +19,8 @@ export interface RegionAdminDeps {
   /** The error that explains why this region does not accept writes yet, if known. */
   refusal(): ReplicationError | undefined;
   invalidate(): void;
+  /** Resolves once `info` and `regions` reflect every entry that has been applied. */
+  refresh(): Promise<void>;
 }
 
 const noLeader = (message: string): ReplicationError =>
@@ -145,6 +147,8 @@ export class RegionAdminCommands {
   async #giveUp(args: AdminCommand["args"]): Promise<JsonValue> {
     const region = toRegion(args.region);
     await this.#write({ op: "give_up", region });
+    // The caller's next write at consistency ALL must not wait for this region.
+    await this.#deps.refresh();
     return { region, given_up: true };
   }
 

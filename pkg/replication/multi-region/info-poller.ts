@@ -24,6 +24,8 @@ export class RegionInfoPoller {
   #polledIndex: LogIndex | null = null;
   #polledMs = Number.NEGATIVE_INFINITY;
   #closed = false;
+  /** Callers of `refresh` that wait for the next poll to start. */
+  readonly #waiting: (() => void)[] = [];
 
   constructor(deps: RegionInfoPollerDeps) {
     this.#deps = deps;
@@ -34,7 +36,8 @@ export class RegionInfoPoller {
     const { applied, clock, pauseMs } = this.#deps;
     if (this.#inFlight || this.#closed || applied() === this.#polledIndex) return;
     if (clock.monotonicMs() - this.#polledMs < pauseMs()) return;
-    void this.#fetch(applied());
+    const polled = this.#fetch(applied());
+    for (const resolve of this.#waiting.splice(0)) void polled.finally(resolve);
   }
 
   /** Forces the next poll even if nothing was applied. */
@@ -42,8 +45,20 @@ export class RegionInfoPoller {
     this.#polledIndex = null;
   }
 
+  /** Polls without the usual pause. Resolves when a poll that started after this call has ended. */
+  async refresh(): Promise<void> {
+    if (this.#closed) return;
+    this.invalidate();
+    this.#polledMs = Number.NEGATIVE_INFINITY;
+    await new Promise<void>((resolve) => {
+      this.#waiting.push(resolve);
+      this.poll();
+    });
+  }
+
   close(): void {
     this.#closed = true;
+    for (const resolve of this.#waiting.splice(0)) resolve();
   }
 
   async #fetch(index: LogIndex): Promise<void> {

@@ -272,6 +272,17 @@ test("region admin commands check their preconditions", async () => {
   });
 });
 
+test("a write at ALL does not wait for the region that has just been given up", async () => {
+  const world = await started([EU, US], 1);
+  const [eu, us] = world.nodes as [LabNode, LabNode];
+  await eu.restart({ writeConsistency: "ALL" });
+  await world.time.advance(2_000);
+  expect(await eu.write([put("a")])).toMatchObject({ durability: "region" });
+  await us.stop();
+  await eu.order("give up region", { region: "us" });
+  expect(await eu.write([put("b")])).toMatchObject({ durability: "quorum" });
+});
+
 test("MR-53 bootstrap and writes wait until all members run the mode", async () => {
   lab = new RegionsLab([EU, US], 3);
   const world = lab;

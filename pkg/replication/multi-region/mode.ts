@@ -158,6 +158,7 @@ export class MultiRegionMode extends RaftMode {
         this.#poller.invalidate();
         this.#follow();
       },
+      refresh: () => this.#poller.refresh(),
     });
   }
 

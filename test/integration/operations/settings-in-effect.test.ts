@@ -6,6 +6,7 @@ import { NO_POSITION } from "../../../pkg/base/index.js";
 import { clusterEnvironments, type Environment } from "../../harness/embedded-cluster.js";
 import { httpRequest } from "../../harness/http-request.js";
 import { startNornicd } from "../../harness/nornicd.js";
+import { untilReplicating } from "../../harness/readiness.js";
 import { put, replicators, type TestNode, WAIT } from "../../harness/replicators.js";
 
 const ALL = { NORNICDB_CLUSTER_WRITE_CONSISTENCY: "ALL" };
@@ -80,7 +81,8 @@ describe("NORNICDB_CLUSTER_WRITE_CONSISTENCY", () => {
         WAIT,
       )
       .toBe(true);
-    await expect.poll(() => a.replicator.apply(put("first")), WAIT).toBeDefined();
+    await untilReplicating(a.replicator);
+    await a.replicator.apply(put("first"));
 
     const commands = Array.from({ length: 200 }, (_, at) => put(`n${at}`));
     const receipts = await Promise.all(commands.map((command) => a.replicator.apply(command)));
@@ -94,7 +96,8 @@ describe("NORNICDB_CLUSTER_WRITE_CONSISTENCY", () => {
     await b.replicator.apply(put("by-majority"));
     expect(await has(b, id)).toBe(false);
     await cluster.start("c");
-    await expect.poll(() => a.replicator.apply(put("again")), WAIT).toBeDefined();
+    await untilReplicating(a.replicator);
+    await a.replicator.apply(put("again"));
   });
 
   it("raft, ALL: reports a committed write that a voter lacks, and ignores learners", async () => {
@@ -105,7 +108,8 @@ describe("NORNICDB_CLUSTER_WRITE_CONSISTENCY", () => {
     await a.replicator.addVoter("b", cluster.address("b"));
     await expect.poll(() => a.replicator.addVoter("d", relay.address), WAIT).toBeDefined();
     await expect.poll(roles, WAIT).toEqual(["leader", "follower", "learner", "follower"]);
-    await expect.poll(() => a.replicator.apply(put("first")), WAIT).toBeDefined();
+    await untilReplicating(a.replicator);
+    await a.replicator.apply(put("first"));
 
     relay.pause();
     const write = { ...put("n"), requestId: "once" as never };
@@ -116,7 +120,8 @@ describe("NORNICDB_CLUSTER_WRITE_CONSISTENCY", () => {
     });
     expect([await has(a, "n"), await has(d, "n")]).toEqual([true, false]);
     relay.resume();
-    await expect.poll(() => a.replicator.apply(write), WAIT).toMatchObject({ replayed: true });
+    await untilReplicating(a.replicator);
+    expect(await a.replicator.apply(write)).toMatchObject({ replayed: true });
   });
 
   it.each([
@@ -154,10 +159,10 @@ describe("NORNICDB_CLUSTER_WRITE_CONSISTENCY", () => {
     expect(error.message).toMatch(/cannot reach region ap$/);
     expect(await has(eu, id)).toBe(false);
     await eu.replicator.giveUpRegion("ap");
-    await expect.poll(() => eu.replicator.apply(put("two")), WAIT).toBeDefined();
+    await eu.replicator.apply(put("two"));
     await us.replicator.shutdown();
     await eu.replicator.giveUpRegion("us");
-    await expect.poll(() => eu.replicator.apply(put("one")), WAIT).toBeDefined();
+    await eu.replicator.apply(put("one"));
   });
 
   it("finishes admitted writes at shutdown", async () => {

@@ -54,6 +54,7 @@ export type NodeSettings = Partial<Omit<MultiRegionSettings, "self">> & {
   /** The highest format level that the node supports. By default it stays at level 1. */
   readonly newestLevel?: number;
   readonly verifyIntervalMs?: number;
+  readonly writeConsistency?: string;
   /**
    * The host name that the region's only node uses for itself. Other regions reach it by `name`.
    */
@@ -130,6 +131,7 @@ export class LabNode extends SimNode {
       BIND_ADDR: at(innerName ?? this.name),
       INSECURE: "true",
       ...(verifyIntervalMs !== undefined && { VERIFY_INTERVAL: `${verifyIntervalMs}ms` }),
+      ...(given.writeConsistency && { WRITE_CONSISTENCY: given.writeConsistency }),
       RAFT_CLUSTER_ID: given.clusterId ?? CLUSTER,
       RAFT_BOOTSTRAP: "true",
       RAFT_PEERS: members.map(({ id, name }) => `${id}:${at(innerName ?? name)}`).join(),
