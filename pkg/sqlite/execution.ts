@@ -74,8 +74,11 @@ export interface Execution {
   readonly error?: Rejection;
 }
 
-/** Its result is the cached one of its request id, and otherwise `DISPLACED`. */
-export const NOT_EXECUTED: Execution = { index: 0 };
+/** No entry has this index, so its result is the cached one of its request id, or else `STALE`. */
+export const NOT_EXECUTED: Execution = { index: Number.MAX_SAFE_INTEGER };
+
+/** 0.5.0 logs this index for a command that it did not execute. Its sender must retry it. */
+export const DISPLACED_INDEX = 0;
 
 export const DISPLACED: Rejection = {
   code: "OVERLOADED",

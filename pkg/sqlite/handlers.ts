@@ -69,7 +69,7 @@ export function gateHandlers(writer: Writer) {
         entries: packEntries(speculation.execute(unpackEntries(packed), transaction)),
         isLocked: speculation.isLocked,
         parts: speculation.parts,
-        hasDeferredKeys: speculation.hasDeferredKeys,
+        mayBeStale: speculation.mayBeStale,
       })),
     begin: (request: BeginRequest) => writer.speculate((one) => one.begin(request)),
     statement: (request: StatementRequest) => writer.speculate((one) => one.statement(request)),

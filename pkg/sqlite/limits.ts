@@ -52,6 +52,10 @@ export const SQLITE_LIMITS = {
   /** A write that has run this long is not forwarded to the next leader. */
   slowStatementMs: 1_000,
   migrationTimeoutMs: 3_600_000,
+  /** How long a connection without a timeout waits for a statement that the leader is running. */
+  statementMsMax: 3_600_000,
+  /** How long a stopping leader waits for the commit of another node's transaction. */
+  drainLockMs: 1_500,
   /** How long an idle transaction keeps the write lock, without and with others waiting. */
   idleMs: 60_000,
   contendedIdleMs: 5_000,

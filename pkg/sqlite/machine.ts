@@ -16,6 +16,7 @@ import type {
 import type { ReclaimedSpace } from "../replication/ports/state-machine.js";
 import type { Logger } from "../runtime/index.js";
 import { nodeFileSystem } from "../runtime/node/file-system.js";
+import { systemClock } from "../runtime/node/time.js";
 import { CommandFeed } from "../state-machine/command-feed.js";
 import { packEntries } from "../state-machine/packed-entries.js";
 import { unpackResults } from "../state-machine/packed-results.js";
@@ -74,6 +75,8 @@ export class SqliteMachine implements StateMachine {
   /** Keeps the writer's calls in order while a batch waits for its outcomes. */
   #attaching: Promise<readonly AcknowledgedEntry[]> = Promise.resolve([]);
   #hasLoggedUnchecked = false;
+  /** When each batch that the writer has not finished was sent to it. */
+  readonly #batchesSentMs: number[] = [];
   #replacing: Deferred<void> | undefined;
   #closing: Promise<void> | undefined;
 
@@ -148,6 +151,11 @@ export class SqliteMachine implements StateMachine {
     return this.#readers;
   }
 
+  get applyingMs(): number {
+    const [sentMs] = this.#batchesSentMs;
+    return sentMs === undefined ? 0 : systemClock.monotonicMs() - sentMs;
+  }
+
   get defect(): string | undefined {
     if (!this.content.isSuspect) return undefined;
     return `another program has written to ${this.file}, or truncated its WAL file; such a write is not replicated`;
@@ -167,11 +175,12 @@ export class SqliteMachine implements StateMachine {
     const packed = packEntries(entries);
     const hasOutcomes = entries.some(({ outcome }) => outcome !== undefined);
     const outcomes = hasOutcomes ? entries.map(({ outcome }) => outcome) : undefined;
+    this.#batchesSentMs.push(systemClock.monotonicMs());
     const response = await calls.call(
       "applyBatch",
       [packed, outcomes],
       [packed.bytes.buffer as ArrayBuffer],
-    );
+    ).finally(() => this.#batchesSentMs.shift());
     const results = unpackResults(response.results);
     const hasAdopted = response.status.adopted !== this.#status.adopted;
     this.#status = response.status;

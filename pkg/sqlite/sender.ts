@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import { COMMAND_DATA_BYTES_MAX } from "../replication/command-envelope.js";
 import { ReplicationError } from "../replication/errors.js";
 import type { Replicator } from "../replication/index.js";
@@ -15,10 +16,21 @@ import { parse } from "./values.js";
 export class Sender {
   readonly #replicator: Replicator;
   readonly #header: Buffer;
+  /** Counts the writes without a claim. Those with one come from connections, one at a time. */
+  #pipelined = 0;
+  readonly #idPrefix: string;
+  #ids = 0;
 
   constructor(replicator: Replicator, header: Buffer) {
     this.#replicator = replicator;
     this.#header = header;
+    this.#idPrefix = createHash("sha256").update(header).digest("base64").slice(0, 12);
+  }
+
+  /** An id for keepalives that no other write in the cluster has. */
+  nextId(): string {
+    this.#ids += 1;
+    return `${this.#idPrefix}${this.#ids}`;
   }
 
   encode(body: CommandBody, chunk?: Uint8Array): Buffer {
@@ -35,7 +47,10 @@ export class Sender {
     given: CommandOptions = {},
     claim?: WriteClaim,
   ): Promise<WriteReceipt & { readonly result: T }> {
-    const { timeoutMs } = given;
+    // The gate takes a claimed timeout for the time that a statement may run without its caller.
+    const timeoutMs = claim?.keepalive === undefined ? given.timeoutMs : undefined;
+    if (claim === undefined) this.#pipelined += 1;
+    const number = this.#pipelined;
     const options =
       timeoutMs || claim
         ? { ...given, claim: { ...claim, ...(timeoutMs ? { timeoutMs } : {}) } }
@@ -50,7 +65,9 @@ export class Sender {
       } catch (error) {
         if (!(error instanceof ReplicationError)) throw error;
         const isDisplaced = error.message === DISPLACED.message && !given.signal?.aborted;
-        if (!isDisplaced || retries === SQLITE_LIMITS.displacedRetriesMax)
+        // A retry would take effect after the later call, and could overwrite its value.
+        const isOvertaken = claim === undefined && number !== this.#pipelined;
+        if (!isDisplaced || isOvertaken || retries === SQLITE_LIMITS.displacedRetriesMax)
           throw fromRejection(error);
       }
     }

@@ -27,7 +27,24 @@ export type StatementRequest = {
 export type GateRequest =
   | BeginRequest
   | StatementRequest
-  | { readonly kind: "rollback" | "keepalive"; readonly id: string };
+  | { readonly kind: "rollback" | "keepalive"; readonly id: string }
+  | { readonly kind: "status" };
+
+/** The response to `status`. A leader that runs 0.5.0 responds with a boolean. */
+export type LockStatus = {
+  readonly holder: {
+    readonly id: string;
+    readonly ageMs: number;
+    readonly idleMs: number;
+    readonly statements: number;
+  } | null;
+  readonly waiters: number;
+  readonly queuedWrites: number;
+  /** Since the node started: locks granted, locks taken from idle holders, and failed waits. */
+  readonly grants: number;
+  readonly expirations: number;
+  readonly timeouts: number;
+};
 
 export type BeginResponse = {
   /** The last command that the transaction sees. */
@@ -46,6 +63,10 @@ export type WriteClaim = {
   readonly waitMs?: number;
   /** The transaction that this write commits. */
   readonly transaction?: string;
+  /** The id in the keepalives of a caller that waits without a timeout of its own. */
+  readonly keepalive?: string;
+  /** How long that caller's node waits for the leader's response. */
+  readonly responseMs?: number;
 };
 
 /** The `verdict` of a refusal for which a connection reports `SQLITE_BUSY`. */
@@ -54,6 +75,10 @@ export const LOCKED = "locked";
 /** The wait for the lock ends before the call's timeout, so that its outcome is known. */
 export function lockWaitMs(timeoutMs: number): number {
   return timeoutMs - Math.min(500, timeoutMs / 5);
+}
+
+export function notLeading(): ReplicationError {
+  return new ReplicationError("NO_LEADER", "nothing was written: no leader accepts writes");
 }
 
 export function lockedError(): ReplicationError {

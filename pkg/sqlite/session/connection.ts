@@ -21,9 +21,10 @@ import { type BatchDeps, executeBatch } from "./batch-runner.js";
 import { type Control, parseControl } from "./control.js";
 import type { ConnectionDeps } from "./deps.js";
 import { LeaderTransaction } from "./leader-transaction.js";
+import { sendLongWrite, whileApplying } from "./long-call.js";
 import { ConnectionPragmas } from "./pragmas.js";
 import { ReadSnapshot } from "./read-snapshot.js";
-import type { BorrowedReader } from "./readers.js";
+import type { BorrowedReader, Readers } from "./readers.js";
 import type {
   BatchResult,
   BatchStatement,
@@ -193,14 +194,20 @@ export class ReplicatedConnection implements ListenerConnection {
     const open = this.#open;
     if (open === undefined) return this.#withReader((one) => one.read(info, params, this.#session));
     if (open.leader !== undefined) return open.leader.execute("statement", info.sql, params);
-    open.snapshot ??= await this.#deps.withReaders(this.#options.read ?? {}, (readers) =>
+    open.snapshot ??= await this.#withReaders((readers) =>
       ReadSnapshot.open(readers, open.mode !== "read", () => this.#isClosed),
     );
     return open.snapshot.read(info, params, this.#session);
   }
 
+  #withReaders<T>(use: (readers: Readers) => Promise<T>): Promise<T> {
+    const { read = {} } = this.#options;
+    const mayWait = (): boolean => !this.#isClosed && !read.timeoutMs && !read.signal?.aborted;
+    return whileApplying(this.#deps, mayWait, () => this.#deps.withReaders(read, use));
+  }
+
   #withReader(read: (reader: BorrowedReader) => Awaitable<PackedResult>): Promise<PackedResult> {
-    return this.#deps.withReaders(this.#options.read ?? {}, async (readers) => {
+    return this.#withReaders(async (readers) => {
       const reader = readers.acquire(() => this.#isClosed);
       try {
         const result = read(reader);
@@ -229,8 +236,11 @@ export class ReplicatedConnection implements ListenerConnection {
     const waitMs = this.#pragmas.busyMs;
     const data = sender.encode(body);
     await this.#deps.beforeWrite(write);
-    const timeoutMs = waitMs > this.#defaultWaitMs ? waitMs + commitTimeoutMs : write.timeoutMs;
-    return (await sender.send<T>(data, { ...write, timeoutMs }, { waitMs })).result;
+    const extraMs = waitMs > this.#defaultWaitMs ? waitMs : 0;
+    const options =
+      write.timeoutMs && extraMs ? { ...write, timeoutMs: extraMs + commitTimeoutMs } : write;
+    const call = { id: sender.nextId(), options, extraMs, isAbandoned: () => this.#isClosed };
+    return (await sendLongWrite<T>(this.#deps, call, data, { waitMs })).result;
   }
 
   #writeOptions(requestId: string | undefined): CommandOptions {

@@ -10,6 +10,8 @@ export interface ConnectionDeps extends Pick<RuntimeDeps, "clock" | "timers"> {
   readonly sender: Sender;
   readonly random: Random;
   readonly commitTimeoutMs: number;
+  /** How long this node has been applying its current batch of entries; 0 if it has none. */
+  applyingMs(): number;
   /** Calls `read` once this node's file is set up and recent enough. */
   withReaders<T>(options: StateReadOptions, read: (readers: Readers) => Promise<T>): Promise<T>;
   /** Waits for the setup. Rejects if the cluster's format level has no connections. */

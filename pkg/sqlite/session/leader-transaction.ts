@@ -16,6 +16,7 @@ import {
 import { ENTRY_LIMITS, SQLITE_LIMITS } from "../limits.js";
 import { parse, type SqlParams, stringify } from "../values.js";
 import type { ConnectionDeps } from "./deps.js";
+import { type LongCall, SilentLeader, sendLongWrite, whileLeaderWorks } from "./long-call.js";
 import type { Committed } from "./types.js";
 
 const LEADER_POLL_MS = 25;
@@ -77,14 +78,13 @@ export class LeaderTransaction {
       throw new ReplicationError("TOO_LARGE", message);
     }
     const request = { kind, id: this.#id, sql, params };
-    const response = await this.#request<StatementResponse>(request, this.#timeoutMs).catch(
-      (error: Error) => {
-        // Whether the statement ran is unknown, so the transaction must not commit.
-        throw error.message.startsWith("SQLITE_ABORT_ROLLBACK")
-          ? error
-          : lostTransaction(error.message);
-      },
-    );
+    const response = await whileLeaderWorks(this.#deps, this.#longCall(this.#options), (options) =>
+      this.#request<StatementResponse>(request, options.timeoutMs || this.#timeoutMs, options),
+    ).catch((error: Error) => {
+      // Whether the statement ran is unknown, so the transaction must not commit.
+      if (error.message.startsWith("SQLITE_ABORT_ROLLBACK")) throw error;
+      throw lostTransaction(error instanceof SilentLeader ? error.silence : error.message);
+    });
     if (typeof response === "string") return parse(response) as PackedResult;
     this.hasEnded = response.hasEnded;
     throw fromRejection(response);
@@ -94,7 +94,9 @@ export class LeaderTransaction {
   async commit(result: unknown, options: CommandOptions): Promise<Committed> {
     const { sender } = this.#deps;
     const data = sender.encode(["commit", result]);
-    const receipt = await sender.send(data, options, { transaction: this.#id });
+    const receipt = await sendLongWrite(this.#deps, this.#longCall(options), data, {
+      transaction: this.#id,
+    });
     if (!receipt.replayed) this.#id = "";
     return receipt;
   }
@@ -104,6 +106,10 @@ export class LeaderTransaction {
     this.#isCancelled = true;
     this.#cancelKeepalive?.();
     this.#release();
+  }
+
+  #longCall(options: CommandOptions): LongCall {
+    return { id: this.#id, options, extraMs: 0, isAbandoned: () => this.#isCancelled };
   }
 
   #keepAlive(id: string): void {
@@ -127,9 +133,8 @@ export class LeaderTransaction {
   }
 
   /** A former leader may never respond, so a new one ends the wait. */
-  #request<T>(request: GateRequest, timeoutMs: number): Promise<T> {
+  #request<T>(request: GateRequest, timeoutMs: number, { signal } = this.#options): Promise<T> {
     const { replicator } = this.#deps;
-    const { signal } = this.#options;
     const response = deferred<unknown>();
     const unsubscribe = replicator.onEvent((event) => {
       if (event.kind === "leader" && event.leaderId !== null)

@@ -20,7 +20,7 @@ import {
   DISPLACED,
   EXECUTE_FIRST_LEVEL,
   type Execution,
-  NOT_EXECUTED,
+  DISPLACED_INDEX,
   STALE,
 } from "../execution.js";
 import { isDiskFull } from "../files.js";
@@ -209,7 +209,7 @@ export class Applier {
   /** What the leader saw holds only if the earlier commands of its group took effect as they ran. */
   #failureOf(execution: Execution, actualIndex: number): Rejection | undefined {
     const { index, base = 0, error } = execution;
-    if (index === NOT_EXECUTED.index) return DISPLACED;
+    if (index === DISPLACED_INDEX) return DISPLACED;
     const { failedCommitIndex = 0 } = this.metadata;
     const isInPlace = index === actualIndex && failedCommitIndex <= base;
     return isInPlace && hasAllParts(this.connection, execution) ? error : STALE;

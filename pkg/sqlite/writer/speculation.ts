@@ -92,6 +92,7 @@ export class Speculation {
   #transaction: OpenTransaction | undefined;
   #parts: readonly Entry[] = [];
   #hasDeferredKeys = false;
+  #mayBeStale = false;
 
   constructor(applier: Applier, clock: Clock, random: Pick<Random, "bytes">) {
     this.#applier = applier;
@@ -108,9 +109,9 @@ export class Speculation {
     return this.#parts.length;
   }
 
-  /** Whether a command of the last group can fail at its commit, although it has succeeded here. */
-  get hasDeferredKeys(): boolean {
-    return this.#hasDeferredKeys;
+  /** Whether an entry of the last group can be stale although it gets the expected index. */
+  get mayBeStale(): boolean {
+    return this.#mayBeStale;
   }
 
   /**
@@ -145,6 +146,8 @@ export class Speculation {
       if (this.#clock.monotonicMs() > endMs) break;
     }
     this.#hold(group);
+    const mayFollowFailedCommit = this.#hasDeferredKeys && group.length + this.parts > 1;
+    this.#mayBeStale = mayFollowFailedCommit || entries[0]?.index !== base + 1;
     const logged = group.map(({ entry }) => entry);
     logged.splice(-1, 0, ...this.#parts);
     return logged;

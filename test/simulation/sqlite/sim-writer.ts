@@ -22,6 +22,7 @@ export class SimWriter implements StateMachine {
   readonly readers: ReaderPool;
   readonly #writer: Writer;
   #last: Promise<unknown> = Promise.resolve();
+  #busySinceMs = Number.POSITIVE_INFINITY;
   #isClosed = false;
 
   constructor(
@@ -55,6 +56,10 @@ export class SimWriter implements StateMachine {
   snapshot = unsupported;
   restore = unsupported;
 
+  get busyMs(): number {
+    return Math.max(0, this.system.clock.monotonicMs() - this.#busySinceMs);
+  }
+
   digest() {
     const shards = new Array(VERIFY_LIMITS.shards).fill(crc32(stringify(contentOf(this.file))));
     return { position: this.getWALPosition(), shards };
@@ -81,7 +86,9 @@ export class SimWriter implements StateMachine {
         return work();
       } finally {
         Executor.prototype.run = run;
+        this.#busySinceMs = timers.monotonicMs();
         if (ms > 0) await delay(timers, ms);
+        this.#busySinceMs = Number.POSITIVE_INFINITY;
       }
     });
     this.#last = result.catch(() => {});

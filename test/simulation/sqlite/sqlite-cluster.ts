@@ -74,6 +74,7 @@ export class SqliteMember extends SimNode {
         replicator,
         sender: this.#sender,
         commitTimeoutMs: 5_000,
+        applyingMs: () => writer.busyMs,
         withReaders: (level, read) => replicator.read(level).then(() => read(writer.readers)),
         beforeWrite: async () => {},
       },

@@ -1,0 +1,126 @@
+/** The lock of the one interactive transaction that may write. It exists only on the leader. */
+
+import { invariant } from "../../../base/index.js";
+import { decodeMarker, FULL_SUFFIX } from "../../../replication/verification/wire.js";
+import { SQLITE_LIMITS } from "../../limits.js";
+import {
+  type BeginRequest,
+  type LockStatus,
+  lockedError,
+  lockWaitMs,
+  lostTransaction,
+  type StatementRequest,
+} from "../protocol.js";
+import { isCommand, isLogApplied, refuse } from "./groups.js";
+import type { GateStep, Holder, Queued, Waiter } from "./state.js";
+
+/** Grants the lock to the oldest waiter. */
+export function grant(step: GateStep): void {
+  const { state, nowMs } = step;
+  const [waiter] = state.waiters.values();
+  invariant(waiter !== undefined && state.holder === undefined, "a waiter gets a free lock");
+  invariant(isLogApplied(step), "a transaction begins on the applied log");
+  state.waiters.delete(waiter.request.id);
+  state.holder = {
+    grantedMs: nowMs,
+    activeMs: nowMs,
+    statements: 0,
+    isContended: false,
+    ...waiter,
+  };
+  state.totals.grants += 1;
+  serve(step, waiter.ticket, waiter.request);
+}
+
+export function serve(
+  { state, effects, nowMs }: GateStep,
+  ticket: number,
+  request: BeginRequest | StatementRequest,
+): void {
+  const { holder, writer } = state;
+  invariant(holder !== undefined && holder.request.id === request.id, "only the holder is served");
+  invariant(writer.name === "idle", "the writer serves one call at a time");
+  state.writer = { name: "serving", ticket, sinceMs: nowMs, timeoutMs: holder.request.timeoutMs };
+  effects.push({ kind: "serve", request });
+}
+
+/** Rolls back whatever the writer has executed and the log does not have, and frees the lock. */
+export function discard({ state, effects }: GateStep): void {
+  state.holder = undefined;
+  effects.push({ kind: "discard" });
+}
+
+export function refuseWaiter(
+  { state, effects }: GateStep,
+  { request, ticket }: Waiter,
+  response: Error,
+): void {
+  state.waiters.delete(request.id);
+  effects.push({ kind: "respond", ticket, response });
+}
+
+export function rollBack(step: GateStep, id: string): void {
+  const { waiters, holder, queue } = step.state;
+  const waiter = waiters.get(id);
+  if (waiter) refuseWaiter(step, waiter, lostTransaction("its connection was closed"));
+  // A commit whose client has timed out may still be queued.
+  if (holder?.request.id === id && !queue.some((one) => one.transaction === id)) discard(step);
+}
+
+/**
+ * WG-4: to apply a marker, the writer must roll the transaction back and repeat it. Only a repair or
+ * a full comparison justifies that; a periodic sample waits like a write.
+ */
+export function passesLock({ write, transaction }: Queued, holder: Holder): boolean {
+  if (write.kind !== "marker") return transaction === holder.request.id;
+  const marker = decodeMarker(write.payload);
+  return marker?.action !== "compare" || marker.id.endsWith(FULL_SUFFIX);
+}
+
+/** Takes the lock from an idle holder, and then ends the waits that have timed out. */
+export function expire(step: GateStep): void {
+  const { state, nowMs } = step;
+  const { holder, totals } = state;
+  if (holder !== undefined && state.writer.name === "idle") {
+    holder.isContended ||= state.waiters.size > 0 || state.queue.some(isCommand);
+    if (hasExpired(step, holder)) {
+      totals.expirations += 1;
+      discard(step);
+      return;
+    }
+  }
+  const waiters = [...state.waiters.values()].filter(({ deadlineMs }) => deadlineMs <= nowMs);
+  for (const waiter of waiters) refuseWaiter(step, waiter, lockedError());
+  const isLate = (one: Queued): boolean => one.deadlineMs <= nowMs && !one.transaction;
+  const writes = holder === undefined ? [] : state.queue.filter(isLate);
+  totals.timeouts += waiters.length + writes.filter(isCommand).length;
+  if (writes.length === 0) return;
+  state.queue = state.queue.filter((one) => !isLate(one));
+  refuse(step, writes, lockedError());
+}
+
+/** WG-5: a contended holder expires before the default wait of a write ends. */
+function hasExpired({ nowMs, options }: GateStep, holder: Holder): boolean {
+  const { idleMs, contendedIdleMs, silentMs } = SQLITE_LIMITS;
+  const { isContended, heardMs, activeMs, request } = holder;
+  if (isContended && nowMs - heardMs >= silentMs) return true;
+  const defaultWaitMs = lockWaitMs(options.commitTimeoutMs);
+  const limitMs = isContended ? Math.min(contendedIdleMs, lockWaitMs(defaultWaitMs)) : idleMs;
+  return nowMs - activeMs >= Math.max(limitMs, request.timeoutMs);
+}
+
+export function lockStatus({ state, nowMs }: GateStep): LockStatus {
+  const { holder, writer, waiters, queue, totals } = state;
+  const described = holder && {
+    id: holder.request.id,
+    ageMs: Math.round(nowMs - holder.grantedMs),
+    idleMs: writer.name === "idle" ? Math.round(nowMs - holder.activeMs) : 0,
+    statements: holder.statements,
+  };
+  return {
+    holder: described ?? null,
+    waiters: waiters.size,
+    queuedWrites: queue.length,
+    ...totals,
+  };
+}

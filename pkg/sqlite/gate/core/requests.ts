@@ -1,0 +1,60 @@
+/** The requests that connections send to the gate beside the log. */
+
+import type { JsonValue } from "../../../base/index.js";
+import { SQLITE_LIMITS } from "../../limits.js";
+import { lockedError, lostTransaction, notLeading } from "../protocol.js";
+import { lockStatus, rollBack, serve } from "./lock.js";
+import { leads } from "./rules.js";
+import type { GateInput, GateStep } from "./state.js";
+
+/** @returns undefined if a later step responds */
+export function onRequest(
+  step: GateStep,
+  { request, ticket, isRemote }: GateInput & { readonly kind: "request" },
+): JsonValue | Error | undefined {
+  const { state, view, nowMs } = step;
+  const { holder, waiters } = state;
+  if ("sql" in request) {
+    if (holder?.request.id !== request.id || state.writer.name !== "idle") return lostTransaction();
+    holder.heardMs = nowMs;
+    holder.statements += 1;
+    serve(step, ticket, request);
+    return undefined;
+  }
+  switch (request.kind) {
+    case "begin":
+      if (!leads(view) || state.lifecycle.name !== "running") return notLeading();
+      if (waiters.size >= SQLITE_LIMITS.waitingCallsMax) return lockedError();
+      waiters.set(request.id, {
+        request,
+        ticket,
+        isRemote,
+        deadlineMs: nowMs + request.waitMs,
+        heardMs: nowMs,
+      });
+      if (holder !== undefined) holder.isContended = true;
+      return undefined;
+    case "rollback":
+      rollBack(step, request.id);
+      return null;
+    case "status":
+      return leads(view) ? lockStatus(step) : notLeading();
+    default:
+      return keepAlive(step, request.id);
+  }
+}
+
+/** @returns whether the transaction or the write can still succeed on this leader */
+function keepAlive({ state, view, nowMs }: GateStep, id: string): boolean {
+  const { holder, waiters, writer, queue, flights } = state;
+  const transaction = holder?.request.id === id ? holder : waiters.get(id);
+  if (transaction !== undefined) transaction.heardMs = nowMs;
+  const lists = [
+    writer.name === "executing" ? writer.group : [],
+    queue,
+    ...flights.map(({ members }) => members),
+  ];
+  const writes = lists.flatMap((list) => list.filter((one) => one?.keepalive === id));
+  for (const write of writes) if (write !== undefined) write.heardMs = nowMs;
+  return transaction !== undefined || (writes.length > 0 && view.state === "ready");
+}

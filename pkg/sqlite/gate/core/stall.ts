@@ -1,0 +1,69 @@
+/** A statement cannot be interrupted, and a slow one cannot be told from an endless one. */
+
+import { decodeEnvelope } from "../../../replication/command-envelope.js";
+import { ReplicationError } from "../../../replication/errors.js";
+import { SQLITE_LIMITS } from "../../limits.js";
+import { appendUnexecuted, isCommand, refuse, refuseLater } from "./groups.js";
+import { discard } from "./lock.js";
+import type { GateStep, Queued, WriterPhase } from "./state.js";
+
+export function detectStall({ state, effects, nowMs, options }: GateStep): void {
+  const { writer, stall } = state;
+  if (writer.name === "idle" || stall !== undefined || options.applyTimeoutMs === 0) return;
+  const limitMs = Math.max(options.applyTimeoutMs, writer.timeoutMs);
+  if (nowMs - writer.sinceMs < limitMs) return;
+  state.stall = `the SQLite writer is stalled: a write that is not in the log has run for ${limitMs / 1_000} s`;
+  effects.push({ kind: "stalled" });
+}
+
+/**
+ * WG-6: a stalled write is lost if the node steps down. It may therefore finish while its caller
+ * waits for it or retries it, and, outside a transaction, while it delays no other write.
+ */
+export function toleratesStall({ state, nowMs, options }: GateStep): boolean {
+  const { writer, holder, stall } = state;
+  const { applyTimeoutMs, commitTimeoutMs } = options;
+  const isAwaited = ({ heardMs }: { readonly heardMs: number }): boolean =>
+    nowMs - heardMs < Math.max(commitTimeoutMs, SQLITE_LIMITS.silentMs);
+  if (stall === undefined) return false;
+  if (writer.name === "serving") return holder !== undefined && isAwaited(holder);
+  if (writer.name !== "executing") return false;
+  // Any member may be the slow one, so a caller that waits behind it must not keep it running.
+  if (writer.group.every(isAwaited)) return true;
+  const idOf = ({ write }: Queued): string => decodeEnvelope(write.payload).requestId;
+  const ids = new Set(writer.group.map(idOf).filter(Boolean));
+  const waiting = state.queue.filter(isCommand);
+  const retries = waiting.filter((one) => ids.has(idOf(one)));
+  if (retries.length === waiting.length && state.waiters.size === 0) return true;
+  return retries.some(
+    ({ arrivedMs, timeoutMs = commitTimeoutMs }) => nowMs - arrivedMs < timeoutMs + applyTimeoutMs,
+  );
+}
+
+/** Fails the writer's caller. A slow write gets an error that no node forwards to the next leader. */
+export function abandonCall(step: GateStep, error: ReplicationError): void {
+  const { state, nowMs } = step;
+  const { writer, stall } = state;
+  if (writer.name === "idle" || writer.name === "abandoned") return;
+  const elapsedMs = Math.round(nowMs - writer.sinceMs);
+  const message = `the write was not applied: a statement had run for ${elapsedMs / 1_000} s, and its node is stepping down`;
+  const hint = "correct an endless statement; for a slow one, raise timeoutMs";
+  const code = stall === undefined ? "OVERLOADED" : "CONFLICT";
+  const isSlow = stall !== undefined || elapsedMs >= SQLITE_LIMITS.slowStatementMs;
+  state.writer = { name: "abandoned", sinceMs: writer.sinceMs, timeoutMs: writer.timeoutMs };
+  failCall(step, writer, isSlow ? new ReplicationError(code, message, { hint }) : error);
+}
+
+export function failCall(step: GateStep, call: WriterPhase, error: Error): void {
+  if (call.name === "idle" || call.name === "abandoned") return;
+  discard(step);
+  if (call.name === "serving")
+    step.effects.push({ kind: "respond", ticket: call.ticket, response: error });
+  else if (error instanceof ReplicationError) {
+    refuse(step, call.group, error);
+    refuseLater(step, call.group[0] as Queued, error);
+  } else {
+    // The writer has failed. Applying an entry reports that to the node, which repairs or stops.
+    appendUnexecuted(step, call.group);
+  }
+}

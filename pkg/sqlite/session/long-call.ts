@@ -1,0 +1,104 @@
+import { onAbort } from "../../base/on-abort.js";
+import { extraTimeoutMs, GRACE_MS_MAX } from "../../replication/driver/large-entries.js";
+import { COORDINATE_ACTION } from "../../replication/driver/write-gate.js";
+import { type ErrorDetails, ReplicationError } from "../../replication/errors.js";
+import type { CommandOptions } from "../../state-machine/replicated-state-machine.js";
+import type { GateRequest, WriteClaim } from "../gate/protocol.js";
+import { SQLITE_LIMITS } from "../limits.js";
+import type { WriteReceipt } from "../types.js";
+import type { ConnectionDeps } from "./deps.js";
+
+export interface LongCall {
+  /** By which the gate knows the transaction or the write. */
+  readonly id: string;
+  readonly options: CommandOptions;
+  /** Added to the commit timeout. */
+  readonly extraMs: number;
+  isAbandoned(): boolean;
+}
+
+export class SilentLeader extends ReplicationError {
+  constructor(
+    readonly silence: string,
+    details: ErrorDetails,
+  ) {
+    super("COMMIT_UNKNOWN", `the write may or may not take effect: ${silence}`, details);
+  }
+}
+
+/**
+ * WG-6: the commit timeout bounds replication, not execution. A call without a timeout of its own
+ * therefore fails only once the leader has not confirmed for that long that it works on it.
+ */
+export async function whileLeaderWorks<T>(
+  { replicator, timers, commitTimeoutMs }: ConnectionDeps,
+  { id, options, extraMs, isAbandoned }: LongCall,
+  call: (options: CommandOptions) => Promise<T>,
+): Promise<T> {
+  if (options.timeoutMs || options.signal?.aborted) return call(options);
+  const { keepaliveMs, statementMsMax } = SQLITE_LIMITS;
+  const timeoutMs = commitTimeoutMs + extraMs;
+  const controller = new AbortController();
+  // Counted in timer intervals, so that a blocked event loop does not look like a silent leader.
+  let silentMs = 0;
+  const poll = (): void => {
+    if (silentMs >= timeoutMs) return void controller.abort();
+    silentMs += keepaliveMs;
+    cancel = timers.after(keepaliveMs, poll);
+    if (isAbandoned()) return;
+    const request: GateRequest = { kind: "keepalive", id };
+    replicator.order(COORDINATE_ACTION, { request, timeoutMs }, { timeoutMs }).then(
+      (isAlive) => {
+        if (isAlive === true) silentMs = 0;
+      },
+      () => {},
+    );
+  };
+  let cancel = timers.after(keepaliveMs, poll);
+  const unsubscribe = options.signal && onAbort(options.signal, () => controller.abort());
+  try {
+    return await call({ ...options, timeoutMs: statementMsMax, signal: controller.signal });
+  } catch (error) {
+    if (!controller.signal.aborted || options.signal?.aborted) throw error;
+    const silence = `no answer within ${timeoutMs / 1_000} s`;
+    throw new SilentLeader(silence, (error as ReplicationError).details);
+  } finally {
+    cancel();
+    unsubscribe?.();
+  }
+}
+
+export function sendLongWrite<T>(
+  deps: ConnectionDeps,
+  write: LongCall,
+  data: Buffer,
+  given: WriteClaim,
+): Promise<WriteReceipt & { readonly result: T }> {
+  if (write.options.timeoutMs) return deps.sender.send(data, write.options, given);
+  const claim = { keepalive: write.id, responseMs: SQLITE_LIMITS.statementMsMax, ...given };
+  // The leader cannot confirm a large write while it is still in transit.
+  const extraMs = write.extraMs + (extraTimeoutMs(data.length) > 0 ? GRACE_MS_MAX : 0);
+  return whileLeaderWorks(deps, { ...write, extraMs }, (options) =>
+    deps.sender.send<T>(data, options, claim),
+  );
+}
+
+/** A follower repeats a long statement after its commit, and the client's next read waits for that. */
+export async function whileApplying<T>(
+  { clock, commitTimeoutMs, applyingMs }: ConnectionDeps,
+  mayWait: () => boolean,
+  read: () => Promise<T>,
+): Promise<T> {
+  const deadlineMs = clock.monotonicMs() + SQLITE_LIMITS.statementMsMax;
+  for (;;) {
+    const startMs = clock.monotonicMs();
+    try {
+      return await read();
+    } catch (error) {
+      if (!(error instanceof ReplicationError && error.code === "LAGGING")) throw error;
+      const nowMs = clock.monotonicMs();
+      const waitedForApply = Math.min(nowMs - startMs, applyingMs()) >= commitTimeoutMs / 2;
+      if (!waitedForApply || nowMs >= deadlineMs || !mayWait()) throw error;
+    }
+  }
+}
