@@ -443,7 +443,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     if (lost === undefined) return undefined;
     return new ReplicationError(
       "LAGGING",
-      `this node's data is damaged, and it is waiting for a snapshot from another node: ${lost}`,
+      `this node cannot use its data, and it is waiting for a snapshot from another node: ${lost}`,
       { retryAfterMs: 1_000, hint: "read from another node" },
     );
   }

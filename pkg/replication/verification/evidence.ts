@@ -41,12 +41,15 @@ export function readEvidence(
         extend(acknowledged, index);
     }
   }
+  const { engine } = (level.current ?? {}) as Pick<Evidence, "engine">;
   return {
     hasAcknowledged: acknowledged.length > 0 || led.some(({ from }) => from < (segments[0] ?? 0)),
     acknowledged: acknowledged.slice(-2 * RANGES_MAX),
     rejected: rejected.slice(-2 * RANGES_MAX),
     hasReplayed: files.hasReplayed(),
     awaitsVersion: awaitsVersion(level.current),
+    // Only the built-in SQLite state reports one, so the public `FormatInfo` omits it.
+    ...(engine !== undefined && { engine }),
   };
 }
 

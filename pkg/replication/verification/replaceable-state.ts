@@ -97,7 +97,7 @@ export class ReplaceableState extends ForwardingStateMachine {
   #markLost(reason: string, position: Position, durable: Position): void {
     this.#lost = { reason, position, durable };
     const text =
-      "[storage] The data of this node is corrupt. It still votes and keeps its log, and waits for a snapshot from another node";
+      "[storage] This node cannot apply the log to its data. It still votes and keeps its log, and waits for a snapshot from another node";
     this.#logger.log("error", "storage_lost", text, { reason, index: position.index });
   }
 
@@ -194,5 +194,5 @@ function isCorruption(error: unknown): error is StateMachineError {
 
 const SKIPPED = {
   code: "COMMIT_UNKNOWN",
-  message: "the write is in the log, but its result is unknown because this node's data is corrupt",
+  message: "the write is in the log, but its result is unknown because this node cannot apply it",
 } as const;

@@ -207,6 +207,7 @@ function toEvidence(fields: PayloadFields): Evidence {
     rejected: toCounts(fields, "rejected", 2 * RANGES_MAX),
     hasReplayed: fields.flag("hasReplayed"),
     awaitsVersion: fields.flag("awaitsVersion"),
+    ...(fields.value("engine") !== undefined && { engine: fields.text("engine", 256) }),
   };
 }
 

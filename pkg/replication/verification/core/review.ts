@@ -17,6 +17,8 @@ export interface Evidence {
   readonly hasReplayed: boolean;
   /** Its code has a version that is not in force yet. */
   readonly awaitsVersion: boolean;
+  /** The library that executes its commands, with its version. */
+  readonly engine?: string;
 }
 
 /** A replica that has a usable state. */
@@ -52,7 +54,11 @@ export function review(majority: Verdict, replicas: readonly ReviewedReplica[]):
       contradicted.add(other);
     }
   }
-  if (rejecting.size === 0) return { rejecting, ...reviewStates(majority, replicas) };
+  if (rejecting.size === 0)
+    return {
+      rejecting,
+      ...(reviewEngines(majority, replicas) ?? reviewStates(majority, replicas)),
+    };
   const reference = [...contradicted].find(({ node }) => !rejecting.has(node));
   if (reference === undefined) {
     const spared = replicas.map(({ node }) => node).filter((node) => majority.differing.has(node));
@@ -68,6 +74,32 @@ export function review(majority: Verdict, replicas: readonly ReviewedReplica[]):
     if (!rejecting.has(node) && evidence?.hasAcknowledged !== false) spared.push(node);
   }
   return { verdict: { ...majority, differing, undecided: [] }, rejecting, spared, postponed: [] };
+}
+
+/**
+ * VF-23: two versions of an engine may store different values for one write, and neither is wrong.
+ * The replica that acknowledged the last write is kept, because clients have seen its results.
+ * @returns undefined unless the versions explain how the others differ from that replica
+ */
+function reviewEngines(
+  majority: Verdict,
+  replicas: readonly ReviewedReplica[],
+): Omit<Review, "rejecting"> | undefined {
+  const lastOf = ({ evidence }: ReviewedReplica): number => evidence?.acknowledged.at(-1) ?? 0;
+  const last = Math.max(1, ...replicas.map(lastOf));
+  const kept = replicas.find((one) => lastOf(one) === last);
+  if (kept?.evidence?.engine === undefined) return undefined;
+  // A replica without a usable state is not among `replicas`, and still needs its snapshot.
+  const differing = new Map(majority.differing);
+  for (const { node, stored, evidence } of replicas) {
+    const shards = differences(stored, kept.stored);
+    differing.delete(node);
+    if (shards.length === 0) continue;
+    if (evidence?.engine === undefined || evidence.engine === kept.evidence.engine)
+      return undefined;
+    differing.set(node, shards);
+  }
+  return { verdict: { ...majority, differing, undecided: [] }, spared: [], postponed: [] };
 }
 
 /** All replicas accepted the acknowledged commands, but may have applied them differently. */
