@@ -1,13 +1,18 @@
 import Database from "better-sqlite3";
 import { checkSqliteBinary } from "../runtime/node/sqlite.js";
 import { SQLITE_LIMITS } from "./limits.js";
+import { defineRegexp } from "./regexp.js";
 
 export type Connection = Database.Database;
 export type Statement = Database.Statement<unknown[]>;
 
-export function connect(file: string, mode: "read" | "write"): Connection {
+/** @param mode - `apply` is the writer's connection, whose functions depend on the format level */
+export function connect(file: string, mode: "read" | "write" | "apply"): Connection {
   checkSqliteBinary();
-  return new Database(file, { readonly: mode === "read", timeout: SQLITE_LIMITS.busyMs });
+  const options = { readonly: mode === "read", timeout: SQLITE_LIMITS.busyMs };
+  const connection = new Database(file, options);
+  if (mode !== "apply") defineRegexp(connection);
+  return connection;
 }
 
 export function withConnection<T>(file: string, use: (connection: Connection) => T): T {

@@ -34,6 +34,7 @@ import { ReplicaSnapshots } from "./scan/snapshots.js";
 import { ReaderPool } from "./session/reader-pool.js";
 import { closedError, startSqliteThread, type Thread } from "./thread.js";
 import type { TransactionFunctions } from "./transactions.js";
+import { WalSpace } from "./wal-space.js";
 import type { WriterStatus } from "./writer/writer.js";
 
 export interface SqliteMachineDeps extends WriterSetup {
@@ -61,6 +62,7 @@ export class SqliteMachine implements StateMachine {
   /** Set by `serveReclaim`, because it needs the running node. */
   reclaimSpace?: () => Promise<ReclaimedSpace>;
   readonly #snapshots: ReplicaSnapshots;
+  readonly #walSpace: WalSpace;
   readonly #readers: ReaderPool;
   readonly #deps: SqliteMachineDeps;
   readonly #writer: Thread<"writer">;
@@ -95,6 +97,15 @@ export class SqliteMachine implements StateMachine {
       reserveBytes: deps.reserveBytes,
       // The next batch reports a failed writer.
       onWalReleased: () => void writer.calls.call("truncateWal", []).catch(() => {}),
+    });
+    this.#walSpace = new WalSpace({
+      ...deps,
+      truncate: () => writer.calls.call("truncateWal", []),
+      hasSnapshot: () => this.#snapshots.isPinned,
+      endReaders: async () => {
+        this.#readers.closeAll();
+        await this.otherReaders?.closeAll();
+      },
     });
     this.feed = new CommandFeed(status.position, status.commandIndex);
     this.#deps = deps;
@@ -176,14 +187,13 @@ export class SqliteMachine implements StateMachine {
     const hasOutcomes = entries.some(({ outcome }) => outcome !== undefined);
     const outcomes = hasOutcomes ? entries.map(({ outcome }) => outcome) : undefined;
     this.#batchesSentMs.push(systemClock.monotonicMs());
-    const response = await calls.call(
-      "applyBatch",
-      [packed, outcomes],
-      [packed.bytes.buffer as ArrayBuffer],
-    ).finally(() => this.#batchesSentMs.shift());
+    const response = await calls
+      .call("applyBatch", [packed, outcomes], [packed.bytes.buffer as ArrayBuffer])
+      .finally(() => this.#batchesSentMs.shift());
     const results = unpackResults(response.results);
     const hasAdopted = response.status.adopted !== this.#status.adopted;
     this.#status = response.status;
+    this.#walSpace.onApplied(response.status.walBytes);
     if (hasAdopted) this.feed.reset(this.#status.position);
     else this.feed.publish(entries, results);
     return this.#snapshots.pace(results);
@@ -203,6 +213,7 @@ export class SqliteMachine implements StateMachine {
 
   /** The node asks about once per second, which is often enough to sync. */
   durablePosition(): Promise<Position> {
+    void this.#walSpace.check();
     return this.flush();
   }
 
@@ -210,8 +221,10 @@ export class SqliteMachine implements StateMachine {
     return this.#writer.calls.call("flush", []);
   }
 
+  /** On a nearly full disk, the node asks for this once per second, and may not ask for a sync. */
   reusableBytes(): number {
     if (this.#replacing !== undefined || this.#closing !== undefined) return 0;
+    void this.#walSpace.check();
     const sql = "SELECT freelist_count * page_size FROM pragma_freelist_count, pragma_page_size";
     return selectColumn<number>(this.reader.connection, sql)[0] as number;
   }

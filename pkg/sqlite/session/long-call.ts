@@ -60,8 +60,10 @@ export async function whileLeaderWorks<T>(
     return await call({ ...options, timeoutMs: statementMsMax, signal: controller.signal });
   } catch (error) {
     if (!controller.signal.aborted || options.signal?.aborted) throw error;
+    const { details } = error as ReplicationError;
+    if (details.committed !== undefined) throw error;
     const silence = `no answer within ${timeoutMs / 1_000} s`;
-    throw new SilentLeader(silence, (error as ReplicationError).details);
+    throw new SilentLeader(silence, details);
   } finally {
     cancel();
     unsubscribe?.();

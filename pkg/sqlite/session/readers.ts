@@ -21,7 +21,8 @@ export interface Readers {
   release(reader: BorrowedReader): void;
 }
 
-export const FILE_CLOSED = "the node closed or replaced its file";
+export const FILE_CLOSED =
+  "the node closed or replaced its file, or needed the disk space that the transaction held";
 
 export function checkReaderCount(open: number): void {
   if (open < SQLITE_LIMITS.readersMax) return;

@@ -18,9 +18,9 @@ import { type Connection, libraryVersion, type Statement } from "../connection.j
 import { OutcomeMismatch, type Rejection, sqliteCodeOf, toRejection } from "../errors.js";
 import {
   DISPLACED,
+  DISPLACED_INDEX,
   EXECUTE_FIRST_LEVEL,
   type Execution,
-  DISPLACED_INDEX,
   STALE,
 } from "../execution.js";
 import { isDiskFull } from "../files.js";

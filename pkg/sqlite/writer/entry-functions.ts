@@ -23,6 +23,7 @@ const NOW = /^(now|subsec|subsecond)$/;
 /** SQLite 3.54 added these modifiers, and changed the meaning of hour 24. */
 const NEWER_MODIFIER = /^(end of |weekday \s*-)/;
 const HOUR_24 = /^(-?\d{4}-\d\d-\d\d[\st]*|[+-]?([\d-]+\s)?)24:\d\d/;
+const CACHED_TIMES_MAX = 64;
 const RANDOM_POOL_BYTES = 512;
 
 /**
@@ -45,6 +46,8 @@ export class EntryFunctions {
     requestId: "",
     data: Buffer.alloc(0),
   };
+  /** The results of the entry's calls that read its time, which a default repeats for every row. */
+  readonly #times = new Map<string, unknown>();
   #keystream: Cipher | undefined;
   #pool: Buffer = Buffer.alloc(0);
 
@@ -77,6 +80,7 @@ export class EntryFunctions {
 
   begin(entry: EntryContext): void {
     this.#entry = entry;
+    if (this.#times.size > 0) this.#times.clear();
     this.#keystream = undefined;
   }
 
@@ -85,6 +89,21 @@ export class EntryFunctions {
   }
 
   #time(name: string, args: readonly unknown[]): unknown {
+    if (this.isLocalRead || this.forbidsClock || args.some((one) => typeof one !== "string"))
+      return this.#computeTime(name, args);
+    const key = args.length === 0 ? name : name + JSON.stringify(args);
+    const cached = this.#times.get(key);
+    if (cached !== undefined) {
+      this.hasReadClock = true;
+      return cached;
+    }
+    const value = this.#computeTime(name, args);
+    if (this.#times.size < CACHED_TIMES_MAX && splitArguments(name, args).times.some(isNow))
+      this.#times.set(key, value);
+    return value;
+  }
+
+  #computeTime(name: string, args: readonly unknown[]): unknown {
     const { format, times, modifiers } = splitArguments(name, args);
     if (!this.isLocalRead) checkPortable(times.map(textOf), modifiers.map(textOf));
     if (times.some(isNow)) {

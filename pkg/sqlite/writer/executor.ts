@@ -1,6 +1,6 @@
 import { ReplicationError } from "../../replication/errors.js";
 import type { PackedResult } from "../command.js";
-import { type Connection, type Statement, selectAll } from "../connection.js";
+import { type Connection, type Statement, selectAll, selectColumn } from "../connection.js";
 import {
   FailedStatement,
   type Rejection,
@@ -15,10 +15,11 @@ import {
   type Flag,
 } from "../execution.js";
 import { ENTRY_LIMITS } from "../limits.js";
+import { defineRegexp, REGEXP_LEVEL } from "../regexp.js";
 import { describeStatement, readRows } from "../rows.js";
-import type { StatementInfo } from "../sql/classify.js";
+import { callsChanges, type StatementInfo } from "../sql/classify.js";
 import { StatementCache } from "../sql/statement-cache.js";
-import { quoteName } from "../sql/tokens.js";
+import { quoteName, tokenize } from "../sql/tokens.js";
 import { checkParams, narrow, type SqlParams } from "../values.js";
 import { createClockGuards, dropClockGuards } from "./clock-guards.js";
 import { EntryFunctions } from "./entry-functions.js";
@@ -48,10 +49,15 @@ const FLAGS = Object.keys(FLAG_DEFAULTS) as Flag[];
 const TEMPORARIES = `SELECT type, name FROM temp.sqlite_schema
   WHERE type <> 'index' AND name NOT GLOB 'sqlite_*' ORDER BY rootpage > 0, rowid DESC`;
 
+const MENTIONS_CHANGES = `SELECT sql FROM main.sqlite_schema WHERE sql LIKE '%changes%'
+  UNION ALL SELECT sql FROM temp.sqlite_schema WHERE sql LIKE '%changes%'`;
+
 /** Executes single statements so that the result does not depend on the connection's history. */
 export class Executor {
   readonly functions: EntryFunctions;
   session: Session = { lastInsertRowid: 0n, changes: 0 };
+  /** Consecutive attempts of `releaseFreedPages` that a reader or a full disk has prevented. */
+  failedTruncations = 0;
   readonly #connection: Connection;
   readonly #prepared = new StatementCache<Prepared>();
   readonly #savepoint: Statement;
@@ -94,6 +100,7 @@ export class Executor {
 
   setLevel(level: number): void {
     if (level !== this.#level) this.invalidateSchema();
+    if (level >= REGEXP_LEVEL && this.#level < REGEXP_LEVEL) defineRegexp(this.#connection);
     this.#level = level;
   }
 
@@ -108,8 +115,9 @@ export class Executor {
 
   releaseFreedPages(isRequested = false): void {
     this.#hasFreedPages ||= isRequested;
-    if (this.#hasFreedPages && !this.#connection.inTransaction)
-      this.#hasFreedPages = !truncateFiles(this.#connection);
+    if (!this.#hasFreedPages || this.#connection.inTransaction) return;
+    this.#hasFreedPages = !truncateFiles(this.#connection);
+    this.failedTruncations = this.#hasFreedPages ? this.failedTruncations + 1 : 0;
   }
 
   invalidateSchema(): void {
@@ -240,7 +248,9 @@ export class Executor {
   #run(info: StatementInfo, given: SqlParams, form: ResultForm | undefined): PackedResult {
     const params = checkParams(given);
     const isDdl = info.kind === "ddl";
-    this.#restoreSession(isDdl || info.callsChanges || this.schema.callsChanges);
+    this.#restoreSession(
+      info.callsChanges || (isDdl ? this.#anyObjectCallsChanges() : this.schema.callsChanges),
+    );
     if (isDdl) {
       this.#hasTemporaries ||= info.createsTemporary;
       this.invalidateSchema();
@@ -324,6 +334,12 @@ export class Executor {
     const isReusable = (kind === "dml" || kind === "select") && !this.functions.hasReadClock;
     const prepared = { statement, checkRowids };
     return isReusable ? this.#prepared.add(sql, prepared) : prepared;
+  }
+
+  /** Restoring `changes()` writes that many rows. Between DDL statements, `schema` may not load. */
+  #anyObjectCallsChanges(): boolean {
+    const definitions = selectColumn<string>(this.#connection, MENTIONS_CHANGES);
+    return definitions.some((sql) => callsChanges(tokenize(sql)));
   }
 
   /**

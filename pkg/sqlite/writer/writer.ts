@@ -4,6 +4,7 @@ import type { Position } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { OutcomeLog } from "../../replication/outcomes/outcome-log.js";
 import { type ApplyResult, type Entry, StateMachineError } from "../../replication/ports/index.js";
+import type { Evidence } from "../../replication/verification/core/review.js";
 import type { Clock, Random } from "../../runtime/index.js";
 import { systemRandom } from "../../runtime/node/random.js";
 import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.js";
@@ -12,7 +13,13 @@ import { volumeBytes } from "../../runtime/node/volume.js";
 import { numericPragma } from "../../state-machine/sqlite-file/file-size.js";
 import { checkSupported, type VersionedFormat } from "../../state-machine/versions.js";
 import { findCorruption } from "../catalog.js";
-import { type Connection, connect, selectColumn, withConnection } from "../connection.js";
+import {
+  type Connection,
+  connect,
+  libraryVersion,
+  selectColumn,
+  withConnection,
+} from "../connection.js";
 import { invalid, sqliteCodeOf, toRejection } from "../errors.js";
 import {
   recordClose,
@@ -27,6 +34,7 @@ import { createInternalTables, formatOf, type Metadata, readMetadata } from "../
 import { assemble } from "./adopt.js";
 import { Applier } from "./applier.js";
 import type { WriterCallbacks } from "./callbacks.js";
+import { OpenFiles } from "./open-files.js";
 import { dropRowidGuards } from "./rowid-guards.js";
 import { Speculation } from "./speculation.js";
 
@@ -45,12 +53,16 @@ export interface WriterDeps {
 export interface WriterStatus
   extends Pick<Metadata, "position" | "timestampMs" | "commandIndex" | "adopted"> {
   readonly format: VersionedFormat;
+  /** The size of the WAL file before the last batch. */
+  readonly walBytes: number;
 }
 
 /** Owns the only connection that writes the replica's file. Commits are not synced: the log is. */
 export class Writer {
   readonly #deps: WriterDeps;
   #connection: Connection;
+  readonly #engine: Pick<Evidence, "engine"> = { engine: `SQLite ${libraryVersion()}` };
+  #files: OpenFiles;
   #applier: Applier;
   #speculation: Speculation | undefined;
   /** The last entry whose result was returned. After a full disk, the file can be ahead of it. */
@@ -65,6 +77,7 @@ export class Writer {
     recoverDirectory(deps.file);
     if (wasWrittenSinceClose(deps.file)) deps.callbacks.onModified();
     this.#connection = openForWriting(deps);
+    this.#files = new OpenFiles(deps.file);
     this.#applier = this.#newApplier();
     this.#position = this.#applier.committed;
   }
@@ -72,11 +85,13 @@ export class Writer {
   status(): WriterStatus {
     const { metadata } = this.#applier;
     const { timestampMs, commandIndex, adopted } = metadata;
-    const format = formatOf(metadata, this.#deps.newestVersion);
-    return { position: this.#position, format, timestampMs, commandIndex, adopted };
+    const format = Object.assign(formatOf(metadata, this.#deps.newestVersion), this.#engine);
+    const { walBytes } = this.#files;
+    return { position: this.#position, walBytes, format, timestampMs, commandIndex, adopted };
   }
 
   applyBatch(entries: readonly Entry[], reportProgress: () => void): ApplyResult[] {
+    this.#failure ??= this.#files.check();
     if (this.#failure !== undefined) throw this.#failure;
     const last = entries.at(-1);
     if (last === undefined) return [];
@@ -134,6 +149,7 @@ export class Writer {
   /** SQLite syncs the main file before it reuses the WAL file, so syncing the latter suffices. */
   flush(): Position {
     const { file, outcomes } = this.#deps;
+    this.#failure ??= this.#files.check();
     if (this.#failure === undefined) this.#applier.detectOtherWriters();
     if (this.#failure === undefined) this.#applier.executor.releaseFreedPages();
     if (this.#synced === this.#position) return this.#synced;
@@ -152,9 +168,13 @@ export class Writer {
     return this.#synced;
   }
 
-  /** Returns the space of the WAL file, now or as soon as no transaction needs it. */
-  truncateWal(): void {
+  /**
+   * Frees the space of the WAL file, now or as soon as no transaction needs it.
+   * @returns how many consecutive attempts have failed
+   */
+  truncateWal(): number {
     if (this.#failure === undefined) this.#applier.executor.releaseFreedPages(true);
+    return this.#applier.executor.failedTruncations;
   }
 
   /** Replaces the database with a snapshot file. */
@@ -237,6 +257,7 @@ export class Writer {
         this.#disconnect();
         replaceDatabase(file, replacement);
         this.#connection = openForWriting(this.#deps);
+        this.#files = new OpenFiles(file);
         this.#applier = this.#newApplier();
       } catch (error) {
         this.#failure = new StateMachineError(
@@ -255,7 +276,7 @@ export class Writer {
 }
 
 function openForWriting({ file, newestVersion }: WriterDeps): Connection {
-  const connection = connect(file, "write");
+  const connection = connect(file, "apply");
   try {
     const names = selectColumn(connection, "SELECT name FROM sqlite_schema");
     if (names.length === 0) createInternalTables(connection);
