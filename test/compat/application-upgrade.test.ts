@@ -1,19 +1,25 @@
 import { describe, expect, it, onTestFinished } from "vitest";
 import type { Transaction } from "../../pkg/api/sqlite.js";
 import type { AnyReplicator } from "../../pkg/replication/client/index.js";
+import { LEVEL_NEWEST } from "../../pkg/replication/ports/format-level.js";
 import { clusterEnvironments } from "../harness/embedded-cluster.js";
 import { openStateMachine } from "../harness/library.js";
 import { requires } from "../harness/prerequisites.js";
 import { importReleased } from "../harness/released.js";
+import {
+  PREVIOUS_RELEASE,
+  RELEASE_LEVELS,
+  type Release,
+  releasesFrom,
+} from "../harness/released-files.js";
 import { until } from "../harness/until.js";
+import { repeated } from "../support/lane-sampling.js";
 import { set, store } from "../support/release-cluster.js";
 import { scratchDirectory, sqlite } from "../support/sqlite/cluster.js";
 
-const RELEASE = "37652fb";
 const WAIT = { timeout: 60_000, interval: 50 };
-const LEVEL_REFUSAL = "has format level 10, but this program applies up to level 8";
 
-type Build = typeof RELEASE | "current";
+type Build = Release | "current";
 type Environment = Record<string, string>;
 
 interface Node {
@@ -26,7 +32,7 @@ interface Node {
 async function openDefined(build: Build, env: Environment, version = 1): Promise<Node> {
   const current = { openStateMachine };
   const library =
-    build === RELEASE ? await importReleased<typeof current>(build, "index") : current;
+    build !== "current" ? await importReleased<typeof current>(build, "index") : current;
   const definition = version === 1 ? store : { ...store, version, migrate: () => {} };
   const node = await library.openStateMachine(definition, { env });
   onTestFinished(() => node.close());
@@ -39,7 +45,8 @@ async function openDefined(build: Build, env: Environment, version = 1): Promise
 }
 
 async function openSqlite(build: Build, env: Environment): Promise<Node> {
-  const library = build === RELEASE ? await importReleased<typeof sqlite>(build, "sqlite") : sqlite;
+  const library =
+    build !== "current" ? await importReleased<typeof sqlite>(build, "sqlite") : sqlite;
   const add = (tx: Transaction, key: string) => tx.execute("INSERT INTO t VALUES (?)", [key]);
   const db = await library.openSqlite({
     env,
@@ -58,33 +65,45 @@ async function openSqlite(build: Build, env: Environment): Promise<Node> {
 const statusOf = (node: Node | undefined) =>
   node?.replicator.order("upgrade status", { brief: true });
 
-describe(`an application of ${RELEASE}`, requires("history"), () => {
+const UPGRADED = repeated([PREVIOUS_RELEASE], [...releasesFrom("37652fb")]);
+
+describe.each(UPGRADED)("an application of %s", requires("history"), (release) => {
+  const level = RELEASE_LEVELS[release];
+  const refusal = `has format level ${LEVEL_NEWEST}, but this program applies up to level ${level}`;
+
   it.each([
-    { kind: "defineStateMachine", open: openDefined, newest: 10 },
-    { kind: "openSqlite", open: openSqlite, newest: 10 },
+    { kind: "defineStateMachine", open: openDefined },
+    { kind: "openSqlite", open: openSqlite },
   ])(
-    "UP-1 $kind upgrades node by node, and can be downgraded at level 8",
-    async ({ open, newest }) => {
+    "UP-1 $kind upgrades node by node, and can be downgraded until the level rises",
+    async ({ open }) => {
       const environments = await clusterEnvironments("raft", {
         NORNICDB_CLUSTER_THREADS: "single",
       });
-      const nodes = await Promise.all(environments.map((env) => open(RELEASE, env)));
-      await until("the level is 8", async () => nodes[0]?.replicator.finishUpgrade());
+      const nodes = await Promise.all(environments.map((env) => open(release, env)));
+      const findLeader = async (): Promise<void> => {
+        for (const { replicator } of nodes)
+          await until("a node leads", () => replicator.read("QUORUM"));
+      };
+      await findLeader();
+      // Release 0.4.0 does not raise the level of a new cluster by itself.
+      if (release === "37652fb") await nodes[0]?.replicator.finishUpgrade();
+      await expect.poll(() => statusOf(nodes[0]), WAIT).toMatchObject({ level });
       const written: string[] = [];
       const deploy = async (at: number, build: Build) => {
         await nodes[at]?.close();
         nodes[at] = await open(build, { ...environments[at] });
+        await findLeader();
         for (const node of nodes) {
           const key = `k${written.length}`;
-          // The stopped node may have been the leader.
-          await until("a node leads", () => node.add(key));
+          await node.add(key);
           written.push(key);
         }
         for (const node of nodes) await expect.poll(node.keys, WAIT).toEqual(written);
       };
       for (const at of [0, 1, 2]) await deploy(at, "current");
-      expect(await statusOf(nodes[0])).toMatchObject({ level: 8, newest });
-      await deploy(0, RELEASE);
+      expect(await statusOf(nodes[0])).toMatchObject({ level, newest: LEVEL_NEWEST });
+      await deploy(0, release);
       const { replicator } = nodes[1] as Node;
       expect(await replicator.order("verify", {}, { timeoutMs: 30_000 })).toMatchObject({
         rounds: [{ result: "equal" }],
@@ -92,26 +111,26 @@ describe(`an application of ${RELEASE}`, requires("history"), () => {
 
       await expect(replicator.finishUpgrade()).rejects.toThrow("runs an older version");
       await deploy(0, "current");
-      expect(await replicator.finishUpgrade()).toMatchObject({ level: 10, raised: true });
-      await expect.poll(() => statusOf(nodes[0]), WAIT).toMatchObject({ level: 10 });
-      await expect(deploy(0, RELEASE)).rejects.toThrow(LEVEL_REFUSAL);
+      expect(await replicator.finishUpgrade()).toMatchObject({ level: LEVEL_NEWEST, raised: true });
+      await expect.poll(() => statusOf(nodes[0]), WAIT).toMatchObject({ level: LEVEL_NEWEST });
+      await expect(deploy(0, release)).rejects.toThrow(refusal);
       await deploy(0, "current");
     },
   );
 
-  it("SM-7 stays at level 8 when its version rises", async () => {
+  it("SM-7 stays at its level when its version rises", async () => {
     const env = { NORNICDB_DATA_DIR: scratchDirectory() };
     const written: string[] = [];
     for (const [build, version] of [
-      [RELEASE, 1],
+      [release, 1],
       ["current", 2],
-      [RELEASE, 2],
+      [release, 2],
     ] as const) {
       const node = await openDefined(build, env, version);
       expect(await node.keys()).toEqual(written);
       written.push(`k${written.length}`);
       await node.add(written.at(-1) as string);
-      expect(await statusOf(node)).toMatchObject({ level: 8, version });
+      expect(await statusOf(node)).toMatchObject({ level, version });
       await node.close();
     }
   });
@@ -123,7 +142,7 @@ describe(`an application of ${RELEASE}`, requires("history"), () => {
       const node = await openDefined("current", env, version);
       await node.add("a");
       await node.close();
-      await expect(openDefined(RELEASE, env, version)).rejects.toThrow(LEVEL_REFUSAL);
+      await expect(openDefined(release, env, version)).rejects.toThrow(refusal);
       expect(await (await openDefined("current", env, version)).keys()).toEqual(["a"]);
     },
   );

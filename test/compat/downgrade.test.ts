@@ -11,12 +11,14 @@ import { LAYOUT_1_RELEASES, releasedFile, unpackReleased } from "../harness/rele
 import { runNode } from "../harness/run-program.js";
 import { until } from "../harness/until.js";
 import { replicasConverge, writeEveryKind } from "../harness/workloads/upgrade-workload.js";
+import { repeated } from "../support/lane-sampling.js";
+import { PLACEMENT } from "./mixed-cluster.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "downgrade-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 async function start(dataDir: string, program?: string): Promise<Nornicd> {
-  const node = await startNornicd({ dataDir, program });
+  const node = await startNornicd({ dataDir, program, environment: PLACEMENT });
   onTestFinished(async () => void (await node.kill("SIGKILL")));
   return node;
 }
@@ -44,7 +46,7 @@ async function contentOf({ url }: Nornicd): Promise<unknown> {
   return responses.map(({ body }) => body.items ?? body.properties);
 }
 
-it.for(LAYOUT_1_RELEASES)(
+it.for(repeated(LAYOUT_1_RELEASES.slice(-1), [...LAYOUT_1_RELEASES]))(
   "ST-82 %s refuses a converted store, and opens it after upgrade revert",
   requires("history"),
   async (release) => {
@@ -78,7 +80,7 @@ it(
   "ST-82 an empty 12f5ee3 member catches up from a leader of this version",
   requires("history"),
   async () => {
-    const cluster = await RaftCluster.make(path.join(folder, "cluster"), ["n1", "n2"]);
+    const cluster = await RaftCluster.make(path.join(folder, "cluster"), ["n1", "n2"], PLACEMENT);
     onTestFinished(() => cluster.close());
     // After a restore the log is empty, so a new member needs a snapshot.
     const snapshot = path.join(folder, "backup");

@@ -7,7 +7,10 @@ import { httpRequest } from "../harness/http-request.js";
 import { NORNICCTL } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
 import { buildReleased } from "../harness/released.js";
+import { PREVIOUS_RELEASE, RELEASES } from "../harness/released-files.js";
 import { runNode } from "../harness/run-program.js";
+import { repeated } from "../support/lane-sampling.js";
+import { PLACEMENT } from "./mixed-cluster.js";
 
 let folder: string;
 let pair: HaPair | undefined;
@@ -20,12 +23,12 @@ afterEach(async () => {
   rmSync(folder, { recursive: true });
 });
 
-it.for(["cd62eb7", "12f5ee3"] as const)(
+it.for(repeated([PREVIOUS_RELEASE, "12f5ee3" as const], [...RELEASES]))(
   "HA-40 release %s rejoins a primary that has skipped indexes, and takes its role back",
   { ...requires("history"), timeout: 180_000 },
   async (release, { expect }) => {
     const program = await buildReleased(release);
-    const environment = { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" };
+    const environment = { ...PLACEMENT, NORNICDB_CLUSTER_HA_SYNC_MODE: "async" };
     const mixed = await HaPair.make(folder, { witness: true, environment });
     pair = mixed;
     const nornicctl = (at: string, ...args: string[]) =>

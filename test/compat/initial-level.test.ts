@@ -12,8 +12,10 @@ import { NORNICD } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
 import { RegionsCluster } from "../harness/regions-cluster.js";
 import { buildReleased } from "../harness/released.js";
+import { PREVIOUS_RELEASE, RELEASE_LEVELS } from "../harness/released-files.js";
 import { until } from "../harness/until.js";
-import { scaled } from "../support/lane-sampling.js";
+import { repeated } from "../support/lane-sampling.js";
+import { PLACEMENT } from "./mixed-cluster.js";
 
 const PATIENT = { timeout: 60_000, interval: 100 };
 const TOPOLOGIES: readonly Topology[] = [
@@ -21,7 +23,9 @@ const TOPOLOGIES: readonly Topology[] = [
   { mode: "raft", voters: ["a", "b"] },
   { mode: "ha_standby", members: ["a", "b"] },
 ];
-const STARTS = TOPOLOGIES.flatMap((topology) => ["b", "a"].map((older) => ({ topology, older })));
+const STARTS = [PREVIOUS_RELEASE, "37652fb" as const].flatMap((release) =>
+  TOPOLOGIES.flatMap((topology) => ["b", "a"].map((older) => ({ release, topology, older }))),
+);
 
 async function query(url: string, statement: string): Promise<unknown> {
   const { status, text, body } = await httpRequest(`${url}/query`, "POST", { statement });
@@ -29,16 +33,17 @@ async function query(url: string, statement: string): Promise<unknown> {
   return body.rows;
 }
 
-it.for(scaled(STARTS.slice(0, 1), STARTS))(
-  "UP-4 $topology.mode: a starts before b, and $older runs 37652fb",
+it.for(repeated(STARTS.slice(0, 1), STARTS))(
+  "UP-4 $topology.mode: a starts before b, and $older runs $release",
   requires("history"),
-  async ({ topology, older }) => {
-    const released = await buildReleased("37652fb");
+  async ({ release, topology, older }) => {
+    const released = await buildReleased(release);
     const ids = ["a", "b"];
     const cluster = new LocalCluster({
       topology,
       addresses: await loopbackAddresses(ids),
       directory: mkdtempSync(path.join(tmpdir(), "initial-level-")),
+      environment: () => PLACEMENT,
       process: { program: NORNICD },
     });
     onTestFinished(() => cluster.destroy());
@@ -50,20 +55,25 @@ it.for(scaled(STARTS.slice(0, 1), STARTS))(
     const urls = ids.map((id) => cluster.node(id).url);
     for (const url of urls) {
       const level = async () => (await httpRequest(`${url}/admin/upgrade`)).body.level;
-      await expect.poll(level, PATIENT).toBe(8);
+      await expect.poll(level, PATIENT).toBe(RELEASE_LEVELS[release]);
       await query(url, "CREATE ({x: 2.0})");
     }
     for (const url of urls)
       await expect.poll(() => query(url, "MATCH (n) RETURN count(n)"), PATIENT).toEqual([[2]]);
     const { body } = await httpRequest(`${urls[older === "a" ? 1 : 0]}/health`);
     const { inactive } = body.replication.history;
-    expect(/consume the same entity/.test(inactive.join())).toBe(hasRegions);
+    expect(/consume the same entity/.test(inactive.join())).toBe(
+      hasRegions && release === "37652fb",
+    );
   },
 );
 
 it("UP-4 MR-68 regions that have never met merge by the newest rules", async () => {
   const folder = mkdtempSync(path.join(tmpdir(), "initial-level-"));
-  const cluster = await RegionsCluster.make(folder, { nodes: { eu: 1, us: 1 } });
+  const cluster = await RegionsCluster.make(folder, {
+    nodes: { eu: 1, us: 1 },
+    environment: PLACEMENT,
+  });
   onTestFinished(async () => {
     await cluster.close();
     rmSync(folder, { recursive: true, force: true });

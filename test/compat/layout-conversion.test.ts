@@ -16,7 +16,7 @@ import { revertLayout } from "../../pkg/storage/store-layout.js";
 import { ROOT } from "../harness/nornicd.js";
 import { LAYOUT_1_RELEASES, unpackReleased } from "../harness/released-files.js";
 import { seededRandom } from "../support/index.js";
-import { scaled } from "../support/lane-sampling.js";
+import { repeated, scaled } from "../support/lane-sampling.js";
 import { storeFormat, storeRows } from "../support/store-rows.js";
 
 type Opener = (options: { path: string; threads: "single" }) => Promise<SqliteStorage>;
@@ -72,7 +72,7 @@ const recordsOf = (file: string) =>
   Object.entries(storeRows(file)).filter(([table]) => !VOLATILE.includes(table));
 
 describe.each(LAYOUT_1_RELEASES)("a store of %s", (release) => {
-  it.each(STORES)(
+  it.each(repeated([release === "cd62eb7" ? "standalone-killed" : "regions-eu1"], STORES))(
     `ST-80 converts whole when killed at ${KILLS} random points: %s`,
     async (name) => {
       const dataDir = unpackReleased(release, name, path.join(folder, release, name));

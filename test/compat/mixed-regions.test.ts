@@ -7,6 +7,7 @@ import { requires } from "../harness/prerequisites.js";
 import { type Json, RegionsCluster } from "../harness/regions-cluster.js";
 import { buildReleased } from "../harness/released.js";
 import { until } from "../harness/until.js";
+import { PLACEMENT } from "./mixed-cluster.js";
 
 const IDS = ["eu1", "us1"];
 /** The check that the changelog gives. */
@@ -18,7 +19,10 @@ it("MR-54 regions converge at every stage of an upgrade from 20ce6cc", {
   timeout: 300_000,
 }, async () => {
   const folder = mkdtempSync(path.join(tmpdir(), "mixed-regions-"));
-  const cluster = await RegionsCluster.make(folder, { nodes: { eu: 1, us: 1 } });
+  const cluster = await RegionsCluster.make(folder, {
+    nodes: { eu: 1, us: 1 },
+    environment: PLACEMENT,
+  });
   onTestFinished(async () => {
     await cluster.close();
     rmSync(folder, { recursive: true, force: true });

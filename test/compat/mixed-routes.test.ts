@@ -5,8 +5,8 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { httpRequest } from "../harness/http-request.js";
 import { requires } from "../harness/prerequisites.js";
 import { RaftCluster } from "../harness/raft-cluster.js";
-import { buildReleased } from "../harness/released.js";
 import { until } from "../harness/until.js";
+import { PLACEMENT, startMixed } from "./mixed-cluster.js";
 
 const IDS = ["released", "current1", "current2"];
 const TX = "/db/neo4j/query/v2/tx";
@@ -21,20 +21,11 @@ describe("a cluster with a member on 20ce6cc", requires("history"), () => {
   beforeAll(async () => {
     const folder = mkdtempSync(path.join(tmpdir(), "mixed-routes-"));
     // The long timeout keeps a loaded machine from changing the leader.
-    cluster = await RaftCluster.make(folder, IDS, { NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "3s" });
-    const released = await buildReleased("20ce6cc");
-    for (const id of IDS) cluster.programs.set(id, released);
-    await Promise.all(IDS.map((id) => cluster.start(id, IDS)));
-    await until("the cluster has the released version's format level", async () => {
-      return (await post(await cluster.leader(), "/admin/upgrade/finish")).body.level === 7;
+    cluster = await RaftCluster.make(folder, IDS, {
+      ...PLACEMENT,
+      NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "3s",
     });
-    for (const id of IDS.slice(1)) {
-      await cluster.kill(id, "SIGTERM");
-      cluster.programs.delete(id);
-      await cluster.start(id, IDS);
-    }
-    for (const id of IDS)
-      await until(`${id} writes`, async () => (await query(id, "CREATE ()")).status === 200);
+    await startMixed(cluster, "20ce6cc");
   });
   afterAll(() => cluster?.destroy());
 

@@ -16,13 +16,14 @@ import {
   runCypher,
 } from "../harness/query-clients.js";
 import { RaftCluster } from "../harness/raft-cluster.js";
-import { buildReleased } from "../harness/released.js";
+import { PREVIOUS_RELEASE } from "../harness/released-files.js";
 import { until } from "../harness/until.js";
 import { seededRandom } from "../support/index.js";
-import { scaled } from "../support/lane-sampling.js";
+import { repeated, scaled } from "../support/lane-sampling.js";
+import { catchUp, PLACEMENT, startMixed } from "./mixed-cluster.js";
 
 const IDS = ["released", "current1", "current2"];
-const ROUNDS = scaled(6, 12);
+const ROUNDS = scaled(repeated(2, 6), 12);
 const ACCOUNTS = [0, 1, 2, 3];
 const ATTEMPTS_MAX = 200;
 
@@ -47,20 +48,13 @@ async function retry(attempt: () => Promise<unknown>): Promise<void> {
   }
 }
 
-async function catchUp(): Promise<void> {
-  for (const id of IDS) {
-    await until(`${id} has caught up`, () => cluster.isOk(id, "/counts?consistency=QUORUM"));
-  }
-}
-
 async function makeLeader(target: string): Promise<void> {
-  await until(`${target} is the leader`, async () => {
-    const leader = await cluster.leader();
-    const route = `${cluster.node(leader).url}/admin/cluster/transfer-leadership`;
-    if (leader !== target) await httpRequest(route, "POST", { target });
-    return leader === target;
-  });
-  await catchUp();
+  const leader = await cluster.leader();
+  if (leader === target) return;
+  const route = `${cluster.node(leader).url}/admin/cluster/transfer-leadership`;
+  expect(await httpRequest(route, "POST", { target })).toMatchObject({ status: 200 });
+  await until(`${target} is the leader`, () => cluster.findLeader([target]));
+  await catchUp(cluster);
 }
 
 /** Makes random transfers from all clients at once. Returns the balances that must result. */
@@ -80,29 +74,24 @@ async function transferConcurrently(
     }
   };
   await Promise.all(clients.map(run));
-  await catchUp();
+  await catchUp(cluster);
   return balances;
 }
 
-describe("a cluster with a member on 12f5ee3", requires("history"), () => {
+/** 12f5ee3 has no transaction coordinator, so its clusters rely on version checks. */
+const MIXED = [PREVIOUS_RELEASE, "12f5ee3"] as const;
+
+describe.each(MIXED)("a cluster with a member on %s", requires("history"), (release) => {
   beforeAll(async () => {
     const folder = mkdtempSync(path.join(tmpdir(), "mixed-transactions-"));
     // The long timeout keeps a loaded machine from changing the leader.
-    const environment = { ...QUERY_LISTENERS, NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "3s" };
+    const environment = {
+      ...QUERY_LISTENERS,
+      ...PLACEMENT,
+      NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "3s",
+    };
     cluster = await RaftCluster.make(folder, IDS, environment);
-    const released = await buildReleased("12f5ee3");
-    for (const id of IDS) cluster.programs.set(id, released);
-    await Promise.all(IDS.map((id) => cluster.start(id, IDS)));
-    // A new cluster of that version raises its level by itself only if nothing interrupts it.
-    await until("the cluster has the released version's format level", async () => {
-      const { url } = cluster.node(await cluster.leader());
-      return (await httpRequest(`${url}/admin/upgrade/finish`, "POST", {})).body.level === 2;
-    });
-    for (const id of IDS.slice(1)) {
-      await cluster.kill(id, "SIGTERM");
-      cluster.programs.delete(id);
-      await cluster.start(id, IDS);
-    }
+    await startMixed(cluster, release);
     clients = await Promise.all(
       [...IDS, ...IDS].map(async (id) => {
         const ports = queryPortsOf(cluster.node(id));
@@ -130,7 +119,7 @@ describe("a cluster with a member on 12f5ee3", requires("history"), () => {
           clients.map(({ bolt }) => retry(() => runCypher(bolt, merge, parameters))),
         );
       }
-      await catchUp();
+      await catchUp(cluster);
       for (const { bolt } of clients) {
         const tags = `MATCH (t:Tag_${leader}) OPTIONAL MATCH (t)-[:IN]->(g)
           RETURN t.key, t.uses, g.key ORDER BY t.key`;
@@ -145,7 +134,7 @@ describe("a cluster with a member on 12f5ee3", requires("history"), () => {
       const label = `Account_${leader}`;
       const create = `UNWIND [${ACCOUNTS}] AS id CREATE (:${label} {id: id, balance: 0})`;
       await runCypher((clients[0] as Client).bolt, create);
-      await catchUp();
+      await catchUp(cluster);
       const balances = await transferConcurrently(async ({ bolt }, changes) => {
         const session = bolt.session();
         try {
@@ -173,7 +162,7 @@ describe("a cluster with a member on 12f5ee3", requires("history"), () => {
       const { sql: first } = clients[0] as Client;
       await first.query(`CREATE TABLE ${table} (id integer PRIMARY KEY, balance integer)`);
       await first.query(`INSERT INTO ${table} VALUES ${ACCOUNTS.map((id) => `(${id}, 0)`)}`);
-      await catchUp();
+      await catchUp(cluster);
       const balances = await transferConcurrently(async ({ sql }, changes) => {
         try {
           await sql.query("BEGIN");

@@ -1,12 +1,12 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
 import { NORNICCTL, startNornicd } from "../harness/nornicd.js";
 import { releasedJson, unpackReleased } from "../harness/released-files.js";
 import { runNode } from "../harness/run-program.js";
-import { until } from "../harness/until.js";
 import {
   BOLT_AND_SQL,
   listenersOf,
@@ -33,11 +33,11 @@ it("SQ-21 a node converts its tables after `upgrade finish`, beside a writer", a
   expect(finish.code, finish.err).toBe(0);
   await client.query(long);
   let increments = 0;
-  await until("the table is converted", async () => {
+  do {
     await client.query("UPDATE prices SET amount = amount + 0.01 WHERE id = 0.10");
     increments += 1;
-    return /numeric_converted.*prices/.test(node.log());
-  });
+    await sleep(50);
+  } while (!/numeric_converted.*prices/.test(node.log()));
   const { rows } = await client.query(
     "SELECT count(*), sum(amount) - $1 * 0.01 AS sum FROM prices",
     [increments],

@@ -16,6 +16,7 @@ import {
 import { runNode } from "../harness/run-program.js";
 import { until } from "../harness/until.js";
 import { open } from "../support/sqlite/cluster.js";
+import { PLACEMENT } from "./mixed-cluster.js";
 
 const SUMMARY = "MATCH (a:Item)-[r:NEXT]->() RETURN count(*), sum(a.n), toString(max(r.on))";
 const SUMMARY_ROWS = [[10, 55, "2024-02-20"]];
@@ -25,7 +26,7 @@ afterAll(() => rmSync(folder, { recursive: true, force: true }));
 const newDirectory = () => mkdtempSync(path.join(folder, "data-"));
 
 async function start(dataDir: string, environment: Record<string, string> = {}): Promise<string> {
-  const node = await startNornicd({ dataDir, environment });
+  const node = await startNornicd({ dataDir, environment: { ...PLACEMENT, ...environment } });
   onTestFinished(async () => void (await node.kill("SIGKILL")));
   await until(
     "the node is ready",

@@ -3,7 +3,8 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, afterEach, describe, expect, it } from "vitest";
 import { httpRequest } from "../harness/http-request.js";
-import { NORNICCTL, type Nornicd, startNornicd } from "../harness/nornicd.js";
+import { openGraph } from "../harness/library.js";
+import { NORNICCTL, startNornicd } from "../harness/nornicd.js";
 import {
   RELEASES,
   type Release,
@@ -18,6 +19,8 @@ import {
   listenersOf,
   runRecordedQueries,
 } from "../harness/workloads/recorded-queries.js";
+import { repeated } from "../support/lane-sampling.js";
+import { PLACEMENT } from "./mixed-cluster.js";
 
 const PAGE = 1_000;
 const CATCH_UP = { timeout: 120_000, interval: 200 };
@@ -37,24 +40,46 @@ interface Content {
   readonly indexed: readonly string[];
 }
 
+interface Node {
+  readonly url: string;
+  readonly boltUrl: string;
+  readonly sqlUrl: string;
+  close(): Promise<unknown>;
+}
+
 const folder = mkdtempSync(path.join(tmpdir(), "released-stores-"));
-const running: Nornicd[] = [];
+const running: Node[] = [];
 afterEach(async () => {
-  await Promise.all(running.splice(0).map((node) => node.kill("SIGKILL")));
+  await Promise.all(running.splice(0).map((node) => node.close()));
 });
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
+
+async function startEmbedded(dataDir: string, settings: Record<string, string>): Promise<Node> {
+  const env = { ...settings, ...PLACEMENT, NORNICDB_HTTP_ADDR: "127.0.0.1:0" };
+  const graph = await openGraph({ dataDir, env });
+  return {
+    url: graph.httpUrl as string,
+    boltUrl: graph.boltUrl as string,
+    sqlUrl: graph.sqlUrl as string,
+    close: () => graph.close(),
+  };
+}
+
+async function startProcess(dataDir: string, environment: Record<string, string>): Promise<Node> {
+  const node = await startNornicd({ dataDir, environment });
+  return { url: node.url, ...(await listenersOf(node)), close: () => node.kill("SIGKILL") };
+}
+
+const startNode = repeated(startEmbedded, startProcess);
 
 /**
  * Waits for a port that is in use, because member addresses are stored in the fixture and cannot
  * change.
  */
-async function start(dataDir: string, environment: Record<string, string> = {}): Promise<Nornicd> {
+async function start(dataDir: string, environment: Record<string, string> = {}): Promise<Node> {
   for (;;) {
     try {
-      const node = await startNornicd({
-        dataDir,
-        environment: { ...BOLT_AND_SQL, ...environment },
-      });
+      const node = await startNode(dataDir, { ...BOLT_AND_SQL, ...environment });
       running.push(node);
       return node;
     } catch (error) {
@@ -63,7 +88,7 @@ async function start(dataDir: string, environment: Record<string, string> = {}):
   }
 }
 
-async function contentOf({ url }: Nornicd): Promise<Content> {
+async function contentOf({ url }: Node): Promise<Content> {
   const nodes: Content["nodes"][number][] = [];
   for (let cursor = ""; ; ) {
     const { body } = await httpRequest(`${url}/nodes?consistency=ONE&limit=${PAGE}${cursor}`);
@@ -87,7 +112,7 @@ async function contentOf({ url }: Nornicd): Promise<Content> {
 }
 
 /** Every node returns what the release returned for the same store, and replicates a new write. */
-async function holds(nodes: readonly Nornicd[], release: Release, name: string): Promise<void> {
+async function holds(nodes: readonly Node[], release: Release, name: string): Promise<void> {
   const recorded = releasedJson<Content>(release, name);
   // Versions are positions in a region's own log.
   const sameVersions = name !== "regions";
@@ -113,15 +138,15 @@ async function holds(nodes: readonly Nornicd[], release: Release, name: string):
         (text) => hasSchema || !text.startsWith("SHOW"),
       );
       const expected = Object.fromEntries(statements.map((text) => [text, results[text]]));
-      expect(await runRecordedQueries(await listenersOf(node), statements)).toEqual(expected);
+      expect(await runRecordedQueries(node, statements)).toEqual(expected);
     }
   }
-  await until("a node takes writes", async () => {
-    const answers = nodes.map(({ url }) =>
-      httpRequest(`${url}/nodes/new`, "PUT", { labels: ["New"] }),
-    );
-    return (await Promise.all(answers)).some(({ status }) => status === 201 || status === 200);
+  const leader = await until("a node leads", async () => {
+    const probes = await Promise.all(nodes.map(({ url }) => httpRequest(`${url}/leader`)));
+    return nodes[probes.findIndex(({ status }) => status === 200)];
   });
+  const { status, text } = await httpRequest(`${leader.url}/nodes/new`, "PUT", { labels: ["New"] });
+  expect(status, text).toBe(201);
   for (const { url } of nodes) {
     await until(`${url} has it`, async () => {
       return (await httpRequest(`${url}/nodes/new?consistency=ONE`)).status === 200;
@@ -145,7 +170,7 @@ describe.each(RELEASES)("data written by %s opens intact", (release) => {
     name: string,
     mode: string,
     settingsOf: (own: Member, other: Member) => Record<string, string> = () => ({}),
-  ): Promise<Nornicd[]> {
+  ): Promise<Node[]> {
     const members = releasedJson<Member[]>(release, `${name}-nodes`);
     const nodes = members.map((own) =>
       start(unpack(`${name}-${own.id}`), {

@@ -16,22 +16,21 @@ const ENTRY_POINTS = [
 const folder = mkdtempSync(path.join(tmpdir(), "released-types-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-it.each(releasesFrom("20ce6cc"))(
-  "a program that compiles against the declarations of %s still compiles",
-  (release) => {
-    const entries = release === "20ce6cc" ? ENTRY_POINTS : [...ENTRY_POINTS, "pkg/api/sqlite"];
+it("a program that compiles against the declarations of a release still compiles", () => {
+  const modules = releasesFrom("20ce6cc").flatMap((release) => {
     const root = unpackReleased(release, "types", path.join(folder, release));
     writeFileSync(path.join(root, "package.json"), '{"type": "module"}');
     symlinkSync(path.join(ROOT, "node_modules"), path.join(root, "node_modules"));
-    const modules = entries.map(
+    const entries = release === "20ce6cc" ? ENTRY_POINTS : [...ENTRY_POINTS, "pkg/api/sqlite"];
+    return entries.map(
       (entry) =>
         [path.join(root, "types", `${entry}.d.ts`), path.join(ROOT, `${entry}.ts`)] as const,
     );
-    // Only `openGraph` can call this constructor: the package exports no way to create its argument.
-    const breaks = findTypeBreaks(modules).filter((text) => !text.startsWith("Graph(0)."));
-    expect(breaks).toEqual([]);
-  },
-);
+  });
+  // Only `openGraph` can call this constructor: the package exports no way to create its argument.
+  const breaks = findTypeBreaks(modules).filter((text) => !text.startsWith("Graph(0)."));
+  expect(breaks).toEqual([]);
+});
 
 it("the comparison reports each kind of break, and no addition", () => {
   const changes = [

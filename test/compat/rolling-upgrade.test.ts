@@ -8,23 +8,25 @@ import { NORNICCTL } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
 import { RaftCluster } from "../harness/raft-cluster.js";
 import { buildReleased } from "../harness/released.js";
+import { PREVIOUS_RELEASE } from "../harness/released-files.js";
 import { runNode } from "../harness/run-program.js";
 import { CounterWorkload } from "../harness/workloads/counter-workload.js";
 import { replicasConverge, writeEveryKind } from "../harness/workloads/upgrade-workload.js";
+import { repetition } from "../support/lane-sampling.js";
 
 const IDS = ["n1", "n2", "n3"];
 
-it(
-  "UP-1 a rolling upgrade from 12f5ee3 applies every acknowledged write exactly once",
-  requires("history"),
-  async () => {
+it.for(["12f5ee3", PREVIOUS_RELEASE] as const)(
+  "UP-1 a rolling upgrade from %s applies every acknowledged write exactly once",
+  { ...requires("history"), ...repetition() },
+  async (release) => {
     const folder = mkdtempSync(path.join(tmpdir(), "rolling-upgrade-"));
     const cluster = await RaftCluster.make(folder, IDS);
     onTestFinished(async () => {
       await cluster.close();
       rmSync(folder, { recursive: true, force: true });
     });
-    const released = await buildReleased("12f5ee3");
+    const released = await buildReleased(release);
     for (const id of IDS) cluster.programs.set(id, released);
     await Promise.all(IDS.map((id) => cluster.start(id, IDS)));
     const url = (id: string) => cluster.node(id).url;

@@ -4,7 +4,10 @@ import { httpRequest } from "../harness/http-request.js";
 import { startNornicd } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
 import { buildReleased } from "../harness/released.js";
+import { LAYOUT_1_RELEASES } from "../harness/released-files.js";
 import { WAIT } from "../harness/replicators.js";
+import { repeated } from "../support/lane-sampling.js";
+import { PLACEMENT } from "./mixed-cluster.js";
 
 async function start(environment: Environment, program?: string) {
   const dataDir = environment.NORNICDB_DATA_DIR as string;
@@ -13,12 +16,12 @@ async function start(environment: Environment, program?: string) {
   return node;
 }
 
-it.for(["cd62eb7", "12f5ee3"] as const)(
+it.for(repeated(LAYOUT_1_RELEASES.slice(-1), [...LAYOUT_1_RELEASES]))(
   "write consistency ALL holds on a follower whose leader runs %s",
   requires("history"),
   async (release) => {
     const program = await buildReleased(release);
-    const [a, b, c] = (await clusterEnvironments("raft")) as [
+    const [a, b, c] = (await clusterEnvironments("raft", PLACEMENT)) as [
       Environment,
       Environment,
       Environment,
@@ -34,14 +37,22 @@ it.for(["cd62eb7", "12f5ee3"] as const)(
       start(c, program),
     ]);
     const write = (id: string) => httpRequest(`${current.url}/nodes/${id}`, "PUT", {});
-    await expect.poll(async () => (await write("first")).status, WAIT).toBeLessThan(300);
+    for (const { url } of [current, ...old])
+      await expect
+        .poll(() => httpRequest(`${url}/counts?consistency=QUORUM`), WAIT)
+        .toMatchObject({ status: 200 });
+    expect(await write("first")).toMatchObject({ status: 201 });
 
     const healths = await Promise.all(old.map(({ url }) => httpRequest(`${url}/health`)));
     const leads = healths.map(({ body }) => body.replication.is_leader);
     expect(leads).toContain(true);
     await old[leads.indexOf(false)]?.kill("SIGKILL");
-    const { status, body } = await write("second");
-    expect(status, JSON.stringify(body)).toBeGreaterThanOrEqual(503);
-    await expect.poll(async () => (await write("third")).body.code, WAIT).toBe("NO_QUORUM");
+    // Writes time out until the member counts as lost, and are then refused before they are logged.
+    for (let count = 0; ; count += 1) {
+      const { status, text, body } = await write(`later${count}`);
+      expect(status, text).toBeGreaterThanOrEqual(503);
+      if (body.code === "NO_QUORUM") break;
+      expect(body.code).toBe("COMMIT_UNKNOWN");
+    }
   },
 );

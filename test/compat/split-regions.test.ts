@@ -6,6 +6,7 @@ import { requires } from "../harness/prerequisites.js";
 import { RegionsCluster } from "../harness/regions-cluster.js";
 import { buildReleased } from "../harness/released.js";
 import { until } from "../harness/until.js";
+import { PLACEMENT } from "./mixed-cluster.js";
 
 const IDS = ["eu1", "us1"];
 const WRITES = 40;
@@ -15,7 +16,7 @@ it("MR-70 regions that 37652fb left split merge after an upgrade", {
   timeout: 300_000,
 }, async () => {
   const folder = mkdtempSync(path.join(tmpdir(), "split-regions-"));
-  const environment = { NORNICDB_CLUSTER_CROSS_REGION_KEPT_CHANGES: "20" };
+  const environment = { ...PLACEMENT, NORNICDB_CLUSTER_CROSS_REGION_KEPT_CHANGES: "20" };
   const cluster = await RegionsCluster.make(folder, { nodes: { eu: 1, us: 1 }, environment });
   onTestFinished(async () => {
     await cluster.close();
@@ -24,10 +25,13 @@ it("MR-70 regions that 37652fb left split merge after an upgrade", {
   const released = await buildReleased("37652fb");
   for (const id of IDS) cluster.programs.set(id, released);
   await cluster.startAll();
+  expect(await cluster.request("eu1", "/admin/upgrade/finish", "POST", {})).toMatchObject({
+    status: 200,
+  });
   for (const id of IDS)
     await until(
       `${id} is at level 8`,
-      async () => (await cluster.request(id, "/admin/upgrade/finish", "POST", {})).body.level === 8,
+      async () => (await cluster.request(id, "/admin/upgrade")).body.level === 8,
     );
   await cluster.put("eu1", "total", { n: 0 });
   await cluster.put("eu1", "deleted");
@@ -58,6 +62,8 @@ it("MR-70 regions that 37652fb left split merge after an upgrade", {
     await cluster.start(id);
     await cluster.put(id, `upgraded-${id}`);
   }
+  const { inactive } = (await cluster.health("eu1")).history;
+  expect(inactive.join()).toContain("consume the same entity");
   expect((await cluster.regionOf("us1", "eu")).reason).toContain("nornicctl region readmit eu");
   expect((await cluster.ctl("us1", "region", "readmit", "eu")).err).toContain(
     "nornicctl upgrade finish",

@@ -25,7 +25,8 @@ it("SM-8 a state machine of 20ce6cc can be downgraded until its version rises, a
   const written: string[] = [];
   const write = async (at: number) => {
     const requestId = `k${written.length}`;
-    await expect.poll(() => nodes[at]?.apply(set(requestId), { requestId }), WAIT).toBeDefined();
+    await expect.poll(() => nodes[at]?.replicator.read("QUORUM"), WAIT).toBeDefined();
+    await nodes[at]?.apply(set(requestId), { requestId });
     written.push(requestId);
   };
   const deploy = async (at: number, open: typeof openStateMachine, release: Release) => {

@@ -1,6 +1,7 @@
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it, onTestFinished } from "vitest";
 import {
   LocalCluster,
@@ -17,11 +18,14 @@ import { httpRequest } from "../harness/http-request.js";
 import { NORNICCTL, NORNICD } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
 import { buildReleased } from "../harness/released.js";
+import { PREVIOUS_RELEASE, RELEASE_LEVELS, releasesFrom } from "../harness/released-files.js";
 import { runNode } from "../harness/run-program.js";
 import { until } from "../harness/until.js";
-import { scaled } from "../support/lane-sampling.js";
+import { repeated } from "../support/lane-sampling.js";
+import { PLACEMENT } from "./mixed-cluster.js";
 
 const PATIENT = { timeout: 120_000, interval: 100 };
+const WRITE_PAUSE_MS = repeated(200, 50);
 
 interface Shape {
   readonly topology: Topology;
@@ -39,41 +43,59 @@ const SHAPES: readonly Shape[] = [
   },
 ];
 
-const UPGRADES = [
-  ...SHAPES.map((shape) => ({ ...shape, release: "20ce6cc" as const, level: 7 })),
-  ...scaled(
-    SHAPES.filter(({ topology }) => topology.mode === "raft"),
-    [...SHAPES],
-  ).map((shape) => ({ ...shape, release: "37652fb" as const, level: 8 })),
+const UPGRADES = repeated([PREVIOUS_RELEASE], [...releasesFrom("20ce6cc")]).flatMap((release) =>
+  SHAPES.map((shape) => ({ ...shape, release })),
+);
+
+/** The errors that a client may get while a node restarts. */
+const RESTART_CODES = [
+  "SHUTTING_DOWN",
+  "NO_LEADER",
+  "NOT_LEADER",
+  "NO_QUORUM",
+  "COMMIT_UNKNOWN",
+  "LAGGING",
 ];
 
-/** Creates nodes through each server. A write is retried until it is acknowledged. */
+/** @returns false if a restart interrupted the write; any other failure throws */
+async function create(url: string | undefined, key: string): Promise<boolean> {
+  if (url === undefined) return false;
+  const body = { statement: "CREATE (:Written {key: $key})", parameters: { key } };
+  const response = await httpRequest(`${url}/query`, "POST", body, {
+    "idempotency-key": key,
+  }).catch((error: unknown) => {
+    // `fetch` reports a refused or closed connection as a TypeError.
+    if (!(error instanceof TypeError)) throw error;
+  });
+  if (response?.status === 200) return true;
+  if (response) expect(RESTART_CODES, response.text).toContain(response.body.code);
+  return false;
+}
+
+/** Creates nodes through each server. An interrupted write is repeated under its request id. */
 function startWriters(cluster: LocalCluster, ids: readonly string[]) {
   const acknowledged: string[] = [];
+  const test = new AbortController();
+  const ended = { signal: test.signal };
   let isRunning = true;
   const loops = ids.map(async (id) => {
     for (let n = 0; isRunning; n += 1) {
       const key = `${id}-${n}`;
-      const body = { statement: "CREATE (:Written {key: $key})", parameters: { key } };
-      const write = () =>
-        httpRequest(`${cluster.node(id).url}/query`, "POST", body, { "idempotency-key": key });
-      await until(`${key} is acknowledged`, async () => (await write()).status === 200, 2_400);
+      while (!(await create(cluster.find(id)?.url, key))) await sleep(WRITE_PAUSE_MS, null, ended);
       acknowledged.push(key);
-      await new Promise((resolve) => setTimeout(resolve, 50));
+      await sleep(WRITE_PAUSE_MS, null, ended);
     }
   });
   const finished = Promise.all(loops);
   finished.catch(() => {});
-  onTestFinished(() => {
-    isRunning = false;
-  });
+  onTestFinished(() => test.abort());
   return {
     acknowledged,
     async waitForEach(): Promise<void> {
       const from = acknowledged.length;
       const isWaiting = (id: string) =>
         acknowledged.slice(from).filter((key) => key.startsWith(id)).length < 2;
-      await expect.poll(() => ids.filter(isWaiting), PATIENT).toEqual([]);
+      await Promise.race([finished, expect.poll(() => ids.filter(isWaiting), PATIENT).toEqual([])]);
     },
     async stop(): Promise<string[]> {
       isRunning = false;
@@ -104,7 +126,8 @@ async function keysIn(store: SqliteStorage): Promise<string[]> {
 it.for(UPGRADES)(
   "UP-1 $topology.mode: an upgrade from $release, a downgrade and a finished upgrade keep every write and the backup",
   { ...requires("history"), timeout: 900_000 },
-  async ({ topology, groups, release, level: releasedLevel }) => {
+  async ({ topology, groups, release }) => {
+    const releasedLevel = RELEASE_LEVELS[release];
     const released = await buildReleased(release);
     const directory = mkdtempSync(path.join(tmpdir(), "upgrade-"));
     const ids = groups.flat();
@@ -114,7 +137,7 @@ it.for(UPGRADES)(
       topology,
       addresses: await loopbackAddresses(processes),
       directory,
-      environment: (id) => (id === "w" ? {} : { NORNICDB_BACKUP_URL: backup }),
+      environment: (id) => (id === "w" ? {} : { ...PLACEMENT, NORNICDB_BACKUP_URL: backup }),
       process: { program: NORNICD },
     });
     onTestFinished(async ({ task }) => {
@@ -183,9 +206,7 @@ it.for(UPGRADES)(
     await rollTo(released);
     await succeed(released.replace(/nornicd(?=.main)/, "nornicctl"), "backup", "verify", ...from);
     await rollTo(NORNICD);
-    const finish = () =>
-      runNode([NORNICCTL, "--endpoint", cluster.node("a").url, "upgrade", "finish"]);
-    await expect.poll(finish, PATIENT).toMatchObject({ code: 0 });
+    await succeed(NORNICCTL, "--endpoint", cluster.node("a").url, "upgrade", "finish");
     await reachLevel(LEVEL_NEWEST);
     await writers.waitForEach();
 
@@ -202,9 +223,8 @@ it.for(UPGRADES)(
       await expect.poll(() => keysAt(cluster.node(id).url), PATIENT).toEqual(keys);
     await becomeHealthy();
     if (ids.length > 1) {
-      const verify = async () =>
-        (await httpRequest(`${cluster.node("a").url}/admin/verify`, "POST")).body;
-      await expect.poll(verify, PATIENT).toMatchObject({ equal: true });
+      const { body } = await httpRequest(`${cluster.node("a").url}/admin/verify`, "POST");
+      expect(body, JSON.stringify(body)).toMatchObject({ equal: true });
     }
     for (const group of groups) await archive(group);
     await cluster.stopAll("SIGTERM");
