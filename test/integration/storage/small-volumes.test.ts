@@ -15,7 +15,7 @@ import type { TestNode } from "../../guarantees/harness/node.js";
 import { restoredNode } from "../../guarantees/harness/steps.js";
 import { memoryVolume } from "../../harness/faults/volumes.js";
 import { requires } from "../../harness/prerequisites.js";
-import { scaled } from "../../support/lane-sampling.js";
+import { repeated, scaled } from "../../support/lane-sampling.js";
 
 const MIB = 2 ** 20;
 const VOLUME_MIB = 160;
@@ -248,3 +248,23 @@ it("ST-120 updates of 1 MB of data do not fill the volume", OPTIONS, async () =>
   expect((await database.query(update, {}, { requestId: "first" })).records).toEqual(first.records);
   expect(Number((await database.query(update)).records[0]?.v)).toBe(1.5 * volumeMib + 2);
 });
+
+const PAIR = { driver: sqlite, mode: "ha_standby" as Mode };
+const REGION = { driver: graph, mode: "multi_region" as Mode };
+
+it.for(repeated([PAIR], [PAIR, REGION]))(
+  "DR-30 a stopped member does not fill its leader's volume, and catches up: $mode",
+  OPTIONS,
+  async ({ driver, mode }) => {
+    const volumeMib = scaled(56, 100);
+    const cluster = await open(driver as Driver, mode, volumeMib);
+    const { leader, follower } = cluster;
+    await follower.stop();
+    const roles = async () => (await leader.replicator.health()).peers.map(({ role }) => role);
+    await expect.poll(roles, SLOW).not.toContain("sync_standby");
+    for (let count = 0; count < 1.5 * volumeMib; count += 1)
+      await cluster.put(leader, "overwritten", largeValue());
+    await follower.start();
+    await cluster.converge();
+  },
+);
