@@ -82,6 +82,7 @@ export function releaseSteps(root, isFull) {
     simulated("accidents", "accidents --"),
     simulated("operations", "accidents -- --operations"),
     simulated("slowness", "slowness --"),
+    simulated("callers", "slowness -- --callers"),
     { name: "schedules", command: `run schedules -- --count ${sized(1, 25)}` },
     ...chaosSteps(root, sized(SHORT_CHAOS, {})),
   ];
