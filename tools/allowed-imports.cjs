@@ -65,7 +65,8 @@ module.exports = {
   "cmd/nornicd": `runtime runtime/node replication config admin wiring database/server
     cmd/{exit-codes,check-files}`,
   "cmd/nornicctl": `runtime runtime/node replication wal config backup data-dir state-machine
-    wiring storage database/{transfer,frontend,backup,wiring} cmd/{exit-codes,check-files}`,
+    sqlite/sql/tokens wiring storage database/{transfer,frontend,backup,wiring}
+    cmd/{exit-codes,check-files}`,
   "cmd/testing": `runtime runtime/node replication simulation config state-machine wiring
     database/server cmd/{exit-codes,nornicctl}`,
   "test/contract": "runtime runtime/node replication state-machine storage",

@@ -302,7 +302,8 @@ function notNornicd(endpoint: string, unexpected: string): Failure {
 }
 
 function problemFailure(at: string, path: string, status: number, body: Json | undefined): Failure {
-  const { code, detail, hint, retryAfterMs, leader } = body ?? {};
+  // The Hrana listener calls the detail `message`.
+  const { code, detail = body?.message, hint, retryAfterMs, leader } = body ?? {};
   if (typeof code !== "string") {
     return notNornicd(at, status === 404 ? `response to ${path}` : `status ${status}`);
   }

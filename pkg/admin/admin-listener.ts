@@ -9,6 +9,7 @@ import type { AdminService } from "./admin-api.js";
 import { type AdminServiceDeps, NodeAdminService } from "./admin-service.js";
 import { clusterDeps } from "./cluster-deps.js";
 import { FrontEndAddresses } from "./front-end-addresses.js";
+import type { AdminExtension } from "./http/admin-server.js";
 import { authenticationOf } from "./listeners/authentication.js";
 import { checkClientTls, clientTlsOf } from "./listeners/client-tls.js";
 import { listenAdmin } from "./listeners/listen-http.js";
@@ -22,7 +23,10 @@ export type OpenAdminService = (
   },
 ) => Promise<AdminService & Pick<NodeAdminService, "observeWrite">>;
 
+export type ExtendAdmin = (metrics: Metrics) => Promise<AdminExtension>;
+
 export interface AdminListenerDeps {
+  readonly extend?: ExtendAdmin | undefined;
   readonly config: Config;
   readonly nodeId: string;
   readonly replicator: ReplicatorClient;
@@ -72,13 +76,11 @@ export async function openAdminListener(node: AdminListenerDeps): Promise<AdminL
     monitor.stop();
   };
   try {
-    const http = await listenAdmin(config, {
-      service,
-      addresses,
-      logger,
-      tls,
-      metricsText: monitor.readText,
-    });
+    const extension = await node.extend?.(monitoring.metrics);
+    const metricsText = (): Promise<string> =>
+      extension?.measure().then(monitor.readText) ?? monitor.readText();
+    const listening = { service, addresses, logger, tls, metricsText };
+    const http = await listenAdmin(config, listening, extension);
     return {
       url: http?.url ?? null,
       metrics: monitoring.metrics,

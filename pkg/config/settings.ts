@@ -117,7 +117,7 @@ export const SETTINGS = {
   ),
   "query.timeout": optional(
     duration({ minMs: 1, maxMs: DAY }),
-    "Time after which any Cypher or SQL statement is canceled. A client's shorter timeout still applies. If unset, there is no limit.",
+    "Time after which any Cypher or SQL statement, or a read of a libSQL client, is canceled. A client's shorter timeout still applies. If unset, there is no limit.",
   ),
   "query.idle_timeout": setting(
     duration({ minMs: 1_000, maxMs: DAY }),

@@ -6,15 +6,19 @@ import { toCredentials } from "../admin/http/route.js";
 import { parseTarget, probe } from "../admin/listeners/probes.js";
 import { VERSION } from "../base/version.js";
 import { ReplicationError } from "../replication/errors.js";
+import { tokenize } from "../sqlite/sql/tokens.js";
+import type { SqlValue } from "../sqlite/values.js";
 import { decodeBaton } from "./baton-format.js";
 import { Batons, closeStream } from "./batons.js";
 import type { HranaContext } from "./context.js";
+import { dump } from "./dump.js";
 import { Forwarding } from "./forwarding.js";
 import { Allocation, DECODED_FACTOR } from "./memory.js";
 import { type HttpCall, runHttpCall } from "./pipeline.js";
 import { asString, isAbsent, parseMessage } from "./requests.js";
 import { encodeError, statusOf } from "./responses.js";
 import { routeOf } from "./resumption.js";
+import { Stream } from "./stream.js";
 
 const ENDPOINT = /^\/(?:v1\/(?:execute|batch)|v[23]\/pipeline|v3\/cursor)$/;
 
@@ -37,15 +41,20 @@ export class HttpEndpoints {
     const options = { stallMs: limits.streamStallMs, heartbeatMs: 0, heartbeat: "" };
     const output = new ResponseStream(response, timers, options);
     response.setHeader("content-type", "application/json");
-    const body = await this.#route(request, response, memory)
+    const body = await this.#route(request, response, memory, output)
       .catch((error: unknown) => {
+        // Only a broken connection can tell the client that a dump is incomplete.
+        if (response.headersSent) response.destroy();
         response.statusCode = statusOf(error);
-        if (response.statusCode === 401) response.setHeader("www-authenticate", "Bearer");
+        if (response.statusCode === 401 && !response.headersSent)
+          response.setHeader("www-authenticate", "Bearer");
         return encodeError(error);
       })
       .then((text) => (typeof text === "string" ? Buffer.from(text) : text));
-    response.setHeader("content-length", body.length);
-    if (this.#context.isClosing) response.setHeader("connection", "close");
+    if (!response.headersSent) {
+      response.setHeader("content-length", body.length);
+      if (this.#context.isClosing) response.setHeader("connection", "close");
+    }
     for (let at = 0; at < body.length; at += limits.chunkBytes) {
       if (!(await output.write(body.subarray(at, at + limits.chunkBytes)))) break;
     }
@@ -61,6 +70,7 @@ export class HttpEndpoints {
     request: IncomingMessage,
     response: ServerResponse,
     memory: Allocation,
+    output: ResponseStream,
   ): Promise<string | Buffer> {
     const { method } = request;
     const target = parseTarget(request.url);
@@ -69,6 +79,9 @@ export class HttpEndpoints {
     this.#addCorsHeaders(request, response);
     const isGet = method === "GET" || method === "HEAD";
     if (method === "OPTIONS" || (isGet && /^\/v[123]$/.test(path))) return "{}";
+    // The discovery document, by which nornicctl recognizes this listener.
+    if (isGet && path === "/") return JSON.stringify({ name: "nornic-replication", hrana: "/" });
+    if (method === "GET" && path === "/dump") return this.#dump(request, response, memory, output);
     const page = isGet ? await this.#page(path, target.query, response) : undefined;
     if (page !== undefined) return page;
     if (method !== "POST" || !ENDPOINT.test(path)) {
@@ -109,6 +122,36 @@ export class HttpEndpoints {
     const held = own ?? this.#batons.open(client, baton);
     onAbandoned(response, () => closeStream(held));
     return runHttpCall(this.#batons, held, call);
+  }
+
+  async #dump(
+    request: IncomingMessage,
+    response: ServerResponse,
+    memory: Allocation,
+    output: ResponseStream,
+  ): Promise<string> {
+    const client = await this.#context.access.signIn(
+      credentialsOf(request.headers.authorization),
+      request,
+    );
+    const stream = await this.#context.access.auditExport(
+      client,
+      async () => new Stream(this.#context, client),
+    );
+    const query = async (sql: string, ...params: SqlValue[]): Promise<SqlValue[][]> =>
+      (await stream.execute({ sql, params, tokens: tokenize(sql), wantsRows: true }, { memory }))
+        .rows;
+    try {
+      for await (const part of dump(query)) {
+        if (!response.headersSent) response.setHeader("content-type", "application/sql");
+        memory.add(part.length);
+        if (!(await output.write(part))) break;
+        memory.release();
+      }
+      return "";
+    } finally {
+      await stream.release();
+    }
   }
 
   /** The pages that need no authentication. */

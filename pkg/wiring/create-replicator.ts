@@ -1,4 +1,5 @@
 import type { MessagePort } from "node:worker_threads";
+import type { ExtendAdmin } from "../admin/admin-listener.js";
 import { invariant, once, parseNodeId } from "../base/index.js";
 import type { Config } from "../config/index.js";
 import { settingOf } from "../config/settings.js";
@@ -52,6 +53,7 @@ export interface CreateReplicatorOptions {
 export interface NodeOptions extends CreateReplicatorOptions {
   /** See `WriterGateDeps`. */
   readonly gatePort?: MessagePort;
+  readonly extendAdmin?: ExtendAdmin;
   /** The caller has applied `backup.restore_if_empty` before it opened the state. */
   readonly isRestored?: boolean;
   readonly server?: {
@@ -105,14 +107,14 @@ export function createReplicatorOn(
   warnOfIneffectiveSettings(config, kind, options.logger);
   const { clock, timers, random } = system;
   const { server, logger = silentLogger } = options;
-  const hasServer = server !== undefined;
   const startup = new NodeStartup({
     system,
     config: toStart,
     stateMachine,
     kind,
     logger,
-    hasServer,
+    hasServer: server !== undefined,
+    extendAdmin: options.extendAdmin,
   });
   const deps: ReplicatorDeps = {
     stateMachine,

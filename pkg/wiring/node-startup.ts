@@ -1,4 +1,4 @@
-import type { AdminListener } from "../admin/admin-listener.js";
+import type { AdminListener, ExtendAdmin } from "../admin/admin-listener.js";
 import { closeAllInOrder } from "../base/index.js";
 import type { Config } from "../config/index.js";
 import { loadOrCreateIdentity, type StoredIdentity } from "../data-dir/identity.js";
@@ -26,6 +26,7 @@ interface StartupDeps {
   readonly logger: Logger;
   /** The database's server has its own listeners, and rereads the secret files itself. */
   readonly hasServer: boolean;
+  readonly extendAdmin: ExtendAdmin | undefined;
 }
 
 /** The steps of `Replicator.start` before the log opens: identity, admin listener, staged restore. */
@@ -121,6 +122,7 @@ export class NodeStartup {
       this.#admin = await openAdminListener({
         config,
         stateMachine,
+        extend: this.#deps.extendAdmin,
         openService: kind.openAdminService,
         files: nodeFilesOf(stateMachine, { config, replicator, kind }),
         logger,

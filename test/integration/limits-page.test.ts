@@ -154,6 +154,7 @@ const SECTIONS: Readonly<Record<string, readonly Row[]>> = {
     ["request", bytes(hrana.bodyBytesMax), "`TOO_LARGE`; a WebSocket is closed"],
     ["request with its response in JSON", bytes(hrana.responseBytesMax), "`TOO_LARGE`"],
     ["requests and unsent responses of all clients", bytes(hrana.memoryBytesMax), "`OVERLOADED`"],
+    ["response in a transaction of another node", bytes(hrana.forwardedBytesMax), "`TOO_LARGE`"],
     ["open streams", count(hrana.streamsMax), "`OVERLOADED`"],
     ["idle time of a transaction", seconds(hrana.streamIdleMs), "`STREAM_EXPIRED`"],
     ["time in which a client reads nothing", seconds(hrana.streamStallMs), "disconnected"],

@@ -1,15 +1,27 @@
 import { createListener, type HttpServer, type ListenerDeps } from "./listener.js";
+import type { HttpApi } from "./route.js";
 import { addAdminRoutes } from "./routes/admin.js";
 import { addHealthRoutes } from "./routes/health.js";
 import { PROBLEM_SCHEMA } from "./schemas.js";
 
+/** What a kind of state adds to the admin listener. */
+export interface AdminExtension extends Pick<HttpApi, "addRoutes" | "discovery"> {
+  /** Updates its gauges before a scrape. */
+  measure(): Promise<void>;
+}
+
 /** Creates an HTTP server with only the health and admin routes. It loads no part of the database. */
-export function createAdminServer(deps: ListenerDeps): Promise<HttpServer> {
+export function createAdminServer(
+  deps: ListenerDeps,
+  extension?: AdminExtension,
+): Promise<HttpServer> {
   return createListener(deps, {
+    ...(extension?.discovery && { discovery: extension.discovery }),
     schemas: [PROBLEM_SCHEMA],
     addRoutes(app, context) {
       addHealthRoutes(app, context);
       addAdminRoutes(app, context, { hasDatabase: false });
+      extension?.addRoutes(app, context);
     },
   });
 }

@@ -70,6 +70,13 @@ export class Access {
     this.#authenticator.authorize(principal, role, () => ({ ...origin, action: role }));
   }
 
+  auditExport<T>({ principal, origin }: Client, run: () => Promise<T>): Promise<T> {
+    return this.#audit.record(
+      { ...origin, event: "export", actor: principal.name, action: "dump", target: "database" },
+      run,
+    );
+  }
+
   reload(authentication: AuthenticationPolicy): void {
     this.#hasPassword = authentication.kind === "password";
     this.#authenticator.reload(authentication);

@@ -5,6 +5,7 @@ import { explainAddressError } from "../../replication/listen-error.js";
 import { systemRandom } from "../../runtime/node/random.js";
 import { systemTimers } from "../../runtime/node/time.js";
 import type { FrontEndAddresses } from "../front-end-addresses.js";
+import type { AdminExtension } from "../http/admin-server.js";
 import type { HttpServer, ListenerDeps } from "../http/listener.js";
 import { advertised } from "./advertised.js";
 import { originPolicyOf } from "./origin-policy.js";
@@ -49,7 +50,11 @@ export async function listenHttp(
 }
 
 /** @returns null unless `admin.addr` is set */
-export async function listenAdmin(config: Config, deps: NodeDeps): Promise<HttpListener | null> {
+export async function listenAdmin(
+  config: Config,
+  deps: NodeDeps,
+  extension?: AdminExtension,
+): Promise<HttpListener | null> {
   const listener = await listenHttp(config, "admin", deps, async (common) => {
     // `loadConfig` checks this too, but a program can change the configuration that it returns.
     if (!isLoopback(common.address.host) && !deps.service.authenticator.required) {
@@ -62,7 +67,7 @@ export async function listenAdmin(config: Config, deps: NodeDeps): Promise<HttpL
         },
       );
     }
-    return (await import("../http/admin-server.js")).createAdminServer(common);
+    return (await import("../http/admin-server.js")).createAdminServer(common, extension);
   });
   if (listener !== null)
     deps.logger.log("info", "admin_listening", "The admin listener is open", { url: listener.url });

@@ -1,5 +1,6 @@
 import { existsSync, statSync } from "node:fs";
 import path from "node:path";
+import type { ExtendAdmin } from "../../admin/admin-listener.js";
 import type { Config } from "../../config/index.js";
 import { sqliteFile } from "../../data-dir/layout.js";
 import { threadProgram } from "../../runtime/node/threads.js";
@@ -13,6 +14,7 @@ import { checkStateKind } from "../kinds/check-kind.js";
 import { SQLITE_KIND } from "../kinds/sqlite.js";
 import { openNode, withReplica } from "../open-node.js";
 import type { NodeArguments } from "../settings/config-sources.js";
+import { Transactions } from "./transactions.js";
 
 interface LocalOptions extends NodeArguments, Pick<SqliteMachineDeps, "relayFunctions"> {
   /** Called before the node starts. */
@@ -50,7 +52,11 @@ export async function openInThisThread(
         options.onStopped?.();
       },
     });
-    const all = { ...options, kind: SQLITE_KIND, gatePort: machine.gatePort };
+    // The admin listener opens when the node starts.
+    let transactions: Transactions;
+    const extendAdmin: ExtendAdmin = async (metrics) =>
+      (await import("./admin-extension.js")).sqliteAdmin(transactions, metrics);
+    const all = { ...options, extendAdmin, kind: SQLITE_KIND, gatePort: machine.gatePort };
     return withReplica(system, config, machine, all, async ({ replicator }) => {
       const deps = {
         ...system,
@@ -62,7 +68,8 @@ export async function openInThisThread(
         hasLagLimit: config.cluster.maxLagEntries !== null,
         commitTimeoutMs: config.logKeeping.commitTimeoutMs,
       };
-      const node = await createNode(deps, config);
+      const node = await createNode(deps, config, options.metrics);
+      transactions = new Transactions(node, system);
       serveReclaim(node, machine, replicator);
       options.onCreated?.(node, machine);
       await node.start();
@@ -77,8 +84,12 @@ function replicaFile(config: Config, from: string | undefined): string {
   throw invalid(`${from} is in the replica's own directory: move it elsewhere`);
 }
 
-async function createNode(deps: SqliteNodeDeps, config: Config): Promise<SqliteNode> {
+async function createNode(
+  deps: SqliteNodeDeps,
+  config: Config,
+  metrics: LocalOptions["metrics"],
+): Promise<SqliteNode> {
   if (config.hrana === undefined) return new SqliteNode(deps);
   const { ServingNode } = await import("./serving-node.js");
-  return new ServingNode(deps, config, config.hrana.address);
+  return new ServingNode(deps, config, config.hrana.address, metrics);
 }

@@ -12,7 +12,7 @@ import { limitsWithin } from "../../hrana/limits.js";
 import { HranaServer } from "../../hrana/server.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { explainAddressError } from "../../replication/listen-error.js";
-import type { Address } from "../../runtime/index.js";
+import type { Address, Metrics } from "../../runtime/index.js";
 import { nodeFileSystem } from "../../runtime/node/file-system.js";
 import { processMemoryPlan } from "../../runtime/node/process-memory.js";
 import { threadProgram } from "../../runtime/node/threads.js";
@@ -28,19 +28,21 @@ const OWN_SHARE = 5 / 8;
 /** A SQLite node with a Hrana listener in the same thread. */
 export class ServingNode extends SqliteNode {
   hranaUrl: string | undefined;
+  listener: HranaServer | undefined;
   readonly #deps: SqliteNodeDeps;
   readonly #config: Config;
   readonly #address: Address;
-  #server: HranaServer | undefined;
+  readonly #metrics: Metrics | undefined;
   #monitor: MemoryMonitor | undefined;
   #watcher: SecretWatcher | undefined;
   #listenerClosed: Promise<void> | undefined;
 
-  constructor(deps: SqliteNodeDeps, config: Config, address: Address) {
+  constructor(deps: SqliteNodeDeps, config: Config, address: Address, metrics?: Metrics) {
     super(deps);
     this.#deps = deps;
     this.#config = config;
     this.#address = address;
+    this.#metrics = metrics;
   }
 
   /** Listens first, so that an unusable address fails the start before the setup changes anything. */
@@ -97,9 +99,10 @@ export class ServingNode extends SqliteNode {
       nodeId: config.nodeId ?? "this node",
       trustedProxies: config.http.trustedProxies,
     });
+    if (this.#metrics) server.streams.recordIn(this.#metrics);
     const bound = await server.listen().catch(explainAddressError("hrana"));
     const url = `${tls ? "https" : "http"}://${formatHostPort(bound)}`;
-    this.#server = server;
+    this.listener = server;
     this.hranaUrl = url;
     const logger = this.#deps.logger.child({ component: "hrana" });
     this.#watcher = watchSecretFiles(config, { ...this.#deps, logger, digests }, () =>
@@ -134,7 +137,7 @@ export class ServingNode extends SqliteNode {
   #closeListener(): Promise<void> | undefined {
     this.#watcher?.close();
     this.#monitor?.stop();
-    this.#listenerClosed ??= this.#server?.close();
+    this.#listenerClosed ??= this.listener?.close();
     return this.#listenerClosed;
   }
 }

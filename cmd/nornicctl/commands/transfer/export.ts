@@ -10,11 +10,13 @@ import { storedName, toStored } from "../../../../pkg/storage/values/stored.js";
 import { EXIT } from "../../../exit-codes.js";
 import type { ClientOptions } from "../../client.js";
 import { usageError } from "../../failure.js";
+import { hranaClient } from "../../hrana-client.js";
 import type { Io } from "../../io.js";
 import { type CommandResult, table } from "../../output.js";
 import { printableLines } from "../../printable.js";
 import { parseParameter } from "../../shell/cypher/parameters.js";
 import { checkArguments } from "../../shell/input-encoding.js";
+import { exportSqlite } from "./export-sqlite.js";
 import { showProgress } from "./progress.js";
 import { connectRemote } from "./remote-database.js";
 
@@ -37,6 +39,8 @@ export async function runExport(
   const writeStandardOutput =
     io.outBytes ??
     (async (bytes: Uint8Array) => io.out(printableLines(Buffer.from(bytes).toString())));
+  const hrana = hranaClient(deps.client, deps.discovery, flags, io);
+  if (hrana !== undefined) return exportSqlite(hrana, file ?? "", flags, writeStandardOutput);
   const result = await exportData({ ...deps, writeStandardOutput }, target, {
     ...flags,
     level: flags.consistency,

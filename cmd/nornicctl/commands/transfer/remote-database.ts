@@ -29,9 +29,9 @@ const JSON_TYPE = { "content-type": "application/json" };
 /** @throws Failure at once if no node responds; only later failures are retried */
 export async function connectRemote(options: ClientOptions, io: Io) {
   const client = new Client(options, io.env);
-  await client.json("/");
+  const discovery = await client.json("/");
   const database: Database = new RemoteDatabase(client, options, io);
-  return { database, clock: systemClock, timers: systemTimers };
+  return { client, discovery, database, clock: systemClock, timers: systemTimers };
 }
 
 /** A problem document, or an error response of the Query API. */

@@ -1,7 +1,6 @@
 import { homedir } from "node:os";
 import path from "node:path";
 import { createInterface } from "node:readline";
-import { SqlStatementSplitter } from "../../../../pkg/database/transfer/script/sql-splitter.js";
 import type { ClientOptions } from "../../client.js";
 import { Failure } from "../../failure.js";
 import type { Io, Terminal } from "../../io.js";
@@ -9,7 +8,9 @@ import { checkOneSource, greeting, openTransactionError, standardInput } from ".
 import { History } from "../history.js";
 import { checkArguments, watchEncoding } from "../input-encoding.js";
 import type { Format } from "../printers.js";
-import { discoverSql } from "./discovery.js";
+import { POSTGRESQL, type ShellConnection, SQLITE } from "./dialect.js";
+import { discoverHrana, discoverSql } from "./discovery.js";
+import { HranaConnection } from "./hrana-connection.js";
 import { SqlConnection } from "./sql-connection.js";
 import { SqlSession } from "./sql-session.js";
 
@@ -31,11 +32,14 @@ export async function sql(
 ): Promise<void> {
   checkArguments([text]);
   checkOneSource(text, options.file);
-  const connection = await SqlConnection.open({
-    ...(await discoverSql(options, io)),
-    onNotice: (notice) => io.err(notice),
-  });
-  const session = new SqlSession(connection, options.format, io);
+  const hrana = await discoverHrana(options, io);
+  const connection = hrana
+    ? new HranaConnection(hrana)
+    : await SqlConnection.open({
+        ...(await discoverSql(options, io)),
+        onNotice: (notice) => io.err(notice),
+      });
+  const session = new SqlSession(connection, hrana ? SQLITE : POSTGRESQL, options.format, io);
   try {
     if (text !== undefined) await session.runLines(text.split("\n"));
     else if (options.file !== undefined) await session.runFile(options.file);
@@ -52,7 +56,7 @@ export async function sql(
 }
 
 interface ShellDeps {
-  readonly connection: SqlConnection;
+  readonly connection: ShellConnection;
   readonly session: SqlSession;
   readonly history: History;
   readonly onError: (failure: Failure) => void;
@@ -67,7 +71,7 @@ async function runShell({
   onError,
   terminal,
 }: ShellDeps): Promise<void> {
-  const splitter = new SqlStatementSplitter();
+  const splitter = session.newSplitter();
   const checkEncoding = watchEncoding(terminal.input);
   const lines = createInterface({ ...terminal, terminal: true, history: [...history.entries] });
   let isRunning = false;

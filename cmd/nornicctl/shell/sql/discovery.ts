@@ -2,6 +2,7 @@ import { readText } from "../../../../pkg/config/read-text.js";
 import { EXIT } from "../../../exit-codes.js";
 import { Client, type ClientOptions } from "../../client.js";
 import { Failure, usageError } from "../../failure.js";
+import { hranaClient } from "../../hrana-client.js";
 import type { Io } from "../../io.js";
 import type { SqlAddress, SqlConnectionOptions } from "./sql-connection.js";
 
@@ -20,6 +21,13 @@ export async function discoverSql(
 }
 
 const POSTGRES = /^postgres(ql)?:\/\//;
+
+/** @returns undefined unless the endpoint is a SQLite node */
+export async function discoverHrana(options: ClientOptions, io: Io): Promise<Client | undefined> {
+  if (POSTGRES.test(options.endpoint ?? io.env.NORNICDB_ENDPOINT ?? "")) return undefined;
+  const client = new Client(options, io.env);
+  return hranaClient(client, await client.json("/"), options, io);
+}
 
 /** `--endpoint` may be a PostgreSQL URL; otherwise the SQL port is discovered over HTTP. */
 async function addressOf(

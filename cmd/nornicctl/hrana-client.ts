@@ -1,0 +1,30 @@
+import { EXIT } from "../exit-codes.js";
+import { Client, type ClientOptions, type Json } from "./client.js";
+import { Failure } from "./failure.js";
+import type { Io } from "./io.js";
+
+/**
+ * @param discovery - the document at `/` of the endpoint that `client` has reached
+ * @returns a client of the node's Hrana listener; undefined unless it is a SQLite node
+ */
+export function hranaClient(
+  client: Client,
+  { hrana }: Json,
+  options: ClientOptions,
+  io: Io,
+): Client | undefined {
+  if (hrana === undefined) return undefined;
+  if (hrana === "/") return client;
+  if (typeof hrana !== "string" || !URL.canParse(hrana)) {
+    throw new Failure(
+      EXIT.failed,
+      "NO_SQL",
+      `${client.endpoint} is a SQLite node without a Hrana listener, which this command needs`,
+      "start the node with NORNICDB_HRANA_ADDR=127.0.0.1:8080, or run on its machine: sqlite3 -readonly DATA_DIR/sqlite/main.db",
+    );
+  }
+  // Keep the host name that the user gave: the node's own may be unreachable.
+  const url = new URL("/", client.endpoint);
+  url.port = new URL(hrana).port;
+  return new Client({ ...options, endpoint: url.href }, io.env);
+}
