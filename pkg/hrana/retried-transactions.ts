@@ -18,6 +18,7 @@ export class RetriedTransactions {
   isInDoubt = false;
   readonly #source: HranaNode["source"] | undefined;
   readonly #connection: ListenerConnection;
+  #lookupFailure: Error | undefined;
   #begun: Pick<Call, "memory" | "path"> | undefined;
   /** The request whose statements are skipped, up to the end of its committed transaction. */
   #skipped: Allocation | undefined;
@@ -47,12 +48,7 @@ export class RetriedTransactions {
 
   async #lookUp(call: Call, control: Control | undefined): Promise<boolean> {
     const { ids, memory, path = "" } = call;
-    if (this.isInDoubt) {
-      const isApplied =
-        ids?.mayCommit === true && (await this.#isApplied(call).catch(outcomeUnknown));
-      this.isInDoubt = false;
-      return isApplied;
-    }
+    if (this.isInDoubt) return this.#resolveDoubt(call, control);
     if (
       !this.#connection.isAutocommit ||
       (control?.kind !== "begin" && control?.kind !== "savepoint")
@@ -61,6 +57,20 @@ export class RetriedTransactions {
     this.#begun = { memory, path };
     this.outerSavepoint = "name" in control ? control.name : undefined;
     return ids?.mayCommit === true && ids.mayWrite && this.#isApplied(call);
+  }
+
+  async #resolveDoubt(call: Call, control: Control | undefined): Promise<boolean> {
+    const rollsBack = control?.kind === "rollback";
+    // A later request has another id, so its lookup would wrongly report a rollback.
+    if (this.#lookupFailure !== undefined && !rollsBack) throw this.#lookupFailure;
+    try {
+      const isApplied = !rollsBack && call.ids?.mayCommit === true && (await this.#isApplied(call));
+      this.isInDoubt = false;
+      return isApplied;
+    } catch (cause) {
+      this.#lookupFailure = outcomeUnknown(cause);
+      throw this.#lookupFailure;
+    }
   }
 
   /** Takes the write lock, so an earlier attempt that held it has either committed or never will. */
@@ -75,10 +85,10 @@ export class RetriedTransactions {
   }
 }
 
-function outcomeUnknown(cause: unknown): never {
+function outcomeUnknown(cause: unknown): ReplicationError {
   const message = `the stream was lost, and its transaction may have committed: ${messageOf(cause)}`;
-  throw new ReplicationError("COMMIT_UNKNOWN", message, {
-    hint: "read the data before you repeat it",
+  return new ReplicationError("COMMIT_UNKNOWN", message, {
+    hint: "roll back, and read the data before you repeat it",
   });
 }
 
