@@ -43,8 +43,8 @@ function pollerOf(tolerates: (error: unknown) => boolean) {
   };
 }
 
-/** The probe must not write. */
-export const until = pollerOf(() => true);
+/** Tolerates an unavailable node, and no other error. The probe must not write. */
+export const until = pollerOf(isUnavailable);
 
 /** For a probe that reports "not yet" by failing, such as a shell command. It must not write. */
 export const untilSucceeds = pollerOf(() => true);

@@ -2,13 +2,13 @@ import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { httpRequest } from "../harness/http-request.js";
+import { getJson, httpRequest } from "../harness/http-request.js";
 import type { Nornicd } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
 import { Machines } from "../harness/runbooks/machines.js";
 import type { CodeBlock } from "../harness/runbooks/markdown.js";
 import { Runbook, type Shell } from "../harness/runbooks/runbook.js";
-import { until } from "../harness/until.js";
+import { until, untilSucceeds } from "../harness/until.js";
 import { run } from "../support/nornicctl.js";
 
 const FOUNDERS = ["n1", "n2", "n3"];
@@ -44,7 +44,10 @@ beforeAll(async () => {
   for (const id of IDS) configure(id, settings);
   configure("n5", settings.replace("cluster_id: nornicdb", "cluster_id: copy"));
   await Promise.all(FOUNDERS.map((id) => machines.start(id)));
-  await until("n1 leads", async () => (await leader()) === machines.node("n1") || handOver());
+  await untilSucceeds(
+    "n1 leads",
+    async () => (await leader()) === machines.node("n1") || handOver(),
+  );
 });
 afterAll(async () => {
   await machines.close();
@@ -75,7 +78,7 @@ async function handOver(): Promise<false> {
 /** Waits until all given members are voters and have the graph node. */
 async function holds(ids: readonly string[], nodeId: string): Promise<void> {
   await until(`${ids} vote`, async () => {
-    const { members } = (await httpRequest(`${(await leader()).url}/cluster/status`)).body;
+    const { members } = await getJson(`${(await leader()).url}/cluster/status`);
     const voters = members.filter(({ role }: { role: string }) => role !== "learner");
     return voters.length === ids.length;
   });

@@ -2,12 +2,12 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { httpRequest } from "../harness/http-request.js";
+import { getJson, httpRequest } from "../harness/http-request.js";
 import { requires } from "../harness/prerequisites.js";
 import { Machines } from "../harness/runbooks/machines.js";
 import type { CodeBlock } from "../harness/runbooks/markdown.js";
 import { Runbook } from "../harness/runbooks/runbook.js";
-import { until } from "../harness/until.js";
+import { until, untilSucceeds } from "../harness/until.js";
 import { run } from "../support/nornicctl.js";
 
 const PAGE = "docs/operations/standby.md";
@@ -132,17 +132,17 @@ async function loseWrites(): Promise<void> {
   await write("a", "lost");
   await machines.stop("a", "SIGKILL");
   await machines.start("b");
-  await until("b takes over", () => order("b", "promote", "--force", "--others-stopped"));
+  await untilSucceeds("b takes over", () => order("b", "promote", "--force", "--others-stopped"));
   await machines.start("a");
   file = await until("there is a file", async () => {
-    const { files } = (await httpRequest(`${url("a")}/admin/salvage`)).body;
+    const { files } = await getJson(`${url("a")}/admin/salvage`);
     return files[0]?.id;
   });
 }
 
 /** Either node may win the promotion after the primary's restart, as the page says. */
 async function restoreRoles(): Promise<void> {
-  await until("a is primary", async () => {
+  await untilSucceeds("a is primary", async () => {
     if ((await httpRequest(`${url("b")}/primary`)).status === 200) await order("b", "switchover");
     return (await httpRequest(`${url("a")}/primary`)).status === 200;
   });

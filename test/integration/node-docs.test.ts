@@ -8,11 +8,11 @@ import { NodeVolumes } from "../harness/faults/full-disk.js";
 import { httpRequest } from "../harness/http-request.js";
 import { startNornicd } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
+import { untilOk } from "../harness/readiness.js";
 import { unpackReleased } from "../harness/released-files.js";
 import { Machines } from "../harness/runbooks/machines.js";
 import type { CodeBlock } from "../harness/runbooks/markdown.js";
 import { Runbook } from "../harness/runbooks/runbook.js";
-import { until } from "../harness/until.js";
 import { storeFormat } from "../support/store-rows.js";
 
 const PAGE = "docs/operations/incidents.md";
@@ -91,7 +91,10 @@ const AFTER: readonly (readonly [string, () => Promise<unknown>])[] = [
   ],
   [
     "set-aside discard",
-    () => until("writes are taken", async () => (await answerTo("new", "PUT")) === 201),
+    async () => {
+      await untilOk(`${machines.node("node").url}/leader`);
+      expect(await answerTo("new", "PUT")).toBe(201);
+    },
   ],
 ];
 
