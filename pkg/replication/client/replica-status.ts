@@ -28,13 +28,15 @@ export interface ReplicaStatus {
 
 interface RegionStatusResponse {
   readonly region: string;
+  /** Null until the region is bootstrapped. `regions` is then empty, whatever is configured. */
+  readonly data_of: string | null;
   readonly contains: Readonly<Record<string, number>>;
   readonly regions: readonly (Pick<RegionHealth, "region" | "state"> & { lag_entries: number })[];
 }
 
 /**
  * Queries the leader, using admin commands that every released version supports.
- * @returns undefined if no leader responded
+ * @returns undefined if no leader responded, or its region is not bootstrapped yet
  */
 export async function fetchReplicaStatus(
   mode: Mode,
@@ -52,6 +54,7 @@ export async function fetchReplicaStatus(
     return undefined;
   }
   if (leader.role !== "leader" && leader.role !== "primary") return undefined;
+  if (ofRegions?.data_of === null) return undefined;
   const regionSeq = ofRegions?.contains[ofRegions.region] ?? 0;
   return {
     term: leader.term,

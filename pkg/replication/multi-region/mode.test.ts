@@ -283,6 +283,16 @@ test("a write at ALL does not wait for the region that has just been given up", 
   expect(await eu.write([put("b")])).toMatchObject({ durability: "quorum" });
 });
 
+test("a write at ALL that waits for the bootstrap also waits for the other region", async () => {
+  lab = new RegionsLab([EU, US], 3, { [EU]: { writeConsistency: "ALL" } });
+  const late = lab.of(EU).slice(2);
+  await lab.start(lab.nodes.filter((node) => !late.includes(node)));
+  const write = (await lab.leader(EU)).writing([put("a")]);
+  await lab.time.advance(10);
+  await lab.start(late);
+  expect(await lab.run(write)).toMatchObject({ durability: "region" });
+});
+
 test("MR-53 bootstrap and writes wait until all members run the mode", async () => {
   lab = new RegionsLab([EU, US], 3);
   const world = lab;
