@@ -63,7 +63,7 @@ it.each([
     mode: "raft",
     fault: "resets",
     invariant: "leader tasks",
-    first: 1,
+    first: 13,
     plant: () => override(RAFT_RULES, { mayRunTasks: () => true }),
   },
   {
