@@ -36,6 +36,7 @@ export class Outcome {
   readonly failures: string[] = [];
   readonly violations = { lost: 0, repeated: 0, stale: 0, reordered: 0, overlapping: 0 };
   writes = 0;
+  rounds = 0;
 }
 
 interface Restart {
@@ -65,9 +66,14 @@ export async function rollOut(
   try {
     await Promise.all(ids.map((id) => rollout.start(id, nornicd)));
     await sleep(SETTLE_MS);
-    for (let round = 0; round < rounds; round += 1)
+    for (let round = 0; round < rounds; round += 1) {
+      outcome.rounds += 1;
+      // In a fixed order, each node of a pair would have just become primary when its turn comes.
+      const isReversed = outcome.rounds % 2 === 0;
       for (const [group, members] of Object.entries(plan.groups))
-        for (const id of members) await rollout.restart(id, group);
+        for (const id of isReversed ? members.toReversed() : members)
+          await rollout.restart(id, group);
+    }
     await rollout.check(outcome);
   } finally {
     await cluster.destroy();
