@@ -33,6 +33,7 @@ function start(): Promise<Nornicd> {
   const environment = {
     ...QUERY_LISTENERS,
     NORNICDB_QUERY_TEMP_FILE_BYTES: String(256 * MIB),
+    // The tests saturate the node on purpose, and bound its memory, not its latency.
     NORNICDB_CLUSTER_RAFT_COMMIT_TIMEOUT: "60s",
     ...(cgroup === undefined ? { NORNICDB_MEMORY_BYTES: String(BUDGET_BYTES) } : {}),
   };
