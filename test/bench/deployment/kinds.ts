@@ -68,7 +68,8 @@ async function sqlite(api: Api): Promise<Store> {
 async function graph(api: Api, caller: string): Promise<Store> {
   const node = await api.openGraph({ env });
   await node.ready();
-  await node.put(caller, { labels: ["Caller"], properties: { writes: 0 } });
+  // The first write of a new region waits until all its members have started.
+  await node.put(caller, { labels: ["Caller"], properties: { writes: 0 } }, { timeoutMs: 60_000 });
   async function findAll(label: string) {
     let page = await node.find({ label, limit: 1_000 }, LEADER);
     const items = [...page.items];
