@@ -17,7 +17,7 @@ import { MACHINE_LIMITS } from "./limits.js";
 import { type Outcome, OutcomeKind } from "./request-cache.js";
 import { StateChecks } from "./state-checks.js";
 import { hashState, mix } from "./state-hash.js";
-import { contractError, userCodeError } from "./user-error.js";
+import { CommandException, contractError, userCodeError } from "./user-error.js";
 
 export interface AnyDefinition<State extends object>
   extends StateMachineDefinition<State, unknown, unknown> {
@@ -90,7 +90,7 @@ export class ApplicationState<State extends object> {
       result = this.#definition.apply(this.value, command, context);
     } catch (error) {
       const rejection = rejectionOf(error);
-      if (!rejection) throw userCodeError(`apply() threw at entry ${index}`, error, index);
+      if (!rejection) throw new CommandException(error, index);
       this.#checks?.checkRejection(rejection, index);
       return { kind: OutcomeKind.rejected, text: (error as Error).message };
     }

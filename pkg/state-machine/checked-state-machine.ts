@@ -6,6 +6,7 @@ import {
   isSafeCount,
   type Position,
 } from "../base/index.js";
+import { isAbortable } from "../replication/abort/abort-entry.js";
 import { ReplicationError } from "../replication/errors.js";
 import {
   type ApplyResult,
@@ -58,7 +59,8 @@ export class CheckedStateMachine extends ForwardingStateMachine {
     const onError = (error: unknown) => {
       const context = `applyBatch() threw at ${describeRange(entries)}`;
       const described = describe(context, error, entries);
-      if (!(described instanceof StateMachineError)) this.#failure ??= described;
+      if (!(described instanceof StateMachineError || isAbortable(described)))
+        this.#failure ??= described;
       return described;
     };
     const results = this.#call(

@@ -1,4 +1,5 @@
-import type { Awaitable, Position } from "../base/index.js";
+import type { Awaitable, LogIndex, Position } from "../base/index.js";
+import { ABORT_LEVEL, toAbortable } from "../replication/abort/abort-entry.js";
 import { ReplicationError } from "../replication/errors.js";
 import type { OutcomeLog } from "../replication/outcomes/outcome-log.js";
 import type {
@@ -8,12 +9,17 @@ import type {
   SnapshotReader,
   StateMachine,
 } from "../replication/ports/index.js";
+import { StateMachineError } from "../replication/ports/state-machine.js";
 import type { Cancel, RuntimeDeps } from "../runtime/index.js";
 import type { AnyDefinition } from "./application-state.js";
 import { ApplyBarrier } from "./capture/apply-barrier.js";
 import { hasMoreValues } from "./capture/inspect.js";
 import { runAtOnce, runInSteps } from "./capture/steps.js";
 import { CommandFeed } from "./command-feed.js";
+import { decodeLoggedCommand } from "./decode-entry.js";
+import { Rebuild } from "./exceptions/rebuild.js";
+import { Trials } from "./exceptions/trials.js";
+import { InitialFields } from "./initial-fields.js";
 import { MACHINE_LIMITS } from "./limits.js";
 import { type MachineImage, MachineState } from "./machine-state.js";
 import { decodeImage, encodeImage, toStream, totalBytes } from "./snapshot-codec.js";
@@ -25,6 +31,7 @@ import {
   turnIntervalMs,
 } from "./snapshot-schedule.js";
 import type { SnapshotStore } from "./snapshot-store.js";
+import { CommandException } from "./user-error.js";
 import type { VersionedFormat } from "./versions.js";
 
 export interface DefinedStateMachineDeps extends RuntimeDeps {
@@ -37,6 +44,16 @@ export interface DefinedStateMachineDeps extends RuntimeDeps {
   readonly memberRank?: (() => Promise<MemberRank>) | undefined;
   readonly onClosed?: (() => void) | undefined;
 }
+
+/** A batch that is applied up to a command that threw. It resumes when it is submitted again. */
+interface InterruptedBatch {
+  readonly first: LogIndex | undefined;
+  readonly results: readonly ApplyResult[];
+  readonly error: ReplicationError;
+}
+
+/** How long health reports an aborted command. */
+const ABORT_REPORTED_MS = 5 * 60_000;
 
 /**
  * The `StateMachine` built from a `defineStateMachine` definition. It keeps the state in memory and
@@ -87,6 +104,11 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
    * waiting for the snapshot do not count as stalled.
    */
   #reportProgress = () => {};
+  readonly #fields: InitialFields<State>;
+  readonly #trials: Trials<State>;
+  #interrupted: InterruptedBatch | undefined;
+  /** Set while `#state` holds the partial change of a command, which nothing may read. */
+  #rebuild: Rebuild<State> | undefined;
   #timer: Cancel | undefined;
   #failure: Error | undefined;
   #closing: Promise<void> | undefined;
@@ -99,6 +121,9 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     this.definition = definition;
     this.#deps = deps;
     this.#state = new MachineState(definition, image);
+    this.#trials = new Trials(definition);
+    this.#fields = new InitialFields(definition, deps.logger);
+    if (image !== undefined) this.#fields.onLoaded(this.#state);
     this.#saved = this.#state.position;
     this.#durable = this.#saved;
     this.feed = new CommandFeed(this.#saved, this.#state.lastCommand.index);
@@ -120,9 +145,19 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     return this.#validState().application.read();
   }
 
-  /** Why no snapshot can be taken; undefined if the last attempt succeeded. */
-  get snapshotDefect(): string | undefined {
-    return this.#snapshotDefect;
+  /** Defined while `state` cannot be read, because it is being rebuilt. It never rejects. */
+  get rebuilding(): Promise<void> | undefined {
+    return this.#rebuild?.ended.promise;
+  }
+
+  /** A mistake in the definition that does not stop the node. */
+  get defect(): string | undefined {
+    const { timestampMs = -Infinity, reason } = this.#state.lastAborted ?? {};
+    const isRecent = this.#deps.clock.wallMs() - timestampMs < ABORT_REPORTED_MS;
+    const aborted = isRecent && `a command failed and changed nothing: ${reason}`;
+    return (
+      [this.#snapshotDefect, this.#fields.defect, aborted].filter(Boolean).join("; ") || undefined
+    );
   }
 
   applyBatch(
@@ -133,17 +168,24 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     return this.#barrier.run(() => this.#applyBatch(entries, reportProgress));
   }
 
-  #applyBatch(entries: readonly Entry[], reportProgress: () => void): readonly ApplyResult[] {
+  #applyBatch(batch: readonly Entry[], reportProgress: () => void): readonly ApplyResult[] {
+    const resumed = this.#interrupted;
+    if (resumed !== undefined && resumed.first !== batch[0]?.index) throw resumed.error;
     const state = this.#validState();
+    const entries = resumed ? batch.filter(({ index }) => index > state.position.index) : batch;
     const results: ApplyResult[] = [];
+    let predicted: CommandException | undefined;
     try {
       for (const entry of entries) {
+        predicted = this.#trials.budget > 0 ? this.#trials.run(state, entry) : undefined;
+        if (predicted !== undefined) throw predicted;
         const unmigrated = state.isMigratedBy(entry) ? this.#captureUnmigrated() : undefined;
         const result = state.apply(entry, reportProgress);
         if (unmigrated !== undefined) {
           this.#unmigrated.set(state.format.version, unmigrated);
           void this.#inBackground(() => this.#saveUnmigrated());
         }
+        if (entry.kind === "level") this.#fields.review(state);
         if (result === undefined) continue;
         this.#deps.outcomes?.record(entry, result);
         results.push(result);
@@ -153,11 +195,54 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
       }
       this.#deps.outcomes?.write();
     } catch (error) {
+      // A peer's snapshot can still replace a state that holds an aborted command.
+      if (error instanceof StateMachineError) throw error;
+      const count = entries.findIndex(({ index }) => index > state.position.index);
+      const command = entries[count] as Entry;
+      if (!(error instanceof CommandException && this.#mayAbort(command))) {
+        this.#failure = error as Error;
+        throw error;
+      }
+      if (error !== predicted)
+        this.#rebuild = new Rebuild(this.definition, this.#deps, command.index);
+      const done = [...(resumed?.results ?? []), ...results];
+      this.#interrupted = { first: batch[0]?.index, results: done, error: toAbortable(error) };
+      this.#deps.outcomes?.write();
+      this.feed.publish(entries.slice(0, count), results);
+      throw this.#interrupted.error;
+    }
+    this.#interrupted = undefined;
+    this.feed.publish(entries, results);
+    return resumed ? [...resumed.results, ...results] : results;
+  }
+
+  /** Only its request id shows later whether a replica has applied a command. */
+  #mayAbort(command: Entry): boolean {
+    if (this.definition.onException === "stop" || this.#state.format.level < ABORT_LEVEL)
+      return false;
+    return Boolean(decodeLoggedCommand(command)?.requestId);
+  }
+
+  async rebuildAfterException(entries: readonly Entry[] = []): Promise<LogIndex | undefined> {
+    const rebuild = this.#rebuild;
+    if (rebuild === undefined) return undefined;
+    try {
+      const next = await rebuild.advance(entries, this.#reportProgress);
+      if (typeof next === "number") return next;
+      this.#state = next;
+    } catch (error) {
       this.#failure = error as Error;
+      this.#endRebuild();
       throw error;
     }
-    this.feed.publish(entries, results);
-    return results;
+    this.#trials.onRebuilt(this.#interrupted?.error.cause, rebuild.bytes);
+    this.#endRebuild();
+    return undefined;
+  }
+
+  #endRebuild(): void {
+    this.#rebuild?.ended.resolve();
+    this.#rebuild = undefined;
   }
 
   lastTimestampMs(): number {
@@ -184,7 +269,8 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     });
   }
 
-  digest(): Digest {
+  digest(): Awaitable<Digest> {
+    if (this.rebuilding) return this.rebuilding.then(() => this.digest());
     const state = this.#validState();
     const isSmall = !this.#isLarge();
     // The application may have changed an object that it kept from an earlier read.
@@ -225,6 +311,8 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
       await this.#deps.store.save(image.position.index, await this.#encode(image), 1);
       this.#deps.outcomes?.clear(image.position.index);
       this.#state = state;
+      this.#interrupted = undefined;
+      this.#fields.onLoaded(state);
       this.feed.reset(image.position);
       this.#saved = image.position;
       this.#durable = image.position;
@@ -241,11 +329,13 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
       this.#deps.outcomes?.close();
       this.#deps.onClosed?.();
     });
+    this.#endRebuild();
     return this.#closing;
   }
 
   #validState(): MachineState<State> {
     if (this.#failure !== undefined) throw this.#failure;
+    if (this.#rebuild !== undefined) throw this.#interrupted?.error;
     if (this.#closing === undefined) return this.#state;
     throw new ReplicationError("CLOSED", "the state machine is closed");
   }
@@ -327,7 +417,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
   /** A state that cannot be saved does not prevent the migration, which may be what repairs it. */
   #captureUnmigrated(): MachineImage | undefined {
     try {
-      return runAtOnce(this.#state.toImage());
+      return runAtOnce(this.#state.toImage(this.#fields.removedFrom(this.#state)));
     } catch (error) {
       const text = "[snapshot] The state before the migration cannot be kept";
       this.#deps.logger.log("error", "snapshot_incomplete", text, { reason: String(error) });
@@ -357,7 +447,10 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
       return new Promise((resolve) => this.#deps.timers.soon(resolve));
     };
     return this.#barrier.run(async () => {
-      const steps = this.#validState().toImage();
+      if (this.rebuilding) await this.rebuilding;
+      const state = this.#validState();
+      this.#fields.review(state);
+      const steps = state.toImage(this.#fields.removedFrom(state));
       try {
         const image = this.#isLarge() ? await runInSteps(steps, pause) : runAtOnce(steps);
         this.#onSerialized(image.stateBytes);

@@ -123,11 +123,16 @@ export interface StateMachineDefinition<
   migrate?(state: NoInfer<State>, version: number): unknown;
   /** Checks a command on the node that receives it, before it is logged. */
   readonly validate?: CommandValidator<NoInfer<Command>>;
+  /**
+   * What an exception in `apply` does. `abort`, the default, fails that call and discards its
+   * changes, unless a member may have applied the command. `stop` always stops the node.
+   */
+  readonly onException?: "abort" | "stop";
   /** Returns a new, empty state of version 1. */
   initial(): State;
   /**
    * Changes `state` in place. It must be deterministic: no clock, randomness, I/O or variables
-   * outside `state`. Commands and results are JSON. An exception stops the node.
+   * outside `state`. Commands and results are JSON. It may run more than once for a command.
    */
   apply(state: State, command: Command, context: Context): Result;
   /**
@@ -184,7 +189,7 @@ type Members = Readonly<Record<string, unknown>>;
 
 const REQUIRED = ["initial", "apply"];
 const FUNCTIONS = [...REQUIRED, "snapshot", "restore", "digest", "migrate"];
-const MEMBERS = [...FUNCTIONS, "commands", "version", "validate"];
+const MEMBERS = [...FUNCTIONS, "commands", "version", "validate", "onException"];
 /** A new cluster calls `migrate` once for each version. */
 const VERSION_MAX = 100_000;
 /** Marks an `apply` that was derived from `commands`. */
@@ -336,6 +341,8 @@ function findProblem(members: Members): string | undefined {
     const problem = findFunctionProblem(name, members[name]);
     if (problem !== undefined) return problem;
   }
+  if (![undefined, "abort", "stop"].includes(members.onException as string))
+    return 'onException must be "abort" or "stop"';
   if ((members.snapshot === undefined) === (members.restore === undefined)) return undefined;
   return "give both snapshot and restore, or neither";
 }

@@ -1,6 +1,10 @@
 import { deserialize, serialize } from "node:v8";
 import { crc32 } from "node:zlib";
 import { type LogIndex, NO_POSITION, type Position } from "../base/index.js";
+import { ABORT_LEVEL, ABORTED_COMMAND, decodeAbort } from "../replication/abort/abort-entry.js";
+import { StateMachineError } from "../replication/ports/state-machine.js";
+import { type CommandContext, reject } from "./definition.js";
+import { MACHINE_LIMITS } from "./limits.js";
 import type { ErrorCode } from "../replication/errors.js";
 import { FIRST_FORMAT, LEVEL_NEWEST, VERSIONS_LEVEL } from "../replication/ports/format-level.js";
 import type { ApplyResult, Digest, Entry } from "../replication/ports/index.js";
@@ -50,6 +54,8 @@ interface Header {
   readonly isEmpty?: boolean;
   /** From format level 9. */
   readonly commands?: string[];
+  /** See `InitialFields`. It affects only a warning, and earlier releases ignore it. */
+  readonly removedFields?: readonly string[];
 }
 
 const RESULTS_SHARD = 1;
@@ -71,6 +77,10 @@ const RETRIES: RetryRules<CachedRequest, DecodedEntry> = {
  * position.
  */
 export class MachineState<State extends object> {
+  /** The fields of `initial()` that commands had removed when the snapshot was taken. */
+  readonly removedFields: readonly string[];
+  /** The last aborted command since the snapshot. */
+  lastAborted: { readonly timestampMs: number; readonly reason: string } | undefined;
   readonly #definition: AnyDefinition<State>;
   readonly #requests: RequestCache;
   #application: ApplicationState<State>;
@@ -104,6 +114,7 @@ export class MachineState<State extends object> {
     };
     checkSupported(this.#format, "the snapshot");
     this.#definition = definition;
+    this.removedFields = header.removedFields ?? [];
     this.#position = image?.position ?? NO_POSITION;
     this.#application = state
       ? ApplicationState.deserialize(atVersion(definition, version), state)
@@ -137,13 +148,14 @@ export class MachineState<State extends object> {
   }
 
   /** The state must not change before the last step. */
-  *toImage(): Steps<MachineImage> {
+  *toImage(removedFields: readonly string[] = []): Steps<MachineImage> {
     const state = yield* this.serializeApplication();
     const requests = this.#requests.toImage(this.#position.index);
     const { level, version, isEmpty = false, commands } = this.#format;
     const hashes = { outcomesHash: this.#outcomesHash, markedHash: this.#markedHash };
     const format = { level, version, isEmpty, ...(commands && { commands }) };
-    const header = serialize({ requests, ...hashes, ...format } satisfies Header);
+    const removed = removedFields.length > 0 && { removedFields };
+    const header = serialize({ requests, ...hashes, ...format, ...removed } satisfies Header);
     const length = Buffer.alloc(4);
     length.writeUInt32BE(header.length);
     return { position: this.#position, body: [length, header, state], stateBytes: state.length };
@@ -162,10 +174,41 @@ export class MachineState<State extends object> {
     return readLevelEntry(entry, this.#format).format.version > this.#format.version;
   }
 
+  /** The arguments with which `apply` would run for the next entry; undefined if it would not. */
+  callOf(entry: Entry): readonly [command: unknown, context: CommandContext] | undefined {
+    const { index, term } = entry;
+    const command = decodeEntry(entry);
+    if (!command?.requestId || deduplicate(this.#requests, RETRIES, index, command)) return undefined;
+    const parsed = parseCommand(command);
+    if (rejectUnknown(parsed, this.#format)) return undefined;
+    const { requestId, timestampMs } = command;
+    const { version } = this.#format;
+    return [parsed, { index, term, timestampMs, requestId, version, reject, reportProgress() {} }];
+  }
+
+  /**
+   * SM-26: a replica that applied an aborted command does not pass the abort.
+   * @throws StateMachineError `STORAGE_DAMAGED`; the state is unchanged
+   */
+  #checkAborted(marker: Entry): void {
+    const { index } = decodeAbort(marker) ?? {};
+    if (index === undefined || marker.index - index > MACHINE_LIMITS.rememberedRequestsMax) return;
+    if (!this.#requests.wasAccepted(index)) return;
+    const message = `this node applied entry ${index}, which threw on the leader and was aborted; the members' code differs or is not deterministic`;
+    throw new StateMachineError("STORAGE_DAMAGED", message);
+  }
+
+  #rejectAborted({ data, timestampMs }: DecodedEntry): Outcome {
+    if (this.#format.level < ABORT_LEVEL) return NOT_A_COMMAND;
+    this.lastAborted = { timestampMs, reason: data.toString() };
+    return { kind: OutcomeKind.rejected, text: `INVALID:the command was not applied: ${data}` };
+  }
+
   /** @returns undefined for an entry that is not a command */
   apply(logged: Entry, reportProgress: () => void): ApplyResult | undefined {
     const entry = logged.kind === "level" ? (this.#raise(logged) ?? logged) : logged;
     const { index, term, kind } = entry;
+    if (kind === "marker") this.#checkAborted(entry);
     const command = decodeEntry(entry);
     this.#requests.advance(index, command?.timestampMs ?? 0);
     let result: ApplyResult | undefined;
@@ -201,7 +244,7 @@ export class MachineState<State extends object> {
     const { version } = this.#format;
     const parsed = parseCommand(command);
     const outcome =
-      rejectUnknown(parsed, this.#format) ??
+      (command.type === ABORTED_COMMAND ? this.#rejectAborted(command) : rejectUnknown(parsed, this.#format)) ??
       this.application.apply(parsed, {
         index,
         term,

@@ -52,7 +52,7 @@ export interface ReplicatedStateMachine<State, Command, Result> extends AsyncDis
    * the state, later commands change that object, so copy what you keep.
    */
   read<T>(query: (state: Readonly<State>) => T, options?: StateReadOptions): Promise<T>;
-  /** As `Replicator.health`; `reason` also reports a snapshot that cannot be taken. */
+  /** As `Replicator.health`; `reason` also reports a defect of the definition, or a command that threw. */
   health(): Promise<Health>;
   /** Finishes the commands in flight, saves a snapshot and stops the node. Idempotent. */
   close(): Promise<void>;
@@ -167,6 +167,7 @@ export class StateMachineNode<State extends object, Command, Result>
     const options = READ_OPTIONS.check(given, this.#logger);
     if (this.#firstVersion.isPending) await this.#firstVersion.settle(options.timeoutMs);
     await this.replicator.read(options);
+    while (this.#machine.rebuilding) await this.#machine.rebuilding;
     return query(this.#machine.state);
   }
 
@@ -175,6 +176,7 @@ export class StateMachineNode<State extends object, Command, Result>
   ): AsyncIterableIterator<WatchEvent<Command, Result, View>> {
     return this.#watchers.open(options, {
       read: (read) => ({ view: read(this.#machine.state) }),
+      unavailable: () => this.#machine.rebuilding,
       command: ({ type, data }) =>
         type === JSON_COMMAND ? JSON.parse(data.toString()) : undefined,
       result: (text) => (text === "" ? undefined : JSON.parse(text as string)),
@@ -189,6 +191,6 @@ export class StateMachineNode<State extends object, Command, Result>
 
   override async health(): Promise<Health> {
     const health = await this.replicator.health();
-    return { ...health, reason: health.reason ?? this.#machine.snapshotDefect ?? null };
+    return { ...health, reason: health.reason ?? this.#machine.defect ?? null };
   }
 }

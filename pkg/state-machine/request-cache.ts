@@ -94,6 +94,12 @@ export class RequestCache {
     };
   }
 
+  /** Whether the command at `index`, which must be in the window, took effect. */
+  wasAccepted(index: number): boolean {
+    const slot = index % WINDOW;
+    return this.#ids[slot] !== "" && this.#kinds[slot] !== OutcomeKind.rejected;
+  }
+
   /**
    * True if the id is a UUIDv7 generated before the start of the idempotency window. The cache can
    * no longer tell whether that request was applied.

@@ -5,6 +5,7 @@ import { refuseEarlierReleases } from "../data-dir/identity.js";
 import { holdsState } from "../data-dir/rejoin.js";
 import { NodeHost } from "../replication/client/node-host.js";
 import { ApplyWatchdog } from "../replication/driver/apply-watchdog.js";
+import type { Mode } from "../replication/driver/mode.js";
 import type { WaitingCalls } from "../replication/driver/tickets.js";
 import { HistoryGate, NodeHistory } from "../replication/history/index.js";
 import type {
@@ -21,6 +22,7 @@ import {
   type StateMachine,
   VERSIONS_LEVEL,
 } from "../replication/ports/index.js";
+import type { Mode as ModeName } from "../replication/replicator.js";
 import { SetAside } from "../replication/set-aside/index.js";
 import { StandaloneMode } from "../replication/standalone/mode.js";
 import { FormatLevelCache } from "../replication/upgrade/index.js";
@@ -60,6 +62,8 @@ export interface Host {
   callsAcknowledgedBy(entries: readonly Entry[]): WaitingCalls | undefined;
 }
 
+type Tagged = { readonly kind: string };
+
 export const loadHaMode = once(() => import("./modes/open-ha-mode.js"));
 export const loadBackup = once(() => import("./backup/prepare-archive.js"));
 export const loadSkipping = once(() => import("./skip/open-skipping.js"));
@@ -84,13 +88,13 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
     const setAside = openSetAside(deps, watched);
     const stateMachine = await withReplicas(deps, watched, log, setAside);
     const level = await openLevel(deps, stateMachine);
-    const links = new ClusterTransports(skipping?.member);
+    const links = new ClusterTransports(skipping?.member, skipping?.aborting?.member);
     const histories = openHistory(deps, log, level);
     const levelled = {
       ...deps,
       ...histories,
       evidence: await openEvidence(deps, histories.history, level),
-      skips: skipping?.member.skips,
+      skips: skipping?.aborting ?? skipping?.member.skips,
       suspects: skipping?.failed,
       setup,
       setAside,
@@ -113,25 +117,24 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
       renew: (proof: PeerCredentials) => links.renew(proof),
     };
     const { nodeId, clusterId } = setup.identity;
+    const toHost = <S, I extends Tagged, E extends Tagged>(
+      name: ModeName,
+      mode: Mode<S, I, E>,
+    ): Host => {
+      skipping?.aborting?.member.bind(mode.abortHost());
+      return new NodeHost({ ...common, identity: { mode: name, nodeId, clusterId }, mode });
+    };
     if (setup.ha !== undefined) {
       const { openHaMode } = await loadHaMode();
-      const identity = { mode: "ha_standby" as const, nodeId, clusterId };
-      return new NodeHost({ ...common, identity, mode: await openHaMode(levelled, setup.ha, log) });
+      return toHost("ha_standby", await openHaMode(levelled, setup.ha, log));
     }
-    if (setup.raft === undefined) {
-      const identity = { mode: "standalone" as const, nodeId, clusterId };
-      const mode = new StandaloneMode({ nodeId, log, level });
-      return new NodeHost({ ...common, identity, mode });
-    }
+    if (setup.raft === undefined)
+      return toHost("standalone", new StandaloneMode({ nodeId, log, level }));
     const { openRaftMode, openRegionMode } = await loadRaftMode();
     const { region } = setup.raft;
-    const mode = region === undefined ? ("raft" as const) : ("multi_region" as const);
-    const identity = { mode, nodeId, clusterId };
-    const bound =
-      region === undefined
-        ? await openRaftMode(levelled, setup.raft, log)
-        : await openRegionMode(levelled, setup.raft, region, log);
-    return new NodeHost({ ...common, identity, mode: bound });
+    return region === undefined
+      ? toHost("raft", await openRaftMode(levelled, setup.raft, log))
+      : toHost("multi_region", await openRegionMode(levelled, setup.raft, region, log));
   } catch (error) {
     skipping?.progress.close();
     await log.close();

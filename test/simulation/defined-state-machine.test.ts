@@ -134,7 +134,7 @@ describe("commands", () => {
     ["promise", "apply() returned a promise at entry 2"],
   ])("SM-2 %s stops the node; corrected code recovers from the log", async (command, message) => {
     const host = new Host({ NORNICDB_CLUSTER_RAFT_SNAPSHOT_THRESHOLD: "1" });
-    const node = await host.open(echo);
+    const node = await host.open({ ...echo, onException: "stop" });
     await expect(host.applyAll(node, ["fine", command])).rejects.toThrow(message);
     await expect(host.run(node.read(() => 1))).rejects.toThrow(message);
     await host.time.advance(3_000);
@@ -149,6 +149,7 @@ describe("commands", () => {
     [{ initial: {}, apply() {} }, "initial must be a function"],
     [{ initial() {}, async apply() {} }, "apply must be synchronous"],
     [{ initial() {}, apply() {}, snapshot() {} }, "both snapshot and restore"],
+    [{ initial() {}, apply() {}, onException: "skip" }, "onException must be"],
     [{ initial() {}, apply() {}, restor() {} }, "unknown member restor"],
   ])("refuses an invalid definition: %#", (definition, message) => {
     expect(() => defineStateMachine(definition as never)).toThrow(message);

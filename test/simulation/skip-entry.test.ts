@@ -1,8 +1,14 @@
 import { describe, expect, it } from "vitest";
 import { readProgress } from "../../pkg/replication/skip/apply-progress.js";
 import { skipEntry } from "../../pkg/wiring/skip/skip-entry.js";
-import { type Release, ReleaseCluster, set, store } from "../support/release-cluster.js";
+import {
+  store as aborting,
+  type Release,
+  ReleaseCluster,
+  set,
+} from "../support/release-cluster.js";
 
+const store: Release = { ...aborting, onException: "stop" };
 const POISON = set(5 as never);
 const tolerant: Release = {
   ...store,

@@ -3,6 +3,7 @@ import type { Logger } from "../../pkg/runtime/index.js";
 import {
   type NodeTime,
   ProcessNetwork,
+  type SeededRandom,
   SimDisk,
   SimNetwork,
   seededRandom,
@@ -52,11 +53,13 @@ export class ReleaseCluster {
   readonly time = new VirtualTime();
   readonly lines: LogLine[] = [];
   readonly names: string[];
-  readonly #random = seededRandom(1);
-  readonly #network = new SimNetwork({ time: this.time, random: this.#random });
+  readonly #random: SeededRandom;
+  readonly #network: SimNetwork;
   readonly #hosts = new Map<string, Host>();
 
-  constructor(mode: EmbeddedMode, settings: Record<string, string> = {}) {
+  constructor(mode: EmbeddedMode, settings: Record<string, string> = {}, seed = 1) {
+    this.#random = seededRandom(seed);
+    this.#network = new SimNetwork({ time: this.time, random: this.#random });
     const common = {
       NORNICDB_DATA_DIR: "/data",
       NORNICDB_CLUSTER_THREADS: "single",
@@ -74,14 +77,16 @@ export class ReleaseCluster {
 
   static async of(
     mode: EmbeddedMode,
-    release: Release,
+    release: Release | ((name: string) => Release),
     settings?: Record<string, string>,
+    seed?: number,
   ): Promise<ReleaseCluster> {
     await preloadModes();
-    const cluster = new ReleaseCluster(mode, settings);
+    const cluster = new ReleaseCluster(mode, settings, seed);
     const deps = { time: cluster.time, random: cluster.#random, network: cluster.#network };
     if (mode === "ha_standby") await cluster.run(new SimWitness(WITNESS, deps).start());
-    for (const name of cluster.names) await cluster.start(name, release);
+    for (const name of cluster.names)
+      await cluster.start(name, typeof release === "function" ? release(name) : release);
     await cluster.settle();
     return cluster;
   }

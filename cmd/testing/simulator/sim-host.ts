@@ -85,7 +85,9 @@ export class SimHost {
       createSandbox(context.options.globals, clock, random.fork("app")),
     );
     context.log(`${this.name} starts`);
-    openStateMachineOn(system, definition, this.#config, { logger: this.#logger(process) }).then(
+    // An exception is a finding of the simulation, so no node recovers from it.
+    const strict = { ...definition, onException: "stop" } as const;
+    openStateMachineOn(system, strict, this.#config, { logger: this.#logger(process) }).then(
       (node) => {
         process.node = node;
       },

@@ -53,6 +53,20 @@ export interface ModeHost<State, I> {
   fail(error: unknown): void;
 }
 
+/** What a mode provides for aborting a command that threw. */
+export interface AbortHost {
+  view(): CoreView;
+  /** Proposes to this node's core, without forwarding. */
+  append(write: Write): void;
+  /** Applies the entries that were delayed to form a batch. */
+  applyNow(): void;
+  /** The other members. */
+  members(): readonly NodeId[];
+  request(to: NodeId, command: AdminCommand, timeoutMs: number): Promise<AdminResult>;
+  /** Whether a received snapshot waits for the batches in flight to return. */
+  isSnapshotWaiting(): boolean;
+}
+
 /** The mode-specific part of the health report. */
 export type ModeHealth = Pick<Health, "address" | "leaderAddr" | "peers" | "lagMs"> &
   Partial<Pick<Health, "region" | "regions" | "catchingUp" | "faultTolerance" | "taskLeaseMs">> & {
@@ -106,6 +120,17 @@ export abstract class Mode<State, I, E> {
   abstract read(level: ReadLevel, key: string | undefined, settle: SettleRead): void;
   abstract administer(command: AdminCommand, settle: SettleAdminCommand): void;
   abstract health(): ModeHealth;
+
+  abortHost(): AbortHost {
+    return {
+      view: () => this.host.view(),
+      append: (write) => this.host.append([write]),
+      applyNow: () => void this.host.withImmediateApply(async () => {}),
+      members: () => [],
+      request: async (to) => new ReplicationError("NOT_FOUND", `${to} is not a member`),
+      isSnapshotWaiting: () => false,
+    };
+  }
 
   /** The node has failed, and settles no further write. */
   failed(_error: Error): void {}

@@ -124,6 +124,12 @@ export interface StateMachine {
    * `applyBatch`, and must not change the state.
    */
   reclaimSpace?(): Awaitable<ReclaimedSpace | undefined>;
+  /**
+   * Internal to `defineStateMachine`: discards the partial change of a command that threw.
+   * @param entries - the log from the index that the previous call returned
+   * @returns the next entry that it needs; undefined once the state precedes the command
+   */
+  rebuildAfterException?(entries?: readonly Entry[]): Awaitable<LogIndex | undefined>;
   digest(): Awaitable<Digest>;
   /** Discards a cached digest. Called before a full verification. */
   invalidateDigest?(): Awaitable<void>;
@@ -160,6 +166,7 @@ export const OPTIONAL_METHODS: {
   format: undefined,
   invalidateDigest: undefined,
   lastTimestampMs: undefined,
+  rebuildAfterException: undefined,
   reclaimSpace: undefined,
   reusableBytes: 0,
 };

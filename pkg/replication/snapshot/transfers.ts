@@ -131,6 +131,11 @@ export abstract class SnapshotTransfers {
   }
 
   /** Advances the timers of snapshot transfers. Call about every 100 ms. */
+  /** Whether a complete snapshot is being installed, or waits to be. */
+  get isReceived(): boolean {
+    return this.#receiver.progress()?.phase === "installing";
+  }
+
   tick(): void {
     const term = this.#host.term();
     if (term > this.#term) {

@@ -14,6 +14,7 @@ const RESULT_EVENTS = [
   "clock_skew",
   "commands_unchecked",
   "result_changed",
+  "state_field_missing",
   "sqlite_call_unchecked",
 ];
 

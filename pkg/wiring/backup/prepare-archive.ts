@@ -27,7 +27,7 @@ interface ArchiveDeps {
   readonly stateMachine: StateMachine;
   readonly history: NodeHistory;
   readonly evidence?: EvidenceDeps | undefined;
-  readonly skips?: SkipList | undefined;
+  readonly skips?: Pick<SkipList, "filter"> | undefined;
   readonly level: { readonly current: FormatInfo | undefined };
   readonly system: NodeSystem;
   readonly logger: Logger;

@@ -9,6 +9,7 @@ export const DEFINED_KIND: StateKind = {
     lowDiskDeletes: "only running a command shows whether it deletes",
   },
   runsUserCode: true,
+  abortsCommands: true,
   canBePreloaded: false,
   hasIncrementalDigest: false,
   isVersioned: true,
@@ -17,6 +18,7 @@ export const DEFINED_KIND: StateKind = {
       level: 9,
       text: "list of commands: members of different releases can disagree on a new command",
     },
+    { level: 10, text: "aborted commands: an exception in a command stops every node" },
   ],
   offline: () => import("./defined-offline.js"),
 };

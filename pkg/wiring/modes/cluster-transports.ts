@@ -1,3 +1,4 @@
+import type { AbortMember } from "../../replication/abort/abort-member.js";
 import type { PeerCredentials } from "../../replication/index.js";
 import type { SkipMember } from "../../replication/skip/skip-member.js";
 import type { TlsOptions } from "../../runtime/index.js";
@@ -13,10 +14,12 @@ import {
 export class ClusterTransports {
   readonly #opened: ClusterTransport[] = [];
   readonly #member: SkipMember | undefined;
+  readonly #aborts: AbortMember | undefined;
   #tls: TlsOptions | undefined;
 
   /** @param member - exchanges skipped entries with the peers, even after the node has failed */
-  constructor(member?: SkipMember) {
+  constructor(member?: SkipMember, aborts?: AbortMember) {
+    this.#aborts = aborts;
     this.#member = member;
   }
 
@@ -31,7 +34,8 @@ export class ClusterTransports {
     const transport = createTransport({ ...options, gate });
     if (member !== undefined) {
       const listen = transport.listen.bind(transport);
-      transport.listen = (handler) => listen(member.handler(handler));
+      transport.listen = (handler) =>
+        listen(member.handler(this.#aborts?.handler(handler) ?? handler));
     }
     this.#opened.push(transport);
     return transport;

@@ -1,4 +1,6 @@
 import { isNoSpace, once } from "../../base/index.js";
+import { AbortIndex } from "../../replication/abort/abort-index.js";
+import { AbortingStateMachine } from "../../replication/abort/aborting-state-machine.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { LogStore, StateMachine } from "../../replication/ports/index.js";
 import {
@@ -11,18 +13,21 @@ import { APPLY_DIRECTORY } from "../../replication/skip/skip-list.js";
 import { SkipMember } from "../../replication/skip/skip-member.js";
 import { SkippingStateMachine } from "../../replication/skip/skipping-state-machine.js";
 import type { Logger } from "../../runtime/index.js";
+import type { KindTraits } from "../kinds/state-kind.js";
 import type { NodeSetup } from "../modes/node-setup.js";
 import type { NodeSystem } from "../node-system.js";
 
 export interface Skipping {
   readonly member: SkipMember;
   readonly stateMachine: SkippingStateMachine;
+  readonly aborting: AbortingStateMachine | undefined;
   readonly progress: ProgressFile;
   readonly failed: FailedRange | undefined;
 }
 
 interface SkippingDeps {
   readonly setup: NodeSetup;
+  readonly kind: KindTraits;
   readonly system: NodeSystem;
   readonly stateMachine: StateMachine;
   readonly logger: Logger;
@@ -32,7 +37,7 @@ export const loadWithMembers = once(() => import("./with-members.js"));
 
 /** Lets an operator skip entries of an application's state machine. Call before the mode opens. */
 export async function openSkipping(
-  { setup, system, stateMachine, logger }: SkippingDeps,
+  { setup, kind, system, stateMachine, logger }: SkippingDeps,
   log: LogStore,
 ): Promise<Skipping> {
   const { fileSystem } = system;
@@ -49,14 +54,26 @@ export async function openSkipping(
       if (!(error instanceof ReplicationError) && !isNoSpace(error)) throw error;
     });
   }
-  const { index } = await stateMachine.getWALPosition();
-  const applied = Math.max(index, Math.min(recorded, log.last.index));
+  const position = await stateMachine.getWALPosition();
+  const applied = Math.max(position.index, Math.min(recorded, log.last.index));
   const progress = new ProgressFile(fileSystem, directory, { applied, failed });
   const { skips } = member;
+  let aborting: AbortingStateMachine | undefined;
+  if (kind.abortsCommands) {
+    const aborts = new AbortIndex(log);
+    // The backup may still have to archive entries that precede the snapshot.
+    aborts.scan(setup.backup ? log.firstIndex : position.index + 1);
+    aborting = new AbortingStateMachine(
+      stateMachine,
+      { ...system, logger, log, aborts, skips },
+      position,
+    );
+  }
   return {
+    aborting,
     member,
     failed,
     progress,
-    stateMachine: new SkippingStateMachine(stateMachine, { skips, progress, logger }),
+    stateMachine: new SkippingStateMachine(aborting ?? stateMachine, { skips, progress, logger }),
   };
 }

@@ -2,6 +2,7 @@ import { expect, it } from "vitest";
 import { encodeOutcomes, withOutcomes } from "../../../pkg/backup/entry-codec.js";
 import { toLogIndex, toTerm } from "../../../pkg/base/index.js";
 import { refuseEarlierReleases, writeIdentity } from "../../../pkg/data-dir/identity.js";
+import { encodeAbort, toAborted } from "../../../pkg/replication/abort/abort-entry.js";
 import { OutcomeLog } from "../../../pkg/replication/outcomes/outcome-log.js";
 import {
   decodeLevel,
@@ -95,4 +96,19 @@ it("the expired results of level 9 keep their bytes", () => {
     results: JSON.stringify(values.map((value) => ({ ok: true, value, request: 1 }))),
   } as never);
   expectFixture("expired-results", { results });
+});
+
+it("an abort and the command that it leaves in a backup keep their bytes", () => {
+  const payload = Buffer.from('{"Type":128,"Data":"MQ==","RequestID":"r"}');
+  const entry = { index: toLogIndex(1), term: toTerm(2), kind: "command", payload } as const;
+  const first = {
+    ...entry,
+    kind: "level",
+    payload: encodeLevel(10, payload, { commands: ["a"] }),
+  } as const;
+  expectFixture("aborted-commands", {
+    abort: encodeAbort({ index: 1, reason: "bug" }),
+    command: toAborted(entry, "bug").payload,
+    "first command": toAborted(first, "bug").payload,
+  });
 });

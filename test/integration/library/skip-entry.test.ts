@@ -17,8 +17,9 @@ import { untilServing } from "../../harness/readiness.js";
 import { runNode } from "../../harness/run-program.js";
 import { until } from "../../harness/until.js";
 import { CounterMachine, increment } from "../../support/counter-machine.js";
-import { set, store } from "../../support/release-cluster.js";
+import { store as aborting, set } from "../../support/release-cluster.js";
 
+const store: typeof aborting = { ...aborting, onException: "stop" };
 const WAIT = { timeout: 60_000, interval: 50 };
 
 /** Runs the command that the log suggests. */

@@ -7,10 +7,11 @@ import { directoryHashes } from "../../harness/directory-hashes.js";
 import { openGraph, openStateMachine } from "../../harness/library.js";
 import { bundleUrl } from "../../harness/nornicd.js";
 import { run } from "../../support/nornicctl.js";
-import { set, store } from "../../support/release-cluster.js";
+import { store as aborting, set } from "../../support/release-cluster.js";
 
 const { openSqlite } = await import(bundleUrl("sqlite"));
 
+const store: typeof aborting = { ...aborting, onException: "stop" };
 const source = (dataDir) => ({ dataDir, env: { NORNICDB_CLUSTER_THREADS: "single" } });
 const migrations = ["CREATE TABLE t (key TEXT); CREATE INDEX by_key ON t (key)"];
 

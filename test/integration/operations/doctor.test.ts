@@ -178,6 +178,7 @@ const INCIDENTS: Readonly<Record<string, () => Promise<Cluster>>> = {
   },
   async "The application fails at one entry"() {
     const definition = defineStateMachine({
+      onException: "stop",
       initial: () => new Map<string, string>(),
       apply(state, { key, value }: { key: string; value: string }): void {
         state.set(key, value);

@@ -33,6 +33,7 @@ import {
 import { VERIFY_LIMITS, Verification, type VerificationHost } from "../../verification/index.js";
 import type { LogHold } from "../log-retention.js";
 import {
+  type AbortHost,
   type AdminCommand,
   type AdminResult,
   type AdminTask,
@@ -45,7 +46,7 @@ import {
 import type { CoreRequest, Refusal, Write } from "../tickets.js";
 import { COORDINATE_ACTION } from "../write-gate.js";
 import { AdminRouter } from "./admin-router.js";
-import { callLeaderCommand, handleAdminCommand } from "./admin-rpc.js";
+import { callAdminCommand, callLeaderCommand, handleAdminCommand } from "./admin-rpc.js";
 import { CALL_MEMBERS, callMembers, MEMBER_REQUEST, type MemberCall } from "./member-requests.js";
 import { type PeerDeps, type PeerTiming, VERIFY_INTERVAL_MS } from "./peer-deps.js";
 import { SHARED_SETTINGS_ACTION, SharedSettings } from "./shared-settings.js";
@@ -540,6 +541,21 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
   override atMarker(marker: Entry): Promise<void> {
     this.#observe();
     return this.verification.atMarker(marker, this.#catchUp.target ?? 0);
+  }
+
+  override abortHost(): AbortHost {
+    return {
+      ...super.abortHost(),
+      // An abort is valid only in the term for which it was proved, so `admit` must not delay it.
+      append: (write) => {
+        this.host.append([write]);
+        this.input();
+      },
+      members: () => this.otherMembers(),
+      request: (to, command, timeoutMs) =>
+        callAdminCommand(to, command, (message) => this.call(to, message, timeoutMs)),
+      isSnapshotWaiting: () => this.snapshots?.isReceived === true,
+    };
   }
 
   override setCorruption(found: ContentCheck | undefined): void {

@@ -45,7 +45,10 @@ function onRecovered(state: StandaloneState, input: StandaloneInput): Standalone
 
 /** SA-3, SA-4: appends writes at the next indexes, or refuses them with no effect. */
 function onPropose(state: StandaloneState, input: Of<"propose">): StandaloneStep {
-  const refusal = refusalOf(state);
+  // A write that is being drained may need a marker to abort it.
+  const isDraining =
+    state.phase === "stopping" && input.proposals.every(({ kind }) => kind === "marker");
+  const refusal = isDraining ? undefined : refusalOf(state);
   if (refusal !== undefined) {
     const tickets = input.proposals.map((proposal) => proposal.ticket);
     return { state, effects: [{ kind: "refuse", tickets, ...refusal }] };

@@ -1,0 +1,150 @@
+import { describe, expect, it } from "vitest";
+import {
+  type Release,
+  ReleaseCluster,
+  type Store,
+  set,
+  store,
+} from "../../support/release-cluster.js";
+import { SHORT_LOG } from "./run.js";
+
+const POISON = set(5 as never);
+const FAILED = {
+  code: "INVALID",
+  outcome: "not_applied",
+  message: expect.stringMatching(/not applied.*toLowerCase is not a function/),
+};
+const fixed: Release = {
+  ...store,
+  apply: (state, command, context) => store.apply(state, set(String(command.key)), context),
+};
+const keysOf = ({ values }: Store) => [...values.keys()];
+const stopped = (cluster: ReleaseCluster) =>
+  cluster.lines.filter(({ event }) => event === "node_failed").map(({ name }) => name);
+
+describe.each(["standalone", "raft", "ha_standby"] as const)("in %s", (mode) => {
+  it("SM-25 an exception fails only its call, and corrected code does not apply the entry", async () => {
+    const cluster = await ReleaseCluster.of(mode, store);
+    const watch = cluster.node("a").watch();
+    await expect(cluster.apply(POISON, "r")).rejects.toMatchObject(FAILED);
+    await cluster.apply(set("after"));
+    expect((await cluster.run(watch.next())).value).toMatchObject({ command: set("after") });
+    expect(await cluster.health("a")).toMatchObject({
+      healthy: true,
+      reason: expect.stringContaining("toLowerCase"),
+    });
+    expect(cluster.events("error")).toContain("command_failed");
+    for (const how of ["kill", "close"] as const) {
+      await cluster.deploy(cluster.names, fixed, how);
+      expect(await cluster.read(keysOf)).toEqual(cluster.each(["after"]));
+    }
+    expect(stopped(cluster)).toEqual([]);
+  });
+
+  it("SM-27 a burst of exceptions costs one rebuild, and no other call", async () => {
+    let builds = 0;
+    const initial = (): Store => {
+      builds += 1;
+      return store.initial();
+    };
+    const cluster = await ReleaseCluster.of(mode, { ...store, initial });
+    const node = cluster.node(cluster.names.at(-1) as string);
+    const keys = Array.from({ length: 40 }, (_, at) => `k${at}`);
+    builds = 0;
+    await cluster.run(
+      Promise.all(
+        keys.flatMap((key) => [
+          node.apply(set(key)),
+          expect(node.apply(POISON)).rejects.toMatchObject(FAILED),
+        ]),
+      ),
+    );
+    expect(await cluster.read(keysOf)).toEqual(cluster.each(keys));
+    expect(builds).toBe(cluster.names.length);
+  });
+
+  it("SM-24 a leader that closes with such a command in flight stops no node", async () => {
+    const cluster = await ReleaseCluster.of(mode, store);
+    const leader = cluster.leader();
+    await cluster.apply(set("before"));
+    const call = expect(cluster.node(leader).apply(POISON)).rejects.toThrow();
+    await cluster.time.advance(0);
+    await cluster.deploy([leader], store, "close");
+    await call;
+    await cluster.apply(set("after"));
+    expect(await cluster.read(keysOf)).toEqual(cluster.each(["before", "after"]));
+    expect(stopped(cluster)).toEqual([]);
+  });
+
+  it("SM-28 a start names a field that only initial() has, and a migration supplies it", async () => {
+    const cluster = await ReleaseCluster.of(mode, store);
+    await cluster.apply(set("before"));
+    const edited: Release = {
+      initial: () => ({ values: new Map(), migrations: [] }),
+      apply: (state) => state.migrations!.push(1),
+    };
+    for (const _ of [1, 2]) {
+      await cluster.deploy(cluster.names, edited, "close");
+      expect((await cluster.health("a")).reason).toMatch(/lacks.*migrations.*version: 2.*migrate/);
+      await expect(cluster.apply(set("k"))).rejects.toThrow("not applied");
+    }
+    expect(cluster.events("warn")).toContain("state_field_missing");
+    cluster.lines.length = 0;
+    const migrate = (state: Store): Store => ({ ...state, migrations: [] });
+    await cluster.deploy(cluster.names, { ...edited, version: 2, migrate }, "close");
+    expect(await cluster.apply(set("k"))).toMatchObject({ result: 1 });
+    expect(cluster.events("warn")).not.toContain("state_field_missing");
+  });
+});
+
+it("SM-28 reports a nested field that a migration forgets, and none that a command removed", async () => {
+  const release = (stats: object): Release => ({
+    initial: () => ({ values: new Map(), migrations: [], stats }),
+    apply: (state) => delete state.migrations,
+  });
+  const cluster = await ReleaseCluster.of("standalone", release({}));
+  await cluster.apply(set("k"));
+  await cluster.deploy(["a"], { ...release({ count: 0 }), version: 2, migrate() {} }, "close");
+  expect((await cluster.health("a")).reason).toMatch(/initial\(\): stats.count\. .*version: 3/);
+});
+
+it.each(["leader", "follower"])(
+  "SM-24 a %s that alone throws stops, and the others serve",
+  async (role) => {
+    const cluster = await ReleaseCluster.of("raft", (name) => (name === "a" ? store : fixed));
+    await cluster.lead(role === "leader" ? "a" : "b");
+    await cluster.run(cluster.node("c").apply(POISON));
+    await cluster.time.advance(1_000);
+    expect(stopped(cluster)).toEqual(["a"]);
+  },
+);
+
+it.each([
+  ["applied the command", fixed],
+  ["waits for an abort that is compacted", store],
+])("SM-26 a follower that %s while it was cut off gets a snapshot", async (_, release) => {
+  let onPoison = () => {};
+  const apply: Release["apply"] = (state, command, context) => {
+    if (command.key === POISON.key) onPoison();
+    return release.apply(state, command, context);
+  };
+  const cluster = await ReleaseCluster.of(
+    "raft",
+    (name) => (name === "c" ? { ...store, apply } : store),
+    release === store ? SHORT_LOG : {},
+  );
+  const cut = (isCut: boolean) => ["a", "b"].map((name) => cluster.partition("c", name, isCut));
+  await cluster.lead("a");
+  onPoison = () => cut(true);
+  await expect(cluster.apply(POISON)).rejects.toMatchObject(FAILED);
+  for (let count = 0; count < 20; count += 1) {
+    await cluster.apply(set("after"));
+    await cluster.time.advance(500);
+  }
+  cut(false);
+  await cluster.time.advance(10_000);
+  await cluster.verify();
+  expect(cluster.events("error")).toContain("storage_lost");
+  expect(await cluster.read(keysOf)).toEqual(cluster.each(["after"]));
+  expect(stopped(cluster)).toEqual([]);
+});
