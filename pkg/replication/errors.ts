@@ -32,8 +32,8 @@ export const ERROR_CODES = [
 export type ErrorCode = (typeof ERROR_CODES)[number];
 
 /**
- * Whether the failed write took effect. `applied` and `partial` occur only for queries: the
- * statement failed after its commit, or after some of its batches were committed.
+ * Whether the failed write took effect. `applied`: its result cannot be returned, or a statement
+ * failed after its commit. `partial`: a statement failed after some of its batches were committed.
  */
 export type Outcome = "not_applied" | "unknown" | "applied" | "partial";
 
@@ -49,7 +49,7 @@ export interface ErrorDetails {
   readonly hint?: string | undefined;
   /**
    * `COMMIT_UNKNOWN` only: the write was applied at this position, but its replication is
-   * unconfirmed.
+   * unconfirmed or its result cannot be returned.
    */
   readonly committed?: { readonly index: number; readonly term: number } | undefined;
   /**
@@ -71,6 +71,14 @@ export interface ErrorDetails {
   /** @deprecated Internal: why the leader's write gate refused the write. The transaction layer handles it. */
   readonly verdict?: string | undefined;
 }
+
+/** Replaces the stored text in every error, because its advice is wrong for a retry. */
+const KEY_REUSED_MESSAGE =
+  "this request id (Idempotency-Key) was used for another request, which was applied. If this is a retry, do not send it under a new id: that would apply it twice. A retry must be identical, including times, random values and the order of fields";
+
+/** The text in a state machine's result, which is a format. */
+export const STORED_KEY_REUSED_MESSAGE =
+  "this request id (Idempotency-Key) was used for another request, which was applied; send this one under an id of its own";
 
 /**
  * A replication failure with a stable error code. Match on `code`, never on the message.
@@ -97,7 +105,7 @@ export class ReplicationError extends Error {
     readonly details: ErrorDetails = {},
     options?: ErrorOptions,
   ) {
-    super(message, options);
+    super(message === STORED_KEY_REUSED_MESSAGE ? KEY_REUSED_MESSAGE : message, options);
   }
 
   /**

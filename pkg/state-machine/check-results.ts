@@ -61,8 +61,13 @@ export function malformedCommand({ index, payload }: Entry): ApplyResult {
  * returned. The result is never marked `replayed` (served from the idempotency cache), because the
  * client would then assume that an earlier attempt was rejected and send the write again.
  */
-export function resultUnavailable(index: LogIndex, reason: string, cached = false): ApplyResult {
-  const message = `the write was applied at entry ${index}, but its result cannot be returned: ${reason}`;
+export function resultUnavailable(
+  index: LogIndex,
+  reason: string,
+  cached = false,
+  appliedAt: number = index,
+): ApplyResult {
+  const message = `the write was applied at entry ${appliedAt}, but its result cannot be returned: ${reason}`;
   return {
     index,
     replayed: false,

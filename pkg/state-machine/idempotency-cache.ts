@@ -1,12 +1,12 @@
 import { invariant } from "../base/index.js";
 import type { Refusal } from "../replication/command-envelope.js";
+import { STORED_KEY_REUSED_MESSAGE } from "../replication/errors.js";
 import { uuidV7TimeMs } from "../runtime/uuid.js";
 
 /** The error result for a request whose id was already used by a different request. */
 export const KEY_REUSED: Refusal = {
   code: "KEY_REUSED",
-  message:
-    "this request id (Idempotency-Key) was used for another request, which was applied; send this one under an id of its own",
+  message: STORED_KEY_REUSED_MESSAGE,
 };
 
 /**

@@ -2,12 +2,10 @@ import { deserialize, serialize } from "node:v8";
 import { crc32 } from "node:zlib";
 import { type LogIndex, NO_POSITION, type Position } from "../base/index.js";
 import { ABORT_LEVEL, ABORTED_COMMAND, decodeAbort } from "../replication/abort/abort-entry.js";
-import { StateMachineError } from "../replication/ports/state-machine.js";
-import { type CommandContext, reject } from "./definition.js";
-import { MACHINE_LIMITS } from "./limits.js";
-import type { ErrorCode } from "../replication/errors.js";
+import { type ErrorCode, ReplicationError } from "../replication/errors.js";
 import { FIRST_FORMAT, LEVEL_NEWEST, VERSIONS_LEVEL } from "../replication/ports/format-level.js";
 import type { ApplyResult, Digest, Entry } from "../replication/ports/index.js";
+import { StateMachineError } from "../replication/ports/state-machine.js";
 import { VERIFY_LIMITS } from "../replication/verification/core/limits.js";
 import { type AnyDefinition, ApplicationState } from "./application-state.js";
 import { atVersion, FIRST_VERSION } from "./at-version.js";
@@ -15,6 +13,8 @@ import type { Steps } from "./capture/steps.js";
 import { malformedCommand, resultUnavailable } from "./check-results.js";
 import { type DecodedEntry, decodeEntry } from "./decode-entry.js";
 import { deduplicate, type RetryRules } from "./deduplicate.js";
+import { type CommandContext, reject } from "./definition.js";
+import { MACHINE_LIMITS } from "./limits.js";
 import {
   type CachedRequest,
   type Outcome,
@@ -68,7 +68,7 @@ const RETRIES: RetryRules<CachedRequest, DecodedEntry> = {
   },
   replay(first, index, { data }) {
     const isReused = first.kind !== OutcomeKind.rejected && first.checksum !== crc32(data);
-    return isReused ? "reused" : toResult(index, first, true);
+    return isReused ? "reused" : toResult(index, first, true, first.index);
   },
 };
 
@@ -100,7 +100,7 @@ export class MachineState<State extends object> {
    */
   constructor(definition: AnyDefinition<State>, image: MachineImage | undefined) {
     const [, headerBytes, state] = image?.body ?? [];
-    const header: Partial<Header> = headerBytes ? deserialize(headerBytes) : { isEmpty: true };
+    const header: Partial<Header> = headerBytes ? readHeader(headerBytes) : { isEmpty: true };
     const { level = FIRST_FORMAT.level, version = FIRST_VERSION, isEmpty = false } = header;
     const newestVersion = definition.version ?? FIRST_VERSION;
     this.#format = {
@@ -178,7 +178,8 @@ export class MachineState<State extends object> {
   callOf(entry: Entry): readonly [command: unknown, context: CommandContext] | undefined {
     const { index, term } = entry;
     const command = decodeEntry(entry);
-    if (!command?.requestId || deduplicate(this.#requests, RETRIES, index, command)) return undefined;
+    if (!command?.requestId || deduplicate(this.#requests, RETRIES, index, command))
+      return undefined;
     const parsed = parseCommand(command);
     if (rejectUnknown(parsed, this.#format)) return undefined;
     const { requestId, timestampMs } = command;
@@ -244,7 +245,9 @@ export class MachineState<State extends object> {
     const { version } = this.#format;
     const parsed = parseCommand(command);
     const outcome =
-      (command.type === ABORTED_COMMAND ? this.#rejectAborted(command) : rejectUnknown(parsed, this.#format)) ??
+      (command.type === ABORTED_COMMAND
+        ? this.#rejectAborted(command)
+        : rejectUnknown(parsed, this.#format)) ??
       this.application.apply(parsed, {
         index,
         term,
@@ -259,6 +262,18 @@ export class MachineState<State extends object> {
     const text = outcome.kind === OutcomeKind.applied ? outcome.text : "";
     this.#outcomesHash = mix(this.#outcomesHash + outcome.kind, hashString(text));
     return toResult(index, outcome, false);
+  }
+}
+
+/** The checksum has been verified, so bytes that cannot be read are of another serializer. */
+function readHeader(bytes: Uint8Array): Header {
+  try {
+    return deserialize(bytes);
+  } catch (cause) {
+    const message =
+      "the snapshot was written by another JavaScript runtime, or a newer one: Node.js and Bun cannot read each other's snapshots";
+    const hint = "run every member with the runtime that wrote it; the data is unchanged";
+    throw new ReplicationError("STORAGE_FAILED", message, { hint }, { cause });
   }
 }
 
@@ -298,10 +313,16 @@ function parseCommand({ type, data }: DecodedEntry): unknown {
  * Converts a command's outcome to an `ApplyResult`. The value stays JSON text until it reaches the
  * caller, so that intermediate threads need not parse it.
  */
-function toResult(index: LogIndex, { kind, text }: Outcome, replayed: boolean): ApplyResult {
+function toResult(
+  index: LogIndex,
+  { kind, text }: Outcome,
+  replayed: boolean,
+  appliedAt: number = index,
+): ApplyResult {
   if (kind === OutcomeKind.applied) return { index, replayed, ok: true, value: text };
-  if (kind === OutcomeKind.unavailable) return resultUnavailable(index, text, replayed);
-  if (kind === OutcomeKind.evicted) return resultUnavailable(index, "it is no longer cached", true);
+  if (kind === OutcomeKind.unavailable) return resultUnavailable(index, text, replayed, appliedAt);
+  if (kind === OutcomeKind.evicted)
+    return resultUnavailable(index, "it is no longer cached", true, appliedAt);
   const colon = text.indexOf(":");
   const code = text.slice(0, colon) as ErrorCode;
   return { index, replayed, ok: false, code, message: text.slice(colon + 1) };

@@ -80,6 +80,21 @@ interface TypedWrites<Handlers> {
   ): Promise<CommandReceipt<ResultOf<Handlers, Op>>>;
 }
 
+/** TypeScript narrows a union only by a direct field, so an event repeats its command's `op`. */
+interface TypedWatch<State, Handlers> {
+  watch<View = undefined>(
+    options?: WatchOptions<Readonly<State>, View>,
+  ): AsyncIterableIterator<
+    | Extract<WatchEvent<never, never, View>, { kind: "reset" }>
+    | {
+        [Op in keyof Handlers]: { readonly op: Op } & Extract<
+          WatchEvent<CommandOf<Handlers, Op>, ResultOf<Handlers, Op>>,
+          { kind: "command" }
+        >;
+      }[keyof Handlers]
+  >;
+}
+
 /** A node of a definition with `commands`: the command's `op` selects the type of the result. */
 export type CommandsNode<State, Handlers> = TypedWrites<Handlers> &
   ApplicationNode<State, CommandOf<Handlers>, ResultOf<Handlers>>;
@@ -92,6 +107,7 @@ export type ApplicationHandle<State, Command, Result> = ApplicationNode<State, C
 export type CommandsHandle<State, Handlers> = NodeHandle<
   TypedWrites<Handlers> & Writes<CommandOf<Handlers>, ResultOf<Handlers>>
 > &
+  TypedWatch<State, Handlers> &
   CommandsNode<State, Handlers>;
 
 export class StateMachineNode<State extends object, Command, Result>
@@ -179,6 +195,7 @@ export class StateMachineNode<State extends object, Command, Result>
       unavailable: () => this.#machine.rebuilding,
       command: ({ type, data }) =>
         type === JSON_COMMAND ? JSON.parse(data.toString()) : undefined,
+      fields: this.#machine.definition.commands && ((command) => ({ op: Object(command).op })),
       result: (text) => (text === "" ? undefined : JSON.parse(text as string)),
     });
   }

@@ -30,6 +30,8 @@ export interface Outcome {
 export interface CachedRequest extends Outcome {
   /** CRC32 of the command, to detect another command under the same id. */
   readonly checksum: number;
+  /** The entry that had this outcome. */
+  readonly index: number;
 }
 
 /**
@@ -88,6 +90,7 @@ export class RequestCache {
     if (first === undefined) return undefined;
     const slot = first % WINDOW;
     return {
+      index: first,
       kind: this.#kinds[slot] as number,
       text: this.#texts[slot] as string,
       checksum: this.#checksums[slot] as number,

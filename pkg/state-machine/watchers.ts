@@ -56,6 +56,8 @@ export interface WatchCodec<State, Command, Result> {
   unavailable?(): Promise<void> | undefined;
   /** @returns undefined for a command that watchers do not see */
   command(entry: DecodedEntry, value: JsonValue | undefined): Command | undefined;
+  /** Further fields of the command's event. */
+  fields?: ((command: Command) => object) | undefined;
   result(value: JsonValue, command: Command): Result;
 }
 
@@ -201,6 +203,7 @@ class Watcher<State, Command, Result, View>
         ...this.#toCursor(entry),
         timestampMs,
         requestId,
+        ...this.#codec.fields?.(command),
         command,
         result,
       };

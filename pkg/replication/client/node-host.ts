@@ -187,7 +187,8 @@ export function toWriteResultData({ call, result: outcome }: ClientResult): Writ
   const { code, message, replayed, index } = result;
   if (result.applied) {
     const hint = "do not repeat the write; read the state to see its effect";
-    return { call, error: { code, message, details: { committed: { index, term }, hint } } };
+    const details = { outcome: "applied", committed: { index, term }, hint } as const;
+    return { call, error: { code, message, details } };
   }
   return { call, error: { code, message, details: replayed ? { replayed } : {} } };
 }
