@@ -65,7 +65,7 @@ const PROGRAMS = {
 
 /** `dependencies` are installed beside the package, so that users can audit and update them. */
 const { dependencies } = createRequire(import.meta.url)("../package.json");
-const ON_DEMAND = ["ws", "yaml"];
+const ON_DEMAND = ["better-sqlite3", "ws", "yaml"];
 
 const EXTERNAL = [
   ...Object.keys(dependencies),

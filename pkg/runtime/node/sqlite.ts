@@ -21,6 +21,13 @@ export function checkSqliteBinary(): void {
   try {
     new Database(":memory:").close();
   } catch (cause) {
+    if (version === "") {
+      throw systemError(
+        "ENOEXEC",
+        "the package better-sqlite3 cannot be found. If the application is bundled, mark the package nornic-replication as external (esbuild: --external:nornic-replication) and install it beside the bundle; otherwise reinstall it",
+        cause,
+      );
+    }
     throw systemError(
       "ENOEXEC",
       `the binary of better-sqlite3 is missing or was built for another Node.js; npm 12 blocks the install script of version 12. On Node.js 22 or later, run: npm install better-sqlite3@13. Otherwise add "allowScripts": {"better-sqlite3": true} to your package.json, and run: npm rebuild better-sqlite3`,
@@ -33,7 +40,7 @@ export function checkSqliteBinary(): void {
 /** Returns an empty string in an application's bundle, which may not resolve the package. */
 function installedVersion(): string {
   try {
-    return createRequire(import.meta.url)("better-sqlite3/package.json").version;
+    return createRequire(import.meta.url ?? __filename)("better-sqlite3/package.json").version;
   } catch {
     return "";
   }

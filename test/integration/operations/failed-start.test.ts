@@ -83,17 +83,17 @@ describe("an application", () => {
     "bundled as %s gets an error that says to mark the package external, and then runs",
     async (format, extension) => {
       const outfile = at(`bundle.${extension}`);
-      const bundle = (external: string) =>
+      const bundle = (...external: string[]) =>
         build({
           entryPoints: [at("app.mjs")],
           outfile,
           bundle: true,
           platform: "node",
           format,
-          external: [external],
+          external,
           logLevel: "error",
         });
-      await bundle("better-sqlite3");
+      await bundle();
       const dataDir = killedGraph();
       const before = directoryHashes(dataDir);
       for (const DATA of [dataDir, at("not-created")]) {
