@@ -27,7 +27,12 @@ export type LevelLogger = Record<LogLevel, (fields: object, message: string) => 
 /** `console`, or a logger like it. Debug lines are dropped, because it has no level of its own. */
 type ConsoleLogger = Record<"info" | "warn" | "error", (message: string, fields: object) => void>;
 
-type AnyLogger = Logger | LevelLogger | ConsoleLogger;
+/** NestJS's logger, whose `log` is the level `info`. Debug lines are dropped, as for `console`. */
+type TextLogger = Record<"log" | "warn" | "error", (message: string) => void>;
+
+type WinstonLogger = { log(line: object): void };
+
+type AnyLogger = Logger | LevelLogger | ConsoleLogger | TextLogger;
 
 /** Options whose `logger` may be of any kind. */
 export type WithAnyLogger<Options> = Omit<Options, "logger"> & {
@@ -39,11 +44,14 @@ export function toLogger(given: AnyLogger | undefined): Logger | undefined {
   if (given == null) return undefined;
   const has = (...names: string[]): boolean =>
     names.every((name) => typeof Object(given)[name] === "function");
-  if (has("info", "warn", "error") && !has("child")) return fromConsole(given as ConsoleLogger, {});
+  if (has("info", "warn", "error") && !has("child")) return fromConsole(given as ConsoleLogger);
+  if (has("log", "warn", "error") && !has("child")) return fromTextLogger(given as TextLogger);
+  if (has("log", "pipe") && "transports" in given)
+    return fromWinston(given as unknown as WinstonLogger);
   if (has("log")) return given as Logger;
   if (has("debug", "info", "warn", "error")) return fromLevelLogger(given as LevelLogger);
   throw new TypeError(
-    "logger: pass a pino logger, console, or an object with log and child methods",
+    "logger: pass a pino logger, one of winston or NestJS, console, or an object with log and child methods",
   );
 }
 
@@ -55,11 +63,30 @@ function fromLevelLogger(sink: LevelLogger): Logger {
   };
 }
 
-function fromConsole(sink: ConsoleLogger, inherited: LogFields): Logger {
+function fromConsole(sink: ConsoleLogger): Logger {
+  return withChildren((level, event, message, fields) => {
+    if (level !== "debug") sink[level](message, { event, ...fields });
+  });
+}
+
+/** NestJS prints a second argument as a line of its own, or takes it for the context. */
+function fromTextLogger(sink: TextLogger): Logger {
+  return withChildren((level, event, message, fields) => {
+    if (level === "debug") return;
+    sink[level === "info" ? "log" : level](`${message} ${JSON.stringify({ event, ...fields })}`);
+  });
+}
+
+/** In its other call forms, winston drops the fields of a message that contains `%d` or `%s`. */
+function fromWinston(sink: WinstonLogger): Logger {
+  return withChildren((level, event, message, fields) =>
+    sink.log({ ...fields, level_: fields?.level, level, event, message }),
+  );
+}
+
+function withChildren(log: Logger["log"], inherited: LogFields = {}): Logger {
   return {
-    log: (level, event, message, fields) => {
-      if (level !== "debug") sink[level](message, { event, ...inherited, ...fields });
-    },
-    child: (fields) => fromConsole(sink, { ...inherited, ...fields }),
+    log: (level, event, message, fields) => log(level, event, message, { ...inherited, ...fields }),
+    child: (fields) => withChildren(log, { ...inherited, ...fields }),
   };
 }
