@@ -53,7 +53,8 @@ it.each(SECTIONS)("the tutorial: $title", async ({ title, nodes, programs, goal 
   const launcher = inTerminal(cwd, `${start.text} ${ports}`);
   await launcher.waitFor("the cluster is ready");
   for (const port of own) await launcher.waitFor(` | listening on port ${port}`);
-  expect(launcher.output()).toContain(`\n  NORNICDB_ADMIN_ADDR=127.0.0.1:${admin[1]}\n`);
+  expect(launcher.output()).not.toContain("NORNICDB_ADMIN_ADDR=");
+  expect(launcher.output()).toContain(`Console: http://127.0.0.1:${admin[0]}/\n`);
 
   let commands = 1;
   let afterThree = "";

@@ -1,4 +1,4 @@
-import { type NodeStatus, stateOf, tableOf } from "./node-status.js";
+import { isReady, type NodeStatus, stateOf, tableOf } from "./node-status.js";
 
 /**
  * The launcher's output. A terminal keeps a table of the nodes below the scrolling lines. A pipe or
@@ -12,13 +12,15 @@ export class Display {
     this.#draw([line], this.#table);
   }
 
-  update(nodes: readonly NodeStatus[]): void {
+  /** @param isStarting - omits the lines of running nodes that are not ready yet */
+  update(nodes: readonly NodeStatus[], isStarting: boolean): void {
     if (process.stdout.isTTY) {
       this.#draw([], ["", ...tableOf(nodes)]);
       return;
     }
     for (const node of nodes) {
-      const { id, health } = node;
+      const { id, health, exit } = node;
+      if (isStarting && exit === undefined && !isReady(node)) continue;
       const line = `${id} ${health?.role ?? "-"} term ${health?.term ?? "-"} ${stateOf(node)}`;
       if (line !== this.#shown.get(id)) this.print(line);
       this.#shown.set(id, line);

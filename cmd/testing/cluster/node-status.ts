@@ -42,7 +42,10 @@ export async function probe<Node extends NodeInfo>(node: Node): Promise<Node & N
       signal: AbortSignal.timeout(PROBE_MS_MAX),
     });
     const { replication } = (await response.json()) as { replication?: Health };
-    return { ...node, health: replication ?? { state: "ready" } };
+    return {
+      ...node,
+      health: replication ?? { state: node.id === WITNESS ? "ready" : "starting" },
+    };
   } catch {
     return node;
   }
@@ -64,6 +67,8 @@ export function isReady({ id, health }: NodeStatus): boolean {
 export function stateOf({ exit, health }: NodeStatus): string {
   if (exit !== undefined) return `down (${exit})`;
   if (health === undefined) return "does not respond";
+  if (health.state === "ready" && health.healthy === false && health.reason)
+    return `not ready: ${health.reason}`;
   return health.reason ? `${health.state}: ${health.reason}` : health.state;
 }
 

@@ -1,4 +1,6 @@
 import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../../pkg/base/message-of.js";
 import { EXIT } from "../../exit-codes.js";
@@ -11,6 +13,8 @@ import { Supervisor } from "./supervisor.js";
 const REFRESH_MS = 1_000;
 /** A program whose node has not responded after this many refreshes gets a hint. */
 const HINT_REFRESHES = 15;
+/** For this many refreshes, a node that is not ready counts as starting normally. */
+const QUIET_REFRESHES = 5;
 /** One Ctrl-C can arrive twice: from the terminal, and forwarded by npm. */
 const DUPLICATE_SIGNAL_MS = 1_000;
 const PROGRAM_HINT = "a program must open its node with { env: process.env } and keep running";
@@ -34,8 +38,9 @@ export async function runCluster(plan: Plan): Promise<number> {
   display.print(`${count} in mode ${topology.mode}; data in ${dataDir}; Ctrl-C stops all`);
   for (const { id } of nodes) {
     const settings = Object.entries(supervisor.settingsOf(id)).map((pair) => pair.join("="));
-    display.print([`${id} settings:`, ...settings].join("\n  "));
+    writeFileSync(join(dataDir, `${id}.env`), `${settings.join("\n")}\n`, { mode: 0o600 });
   }
+  display.print(`the settings of each node are in ${join(dataDir, "NODE.env")}`);
   let hasFailed = false;
   try {
     await Promise.race([supervisor.startAll(), once(stop, "abort")]);
@@ -69,9 +74,10 @@ function stopSignal(kill: () => void): AbortSignal {
 /** Shows the nodes until a stop is requested or all have crashed. */
 async function watch(supervisor: Supervisor, display: Display, stop: AbortSignal): Promise<void> {
   if (stop.aborted) return;
-  for (const line of await addressLines(supervisor.list())) display.print(line);
+  for (const line of addressLines(supervisor.list())) display.print(line);
   const silent = new Set(supervisor.list().flatMap(({ id, port }) => (port ? [id] : [])));
   let wasReady = false;
+  let hasAskedForConsole = false;
   for (let refresh = 0; !stop.aborted; refresh += 1) {
     const nodes = await Promise.all(supervisor.list().map(probe));
     if (stop.aborted) return;
@@ -84,7 +90,12 @@ async function watch(supervisor: Supervisor, display: Display, stop: AbortSignal
         );
       if (refresh === HINT_REFRESHES) display.print(`${id} has no node yet; ${PROGRAM_HINT}`);
     }
-    display.update(nodes);
+    const [first] = nodes;
+    if (first?.health?.role !== undefined && !hasAskedForConsole) {
+      hasAskedForConsole = true;
+      if (await hasConsole(first.url)) display.print(`Console: ${first.url}/`);
+    }
+    display.update(nodes, !wasReady && refresh < QUIET_REFRESHES);
     if (!wasReady && nodes.every(isReady)) {
       wasReady = true;
       display.print("the cluster is ready");
@@ -94,12 +105,16 @@ async function watch(supervisor: Supervisor, display: Display, stop: AbortSignal
   }
 }
 
-async function addressLines(nodes: readonly NodeInfo[]): Promise<string[]> {
-  const lines = nodes.flatMap(({ id, url, pid, bolt, sql }) =>
+/** A terminal has the addresses in its table. */
+function addressLines(nodes: readonly NodeInfo[]): string[] {
+  if (process.stdout.isTTY) return [];
+  return nodes.flatMap(({ id, url, pid, bolt, sql }) =>
     [url, `process ${pid}`, bolt, sql].flatMap((text) => (text ? [`${id} ${text}`] : [])),
   );
-  // The environment or a configuration file can switch the console off.
-  const { url } = nodes[0]!;
+}
+
+/** The environment or a configuration file can switch the console off. */
+async function hasConsole(url: string): Promise<boolean> {
   const response = await fetch(`${url}/console/app.js`, { method: "HEAD" }).catch(() => undefined);
-  return [...(process.stdout.isTTY ? [] : lines), ...(response?.ok ? [`Console: ${url}/`] : [])];
+  return response?.ok === true;
 }
