@@ -109,7 +109,7 @@ function confirm(
   if (wanted.nodeId !== null && wanted.nodeId !== stored.nodeId) {
     throw new ReplicationError(
       "INVALID",
-      `${path} belongs to node ${stored.nodeId}, but the configuration says ${wanted.nodeId}`,
+      `${path} belongs to node ${stored.nodeId}, but the configuration says ${wanted.nodeId}; set NORNICDB_CLUSTER_NODE_ID=${stored.nodeId}, or, to turn a standalone node into the first member of a raft cluster, set NORNICDB_CLUSTER_RAFT_BOOTSTRAP=once on every member and run here, with the new settings: nornicctl recover --yes`,
       {
         field: "NORNICDB_CLUSTER_NODE_ID",
         hint: "set it to the stored name, or use another data directory",

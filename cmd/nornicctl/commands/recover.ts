@@ -1,7 +1,12 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { parseNodeId } from "../../../pkg/base/index.js";
 import { formatHostPort, type LoadedConfig } from "../../../pkg/config/index.js";
-import { loadOrCreateIdentity, type StoredIdentity } from "../../../pkg/data-dir/identity.js";
+import {
+  loadOrCreateIdentity,
+  type StoredIdentity,
+  writeIdentity,
+} from "../../../pkg/data-dir/identity.js";
 import { walDirectory } from "../../../pkg/data-dir/layout.js";
 import { RestoreTarget } from "../../../pkg/data-dir/restore-target.js";
 import {
@@ -14,6 +19,7 @@ import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
 import { systemRandom } from "../../../pkg/runtime/node/random.js";
 import { systemClock } from "../../../pkg/runtime/node/time.js";
 import { openSegmentedLog } from "../../../pkg/wal/index.js";
+import { hasRunInPair } from "../../../pkg/wiring/modes/mode-change.js";
 import { EXIT } from "../../exit-codes.js";
 import { Failure, usageError } from "../failure.js";
 import { type CommandResult, rangeText, table } from "../output.js";
@@ -40,17 +46,29 @@ export async function recover(loaded: LoadedConfig, yes: boolean): Promise<Comma
   try {
     const wanted = { nodeId: config.nodeId, clusterId: config.cluster.clusterId };
     const ports = { fileSystem, random: systemRandom };
-    const identity = await loadOrCreateIdentity(wanted, directories.replicationDir, ports);
+    const stored = await loadOrCreateIdentity(
+      { ...wanted, nodeId: null },
+      directories.replicationDir,
+      ports,
+    );
     const log = await openSegmentedLog({
       directory: walDirectory(directories),
       fileSystem,
       clock: systemClock,
       logger: silentLogger,
       metrics: noMetrics,
-      clusterId: identity.clusterId,
+      clusterId: stored.clusterId,
     });
     try {
       const standing = readRecoveryInfo({ log, directory: directories.replicationDir, fileSystem });
+      // No peer knows a standalone node by its id, so it can take the configured one.
+      const isStandalone = !standing.members && !hasRunInPair(log);
+      const nodeId = isStandalone ? parseNodeId(config.nodeId ?? "") : undefined;
+      const identity = nodeId
+        ? { ...stored, nodeId }
+        : await loadOrCreateIdentity(wanted, directories.replicationDir, ports);
+      if (yes && identity.nodeId !== stored.nodeId)
+        await writeIdentity(fileSystem, directories.replicationDir, identity);
       const address = formatHostPort(config.cluster.advertise);
       const self = { id: identity.nodeId, address, disk: identity.diskId };
       const written = yes ? await forceSingleVoter(log, self, systemClock.wallMs()) : null;

@@ -68,7 +68,8 @@ export async function openGraph(...given: unknown[]): Promise<Graph> {
     return open(options, []);
   }
   const isUnset = given.length > 0 && !given[0];
-  if (isUnset || "cluster.data_dir" in settings) {
+  const isMember = (settings["cluster.mode"] ?? "standalone") !== "standalone";
+  if (isUnset || isMember || "cluster.data_dir" in settings) {
     const text = "No dataDir is given, so the graph is temporary and close() deletes it";
     logger.log("warn", "configuration_doubtful", text);
   }
