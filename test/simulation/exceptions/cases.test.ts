@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { repetition } from "../../support/lane-sampling.js";
 import {
   type Release,
   ReleaseCluster,
@@ -76,25 +77,31 @@ describe.each(["standalone", "raft", "ha_standby"] as const)("in %s", (mode) => 
     expect(stopped(cluster)).toEqual([]);
   });
 
-  it("SM-28 a start names a field that only initial() has, and a migration supplies it", async () => {
-    const cluster = await ReleaseCluster.of(mode, store);
-    await cluster.apply(set("before"));
-    const edited: Release = {
-      initial: () => ({ values: new Map(), migrations: [] }),
-      apply: (state) => state.migrations!.push(1),
-    };
-    for (const _ of [1, 2]) {
-      await cluster.deploy(cluster.names, edited, "close");
-      expect((await cluster.health("a")).reason).toMatch(/lacks.*migrations.*version: 2.*migrate/);
-      await expect(cluster.apply(set("k"))).rejects.toThrow("not applied");
-    }
-    expect(cluster.events("warn")).toContain("state_field_missing");
-    cluster.lines.length = 0;
-    const migrate = (state: Store): Store => ({ ...state, migrations: [] });
-    await cluster.deploy(cluster.names, { ...edited, version: 2, migrate }, "close");
-    expect(await cluster.apply(set("k"))).toMatchObject({ result: 1 });
-    expect(cluster.events("warn")).not.toContain("state_field_missing");
-  });
+  it(
+    "SM-28 a start names a field that only initial() has, and a migration supplies it",
+    repetition(mode !== "standalone"),
+    async () => {
+      const cluster = await ReleaseCluster.of(mode, store);
+      await cluster.apply(set("before"));
+      const edited: Release = {
+        initial: () => ({ values: new Map(), migrations: [] }),
+        apply: (state) => state.migrations!.push(1),
+      };
+      for (const _ of [1, 2]) {
+        await cluster.deploy(cluster.names, edited, "close");
+        expect((await cluster.health("a")).reason).toMatch(
+          /lacks.*migrations.*version: 2.*migrate/,
+        );
+        await expect(cluster.apply(set("k"))).rejects.toThrow("not applied");
+      }
+      expect(cluster.events("warn")).toContain("state_field_missing");
+      cluster.lines.length = 0;
+      const migrate = (state: Store): Store => ({ ...state, migrations: [] });
+      await cluster.deploy(cluster.names, { ...edited, version: 2, migrate }, "close");
+      expect(await cluster.apply(set("k"))).toMatchObject({ result: 1 });
+      expect(cluster.events("warn")).not.toContain("state_field_missing");
+    },
+  );
 });
 
 it("SM-28 reports a nested field that a migration forgets, and none that a command removed", async () => {

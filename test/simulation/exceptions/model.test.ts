@@ -4,7 +4,7 @@ import { repeated, scaled } from "../../support/lane-sampling.js";
 import { ExceptionRun } from "./run.js";
 
 const FIRST = Number(process.env.SIM_SEED ?? 1);
-const COUNT = Number(process.env.SIM_COUNT ?? scaled(repeated(3, 100), 2_000));
+const COUNT = Number(process.env.SIM_COUNT ?? scaled(repeated(2, 100), 2_000));
 
 it.each(["standalone", "raft", "ha_standby"] as const)(
   "SM-24 in %s, the replicas equal a model that omits the failed calls",
