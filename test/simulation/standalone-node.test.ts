@@ -5,7 +5,7 @@ import {
   type StateMachine,
   StateMachineError,
 } from "../../pkg/replication/ports/index.js";
-import { encodeOperations } from "../../pkg/storage/index.js";
+import { encodeOperations, LEVEL_NEWEST } from "../../pkg/storage/index.js";
 import { SimDisk, seededRandom, VirtualTime } from "../support/index.js";
 import { StandaloneNode, type StandaloneOptions } from "./support/standalone-node.js";
 
@@ -110,6 +110,19 @@ describe("driver and node", () => {
     disk.unstall();
     await time.advance(100);
     expect(answers).toEqual(["ok"]);
+  });
+
+  it("SA-11 reports the newest format level before, during and after the first write", async () => {
+    const { time, node } = await open({ syncDelayMs: 10 });
+    const levels = new Set<unknown>();
+    for (let ms = 0; ms < 30; ms += 1) {
+      if (ms === 1) void node.write(put("a"));
+      const status = await time.run(node.client.order("upgrade status", { brief: true }), LIMIT);
+      levels.add(Object(status).level);
+      await time.advance(1);
+    }
+    expect(await node.node("a")).toMatchObject({ version: 1 });
+    expect([...levels]).toEqual([LEVEL_NEWEST]);
   });
 
   it("writes that arrive during a sync share the next one", async () => {

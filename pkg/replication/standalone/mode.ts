@@ -30,6 +30,7 @@ export class StandaloneMode extends Mode<StandaloneState, StandaloneInput, never
   readonly events = { ...COMMON_EVENTS, became_leader: info("[replication] Accepting writes") };
   readonly #deps: StandaloneDeps;
   readonly #upgrade: Upgrade;
+  #startedEmpty = false;
   #rejectStart: ((error: Error) => void) | undefined;
 
   constructor(deps: StandaloneDeps) {
@@ -45,17 +46,19 @@ export class StandaloneMode extends Mode<StandaloneState, StandaloneInput, never
 
   override recovered(applied: Position): StandaloneInput {
     const { hardState, last } = this.#deps.log;
+    this.#startedEmpty = last.index === 0;
     const { newest, newestCommands: commands } = this.#deps.level?.current ?? {};
     return { kind: "recovered", hard: hardState, last, applied, newest, commands };
   }
 
   /**
-   * The format level in effect. For an empty log, returns the newest level and commands, because
-   * the first entry will set them.
+   * The format level in effect. SA-11: until the first entry of a new log is applied, returns the
+   * newest level and commands, because that entry sets them for every write that follows it.
    */
   get current(): FormatInfo | undefined {
     const format = this.#deps.level?.current;
-    if (format === undefined || this.#deps.log.last.index > 0) return format;
+    const isNew = this.#startedEmpty && this.host.applied().index === 0;
+    if (format === undefined || !isNew) return format;
     const { newest: level, newestCommands: commands } = format;
     return { ...format, level, ...(commands && { commands }) };
   }
