@@ -18,12 +18,7 @@ import { KEY_REUSED } from "../../state-machine/idempotency-cache.js";
 import { CLAIM_MARKER } from "../../storage/apply/claim-marker.js";
 import { LEVEL_FIRST } from "../../storage/apply/format-level.js";
 import { edgeKey, nodeKey } from "../../storage/graph/command-keys.js";
-import {
-  encodeCanonicalOperations,
-  encodeOperations,
-  encodePackedOperations,
-  encodeQueryWrites,
-} from "../../storage/graph/commands.js";
+import { encodePackedOperations, encodeValidated } from "../../storage/graph/commands.js";
 import { type CreationBatch, encodeCreations } from "../../storage/graph/creation-batch.js";
 import { mayHaveFloats } from "../../storage/graph/packed-operations.js";
 import { readAtBookmark } from "../../storage/graph/queries.js";
@@ -66,12 +61,6 @@ import type {
   UserTransactionDeps,
   UserTransactionOptions,
 } from "./users/user-transaction.js";
-
-const ENCODERS = {
-  plain: encodeOperations,
-  canonical: encodeCanonicalOperations,
-  query: encodeQueryWrites,
-} as const;
 
 export interface ServiceDeps extends AdminServiceDeps {
   readonly storage: ServiceStorage;
@@ -291,7 +280,7 @@ class NodeService extends NodeAdminService implements Service {
       options.omitsResults && form === "plain" && (await this.allows("creationBatches"));
     const batch = mayBatch ? encodeCreations(valid) : undefined;
     const { type, data } =
-      batch || (packs && encodePackedOperations(valid, form)) || ENCODERS[form](valid);
+      batch || (packs && encodePackedOperations(valid, form)) || encodeValidated(valid, form);
     const propose = (claim: JsonValue | undefined) =>
       this.#replicate(batch ?? { type, data, requestId }, options, claim);
     const isCommit = options.isQuery && options.client === undefined;

@@ -15,6 +15,7 @@ import { isFeatureEnabled, LEVEL_FIRST } from "../apply/format-level.js";
 import { joinPacked, splitPacked } from "../apply/packed-command.js";
 import { NON_REPEATABLE_SUFFIX } from "../apply/request-checksum.js";
 import { canonicalText } from "../canonical.js";
+import { checkJsonValues } from "../json-values.js";
 import { STORAGE_LIMITS } from "../limits.js";
 import { expandCreations, isCreationBatch } from "./creation-batch.js";
 import type { Operation } from "./graph.js";
@@ -43,10 +44,34 @@ export interface EncodedCommand {
   readonly data: Uint8Array;
 }
 
+/** The JSON text of a command in each form, which determines its request checksum. */
+const FORMS = {
+  plain: (ops: readonly Operation[]): string => JSON.stringify({ ops }),
+  canonical: (ops: readonly Operation[]): string => canonicalText({ ops } as unknown as JsonValue),
+  query: (ops: readonly Operation[]): string =>
+    `{"ops":${JSON.stringify(ops)}${NON_REPEATABLE_SUFFIX}`,
+} as const;
+
+type Form = keyof typeof FORMS;
+
 /**
- * Encodes operations that passed `validateOperations` as one atomic command.
- * @throws ReplicationError `TOO_LARGE`; `INVALID` for NaN or an infinity, which JSON turns into
- * null
+ * Encodes operations that passed `validateOperations`, without checking their values again.
+ * @throws ReplicationError `TOO_LARGE`
+ */
+export function encodeValidated(operations: readonly Operation[], form: Form): EncodedCommand {
+  return encoded(FORMS[form](operations));
+}
+
+function checkAndEncode(operations: readonly Operation[], form: Form): EncodedCommand {
+  for (let at = 0; at < operations.length; at += 1)
+    checkJsonValues(operations[at] as Operation, `ops[${at}]`);
+  return encodeValidated(operations, form);
+}
+
+/**
+ * Encodes operations as one atomic command.
+ * @throws ReplicationError `TOO_LARGE`; `INVALID` for a value that JSON would change, such as a Date
+ * or NaN
  * @example
  * ```ts
  * import { encodeOperations } from "nornic-replication/storage";
@@ -60,42 +85,26 @@ export interface EncodedCommand {
  * ```
  */
 export function encodeOperations(operations: readonly Operation[]): EncodedCommand {
-  const text = JSON.stringify({ ops: operations });
-  if (text.includes("null")) checkNumbers(operations, "ops");
-  return encoded(text);
-}
-
-function checkNumbers(value: unknown, name: string): void {
-  if (typeof value === "number" && !Number.isFinite(value)) {
-    throw new ReplicationError("INVALID", `${name}: ${value} cannot be represented in JSON`, {
-      field: name,
-      hint: `store { "$float": "${value}" }, which needs format level 2`,
-    });
-  }
-  if (typeof value !== "object" || value === null) return;
-  const isList = Array.isArray(value);
-  for (const [key, item] of Object.entries(value)) {
-    checkNumbers(item, isList ? `${name}[${key}]` : `${name}.${key}`);
-  }
+  return checkAndEncode(operations, "plain");
 }
 
 /**
  * Like `encodeOperations`, for a command with a client-supplied request id. Equal operations yield
  * identical bytes regardless of field order, so a retry can be distinguished from a reused id.
- * @throws ReplicationError `TOO_LARGE`
+ * @throws ReplicationError `INVALID` | `TOO_LARGE`
  */
 export function encodeCanonicalOperations(operations: readonly Operation[]): EncodedCommand {
-  return encoded(canonicalText({ ops: operations } as unknown as JsonValue));
+  return checkAndEncode(operations, "canonical");
 }
 
 /**
  * Like `encodeOperations`, for the write set of a query. A retried query may produce different
  * writes under the same request id, so the command is exempt from the check that rejects a request
  * id reused with different content.
- * @throws ReplicationError `TOO_LARGE`
+ * @throws ReplicationError `INVALID` | `TOO_LARGE`
  */
 export function encodeQueryWrites(operations: readonly Operation[]): EncodedCommand {
-  return encoded(`{"ops":${JSON.stringify(operations)}${NON_REPEATABLE_SUFFIX}`);
+  return checkAndEncode(operations, "query");
 }
 
 /**
@@ -106,14 +115,13 @@ export function encodeQueryWrites(operations: readonly Operation[]): EncodedComm
  */
 export function encodePackedOperations(
   operations: readonly Operation[],
-  like: "plain" | "canonical" | "query",
+  like: Form,
 ): EncodedCommand | undefined {
   const packed = packOperations(operations);
   if (packed === undefined) return undefined;
   const text = JSON.stringify(packed.fields);
   const json = Buffer.from(like === "query" ? text.slice(0, -1) + NON_REPEATABLE_SUFFIX : text);
-  const checksum =
-    like === "canonical" ? crc32(canonicalText({ ops: operations } as unknown as JsonValue)) : 0;
+  const checksum = like === "canonical" ? crc32(FORMS.canonical(operations)) : 0;
   return encoded(joinPacked({ checksum, binary: packed.binary, json }));
 }
 

@@ -102,7 +102,9 @@ test("refuses NaN and infinities unless they are tagged floats", () => {
       { op: "put_node", id: "a", properties: { none: null, list: [{ x }] } as never },
     ]);
   for (const x of [Number.NaN, Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY]) {
-    expect(encode(x)).toThrow(`ops[0].properties.list[0].x: ${x} cannot be represented in JSON`);
+    expect(encode(x)).toThrow(
+      `ops[0].properties.list[0].x is ${x}, which cannot be represented in JSON`,
+    );
     expect(encode({ $float: String(x) })).not.toThrow();
   }
 });

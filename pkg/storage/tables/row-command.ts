@@ -5,6 +5,7 @@ import { ReplicationError } from "../../replication/errors.js";
 import { isFeatureEnabled, LEVEL_NEWEST } from "../apply/format-level.js";
 import type { EncodedCommand } from "../graph/commands.js";
 import type { Precondition } from "../graph/graph.js";
+import { checkJsonValues } from "../json-values.js";
 import { STORAGE_LIMITS } from "../limits.js";
 import { isKeyspaceName } from "./row.js";
 import {
@@ -43,9 +44,15 @@ export interface RowCommand {
 
 /**
  * Encodes table row changes as one command for the log.
- * @throws ReplicationError `TOO_LARGE`
+ * @throws ReplicationError `TOO_LARGE`; `INVALID` for a value that JSON would change
  */
 export function encodeRows(command: RowCommand): EncodedCommand {
+  for (let at = 0; at < command.rows.length; at += 1) {
+    const step: Readonly<Record<string, unknown>> = Object(command.rows[at]);
+    // Only these fields are stored. JSON would turn NaN into null, which deletes the row.
+    if (typeof (step.key ?? "") !== "string" || typeof (step.data ?? "") !== "string")
+      checkJsonValues(step, `rows[${at}]`);
+  }
   const data = Buffer.from(JSON.stringify(command));
   const { commandBytesMax, rowStepsMax } = STORAGE_LIMITS;
   if (data.length > commandBytesMax || command.rows.length > rowStepsMax) {

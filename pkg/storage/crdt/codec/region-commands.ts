@@ -15,6 +15,7 @@ import {
 } from "../../../replication/ports/index.js";
 import { isFeatureEnabled } from "../../apply/format-level.js";
 import { validateOperations } from "../../graph/validate.js";
+import { checkJsonValues } from "../../json-values.js";
 import { STORAGE_LIMITS } from "../../limits.js";
 import type { Choice } from "../conflicts/resolve-conflict.js";
 import { readHistoryOperation, readMergeOperation } from "../history/history-commands.js";
@@ -82,13 +83,14 @@ export interface EncodedCommand {
 
 /**
  * Encodes an operation for `Replicator.apply`: one JSON header line, then one line per change.
- * @throws ReplicationError `TOO_LARGE`
+ * @throws ReplicationError `TOO_LARGE`; `INVALID` for a value that JSON would change
  */
 export function encodeRegionOperation(
   operation:
     | Exclude<RegionOperation, { readonly op: "receive" }>
     | Omit<Extract<RegionOperation, { readonly op: "receive" }>, "changes">,
 ): EncodedCommand {
+  if (operation.op === "resolve") checkJsonValues(operation.choice, "choice");
   const lines = [JSON.stringify(headerOf(operation))];
   if (operation.op === "receive") lines.push(...operation.texts);
   const data = Buffer.from(lines.join("\n"));

@@ -1,0 +1,72 @@
+import { describe, expect, it } from "vitest";
+import * as storage from "./storage.js";
+
+type Encode = (value: never) => { readonly data: Uint8Array };
+
+const operations = (value: never) => [{ op: "put_node", id: "a", properties: { value } } as const];
+
+const ENCODERS: Readonly<Record<string, Encode>> = {
+  encodeOperations: (value) => storage.encodeOperations(operations(value)),
+  encodeCanonicalOperations: (value) => storage.encodeCanonicalOperations(operations(value)),
+  encodeRepeatable: (value) => storage.encodeRepeatable(operations(value)),
+  encodeQueryWrites: (value) => storage.encodeQueryWrites(operations(value)),
+  encodeOfQuery: (value) => storage.encodeOfQuery(operations(value)),
+  encodeRegionOperation: (value) =>
+    storage.encodeRegionOperation({ op: "resolve", id: "c", choice: { value } }),
+  encodeRows: (data) => storage.encodeRows({ rows: [{ space: "t", key: "k", data }] }),
+  encodeObjectOperation: (key) => storage.encodeObjectOperation({ op: "remove", key }),
+};
+
+class Price {
+  readonly #cents = 1;
+  get cents(): number {
+    return this.#cents;
+  }
+}
+
+const circular: Record<string, unknown> = {};
+circular.self = circular;
+
+const NOT_JSON: Readonly<Record<string, unknown>> = {
+  date: new Date(0),
+  nan: Number.NaN,
+  infinity: Number.NEGATIVE_INFINITY,
+  bigint: 1n,
+  map: new Map([[1, 2]]),
+  set: new Set([1]),
+  buffer: Buffer.from("a"),
+  vector: new Float32Array(2),
+  pattern: /a/,
+  instance: new Price(),
+  function: () => 1,
+  symbol: Symbol("a"),
+  toJSON: { toJSON: () => 1 },
+  hole: [undefined, {}],
+  circular,
+};
+
+it("every exported encoder is tested", () => {
+  const exported = Object.keys(storage).filter((name) => name.startsWith("encode"));
+  expect(exported.sort()).toEqual(Object.keys(ENCODERS).sort());
+});
+
+describe.each(Object.entries(ENCODERS))("%s", (_, encode) => {
+  it("refuses a value that JSON would change, at any depth", () => {
+    expect(Buffer.from(encode("kept" as never).data).toString()).toContain('"kept"');
+    for (const [name, value] of Object.entries(NOT_JSON))
+      for (const given of [value, { list: [value] }])
+        expect(() => encode(given as never), name).toThrow(
+          expect.objectContaining({ code: "INVALID" }),
+        );
+  });
+});
+
+it("JSON values are kept, also in an operation that is an instance of a class", () => {
+  class Put {
+    readonly op = "put_node";
+    readonly id = "a";
+    readonly properties = { list: [null, 1.5, { $float: "NaN" }], bare: Object.create(null) };
+  }
+  for (const encode of [storage.encodeOperations, storage.encodeCanonicalOperations])
+    expect(JSON.parse(Buffer.from(encode([new Put()]).data).toString()).ops).toEqual([new Put()]);
+});
