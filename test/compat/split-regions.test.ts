@@ -5,16 +5,14 @@ import { expect, it, onTestFinished } from "vitest";
 import { requires } from "../harness/prerequisites.js";
 import { RegionsCluster } from "../harness/regions-cluster.js";
 import { buildReleased } from "../harness/released.js";
+import { PREVIOUS_RELEASE } from "../harness/released-files.js";
 import { until } from "../harness/until.js";
 import { PLACEMENT } from "./mixed-cluster.js";
 
 const IDS = ["eu1", "us1"];
 const WRITES = 40;
 
-it("MR-70 regions that 37652fb left split merge after an upgrade", {
-  ...requires("history"),
-  timeout: 300_000,
-}, async () => {
+async function makeRegions(): Promise<RegionsCluster> {
   const folder = mkdtempSync(path.join(tmpdir(), "split-regions-"));
   const environment = { ...PLACEMENT, NORNICDB_CLUSTER_CROSS_REGION_KEPT_CHANGES: "20" };
   const cluster = await RegionsCluster.make(folder, { nodes: { eu: 1, us: 1 }, environment });
@@ -22,6 +20,48 @@ it("MR-70 regions that 37652fb left split merge after an upgrade", {
     await cluster.close();
     rmSync(folder, { recursive: true, force: true });
   });
+  return cluster;
+}
+
+it(
+  "MR-73 this version and the previous release merge each other's state",
+  requires("history"),
+  async () => {
+    const cluster = await makeRegions();
+    cluster.programs.set("us1", await buildReleased(PREVIOUS_RELEASE));
+    await cluster.startAll();
+    for (const id of ["deleted", "total", "untouched"]) await cluster.put("eu1", id, { n: 0 });
+    await cluster.converged();
+    cluster.cut();
+    await cluster.request("us1", "/nodes/deleted", "DELETE");
+    for (const id of IDS) {
+      await cluster.put(id, `from-${id}`);
+      await cluster.put(id, "shared", { by: id });
+      for (let at = 0; at < WRITES; at += 1)
+        await cluster.request(id, "/nodes/total/increment", "POST", { property: "n", by: 1 });
+      await expect.poll(() => cluster.log(id)).toContain("region_past_retention");
+    }
+    cluster.heal();
+    await cluster.converged();
+    for (const id of IDS) await expect.poll(() => cluster.log(id)).toContain("region_merged");
+    expect(JSON.parse(await cluster.content("eu1"))).toMatchObject({
+      nodes: [
+        { id: "from-eu1" },
+        { id: "from-us1" },
+        { id: "shared" },
+        { id: "total", properties: { n: 2 * WRITES } },
+        { id: "untouched" },
+      ],
+      conflicts: [{ key: "n:shared", winner: { value: "us1" }, losers: [{ value: "eu1" }] }],
+    });
+  },
+);
+
+it("MR-70 regions that 37652fb left split merge after an upgrade", {
+  ...requires("history"),
+  timeout: 300_000,
+}, async () => {
+  const cluster = await makeRegions();
   const released = await buildReleased("37652fb");
   for (const id of IDS) cluster.programs.set(id, released);
   await cluster.startAll();

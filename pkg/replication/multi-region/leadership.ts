@@ -6,6 +6,7 @@ import type { RegionInfo } from "../ports/index.js";
 import type { RegionRejoinResult } from "../region-results.js";
 import type { SetAside } from "../set-aside/index.js";
 import { WriteAdmission } from "./history/admission.js";
+import { readDelta } from "./history/delta.js";
 import { type HistoryProblem, historyRefusal, problemWith } from "./history/describe.js";
 import { type Contact, RegionGate } from "./history/gate.js";
 import { StateMerge } from "./history/merge.js";
@@ -69,7 +70,7 @@ export class Leadership {
       changed: (contact, before) => this.#onChanged(contact, before),
     });
     this.#recovery = new Recovery({ access, gate: this.gate, info, note });
-    this.#merge = new StateMerge({ access, gate: this.gate, info, note });
+    this.#merge = new StateMerge({ access, clock: deps.clock, gate: this.gate, info, note });
     this.readmission = new Readmission(access, links);
     this.retention = new Retention({
       ...deps,
@@ -127,10 +128,11 @@ export class Leadership {
 
   /** Executes another region's query. */
   async respond(region: RegionId, query: PeerQuery): Promise<unknown> {
-    if (query.kind === "report") return null;
+    if (query.kind === "report") return { turn: this.#merge.turn };
     if (query.kind === "readmit") return this.readmission.respond(region, query.region);
     if (query.kind === "pin") this.retention.hold(region);
     if (query.kind === "texts") this.retention.renew(region);
+    if ("delta" in query) return readDelta(this.#access, query);
     if (query.kind !== "examine") return this.#access.local(query);
     await this.#assertCompatible(region);
     await this.verifier.settle(region, query.keys);

@@ -28,6 +28,11 @@ export const REGION_STREAM_LIMITS = {
   copyNoticeMs: 1_200,
   /** The minimum time for which the retention limit is suspended after a region's merge or copy. */
   mergeHoldMs: 10_000,
+  /** How long the transfer for a merge waits for an unreachable source before it starts again. */
+  mergeResumeMs: 30_000,
+  /** One request of that transfer compares this many pages, or ends once this many entities differ. */
+  deltaPagesMax: 32,
+  deltaEntitiesMax: 256,
   /** How long a readmission waits for this region to follow the other one's format level. */
   followMsMax: 3_000,
   /** The pages of entities that one periodic round compares with each region. */

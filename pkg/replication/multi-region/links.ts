@@ -36,6 +36,9 @@ export interface RegionReply extends ResponseExtras {
 /** The other region refuses a request because it has given this one up. */
 export class GivenUpError extends RefusedError {}
 
+/** No leader of the other region responded in time. */
+export class UnreachableError extends Error {}
+
 /** Total timeout for fetching another region's version vector, including retries. */
 const PROBE_MS_MAX = 3_000;
 const PROBE_RETRY_MS = 100;
@@ -197,7 +200,7 @@ export class RegionLinks {
       await delay(timers, PROBE_RETRY_MS);
     }
     const refusal = this.refusal(region);
-    throw refusal === undefined ? new Error(reason) : new RefusedError(refusal);
+    throw refusal === undefined ? new UnreachableError(reason) : new RefusedError(refusal);
   }
 
   addressOf(region: RegionId): string | null {

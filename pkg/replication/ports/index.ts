@@ -59,6 +59,7 @@ export {
   type StreamTimeline,
   streamOf,
   toStreams,
+  type VectorPairs,
 } from "./region-history.js";
 export type { MergeOperation, MergePage } from "./region-merge.js";
 export {

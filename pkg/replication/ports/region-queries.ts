@@ -50,6 +50,15 @@ export type RegionQuery =
   | { readonly kind: "pin"; readonly region: RegionId; readonly pin: string }
   /** Reads the pinned state, or the current one if `pin` is null. */
   | { readonly kind: "texts"; readonly range: KeyRange; readonly pin: string | null }
+  /** As `texts`, with the hash of each entity, and whether `have` covers all its writes. */
+  | {
+      readonly kind: "hashes";
+      readonly range: KeyRange;
+      readonly pin: string | null;
+      readonly have: VectorPairs;
+    }
+  /** Whether the staged pages are too many to merge in one log entry. */
+  | { readonly kind: "needs parts" }
   /** The keys of those entities of another region that a merge would change here. */
   | {
       readonly kind: "unmerged";
@@ -74,6 +83,16 @@ export interface RegionResults {
   readonly holds: boolean;
   readonly pin: CopiedState;
   readonly texts: { readonly upTo: string; readonly entities: readonly EntityText[] };
+  readonly hashes: {
+    readonly upTo: string;
+    readonly entities: readonly {
+      readonly key: string;
+      readonly text: string;
+      readonly hash: number;
+      readonly isCovered: boolean;
+    }[];
+  };
+  readonly "needs parts": boolean;
   readonly unmerged: readonly string[];
   readonly closed: readonly string[];
 }

@@ -1,10 +1,11 @@
 import { expect, it } from "vitest";
 import { encodeRegionOperation, openRegionStorage } from "../../../pkg/api/storage.js";
 import type { RegionId } from "../../../pkg/base/index.js";
+import { readDelta } from "../../../pkg/replication/multi-region/history/delta.js";
 import { reportOf } from "../../../pkg/replication/multi-region/history/report.js";
 import type { RegionOperation } from "../../../pkg/replication/multi-region/index.js";
 import { readMetadata, toChangesFrame } from "../../../pkg/replication/multi-region/wire/index.js";
-import type { RegionInfo } from "../../../pkg/replication/ports/index.js";
+import type { RegionInfo, RegionQuery } from "../../../pkg/replication/ports/index.js";
 import { type Cases, expectFixture } from "./fixture.js";
 import { openStateLog, readStored } from "./state-log.js";
 
@@ -59,4 +60,23 @@ it("the operations and messages of a merge keep their bytes, and need format lev
     entity: "SELECT * FROM region_things",
   });
   expectFixture("region-merge", { ...cases, ...stored });
+});
+
+it("a delta query and its result keep their bytes", async () => {
+  const region = await openStateLog((path) => openRegionStorage({ path }));
+  const settings = { self: EU, others: [US], strategy: "manual", driftMsMax: 1_000 } as const;
+  await region.apply(encodeRegionOperation({ op: "settle", settings }));
+  await region.raiseLevel(9);
+  for (const operation of [stage("n:a"), stage("n:b"), { op: "merge", state, pages: 2 } as const])
+    await region.apply(encodeRegionOperation(operation));
+  const local = async (query: RegionQuery) => region.machine.regions.inspect?.(query) as never;
+  await local({ kind: "pin", region: US, pin: "a1" });
+  const delta = { have: state.have, keys: ["n:a"] };
+  const query = { kind: "texts", range: { after: "n:", upTo: "n;" }, pin: "a1", delta } as const;
+  const { payload } = toChangesFrame({ from: US, contains: new Map(), runs: [] }, { query });
+  expect(readMetadata(payload)).toEqual({ query });
+  expectFixture("region-delta", {
+    request: JSON.stringify(payload),
+    result: JSON.stringify(await readDelta({ local }, query)),
+  });
 });

@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { NO_POSITION } from "../../../pkg/base/index.js";
+import { REGION_STREAM_LIMITS } from "../../../pkg/replication/multi-region/limits.js";
 import { LEVEL_NEWEST } from "../../../pkg/storage/apply/format-level.js";
 import { REGION_LIMITS } from "../../../pkg/storage/crdt/limits.js";
 import { type Operation, openRegionStorage } from "../../../pkg/storage/index.js";
@@ -72,6 +73,18 @@ async function expectHealthy(lab: Deployment): Promise<void> {
     for (const node of lab.nodes)
       expect(withStore(node, (file) => file.prepare(pages).all())).toEqual([]);
   });
+}
+
+function mergeOnePagePerEntry(): void {
+  const limits = { ...REGION_LIMITS };
+  onTestFinished(() => void Object.assign(REGION_LIMITS, limits));
+  Object.assign(REGION_LIMITS, { mergeEntitiesMax: 1 });
+}
+
+async function writeBulk(node: LabNode, prefix: string, count: number): Promise<string[]> {
+  const ids = Array.from({ length: count }, (_, at) => `${prefix}${at}`);
+  expect(await node.write(ids.map((id) => put(id)))).toHaveProperty("durability");
+  return ids;
 }
 
 async function restartAll(lab: Deployment, settings: NodeSettings): Promise<void> {
@@ -223,19 +236,17 @@ test("MR-61 a region that forked while it was past retention is not merged", asy
 });
 
 test("MR-71 an interrupted merge shows nothing, and a large one completes without its source", async () => {
-  const limits = { ...REGION_LIMITS };
-  onTestFinished(() => void Object.assign(REGION_LIMITS, limits));
-  Object.assign(REGION_LIMITS, { mergeEntitiesMax: 1 });
+  mergeOnePagePerEntry();
   await using lab = await Deployment.open([EU, US], { keptChangesMax: 3 });
   partition(lab);
-  const bulk = Array.from({ length: 600 }, (_, at) => `bulk${at}`);
-  await lab.us.write(bulk.map((id) => put(id)));
+  const bulk = await writeBulk(lab.us, "bulk", 600);
   const ids = await diverge(lab, 5);
   partition(lab, false);
   delayLinks(lab);
   await lab.time.runUntil(() => stagedIn(lab.eu) !== undefined, { ticksMax: 10_000 });
   partition(lab);
   const during = await writeNodes(lab.eu, "during", 1);
+  await lab.time.advance(REGION_STREAM_LIMITS.mergeResumeMs);
   await lab.expectSoon(() => expect(stagedIn(lab.eu)).toBeUndefined());
   expect(idsOf(lab.eu)).not.toContain("bulk0");
 
@@ -250,6 +261,89 @@ test("MR-71 an interrupted merge shows nothing, and a large one completes withou
   await lab.expectSoon(() => expect(idsOf(lab.eu)).toEqual(all));
   partition(lab, false);
   await expectMerged(lab, all);
+});
+
+test.each([
+  { writers: [US], nodesEach: 1 },
+  { writers: [EU, US, AP], nodesEach: 1 },
+  { writers: [AP], nodesEach: 3 },
+])(
+  "MR-71 one region at a time refuses requests: large writes in $writers, $nodesEach nodes each",
+  async ({ writers, nodesEach }) => {
+    mergeOnePagePerEntry();
+    await using lab = await Deployment.open([EU, US, AP], { keptChangesMax: 3 }, nodesEach);
+    partition(lab);
+    const ids: string[] = [];
+    for (const region of writers) {
+      const leader = await lab.leader(region);
+      ids.push(...(await writeBulk(leader, `${region}-`, 260)));
+      ids.push(...(await writeNodes(leader, region, 5)));
+    }
+    await lab.time.advance(1_500);
+    delayLinks(lab);
+    partition(lab, false);
+    const refused = new Set<string>();
+    for (let ms = 0; lab.nodes.some((node) => idsOf(node).length < ids.length); ms += 100) {
+      expect(ms).toBeLessThan(60_000);
+      await lab.time.advance(100);
+      const refusing = new Set<string>();
+      const reads = lab.nodes.map(({ client, region }) =>
+        client.read("ONE").catch(() => refusing.add(region)),
+      );
+      await lab.run(Promise.all(reads));
+      expect(refusing.size, [...refusing].join()).toBeLessThan(2);
+      for (const region of refusing) refused.add(region);
+    }
+    expect(refused.size).toBeGreaterThan(1);
+    expect(await lab.converged()).toEqual(ids.sort());
+  },
+);
+
+test("MR-71 a large merge does not wait for a region that is lost during its own", async () => {
+  mergeOnePagePerEntry();
+  await using lab = await Deployment.open([EU, US, AP], { keptChangesMax: 3 });
+  partition(lab);
+  const ids = [...(await writeBulk(lab.us, "bulk", 260)), ...(await writeNodes(lab.us, "us", 5))];
+  await lab.time.advance(1_500);
+  partition(lab, false);
+  await lab.time.runUntil(() => mergesIn(lab) > 0, { ticksMax: 10_000 });
+  const waiting = lab.eu.countLogged("region_merged") === 0 ? lab.eu : lab.ap;
+  lab.cut(EU, AP, true);
+  await lab.expectSoon(() => expect(idsOf(waiting)).toEqual(ids.sort()));
+});
+
+test("MR-73 a merge transfers the entities that differ, and not those that the regions share", async () => {
+  await using lab = await Deployment.open([EU, US], { keptChangesMax: 3 });
+  const shared = await writeBulk(lab.eu, "shared", 3_000);
+  await lab.settled();
+  partition(lab);
+  for (const [side, node] of lab.nodes.entries())
+    for (let at = side; at < shared.length; at += 200) {
+      await node.write([put(`shared${at}`, { side })]);
+      await node.write([{ op: "delete_node", id: `shared${at + 2}` }]);
+    }
+  await lab.time.advance(1_500);
+  const { network, eu, us } = lab;
+  const traffic = () => network.sentBytes(eu.name, us.name) + network.sentBytes(us.name, eu.name);
+  const before = traffic();
+  partition(lab, false);
+  await lab.expectSoon(() => expect(mergesIn(lab)).toBe(2));
+  expect(traffic() - before).toBeLessThan(60_000);
+  expect(await lab.converged()).toHaveLength(shared.length - 30);
+});
+
+test("MR-73 a transfer resumes after its link was down for 15 s", async () => {
+  await using lab = await Deployment.open([EU, US], { keptChangesMax: 3 });
+  partition(lab);
+  const ids = [...(await writeBulk(lab.us, "bulk", 600)), ...(await diverge(lab, 5))];
+  partition(lab, false);
+  delayLinks(lab);
+  await lab.time.runUntil(() => stagedIn(lab.eu) !== undefined, { ticksMax: 10_000 });
+  partition(lab);
+  await lab.time.advance(15_000);
+  partition(lab, false);
+  await expectMerged(lab, ids.sort());
+  expect(lab.eu.countLogged("region_merging")).toBe(1);
 });
 
 /** A partition with conflicting writes, then commuting writes and a restart while it heals. */

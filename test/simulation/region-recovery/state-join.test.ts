@@ -1,7 +1,8 @@
 import { expect, onTestFinished, test } from "vitest";
 import type { RegionId } from "../../../pkg/base/index.js";
-import { differingPages } from "../../../pkg/replication/multi-region/history/copy.js";
+import { deltaPages, readDelta } from "../../../pkg/replication/multi-region/history/delta.js";
 import type { RegionAccess } from "../../../pkg/replication/multi-region/region-access.js";
+import type { DeltaQuery } from "../../../pkg/replication/multi-region/wire/history-wire.js";
 import type { CopiedState, RegionQuery } from "../../../pkg/replication/ports/index.js";
 import { openSession } from "../../../pkg/storage/crdt/apply/open-session.js";
 import {
@@ -53,13 +54,19 @@ class Twins {
   async stage({ subject: source }: Twins): Promise<void> {
     const { subject } = this;
     const local = (query: RegionQuery) => subject.store.rules.inspect(query);
-    const remote = (_: RegionId, query: RegionQuery) => source.store.rules.inspect(query);
+    const there = (query: RegionQuery) => source.store.rules.inspect(query);
+    // Every third source ignores `delta`, as release 0.5.0 does.
+    const remote = (_: RegionId, query: RegionQuery | DeltaQuery) =>
+      "delta" in query && this.changes.length % 3 > 0
+        ? readDelta({ local: there } as unknown as RegionAccess, query)
+        : there(query);
     const pin = subject.name;
     const state = remote(source.name, { kind: "pin", region: subject.name, pin }) as CopiedState;
     subject.command({ op: "unstage" });
     this.#staged = { state, pages: 0 };
     const access = { local, remote } as unknown as RegionAccess;
-    for await (const { entities, closed } of differingPages(access, source.name, pin)) {
+    const from = { region: source.name, pin, have: state.have };
+    for await (const { entities, closed } of deltaPages(access, from, [...subject.meta.have])) {
       const keys = local({ kind: "unmerged", entities, ...state }) as string[];
       subject.command({
         op: "stage",

@@ -2,6 +2,8 @@ import type { RegionId } from "../../../base/index.js";
 import { type EntityText, KEY_RANGES, type KeyRange, type MergePage } from "../../ports/index.js";
 import type { RegionAccess } from "../region-access.js";
 
+export type StateReader = Pick<RegionAccess, "local" | "remote">;
+
 /**
  * Makes the entities and closed conflicts equal to the pinned ones of the source. Only the entities
  * that differ go through the log.
@@ -21,18 +23,35 @@ export async function copyContent(
 }
 
 /** Yields the source's pinned state of each entity that differs here, then its closed conflicts. */
-export async function* differingPages(
-  access: RegionAccess,
+async function* differingPages(
+  access: StateReader,
   source: RegionId,
   pin: string,
 ): AsyncGenerator<MergePage> {
-  for (const { after: start, upTo } of KEY_RANGES) {
-    for (let after = start; after !== upTo; ) {
-      const page = await access.remote(source, { kind: "texts", range: { after, upTo }, pin });
-      yield* differences(access, { after, upTo: page.upTo }, page.entities);
-      after = page.upTo;
-    }
+  for (const range of KEY_RANGES) yield* differingRange(access, source, pin, range);
+  yield* closedPages(access, source, pin);
+}
+
+/** Fetches every pinned entity of the range, and yields those that differ here. */
+export async function* differingRange(
+  access: StateReader,
+  source: RegionId,
+  pin: string,
+  { after: start, upTo }: KeyRange,
+): AsyncGenerator<MergePage> {
+  for (let after = start; after !== upTo; ) {
+    const page = await access.remote(source, { kind: "texts", range: { after, upTo }, pin });
+    yield* differences(access, { after, upTo: page.upTo }, page.entities);
+    after = page.upTo;
   }
+}
+
+/** Yields the pinned closed conflicts, and releases the pin. */
+export async function* closedPages(
+  access: StateReader,
+  source: RegionId,
+  pin: string,
+): AsyncGenerator<MergePage> {
   for (let offset = 0; ; ) {
     const closed = await access.remote(source, { kind: "closed", offset, pin });
     if (closed.length === 0) return;
@@ -42,7 +61,7 @@ export async function* differingPages(
 }
 
 async function* differences(
-  access: RegionAccess,
+  access: StateReader,
   { after: start, upTo }: KeyRange,
   source: readonly EntityText[],
 ): AsyncGenerator<MergePage> {

@@ -50,6 +50,8 @@ export class RegionGate {
   readonly #contacts = new Map<RegionId, Contact>();
   /** The regions that have been found compatible during this leadership. */
   readonly #confirmed = new Set<RegionId>();
+  /** The regions that were open and had no changes at some time during this leadership. */
+  readonly #seenEmpty = new Set<RegionId>();
   readonly #admitted = new Set<Admitted>();
   #serial = 0;
 
@@ -147,7 +149,11 @@ export class RegionGate {
     // The history of a region that is copying is about to be replaced.
     if (side.report.condition === "copying") return { own: "intact" };
     const info = this.#deps.info();
-    const verdict = judge({ region: info.self, report: reportOf(info) }, side);
+    const report = reportOf(info);
+    if (side.report.have.size === 0 && side.report.condition === "open")
+      this.#seenEmpty.add(side.region);
+    const wereBothEmpty = report.condition === "open" && this.#seenEmpty.has(side.region);
+    const verdict = judge({ region: info.self, report }, side, wereBothEmpty);
     const wasReplaced = verdict.own === "stranger" && this.#confirmed.has(side.region);
     return wasReplaced ? { ...verdict, own: "intact" } : verdict;
   }

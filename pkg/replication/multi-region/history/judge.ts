@@ -37,8 +37,11 @@ interface Split {
   readonly isStale: boolean;
 }
 
-/** MR-61, MR-63: compares the change streams of all origins in two regions. */
-export function judge(own: Side, other: Side): Verdict {
+/**
+ * MR-61, MR-63: compares the change streams of all origins in two regions.
+ * @param wereBothEmpty - the regions have met before the first write, so an empty one is not new
+ */
+export function judge(own: Side, other: Side, wereBothEmpty = false): Verdict {
   const relation = relationOf(own.region, own, other);
   const conflict = conflictOf(own, other) ?? unmergeableWrites(own, other);
   if (conflict?.kind === "foreign" && isStranger(relation, own, other))
@@ -48,15 +51,15 @@ export function judge(own: Side, other: Side): Verdict {
   if (RULES.isRewound(relation))
     return hasTimelines ? { conflict, own: "rewound" } : forkedVerdict(own.region);
   if (conflict !== undefined || !hasTimelines) return { conflict, own: "intact" };
-  return judgeRetained(own, other);
+  return judgeRetained(own, other, wereBothEmpty);
 }
 
 /** Decides how two regions of one history catch up: by their streams, a copy or a merge. */
-function judgeRetained(own: Side, other: Side): Verdict {
+function judgeRetained(own: Side, other: Side, wereBothEmpty: boolean): Verdict {
   const lacksHere = RULES.lacksDropped(own.report.have, other.report.floor);
   const lacksThere = RULES.lacksDropped(other.report.have, own.report.floor);
   if (!lacksHere && !(lacksThere && canMerge(own, other))) return { own: "intact" };
-  const isNew = own.report.have.size === 0 || lacksBase(own, other);
+  const isNew = (own.report.have.size === 0 && !wereBothEmpty) || lacksBase(own, other);
   if (!lacksThere && (isNew || isOnOldDisk(own, other) || !canMerge(own, other)))
     return { own: "behind" };
   // They began with different data. An earlier release does not say whether it did.

@@ -1,22 +1,27 @@
 import type { RegionId } from "../../../base/index.js";
+import type { Clock } from "../../../runtime/index.js";
 import type { CopiedState, RegionInfo } from "../../ports/index.js";
 import { seqOf } from "../core/index.js";
 import { REGION_STREAM_LIMITS } from "../limits.js";
+import { UnreachableError } from "../links.js";
 import type { RegionEvent } from "../notes.js";
 import type { RegionAccess } from "../region-access.js";
-import { differingPages } from "./copy.js";
+import type { StateReader } from "./copy.js";
+import { deltaPages } from "./delta.js";
 import type { Contact, RegionGate } from "./gate.js";
-import { conditionOf, isIsolated } from "./report.js";
+import { type MergeTurn, nextTurn, type PeerTurn, readTurn } from "./merge-turns.js";
+import { conditionOf, isIsolated, peersOf } from "./report.js";
 
 export interface StateMergeDeps {
   readonly access: RegionAccess;
+  readonly clock: Clock;
   readonly gate: RegionGate;
   /** The region's metadata at the last poll. */
   info(): RegionInfo;
   note(event: RegionEvent, region: RegionId, reason: string): void;
 }
 
-const { recoveryRetryMs, copyNoticeMs, reportMs } = REGION_STREAM_LIMITS;
+const { recoveryRetryMs, copyNoticeMs, reportMs, mergeResumeMs } = REGION_STREAM_LIMITS;
 
 /**
  * MR-70, MR-71: merges the state of each region that no longer retains changes which this one
@@ -27,6 +32,7 @@ export class StateMerge {
   readonly #deps: StateMergeDeps;
   readonly #delays = new Map<RegionId, string>();
   #isRunning = false;
+  #turn: MergeTurn = "idle";
 
   constructor(deps: StateMergeDeps) {
     this.#deps = deps;
@@ -37,6 +43,10 @@ export class StateMerge {
     return this.#delays.get(region);
   }
 
+  get turn(): MergeTurn {
+    return this.#deps.info().history?.merge?.state ? "merging" : this.#turn;
+  }
+
   /** Runs the next step if one is due, unless one is running. */
   advance(): void {
     const { access, gate, info } = this.#deps;
@@ -45,6 +55,7 @@ export class StateMerge {
     this.#isRunning = true;
     const rest = async (): Promise<void> => {
       await access.pause(recoveryRetryMs);
+      this.#turn = "idle";
       this.#isRunning = false;
     };
     // A step starts from the replicated state, so one whose log entry failed is simply repeated.
@@ -60,9 +71,11 @@ export class StateMerge {
       try {
         await this.#mergeIfDue(region);
         this.#delays.delete(region);
+        if (this.#turn === "merging") return;
       } catch (error) {
         this.#delays.set(region, (error as Error).message);
         await access.pause(reportMs);
+        this.#turn = "idle";
       }
     }
   }
@@ -80,10 +93,41 @@ export class StateMerge {
     this.#delays.delete(region);
     note("region_merging", region, "it no longer retains changes that this region lacks");
     const { pages, entities } = await this.#stage(region, pin, state);
+    if (await access.local({ kind: "needs parts" })) await this.#takeTurn(region);
     // Changes from a third region may have arrived meanwhile, and belong to another branch.
     if (!this.#isMergeable(await gate.check({ region, report }))) return;
     await access.write({ op: "merge", state, pages });
     note("region_merged", region, `${entities} entities differed`);
+    // The turn must not appear idle before the polled state shows the merge.
+    while (this.#turn === "merging" && !this.#deps.info().history?.merge?.state) {
+      if (!(await access.info()).history?.merge?.state) return;
+      await access.pause(recoveryRetryMs);
+    }
+  }
+
+  async #takeTurn(source: RegionId): Promise<void> {
+    const { access } = this.#deps;
+    this.#turn = "claiming";
+    while (this.#turn !== "merging") {
+      const info = await access.info();
+      const peers = await Promise.all(peersOf(info).map((region) => this.#turnOf(region)));
+      this.#turn = nextTurn({ region: info.self, turn: this.#turn }, peers);
+      const busy = peers.find(({ turn }) => turn !== "idle");
+      if (busy === undefined) continue;
+      this.#delays.set(source, `waiting for the merge in region "${busy.region}"`);
+      await access.pause(reportMs);
+    }
+    this.#delays.delete(source);
+    // The followers of the previous region may not have noticed yet that its merge has ended.
+    await access.pause(copyNoticeMs);
+  }
+
+  /** A region that does not respond counts as idle, because it may never return. */
+  #turnOf(region: RegionId): Promise<PeerTurn> {
+    return this.#deps.access.request(region, { kind: "report" }).then(
+      ({ result, report }) => ({ region, turn: readTurn(result, report.condition) }),
+      () => ({ region, turn: "idle" }),
+    );
   }
 
   #isMergeable({ region, report, verdict }: Contact): boolean {
@@ -102,7 +146,7 @@ export class StateMerge {
     if (!this.#isMergeable(contact) || conditionOf(info) !== "open") return false;
     const lacking = [...report.floor].filter(([origin, seq]) => seqOf(have, origin) < seq);
     if (lacking.some(([origin]) => origin === region)) {
-      // Two regions take turns, so that a large merge never stops both at once.
+      // Of two regions that merge each other, the lower id goes first. Release 0.5.0 relies on that.
       const isMutual = seqOf(report.have, self) < seqOf(floor, self);
       return !(isMutual && region < self && report.condition === "open");
     }
@@ -119,7 +163,12 @@ export class StateMerge {
   ): Promise<{ readonly pages: number; readonly entities: number }> {
     const { access } = this.#deps;
     const staged = { pages: 0, entities: 0 };
-    for await (const { entities: differing, closed } of differingPages(access, region, pin)) {
+    const reader: StateReader = {
+      local: (query) => access.local(query),
+      remote: (source, query) => this.#resuming(source, () => access.remote(source, query)),
+    };
+    const pages = deltaPages(reader, { region, pin, have }, [...(await access.info()).have]);
+    for await (const { entities: differing, closed } of pages) {
       const query = { kind: "unmerged", entities: differing, have, collected } as const;
       const keys = new Set(await access.local(query));
       const entities = differing.filter(([key]) => keys.has(key));
@@ -129,6 +178,23 @@ export class StateMerge {
       staged.entities += entities.length;
     }
     return staged;
+  }
+
+  /** The source keeps its pin while the link is down, so the staged pages stay valid. */
+  async #resuming<Result>(source: RegionId, request: () => Promise<Result>): Promise<Result> {
+    const { clock } = this.#deps;
+    const untilMs = clock.monotonicMs() + mergeResumeMs;
+    for (;;) {
+      try {
+        const result = await request();
+        this.#delays.delete(source);
+        return result;
+      } catch (error) {
+        const { cause, message } = error as Error;
+        if (!(cause instanceof UnreachableError) || clock.monotonicMs() >= untilMs) throw error;
+        this.#delays.set(source, message);
+      }
+    }
   }
 
   async #unstage(): Promise<void> {

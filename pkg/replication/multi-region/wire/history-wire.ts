@@ -6,15 +6,25 @@ import {
   type RegionQuery,
   toStreams,
   type Vector,
+  type VectorPairs,
 } from "../../ports/index.js";
 import type { PayloadFields } from "../../wire/index.js";
 import { type HistoryReport, REGION_CONDITIONS } from "../history/report.js";
 import { REGION_WIRE_LIMITS } from "./limits.js";
 
+/** Reads those pinned entities that have a write outside `have`, or one of the `keys`. */
+export interface DeltaQuery {
+  readonly kind: "texts";
+  readonly range: KeyRange;
+  readonly pin: string;
+  readonly delta: { readonly have: VectorPairs; readonly keys: readonly string[] };
+}
+
 /** A request to another region's leader that is no part of the change stream. */
 export type PeerQuery =
   | RegionQuery
-  /** Asks for a report with all timelines. */
+  | DeltaQuery
+  /** Asks for a report with all timelines, and for the leader's `MergeTurn`. */
   | { readonly kind: "report" }
   /** Asks the receiver to reverse its `give-up` of the region, which may be the sender. */
   | { readonly kind: "readmit"; readonly region: RegionId }
@@ -99,11 +109,8 @@ export function readQuery(fields: PayloadFields, from: RegionId): PeerQuery {
     case "readmit":
       return { kind, region: readRegion(fields, "region") };
     case "examine":
-    case "details": {
-      const keys = fields.list("keys", keysMax);
-      if (!keys.every((key) => typeof key === "string")) throw fields.bad("keys", "strings");
-      return { kind, keys };
-    }
+    case "details":
+      return { kind, keys: readKeys(fields) };
     case "summaries": {
       const unless = fields.value("unless") === null ? null : fields.count("unless");
       return { kind, range: readRange(fields.fields("range")), unless };
@@ -112,11 +119,21 @@ export function readQuery(fields: PayloadFields, from: RegionId): PeerQuery {
       return { kind, change: readString(fields, "change") };
     case "pin":
       return { kind, region: from, pin: pin() };
-    case "texts":
-      return { kind, range: readRange(fields.fields("range")), pin: pin() };
+    case "texts": {
+      const query = { kind, range: readRange(fields.fields("range")), pin: pin() };
+      if (fields.value("delta") === undefined) return query;
+      const delta = fields.fields("delta");
+      return { ...query, delta: { have: [...readPairs(delta, "have")], keys: readKeys(delta) } };
+    }
     case "closed":
       return { kind, offset: fields.count("offset"), pin: pin() };
   }
+}
+
+function readKeys(fields: PayloadFields): readonly string[] {
+  const keys = fields.list("keys", keysMax);
+  if (!keys.every((key) => typeof key === "string")) throw fields.bad("keys", "strings");
+  return keys;
 }
 
 function readRange(fields: PayloadFields): KeyRange {

@@ -42,7 +42,7 @@ type EntityData = readonly [
   intents?: NamedData,
 ];
 
-/** The stored form of an entity. Regions that applied the same changes produce the same bytes. */
+/** The stored form of an entity. Replicas that applied the same log produce the same bytes. */
 export function encodeEntity({ existence, shape, labels, properties, intents }: Entity): string {
   const writer = new EntityEncoder();
   const registers = `${writer.register(existence)},${writer.register(shape)}`;
@@ -60,6 +60,19 @@ export function decodeEntity(key: string, text: string): Entity {
     properties: toNamed(properties, writes),
     intents: intents && toNamed(intents, writes),
   };
+}
+
+/** Encodes an entity again with its fields sorted, because regions add them in different orders. */
+export function sortedText(text: string): string {
+  const { labels, properties, intents, ...rest } = decodeEntity("", text);
+  const sorted = (registers: Entity["labels"]): Entity["labels"] =>
+    new Map([...registers].sort(([a], [b]) => (a < b ? -1 : 1)));
+  return encodeEntity({
+    ...rest,
+    labels: sorted(labels),
+    properties: sorted(properties),
+    intents: intents && sorted(intents),
+  });
 }
 
 /** The writes whose versions an encoded entity holds. */

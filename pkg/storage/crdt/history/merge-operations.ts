@@ -129,6 +129,12 @@ function merge(
   };
 }
 
+/** Whether the staged pages are too many to merge in one log entry. */
+export function needsParts(store: RegionStore, region: Region): boolean {
+  const staged = historyOf(region).merge ?? NOTHING_STAGED;
+  return readPages(store, staged).length < staged.pages;
+}
+
 /** The next pages, as many as one log entry may merge. */
 function readPages(store: RegionStore, { next, pages }: StagedMerge): readonly MergePage[] {
   const read: MergePage[] = [];

@@ -7,11 +7,12 @@ import {
   type RegionResult,
   type RegionResults,
 } from "../../../replication/ports/index.js";
+import { contentHash } from "../../canonical.js";
 import type { Session } from "../apply/materialize.js";
 import { parseChange } from "../codec/change-codec.js";
-import { writesOf } from "../codec/entity-codec.js";
+import { sortedText, writesOf } from "../codec/entity-codec.js";
 import type { Region } from "../codec/region-record.js";
-import { joinedEntities } from "../history/merge-operations.js";
+import { joinedEntities, needsParts } from "../history/merge-operations.js";
 import { forkMarksOf, historyOf } from "../history/timelines.js";
 import { REGION_LIMITS } from "../limits.js";
 import { covers, vectorPairs } from "../merge/version-vector.js";
@@ -52,6 +53,10 @@ export function inspectRegion(query: RegionQuery, deps: InspectDeps): RegionResu
       return pin(query, deps);
     case "texts":
       return texts(query, deps);
+    case "hashes":
+      return hashes(query, deps);
+    case "needs parts":
+      return needsParts(session.view, region);
     case "unmerged":
       return [...joinedEntities(session, region, query.entities, query).keys()];
     case "closed":
@@ -114,6 +119,17 @@ function texts(
     throw new ReplicationError("CONFLICT", cause);
   }
   return { upTo, entities: items.map(({ key, text }): EntityText => [key, text]) };
+}
+
+function hashes(query: Query<"hashes">, deps: InspectDeps): RegionResults["hashes"] {
+  const have = new Map(query.have);
+  const { upTo, entities } = texts({ ...query, kind: "texts" }, deps);
+  const hashed = entities.flatMap(([key, text]) => {
+    if (text === null) return [];
+    const isCovered = writesOf(text).every(([origin, seq]) => covers(have, { origin, seq }));
+    return { key, text, isCovered, hash: contentHash(`${key}\0${sortedText(text)}`) };
+  });
+  return { upTo, entities: hashed };
 }
 
 function closed(query: Query<"closed">, { pins }: InspectDeps): RegionResults["closed"] {
