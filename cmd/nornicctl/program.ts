@@ -470,7 +470,7 @@ function addConflictCommands(program: Command, { online }: Actions): void {
     .command("resolve")
     .description("resolves a conflict for all regions")
     .argument("<id>")
-    .option("--keep <winner>", "keep the current winner")
+    .option("--keep <side>", "winner, or loser if there is only one")
     .option("--loser <region:number>", "choose this losing version instead")
     .option("--value <json>", "set this value instead; property conflicts only")
     .action(online(conflictResolve));

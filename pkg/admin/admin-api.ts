@@ -10,23 +10,9 @@ import type { RequestMemory } from "./memory/request-memory.js";
 import type { CheckName, CheckResult } from "./monitoring/health-checks.js";
 import type { HistoryEntry } from "./monitoring/history.js";
 
-/**
- * An event for `onEvent` listeners: a replicator event, a change in lag, or a newly detected
- * conflict between regions. Of a large burst of conflicts, only the latest are reported.
- */
+/** An event for `onEvent` listeners: a replicator event, or a change in lag. */
 export type ServiceEvent =
   | ReplicatorEvent
-  | {
-      readonly kind: "conflict";
-      readonly conflict: string;
-      readonly id: string;
-      /**
-       * The key of the conflicting entity: `n:` for a node or `e:` for an edge, followed by the id.
-       */
-      readonly key: string;
-      readonly field: string;
-      readonly at: number;
-    }
   | {
       readonly kind: "lag";
       readonly lagEntries: number;

@@ -20,7 +20,7 @@ import { type AuthenticationPolicy, Authenticator } from "./auth/authentication.
 import type { UserSource } from "./auth/stored-users.js";
 import { SERVICE_LIMITS, type ServiceLimits } from "./limits.js";
 import type { RequestMemory } from "./memory/request-memory.js";
-import { type ConflictSource, EventBroadcaster } from "./monitoring/event-broadcaster.js";
+import { EventBroadcaster } from "./monitoring/event-broadcaster.js";
 import {
   CHECK_NAMES,
   type CheckName,
@@ -43,8 +43,7 @@ export interface AdminServiceDeps
   readonly storage: Pick<
     StateMachine,
     "getWALPosition" | "durablePosition" | "digest" | "snapshot" | "content"
-  > &
-    ConflictSource;
+  >;
   readonly metrics: Metrics;
   readonly authentication: AuthenticationPolicy;
   readonly limits?: Partial<ServiceLimits> | undefined;

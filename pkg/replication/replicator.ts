@@ -1,5 +1,6 @@
 import type { JsonValue, LogIndex, NodeId, Position, Term } from "../base/index.js";
 import type { Command } from "./command.js";
+import type { ConflictEvent } from "./ports/conflict-events.js";
 
 export const MODES = ["standalone", "ha_standby", "raft", "multi_region"] as const;
 export type Mode = (typeof MODES)[number];
@@ -305,6 +306,7 @@ export interface SetAsideHealth {
 }
 
 export type ReplicatorEvent =
+  | ConflictEvent
   | { readonly kind: "role"; readonly role: string; readonly term: Term; readonly at: number }
   | {
       readonly kind: "leader";

@@ -42,10 +42,12 @@ it("resolve sends exactly one choice", async () => {
   expect(out).toBe("resolved at index 9\n");
   await ctl("conflicts", "resolve", ID, "--loser", "eu-1:12");
   await ctl("conflicts", "resolve", ID, "--value", "null");
+  await ctl("conflicts", "resolve", ID, "--keep", "loser");
   expect(requests.map(([, , body]) => JSON.parse(body))).toEqual([
     { keep: "winner" },
     { keep: "loser", origin: "eu-1", seq: 12 },
     { value: null },
+    { keep: "loser" },
   ]);
 });
 
@@ -53,7 +55,7 @@ it("rejects an invalid choice before sending a request", async () => {
   const { requests, ctl } = await node({});
   for (const choice of [
     [],
-    ["--keep", "loser"],
+    ["--keep", "both"],
     ["--keep", "winner", "--value", "1"],
     ["--loser", "eu"],
     ["--loser", "eu:-1"],

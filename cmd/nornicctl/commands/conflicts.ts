@@ -96,7 +96,7 @@ function choiceOf({ keep, loser, value }: ResolveOptions): Json {
   const given = [keep, loser, value].filter((one) => one !== undefined).length;
   if (given !== 1)
     throw invalidChoice(
-      "specify exactly one of --keep winner, --loser REGION:NUMBER or --value JSON",
+      "specify exactly one of --keep winner, --keep loser, --loser REGION:NUMBER or --value JSON",
     );
   if (loser !== undefined) {
     const [, origin, seq] = /^(.+):(\d{1,15})$/.exec(loser) ?? [];
@@ -105,9 +105,9 @@ function choiceOf({ keep, loser, value }: ResolveOptions): Json {
     return { keep: "loser", origin, seq: Number(seq) };
   }
   if (keep !== undefined) {
-    if (keep !== "winner")
+    if (keep !== "winner" && keep !== "loser")
       throw invalidChoice(
-        `--keep ${keep}: only "winner" is allowed; to choose another version use --loser REGION:NUMBER`,
+        `--keep ${keep}: expected winner or loser; to choose one of several losers use --loser REGION:NUMBER`,
       );
     return { keep };
   }

@@ -1,28 +1,17 @@
-import type { Awaitable } from "../../base/index.js";
 import { ReplicationError, type Replicator } from "../../replication/index.js";
 import type { Cancel, Clock, Timers } from "../../runtime/index.js";
 import type { ServiceEvent } from "../admin-api.js";
 import type { ServiceLimits } from "../limits.js";
 
-type ConflictNotice = Readonly<Record<"id" | "key" | "field" | "kind", string>>;
-
-/** Only a state machine that merges the writes of several regions has conflicts. */
-export interface ConflictSource {
-  conflictNews?(
-    after: number,
-  ): Awaitable<{ readonly total: number; readonly notices: readonly ConflictNotice[] }>;
-}
-
 export interface EventSources {
   readonly replicator: Replicator;
   readonly clock: Clock;
   readonly timers: Timers;
-  readonly storage: ConflictSource;
 }
 
 /**
  * Broadcasts the node's events to a bounded number of listeners. While there is a listener, it also
- * polls replication lag and write conflicts between regions, and emits an event when they change.
+ * polls replication lag, and emits an event when it changes.
  */
 export class EventBroadcaster {
   readonly #sources: EventSources;
@@ -31,7 +20,6 @@ export class EventBroadcaster {
   readonly #stop: () => void;
   #cancelPoll: Cancel = () => {};
   #lag = "";
-  #conflictsSeen = 0;
 
   constructor(sources: EventSources, limits: ServiceLimits) {
     this.#sources = sources;
@@ -48,10 +36,7 @@ export class EventBroadcaster {
       });
     }
     this.#listeners.add(listener);
-    if (this.#listeners.size === 1) {
-      this.#newConflicts().catch(() => {});
-      this.#poll();
-    }
+    if (this.#listeners.size === 1) this.#poll();
     return () => {
       this.#listeners.delete(listener);
       if (this.#listeners.size === 0) this.#cancelPoll();
@@ -71,9 +56,11 @@ export class EventBroadcaster {
   #poll(): void {
     this.#cancelPoll();
     this.#cancelPoll = this.#sources.timers.after(this.#limits.lagPollMs, () => {
-      void Promise.allSettled([this.#emitLag(), this.#emitConflicts()]).finally(() => {
-        if (this.#listeners.size > 0) this.#poll();
-      });
+      void this.#emitLag()
+        .catch(() => {})
+        .finally(() => {
+          if (this.#listeners.size > 0) this.#poll();
+        });
     });
   }
 
@@ -83,21 +70,5 @@ export class EventBroadcaster {
     if (lag === this.#lag) return;
     this.#lag = lag;
     this.#emit({ kind: "lag", lagEntries, lagMs, at: this.#sources.clock.wallMs() });
-  }
-
-  async #emitConflicts(): Promise<void> {
-    for (const { kind, ...notice } of await this.#newConflicts()) {
-      this.#emit({ kind: "conflict", conflict: kind, ...notice, at: this.#sources.clock.wallMs() });
-    }
-  }
-
-  /**
-   * Returns the conflicts since the last call. Those detected while there was no listener are
-   * skipped.
-   */
-  async #newConflicts(): Promise<readonly ConflictNotice[]> {
-    const update = await this.#sources.storage.conflictNews?.(this.#conflictsSeen);
-    this.#conflictsSeen = update?.total ?? 0;
-    return update?.notices ?? [];
   }
 }

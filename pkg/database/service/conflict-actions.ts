@@ -1,5 +1,10 @@
 import type { JsonValue } from "../../base/index.js";
-import { ReplicationError, type Replicator } from "../../replication/index.js";
+import {
+  isUnnamedLoser,
+  keepSoleLoser,
+  lookUpConflict,
+} from "../../replication/client/conflict-lookup.js";
+import type { Replicator } from "../../replication/index.js";
 import { encodeRegionOperation } from "../../storage/crdt/codec/region-commands.js";
 import { invalid } from "../../storage/graph/validate.js";
 import type { Choice, ConflictReads } from "../../storage/index.js";
@@ -26,25 +31,19 @@ export function conflictActions(storage: ConflictReads, replicator: Replicator):
           : await storage.endedConflicts(after, limit);
       return toJson({ conflicts: page.conflicts, after: page.next });
     },
-    "show conflict": async ({ id }) => toJson(await findConflict(storage, toId(id))),
+    "show conflict": async ({ id }) => toJson(await lookUpConflict(storage, toId(id))),
     "resolve conflict": async (args) => {
       const id = toId(args.id);
       const requestId = toRequestId(args.requestId as string | undefined);
-      const operation = { op: "resolve", id, choice: toChoice(args) } as const;
+      const choice = isUnnamedLoser(args)
+        ? await keepSoleLoser(replicator, storage, id)
+        : toChoice(args);
+      const operation = { op: "resolve", id, choice } as const;
       const receipt = await replicator.apply({ ...encodeRegionOperation(operation), requestId });
       const { index, term, durability, replayed } = receipt;
       return { id, outcome: "resolved", receipt: { index, term, durability, replayed } };
     },
   };
-}
-
-async function findConflict(storage: ConflictReads, id: string) {
-  const open = await storage.conflict(id);
-  if (open !== undefined) return open;
-  const { conflicts } = await storage.endedConflicts("", PAGE_MAX);
-  const ended = conflicts.find((conflict) => conflict.id === id);
-  if (ended !== undefined) return ended;
-  throw new ReplicationError("NOT_FOUND", `conflict "${id}" is neither open nor recently ended`);
 }
 
 function pageOf({ state = "open", after = "", limit = String(PAGE_DEFAULT) }: Args) {

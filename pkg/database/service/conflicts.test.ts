@@ -4,7 +4,6 @@ import { join } from "node:path";
 import { afterEach, expect, it } from "vitest";
 import { VirtualTime } from "../../../test/support/index.js";
 import { createTestService } from "../../../test/support/service.js";
-import type { ServiceEvent } from "../../admin/admin-api.js";
 import { parseRegionId, type RegionId } from "../../base/index.js";
 import { prometheusMetrics, systemRandom } from "../../runtime/node/index.js";
 import { encodeRegionOperation, openRegionStorage } from "../../storage/index.js";
@@ -49,28 +48,8 @@ async function setUp() {
     const receive = { op: "receive", from: US, upTo: received, contains, texts: [text] } as const;
     await replicator.apply(encodeRegionOperation(receive));
   };
-  return { service, time, metrics, writeConcurrently };
+  return { service, metrics, writeConcurrently };
 }
-
-it("a listener receives each new conflict once, and no earlier ones", async () => {
-  const { service, time, writeConcurrently } = await setUp();
-  await writeConcurrently("before");
-  const events: ServiceEvent[] = [];
-  const stop = service.onEvent((event) => events.push(event));
-  const poll = async () => {
-    await time.run(service.health(), { ticksMax: 100 });
-    time.step();
-    await time.run(service.health(), { ticksMax: 100 });
-  };
-  await poll();
-  await writeConcurrently("a");
-  await service.write([{ op: "put_node", id: "calm" }]);
-  await poll();
-  await poll();
-  stop();
-  const conflicts = events.filter(({ kind }) => kind === "conflict");
-  expect(conflicts).toMatchObject([{ conflict: "value", key: "n:a", field: "property:x" }]);
-});
 
 it("conflicts are counted by strategy, each once", async () => {
   const { service, metrics, writeConcurrently } = await setUp();

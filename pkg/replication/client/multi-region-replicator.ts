@@ -11,6 +11,7 @@ import type {
 } from "../region-results.js";
 import type { Health, Receipt, RegionHealth, WriteOptions } from "../replicator.js";
 import type { OperationOptions, ReplicatorDeps } from "./base-replicator.js";
+import { isUnnamedLoser, keepSoleLoser } from "./conflict-lookup.js";
 import { RaftGroupReplicator } from "./raft-replicator.js";
 
 /** One of the concurrent writes of a conflict. */
@@ -45,8 +46,13 @@ export interface RegionConflict {
 export type ConflictChoice =
   | { readonly keep: "winner" }
   | { readonly keep: "loser"; readonly origin: string; readonly seq: number }
+  /** Valid only for a conflict with one loser. */
+  | { readonly keep: "loser"; readonly origin?: undefined; readonly seq?: undefined }
   /** Replaces the conflicting values with a new one. Valid only for a conflict on a property. */
   | { readonly value: JsonValue };
+
+/** A choice that names its loser, as the log stores it. */
+type CompleteChoice = Exclude<ConflictChoice, { readonly keep: "loser"; readonly seq?: undefined }>;
 
 export interface ConflictPageOptions {
   /** Selects whether open or ended conflicts are listed. Default: `open`. */
@@ -82,11 +88,12 @@ export interface MultiRegionDeps extends ReplicatorDeps {
    */
   readonly conflictStore:
     | {
+        conflict?(id: string): Awaitable<RegionConflict | undefined>;
         conflicts(after: string, limit: number): StoredPage;
         endedConflicts(after: string, limit: number): StoredPage;
       }
     | undefined;
-  readonly encodeResolution: (id: string, choice: ConflictChoice) => Command | Promise<Command>;
+  readonly encodeResolution: (id: string, choice: CompleteChoice) => Command | Promise<Command>;
 }
 
 type ConfirmOptions = OperationOptions & { readonly confirm?: boolean };
@@ -196,7 +203,10 @@ export class MultiRegionReplicator extends RaftGroupReplicator<"multi_region"> {
     options: ResolveConflictOptions = {},
   ): Promise<Receipt> {
     if (typeof id !== "string" || id === "") throw invalid("id", "must be the id of a conflict");
-    const command = await this.#deps.encodeResolution(id, checkChoice(choice));
+    const { conflictStore: store, encodeResolution } = this.#deps;
+    const isUnnamed = store !== undefined && isUnnamedLoser(choice);
+    const complete = isUnnamed ? await keepSoleLoser(this, store, id) : checkChoice(choice);
+    const command = await encodeResolution(id, complete);
     return this.apply(command, options);
   }
 }
@@ -205,7 +215,7 @@ export class MultiRegionReplicator extends RaftGroupReplicator<"multi_region"> {
  * Validates a conflict resolution and returns it without extra fields, so that a caller may write
  * `{ keep: "loser", ...side }` with a `ConflictSide`.
  */
-function checkChoice(choice: ConflictChoice): ConflictChoice {
+function checkChoice(choice: ConflictChoice): CompleteChoice {
   const { keep, origin, seq, value } = Object(choice);
   if (keep === "winner") return { keep };
   if (keep === "loser" && typeof origin === "string" && Number.isInteger(seq)) {
@@ -214,7 +224,7 @@ function checkChoice(choice: ConflictChoice): ConflictChoice {
   if (keep === undefined && value !== undefined) return { value };
   throw invalid(
     "choice",
-    'must be { keep: "winner" }, { keep: "loser", origin, seq } or { value }',
+    'must be { keep: "winner" }, { keep: "loser" }, { keep: "loser", origin, seq } or { value }',
   );
 }
 

@@ -19,6 +19,7 @@ import { type Founding, type LinkedClusters, reportedFormat } from "../upgrade/i
 import { RegionAdminCommands } from "./admin-commands.js";
 import { RegionBootstrap } from "./bootstrap.js";
 import { ClockAlarms } from "./clock-alarms.js";
+import { ConflictReporter } from "./conflict-reporter.js";
 import { includes, type Proposed, type RegionProposal, type Vector } from "./core/index.js";
 import { regionsHealth } from "./health.js";
 import { historyRefusal, problemWith } from "./history/describe.js";
@@ -60,6 +61,7 @@ export class MultiRegionMode extends RaftMode {
   readonly #promotions: Promotions;
   readonly #requestHandler: RequestHandler;
   readonly #adminCommands: RegionAdminCommands;
+  readonly #conflicts: ConflictReporter;
   readonly #ticks: TickClock;
   #info: RegionInfo | undefined;
   #leadership: Leadership | undefined;
@@ -128,6 +130,7 @@ export class MultiRegionMode extends RaftMode {
       seen: (info, index) => this.#seen(info, index),
       failed: (error) => this.#note("region_facts_unknown", settings.self, String(error)),
     });
+    this.#conflicts = new ConflictReporter({ ...deps, emit: (event) => this.host.emit(event) });
     this.#adminCommands = this.#openAdminCommands();
   }
 
@@ -363,6 +366,7 @@ export class MultiRegionMode extends RaftMode {
       const { have, floor, known, lost, canMerge } = info;
       this.#streamer.input({ kind: "applied", view: { have, floor, known, lost, canMerge } });
       this.#waits.appliedUpTo(index, have.get(self) ?? 0);
+      this.#conflicts.seen(info);
     }
     this.#bootstrap.seen(info, index);
     if (this.#bootstrap.isOpen) this.#lead().admission.beginTimeline();

@@ -1,4 +1,5 @@
 import type { RegionId } from "../../base/index.js";
+import type { ConflictChange } from "./conflict-events.js";
 import type { ContentRecord } from "./content.js";
 import type { CopiedState, EntityText, VectorPairs } from "./region-history.js";
 
@@ -59,6 +60,8 @@ export type RegionQuery =
     }
   /** Whether the staged pages are too many to merge in one log entry. */
   | { readonly kind: "needs parts" }
+  /** The buffered openings and endings of conflicts in a range of log indexes. */
+  | { readonly kind: "conflict changes"; readonly after: number; readonly upTo: number }
   /** The keys of those entities of another region that a merge would change here. */
   | {
       readonly kind: "unmerged";
@@ -93,6 +96,10 @@ export interface RegionResults {
     }[];
   };
   readonly "needs parts": boolean;
+  readonly "conflict changes": {
+    readonly changes: readonly ConflictChange[];
+    readonly isComplete: boolean;
+  };
   readonly unmerged: readonly string[];
   readonly closed: readonly string[];
 }

@@ -49,6 +49,11 @@ export interface RegionInfo {
   readonly canMerge?: boolean | undefined;
   /** The region whose first change stands for the data that existed before the bootstrap. */
   readonly base?: RegionId | undefined;
+  /**
+   * This node buffers the openings and endings of conflicts after the changes in `since`. The latest
+   * has the log index `lastIndex`, which is 0 if there is none.
+   */
+  readonly conflictBuffer?: { readonly since: Vector; readonly lastIndex: number } | undefined;
   /** The fork mark for each region from which this one has forked; undefined if there is none. */
   readonly forks?: ReadonlyMap<RegionId, number> | undefined;
 }

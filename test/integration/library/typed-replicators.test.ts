@@ -160,7 +160,15 @@ describe("MultiRegionReplicator", () => {
       code: "INVALID",
       details: { field: "choice" },
     });
-    await eu.replicator.resolveConflict(id, { keep: "loser", ...loser });
+    const events: api.ReplicatorEvent[] = [];
+    us.replicator.onEvent((event) => events.push(event));
+    const once = { requestId: "resolution" };
+    await eu.replicator.resolveConflict(id, { keep: "loser" }, once);
+    const retry = await eu.replicator.resolveConflict(id, { keep: "loser", ...loser }, once);
+    expect(retry.replayed).toBe(true);
+    await expect
+      .poll(() => events.filter(({ kind }) => kind === "conflict_ended"), WAIT)
+      .toMatchObject([{ id, how: "resolved" }]);
     await expect.poll(() => nameOf(us, "n"), WAIT).toBe(loser.origin);
     await expect.poll(() => open(us), WAIT).toEqual([]);
     expect(await eu.replicator.listConflicts({ state: "ended" })).toMatchObject({

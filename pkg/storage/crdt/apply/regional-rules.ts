@@ -26,8 +26,10 @@ import {
 } from "../../users/user-rules.js";
 import { REGION_COMMAND, readRegionOperation } from "../codec/region-commands.js";
 import { CLOSED_NOTE, encodeRegion, REGION_NOTE, type Region } from "../codec/region-record.js";
+import { ConflictChangeBuffer } from "../conflicts/change-buffer.js";
 import { type ClosedEntry, closedName, diffClosed } from "../conflicts/closed-conflicts.js";
 import {
+  type ConflictNotice,
   ConflictNotificationBuffer,
   type ConflictNotifications,
 } from "../conflicts/notifications.js";
@@ -78,7 +80,10 @@ export class RegionalRules implements StateRules {
   readonly #file: RegionFile | undefined;
   readonly #pins = new Pins();
   readonly #pending = new PendingChanges();
-  readonly #notifications = new ConflictNotificationBuffer();
+  readonly #notifications = new ConflictNotificationBuffer((notice, index) =>
+    this.conflictChanges.opened(notice, index),
+  );
+  conflictChanges = new ConflictChangeBuffer();
   #region: Region | undefined;
   #note: TextRecord | undefined;
   /** Log index of an update to the region's metadata that is not encoded and hashed yet. */
@@ -139,6 +144,7 @@ export class RegionalRules implements StateRules {
       region,
       session: this.#open(region),
       pins: this.#pins,
+      conflictChanges: this.conflictChanges,
       file: this.#requireFile(),
     };
     return deps.file.store.readOnly(() => inspectRegion(query, deps));
@@ -163,6 +169,7 @@ export class RegionalRules implements StateRules {
     this.#droppedTo = new Map();
     const notes = new Map([...this.#store.notes()].map((note) => [note.id, note]));
     this.#region = regionOfNotes(notes, this.#options.rules);
+    this.conflictChanges = new ConflictChangeBuffer(this.#region?.meta.have);
     this.#note = notes.get(REGION_NOTE);
     notes.delete(REGION_NOTE);
     this.#closed = notes;
@@ -350,7 +357,9 @@ export class RegionalRules implements StateRules {
         const floor = join(region.floor, state.stable());
         const updated = { ...region, meta: state.meta, floor };
         this.#updateRegion(updated, { digest, version, isChanged: changes.length > 0 });
-        this.#notifications.note(work);
+        // A copy of another region replaces the conflicts without applying their changes.
+        if (work.dropsChanges) this.conflictChanges = new ConflictChangeBuffer(updated.meta.have);
+        this.#notifications.note(work, version);
         this.#markViolations(work, writeSet, digest, version);
         // A merge skips sequence numbers, and the buffer holds only consecutive ones.
         if (work.mergedAfter || this.#pending.chars > REGION_LIMITS.pendingCharsMax)
@@ -378,7 +387,7 @@ export class RegionalRules implements StateRules {
       body(session);
       session.entities.commit(digest, version);
     };
-    const report = this.#notifications.add.bind(this.#notifications);
+    const report = (notice: ConflictNotice) => this.#notifications.add(notice, version);
     new ViolationMarks({ store, withSession, report }, writeSet).update(isUnchecked, isLocal);
   }
 
@@ -413,6 +422,7 @@ export class RegionalRules implements StateRules {
   #updateClosed(entries: readonly ClosedEntry[], digest: DigestSums, version: number): void {
     const before = this.#region?.meta.closed ?? [];
     const { gone, added } = diffClosed(before, entries, this.#options.rules);
+    this.conflictChanges.ended(added, version);
     for (const entry of gone) {
       this.#changeClosed(this.#closed.get(noteOf(entry)), undefined, digest);
     }

@@ -22,10 +22,15 @@ export interface ConflictNotifications {
 /** A bounded buffer of new conflicts for listeners to poll. Local to the node, not replicated. */
 export class ConflictNotificationBuffer {
   readonly #notices: ConflictNotice[] = [];
+  readonly #onAdded: (notice: ConflictNotice, index: number) => void;
   #total = 0;
 
+  constructor(onAdded: (notice: ConflictNotice, index: number) => void) {
+    this.#onAdded = onAdded;
+  }
+
   /** Buffers a notification for each conflict that involves one of the changes just applied. */
-  note({ changes, entities, state, mergedAfter }: CommandResult): void {
+  note({ changes, entities, state, mergedAfter }: CommandResult, index: number): void {
     if (changes.length === 0 && mergedAfter === undefined) return;
     const keys = entities.conflictedKeys();
     if (keys.length === 0) return;
@@ -39,7 +44,7 @@ export class ConflictNotificationBuffer {
       const entity = entities.get(key);
       for (const conflict of entity === undefined ? [] : state.conflictsOf(entity)) {
         const sides = [conflict.winner, ...conflict.losers];
-        if (sides.some(isNew)) this.add(conflict);
+        if (sides.some(isNew)) this.add(conflict, index);
       }
     }
   }
@@ -52,7 +57,8 @@ export class ConflictNotificationBuffer {
     };
   }
 
-  add({ id, key, field, kind }: ConflictNotice): void {
+  add({ id, key, field, kind }: ConflictNotice, index: number): void {
+    this.#onAdded({ id, key, field, kind }, index);
     this.#total += 1;
     this.#notices.push({ id, key, field, kind });
     if (this.#notices.length > REGION_LIMITS.noticesMax) this.#notices.shift();

@@ -12,6 +12,7 @@ import type { Session } from "../apply/materialize.js";
 import { parseChange } from "../codec/change-codec.js";
 import { sortedText, writesOf } from "../codec/entity-codec.js";
 import type { Region } from "../codec/region-record.js";
+import type { ConflictChangeBuffer } from "../conflicts/change-buffer.js";
 import { joinedEntities, needsParts } from "../history/merge-operations.js";
 import { forkMarksOf, historyOf } from "../history/timelines.js";
 import { REGION_LIMITS } from "../limits.js";
@@ -26,6 +27,7 @@ export interface InspectDeps {
   readonly region: Region;
   readonly session: Session;
   readonly pins: Pins;
+  readonly conflictChanges: ConflictChangeBuffer;
   readonly file: RegionFile;
 }
 
@@ -57,6 +59,8 @@ export function inspectRegion(query: RegionQuery, deps: InspectDeps): RegionResu
       return hashes(query, deps);
     case "needs parts":
       return needsParts(session.view, region);
+    case "conflict changes":
+      return deps.conflictChanges.read(query.after, query.upTo);
     case "unmerged":
       return [...joinedEntities(session, region, query.entities, query).keys()];
     case "closed":

@@ -54,6 +54,7 @@ export class WriterRegionLog implements RegionLog {
       history,
       forks,
       canMerge: isFeatureEnabled("stateMerge", this.#rules.level) || undefined,
+      conflictBuffer: this.#rules.conflictChanges.extent,
       base: region.base?.origin,
     };
     return this.#rules.hasUnpublishedSchema ? { ...info, hasUnpublishedSchema: true } : info;

@@ -114,7 +114,8 @@ it("lists conflicts in pages, shows them, and removes them once resolved", async
   const choice = { keep: "loser", origin: "us", seq: 2 };
   const resolved = await httpRequest("POST", `${place(id)}/resolve`, choice, "once");
   expect(resolved).toMatchObject({ status: 200, body: { id, receipt: { replayed: false } } });
-  const again = await httpRequest("POST", `${place(id)}/resolve`, choice, "once");
+  // The only loser need not be named, also in a retry after the conflict has ended.
+  const again = await httpRequest("POST", `${place(id)}/resolve`, { keep: "loser" }, "once");
   expect(again).toMatchObject({ status: 200, body: { id, receipt: { replayed: true } } });
   expect((await httpRequest("GET", "/nodes/b%2Fc%3F")).body.properties).toEqual({ x: "us" });
   const open = await httpRequest("GET", "/admin/conflicts?state=open");
