@@ -102,6 +102,22 @@ describe("raft core: reads", () => {
     ]);
   });
 
+  it.each([
+    [3, { kind: "read_ready", ticket: 9 }],
+    [4, { kind: "refuse", code: "NO_QUORUM" }],
+  ])(
+    "RA-14 a leader that is heard confirms a read %i election timeouts late: %o",
+    (late, response) => {
+      const cluster = withLeader();
+      cluster.droppedKind = "read_index_response";
+      read(cluster, "n2", "QUORUM");
+      cluster.tick(["n1", "n2", "n3"], late * ELECTION);
+      cluster.droppedKind = null;
+      cluster.tick(["n1", "n2", "n3"], ELECTION);
+      expect(cluster.takeResponses("n2")).toMatchObject([response]);
+    },
+  );
+
   it("RA-13 a new leader serves no reads or writes before its first commit (FC-019, FC-075)", () => {
     const cluster = new TestCluster(["n1", "n2", "n3"]);
     for (const id of ["n1", "n2", "n3"]) cluster.boot(id, []);
