@@ -8,7 +8,7 @@ import { repeated } from "../support/lane-sampling.js";
  * the default threads, and `npm run release-check` uses them for every file.
  */
 const PROCEDURES = [
-  /^(cluster|ha|regions|arbiter|live-changes|disk-accidents|incidents)-docs/,
+  /^(cluster|ha|regions|arbiter|live-changes|deploy)-docs/,
   /^accidents/,
   /^backup\/(commands|runbook|s3)/,
   /^cli\/cluster-command/,
