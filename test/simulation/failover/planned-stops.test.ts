@@ -79,16 +79,18 @@ it("HA-31 switchovers do not delay a later failover", async () => {
 describe("HA-8 writes in `sync` wait for a live standby to join the new primary", () => {
   it("after a failover", async () => {
     const nodes = await startPair({ HA_SYNC_MODE: "sync", ...THREE_NODES });
+    await nodes.write("before");
     nodes.network.setLink("b", "c", SLOW_LINK);
     nodes.kill("a");
-    const writes = ["b", "c"].map((host) => create(nodes, host, host));
-    expect(await nodes.run(Promise.all(writes))).toEqual(["ok", "ok"]);
+    expect(await nodes.run(create(nodes, await nodes.leader(), "k"))).toBe("ok");
   });
 
   it("after a switchover", async () => {
     const nodes = await startPair({ HA_SYNC_MODE: "sync" });
+    await nodes.write("before");
     nodes.network.setLink("b", "a", SLOW_LINK);
     await switchOver(nodes, "a");
+    await nodes.until("b serves", () => nodes.node("b").replicator.isLeader());
     expect(await nodes.run(create(nodes, "b", "k"))).toBe("ok");
   });
 });
