@@ -197,8 +197,7 @@ section("raft.md", "Convert a single node", async (follow) => {
   await machines.start("n1");
   await write("alone");
   await machines.stop("n1");
-  configure("n1", settings.replace(/^ *node_id: .*$/m, ""));
-  for (const id of ["n2", "n3"]) configure(id, settings);
+  for (const id of FOUNDERS) configure(id, settings);
   await follow();
   for (const id of ["n2", "n3"]) await machines.start(id);
   await holds(FOUNDERS, "alone");

@@ -1,10 +1,11 @@
 import { spawn } from "node:child_process";
-import { copyFileSync, writeFileSync } from "node:fs";
+import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { freePorts, spawnServer } from "../../cmd/testing/launcher/index.js";
 import { untilArchived } from "../harness/backup-rounds.js";
 import { httpRequest } from "../harness/http-request.js";
+import { bundleUrl } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
 import { Machines } from "../harness/runbooks/machines.js";
 import type { CodeBlock } from "../harness/runbooks/markdown.js";
@@ -21,10 +22,16 @@ const portOf = (machines: Machines, id: string, shown: number) =>
 /** Three machines that run the tutorial's program. The `url` of a node is its admin listener. */
 async function openMachines(cwd: string): Promise<Machines> {
   saveFiles("docs/tutorial.md", cwd);
+  // The program starts ten times, so it imports the build that starts fastest.
+  const program = path.join(cwd, "seats.mjs");
+  writeFileSync(
+    program,
+    readFileSync(program, "utf8").replace("nornic-replication", bundleUrl("index")),
+  );
   const machines: Machines = await Machines.open(cwd, IDS, (id) => {
     const http = `http://127.0.0.1:${portOf(machines, id, 7474)}`;
     return spawnServer({
-      program: path.join(cwd, "seats.mjs"),
+      program,
       environment: {
         NORNICDB_CONFIG: machines.localize(id, "/etc/nornic/nornicd.yaml"),
         NORNICDB_HTTP_ADDR: undefined,
