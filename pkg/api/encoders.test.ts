@@ -28,19 +28,19 @@ const circular: Record<string, unknown> = {};
 circular.self = circular;
 
 const NOT_JSON: Readonly<Record<string, unknown>> = {
-  date: new Date(0),
+  invalidDate: new Date(Number.NaN),
   nan: Number.NaN,
   infinity: Number.NEGATIVE_INFINITY,
   bigint: 1n,
   map: new Map([[1, 2]]),
   set: new Set([1]),
-  buffer: Buffer.from("a"),
+  error: Object.assign(new Error("lost"), { code: 1 }),
   vector: new Float32Array(2),
   pattern: /a/,
   instance: new Price(),
   function: () => 1,
   symbol: Symbol("a"),
-  toJSON: { toJSON: () => 1 },
+  toJSON: { toJSON: () => Number.NaN },
   hole: [undefined, {}],
   circular,
 };
@@ -51,7 +51,7 @@ it("every exported encoder is tested", () => {
 });
 
 describe.each(Object.entries(ENCODERS))("%s", (_, encode) => {
-  it("refuses a value that JSON would change, at any depth", () => {
+  it("refuses a value that JSON would lose, at any depth", () => {
     expect(Buffer.from(encode("kept" as never).data).toString()).toContain('"kept"');
     for (const [name, value] of Object.entries(NOT_JSON))
       for (const given of [value, { list: [value] }])
@@ -69,4 +69,21 @@ it("JSON values are kept, also in an operation that is an instance of a class", 
   }
   for (const encode of [storage.encodeOperations, storage.encodeCanonicalOperations])
     expect(JSON.parse(Buffer.from(encode([new Put()]).data).toString()).ops).toEqual([new Put()]);
+});
+
+it("an instance is stored as in earlier releases, unless they lost its content", () => {
+  class Point {
+    readonly x = 1;
+  }
+  const text = (name: string, value: unknown): string =>
+    Buffer.from((ENCODERS[name] as Encode)(value as never).data).toString();
+  for (const name of ["encodeOperations", "encodeQueryWrites", "encodeRegionOperation"])
+    expect(text(name, [new Date(0), new Point(), { toJSON: () => 2 }])).toContain(
+      '["1970-01-01T00:00:00.000Z",{"x":1},2]',
+    );
+  expect(text("encodeCanonicalOperations", [new Point()])).toContain('[{"x":1}]');
+  for (const value of [new Date(0), Buffer.from("a")])
+    expect(() => text("encodeCanonicalOperations", value)).toThrow(
+      "ops[0].properties.value is an instance of",
+    );
 });

@@ -64,13 +64,13 @@ export function encodeValidated(operations: readonly Operation[], form: Form): E
 
 function checkAndEncode(operations: readonly Operation[], form: Form): EncodedCommand {
   for (let at = 0; at < operations.length; at += 1)
-    checkJsonValues(operations[at] as Operation, `ops[${at}]`);
+    checkJsonValues(operations[at] as Operation, `ops[${at}]`, form !== "canonical");
   return encodeValidated(operations, form);
 }
 
 /**
  * Encodes operations as one atomic command.
- * @throws ReplicationError `TOO_LARGE`; `INVALID` for a value that JSON would change, such as a Date
+ * @throws ReplicationError `TOO_LARGE`; `INVALID` for a value that JSON would lose, such as a Map
  * or NaN
  * @example
  * ```ts

@@ -44,7 +44,7 @@ export interface RowCommand {
 
 /**
  * Encodes table row changes as one command for the log.
- * @throws ReplicationError `TOO_LARGE`; `INVALID` for a value that JSON would change
+ * @throws ReplicationError `TOO_LARGE`; `INVALID` for a value that JSON would lose
  */
 export function encodeRows(command: RowCommand): EncodedCommand {
   for (let at = 0; at < command.rows.length; at += 1) {

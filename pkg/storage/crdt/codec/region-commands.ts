@@ -83,7 +83,7 @@ export interface EncodedCommand {
 
 /**
  * Encodes an operation for `Replicator.apply`: one JSON header line, then one line per change.
- * @throws ReplicationError `TOO_LARGE`; `INVALID` for a value that JSON would change
+ * @throws ReplicationError `TOO_LARGE`; `INVALID` for a value that JSON would lose
  */
 export function encodeRegionOperation(
   operation:
