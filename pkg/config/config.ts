@@ -75,7 +75,7 @@ export interface ClusterConfig {
    */
   readonly writeConsistency: NonNullable<Values["cluster.write_consistency"]>;
   readonly readConsistency: ReadLevel;
-  /** Present if `readConsistency` was set, and is not merely the default of the mode. */
+  /** Present in a pair if `readConsistency` was set, and is not merely the default. */
   readonly isReadConsistencySet?: true;
 }
 
@@ -361,7 +361,7 @@ export function buildConfig(v: Values, derived: Derived): Config {
       writeConsistency:
         v["cluster.write_consistency"] ?? (mode === "ha_standby" ? "ONE" : "QUORUM"),
       readConsistency: v["cluster.read_consistency"] ?? defaultReadLevel(mode),
-      ...(v["cluster.read_consistency"] && { isReadConsistencySet: true }),
+      ...(mode === "ha_standby" && v["cluster.read_consistency"] && { isReadConsistencySet: true }),
     },
     logKeeping: {
       snapshotIntervalMs: v["cluster.raft.snapshot_interval"],

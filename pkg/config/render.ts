@@ -41,7 +41,9 @@ function scalar(value: string): string {
 export function shownValue(loaded: LoadedConfig, name: SettingName): string | null {
   if (name === "cluster.data_dir") return loaded.config.cluster.dataDir;
   if (name === "cluster.advertise_addr") return formatHostPort(loaded.config.cluster.advertise);
-  if (name === "cluster.read_consistency") return loaded.config.cluster.readConsistency;
+  // In a pair, setting the default level changes the reads of libSQL clients, so it stays unset.
+  if (name === "cluster.read_consistency" && loaded.config.mode !== "ha_standby")
+    return loaded.config.cluster.readConsistency;
   const value: unknown = loaded.values[name];
   return value === null ? null : settingOf(name).kind.format(value);
 }
