@@ -20,6 +20,8 @@ export interface ForwarderDeps {
   readonly self: NodeId;
   /** The leader known to this node. */
   leader(): NodeId | null;
+  /** True while this node still leads but briefly accepts no writes. Fenced writes then wait too. */
+  isPaused?(): boolean;
   /** Proposes writes to this node's own replication protocol, without forwarding them. */
   append(writes: readonly Write[]): void;
   /** Sends writes to the leader. Rejects if no response arrives; their outcome is then unknown. */
@@ -133,7 +135,7 @@ export class Forwarder {
   }
 
   #withoutFenced(writes: PendingWrite[]): PendingWrite[] {
-    if (!writes.some(isFenced)) return writes;
+    if (!writes.some(isFenced) || this.#deps.isPaused?.()) return writes;
     this.#deps.append(writes.filter(isFenced));
     return writes.filter((write) => !isFenced(write));
   }
@@ -159,7 +161,7 @@ export class Forwarder {
     const leader = this.#deps.leader();
     if (leader !== null) this.#abandonAttempts(leader);
     if (this.#queue.length === 0) return;
-    if (leader !== self && this.#queue.some(isFenced)) {
+    if (leader !== self && this.#queue.some(isFenced) && !this.#deps.isPaused?.()) {
       // Appending can change the leader, so the others wait for the next tick.
       append(this.#take(isFenced));
       return;
@@ -234,7 +236,8 @@ export class Forwarder {
   }
 
   #shouldRetry(write: PendingWrite, error: ReplicationError): boolean {
-    if (error.details.committed !== undefined || isFenced(write)) return false;
+    if (error.details.committed !== undefined) return false;
+    if (isFenced(write) && !(error.code === "NO_LEADER" && this.#deps.isPaused?.())) return false;
     const unknown = error.code === "COMMIT_UNKNOWN";
     if (unknown) write.isRetry = true;
     // `KEY_BLOCKED` means that an uncommitted write holds the key. That may be this write's own

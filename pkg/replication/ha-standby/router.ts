@@ -28,6 +28,7 @@ export class HaRouter extends Router {
     super({
       ...deps,
       leader: () => writablePrimary(deps),
+      isPaused: () => deps.view().isLeader && writablePrimary(deps) === null,
       noLeader: () => refusalOf(deps),
       confirm: (primary, _read, settle) => confirmRead(deps, primary, settle),
       forReads: {

@@ -2,6 +2,7 @@ import { describe, expect, it } from "vitest";
 import type { RaftReplicator } from "../../../pkg/replication/client/index.js";
 import { silentLogger } from "../../../pkg/runtime/index.js";
 import { LeaderTasks } from "../../../pkg/state-machine/leader-tasks.js";
+import { encodeOperations } from "../../../pkg/storage/index.js";
 import type { ConfiguredNodes } from "../raft/configured-nodes.js";
 import { create, cutOff, elapsedMs, startPair, startRaft, suspend } from "./deployments.js";
 
@@ -99,4 +100,21 @@ it("HA-4 a primary keeps its authority through resets that last half of its leas
   }
   expect(nodes.events).not.toContain("a authority_lost");
   expect(events).toEqual(["start a"]);
+});
+
+it.each([
+  [600, true],
+  [6_000, false],
+])("HA-4 a task's writes after a pause of %i ms are applied: %s", async (pauseMs, isApplied) => {
+  const nodes = await startPair();
+  await nodes.write("before");
+  const { term } = await nodes.health("a");
+  const write = (id: string) =>
+    nodes.node("a").replicator.apply(encodeOperations([{ op: "put_node", id }]), { term });
+  await suspend(nodes, ["a"], pauseMs);
+  const first = Promise.allSettled([write("first")]);
+  await nodes.time.advance(1);
+  const results = await nodes.run(Promise.all([first, Promise.allSettled([write("second")])]));
+  const expected = isApplied ? { value: { term } } : { reason: { outcome: "not_applied" } };
+  expect(results.flat()).toMatchObject([expected, expected]);
 });
