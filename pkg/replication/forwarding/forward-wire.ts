@@ -10,17 +10,10 @@ import {
 } from "../ports/index.js";
 import { DURABILITIES, type Durability } from "../replicator.js";
 import { badField, PayloadFields } from "../wire/index.js";
-import type { ForwardedWrite } from "./forwarder.js";
+import type { ForwardedWrite, Link } from "./forwarder.js";
 
 /** Maximum number of writes in one forwarded message. */
 export const FORWARDED_WRITES_MAX = 16_384;
-
-/** A message's place among those of its sender. Releases up to 0.5.0 neither send nor read it. */
-export interface Link {
-  readonly seq: number;
-  /** The preceding message, unless all earlier ones have been answered. */
-  readonly after: number | undefined;
-}
 
 /** The response to a message whose predecessor the leader has not accepted. Nothing was proposed. */
 export const OUT_OF_ORDER_RESPONSE: PeerMessage = {

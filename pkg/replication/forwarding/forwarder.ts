@@ -6,7 +6,6 @@ import type { Write, WriteResult } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import { toLeaderCallError } from "../leader-call-error.js";
 import { Backoff } from "./backoff.js";
-import type { Link } from "./forward-wire.js";
 import { ROUTING_RULES } from "./rules.js";
 
 export interface ForwarderDeps {
@@ -32,6 +31,13 @@ export interface ForwarderDeps {
   ): Promise<readonly WriteResult[] | "out of order">;
   /** Builds the error for writes that timed out waiting for a leader. */
   noLeader(): ReplicationError;
+}
+
+/** A message's place among those of its sender. Releases up to 0.5.0 neither send nor read it. */
+export interface Link {
+  readonly seq: number;
+  /** The preceding message, unless all earlier ones have been answered. */
+  readonly after: number | undefined;
 }
 
 /** The fields of a write that are sent to the leader. */
