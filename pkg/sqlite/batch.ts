@@ -4,9 +4,7 @@
  * A leader that runs 0.5.0 finds no open transaction, and rejects the command. These are formats.
  */
 
-import type { PackedResult } from "./command.js";
-import type { Rejection } from "./errors.js";
-import type { ConnectionState, Counters } from "./execution.js";
+import type { ConnectionState } from "./execution.js";
 import type { SqlParams } from "./values.js";
 
 export interface Batch {
@@ -16,16 +14,6 @@ export interface Batch {
   /** Of the statements. It detects a request id that is reused for another batch. */
   readonly checksum: number;
 }
-
-/** The result of the commit, which a retry receives too. */
-export type BatchOutcome = readonly [
-  checksum: number,
-  counters: Counters,
-  /** Null if they were too large for the log. */
-  results: readonly PackedResult[] | null,
-  /** The error of the next statement. The transaction was rolled back. */
-  failure?: Rejection,
-];
 
 /** Replaces the batch in the logged command if a statement has failed. */
 export const ROLLED_BACK = "rolled back";

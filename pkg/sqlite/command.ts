@@ -10,6 +10,7 @@ import { type FlagChanges, isFlagChanges } from "./client-flags.js";
 import type { Rejection } from "./errors.js";
 import {
   type ConnectionState,
+  type Counters,
   decodeExecution,
   EXECUTED_COMMAND,
   type Execution,
@@ -51,6 +52,16 @@ export type PackedResult = readonly [
   rows?: SqlValue[][],
   declaredTypes?: readonly (string | null)[],
   /** The statement has failed under the FAIL resolution, which keeps its earlier changes. */
+  failure?: Rejection,
+];
+
+/** The result of a batch's commit, which a retry receives too. */
+export type BatchOutcome = readonly [
+  checksum: number,
+  counters: Counters,
+  /** Null if they were too large for the log. */
+  results: readonly PackedResult[] | null,
+  /** The error of the next statement. The transaction was rolled back. */
   failure?: Rejection,
 ];
 

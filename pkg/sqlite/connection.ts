@@ -1,7 +1,7 @@
 import Database from "better-sqlite3";
 import { checkSqliteBinary } from "../runtime/node/sqlite.js";
 import { SQLITE_LIMITS } from "./limits.js";
-import { defineRegexp } from "./regexp.js";
+import { regexp } from "./regexp.js";
 
 export type Connection = Database.Database;
 export type Statement = Database.Statement<unknown[]>;
@@ -13,6 +13,10 @@ export function connect(file: string, mode: "read" | "write" | "apply"): Connect
   const connection = new Database(file, options);
   if (mode !== "apply") defineRegexp(connection);
   return connection;
+}
+
+export function defineRegexp(connection: Connection): void {
+  connection.function("regexp", { deterministic: true, safeIntegers: true }, regexp);
 }
 
 export function withConnection<T>(file: string, use: (connection: Connection) => T): T {

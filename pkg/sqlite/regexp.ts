@@ -1,6 +1,5 @@
 /** SQLite leaves the function behind the REGEXP operator to the application. */
 
-import type Database from "better-sqlite3";
 import { SqliteError } from "./errors.js";
 import { StatementCache } from "./sql/statement-cache.js";
 
@@ -13,13 +12,11 @@ const SPECIAL = /\\.|[[\]]|\(\?(?![:=!]|<[=!])/gs;
 
 const compiled = new StatementCache<RegExp>();
 
-export function defineRegexp(connection: Database.Database): void {
-  connection.function("regexp", { deterministic: true, safeIntegers: true }, (pattern, value) => {
-    if (pattern === null || value === null) return null;
-    const source = toText(pattern);
-    const expression = compiled.get(source) ?? compiled.add(source, compile(source));
-    return expression.test(toText(value)) ? 1n : 0n;
-  });
+export function regexp(pattern: unknown, value: unknown): bigint | null {
+  if (pattern === null || value === null) return null;
+  const source = toText(pattern);
+  const expression = compiled.get(source) ?? compiled.add(source, compile(source));
+  return expression.test(toText(value)) ? 1n : 0n;
 }
 
 function toText(value: unknown): string {

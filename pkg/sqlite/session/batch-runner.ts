@@ -1,8 +1,8 @@
 import { crc32 } from "node:zlib";
 import { ReplicationError } from "../../replication/errors.js";
 import { KEY_REUSED } from "../../state-machine/idempotency-cache.js";
-import type { Batch, BatchOutcome } from "../batch.js";
-import type { CommandBody, PackedResult } from "../command.js";
+import type { Batch } from "../batch.js";
+import type { BatchOutcome, CommandBody, PackedResult } from "../command.js";
 import { fromRejection, invalid, SqliteError, toRejection } from "../errors.js";
 import type { ConnectionState } from "../execution.js";
 import { SQLITE_LIMITS } from "../limits.js";

@@ -1,6 +1,12 @@
 import { ReplicationError } from "../../replication/errors.js";
 import type { PackedResult } from "../command.js";
-import { type Connection, type Statement, selectAll, selectColumn } from "../connection.js";
+import {
+  type Connection,
+  defineRegexp,
+  type Statement,
+  selectAll,
+  selectColumn,
+} from "../connection.js";
 import {
   FailedStatement,
   type Rejection,
@@ -15,7 +21,7 @@ import {
   type Flag,
 } from "../execution.js";
 import { ENTRY_LIMITS } from "../limits.js";
-import { defineRegexp, REGEXP_LEVEL } from "../regexp.js";
+import { REGEXP_LEVEL } from "../regexp.js";
 import { describeStatement, readRows } from "../rows.js";
 import { callsChanges, type StatementInfo } from "../sql/classify.js";
 import { StatementCache } from "../sql/statement-cache.js";

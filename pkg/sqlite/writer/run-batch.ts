@@ -1,5 +1,5 @@
-import type { Batch, BatchOutcome } from "../batch.js";
-import type { PackedResult } from "../command.js";
+import type { Batch } from "../batch.js";
+import type { BatchOutcome, PackedResult } from "../command.js";
 import { fromRejection, toRejection } from "../errors.js";
 import { classify } from "../sql/classify.js";
 import { stringify } from "../values.js";
