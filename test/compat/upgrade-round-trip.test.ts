@@ -192,8 +192,8 @@ it.for(UPGRADES)(
     const earlyKeys = writers.acknowledged.filter((key) => key.startsWith("a"));
     const earlyIndex = await archive();
 
-    const rollTo = async (program: string) => {
-      for (const id of processes) {
+    const rollTo = async (program: string, replaced: readonly string[]) => {
+      for (const id of replaced) {
         expect(await cluster.kill(id, "SIGTERM")).toBe(0);
         await cluster.launch(id, { program });
         await writers.waitForEach();
@@ -202,10 +202,12 @@ it.for(UPGRADES)(
       for (const group of groups) await archive(group);
       await reachLevel(releasedLevel);
     };
-    await rollTo(NORNICD);
-    await rollTo(released);
+    // The nodes of a pair store different things, whereas the members of a Raft group are alike.
+    const downgraded = topology.mode === "ha_standby" ? processes : repeated(["a"], processes);
+    await rollTo(NORNICD, processes);
+    await rollTo(released, downgraded);
     await succeed(released.replace(/nornicd(?=.main)/, "nornicctl"), "backup", "verify", ...from);
-    await rollTo(NORNICD);
+    await rollTo(NORNICD, downgraded);
     await succeed(NORNICCTL, "--endpoint", cluster.node("a").url, "upgrade", "finish");
     await reachLevel(LEVEL_NEWEST);
     await writers.waitForEach();
