@@ -1,5 +1,7 @@
 import { execFile } from "node:child_process";
+import { once } from "node:events";
 import { copyFileSync, writeFileSync } from "node:fs";
+import { connect } from "node:net";
 import path from "node:path";
 import { promisify } from "node:util";
 import { expect, it, vi } from "vitest";
@@ -8,7 +10,7 @@ import { testDirectory } from "../../harness/access.js";
 import { openReplicator, openStateMachine } from "../../harness/library.js";
 import { bundleUrl, ROOT } from "../../harness/nornicd.js";
 import { inTerminal, linkedProject, POLLS_MAX, saveFiles } from "../../harness/runbooks/project.js";
-import { until } from "../../harness/until.js";
+import { repeatUntil, until } from "../../harness/until.js";
 import { scaled } from "../../support/lane-sampling.js";
 
 const { openSqlite } = await import(bundleUrl("sqlite"));
@@ -128,7 +130,15 @@ it("the recipe for node:cluster writes to one node through both workers", async 
     replies.push(await curl(`127.0.0.1:${port}`));
     return [1, 2].every((id) => replies.join().includes(`worker ${id}`));
   };
-  await until("both workers reply", bothReplied, POLLS_MAX);
+  await until(
+    "a worker listens",
+    async () => {
+      const socket = connect(port as number, "127.0.0.1");
+      return once(socket, "connect").finally(() => socket.destroy());
+    },
+    POLLS_MAX,
+  );
+  await repeatUntil("both workers reply", bothReplied, POLLS_MAX);
   expect(replies).toEqual(replies.map((_, at) => expect.stringContaining(`visit ${at + 1} `)));
   terminal.process.kill("SIGTERM");
   expect((await terminal.exited).code).toBe(0);
