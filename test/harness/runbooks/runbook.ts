@@ -13,6 +13,11 @@ const WILDCARD = "…";
 const RETRY_MS = 500;
 /** The exit code of a `nornicctl` command that succeeded and reported a problem. */
 const PROBLEM_FOUND = 2;
+/** The exit code of a `nornicctl` command that met a temporary failure. */
+const TEMPORARY_FAILURE = 75;
+/** A line of a step that changes nothing. Any other line is taken for a write. */
+const READ_ONLY =
+  /^\s*($|#|export |journalctl |nornicctl .*\b(list|show|status|explain|verify|log)\b)/;
 
 /** The shell environment in which a step runs. */
 export interface Shell {
@@ -103,7 +108,7 @@ export class Runbook {
           if (shown !== undefined) expectOutput(output, shown);
           break;
         } catch (error) {
-          if (shown === undefined || attempt >= attemptsMax) throw error;
+          if (shown === undefined || attempt >= attemptsMax || !mayRepeat(step, error)) throw error;
         }
         await pause(RETRY_MS);
       }
@@ -129,6 +134,15 @@ export class Runbook {
     );
     return pairs.reduce((text, [shown, here]) => text.replaceAll(here, shown), stdout);
   }
+}
+
+/** A step that writes is repeated only if `nornicctl` refused it for now, so it runs at most once. */
+function mayRepeat({ text }: CodeBlock, error: unknown): boolean {
+  const writes = text.split("\n").filter((line) => !READ_ONLY.test(line));
+  if (writes.length === 0) return true;
+  const { code, stderr = "" } = Object(error);
+  if (writes.length > 1 || stderr.includes("COMMIT_UNKNOWN")) return false;
+  return code === TEMPORARY_FAILURE || stderr.includes("run the command again");
 }
 
 function expectOutput(output: string, { language, text }: CodeBlock): void {
