@@ -33,18 +33,19 @@ const project = (name: keyof typeof PROJECT_FILES, options: ProjectConfig = {}) 
   test: { ...COMMON, name, include: PROJECT_FILES[name], ...options },
 });
 
-/**
- * Simulations allocate many short-lived objects, and other workers occupy the remaining cores. With
- * V8's defaults, a quarter of their CPU time optimizes code that then runs only briefly.
- */
-const THROUGHPUT_FLAGS = [
-  "--max-semi-space-size=64",
-  "--initial-old-space-size=768",
-  "--single-threaded-gc",
+/** With V8's defaults, a quarter of a worker's CPU time optimizes code that then runs only briefly. */
+const COMPILER_FLAGS = [
   "--no-flush-bytecode",
   "--max-inlined-bytecode-size=80",
   // Later versions of V8 lack this flag.
   ...(process.version.startsWith("v20.") ? ["--interrupt-budget=500000"] : []),
+];
+
+/** Simulations allocate many short-lived objects, and other workers occupy the remaining cores. */
+const HEAP_FLAGS = [
+  "--max-semi-space-size=64",
+  "--initial-old-space-size=768",
+  "--single-threaded-gc",
 ];
 
 const isSweep = process.env.SIM_COUNT !== undefined || process.env.TEST_SCALE === "full";
@@ -54,7 +55,7 @@ const simulations = (options: ProjectConfig = {}) =>
     // The only timeout of a simulation: CI runs them at low priority, where one may get a fiftieth
     // of a core. The duration of a sweep depends on its number of seeds, so it has none.
     testTimeout: isSweep ? 0 : 2_400_000,
-    execArgv: THROUGHPUT_FLAGS,
+    execArgv: [...COMPILER_FLAGS, ...HEAP_FLAGS],
     ...options,
   });
 
@@ -72,7 +73,7 @@ const LANES = {
     project("integration", { include: QUICK_INTEGRATION }),
   ],
   slow: [
-    project("unit", { include: SLOW_UNITS }),
+    project("unit", { include: SLOW_UNITS, execArgv: COMPILER_FLAGS }),
     simulations({ exclude: QUICK_SIMULATIONS }),
     project("integration", { exclude: QUICK_INTEGRATION }),
     project("compat"),

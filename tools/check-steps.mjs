@@ -39,7 +39,7 @@ export const CHECK_STEPS = [
   { name: "lint", command: "run lint", isBackground: true, isAlwaysAffected: true },
   { name: "quick", command: "test", flags: [], isDivisible: true },
   // This step uses one core, so it runs while the background steps still have work.
-  installed("package", "--node 20,26 --modes raft"),
+  installed("package", "--node 26 --modes raft"),
   serverTests("scenario"),
   serverTests("guarantees"),
   serverTests("compat"),

@@ -128,6 +128,9 @@ async function runBuilt(file, args) {
 
 const runTool = (name, args, environment) =>
   run(process.execPath, [toolScript(root, name), ...args], environment);
+/** These tools keep most of what they allocate, so early garbage collections only cost time. */
+const LARGE_HEAP = ["--min-semi-space-size=64", "--max-semi-space-size=64", "--initial-old-space-size=1536"];
+const analyze = (name, args) => run(process.execPath, [...LARGE_HEAP, toolScript(root, name), ...args]);
 const vitest = (...args) => runTool("vitest", ["run", ...args]);
 const testLane = (lane, args) => runTool("vitest", ["run", ...args], { LANE: lane });
 /** `npm test -- FILE` searches all lanes for the file. */
@@ -161,10 +164,10 @@ const COMMANDS = {
   format: async () => runTool("biome", ["check", "--write", "."]),
   lint: async () => {
     runTool("biome", ["ci", "."]);
-    runTool("tsc", []);
-    runTool("tsc", ["-p", "console"]);
-    runTool("depcruise", ["pkg", "cmd", "console", "examples", "tools", "test/contract"]);
-    runTool("knip", []);
+    analyze("tsc", []);
+    analyze("tsc", ["-p", "console"]);
+    analyze("depcruise", ["pkg", "cmd", "console", "examples", "tools", "test/contract"]);
+    analyze("knip", []);
   },
   package: async (args) => {
     buildTypes();
