@@ -6,7 +6,7 @@ const under = (folder, names) => names.split(" ").map((name) => `${folder}/${nam
 const MANUAL = ["docs.test.ts", "test/integration/library/"];
 const QUERIES = [
   "pkg/database/",
-  "test/support/",
+  ...under("test", "guarantees/graph scenario/ support/"),
   "test/compat/previous-release-",
   ...under("test/simulation", "bolt/ locks/ mutated- postgres/ queries/"),
   ...under("test/integration", "clients/ cypher/ frontend/ routes/ security/ sql/"),
@@ -28,8 +28,7 @@ export const AREAS = [
   ["pkg/sqlite/", ["sqlite", "hrana", "test/compat/", "test/integration/library/"]],
   ["pkg/backup/", ["backup/", "test/guarantees/", "test/compat/released-"]],
   ["cmd/nornicctl/", ["cmd/", "docs.test.ts", ...under("test/integration", "cli/ operations/")]],
-  ["test/bench/", []],
-  ["test/chaos/", []],
+  ["test/bench/", ["test/support/deployment-"]],
 ];
 
 /**

@@ -129,8 +129,13 @@ async function runBuilt(file, args) {
 const runTool = (name, args, environment) =>
   run(process.execPath, [toolScript(root, name), ...args], environment);
 /** These tools keep most of what they allocate, so early garbage collections only cost time. */
-const LARGE_HEAP = ["--min-semi-space-size=64", "--max-semi-space-size=64", "--initial-old-space-size=1536"];
-const analyze = (name, args) => run(process.execPath, [...LARGE_HEAP, toolScript(root, name), ...args]);
+const LARGE_HEAP = [
+  "--min-semi-space-size=64",
+  "--max-semi-space-size=64",
+  "--initial-old-space-size=1536",
+];
+const analyze = (name, args) =>
+  run(process.execPath, [...LARGE_HEAP, toolScript(root, name), ...args]);
 const vitest = (...args) => runTool("vitest", ["run", ...args]);
 const testLane = (lane, args) => runTool("vitest", ["run", ...args], { LANE: lane });
 /** `npm test -- FILE` searches all lanes for the file. */

@@ -11,7 +11,7 @@ import { LAYOUT_1_RELEASES, releasedFile, unpackReleased } from "../harness/rele
 import { runNode } from "../harness/run-program.js";
 import { until } from "../harness/until.js";
 import { replicasConverge, writeEveryKind } from "../harness/workloads/upgrade-workload.js";
-import { repeated } from "../support/lane-sampling.js";
+import { repeated, repetition } from "../support/lane-sampling.js";
 import { PLACEMENT } from "./mixed-cluster.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "downgrade-"));
@@ -76,37 +76,36 @@ it.for(repeated(LAYOUT_1_RELEASES.slice(-1), [...LAYOUT_1_RELEASES]))(
   },
 );
 
-it(
-  "ST-82 an empty 12f5ee3 member catches up from a leader of this version",
-  requires("history"),
-  async () => {
-    const cluster = await RaftCluster.make(path.join(folder, "cluster"), ["n1", "n2"], PLACEMENT);
-    onTestFinished(() => cluster.close());
-    // After a restore the log is empty, so a new member needs a snapshot.
-    const snapshot = path.join(folder, "backup");
-    writeFileSync(snapshot, releasedFile("12f5ee3", "standalone.snapshot"));
-    const env = cluster.environment("n1", ["n1"]);
-    const nornicctl = (...args: string[]) => runNode([NORNICCTL, ...args], env);
-    for (const args of [
-      ["snapshot", "restore", snapshot],
-      ["recover", "--yes"],
-    ])
-      expect(await nornicctl(...args)).toMatchObject({ code: 0 });
-    const leader = await cluster.start("n1", ["n1"]);
-    await cluster.leader();
-    await writeEveryKind(leader.url, 1);
-    await writeVector(leader.url);
+it("ST-82 an empty 12f5ee3 member catches up from a leader of this version", {
+  ...requires("history"),
+  ...repetition(),
+}, async () => {
+  const cluster = await RaftCluster.make(path.join(folder, "cluster"), ["n1", "n2"], PLACEMENT);
+  onTestFinished(() => cluster.close());
+  // After a restore the log is empty, so a new member needs a snapshot.
+  const snapshot = path.join(folder, "backup");
+  writeFileSync(snapshot, releasedFile("12f5ee3", "standalone.snapshot"));
+  const env = cluster.environment("n1", ["n1"]);
+  const nornicctl = (...args: string[]) => runNode([NORNICCTL, ...args], env);
+  for (const args of [
+    ["snapshot", "restore", snapshot],
+    ["recover", "--yes"],
+  ])
+    expect(await nornicctl(...args)).toMatchObject({ code: 0 });
+  const leader = await cluster.start("n1", ["n1"]);
+  await cluster.leader();
+  await writeEveryKind(leader.url, 1);
+  await writeVector(leader.url);
 
-    cluster.programs.set("n2", await buildReleased("12f5ee3"));
-    const member = await cluster.start("n2", []);
-    const address = cluster.environment("n2", []).NORNICDB_CLUSTER_BIND_ADDR as string;
-    const added = await nornicctl("--endpoint", leader.url, "member", "add", "n2", address);
-    expect(added).toMatchObject({ code: 0 });
-    await until("the member has the snapshot", async () => {
-      return (await httpRequest(`${member.url}/nodes/a-vector?consistency=ONE`)).status === 200;
-    });
-    await writeEveryKind(member.url, 2);
-    await replicasConverge([leader.url, member.url], leader.url);
-    expect((await httpRequest(`${leader.url}/admin/upgrade`)).body.level).toBe(2);
-  },
-);
+  cluster.programs.set("n2", await buildReleased("12f5ee3"));
+  const member = await cluster.start("n2", []);
+  const address = cluster.environment("n2", []).NORNICDB_CLUSTER_BIND_ADDR as string;
+  const added = await nornicctl("--endpoint", leader.url, "member", "add", "n2", address);
+  expect(added).toMatchObject({ code: 0 });
+  await until("the member has the snapshot", async () => {
+    return (await httpRequest(`${member.url}/nodes/a-vector?consistency=ONE`)).status === 200;
+  });
+  await writeEveryKind(member.url, 2);
+  await replicasConverge([leader.url, member.url], leader.url);
+  expect((await httpRequest(`${leader.url}/admin/upgrade`)).body.level).toBe(2);
+});

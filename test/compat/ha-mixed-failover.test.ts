@@ -23,7 +23,7 @@ afterEach(async () => {
   rmSync(folder, { recursive: true });
 });
 
-it.for(repeated([PREVIOUS_RELEASE, "12f5ee3" as const], [...RELEASES]))(
+it.for(repeated([PREVIOUS_RELEASE], [...RELEASES]))(
   "HA-40 release %s rejoins a primary that has skipped indexes, and takes its role back",
   { ...requires("history"), timeout: 180_000 },
   async (release, { expect }) => {

@@ -7,6 +7,7 @@ import { requires } from "../harness/prerequisites.js";
 import { type Json, RegionsCluster } from "../harness/regions-cluster.js";
 import { buildReleased } from "../harness/released.js";
 import { until } from "../harness/until.js";
+import { repetition } from "../support/lane-sampling.js";
 import { PLACEMENT } from "./mixed-cluster.js";
 
 const IDS = ["eu1", "us1"];
@@ -16,6 +17,7 @@ const SHARED =
 
 it("MR-54 regions converge at every stage of an upgrade from 20ce6cc", {
   ...requires("history"),
+  ...repetition(),
   timeout: 300_000,
 }, async () => {
   const folder = mkdtempSync(path.join(tmpdir(), "mixed-regions-"));

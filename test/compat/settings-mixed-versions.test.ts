@@ -6,7 +6,7 @@ import { requires } from "../harness/prerequisites.js";
 import { buildReleased } from "../harness/released.js";
 import { LAYOUT_1_RELEASES } from "../harness/released-files.js";
 import { WAIT } from "../harness/replicators.js";
-import { repeated } from "../support/lane-sampling.js";
+import { repetition } from "../support/lane-sampling.js";
 import { PLACEMENT } from "./mixed-cluster.js";
 
 async function start(environment: Environment, program?: string) {
@@ -16,9 +16,9 @@ async function start(environment: Environment, program?: string) {
   return node;
 }
 
-it.for(repeated(LAYOUT_1_RELEASES.slice(-1), [...LAYOUT_1_RELEASES]))(
+it.for(LAYOUT_1_RELEASES)(
   "write consistency ALL holds on a follower whose leader runs %s",
-  requires("history"),
+  { ...requires("history"), ...repetition() },
   async (release) => {
     const program = await buildReleased(release);
     const [a, b, c] = (await clusterEnvironments("raft", PLACEMENT)) as [

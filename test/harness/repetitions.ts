@@ -17,6 +17,7 @@ const REPLICATED_MODE = inTurn(/\b(raft|ha_standby|multi_region)\b/);
 
 /** By the path of the file below `test`, without its suffix. */
 export const REPETITIONS: Readonly<Record<string, readonly Variants[]>> = {
+  "compat/mixed-transactions": [first(/member on \w+/)],
   "integration/backup/commands": [PLACEMENT],
   "integration/backup/s3": [MODE],
   "integration/cypher/cypher-batches": [SEED],
@@ -28,7 +29,9 @@ export const REPETITIONS: Readonly<Record<string, readonly Variants[]>> = {
   "integration/sqlite/replay": [first(/this version|37652fb/), MODE],
   "integration/storage/storage-worker": [inTurn(/(sqlite|a region's) in threads/)],
   "integration/transfer/resume": [SEED],
+  "simulation/application-node": [REPLICATED_MODE],
   "simulation/backup/handover": [SEED],
   "simulation/backup/ownership": [inTurn(/'(raft|ha_standby|multi_region)', seed \d+/)],
+  "simulation/divergence": [MODE],
   "simulation/queries/replicas": [REPLICATED_MODE],
 };

@@ -20,6 +20,7 @@ import { untilOk } from "../../harness/readiness.js";
 import { buildReleased } from "../../harness/released.js";
 import { runNode } from "../../harness/run-program.js";
 import { until } from "../../harness/until.js";
+import { repetition } from "../../support/lane-sampling.js";
 import { run } from "../../support/nornicctl.js";
 
 type Settings = Record<string, string>;
@@ -174,6 +175,7 @@ function crashingAfter(renames: number): FileSystem {
 
 it("BK-8 20ce6cc and this version continue each other's backup", {
   ...requires("history"),
+  ...repetition(),
   timeout: 600_000,
 }, async () => {
   const program = await buildReleased("20ce6cc");

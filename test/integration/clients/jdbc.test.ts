@@ -33,6 +33,7 @@ it("JDBC reports the same metadata as for PostgreSQL", requires("jdbc", "postgre
     (url) => `jdbc:postgresql://${new URL(url).host}/graph?user=me`,
   );
   const { stdout } = await promisify(execFile)("java", [
+    "-XX:TieredStopAtLevel=1",
     "-cp",
     JDBC_DRIVER,
     fileOf("Metadata.java"),

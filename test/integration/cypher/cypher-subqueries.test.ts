@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, it } from "vitest";
 import { type SeededRandom, seededRandom } from "../../../pkg/simulation/seeded-random.js";
 import { useCypherServer } from "../../harness/cypher-server.js";
+import { repeated } from "../../support/lane-sampling.js";
 
 const { rows, value } = useCypherServer();
 
@@ -103,7 +104,7 @@ function generateClauses(random: SeededRandom) {
 }
 
 it("inserting a WITH that keeps the subquery's own variables changes nothing", async () => {
-  for (let seed = 1; seed <= 150; seed += 1) {
+  for (let seed = 1; seed <= repeated(50, 150); seed += 1) {
     const random = seededRandom(seed);
     const clauses = generateClauses(random);
     const insertAt = random.below(clauses.length);

@@ -11,6 +11,7 @@ import { RaftCluster } from "../../harness/raft-cluster.js";
 import { buildReleased } from "../../harness/released.js";
 import { runNode } from "../../harness/run-program.js";
 import { until } from "../../harness/until.js";
+import { repetition } from "../../support/lane-sampling.js";
 
 const INITIAL = ["n1", "n2"];
 const ONCE = { NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "once" };
@@ -79,19 +80,18 @@ it("RA-45 joins its own region only", async () => {
   await untilVoter("n3");
 });
 
-it(
-  "RA-45 joins a cluster of release 0.3.0, and returns to it on an empty disk",
-  requires("history"),
-  async () => {
-    await open();
-    const released = await buildReleased("20ce6cc");
-    for (const id of INITIAL) cluster.programs.set(id, released);
-    await Promise.all(INITIAL.map((id) => cluster.start(id, INITIAL)));
-    await cluster.start("n3", [], await write());
-    await untilVoter("n3");
-    await cluster.kill("n3");
-    cluster.wipe("n3");
-    await cluster.start("n3", cluster.ids(), ONCE);
-    await untilVoter("n3");
-  },
-);
+it("RA-45 joins a cluster of release 0.3.0, and returns to it on an empty disk", {
+  ...requires("history"),
+  ...repetition(),
+}, async () => {
+  await open();
+  const released = await buildReleased("20ce6cc");
+  for (const id of INITIAL) cluster.programs.set(id, released);
+  await Promise.all(INITIAL.map((id) => cluster.start(id, INITIAL)));
+  await cluster.start("n3", [], await write());
+  await untilVoter("n3");
+  await cluster.kill("n3");
+  cluster.wipe("n3");
+  await cluster.start("n3", cluster.ids(), ONCE);
+  await untilVoter("n3");
+});
