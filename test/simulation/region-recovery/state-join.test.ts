@@ -213,7 +213,9 @@ test("MR-70 merging states gives the content and conflicts of delivering every c
   onTestFinished(() => void Object.assign(REGION_LIMITS, limits));
   const first = Number(process.env.SIM_SEED ?? 0);
   const kinds = new Set<string>();
-  for (let seed = first; seed < first + runsOf(96); seed += 1)
+  // Fewer seeds do not produce every kind of conflict.
+  const count = Math.max(12, runsOf(96));
+  for (let seed = first; seed < first + count; seed += 1)
     for (const kind of await run(seed)) kinds.add(kind);
   // The replay of a few seeds cannot produce every kind.
   if (process.env.SIM_SEED !== undefined) return;
