@@ -142,8 +142,17 @@ test("a region store on worker threads exports changes, lists conflicts, reopens
   const snapshot = await threads.machine.snapshot();
   await copy.machine.restore(snapshot.chunks());
   await snapshot.close();
-  expect(await shown(copy.machine)).toEqual(expected);
-  expect(await shown(await threads.reopen())).toEqual(expected);
+  // The buffer of conflict events is not stored, so it starts after the changes that the store has.
+  const conflictBuffer = {
+    lastIndex: 0,
+    since: new Map([
+      [eu, 2],
+      [us, 1],
+    ]),
+  };
+  const stored = { ...expected, facts: { ...expected.facts, conflictBuffer } };
+  expect(await shown(copy.machine)).toEqual(stored);
+  expect(await shown(await threads.reopen())).toEqual(stored);
   await single.close();
   await threads.destroy();
   await copy.destroy();
