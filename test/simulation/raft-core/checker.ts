@@ -27,6 +27,8 @@ function runsTasks(node: SimNode): boolean {
 
 /** Checks the safety properties at every step, with a global view of all nodes. */
 export class Checker {
+  /** Every leadership so far, as `node/term`. */
+  readonly #leaderships = new Set<string>();
   readonly #history = new RaftHistory((text) => {
     throw new Violation(text);
   });
@@ -65,10 +67,15 @@ export class Checker {
     if (after.lost) throw new Violation(`${node.id} reports a lost log, but its disk lost nothing`);
     if (after.role === "leader" && before.role !== "leader") {
       this.#checkElection(node, before, nodes);
+      this.#leaderships.add(`${node.id}/${after.hard.term}`);
       this.#history.onLeader(`${node.id}/${node.incarnation}`, after.hard.term, ({ index, term }) =>
         node.live.covers(index, term),
       );
     }
+    const hasNewLeader =
+      after.role === "follower" && after.leader && after.leader !== before.leader;
+    if (hasNewLeader && !this.#leaderships.has(`${after.leader}/${after.hard.term}`))
+      throw new Violation(`${node.id} follows ${after.leader}, which never led its term`);
     if (after.hard.commit > before.hard.commit) this.#onCommit(node, nodes, before, after);
   }
 

@@ -70,7 +70,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: "a leader of an older term is followed (FC-016)",
-    seed: 22,
+    seed: 1,
     rules: { acceptsLeaderTerm: always },
   },
   {
