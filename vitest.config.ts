@@ -2,12 +2,7 @@ import { availableParallelism } from "node:os";
 import { defineConfig } from "vitest/config";
 import type { ProjectConfig } from "vitest/node";
 import { nativeSources } from "./tools/native-sources.mjs";
-import {
-  PROJECT_FILES,
-  QUICK_INTEGRATION,
-  QUICK_SIMULATIONS,
-  SLOW_UNITS,
-} from "./tools/test-lanes.js";
+import { laneExceptions, PROJECT_FILES } from "./tools/test-lanes.js";
 import { RecordedSequencer } from "./tools/test-sequencer.mjs";
 
 /** Coverage and watch mode need the sources in Vite's module graph. */
@@ -65,17 +60,19 @@ const scenarios = [
   project("scenario", { name: "scenario-threads", exclude: ["**/one-write.test.ts"] }),
 ];
 
+const { slowUnits, quickSimulations, quickIntegration } = laneExceptions(import.meta.dirname);
+
 /** `npm test` runs the quick lane and `npm run test:slow` the rest. Without `LANE`, all files run. */
 const LANES = {
   quick: [
-    project("unit", { exclude: SLOW_UNITS }),
-    simulations({ include: QUICK_SIMULATIONS }),
-    project("integration", { include: QUICK_INTEGRATION }),
+    project("unit", { exclude: slowUnits }),
+    simulations({ include: quickSimulations }),
+    project("integration", { include: quickIntegration }),
   ],
   slow: [
-    project("unit", { include: SLOW_UNITS, execArgv: COMPILER_FLAGS }),
-    simulations({ exclude: QUICK_SIMULATIONS }),
-    project("integration", { exclude: QUICK_INTEGRATION }),
+    project("unit", { include: slowUnits, execArgv: COMPILER_FLAGS }),
+    simulations({ exclude: quickSimulations }),
+    project("integration", { exclude: quickIntegration }),
     project("compat"),
     project("guarantees"),
     ...scenarios,

@@ -4,7 +4,7 @@ import path from "node:path";
 import { expect, it, vi } from "vitest";
 import { testDirectory } from "../test/harness/access.js";
 import { requires } from "../test/harness/prerequisites.js";
-import { QUICK_INTEGRATION, QUICK_SIMULATIONS, SLOW_UNITS } from "./test-lanes.js";
+import { recordedTimes } from "./test-times.mjs";
 import { ROOT } from "./tidy/sources.js";
 
 const { check } = await import(path.join(ROOT, "tools/check.mjs"));
@@ -63,8 +63,8 @@ it("steps are listed, and an unknown step is rejected", requires("git"), async (
   expect(error).toHaveBeenCalledWith(expect.stringContaining("Unknown step third"));
 });
 
-it("the lanes name only files that exist", () => {
-  const files = [...QUICK_INTEGRATION, ...QUICK_SIMULATIONS, ...SLOW_UNITS];
+it("the recorded times name only files that exist", () => {
+  const files = [...recordedTimes(ROOT).keys()];
   expect(files.filter((file) => !existsSync(path.join(ROOT, file)))).toEqual([]);
 });
 

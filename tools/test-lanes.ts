@@ -1,7 +1,6 @@
-/** Assigns every test file to one project of the quick lane or of the slow lane. */
+/** Assigns every test file to a project, and by its recorded CPU time to the quick or slow lane. */
 
-const testFiles = (folder: string, names: readonly string[]): string[] =>
-  names.map((name) => `${folder}/${name}.test.ts`);
+import { recordedTimes } from "./test-times.mjs";
 
 export const PROJECT_FILES = {
   unit: [
@@ -16,90 +15,30 @@ export const PROJECT_FILES = {
   integration: ["test/integration/**/*.test.ts"],
 };
 
-/** Unit tests are in the quick lane, except for these, which take several seconds each. */
-export const SLOW_UNITS = [
-  "cmd/nornicctl/commands/offline.test.ts",
-  "cmd/testing/simulate.test.ts",
-  "pkg/database/cypher/engine.test.ts",
-  "pkg/database/cypher/executor/batches/batches.test.ts",
-  "pkg/database/cypher/executor/memory.test.ts",
-  "pkg/database/cypher/functions/fulltext.test.ts",
-  "pkg/database/cypher/graph/linear-writes.test.ts",
-  "pkg/database/cypher/graph/write-indexes.test.ts",
-  "pkg/database/cypher/apoc/functions.test.ts",
-  "pkg/database/cypher/graph/write-set.test.ts",
-  "pkg/database/cypher/path-predicates.test.ts",
-  "pkg/database/cypher/path-selection.test.ts",
-  "pkg/database/cypher/planner/equivalent-costs.test.ts",
-  "pkg/database/cypher/planner/store-costs.test.ts",
-  "pkg/database/cypher/tck.test.ts",
-  "pkg/database/frontend/bolt/query-sessions.test.ts",
-  "pkg/database/frontend/http/connections.test.ts",
-  "pkg/database/frontend/http/routes/cypher.test.ts",
-  "pkg/storage/fulltext/analysis/analyzers.test.ts",
-  "pkg/replication/multi-region/mode.test.ts",
-  "pkg/replication/raft/wire/raft-wire.test.ts",
-  "pkg/replication/snapshot/core/transfer.test.ts",
-  "pkg/runtime/node/network.test.ts",
-  "pkg/database/session/cypher/apoc-writes.test.ts",
-  "pkg/database/session/cypher/apoc.test.ts",
-  "pkg/database/session/cypher/error-causes.test.ts",
-  "pkg/database/session/cypher/fulltext-lucene.test.ts",
-  "pkg/database/session/cypher/fulltext.test.ts",
-  "pkg/database/session/cypher/index-use.test.ts",
-  "pkg/database/session/cypher/locking.test.ts",
-  "pkg/database/session/cypher/queries.test.ts",
-  "pkg/database/session/cypher/read-recorder.test.ts",
-  "pkg/database/session/cypher/relationship-schema.test.ts",
-  "pkg/database/session/cypher/schema-commands.test.ts",
-  "pkg/database/session/cypher/vector-search.test.ts",
-  "pkg/database/session/sql/memory.test.ts",
-  "pkg/database/sql/access/read-set.test.ts",
-  "pkg/database/sql/compile/watch.test.ts",
-  "pkg/database/sql/ddl/convert-numerics.test.ts",
-  "pkg/database/sql/graph/index-scan.test.ts",
-  "pkg/database/sql/large-statements.test.ts",
-  "pkg/database/sql/tables/postgres-15.test.ts",
-  "pkg/sqlite/determinism.test.ts",
-  "pkg/sqlite/differential.test.ts",
-  "pkg/state-machine/idempotency-cache.test.ts",
-  "pkg/storage/cache/cached-vectors.test.ts",
-  "pkg/storage/cache/read-cache.test.ts",
-  "pkg/storage/crdt/apply/region-operations.test.ts",
-  "pkg/storage/crdt/apply/schema-replication.test.ts",
-  "pkg/storage/crdt/apply/user-replication.test.ts",
-  "pkg/storage/crdt/conflicts/constraint-violations.test.ts",
-  "pkg/storage/crdt/region-storage.test.ts",
-  "pkg/storage/index/constraint-check.test.ts",
-  "pkg/storage/sqlite/apply-if-short.test.ts",
-  "pkg/storage/sqlite/fulltext/fulltext-indexes.test.ts",
-  "pkg/storage/sqlite/graph/index-entries.test.ts",
-  "pkg/storage/sqlite/integrity/content.test.ts",
-  "pkg/storage/sqlite/integrity/corruption.test.ts",
-  "pkg/storage/store-layout.test.ts",
-  "pkg/threads/pool.test.ts",
-  "test/compat/formats/refusals.test.ts",
-  "test/contract/storage.test.ts",
-  "tools/check.test.ts",
-  "tools/packaging.test.ts",
-  "tools/tidy/limits.test.ts",
-];
+/** The same division, for a known path. */
+const UNIT = /^(?!test\/)|^test\/(contract|compat\/formats)\//;
+const SIMULATION = /^test\/(simulation|support)\//;
+const INTEGRATION = /^test\/integration\//;
 
-/** Together, these simulate every mode. */
-export const QUICK_SIMULATIONS = testFiles("test/simulation", [
-  "defined-state-machine",
-  "ha-peers",
-  "queries/catch-up",
-  "raft/binding",
-  "regions-serial/known-results",
-  "standalone-node",
-  "transport-links",
-]);
+/** The most CPU seconds of a quick file. Tests of servers get less, because they also wait. */
+const QUICK_SECONDS = 2.3;
+const QUICK_SERVER_SECONDS = 1.7;
 
-/** These run the built programs, and need no cluster. */
-export const QUICK_INTEGRATION = testFiles("test/integration", [
-  "cli/sql-subcommand",
-  "cypher/neo4j-conventions",
-  "docs",
-  "limits-page",
-]);
+export interface LaneExceptions {
+  readonly slowUnits: string[];
+  readonly quickSimulations: string[];
+  readonly quickIntegration: string[];
+}
+
+/** A file without a recorded time is quick if it is a unit test, and otherwise slow. */
+export function laneExceptions(root: string): LaneExceptions {
+  const times = [...recordedTimes(root)];
+  const files = (project: RegExp, isSelected: (cpu: number) => boolean): string[] =>
+    times.filter(([file, { cpu }]) => project.test(file) && isSelected(cpu)).map(([file]) => file);
+  return {
+    slowUnits: files(UNIT, (cpu) => cpu > QUICK_SECONDS),
+    quickSimulations: files(SIMULATION, (cpu) => cpu <= QUICK_SECONDS),
+    // A time of zero means that all tests of the file were skipped.
+    quickIntegration: files(INTEGRATION, (cpu) => cpu > 0 && cpu <= QUICK_SERVER_SECONDS),
+  };
+}
