@@ -163,7 +163,7 @@ export const MUTATIONS: readonly Mutation[] = [
     rules: { leaseTicks: (_, configured) => configured },
   },
   { name: "a new leader starts its tasks at once", seed: 36, rules: { mayRunTasks: always } },
-  { name: "an old snapshot is installed (FC-055)", seed: 13, rules: { isNewerSnapshot: always } },
+  { name: "an old snapshot is installed (FC-055)", seed: 93, rules: { isNewerSnapshot: always } },
 ];
 
 export function mutate(mutation: Mutation): Rules {
