@@ -21,7 +21,7 @@ const SIMULATION = /^test\/(simulation|support)\//;
 const INTEGRATION = /^test\/integration\//;
 
 /** The most CPU seconds of a quick file. Tests of servers get less, because they also wait. */
-const QUICK_SECONDS = 2.3;
+const QUICK_SECONDS = 2;
 const QUICK_SERVER_SECONDS = 1.7;
 
 export interface LaneExceptions {
