@@ -5,7 +5,6 @@ import type { StateMachine } from "../replication/ports/index.js";
 import type { Logger, Metrics } from "../runtime/index.js";
 import { processMemoryPlan } from "../runtime/node/process-memory.js";
 import { systemClock, systemTimers } from "../runtime/node/time.js";
-import type { AdminService } from "./admin-api.js";
 import { type AdminServiceDeps, NodeAdminService } from "./admin-service.js";
 import { clusterDeps } from "./cluster-deps.js";
 import { FrontEndAddresses } from "./front-end-addresses.js";
@@ -15,13 +14,7 @@ import { checkClientTls, clientTlsOf } from "./listeners/client-tls.js";
 import { listenAdmin } from "./listeners/listen-http.js";
 import { RequestMemory } from "./memory/request-memory.js";
 import { Monitoring } from "./monitoring/monitoring.js";
-
-export type OpenAdminService = (
-  deps: AdminServiceDeps & {
-    readonly replicator: ReplicatorClient;
-    readonly storage: StateMachine;
-  },
-) => Promise<AdminService & Pick<NodeAdminService, "observeWrite">>;
+import type { OpenAdminService } from "./open-admin-service.js";
 
 export type ExtendAdmin = (metrics: Metrics) => Promise<AdminExtension>;
 

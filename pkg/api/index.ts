@@ -149,8 +149,8 @@ export {
   withChecks,
 } from "../state-machine/index.js";
 export type { NodeHandle, ReadyOptions } from "../state-machine/node-handle.js";
-export type { CreateReplicatorOptions } from "../wiring/create-replicator.js";
 export { openStateMachine } from "../wiring/open-state-machine.js";
+export type { CreateReplicatorOptions } from "../wiring/replicator-options.js";
 export {
   type ConfigSources,
   loadConfig,

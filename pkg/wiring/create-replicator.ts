@@ -19,7 +19,6 @@ import {
   createRequestIds,
   type Logger,
   type Metrics,
-  type Network,
   noMetrics,
   silentLogger,
 } from "../runtime/index.js";
@@ -34,20 +33,8 @@ import { toNodeSetup } from "./modes/node-setup.js";
 import { toWritePolicy } from "./modes/write-policy.js";
 import { NodeStartup } from "./node-startup.js";
 import type { NodeSystem } from "./node-system.js";
+import type { CreateReplicatorOptions } from "./replicator-options.js";
 import { WorkerChannel } from "./worker-channel.js";
-
-export interface CreateReplicatorOptions {
-  /** Without one, errors and warnings about options and settings become process warnings. */
-  readonly logger?: Logger | undefined;
-  /** Receives the metrics of replication. Updates from its thread arrive in batches. */
-  readonly metrics?: Metrics | undefined;
-  readonly limits?: Partial<ReplicationLimits> | undefined;
-  /**
-   * A custom network to use instead of TCP between cluster members. Replication then runs in the
-   * calling thread.
-   */
-  readonly network?: Network | undefined;
-}
 
 /** The options of a replicator inside the database's server, which has the listeners. */
 export interface NodeOptions extends CreateReplicatorOptions {

@@ -15,11 +15,11 @@ import {
   StateMachineNode,
 } from "../state-machine/index.js";
 import { FirstVersion, settleVersion } from "../state-machine/versions.js";
-import type { CreateReplicatorOptions } from "./create-replicator.js";
 import { checkStateKind } from "./kinds/check-kind.js";
 import { DEFINED_KIND } from "./kinds/defined.js";
 import type { NodeSystem } from "./node-system.js";
 import { openNode, withReplica } from "./open-node.js";
+import type { CreateReplicatorOptions } from "./replicator-options.js";
 import {
   type NodeSource,
   type OpenOptions,

@@ -6,7 +6,7 @@ import { type Config, formatHostPort, loadConfig } from "../../config/index.js";
 import { STRING, strict } from "../../replication/options/rules.js";
 import type { WithAnyLogger } from "../../runtime/index.js";
 import { systemTimers } from "../../runtime/node/time.js";
-import type { CreateReplicatorOptions } from "../../wiring/create-replicator.js";
+import type { CreateReplicatorOptions } from "../../wiring/replicator-options.js";
 import {
   type ConfigSources,
   loadSources,

@@ -1,4 +1,4 @@
-import type { OpenAdminService } from "../../admin/admin-listener.js";
+import type { OpenAdminService } from "../../admin/open-admin-service.js";
 import type { StateMachine } from "../../replication/ports/index.js";
 import { systemRandom } from "../../runtime/node/random.js";
 import { createService } from "../service/create-service.js";

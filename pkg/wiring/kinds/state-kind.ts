@@ -1,4 +1,4 @@
-import type { OpenAdminService } from "../../admin/admin-listener.js";
+import type { OpenAdminService } from "../../admin/open-admin-service.js";
 import type { Config } from "../../config/index.js";
 import type { DataDirectories } from "../../data-dir/layout.js";
 import type { StoredKind } from "../../data-dir/stored-kinds.js";

@@ -26,9 +26,9 @@ import {
 } from "../../replication/options/rules.js";
 import { type Logger, toLogger, type WithAnyLogger } from "../../runtime/index.js";
 import { warningLogger } from "../../runtime/node/warning-logger.js";
-import type { CreateReplicatorOptions } from "../create-replicator.js";
 import { checkMode } from "../kinds/check-kind.js";
 import type { StateKind } from "../kinds/state-kind.js";
+import type { CreateReplicatorOptions } from "../replicator-options.js";
 import { loadSettings, type SettingsSources } from "./load-settings.js";
 
 /** Where an embedded node takes its settings from. `dataDir` and `settings` override `env`. */

@@ -3,7 +3,7 @@ import { Secret } from "../../config/secret.js";
 import type { BlockingPort } from "../../sqlite/blocking-port.js";
 import type { CheckedDefinition } from "../../sqlite/definition.js";
 import type { FromNodeThread, Response } from "../../sqlite/remote/protocol.js";
-import type { CreateReplicatorOptions } from "../create-replicator.js";
+import type { CreateReplicatorOptions } from "../replicator-options.js";
 import type { FromWorker } from "../worker-messages.js";
 
 export interface NodeThreadData {
