@@ -96,6 +96,8 @@ it("UP-4 MR-68 regions that have never met merge by the newest rules", async () 
   for (const url of [eu, us])
     await query(url, "MATCH (p:Page), (v {x: 2.0}) WHERE p.n > 0 SET p.n = p.n - 10 DELETE v");
   cluster.heal();
+  // The regions made the same change, so their contents are equal even before they exchange it.
+  await expect.poll(() => query(eu, "MATCH (p:Page) RETURN p.n"), PATIENT).toEqual([[-20]]);
   await cluster.converged();
   const fields = (await cluster.conflicts("eu1")).map(({ field }) => field);
   expect(fields.sort()).toEqual(["consumed", "consumed", "consumed:property:n"]);
