@@ -8,7 +8,7 @@ import type { Call } from "./request-ids.js";
 
 /**
  * A proxy repeats a request whose node has died, and that request may have committed a transaction.
- * Running it again would apply it twice, and so would a client that is told that it was rolled back.
+ * Running it again would apply it twice, and so would a client that retries after a rollback error.
  * This class therefore looks up the commit's request id first, for one stream.
  */
 export class RetriedTransactions {

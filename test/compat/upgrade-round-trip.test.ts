@@ -202,7 +202,7 @@ it.for(UPGRADES)(
       for (const group of groups) await archive(group);
       await reachLevel(releasedLevel);
     };
-    // The nodes of a pair store different things, whereas the members of a Raft group are alike.
+    // The nodes of a pair store different state, whereas the members of a Raft group are alike.
     const downgraded = topology.mode === "ha_standby" ? processes : repeated(["a"], processes);
     await rollTo(NORNICD, processes);
     await rollTo(released, downgraded);
