@@ -36,13 +36,15 @@ async function transpile(source, output) {
   const { mtime } = statSync(source);
   if (statSync(output, { throwIfNoEntry: false })?.mtime.getTime() === mtime.getTime()) return;
   const url = pathToFileURL(source).href;
-  const { code, map } = await transform(readFileSync(source, "utf8"), {
+  const text = readFileSync(source, "utf8");
+  const { code, map } = await transform(text, {
     loader: "ts",
     target: "node20.19",
     sourcefile: path.relative(path.dirname(output), source),
     sourcemap: true,
     sourcesContent: false,
-    define: { "import.meta.url": JSON.stringify(url) },
+    // A call with definitions makes esbuild rebuild its table of globals.
+    define: text.includes("import.meta.url") ? { "import.meta.url": JSON.stringify(url) } : {},
     tsconfigRaw: { compilerOptions: { verbatimModuleSyntax: true } },
   });
   const linked = code.replace(UNTRANSPILED, (_, head, file) => `${head}"${new URL(file, url)}"`);

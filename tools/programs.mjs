@@ -18,7 +18,13 @@ export function npmCommand(args, { platform, execPath, env } = process) {
   return [execPath, [script, ...args]];
 }
 
-const PACKAGES = { biome: "@biomejs/biome", depcruise: "dependency-cruiser", tsc: "typescript" };
+/** TypeScript 7 checks much faster. Version 5 has the API that tests and tools call. */
+const PACKAGES = {
+  "native-tsc": "typescript-native",
+  biome: "@biomejs/biome",
+  depcruise: "dependency-cruiser",
+  tsc: "typescript",
+};
 
 /**
  * @param {string} root - of the checkout
@@ -28,7 +34,7 @@ const PACKAGES = { biome: "@biomejs/biome", depcruise: "dependency-cruiser", tsc
 export function toolScript(root, name) {
   const folder = path.join(root, "node_modules", PACKAGES[name] ?? name);
   const { bin } = JSON.parse(readFileSync(path.join(folder, "package.json"), "utf8"));
-  return path.join(folder, bin[name]);
+  return path.join(folder, bin[name.replace("native-", "")]);
 }
 
 /** @returns the program's output @throws Error with that output if it fails */

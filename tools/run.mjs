@@ -169,8 +169,8 @@ const COMMANDS = {
   format: async () => runTool("biome", ["check", "--write", "."]),
   lint: async () => {
     runTool("biome", ["ci", "."]);
-    analyze("tsc", []);
-    analyze("tsc", ["-p", "console"]);
+    runTool("native-tsc", []);
+    runTool("native-tsc", ["-p", "console"]);
     analyze("depcruise", ["pkg", "cmd", "console", "examples", "tools", "test/contract"]);
     analyze("knip", []);
   },
@@ -195,7 +195,7 @@ async function runSteps(steps, args, results) {
 }
 
 async function runBench(args) {
-  runTool("tsc", ["-p", "tsconfig.bench.json"]);
+  runTool("native-tsc", ["-p", "tsconfig.bench.json"]);
   await runBuilt("bench/test/bench/main.js", args);
 }
 
