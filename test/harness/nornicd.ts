@@ -8,6 +8,9 @@ export const ROOT = path.resolve(path.dirname(fileURLToPath(import.meta.url)), "
 /** The folder of the build under test, relative to its checkout. See `precompiled.ts`. */
 export const BUILD = process.env.TEST_PRECOMPILED === "1" ? "dist/precompiled" : "dist";
 
+/** The package of that build. ES modules inside it can import it by name. */
+export const PACKAGE = BUILD === "dist" ? ROOT : path.join(ROOT, BUILD);
+
 /** The URL of a bundle, such as `index`. A process must take all its bundles from one build. */
 export const bundleUrl = (name: string): string =>
   pathToFileURL(path.join(ROOT, BUILD, `lib/${name}.js`)).href;

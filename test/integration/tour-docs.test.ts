@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type Nornicd, ROOT, startNornicd } from "../harness/nornicd.js";
+import { BUILD, type Nornicd, ROOT, startNornicd } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
 import { type CodeBlock, codeBlocks } from "../harness/runbooks/markdown.js";
 import { Runbook } from "../harness/runbooks/runbook.js";
@@ -62,7 +62,7 @@ describe("the README", () => {
 
   async function runExample(call: string, prepare = (text: string) => text): Promise<string> {
     const { text } = examples.find((one) => one.text.includes(call)) as CodeBlock;
-    const file = path.join(ROOT, "dist", `readme-example-${process.pid}.mjs`);
+    const file = path.join(ROOT, BUILD, `readme-example-${process.pid}.mjs`);
     writeFileSync(file, prepare(text));
     try {
       const cwd = mkdtempSync(path.join(folder, "readme-"));

@@ -34,6 +34,8 @@ const filter = (file) => !file.endsWith(".map");
 for (const folder of ["lib", "cmd", "examples"])
   if (existsSync(path.join(dist, folder)))
     cpSync(path.join(dist, folder), path.join(copy, folder), { recursive: true, filter });
+const manifest = readFileSync(path.join(dist, "../package.json"), "utf8");
+writeFileSync(path.join(copy, "package.json"), manifest.replaceAll("dist/", ""));
 // By default, V8 compiles a function at its first call, and the cache would lack it.
 setFlagsFromString("--no-lazy");
 for (const name of readdirSync(lib))

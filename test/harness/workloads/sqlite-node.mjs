@@ -1,8 +1,9 @@
 // One node of openSqlite that serves calls from its parent process.
 import { readFileSync } from "node:fs";
 import { monitorEventLoopDelay } from "node:perf_hooks";
-import { openSqlite } from "nornic-replication/sqlite";
 import { runPlan } from "./run-plan.mjs";
+
+const { openSqlite } = await import(process.argv[3]);
 
 const logger = {
   log: (level, event, message, fields) =>

@@ -1,7 +1,9 @@
 /** Debian's Lucene as the oracle for full-text search. */
 
 import { execFileSync } from "node:child_process";
-import { delimiter } from "node:path";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { LUCENE_JARS } from "../../harness/prerequisites.js";
 
@@ -10,12 +12,30 @@ export type LuceneDocument = Readonly<Record<string, string | readonly string[]>
 export type Hits = readonly (readonly [document: number, score: number])[];
 
 const PROGRAM = fileURLToPath(new URL("./LuceneOracle.java", import.meta.url));
+const JVM_FLAGS = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"];
+
+let classes: string | undefined;
+
+/** Compiling the program takes longer than running it, so each process does it once. */
+function classPath(): string {
+  if (classes === undefined) {
+    const folder = mkdtempSync(join(tmpdir(), "lucene-"));
+    process.once("exit", () => rmSync(folder, { recursive: true, force: true }));
+    const flags = JVM_FLAGS.map((flag) => `-J${flag}`);
+    execFileSync("javac", [...flags, "-cp", LUCENE_JARS.join(delimiter), "-d", folder, PROGRAM]);
+    classes = folder;
+  }
+  return [classes, ...LUCENE_JARS].join(delimiter);
+}
 
 function run(commands: readonly (readonly string[])[], hashSeed = 0): readonly unknown[] {
   const input = commands.map((words) => `${words.map(encodeURIComponent).join(" ")}\n`).join("");
-  const flags = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", LUCENE_JARS.join(delimiter)];
+  const flags = [...JVM_FLAGS, "-cp", classPath()];
   const seed = `-Dtests.seed=${hashSeed}`;
-  const output = execFileSync("java", [...flags, seed, PROGRAM], { input, maxBuffer: 2 ** 28 });
+  const output = execFileSync("java", [...flags, seed, "LuceneOracle"], {
+    input,
+    maxBuffer: 2 ** 28,
+  });
   const lines = output.toString().trimEnd().split("\n");
   return lines.map((line) => JSON.parse(line));
 }

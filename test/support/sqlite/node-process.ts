@@ -6,6 +6,7 @@ import { onTestFinished } from "vitest";
 import type { SqliteDefinition } from "../../../pkg/api/sqlite.js";
 import { type Deferred, deferred } from "../../../pkg/base/deferred.js";
 import type { Environment, LogLine } from "../../harness/embedded-cluster.js";
+import { bundleUrl } from "../../harness/nornicd.js";
 import { until } from "../../harness/until.js";
 
 const PROGRAM = new URL("../../harness/workloads/sqlite-node.mjs", import.meta.url);
@@ -29,7 +30,7 @@ export class SqliteProcess {
   }
 
   start(): void {
-    this.#child = fork(PROGRAM, [JSON.stringify(this.#definition)], {
+    this.#child = fork(PROGRAM, [JSON.stringify(this.#definition), bundleUrl("sqlite")], {
       env: this.env,
       execArgv: [],
       serialization: "advanced",
