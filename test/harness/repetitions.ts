@@ -27,6 +27,7 @@ export const REPETITIONS: Readonly<Record<string, readonly Variants[]>> = {
   "integration/library/object-catalogue": [PLACEMENT],
   "integration/library/own-state-machine": [inTurn(/threads: (worker|single)/)],
   "integration/sqlite/replay": [first(/this version|37652fb/), MODE],
+  "integration/storage/freeing-space": [first(/threads \w+/)],
   "integration/storage/storage-worker": [inTurn(/(sqlite|a region's) in threads/)],
   "integration/transfer/resume": [SEED],
   "simulation/application-node": [REPLICATED_MODE],

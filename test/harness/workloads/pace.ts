@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { scaled } from "../../support/lane-sampling.js";
+import { repeated, scaled } from "../../support/lane-sampling.js";
 
-const PAUSE_MS = scaled(40, 0);
+const PAUSE_MS = scaled(repeated(100, 40), 0);
 
 /**
  * The pause between the requests of a background client. Without it, the client and its servers use

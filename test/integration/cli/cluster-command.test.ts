@@ -11,7 +11,7 @@ import { httpRequest } from "../../harness/http-request.js";
 import { LAUNCHER, ROOT } from "../../harness/nornicd.js";
 import { untilOk } from "../../harness/readiness.js";
 import { until } from "../../harness/until.js";
-import { scaled } from "../../support/lane-sampling.js";
+import { repeated, scaled } from "../../support/lane-sampling.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "cluster-command-"));
 const stops: (() => Promise<unknown>)[] = [];
@@ -196,7 +196,7 @@ it("two regions replicate their writes to each other", async () => {
 it("an import of cities keeps a correct counter per country on every node, despite a concurrent writer", async () => {
   const file = path.join(ROOT, "node_modules/cities.json/cities.json");
   const all: { name: string; country: string }[] = JSON.parse(readFileSync(file, "utf8"));
-  const cities = all.filter((_, at) => at % scaled(16, 1) === 0);
+  const cities = all.filter((_, at) => at % scaled(repeated(48, 16), 1) === 0);
   const lines = cities.map(({ name, country }) => `"${name.replaceAll('"', '""')}",${country}\n`);
   writeFileSync(path.join(folder, "cities.csv"), `name,country\n${lines.join("")}`);
   const expected = new Map(cities.map(({ country }) => [country, { cities: 0, visits: 0 }]));

@@ -14,11 +14,12 @@ import {
   recordingLogger,
 } from "../../harness/embedded-cluster.js";
 import { loadConfig, openStateMachine } from "../../harness/library.js";
-import { ROOT } from "../../harness/nornicd.js";
+import { BUILD, ROOT } from "../../harness/nornicd.js";
 import { untilServing } from "../../harness/readiness.js";
 import { codeBlocks } from "../../harness/runbooks/markdown.js";
 import { repeatUntil } from "../../harness/until.js";
 import { writeKillAndCount } from "../../harness/workloads/key-value-run.js";
+import { repeated } from "../../support/lane-sampling.js";
 import { run } from "../../support/nornicctl.js";
 
 const WAIT = { timeout: 30_000, interval: 50 };
@@ -83,7 +84,7 @@ describe.each(["raft", "ha_standby"] as const)("a running %s cluster", (mode) =>
 });
 
 it("the example keeps every write when all three nodes are killed after a compaction", async () => {
-  await writeKillAndCount(6_000, 6, {
+  await writeKillAndCount(repeated(1_800, 6_000), 6, {
     NORNICDB_CLUSTER_RAFT_SNAPSHOT_THRESHOLD: "500",
     NORNICDB_CLUSTER_RAFT_TRAILING_LOGS: "100",
   });
@@ -121,7 +122,7 @@ it.each(["state-machines.md", "state-machine-upgrades.md", "storage-and-transpor
     const texts = (language: string) =>
       blocks.filter((block) => block.language === language).map(({ text }) => `${text}\n`);
     // Inside the package, so that the program can import it by name.
-    const program = path.join(ROOT, "dist", `state-machines-page-${process.pid}.mjs`);
+    const program = path.join(ROOT, BUILD, `state-machines-page-${process.pid}.mjs`);
     writeFileSync(program, texts("js").join(""));
     onTestFinished(() => rmSync(program));
     const output = await promisify(execFile)(process.execPath, [program], {

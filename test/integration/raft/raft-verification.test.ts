@@ -9,6 +9,7 @@ import { RaftCluster } from "../../harness/raft-cluster.js";
 import { runNode } from "../../harness/run-program.js";
 import { ignoreUnavailable, until } from "../../harness/until.js";
 import { pace } from "../../harness/workloads/pace.js";
+import { repeated } from "../../support/lane-sampling.js";
 
 const IDS = ["n1", "n2", "n3"];
 const ROWS = 200;
@@ -143,11 +144,11 @@ describe("after rows are changed in a stopped node's SQLite file", () => {
     expect(await total(alarms)).toBe(alarmsBefore);
   });
 
-  test("VF-2 twelve rounds under load report no divergence", async () => {
+  test("VF-2 rounds under load report no divergence", async () => {
     const rounds = 'nornicdb_verification_rounds_total{result="equal"}';
     const alarms = 'nornicdb_verification_rounds_total{result="different"}';
     const [before, alarmsBefore] = [await total(rounds), await total(alarms)];
-    await until("twelve more rounds", async () => (await total(rounds)) >= before + 12);
+    await until("more rounds", async () => (await total(rounds)) >= before + repeated(4, 12));
     isWriting = false;
     expect(await writing).toBeGreaterThan(0);
     expect(await total(alarms)).toBe(alarmsBefore);

@@ -3,15 +3,15 @@ import { Clients } from "../../chaos/support/clients.js";
 import { finalCheck } from "../../chaos/support/final-check.js";
 import { loseLeaders, spread } from "../../chaos/support/leader-kills.js";
 import { ChaosCluster } from "../../chaos/support/raft-cluster.js";
-import { scaled } from "../../support/lane-sampling.js";
+import { repeated, scaled } from "../../support/lane-sampling.js";
 
-const ROUNDS = 2;
+const ROUNDS = repeated(1, 2);
 
 describe("three processes", () => {
   it("RA-1 RA-8 RA-14 kill -9 of the leader loses no acknowledged write, and every history is linearizable", async () => {
     await using cluster = await ChaosCluster.start({ nodes: 3 });
     const clients = new Clients({
-      clients: 16,
+      clients: repeated(6, 16),
       seed: 6,
       ...scaled({ thinkMs: 50 }, {}),
       nodes: () => cluster.nodes,

@@ -12,13 +12,13 @@ import { seededRandom } from "../../../pkg/simulation/index.js";
 import { startNornicd } from "../../harness/nornicd.js";
 import { PostgresProcess } from "../../harness/peers/postgres-process.js";
 import { requires } from "../../harness/prerequisites.js";
-import { scaled } from "../../support/lane-sampling.js";
+import { repeated, scaled } from "../../support/lane-sampling.js";
 import { isFoldedAway, judge, outcomeOf } from "../../support/sql/differential/compare.js";
 import { TIME_ZONES } from "../../support/sql/differential/grammar.js";
 import { StatementGenerator } from "../../support/sql/differential/statements.js";
 import { schema } from "../../support/sql/differential/values.js";
 
-const COUNT = Number(process.env.SQL_STATEMENTS ?? scaled(800, 2_000));
+const COUNT = Number(process.env.SQL_STATEMENTS ?? scaled(repeated(400, 800), 2_000));
 const SEED = process.env.SQL_SEED ?? "1";
 /** Each round has its own rows and time zone. */
 const ROUND = Math.min(500, Math.ceil(COUNT / 4));

@@ -2,10 +2,11 @@ import { expect, it, onTestFinished } from "vitest";
 import { PostgresProcess } from "../../harness/peers/postgres-process.js";
 import { requires } from "../../harness/prerequisites.js";
 import { seededRandom } from "../../support/index.js";
+import { repeated } from "../../support/lane-sampling.js";
 import { openSqlFixture } from "../../support/sql/sql-fixture.js";
 import { dialFixture, dialPostgres, replay } from "../../support/sql/wire-client.js";
 
-const COUNT = Number(process.env.SQL_COUNT ?? 300);
+const COUNT = Number(process.env.SQL_COUNT ?? repeated(100, 300));
 
 const SCHEMA = `
   CREATE TABLE keyed (k int PRIMARY KEY); INSERT INTO keyed VALUES (1), (2), (4);

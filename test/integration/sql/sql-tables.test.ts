@@ -8,6 +8,8 @@ import { afterAll, beforeAll, expect, it } from "vitest";
 import { NORNICCTL, type Nornicd, startNornicd } from "../../harness/nornicd.js";
 import { RaftCluster } from "../../harness/raft-cluster.js";
 import { until, untilSucceeds } from "../../harness/until.js";
+import { pace } from "../../harness/workloads/pace.js";
+import { repeated } from "../../support/lane-sampling.js";
 
 const run = promisify(execFile);
 const folder = mkdtempSync(path.join(tmpdir(), "sql-tables-"));
@@ -65,6 +67,7 @@ class TransferClient {
         isCommitting = true;
         await this.#client.query("COMMIT");
         this.acknowledged += 1;
+        await pace();
       } catch (error) {
         // These codes guarantee that the transaction was not applied.
         const isRefused = ["40001", "40P01", "25006"].includes(
@@ -91,7 +94,7 @@ it("SQ-12 SQ-14 SQ-15 transfers stay atomic while leaders are killed, and surviv
   let isOver = false;
   const moving = Promise.all(transferClients.map((mover) => mover.move(() => isOver)));
   const moved = () => transferClients.reduce((sum, { acknowledged }) => sum + acknowledged, 0);
-  for (let kill = 1; kill <= 2; kill += 1) {
+  for (let kill = 1; kill <= repeated(1, 2); kill += 1) {
     const before = moved();
     await until("money moves", async () => moved() >= before + 20);
     const leader = await cluster.leader();

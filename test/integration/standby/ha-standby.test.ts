@@ -7,6 +7,7 @@ import { httpRequest } from "../../harness/http-request.js";
 import { NORNICCTL, startNornicd } from "../../harness/nornicd.js";
 import { runNode } from "../../harness/run-program.js";
 import { repeatUntil, until } from "../../harness/until.js";
+import { pace } from "../../harness/workloads/pace.js";
 
 let folder: string;
 let pair: HaPair;
@@ -64,6 +65,7 @@ class Writers {
       const { status, text, body } = await pair.write(at, `${name}-${n}`);
       if (status === 201) this.#stored.set(`${name}-${n}`, body.version);
       else this.#refused.push(text);
+      await pace();
     }
   }
 

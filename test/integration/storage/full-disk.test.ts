@@ -7,6 +7,7 @@ import { HaPair } from "../../harness/ha-pair.js";
 import { requires } from "../../harness/prerequisites.js";
 import { RaftCluster } from "../../harness/raft-cluster.js";
 import { until } from "../../harness/until.js";
+import { repeated } from "../../support/lane-sampling.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "nornic-full-"));
 const volumes = new NodeVolumes();
@@ -17,9 +18,9 @@ afterAll(() => {
 
 describe("a disk that fills up during writes", requires("namespaces"), () => {
   it("DR-12 stops cleanly, restarts, and serves reads, deletes and then writes (FC-036)", async () => {
-    const report = await fullDiskLoop({ rounds: 2 });
+    const report = await fullDiskLoop({ rounds: repeated(1, 2) });
     expect(report.wrong).toEqual([]);
-    expect(report.acknowledged).toBeGreaterThan(20);
+    expect(report.acknowledged).toBeGreaterThan(repeated(10, 20));
     for (const reason of report.reasons) expect(reason).toMatch(/^429 the disk is (nearly )?full/);
   });
 });

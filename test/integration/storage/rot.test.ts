@@ -8,6 +8,7 @@ import { corruptStandalone, makeStore } from "../../harness/faults/corruption.js
 import { httpRequest } from "../../harness/http-request.js";
 import { NORNICCTL, startNornicd } from "../../harness/nornicd.js";
 import { until } from "../../harness/until.js";
+import { repeated } from "../../support/lane-sampling.js";
 import { strayLabelEntry } from "../../support/stray-label-entry.js";
 
 let folder: string;
@@ -18,7 +19,7 @@ beforeAll(async () => {
 afterAll(() => rmSync(folder, { recursive: true }));
 
 test("DG-1 DR-10 a standalone node with bit rot returns correct data, reports the corruption, or names the remedy", async () => {
-  for (let seed = 1; seed <= 4; seed += 1) {
+  for (let seed = 1; seed <= repeated(2, 4); seed += 1) {
     expect(["refused", "healthy", "known"]).toContain(await corruptStandalone(folder, seed));
   }
 });

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { PostgresProcess } from "../../harness/peers/postgres-process.js";
 import { requires } from "../../harness/prerequisites.js";
-import { scaled } from "../../support/lane-sampling.js";
+import { repeated, scaled } from "../../support/lane-sampling.js";
 import { checkSchedule } from "../../support/schedules/check.js";
 import { MODES } from "../../support/schedules/cluster.js";
 import { ClusterDatabase } from "../../support/schedules/cluster-database.js";
@@ -44,13 +44,19 @@ describe.each(MODES)("generated schedules on %s", (mode) => {
     "SQL on %s has PostgreSQL's outcomes",
     requires("postgres"),
     async (topology) => {
-      const selection = { seed: 1 + MODES.indexOf(mode) * scaled(6, 0), count: scaled(6, 12) };
+      const selection = {
+        seed: 1 + MODES.indexOf(mode) * scaled(6, 0),
+        count: scaled(repeated(3, 6), 12),
+      };
       await expectCorrect(selectSchedules("sql", topology, selection), await sqlReference());
     },
   );
 
   it.each(TOPOLOGIES)("Cypher on %s has the lock model's outcomes", async (topology) => {
-    const selection = { seed: 1 + MODES.indexOf(mode) * scaled(8, 0), count: scaled(8, 16) };
+    const selection = {
+      seed: 1 + MODES.indexOf(mode) * scaled(8, 0),
+      count: scaled(repeated(4, 8), 16),
+    };
     await expectCorrect(selectSchedules("cypher", topology, selection), new LockModel());
   });
 });

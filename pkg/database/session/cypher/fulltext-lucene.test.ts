@@ -2,7 +2,7 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import { requires } from "../../../../test/harness/prerequisites.js";
 import { FIELDS, TextGenerator } from "../../../../test/support/fulltext/generator.js";
 import { type Hits, luceneHits } from "../../../../test/support/fulltext/lucene.js";
-import { scaled } from "../../../../test/support/lane-sampling.js";
+import { repeated, scaled } from "../../../../test/support/lane-sampling.js";
 import { openQueryFixture } from "../../../../test/support/query-fixture.js";
 
 const SEARCH =
@@ -29,7 +29,7 @@ function differenceOf(actual: Hits | null, expected: Hits | null): string | unde
 
 describe("full-text search", requires("lucene"), () => {
   it.each([
-    ["standard-no-stop-words", scaled(250, 1_000)],
+    ["standard-no-stop-words", scaled(repeated(120, 250), 1_000)],
     ["english", scaled(125, 500)],
     ["cjk", scaled(125, 500)],
   ])("FT-1 with %s, %i queries have Lucene's hits and scores", async (analyzer, count) => {

@@ -4,7 +4,7 @@ import { seededRandom } from "../../../../pkg/simulation/index.js";
 import { Session } from "../../cypher/session.js";
 import { canonical } from "../../cypher/tck-values.js";
 import { type Measured, sampleGraph } from "../../cypher/work.js";
-import { scaled } from "../../lane-sampling.js";
+import { repeated, scaled } from "../../lane-sampling.js";
 import { SUBQUERIES } from "../generator/match.js";
 import { queryOf } from "../generator/queries.js";
 import { Source } from "../generator/source.js";
@@ -13,7 +13,7 @@ import { REWRITES, rewrite } from "./rewrites.js";
 import { Workload } from "./workload.js";
 
 const FIRST_SEED = Number(process.env.CYPHER_SEED ?? 1);
-const PAIRS = Number(process.env.CYPHER_PAIRS ?? scaled(500, 10_000));
+const PAIRS = Number(process.env.CYPHER_PAIRS ?? scaled(repeated(200, 500), 10_000));
 const SIZE = 500;
 const RATIO_MAX = 10;
 /** Less work than this is trivial. A scan of all `P` with one predicate takes more. */
