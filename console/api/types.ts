@@ -23,15 +23,12 @@ export interface Identity {
   readonly admin_listener?: boolean;
 }
 
-export interface HistoryConflict {
-  readonly peer: string;
-  readonly relation: "forked" | "foreign";
-  readonly common_index: number;
-}
-
-interface HistoryHealth {
-  readonly conflicts: readonly HistoryConflict[];
-  readonly inactive: readonly string[];
+interface HealthProblem {
+  readonly code: string;
+  readonly severity: "critical" | "error" | "degraded" | "unknown" | "warning";
+  readonly cause: string;
+  readonly remedy: { readonly text: string };
+  readonly reported_by?: string;
 }
 
 export interface OwnHealth {
@@ -40,9 +37,7 @@ export interface OwnHealth {
   readonly role: string;
   readonly healthy: boolean;
   readonly region: string | null;
-  readonly history?: HistoryHealth;
-  readonly divergence?: { readonly nodes: readonly string[] };
-  readonly set_aside?: { readonly items: number; readonly blocked: string | null };
+  readonly set_aside?: { readonly items: number };
 }
 
 export interface Member {
@@ -72,7 +67,7 @@ export interface ClusterStatus {
   readonly commit_index: number;
   readonly term: number;
   readonly regions?: readonly RemoteRegion[];
-  readonly history?: HistoryHealth;
+  readonly problems: readonly HealthProblem[];
 }
 
 export interface HistoryEvent {

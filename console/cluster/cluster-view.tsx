@@ -8,7 +8,7 @@ import { Card } from "../ui/card.js";
 import { Loaded, Loading } from "../ui/states.js";
 import { BackupCard } from "./backup-card.js";
 import { Figures } from "./figures.js";
-import { HistoryNotices } from "./history-notices.js";
+import { ProblemNotices } from "./problem-notices.js";
 import { Timeline } from "./timeline.js";
 import { Topology } from "./topology.js";
 import { VerificationCard } from "./verification-card.js";
@@ -54,7 +54,7 @@ export function ClusterView({ node }: { readonly node: Resource<NodeState> }) {
   return (
     <div class={problem ? "page stale" : "page"} inert={isDown}>
       {problem && !isDown && <Loaded resource={node}>{() => null}</Loaded>}
-      <HistoryNotices node={data} />
+      <ProblemNotices node={data} />
       <Figures node={data} diagnostics={diagnostics.data} />
       <Topology node={data} diagnostics={diagnostics.data} />
       <div class="columns">

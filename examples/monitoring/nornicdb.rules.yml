@@ -187,6 +187,13 @@ groups:
         annotations:
           summary: "No standby of {{ $labels.cluster_id }} is in sync: automatic failover is not possible"
           action: "Start the standby. nornicctl history shows when it fell out of sync."
+      - alert: NornicArbiterUnreachable
+        expr: nornicdb_problems{code="arbiter_unreachable"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot use its arbiter: automatic failover is not possible"
+          action: "Start the witness or etcd. nornicctl status shows the error."
       - alert: NornicStandbyBehind
         expr: nornicdb_standby_lag_seconds > 10
         for: 1m

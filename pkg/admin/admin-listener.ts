@@ -24,7 +24,7 @@ export interface AdminListenerDeps {
   readonly nodeId: string;
   readonly replicator: ReplicatorClient;
   readonly stateMachine: StateMachine;
-  readonly files: Pick<AdminServiceDeps, "freeBytes" | "snapshot">;
+  readonly files: Pick<AdminServiceDeps, "snapshot">;
   readonly openService?: OpenAdminService | undefined;
   readonly logger: Logger;
 }

@@ -3,6 +3,8 @@ import { messageOf } from "../base/message-of.js";
 import type { AdminAction } from "../replication/admin/commands.js";
 import { sendAdminCommand } from "../replication/admin/send.js";
 import type { ReplicatorClient } from "../replication/client/replicator-client.js";
+import { problemsOf } from "../replication/health/earlier-releases.js";
+import { withProblems } from "../replication/health/verdict.js";
 import {
   type Health,
   type Receipt,
@@ -24,9 +26,11 @@ import { EventBroadcaster } from "./monitoring/event-broadcaster.js";
 import {
   CHECK_NAMES,
   type CheckName,
+  examine,
   type HealthSources,
+  resultsOf,
   runChecks,
-  withCheckTimeout,
+  workerProblems,
 } from "./monitoring/health-checks.js";
 import { History } from "./monitoring/history.js";
 import { countLeaderChanges } from "./monitoring/leader-changes.js";
@@ -34,9 +38,7 @@ import { ReplicationGauges } from "./monitoring/replication-gauges.js";
 import { WriteMetrics } from "./monitoring/write-metrics.js";
 import { VerificationRunner } from "./verification-runner.js";
 
-export interface AdminServiceDeps
-  extends RuntimeDeps,
-    Pick<HealthSources, "freeBytes" | "workers"> {
+export interface AdminServiceDeps extends RuntimeDeps, Pick<HealthSources, "workers"> {
   readonly replicator: Replicator & Pick<ReplicatorClient, "order">;
   /** Needed if the replicator learns its id only when it starts. */
   readonly nodeId?: string | undefined;
@@ -128,8 +130,8 @@ export class NodeAdminService implements AdminService {
     return this.#events.add(listener);
   }
 
-  health() {
-    return this.#deps.replicator.health();
+  async health(): Promise<Health> {
+    return withProblems(await this.#deps.replicator.health(), workerProblems(this.#deps));
   }
 
   async clusterHealth(): Promise<Health> {
@@ -155,11 +157,9 @@ export class NodeAdminService implements AdminService {
     this.writeMetrics.publish();
     const checkTimeoutMs = this.limits.scrapeWaitMs;
     const sources = { ...this.#deps, limits: { ...this.limits, checkTimeoutMs } };
-    const [health, checks] = await Promise.all([
-      withCheckTimeout(() => sources.replicator.health(), sources).catch(() => undefined),
-      runChecks(CHECK_NAMES, sources),
-    ]);
-    this.#gauges.set(health, checks);
+    const examination = await examine(CHECK_NAMES, sources);
+    const checks = resultsOf(CHECK_NAMES, examination.problems);
+    this.#gauges.set(examination, checks);
     const isStorageHealthy = checks.every(({ name, ok }) => ok || name !== "storage");
     if (isStorageHealthy) await this.refreshStorageMetrics();
   }

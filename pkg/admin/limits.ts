@@ -27,8 +27,6 @@ export const SERVICE_LIMITS = {
    * Timeout of a health check during a `/metrics` scrape. A slower check is reported as failing.
    */
   scrapeWaitMs: 250,
-  /** Free bytes on the data volume below which the `disk` check fails. */
-  diskFreeBytesMin: 64 * 1024 * 1024,
 };
 
 export type ServiceLimits = Readonly<typeof SERVICE_LIMITS>;

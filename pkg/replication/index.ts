@@ -27,6 +27,7 @@ export type { LogHold } from "./driver/log-retention.js";
 export type { WriteResult } from "./driver/tickets.js";
 export type { GatedWrite, GateHost, WriteGate } from "./driver/write-gate.js";
 export { type ErrorCode, fromErrorData, type Outcome, ReplicationError } from "./errors.js";
+export type { HealthProblem, ProblemCode, Remedy, RemedyCommand } from "./health/problem.js";
 export { DEFAULT_LIMITS, type ReplicationLimits } from "./limits.js";
 export { PayloadPacker, unpackPayloads } from "./payload.js";
 export type { PeerCredentials } from "./peer-credentials.js";

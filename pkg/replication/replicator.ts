@@ -1,5 +1,6 @@
 import type { JsonValue, LogIndex, NodeId, Position, Term } from "../base/index.js";
 import type { Command } from "./command.js";
+import type { HealthProblem } from "./health/problem.js";
 import type { ConflictEvent } from "./ports/conflict-events.js";
 
 export const MODES = ["standalone", "ha_standby", "raft", "multi_region"] as const;
@@ -117,6 +118,8 @@ export interface PeerHealth {
   /** Estimated replication lag in bytes; null or absent if unknown. */
   readonly lagBytes?: number | null;
   readonly state: string;
+  /** Set if the peer responds, but the handshake fails: the cause, such as another secret. */
+  readonly refusal?: string | undefined;
   /** Time since the last contact; null if unknown on this node. */
   readonly lastContactMs: number | null;
 }
@@ -183,6 +186,8 @@ export interface BackupHealth {
   readonly snapshotAtMs: number | null;
   /** Risks that do not prevent a restore of the latest state. */
   readonly warnings?: readonly string[] | undefined;
+  /** If the backup belongs to another history: the id for `nornicctl backup replace --with`. */
+  readonly replaceWith?: string | undefined;
 }
 
 /** A peer whose log and this node's cannot both be kept. The two exchange no data. */
@@ -225,14 +230,20 @@ export interface Health {
   readonly leaderId: NodeId | null;
   readonly leaderAddr: string | null;
   /**
-   * The node's lifecycle state. `read_only`: writes are refused. `unavailable`: the state machine
-   * is stalled, has diverged or waits for a snapshot, or the history conflicts with a peer's.
-   * In both cases `reason` gives the cause.
+   * The node's lifecycle state. `read_only`: writes are refused. `unavailable`: no leader is known,
+   * the state machine is stalled, has diverged or waits for a snapshot, or the history conflicts
+   * with a peer's. In both cases `reason` gives the cause.
    */
   readonly state: "starting" | "ready" | "read_only" | "unavailable" | "stopping" | "failed";
   readonly reason: string | null;
-  /** True if the node is ready, knows a leader, and is not catching up. */
+  /** True unless a problem is critical: the node is ready, knows a leader, and has caught up. */
   readonly healthy: boolean;
+  /**
+   * Everything that this node finds wrong, causes first. `state`, `reason` and `healthy` derive from
+   * it. While there is a leader, only that node examines the other members, the regions and the
+   * backup. Absent only in the report of a node that runs 0.5.0 or earlier.
+   */
+  readonly problems?: readonly HealthProblem[] | undefined;
   /**
    * Why clients should not be routed here yet: the node has not applied what the leader had
    * committed at first contact, is stalled, or is installing a snapshot. Null or absent otherwise.
@@ -282,6 +293,8 @@ export interface Health {
     | {
         /** The failures after which writes continue without an operator. */
         readonly survives: string;
+        /** What is left of that; absent unless this node knows of a failure that reduces it. */
+        readonly now?: string | undefined;
         /** Names the missing setting if the deployment can never elect a leader or fail over. */
         readonly remedy?: string | undefined;
       }

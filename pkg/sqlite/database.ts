@@ -1,7 +1,10 @@
 import { type Deferred, deferred } from "../base/index.js";
 import type { AnyReplicator } from "../replication/client/index.js";
 import { lacksWrite } from "../replication/client/pending-writes.js";
+import { reportStateProblems } from "../replication/client/state-problems.js";
 import { ReplicationError } from "../replication/errors.js";
+import { problemIf } from "../replication/health/catalogue.js";
+import type { HealthProblem } from "../replication/health/problem.js";
 import { READ_OPTIONS, WRITE_OPTIONS } from "../replication/options/call-options.js";
 import type { ApplyOptions, Health, ReadLevel } from "../replication/replicator.js";
 import type { Random, RuntimeDeps } from "../runtime/index.js";
@@ -97,6 +100,7 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
       withReaders: (options, read) => this.#afterBarrier(options, () => read(machine.readers)),
       beforeWrite: (options) => this.#afterSetup(options, () => this.#checkLevel(options)),
     };
+    reportStateProblems(replicator, () => this.#problems());
     replicator.onEvent((event) => {
       if (event.kind === "state") this.#isServing = event.state === "ready";
     });
@@ -260,11 +264,16 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
 
   override async health(): Promise<Health> {
     await this.#starting;
-    const health = await this.replicator.health();
+    return this.replicator.health();
+  }
+
+  #problems(): readonly HealthProblem[] {
     const pending = this.#waiting && (this.#setupError ?? this.#notReady()).message;
-    const reason =
-      health.reason ?? pending ?? this.#deps.machine.defect ?? this.#setup.adoption.defect ?? null;
-    return { ...health, healthy: health.healthy && pending === undefined, reason };
+    return [
+      ...problemIf("setup_pending", pending),
+      ...problemIf("sqlite_file_modified", this.#deps.machine.defect),
+      ...problemIf("sqlite_source_differs", this.#setup.adoption.defect),
+    ];
   }
 
   override close(): Promise<void> {

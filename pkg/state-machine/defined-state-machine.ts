@@ -1,6 +1,8 @@
 import type { Awaitable, LogIndex, Position } from "../base/index.js";
 import { ABORT_LEVEL, toAbortable } from "../replication/abort/abort-entry.js";
 import { ReplicationError } from "../replication/errors.js";
+import { problemIf } from "../replication/health/catalogue.js";
+import type { HealthProblem } from "../replication/health/problem.js";
 import type { OutcomeLog } from "../replication/outcomes/outcome-log.js";
 import type {
   ApplyResult,
@@ -150,14 +152,16 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     return this.#rebuild?.ended.promise;
   }
 
-  /** A mistake in the definition that does not stop the node. */
-  get defect(): string | undefined {
+  /** The mistakes in the definition that do not stop the node. */
+  problems(): readonly HealthProblem[] {
     const { timestampMs = -Infinity, reason } = this.#state.lastAborted ?? {};
     const isRecent = this.#deps.clock.wallMs() - timestampMs < ABORT_REPORTED_MS;
     const aborted = isRecent && `a command failed and changed nothing: ${reason}`;
-    return (
-      [this.#snapshotDefect, this.#fields.defect, aborted].filter(Boolean).join("; ") || undefined
-    );
+    return [
+      ...problemIf("snapshot_incomplete", this.#snapshotDefect),
+      ...problemIf("state_field_missing", this.#fields.defect),
+      ...problemIf("command_failed", aborted),
+    ];
   }
 
   applyBatch(

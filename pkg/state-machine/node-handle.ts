@@ -26,7 +26,7 @@ export interface NodeHandle<Writes = unknown> extends AsyncDisposable {
    * `CLOSED` or `STORAGE_FAILED` if the node stops
    */
   ready(options?: ReadyOptions): Promise<void>;
-  /** As `Replicator.health`; `reason` also reports a defect of the state. */
+  /** The node's status and problems, as `Replicator.health` returns them. */
   health(): Promise<Health>;
   /**
    * Starts `task` each time this node becomes the leader, and aborts its signal when that ends. Its

@@ -1,5 +1,6 @@
 import { andThen } from "../base/index.js";
 import type { AnyReplicator } from "../replication/client/index.js";
+import { reportStateProblems } from "../replication/client/state-problems.js";
 import { ReplicationError } from "../replication/errors.js";
 import type { Health, Receipt, WriteOptions } from "../replication/index.js";
 import { READ_OPTIONS, WRITE_OPTIONS } from "../replication/options/call-options.js";
@@ -52,7 +53,7 @@ export interface ReplicatedStateMachine<State, Command, Result> extends AsyncDis
    * the state, later commands change that object, so copy what you keep.
    */
   read<T>(query: (state: Readonly<State>) => T, options?: StateReadOptions): Promise<T>;
-  /** As `Replicator.health`; `reason` also reports a defect of the definition, or a command that threw. */
+  /** The node's status. Its problems include defects of the definition, and commands that threw. */
   health(): Promise<Health>;
   /** Finishes the commands in flight, saves a snapshot and stops the node. Idempotent. */
   close(): Promise<void>;
@@ -133,6 +134,7 @@ export class StateMachineNode<State extends object, Command, Result>
     this.#watchers = new Watchers(deps.replicator, machine.feed, deps.logger);
     this.#firstVersion = firstVersion;
     this.#rollout = new RolloutGuard(() => machine.format(), deps);
+    reportStateProblems(deps.replicator, () => machine.problems());
   }
 
   get version(): number {
@@ -204,10 +206,5 @@ export class StateMachineNode<State extends object, Command, Result>
     return {
       apply: async (command, options) => this.apply(command, fence(WRITE_OPTIONS, options)),
     };
-  }
-
-  override async health(): Promise<Health> {
-    const health = await this.replicator.health();
-    return { ...health, reason: health.reason ?? this.#machine.defect ?? null };
   }
 }

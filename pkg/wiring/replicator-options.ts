@@ -2,7 +2,7 @@ import type { ReplicationLimits } from "../replication/limits.js";
 import type { Logger, Metrics, Network } from "../runtime/index.js";
 
 export interface CreateReplicatorOptions {
-  /** Without one, errors and warnings about options and settings become process warnings. */
+  /** Without one, errors and the warnings that need your action become process warnings. */
   readonly logger?: Logger | undefined;
   /** Receives the metrics of replication. Updates from its thread arrive in batches. */
   readonly metrics?: Metrics | undefined;

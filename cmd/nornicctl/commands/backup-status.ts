@@ -7,6 +7,7 @@ export interface BackupStatus {
   readonly text: string;
   readonly isFailing: boolean;
   readonly warnings: readonly string[];
+  readonly report: Json;
 }
 
 /**
@@ -22,6 +23,7 @@ export async function backupStatus(client: Client, own: Json): Promise<BackupSta
     text: `${show(backup.url)}: ${backup === own ? "" : `${BY_LEADER}, `}${progressText(backup)}`,
     isFailing: backup.state === "failing",
     warnings: [...new Set(warnings.map(show))],
+    report: backup,
   };
 }
 

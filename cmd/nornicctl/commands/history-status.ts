@@ -31,14 +31,9 @@ export function inactiveRows({ history }: Json): Row[] {
   return inactive.map((text) => ["not active", `until nornicctl upgrade finish: ${show(text)}`]);
 }
 
-export function setAsideRows({ set_aside, reason }: Json): Row[] {
-  const { items, bytes, blocked, rejoin_requested } = object(set_aside);
-  const rows: Row[] = [];
-  if (Number(items) > 0) {
-    const size = `${show(items)} ${items === 1 ? "item" : "items"}, ${bytesText(Number(bytes))}`;
-    rows.push(["set aside", `${size}: nornicctl set-aside list`]);
-  }
-  if (blocked && blocked !== reason) rows.push(["repair", show(blocked)]);
-  if (rejoin_requested) rows.push(["rejoin", "the next start sets this node's data aside"]);
-  return rows;
+export function setAsideRows({ set_aside }: Json): Row[] {
+  const { items, bytes } = object(set_aside);
+  if (!items) return [];
+  const size = `${show(items)} ${items === 1 ? "item" : "items"}, ${bytesText(Number(bytes))}`;
+  return [["set aside", `${size}: nornicctl set-aside list`]];
 }

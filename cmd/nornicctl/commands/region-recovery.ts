@@ -45,17 +45,6 @@ export function regionsText(report: unknown): string {
   return list(regions).map(comparisonText).join("");
 }
 
-/** One line for each region whose settings, history or content disagree with this one's. */
-export function regionProblemsText(regions: unknown): string {
-  return list(regions)
-    .filter(
-      ({ state, history, differences }) =>
-        state === "refused" || history !== undefined || differences !== undefined,
-    )
-    .map(({ region, reason }) => `region ${show(region)}: ${show(reason)}\n`)
-    .join("");
-}
-
 function comparisonText(comparison: Json): string {
   const { region, result, reason, compared, skipped, differences, repaired } = comparison;
   const isDecided = result === "equal" || result === "different";

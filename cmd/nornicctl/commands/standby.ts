@@ -1,4 +1,6 @@
+import { problemsOf } from "../../../pkg/replication/health/earlier-releases.js";
 import type { Client, Json } from "../client.js";
+import { ownReport } from "../health-reports.js";
 import { type CommandResult, timeText } from "../output.js";
 import { list, object, responseResult, show } from "../response-fields.js";
 import { leaderOf } from "./member.js";
@@ -22,9 +24,11 @@ export async function promote(client: Client, options: PromoteOptions): Promise<
 /** A promotion succeeds without a standby, but `sync` accepts no write then. */
 async function syncModeNote(client: Client): Promise<string> {
   const health: Json = await client.json("/health", { alsoOk: [503] }).catch(() => ({}));
-  const { reason } = object(health.replication);
-  if (reason !== "no standby is in sync") return "";
-  return `\nwrites are refused while ${reason}\nnext: start a standby, or use cluster.ha.sync_fallback`;
+  const found = problemsOf(ownReport(object(health.replication))).find(
+    ({ code }) => code === "no_standby",
+  );
+  if (found === undefined) return "";
+  return `\nwrites are refused while ${show(found.cause)}\nnext: ${show(found.remedy.text)}`;
 }
 
 /**

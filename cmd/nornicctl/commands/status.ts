@@ -1,13 +1,21 @@
 import { setTimeout as pause } from "node:timers/promises";
+import { clusterProblems } from "../../../pkg/replication/health/cluster.js";
+import {
+  diagnosisText,
+  type HealthProblem,
+  type ProblemCode,
+} from "../../../pkg/replication/health/problem.js";
+import { isFailure, needsAttention } from "../../../pkg/replication/health/verdict.js";
 import { EXIT } from "../../exit-codes.js";
 import { type Client, type Json, SLOW_REQUEST_TIMEOUT_MS } from "../client.js";
+import { attributed, leaderReport, ownReport } from "../health-reports.js";
 import type { Io } from "../io.js";
 import { bytesText, type CommandResult, rangeText, table, timeText } from "../output.js";
 import { list, object, show, unexpected } from "../response-fields.js";
 import { backupStatus } from "./backup-status.js";
-import { conflictsText, historyRows, inactiveRows, setAsideRows } from "./history-status.js";
+import { conflictsText, historyRows, setAsideRows } from "./history-status.js";
 import { membersText } from "./member.js";
-import { regionProblemsText, regionsText } from "./region-recovery.js";
+import { regionsText } from "./region-recovery.js";
 
 /** Shows the role, log and known members of the contacted node; exit 2 if it is unhealthy. */
 export async function status(client: Client): Promise<CommandResult> {
@@ -15,10 +23,17 @@ export async function status(client: Client): Promise<CommandResult> {
   if (typeof health.status !== "string") throw unexpected(client, "/health");
   const cluster = await client.json("/cluster/status");
   const log = await client.json("/admin/raft/state");
-  const storage = await client.json("/admin/wal/position");
-  const isHealthy = health.status === "ok";
   const own = object(health.replication);
+  const storage = await client.json("/admin/wal/position").catch((error: unknown): Json => {
+    // The store of a failed node may return only the error that the state already shows.
+    if (own.state === "failed") return {};
+    throw error;
+  });
+  const isHealthy = health.status === "ok";
   const backup = own.backup ? await backupStatus(client, object(own.backup)) : undefined;
+  // The cluster status of an earlier release says nothing about the backup.
+  const ofLeader = leaderReport({ ...cluster, backup: backup?.report });
+  const problems = clusterProblems(ownReport(own), [ofLeader]);
   const rows = [
     ["node", show(own.node_id)],
     ["cluster", show(cluster.cluster_id)],
@@ -36,22 +51,21 @@ export async function status(client: Client): Promise<CommandResult> {
     ["stored", show(object(storage.storage_durable).index)],
     ["pending", show(log.pending_proposals)],
     ["lag", `${show(own.lag_entries)} entries, ${show(own.lag_ms)} ms`],
-    ...faultToleranceRows(object(own.fault_tolerance)),
+    ...faultToleranceRows(object(own.fault_tolerance), object(cluster.fault_tolerance)),
     ...(backup === undefined ? [] : [["backup", backup.text]]),
-    ...(backup?.warnings ?? []).map((text) => ["warning", `backup: ${text}`]),
     ...historyRows(own),
-    ...inactiveRows(own),
     ...setAsideRows(own),
+    ...problems.filter(({ message }) => message !== own.reason).flatMap(problemRows),
   ];
   const members = membersText(list(cluster.members), 2);
-  const conflicts = conflictsText(own, cluster) + regionProblemsText(cluster.regions);
+  const conflicts = conflictsText(own, cluster);
   const next =
     conflicts ||
     (isHealthy
       ? ""
       : `next: nornicctl ${own.divergence ? "verify" : "explain"}; for a recovery plan, nornicctl doctor on the node\n`);
   return {
-    exit: isHealthy && !conflicts && !backup?.isFailing ? EXIT.ok : EXIT.problemFound,
+    exit: isHealthy && !problems.some(isFailure) ? EXIT.ok : EXIT.problemFound,
     json: {
       endpoint: client.endpoint,
       healthy: isHealthy,
@@ -69,11 +83,24 @@ function pauseRow(until: unknown): readonly (readonly string[])[] {
   return typeof until === "number" ? [["failover", `paused until ${timeText(until)}`]] : [];
 }
 
-function faultToleranceRows({ survives, remedy }: Json): readonly (readonly string[])[] {
-  return [
-    ...(survives === undefined ? [] : [["survives", show(survives)]]),
-    ...(remedy === undefined ? [] : [["warning", show(remedy)]]),
-  ];
+function faultToleranceRows(own: Json, ofLeader: Json): readonly (readonly string[])[] {
+  if (own.survives === undefined) return [];
+  const now = own.now ?? ofLeader.now;
+  return [["survives", now === undefined ? show(own.survives) : `${show(now)}, at present`]];
+}
+
+/** The labels that differ from the severity. Null: another part of the output shows the problem. */
+const PROBLEM_LABELS: Partial<Record<ProblemCode, string | null>> = {
+  history_conflict: null,
+  failover_paused: null,
+  protection_inactive: "not active",
+  rejoin_pending: "rejoin",
+};
+
+function problemRows(found: HealthProblem): readonly (readonly string[])[] {
+  const { [found.code]: label = show(found.severity) } = PROBLEM_LABELS;
+  const text = needsAttention(found) ? diagnosisText(found) : found.message;
+  return label === null ? [] : [[label, attributed(found, text)]];
 }
 
 function leaderText({ id, address }: Json): string {

@@ -12,24 +12,24 @@ import { systemRandom } from "../../../pkg/runtime/node/random.js";
 import { systemClock, systemTimers } from "../../../pkg/runtime/node/time.js";
 import { backupUrlOf, toBackupAccess } from "../../../pkg/wiring/backup/backup-setup.js";
 import { locationWarnings } from "../../../pkg/wiring/backup/location-warnings.js";
-import { Client } from "../client.js";
+import type { Client } from "../client.js";
 import { backupStatus } from "../commands/backup-status.js";
-import type { Io } from "../io.js";
 import { object } from "../response-fields.js";
-import { ownEndpoint } from "./clocks.js";
 import { nearestExistingDirectory } from "./data.js";
 import type { Finding } from "./finding.js";
-import { runningNodeId } from "./ports.js";
 
 const name = "backup";
 
 const warn = (detail: string): Finding => ({ name, status: "warn", detail });
 
 /** Reports what the running node says about the backup, and whether these settings can restore it. */
-export async function checkBackup(config: Config, io: Io): Promise<readonly Finding[]> {
+export async function checkBackup(
+  config: Config,
+  node: Client | undefined,
+): Promise<readonly Finding[]> {
   if (config.backup.url === null || config.witness) return [];
   const url = backupUrlOf(config, config.backup.url);
-  const reported = await askNode(config, io);
+  const reported = node === undefined ? [] : await askNode(node);
   if (reported[0]?.status === "fail") return reported;
   const found = [...(await checkStore(config, url)), ...locationWarnings(config, url).map(warn)];
   if (reported.length === 0 || found[0]?.status === "fail") return found;
@@ -37,9 +37,7 @@ export async function checkBackup(config: Config, io: Io): Promise<readonly Find
   return [...reported, ...found.filter((one) => one.status === "warn" && isNew(one))];
 }
 
-async function askNode(config: Config, io: Io): Promise<readonly Finding[]> {
-  if ((await runningNodeId(config)) === undefined) return [];
-  const client = new Client({ endpoint: ownEndpoint(config) }, io.env);
+async function askNode(client: Client): Promise<readonly Finding[]> {
   const { backup } = object((await client.json("/health", { alsoOk: [503] })).replication);
   if (backup === undefined)
     return [

@@ -3,10 +3,10 @@ import type { LoadedConfig } from "../../../pkg/config/index.js";
 import { peekIdentity } from "../../../pkg/data-dir/identity.js";
 import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
 import { withFilesChecked } from "../../check-files.js";
-import { Client } from "../client.js";
+import type { Client, ClientOptions } from "../client.js";
 import type { Io } from "../io.js";
 import { directoriesOf, type SettingsOptions, settingsFrom } from "../settings.js";
-import { checkClocks, ownEndpoint } from "./clocks.js";
+import { checkClocks } from "./clocks.js";
 import { checkCredentials } from "./credentials.js";
 import { checkConfiguration, checkDirectories, checkLog, checkSync, isLocked } from "./data.js";
 import type { Finding } from "./finding.js";
@@ -18,15 +18,16 @@ import {
   checkOpenFiles,
   checkSqlite,
 } from "./machine.js";
-import { checkPorts, runningNodeId } from "./ports.js";
+import { findNode } from "./own-node.js";
+import { checkPorts } from "./ports.js";
 
 type Check = () => Finding | readonly Finding[] | Promise<Finding | readonly Finding[]>;
 
 /** Checks that this machine can run a node with these settings. */
 export async function runChecks(
-  options: SettingsOptions,
+  options: SettingsOptions & ClientOptions,
   io: Io,
-): Promise<{ readonly findings: readonly Finding[]; readonly loaded: LoadedConfig | undefined }> {
+): Promise<{ readonly findings: Finding[]; readonly loaded: LoadedConfig | undefined }> {
   const { finding, loaded } = checkConfiguration(() => withFilesChecked(settingsFrom(options, io)));
   const findings: Finding[] = [finding];
   const checks: Readonly<Record<string, Check>> = {
@@ -34,7 +35,9 @@ export async function runChecks(
     sqlite: checkSqlite,
     memory: checkMemory,
     files: checkOpenFiles,
-    ...(loaded === undefined ? {} : checksOf(loaded, io)),
+    ...(loaded === undefined
+      ? {}
+      : checksOf(loaded, io, () => findNode(loaded.config, options, io))),
   };
   for (const [name, check] of Object.entries(checks)) {
     io.progress(`checking ${name}`);
@@ -43,7 +46,9 @@ export async function runChecks(
   return { findings, loaded };
 }
 
-function checksOf(loaded: LoadedConfig, io: Io): Readonly<Record<string, Check>> {
+type FindNode = () => Promise<Client | undefined>;
+
+function checksOf(loaded: LoadedConfig, io: Io, find: FindNode): Readonly<Record<string, Check>> {
   const directories = directoriesOf(loaded);
   return {
     clock: () => checkClock(directories),
@@ -52,13 +57,13 @@ function checksOf(loaded: LoadedConfig, io: Io): Readonly<Record<string, Check>>
     log: () => checkLog(directories),
     history: () => checkHistory(directories),
     "set-aside": () => checkSetAside(directories, loaded.config.setAsideMaxBytes),
-    backup: async () => (await import("./backup.js")).checkBackup(loaded.config, io),
+    backup: async () => (await import("./backup.js")).checkBackup(loaded.config, await find()),
     ports: () => {
       const { nodeId } = peekIdentity(nodeFileSystem(), directories.replicationDir);
       return checkPorts(loaded.config, isLocked(directories) ? nodeId : undefined);
     },
-    clocks: () => viaOwnNode(loaded, io, checkClocks),
-    credentials: () => viaOwnNode(loaded, io, (own) => checkCredentials(own, io.env)),
+    clocks: () => viaOwnNode(loaded, find, checkClocks),
+    credentials: () => viaOwnNode(loaded, find, (own) => checkCredentials(own, io.env)),
   };
 }
 
@@ -68,12 +73,12 @@ function checksOf(loaded: LoadedConfig, io: Io): Readonly<Record<string, Check>>
  */
 async function viaOwnNode(
   { config }: LoadedConfig,
-  io: Io,
+  find: FindNode,
   check: (own: Client) => Promise<readonly Finding[]>,
 ): Promise<readonly Finding[]> {
   if (config.mode === "standalone" || config.witness) return [];
-  if ((await runningNodeId(config)) === undefined) return [];
-  return check(new Client({ endpoint: ownEndpoint(config) }, io.env));
+  const own = await find();
+  return own === undefined ? [] : check(own);
 }
 
 /** A check that throws is reported as a failed finding. */

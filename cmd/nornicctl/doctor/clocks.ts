@@ -1,9 +1,3 @@
-import {
-  type Config,
-  formatHostPort,
-  type HostPort,
-  isWildcard,
-} from "../../../pkg/config/index.js";
 import { systemClock } from "../../../pkg/runtime/node/time.js";
 import type { Client, Json } from "../client.js";
 import { object, show } from "../response-fields.js";
@@ -11,13 +5,6 @@ import type { Finding } from "./finding.js";
 
 /** Tolerated clock skew. Synchronized clocks differ by far less. */
 const SKEW_TOLERANCE_MS = 1_000;
-
-/** The HTTP endpoint of the local node. */
-export function ownEndpoint({ http, clientTls }: Config, address: HostPort = http.address): string {
-  const { host, port } = address;
-  const reached = isWildcard(host) ? "127.0.0.1" : host;
-  return `http${clientTls.enabled ? "s" : ""}://${formatHostPort({ host: reached, port })}`;
-}
 
 /** Compares the clocks of the responding members with this machine's clock (rule NC-54). */
 export async function checkClocks(client: Client): Promise<readonly Finding[]> {

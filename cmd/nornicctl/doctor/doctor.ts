@@ -2,10 +2,11 @@ import { EXIT } from "../../exit-codes.js";
 import { toFailure } from "../failure.js";
 import type { Io } from "../io.js";
 import { type CommandResult, table } from "../output.js";
+import { directoriesOf } from "../settings.js";
 import { runChecks } from "./checks.js";
 import type { Finding } from "./finding.js";
 import type { Context, DoctorOptions } from "./recovery/context.js";
-import { diagnose } from "./recovery/diagnose.js";
+import { type Assessment, diagnose } from "./recovery/diagnose.js";
 import { execute, type RunCommand } from "./recovery/execute.js";
 import { type Plan, planText } from "./recovery/plan.js";
 
@@ -20,19 +21,22 @@ export async function doctor(
   const hasBackup = findings.some(({ name, status }) => name === "backup" && status === "ok");
   const context: Context = { options, loaded, io, hasBackup };
   const isAskedToAct = (options.yes ?? options.lost ?? options.keep) !== undefined;
-  let plan: Plan | undefined;
+  let assessment: Assessment;
   try {
-    plan = await diagnose(context);
+    assessment = await diagnose(context);
   } catch (error) {
     if (isAskedToAct) throw error;
     // The checks are useful without a diagnosis, which may need an administrator's token.
     const { message, next } = toFailure(error);
-    return report([...findings, { name: "diagnosis", status: "warn", detail: message, next }]);
+    return report([...findings, { name: "diagnosis", status: "unknown", detail: message, next }]);
   }
+  const { plan, hasData } = assessment;
+  findings.push(...assessment.findings);
   if (plan === undefined) {
     const checked = report(findings);
-    const isWell = checked.exit === EXIT.ok;
-    return { ...checked, text: checked.text + (isWell ? "\nno recovery is needed\n" : "") };
+    const verdict = checked.exit === EXIT.ok ? "\nno recovery is needed\n" : "";
+    const noData = `\nno data was examined: ${directoriesOf(loaded).dataDir} holds none\n`;
+    return { ...checked, text: checked.text + (hasData ? verdict : noData) };
   }
   if (!options.yes || plan.steps === undefined)
     return report(findings, isAskedToAct ? { ...plan, isOptional: false } : plan);
@@ -47,7 +51,7 @@ export async function doctor(
 
 function report(findings: readonly Finding[], plan?: Plan): CommandResult {
   const ok =
-    findings.every(({ status }) => status !== "fail") &&
+    findings.every(({ status }) => status === "ok" || status === "warn") &&
     (plan === undefined || plan.isOptional === true);
   const rows = findings.flatMap(({ status, name, detail, next }) => [
     [status, name, detail],

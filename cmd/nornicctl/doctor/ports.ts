@@ -1,11 +1,8 @@
 import { once } from "node:events";
 import { createServer } from "node:net";
 import { type Config, formatHostPort, type HostPort } from "../../../pkg/config/index.js";
-import { request } from "../http-request.js";
-import { ownEndpoint } from "./clocks.js";
 import type { Finding } from "./finding.js";
-
-const PROBE_TIMEOUT_MS = 2_000;
+import { ownEndpoint, runningNodeId } from "./own-node.js";
 
 /**
  * Checks that each configured port is free, or is held by a running node.
@@ -19,7 +16,7 @@ export async function checkPorts(config: Config, owner?: string): Promise<Findin
     ...(sql.enabled ? [["sql port", sql.address] as const] : []),
     ...(mode === "standalone" ? [] : [["cluster port", cluster.bind] as const]),
   ];
-  const running = (await runningNodeId(config)) ?? owner;
+  const running = (await runningNodeId(ownEndpoint(config, http))) ?? owner;
   const findings: Finding[] = [];
   for (const [name, address] of wanted) findings.push(await checkPort(name, address, running));
   return findings;
@@ -59,20 +56,5 @@ async function listenError({ host, port }: HostPort): Promise<string | undefined
     return (error as NodeJS.ErrnoException).code ?? "unknown";
   } finally {
     await new Promise((resolve) => server.close(resolve));
-  }
-}
-
-/** @returns the id of the nornicd node at the configured HTTP address, if one responds */
-export async function runningNodeId(config: Config): Promise<string | undefined> {
-  if (!config.http.enabled || config.http.address.port === 0) return undefined;
-  try {
-    const url = new URL(`${ownEndpoint(config)}/health`);
-    const signal = AbortSignal.timeout(PROBE_TIMEOUT_MS);
-    const response = await request(url, { signal, trust: "anyone" });
-    const { replication } = Object(await response.json());
-    const { node_id } = Object(replication);
-    return typeof node_id === "string" ? node_id : undefined;
-  } catch {
-    return undefined;
   }
 }

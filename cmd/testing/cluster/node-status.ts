@@ -67,7 +67,7 @@ export function isReady({ id, health }: NodeStatus): boolean {
 export function stateOf({ exit, health }: NodeStatus): string {
   if (exit !== undefined) return `down (${exit})`;
   if (health === undefined) return "does not respond";
-  if (health.state === "ready" && health.healthy === false && health.reason)
+  if (["ready", "unavailable"].includes(health.state) && health.healthy === false && health.reason)
     return `not ready: ${health.reason}`;
   return health.reason ? `${health.state}: ${health.reason}` : health.state;
 }

@@ -1,6 +1,8 @@
 /** The probes for orchestrators and load balancers, which every HTTP listener answers alike. */
 
 import { parse } from "node:querystring";
+import { problemsOf } from "../../replication/health/earlier-releases.js";
+import { failureOf } from "../../replication/health/verdict.js";
 import type { Health } from "../../replication/index.js";
 import { booleanParam, integerParam, type Query } from "../http/query-string.js";
 import {
@@ -22,8 +24,9 @@ export interface ProbeResult {
   readonly body: string | object;
 }
 
-const serves = ({ state, catchingUp }: Health): boolean =>
-  (state === "ready" || state === "read_only") && !catchingUp;
+/** A node without a leader or without disk space still serves local reads. */
+const serves = (health: Health): boolean =>
+  health.state !== "stopping" && failureOf("log", problemsOf(health)) === undefined;
 const leads = ({ isLeader, state }: Health): boolean => isLeader && state === "ready";
 
 function follows(health: Health, query: Query): boolean {

@@ -1,11 +1,19 @@
 import type { Awaitable } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
+import {
+  CHECK_NAMES,
+  type CheckName,
+  problem,
+  problemIf,
+} from "../../replication/health/catalogue.js";
+import { problemsOf } from "../../replication/health/earlier-releases.js";
+import type { HealthProblem, ProblemCode } from "../../replication/health/problem.js";
+import { failureOf } from "../../replication/health/verdict.js";
 import type { Health, Replicator } from "../../replication/index.js";
 import { ReplicationError } from "../../replication/index.js";
 import type { Timers } from "../../runtime/index.js";
 
-export const CHECK_NAMES = ["loop", "storage", "log", "disk", "leader", "queries"] as const;
-export type CheckName = (typeof CHECK_NAMES)[number];
+export { CHECK_NAMES, type CheckName };
 
 /** The result of one health check. `reason` describes the failure; null if the check passed. */
 export interface CheckResult {
@@ -18,11 +26,9 @@ export interface HealthSources {
   readonly replicator: Pick<Replicator, "health">;
   readonly storage: { getWALPosition(): Awaitable<unknown> };
   readonly timers: Timers;
-  /** Free bytes on the data volume. Without it, the `disk` check uses only the node's state. */
-  readonly freeBytes?: (() => Awaitable<number>) | undefined;
   /** The threads that run statements. Without them, the `queries` check passes. */
   readonly workers?: { stuckReason(): string | null } | undefined;
-  readonly limits: { readonly checkTimeoutMs: number; readonly diskFreeBytesMin: number };
+  readonly limits: { readonly checkTimeoutMs: number };
 }
 
 /**
@@ -33,15 +39,54 @@ export async function runChecks(
   names: readonly CheckName[],
   sources: HealthSources,
 ): Promise<readonly CheckResult[]> {
-  const health = withCheckTimeout(() => sources.replicator.health(), sources);
-  // Not every check awaits it.
-  health.catch(() => {});
-  return Promise.all(
-    names.map(async (name) => {
-      const reason = await check(name, health, sources).catch(messageOf);
-      return { name, ok: reason === null, reason };
-    }),
-  );
+  return resultsOf(names, (await examine(names, sources)).problems);
+}
+
+export interface Examination {
+  /** Undefined if the node did not respond, or no check needed its report. */
+  readonly health: Health | undefined;
+  readonly problems: readonly HealthProblem[];
+}
+
+/** Collects the problems that the named checks depend on. */
+export async function examine(
+  names: readonly CheckName[],
+  sources: HealthSources,
+): Promise<Examination> {
+  const problems: HealthProblem[] = [];
+  const call = <T>(code: ProblemCode, run: () => Awaitable<T>): Promise<T | undefined> =>
+    withCheckTimeout(run, sources).catch(
+      (error) => void problems.push(problem(code, messageOf(error))),
+    );
+  const [health] = await Promise.all([
+    names.some(needsReport)
+      ? call("node_unresponsive", () => sources.replicator.health())
+      : undefined,
+    names.includes("storage") &&
+      call("storage_unresponsive", () => sources.storage.getWALPosition()),
+  ]);
+  const reported = health === undefined ? [] : problemsOf(health);
+  return { health, problems: [...problems, ...reported, ...workerProblems(sources)] };
+}
+
+export function workerProblems({ workers }: Pick<HealthSources, "workers">): HealthProblem[] {
+  return problemIf("queries_stuck", workers?.stuckReason());
+}
+
+/** A check that could not be examined, because the node does not respond, fails. */
+export function resultsOf(
+  names: readonly CheckName[],
+  problems: readonly HealthProblem[],
+): readonly CheckResult[] {
+  return names.map((name) => {
+    const unexamined = needsReport(name) ? failureOf("loop", problems) : undefined;
+    const failure = unexamined ?? failureOf(name, problems);
+    return { name, ok: failure === undefined, reason: failure?.message ?? null };
+  });
+}
+
+function needsReport(name: CheckName): boolean {
+  return name !== "storage" && name !== "queries";
 }
 
 /** @throws ReplicationError `INVALID`, listing the valid names */
@@ -54,43 +99,8 @@ export function toCheckName(text: string): CheckName {
   });
 }
 
-async function check(
-  name: CheckName,
-  pendingHealth: Promise<Health>,
-  sources: HealthSources,
-): Promise<string | null> {
-  if (name === "storage") {
-    await withCheckTimeout(() => sources.storage.getWALPosition(), sources);
-    return null;
-  }
-  if (name === "queries") return sources.workers?.stuckReason() ?? null;
-  const health = await pendingHealth;
-  switch (name) {
-    case "loop":
-      return null;
-    case "log":
-      if (health.state === "failed") return health.reason ?? "the node has failed";
-      if (health.state === "unavailable") return health.reason;
-      return health.state === "starting"
-        ? "the log is being recovered"
-        : (health.catchingUp ?? null);
-    case "disk":
-      return disk(health, sources);
-    case "leader":
-      return health.leaderId === null ? "no leader is known" : null;
-  }
-}
-
-async function disk(health: Health, sources: HealthSources): Promise<string | null> {
-  if (health.state === "read_only") return health.reason ?? "writes are refused";
-  if (!sources.freeBytes) return null;
-  const free = await withCheckTimeout(() => sources.freeBytes?.() ?? 0, sources);
-  const min = sources.limits.diskFreeBytesMin;
-  return free < min ? `the disk is nearly full: ${free} bytes are free, writes need ${min}` : null;
-}
-
 /** Rejects if `run` takes longer than `checkTimeoutMs`. */
-export function withCheckTimeout<T>(
+function withCheckTimeout<T>(
   run: () => Awaitable<T>,
   sources: Pick<HealthSources, "timers" | "limits">,
 ): Promise<T> {

@@ -1,12 +1,14 @@
+import type { HealthProblem } from "../../replication/health/problem.js";
 import type { BackupHealth, Health } from "../../replication/index.js";
 import type { Gauge, Metrics } from "../../runtime/index.js";
-import type { CheckResult } from "./health-checks.js";
+import type { CheckResult, Examination } from "./health-checks.js";
 
 /** Gauges that are set from a health report. Counters are incremented where their events occur. */
 export class ReplicationGauges {
   readonly #gauges;
   readonly #metrics: Metrics;
   #lagBytes: Gauge | undefined;
+  #problems: readonly HealthProblem[] = [];
   #peers: ReadonlySet<string> = new Set();
 
   constructor(metrics: Metrics) {
@@ -40,17 +42,22 @@ export class ReplicationGauges {
       conflicts: gauge("nornicdb_history_conflicts", "Peers with a forked or foreign history"),
       setAside: gauge("nornicdb_set_aside_bytes", "Size of the replaced data that this node keeps"),
       blocked: gauge("nornicdb_repair_blocked", "1 while a repair cannot set the old data aside"),
+      problems: gauge("nornicdb_problems", "Number of current problems of this node", [
+        "code",
+        "severity",
+      ]),
       ready: gauge("nornicdb_ready", "1 while the /readyz check passes", ["check"]),
     };
   }
 
   /**
    * Updates the gauges from a health report and the health check results. If `health` is undefined
-   * because the node did not respond, only the gauges of the checks are updated.
+   * because the node did not respond, only the gauges of the checks and problems are updated.
    */
-  set(health: Health | undefined, checks: readonly CheckResult[]): void {
+  set({ health, problems }: Examination, checks: readonly CheckResult[]): void {
     const gauges = this.#gauges;
     for (const { name, ok } of checks) gauges.ready.set(ok ? 1 : 0, { check: name });
+    this.#setProblems(problems);
     if (health === undefined) return;
     gauges.mode.set(1, { mode: health.mode });
     gauges.isLeader.set(health.isLeader && health.state === "ready" ? 1 : 0);
@@ -73,6 +80,14 @@ export class ReplicationGauges {
     }
     if (health.backup !== undefined) this.#setBackup(health.backup);
     if (health.mode === "raft" || health.mode === "multi_region") this.#setLagBytes(health, before);
+  }
+
+  #setProblems(problems: readonly HealthProblem[]): void {
+    const gauge = this.#gauges.problems;
+    for (const { code, severity } of this.#problems) gauge.forget({ code, severity });
+    this.#problems = problems;
+    for (const { code, severity } of problems)
+      gauge.set(problems.filter((one) => one.code === code).length, { code, severity });
   }
 
   /** A node that does not write the backup has no samples, so that no alert sees stale values. */

@@ -6,6 +6,7 @@ import type { Principal } from "../../admin/auth/principal.js";
 import { SERVICE_LIMITS } from "../../admin/limits.js";
 import { deferred, type NodeId, toLogIndex, toTerm } from "../../base/index.js";
 import { parseBookmark, toBookmark } from "../../replication/bookmark.js";
+import { problem } from "../../replication/health/catalogue.js";
 import { ReplicationError } from "../../replication/index.js";
 import { prometheusMetrics, systemRandom } from "../../runtime/node/index.js";
 import { parseTimeoutMs } from "./timeout.js";
@@ -219,8 +220,9 @@ describe("authentication", () => {
 
 describe("operators", () => {
   it("each health check gives its reason, also on a timeout", async () => {
-    const { service, replicator } = setUp({ freeBytes: () => 1 });
-    replicator.healthOverride = { leaderId: null };
+    const { service, replicator } = setUp();
+    const problems = [problem("disk_low", "low"), problem("no_leader", "none")];
+    replicator.healthOverride = { problems };
     const failed = (await service.checks()).filter(({ ok }) => !ok).map(({ name }) => name);
     expect(failed).toEqual(["disk", "leader"]);
     replicator.health = () => new Promise(() => {});

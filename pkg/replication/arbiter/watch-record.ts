@@ -1,3 +1,4 @@
+import { messageOf } from "../../base/message-of.js";
 import type { Cancel, Timers } from "../../runtime/index.js";
 import type { LeaseRecord } from "../ports/index.js";
 import { sameRecord } from "./lease.js";
@@ -9,6 +10,7 @@ export interface RecordSource {
    * Rejects if the arbiter cannot be watched now.
    */
   untilChange(known: LeaseRecord, stop: AbortSignal): Promise<void>;
+  readonly onRead?: ((error?: string) => void) | undefined;
   readonly timers: Timers;
   /** Delay before retrying after a failure. */
   readonly retryMs: number;
@@ -36,13 +38,17 @@ export class RecordWatch {
   async #poll(): Promise<void> {
     const { signal } = this.#stop;
     while (!signal.aborted) {
+      let record: LeaseRecord | undefined;
       try {
-        const record = await this.#source.read();
+        record = await this.#source.read();
         if (signal.aborted) return;
+        this.#source.onRead?.();
         this.#report(record);
         await this.#source.untilChange(record, signal);
-      } catch {
+      } catch (error) {
         if (signal.aborted) return;
+        // An arbiter that refuses only the watch still grants leases.
+        if (record === undefined) this.#source.onRead?.(messageOf(error));
         this.#cancelPause = this.#source.timers.after(this.#source.retryMs, () => {
           void this.#poll();
         });

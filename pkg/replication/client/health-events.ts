@@ -1,3 +1,5 @@
+import { problem } from "../health/catalogue.js";
+import { verdictOf } from "../health/verdict.js";
 import type { Health, ReplicatorEvent } from "../replicator.js";
 
 /** Returns the cached health report, updated for a change of the node's role, leader or state. */
@@ -9,7 +11,15 @@ export function applyHealthEvent(health: Health, event: ReplicatorEvent): Health
     return { ...health, leaderId, leaderAddr: null, isLeader, term };
   }
   if (event.kind !== "state") return health;
-  const { state, reason } = event;
-  const healthy = state === "ready" && !health.catchingUp;
-  return { ...health, state, reason, healthy, isLeader: health.isLeader && state !== "failed" };
+  // A running node answers each request for its health, so only these two states are ever cached.
+  if (event.state === "failed") return failedHealth(health, event.reason ?? "the node has failed");
+  if (event.state !== "stopping" || health.state === "stopping") return health;
+  const stopping = problem("stopping", "the node is stopping");
+  return { ...health, ...verdictOf("stopping", [stopping]) };
+}
+
+/** The node's other problems are dropped, because nothing examines them any more. */
+export function failedHealth(health: Health, cause: string): Health {
+  if (health.state === "failed") return health;
+  return { ...health, isLeader: false, ...verdictOf("failed", [problem("node_failed", cause)]) };
 }

@@ -27,6 +27,7 @@ import { CALL_MEMBERS, type MemberReply } from "../driver/peers/member-requests.
 import { ReadLease } from "../driver/read-lease.js";
 import { withTerm } from "../driver/term-fence.js";
 import { type ErrorData, fromErrorData, ReplicationError } from "../errors.js";
+import { withProblems } from "../health/verdict.js";
 import { checkTimeline, NO_TIMELINES, timelineOf } from "../history/index.js";
 import type { ReplicationLimits } from "../limits.js";
 import {
@@ -59,9 +60,10 @@ import type {
   WriteResultData,
 } from "./channel.js";
 import { durabilityRefusal } from "./durability.js";
-import { applyHealthEvent } from "./health-events.js";
+import { applyHealthEvent, failedHealth } from "./health-events.js";
 import { MemberCalls } from "./member-calls.js";
 import { lacksWrite, PendingWrites } from "./pending-writes.js";
+import { stateProblemsOf } from "./state-problems.js";
 import { WriteBatcher } from "./write-batcher.js";
 import { WriteConsistency, type WritePolicy } from "./write-consistency.js";
 
@@ -488,7 +490,7 @@ export class ReplicatorClient implements Replicator {
     if (this.#health === undefined) {
       throw this.#refusal() ?? new ReplicationError("NO_LEADER", "the node has not started yet");
     }
-    return this.#health;
+    return withProblems(this.#health, stateProblemsOf(this));
   }
 
   /**
@@ -659,6 +661,7 @@ export class ReplicatorClient implements Replicator {
   #fail(error: ErrorData): void {
     this.#failure ??= fromErrorData(error);
     const failure = this.#failure;
+    this.#health &&= failedHealth(this.#health, failure.message);
     for (const call of this.#batcher.discard()) this.#pending.reject(call, failure);
     this.#pending.abandon(`the node failed: ${failure.message}`, failure);
     this.#consistency?.abandon();

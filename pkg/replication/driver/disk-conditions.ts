@@ -1,3 +1,6 @@
+import { problemIf } from "../health/catalogue.js";
+import type { HealthProblem } from "../health/problem.js";
+
 /** The disk conditions that currently restrict writes. Several may hold at once. */
 export interface DiskConditions {
   /** Why writes are refused while free space is below the configured minimum; otherwise null. */
@@ -37,6 +40,11 @@ export function diskFullReason({ logFull, storageFull }: DiskConditions): string
 
 export function diskPressureReason(conditions: DiskConditions): string | null {
   return diskFullReason(conditions) ?? conditions.diskLow;
+}
+
+export function diskProblems(conditions: DiskConditions): HealthProblem[] {
+  const code = diskFullReason(conditions) === null ? "disk_low" : "disk_full";
+  return problemIf(code, diskPressureReason(conditions));
 }
 
 export function lowDiskReason(refusesDeletes: boolean): string {

@@ -1,9 +1,10 @@
-import type { JsonValue, LogIndex, Term } from "../../base/index.js";
+import type { JsonValue, LogIndex, NodeId, Term } from "../../base/index.js";
 import { ReplicationError } from "../errors.js";
+import type { HealthProblem } from "../health/problem.js";
 import type { LevelProtection } from "../history/health.js";
 import {
   type BookmarkTimelines,
-  conflictReason,
+  conflictProblem,
   encodeHistory,
   type HistoryGate,
   historyHealth,
@@ -70,19 +71,24 @@ export class HistoryKeeper {
   }
 
   /** HI-8: why a conflict of histories keeps this node from serving; undefined if none does. */
-  isolation(): string | undefined {
+  isolation(): HealthProblem | undefined {
     const { historyGate } = this.#deps;
-    return historyGate?.isIsolated ? conflictReason(historyGate.conflicts, true) : undefined;
+    return historyGate?.isIsolated ? conflictProblem(historyGate.conflicts, true) : undefined;
   }
 
   /** Describes a conflict of histories in which a peer is the one to rejoin. */
-  conflict(): string | undefined {
-    const conflicts = this.#deps.historyGate?.conflicts ?? [];
-    return conflicts.length > 0 ? conflictReason(conflicts, false) : undefined;
+  conflict(): HealthProblem | undefined {
+    const { conflicts = [], isIsolated = false } = this.#deps.historyGate ?? {};
+    return conflicts.length > 0 && !isIsolated ? conflictProblem(conflicts, false) : undefined;
+  }
+
+  otherWriter(self: NodeId): NodeId | undefined {
+    const writers = this.#deps.history.current().timelines.flatMap(({ writer }) => writer ?? []);
+    return writers.findLast((writer) => writer !== self) as NodeId | undefined;
   }
 
   isolationError(): ReplicationError | undefined {
-    const reason = this.isolation();
+    const reason = this.isolation()?.message;
     if (reason === undefined) return undefined;
     return new ReplicationError("NO_LEADER", reason, { hint: "nornicctl rejoin" });
   }

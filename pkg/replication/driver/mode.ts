@@ -1,6 +1,7 @@
 import type { JsonValue, LogIndex, NodeId, Position } from "../../base/index.js";
 import type { Acknowledgeable } from "../core/state.js";
 import { ReplicationError } from "../errors.js";
+import type { HealthProblem } from "../health/problem.js";
 import type { TimelineCause } from "../history/index.js";
 import type { ContentCheck, Entry } from "../ports/index.js";
 import type { Divergence, Health, ReadLevel, ReplicatorEvent } from "../replicator.js";
@@ -8,7 +9,6 @@ import type { Core, CoreView, Input } from "./effects.js";
 import type { EventTexts } from "./events.js";
 import type { LatencyMinute } from "./latency-history.js";
 import type { LogHold } from "./log-retention.js";
-import type { Condition } from "./status.js";
 import type { TicketBook, Write } from "./tickets.js";
 
 /**
@@ -48,6 +48,8 @@ export interface ModeHost<State, I> {
   serveMember(request: MemberRequest): Promise<JsonValue>;
   /** HI-9: returns a peer that is known to have committed entries which this node lacks. */
   peerAhead(): NodeId | undefined;
+  /** The last other node that has written entries of this node's log. */
+  otherWriter(): NodeId | undefined;
   emit(event: ReplicatorEvent): void;
   /** Fails the node: nothing more is acknowledged, and the process must exit. */
   fail(error: unknown): void;
@@ -70,7 +72,8 @@ export interface AbortHost {
 /** The mode-specific part of the health report. */
 export type ModeHealth = Pick<Health, "address" | "leaderAddr" | "peers" | "lagMs"> &
   Partial<Pick<Health, "region" | "regions" | "catchingUp" | "faultTolerance" | "taskLeaseMs">> & {
-    readonly condition?: Condition;
+    /** Those that `reportProblems` cannot derive from the other fields. */
+    readonly problems: readonly HealthProblem[];
   };
 
 /** A request about state that is not replicated, from another member. */

@@ -9,6 +9,11 @@ import {
 import { messageOf } from "../../base/message-of.js";
 import type { Cancel, Clock, Metrics, Timers } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
+import { problem, problemIf } from "../health/catalogue.js";
+import type { HealthProblem } from "../health/problem.js";
+import { ProblemLog } from "../health/problem-log.js";
+import { reportProblems } from "../health/report-problems.js";
+import { verdictOf } from "../health/verdict.js";
 import type { LevelProtection } from "../history/health.js";
 import {
   type BookmarkTimelines,
@@ -31,6 +36,7 @@ import { HistoryKeeper } from "./history-keeper.js";
 import { LargeEntries } from "./large-entries.js";
 import { LatencyHistory } from "./latency-history.js";
 import { type ArchiveHost, type LogArchive, STATE_MODIFIED_ACTION } from "./log-archive.js";
+import { LogPresence } from "./log-presence.js";
 import type { AdminCommand, MemberRequest, Mode, ModeHost } from "./mode.js";
 import { NodeReads } from "./node-reads.js";
 import { toReplicationError } from "./peers/admin-rpc.js";
@@ -38,7 +44,6 @@ import { ReadLeaseGrantor } from "./read-lease.js";
 import { checkLogMatchesState } from "./recovery-check.js";
 import { Scrubber } from "./scrubber.js";
 import { SpaceReclaimer } from "./space-reclaimer.js";
-import { statusOf } from "./status.js";
 import { SyncWatchdog } from "./sync-watchdog.js";
 import { admitByTerm, isFenced } from "./term-fence.js";
 import { TicketBook, type WaitingCalls, type Write, type WriteResult } from "./tickets.js";
@@ -132,6 +137,8 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   readonly #gate: WriteGate | undefined;
   readonly #archive: LogArchive | undefined;
   readonly #history: HistoryKeeper | undefined;
+  readonly #problemLog: ProblemLog;
+  readonly #logPresence: LogPresence;
   #pendingCount = 0;
   #pendingBytes = 0;
   /**
@@ -217,6 +224,8 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     this.#gate = deps.openGate?.(this.#gateHost());
     this.#archive = deps.openArchive?.(this.#archiveHost());
     this.#history = deps.history && this.#openHistory(deps.history);
+    this.#problemLog = new ProblemLog({ ...deps, problems: () => this.health().problems ?? [] });
+    this.#logPresence = new LogPresence(deps);
     mode.bind(this.#modeHost());
   }
 
@@ -226,6 +235,9 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       compactor: this.#compactor,
       disk: this.#disk,
       view: () => this.#lastView,
+      isFull: () =>
+        this.#lastView.reason !== null &&
+        this.#deps.mode.health().problems.some(({ code }) => code === "disk_full"),
       holds: (target) => this.#deps.mode.logHolds().concat(this.#archive?.logHold(target) ?? []),
     });
   }
@@ -261,6 +273,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       serveMember: async (request) =>
         (await this.#deps.listener.onMemberRequest?.(request)) ?? null,
       peerAhead: () => this.#deps.historyGate?.peerAhead(),
+      otherWriter: () => this.#history?.otherWriter(this.#deps.identity.nodeId),
       emit: (event) => this.#deps.listener.onEvent(event),
       fail: (error) => this.#driver.fail(error),
     };
@@ -583,7 +596,10 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       listener.onEvent({ kind: "role", role: view.role, term, at: clock.wallMs() });
     }
     if (view.state === before.state && view.reason === before.reason) return;
-    listener.onEvent({ kind: "state", state: view.state, reason: view.reason, at: clock.wallMs() });
+    const outage = view.state === "ready" ? this.#lastOutage : undefined;
+    const state = outage === undefined ? view.state : "unavailable";
+    const reason = view.reason ?? outage ?? null;
+    listener.onEvent({ kind: "state", state, reason, at: clock.wallMs() });
     if (view.state === "read_only" || before.state === "read_only") this.#scheduleRetry();
   }
 
@@ -635,6 +651,8 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     const { timers, limits } = this.#deps;
     this.#housekeeping = timers.after(limits.housekeepingIntervalMs, () => {
       this.#logFaultTolerance();
+      const removal = this.#driver.failure ? undefined : this.#logPresence.check();
+      if (removal !== undefined) this.#driver.fail(removal);
       this.#disk.check();
       this.#reads.expire();
       this.#gate?.tick();
@@ -646,20 +664,28 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     });
   }
 
-  /** Returns why a running node cannot serve, or undefined if it can. */
-  #outage(): string | undefined {
+  /** The first problem that keeps a running node from serving, whether or not it has a leader. */
+  #outage(): HealthProblem | undefined {
     const { watchdog, stateMachine, mode } = this.#deps;
     const { state } = this.#driver.view();
     if (this.#driver.failure !== undefined || state === "stopping") return undefined;
-    return (
-      this.#history?.isolation() ??
-      this.#archive?.writeRefusal() ??
-      this.#syncs.overdue ??
-      this.#gate?.stall ??
-      watchdog?.stall ??
-      stateMachine.lost ??
-      mode.defect()
-    );
+    const causes = [
+      ["backup_not_owned", this.#archive?.writeRefusal()],
+      ["sync_overdue", this.#syncs.overdue],
+      ["apply_stalled", this.#gate?.stall ?? watchdog?.stall],
+      ["state_lost", stateMachine.lost],
+      ["repair_blocked", mode.defect()],
+    ] as const;
+    const isolation = this.#history?.isolation();
+    if (isolation !== undefined) return isolation;
+    for (const [code, cause] of causes) if (cause !== undefined) return problem(code, cause);
+    return undefined;
+  }
+
+  /** An election emits only `leader` events. A `state` event follows if no leader emerges. */
+  #leaderOutage(): string | undefined {
+    const isDue = this.#lastOutage !== undefined || this.#problemLog.hasLasted("no_leader");
+    return isDue && this.#leaderOf(this.#driver.view()) === null ? "no leader is known" : undefined;
   }
 
   /**
@@ -669,7 +695,8 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   #watchStateMachine(): void {
     const { watchdog, mode, clock, listener, identity } = this.#deps;
     if (this.#driver.failure !== undefined) return;
-    const outage = this.#outage();
+    this.#problemLog.tick();
+    const outage = this.#outage()?.message ?? this.#leaderOutage();
     if (outage !== this.#lastOutage) {
       this.#lastOutage = outage;
       const { state, reason } = this.health();
@@ -692,27 +719,16 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     const view = this.#driver.view();
     const { failure } = this.#driver;
     const leaderId = this.#leaderOf(view);
-    const { condition, ...ofMode } = mode.health();
+    const { problems, ...ofMode } = mode.health();
     const divergence = failure ? undefined : mode.divergence();
-    const status = statusOf({
-      view,
-      failure,
-      divergence,
-      hasLeader: leaderId !== null,
-      catchingUp: ofMode.catchingUp ?? null,
-      ofMode: condition,
-      outage: this.#outage(),
-      corruption: this.#scrubber.corruption,
-      historyConflict: this.#history?.conflict(),
-    });
-    return {
+    const report = {
       mode: identity.mode,
       nodeId: identity.nodeId,
       clusterId: identity.clusterId,
       role: view.role,
       isLeader: view.isLeader && failure === undefined,
       leaderId,
-      ...status,
+      state: view.state,
       term: view.term,
       lastIndex: log.last.index,
       durableIndex: log.durableIndex,
@@ -730,6 +746,14 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       ...(this.#archive && { backup: this.#archive.health() }),
       ...(divergence && { divergence }),
     };
+    const found = [
+      ...problemIf("node_failed", failure?.message),
+      ...[this.#outage(), this.#history?.conflict()].filter((one) => one !== undefined),
+      ...problemIf("data_corrupt", this.#scrubber.corruption),
+      ...problems,
+      ...reportProblems(report),
+    ];
+    return { ...report, ...verdictOf(view.state, found) };
   }
 
   /**

@@ -4,7 +4,6 @@ import type { Clock } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
 import { type LogStore, type StateMachine, StateMachineError } from "../ports/index.js";
 import type { Compactor } from "./compactor.js";
-import { FULL } from "./disk-conditions.js";
 import type { DiskMonitor } from "./disk-monitor.js";
 import type { CoreView } from "./effects.js";
 import { type CompactionCause, compactableIndex, type LogHold } from "./log-retention.js";
@@ -19,6 +18,8 @@ export interface SpaceReclaimerDeps {
   readonly disk: DiskMonitor;
   readonly clock: Clock;
   view(): CoreView;
+  /** Whether the log or the state machine has run out of space. */
+  isFull(): boolean;
   holds(target: number): readonly LogHold[];
 }
 
@@ -38,7 +39,7 @@ export class SpaceReclaimer {
   /** Compacts the log by its number of entries, or early if it exceeds the spare disk space. */
   async tick(): Promise<void> {
     const { log, compactor, disk, view, clock } = this.#deps;
-    if (disk.isLow || view().reason === FULL) {
+    if (disk.isLow || this.#deps.isFull()) {
       const { appliedIndex } = view();
       this.#outage ??= { sinceMs: clock.monotonicMs(), lastIndex: log.last.index };
       const isHeld = this.compactable(appliedIndex, "space") < appliedIndex;

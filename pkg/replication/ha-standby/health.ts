@@ -1,11 +1,14 @@
 import type { NodeId } from "../../base/index.js";
+import { diskProblems } from "../driver/disk-conditions.js";
 import type { ModeHealth } from "../driver/mode.js";
+import { problem, problemIf } from "../health/catalogue.js";
+import type { HealthProblem } from "../health/problem.js";
 import type { LogStore } from "../ports/index.js";
 import { lagBytes, type ReplicaPosition } from "../progress/index.js";
 import type { Health, PeerHealth } from "../replicator.js";
 import type { HaState } from "./core/state.js";
 import type { HaCore } from "./core/step.js";
-import type { HaView, StandbyView } from "./core/view.js";
+import { type HaView, LOG_INCOMPLETE, type StandbyView } from "./core/view.js";
 import { pairFaultTolerance } from "./fault-tolerance.js";
 import type { HaSettings } from "./mode-deps.js";
 import type { PeerAddress } from "./peers.js";
@@ -22,6 +25,10 @@ export interface HealthDeps {
   readonly lagMs: number;
   /** Deadline of the failover pause; null if not paused. */
   readonly pausedUntilMs: number | null;
+  /** Why the arbiter cannot be used; undefined if it responds, or there is none. */
+  readonly arbiterError: string | undefined;
+  /** Replaces the core's node ids in a text with names. */
+  withNames(text: string): string;
   isConnected(id: NodeId): boolean;
   nameOf(id: NodeId): NodeId;
 }
@@ -35,7 +42,21 @@ export function haHealth(deps: HealthDeps): HaHealth {
   const view = core.view(state);
   const primary = primaryOf(state, own.id);
   const known = [own, ...peers].find(({ id }) => id === primary);
+  const members = peers.map((peer) => peerHealth(deps, view, peer, primary));
+  const { arbiterError } = deps;
+  const available = {
+    hasPrimary: view.leaderId !== null,
+    hasArbiter: arbiterError === undefined,
+    isPaused: state.paused,
+    // Only the primary examines the standbys.
+    standbysInSync: members.filter(
+      ({ role, healthy }) => state.lead === null || (healthy && role === "sync_standby"),
+    ).length,
+  };
+  const noArbiter =
+    arbiterError && `the arbiter does not answer, so no failover is possible: ${arbiterError}`;
   return {
+    problems: [...roleProblems(deps, view), ...problemIf("arbiter_unreachable", noArbiter)],
     address: own.address,
     leaderAddr: known?.address ?? null,
     lagEntries: view.lagEntries,
@@ -43,10 +64,33 @@ export function haHealth(deps: HealthDeps): HaHealth {
     stage: view.stage,
     inSync: view.stage === "streaming" && state.follow?.reportedInSync === true,
     splitBrainPossible: view.splitBrainPossible,
-    faultTolerance: pairFaultTolerance(deps.settings),
+    faultTolerance: pairFaultTolerance(deps.settings, available),
     failoverPausedUntilMs: deps.pausedUntilMs,
-    peers: peers.map((peer) => peerHealth(deps, view, peer, primary)),
+    peers: members,
   };
+}
+
+function roleProblems({ state, withNames }: HealthDeps, view: HaView): HealthProblem[] {
+  const { lead, lost, rejoin, blocked, space } = state;
+  const { refusal, leaderId } = view;
+  const problems = [
+    ...diskProblems(space),
+    ...problemIf("log_incomplete", lost && rejoin === null && LOG_INCOMPLETE),
+  ];
+  if (
+    lead !== null &&
+    state.phase === "ready" &&
+    refusal !== null &&
+    refusal.code !== "OVERLOADED"
+  ) {
+    const code = refusal.code === "NO_STANDBY" && view.authority ? "no_standby" : "writes_paused";
+    problems.push(problem(code, withNames(refusal.reason)));
+  }
+  if (leaderId === null && blocked !== null) {
+    const remedy = blocked.remedy && { ...blocked.remedy, text: withNames(blocked.remedy.text) };
+    problems.push(problem("promotion_blocked", withNames(blocked.cause), { remedy }));
+  }
+  return problems;
 }
 
 export function replicaPosition(state: HaState, view: HaView): ReplicaPosition {

@@ -33,8 +33,9 @@ export class LeaseKeeper {
    */
   readonly #recorded = new Map<NodeId, NodeId>();
   #unwatch: (() => void) | undefined;
-  /** True while the arbiter is unreachable, so that each outage is logged only once. */
-  #unreachable = false;
+  /** Why the last lease request failed; undefined if it succeeded. */
+  #requestError: string | undefined;
+  #watchError: string | undefined;
 
   constructor(deps: LeaseKeeperDeps) {
     this.#deps = deps;
@@ -42,9 +43,17 @@ export class LeaseKeeper {
 
   watch(): void {
     const { arbiter, input } = this.#deps;
-    this.#unwatch = arbiter.watch((record) =>
-      input({ kind: "lease_seen", record: this.#toCoreRecord(record) }),
+    this.#unwatch = arbiter.watch(
+      (record) => input({ kind: "lease_seen", record: this.#toCoreRecord(record) }),
+      (error) => {
+        this.#watchError = error;
+      },
     );
+  }
+
+  /** Why the arbiter cannot be used. A primary keeps renewing its lease; a standby only watches. */
+  error(isPrimary: boolean): string | undefined {
+    return isPrimary ? this.#requestError : this.#watchError;
   }
 
   ask(id: number, request: ArbiterRequest): void {
@@ -115,15 +124,16 @@ export class LeaseKeeper {
   }
 
   #onReachable(): void {
-    if (!this.#unreachable) return;
-    this.#unreachable = false;
+    if (this.#requestError === undefined) return;
+    this.#requestError = undefined;
     this.#deps.logger.log("info", "arbiter_back", "[failover] The arbiter answers again");
   }
 
   #onUnreachable(error: unknown): void {
-    if (this.#unreachable) return;
-    this.#unreachable = true;
+    const isLogged = this.#requestError !== undefined;
     const reason = messageOf(error);
+    this.#requestError = reason;
+    if (isLogged) return;
     const text = "[failover] The arbiter does not answer";
     this.#deps.logger.log("warn", "arbiter_lost", text, { reason });
   }

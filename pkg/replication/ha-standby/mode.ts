@@ -256,7 +256,10 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
       lagMs: this.#metrics.lagMs(),
       pausedUntilMs: this.#deps.pause.untilMs,
       isConnected: (id) => this.#peers.isConnected(id),
-      nameOf: (id) => this.#peers.nameOf(id),
+      // A peer that is configured by address gives its name only at the first contact.
+      nameOf: (id) => this.#peers.knownNameOf(id) ?? this.host.otherWriter() ?? id,
+      withNames: (text) => this.#names.replaceIds(text),
+      arbiterError: this.#lease.error(this.host.state().lead !== null),
     });
   }
 

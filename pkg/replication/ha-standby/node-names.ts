@@ -45,7 +45,7 @@ export class NodeNames {
   view(view: CoreView): CoreView {
     if (this.#deps.named) return view;
     if (!view.leaderId) {
-      return view.reason === null ? view : { ...view, reason: this.#replaceIds(view.reason) };
+      return view.reason === null ? view : { ...view, reason: this.replaceIds(view.reason) };
     }
     const leader = this.#deps.of().nameOf(view.leaderId);
     if (this.#seen?.view !== view || this.#seen.leader !== leader) {
@@ -62,14 +62,14 @@ export class NodeNames {
     if (this.#deps.named || !step.effects.some(hasText)) return step;
     const effects = step.effects.map((effect) => {
       if (!hasText(effect)) return effect;
-      const reason = this.#replaceIds(effect.reason);
+      const reason = this.replaceIds(effect.reason);
       if (effect.kind === "note" || effect.hint === undefined) return { ...effect, reason };
-      return { ...effect, reason, hint: this.#replaceIds(effect.hint) };
+      return { ...effect, reason, hint: this.replaceIds(effect.hint) };
     });
     return { ...step, effects };
   }
 
-  #replaceIds(text: string): string {
+  replaceIds(text: string): string {
     const { own, peers, of } = this.#deps;
     // Replace the longest ids first: one address may be a prefix of another.
     const ids = [own, ...peers].map(({ id }) => id).sort((a, b) => b.length - a.length);

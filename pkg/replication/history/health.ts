@@ -1,3 +1,5 @@
+import { problem } from "../health/catalogue.js";
+import { byCommand, type HealthProblem } from "../health/problem.js";
 import type { FormatInfo } from "../ports/index.js";
 import type { HistoryConflict, HistoryHealth, Mode, PeerHealth } from "../replicator.js";
 import type { History } from "./history.js";
@@ -9,12 +11,22 @@ export function describeConflict({ peer, relation, commonIndex }: HistoryConflic
     : `the histories of this node and ${peer} forked after entry ${commonIndex}`;
 }
 
-/** The reason in the status of a node that has conflicts. */
-export function conflictReason(conflicts: readonly HistoryConflict[], isIsolated: boolean): string {
+/** @param isIsolated - the node has no leader on its side, so it cannot serve */
+export function conflictProblem(
+  conflicts: readonly HistoryConflict[],
+  isIsolated: boolean,
+): HealthProblem {
   const conflict =
     conflicts.find(({ peerLeads }) => peerLeads) ?? (conflicts[0] as HistoryConflict);
-  const where = isIsolated ? "this node" : conflict.peer;
-  return `${describeConflict(conflict)}; both keep their data; to see what each side would lose, run on ${where}: nornicctl rejoin`;
+  const subject = conflict.peer;
+  const place = isIsolated ? undefined : subject;
+  const remedy = byCommand(
+    { name: "rejoin", args: [], place },
+    (line) => `to see what each side would lose, run on ${place ?? "this node"}: ${line}`,
+  );
+  const cause = `${describeConflict(conflict)}; both keep their data`;
+  const severity = isIsolated ? "critical" : "error";
+  return problem("history_conflict", cause, { severity, subject, remedy });
 }
 
 /** A protection against wrong results that begins at a format level. */

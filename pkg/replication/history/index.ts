@@ -7,7 +7,7 @@
 export { type BookmarkTimelines, checkTimeline, NO_TIMELINES, timelineOf } from "./bookmarks.js";
 export { decodeHistory, encodeHistory } from "./codec.js";
 export { HistoryGate, isWriter } from "./gate.js";
-export { conflictReason, describeConflict, historyHealth, withConflicts } from "./health.js";
+export { conflictProblem, describeConflict, historyHealth, withConflicts } from "./health.js";
 export {
   compareHistories,
   EMPTY_HISTORY,

@@ -1,7 +1,9 @@
 import type { RegionId } from "../../base/index.js";
+import { byCommand, type Diagnosis, diagnosisText, type HealthProblem } from "../health/problem.js";
+import { regionProblems } from "../health/region-problems.js";
 import type { RegionHealth } from "../replicator.js";
 import type { RegionLag } from "./core/index.js";
-import { givenUpByText, type HistoryProblem } from "./history/describe.js";
+import { givenUpBy, type HistoryProblem } from "./history/describe.js";
 import type { RegionLinks } from "./links.js";
 import { REFUSAL_TEXTS } from "./refusals.js";
 
@@ -28,10 +30,16 @@ export interface RegionHealthInput {
   objection(region: RegionId): string | undefined;
 }
 
+export interface RegionsHealth {
+  readonly regions: readonly RegionHealth[];
+  readonly problems: readonly HealthProblem[];
+}
+
 /** The health report of each other region. */
-export function regionsHealth(deps: RegionHealthInput): readonly RegionHealth[] {
+export function regionsHealth(deps: RegionHealthInput): RegionsHealth {
   const { lag, isLeading, tickMs, changeBytes, links, clockAheadMs, objection } = deps;
-  return [...lag].map(([region, { entries, ticks, state: doing, reason }]) => {
+  const problems: HealthProblem[] = [];
+  const regions = [...lag].map(([region, { entries, ticks, state: doing, reason }]) => {
     const isGone = doing === "streaming" && !links.isConnected(region);
     const isGivenUp = doing === "given_up" || reason === "lost";
     const problem = isGivenUp ? undefined : deps.problemWith(region);
@@ -41,17 +49,17 @@ export function regionsHealth(deps: RegionHealthInput): readonly RegionHealth[] 
     const streamState = refusal === undefined ? linkState : "refused";
     const known = problem === undefined ? streamState : (problem.state ?? "refused");
     const state = isLeading || known === "given_up" ? known : "unknown";
-    return {
+    const diagnosis =
+      problem ??
+      withoutRemedy(objection(region) ?? refusal) ??
+      (doing === "given_up" ? givenUp(region) : undefined) ??
+      (reason === "lost" ? givenUpBy(region, deps.self) : undefined) ??
+      withoutRemedy(REASONS[reason ?? state]) ??
+      differing(differences);
+    const report: RegionHealth = {
       region,
       state,
-      reason:
-        problem?.reason ??
-        objection(region) ??
-        refusal ??
-        (doing === "given_up" ? givenUpText(region) : undefined) ??
-        (reason === "lost" ? givenUpByText(region, deps.self) : undefined) ??
-        REASONS[reason ?? state] ??
-        differenceText(differences),
+      reason: diagnosis === undefined ? null : diagnosisText(diagnosis),
       address: isLeading ? links.addressOf(region) : null,
       lagEntries: entries,
       lagBytes: bytesOf(entries, changeBytes),
@@ -60,16 +68,29 @@ export function regionsHealth(deps: RegionHealthInput): readonly RegionHealth[] 
       ...(problem && { history: problem.history }),
       ...(differences > 0 && { differences }),
     };
+    problems.push(...regionProblems(report, diagnosis));
+    return report;
   });
+  return { regions, problems };
 }
 
-function givenUpText(region: RegionId): string {
-  return `it was given up, and receives no changes; if it runs again, run nornicctl region readmit ${region}`;
+function withoutRemedy(cause: string | undefined): Diagnosis | undefined {
+  return cause === undefined ? undefined : { cause };
 }
 
-function differenceText(count: number): string | null {
-  if (count === 0) return null;
-  return `${count} of its entities ${count === 1 ? "differs" : "differ"} from this region's; nornicctl verify lists them, and nornicctl region repair chooses a side`;
+function givenUp(region: RegionId): Diagnosis {
+  const readmit = { name: "region readmit", args: [region], isConditional: true };
+  const remedy = byCommand(readmit, (line) => `if it runs again, run ${line}`);
+  return { cause: "it was given up, and receives no changes", remedy };
+}
+
+function differing(count: number): Diagnosis | undefined {
+  if (count === 0) return undefined;
+  const repair = { name: "region repair", args: [] };
+  return {
+    cause: `${count} of its entities ${count === 1 ? "differs" : "differ"} from this region's`,
+    remedy: byCommand(repair, (line) => `nornicctl verify lists them, and ${line} chooses a side`),
+  };
 }
 
 function bytesOf(entries: number, changeBytes: number | undefined): number | null {

@@ -2,12 +2,19 @@ import type { LogIndex, RegionId } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
 import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
+import { problem } from "../health/catalogue.js";
+import { diagnosisText, type HealthProblem } from "../health/problem.js";
 import type { RegionInfo } from "../ports/index.js";
 import type { RegionRejoinResult } from "../region-results.js";
 import type { SetAside } from "../set-aside/index.js";
 import { WriteAdmission } from "./history/admission.js";
 import { readDelta } from "./history/delta.js";
-import { type HistoryProblem, historyRefusal, problemWith } from "./history/describe.js";
+import {
+  type HistoryProblem,
+  historyRefusal,
+  ownHistoryProblem,
+  problemWith,
+} from "./history/describe.js";
 import { type Contact, RegionGate } from "./history/gate.js";
 import { StateMerge } from "./history/merge.js";
 import { Readmission } from "./history/readmit.js";
@@ -95,12 +102,17 @@ export class Leadership {
   }
 
   get refusal(): ReplicationError | undefined {
+    const found = this.ownProblem;
+    return found && historyRefusal(found);
+  }
+
+  get ownProblem(): HealthProblem | undefined {
     const info = this.#deps.info();
     const { isSuspect } = this.gate;
     // A deposed leader also finds other regions ahead of it: they have its successor's changes.
     if (isSuspect && conditionOf(info) === "open" && !this.#deps.hasLease())
-      return new ReplicationError("NO_LEADER", "this node may no longer lead its region");
-    return historyRefusal(info, isSuspect, this.#recovery.delay);
+      return problem("leadership_uncertain", "this node may no longer lead its region");
+    return ownHistoryProblem(info, isSuspect, this.#recovery.delay);
   }
 
   problemWith(region: RegionId): HistoryProblem | undefined {
@@ -142,7 +154,8 @@ export class Leadership {
   async #assertCompatible(region: RegionId): Promise<void> {
     const { report } = await this.#access.request(region, { kind: "report" });
     await this.gate.check({ region, report });
-    const reason = this.problemWith(region)?.reason ?? this.refusal?.message;
+    const found = this.problemWith(region);
+    const reason = found ? diagnosisText(found) : this.ownProblem?.message;
     if (reason !== undefined) throw new ReplicationError("CONFLICT", reason);
   }
 

@@ -3,6 +3,8 @@ import type { AdminCommand, AdminTask, ModeHealth, SettleRead } from "../driver/
 import { TickClock } from "../driver/peers/tick-clock.js";
 import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
+import { problemIf } from "../health/catalogue.js";
+import type { HealthProblem } from "../health/problem.js";
 import { HISTORY_LEVEL } from "../history/node-history.js";
 import {
   type ContentCheck,
@@ -14,15 +16,15 @@ import {
 } from "../ports/index.js";
 import { RaftMode, type RaftModeDeps } from "../raft/index.js";
 import { RAFT_EVENTS } from "../raft/notes.js";
-import type { ReadLevel, RegionHealth } from "../replicator.js";
+import type { ReadLevel } from "../replicator.js";
 import { type Founding, type LinkedClusters, reportedFormat } from "../upgrade/index.js";
 import { RegionAdminCommands } from "./admin-commands.js";
 import { RegionBootstrap } from "./bootstrap.js";
 import { ClockAlarms } from "./clock-alarms.js";
 import { ConflictReporter } from "./conflict-reporter.js";
 import { includes, type Proposed, type RegionProposal, type Vector } from "./core/index.js";
-import { regionsHealth } from "./health.js";
-import { historyRefusal, problemWith } from "./history/describe.js";
+import { type RegionsHealth, regionsHealth } from "./health.js";
+import { historyRefusal, ownHistoryProblem, problemWith } from "./history/describe.js";
 import { conditionOf } from "./history/report.js";
 import { RegionInfoPoller } from "./info-poller.js";
 import { Leadership } from "./leadership.js";
@@ -153,7 +155,7 @@ export class MultiRegionMode extends RaftMode {
       propose: this.#propose,
       leads: () => this.#leads(),
       info: () => this.#info,
-      regions: () => this.#regions(),
+      regions: () => this.#regions().regions,
       reportedSeq: (region) => this.#requestHandler.reportedSeq(region),
       leadership: () => this.#leadership,
       refusal: () => this.#bootstrap.refusal ?? this.#historyRefusal(),
@@ -225,8 +227,13 @@ export class MultiRegionMode extends RaftMode {
   }
 
   #historyRefusal(): ReplicationError | undefined {
-    if (this.#leadership !== undefined) return this.#leadership.refusal;
-    return this.#info && historyRefusal(this.#info, false, undefined);
+    const found = this.#historyProblem();
+    return found && historyRefusal(found);
+  }
+
+  #historyProblem(): HealthProblem | undefined {
+    if (this.#leadership !== undefined) return this.#leadership.ownProblem;
+    return this.#info && ownHistoryProblem(this.#info, false, undefined);
   }
 
   #isCopying(): boolean {
@@ -286,15 +293,16 @@ export class MultiRegionMode extends RaftMode {
 
   override health(): ModeHealth {
     const health = super.health();
-    const ofHistory = this.#historyRefusal();
-    const refusal = this.#bootstrap.refusal ?? ofHistory;
+    const { regions, problems } = this.#regions();
     return {
       ...health,
       region: this.#deps.settings.self,
-      regions: this.#regions(),
-      ...(refusal && {
-        condition: { reason: refusal.message, state: ofHistory && "unavailable" },
-      }),
+      regions,
+      problems: health.problems.concat(
+        problemIf("region_not_bootstrapped", this.#bootstrap.refusal?.message),
+        this.#historyProblem() ?? [],
+        problems,
+      ),
     };
   }
 
@@ -408,7 +416,7 @@ export class MultiRegionMode extends RaftMode {
       this.#poller.invalidate();
       return;
     }
-    this.#metrics.measure(this.#regions());
+    this.#metrics.measure(this.#regions().regions);
     this.#promotions.tick();
     const { admission, refusal, retention, verifier } = this.#lead();
     if (admission.isHolding || refusal !== undefined) return;
@@ -438,7 +446,7 @@ export class MultiRegionMode extends RaftMode {
     this.#metrics.forget();
   }
 
-  #regions(): readonly RegionHealth[] {
+  #regions(): RegionsHealth {
     const { chars, changes } = this.#read;
     return regionsHealth({
       self: this.#deps.settings.self,

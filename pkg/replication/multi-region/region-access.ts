@@ -1,8 +1,9 @@
 import type { JsonValue, RegionId } from "../../base/index.js";
 import { delay, type Random, type Timers } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
+import { diagnosisText } from "../health/problem.js";
 import type { RegionInfo, RegionLog, RegionQuery, RegionResults } from "../ports/index.js";
-import { givenUpByText } from "./history/describe.js";
+import { givenUpBy } from "./history/describe.js";
 import type { HistoryReport } from "./history/report.js";
 import { GivenUpError, type RegionLinks } from "./links.js";
 import type { RegionOperation } from "./operations.js";
@@ -83,7 +84,8 @@ export class RegionAccess {
         this.#assertLeading(),
       )
       .catch((error: Error) => {
-        const cause = error instanceof GivenUpError ? givenUpByText(region, self) : error.message;
+        const cause =
+          error instanceof GivenUpError ? diagnosisText(givenUpBy(region, self)) : error.message;
         const text = `the request to region "${region}" failed: ${cause}`;
         throw Object.assign(new ReplicationError("CONFLICT", text), { cause: error });
       });

@@ -101,9 +101,10 @@ export interface Arbiter {
   /**
    * Calls back with the initial record and then on each change. Best effort: changes may be skipped
    * or delayed, so callers must still poll.
+   * @param onRead - called after each read of the record, with the cause if it failed
    * @returns an idempotent function that ends the watch
    */
-  watch(onChange: (record: LeaseRecord) => void): () => void;
+  watch(onChange: (record: LeaseRecord) => void, onRead?: (error?: string) => void): () => void;
   /** Closes watches and connections without releasing the lease. Idempotent. */
   close(): Promise<void>;
 }

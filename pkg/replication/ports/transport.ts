@@ -95,6 +95,8 @@ export interface PeerConnection {
   readonly address: string;
   /** The kind of state that the peer last announced. Witnesses and releases to 0.4.0 have none. */
   readonly peerKind?: string | undefined;
+  /** Why the handshake fails, while the peer responds but does not admit this node. */
+  readonly refusal?: string | undefined;
   isConnected(): boolean;
   /** True if the connection is closed and the peer's host refused the last attempt to open it. */
   isRefused?(): boolean;

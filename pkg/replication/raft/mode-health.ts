@@ -1,13 +1,18 @@
 import { formatList, type LogIndex, type NodeId, type Term } from "../../base/index.js";
+import { diskProblems } from "../driver/disk-conditions.js";
 import type { ModeHealth } from "../driver/mode.js";
+import { problem, problemIf } from "../health/catalogue.js";
+import { byCommand, type HealthProblem, type Remedy } from "../health/problem.js";
 import type { ReplicaPosition } from "../progress/index.js";
 import type { PeerHealth, ReplicatorEvent } from "../replicator.js";
 import { type Membership, memberIds } from "./core/membership.js";
 import type { RaftState } from "./core/state.js";
+import { isBootstrapLog } from "./core/turn.js";
 import { NOT_ADDED, type RaftView, REMOVED } from "./core/view.js";
 import type { RaftTiming } from "./mode-deps.js";
 
 export interface ModeHealthDeps {
+  readonly state: RaftState;
   readonly view: RaftView;
   readonly own: { readonly id: NodeId; readonly address: string };
   readonly tickMs: number;
@@ -36,16 +41,19 @@ export function modeHealth(deps: ModeHealthDeps): ModeHealth {
   const { view, own } = deps;
   const leader = view.leaderId;
   const leaderAddr = leader === own.id ? own.address : leader && deps.addressOf(leader);
-  const reason =
-    outsiderReason(deps) ??
-    (view.reason === null ? (deps.waitingFor ?? quorumReason(view)) : undefined);
+  const peers = peerHealth(deps);
+  const [ofMembership] = [
+    ...outsiderProblems(deps),
+    ...problemIf("seeking_cluster", deps.waitingFor),
+    ...quorumProblems(view),
+  ];
   return {
-    ...(reason !== undefined && { condition: { reason } }),
+    problems: diskProblems(deps.state.space).concat(ofMembership ?? []),
     ...(view.isLeader && { taskLeaseMs: taskLeaseMs(deps) }),
     address: own.address,
     leaderAddr: leaderAddr ?? null,
-    peers: peerHealth(deps),
-    faultTolerance: faultTolerance(deps),
+    peers,
+    faultTolerance: faultTolerance(deps, peers),
     lagMs: Math.max(deps.behindMs(view.appliedIndex), deps.leaderSilentMs),
   };
 }
@@ -56,10 +64,21 @@ function taskLeaseMs({ view, tickMs, sinceTickMs, electionMs }: ModeHealthDeps):
 }
 
 /** DR-21: undefined while the node is finding or joining its cluster. */
-function faultTolerance({ view, own, waitingFor }: ModeHealthDeps): ModeHealth["faultTolerance"] {
+function faultTolerance(
+  { view, own, waitingFor }: ModeHealthDeps,
+  peers: readonly PeerHealth[],
+): ModeHealth["faultTolerance"] {
   const voters = view.membership.voters.length;
   const spare = Math.floor((voters - 1) / 2);
-  if (spare > 0) return { survives: `the loss of ${spare} of ${voters} voters` };
+  if (spare > 0) {
+    const survives = `the loss of ${spare} of ${voters} voters`;
+    const working = 1 + peers.filter(({ role, healthy }) => healthy && role === "follower").length;
+    if (view.leaderId === null) return { survives, now: "no loss of a node" };
+    if (view.leaderId !== own.id || working >= voters) return { survives };
+    const left = spare - (voters - working);
+    const now = left > 0 ? `the loss of ${left} of ${working} working voters` : "no loss of a node";
+    return { survives, now };
+  }
   if (voters > 0)
     return { survives: `no loss of a node that votes: it has ${voters} of the 3 voters needed` };
   if (waitingFor !== undefined || view.term > 0 || view.state !== "ready") return undefined;
@@ -70,28 +89,45 @@ function faultTolerance({ view, own, waitingFor }: ModeHealthDeps): ModeHealth["
 }
 
 /** Names the command that adds a node which the cluster does not list. */
-function outsiderReason({ view, own }: ModeHealthDeps): string | undefined {
-  const add = `on the leader, run nornicctl member add ${own.id} ${own.address}`;
-  if (view.reason === NOT_ADDED) return `${NOT_ADDED}; unless the cluster lists it, ${add}`;
+function outsiderProblems({ state, view, own }: ModeHealthDeps): HealthProblem[] {
+  const add = (purpose: string): Remedy =>
+    byCommand(
+      { name: "member add", args: [own.id, own.address] },
+      (line) => `${purpose}, on the leader, run ${line}`,
+    );
+  if (state.quiet && isBootstrapLog(state))
+    return [problem("not_a_member", NOT_ADDED, { remedy: add("unless the cluster lists it") })];
   // A node whose own log holds its committed removal never campaigns, so no peer tells it.
   const ids = memberIds(view.membership);
   const isUnlisted =
     view.leaderId === null && view.membershipCommitted && ids.length > 0 && !ids.includes(own.id);
-  return view.reason === REMOVED || isUnlisted ? `${REMOVED}; to add it again, ${add}` : undefined;
+  if (!state.quiet && !isUnlisted) return [];
+  return [problem("removed", REMOVED, { remedy: add("to add it again") })];
 }
 
 /** Explains a missing leader if a running node's vote does not count. */
-function quorumReason(view: RaftView): string | undefined {
-  const { leaderId, lost, unrecordedVoters, wipedVoters, membership } = view;
-  if (leaderId !== null) return undefined;
+function quorumProblems(view: RaftView): HealthProblem[] {
+  if (view.leaderId !== null) return [];
+  const { lost, unrecordedVoters, wipedVoters, membership } = view;
   if (lost) {
-    return `${LOST}; start the other voters, or if they are no majority, run nornicctl recover on the one with the newest log`;
+    const remedy = byCommand(
+      { name: "recover", args: [], isConditional: true },
+      (line) =>
+        `start the other voters, or if they are no majority, run ${line} on the one with the newest log`,
+    );
+    return [problem("quorum_lost", LOST, { remedy })];
   }
   if (wipedVoters.length > 0 && 2 * wipedVoters.length >= membership.voters.length) {
-    return `no majority is left: ${formatList(wipedVoters)} returned with another disk; stop the member with the newest log, run nornicctl recover --yes there, and start it`;
+    const remedy = byCommand(
+      { name: "recover", args: ["--yes"] },
+      (line) => `stop the member with the newest log, run ${line} there, and start it`,
+    );
+    const cause = `no majority is left: ${formatList(wipedVoters)} returned with another disk`;
+    return [problem("quorum_lost", cause, { remedy })];
   }
-  if (unrecordedVoters.length === 0) return undefined;
-  return `no leader is known; the vote of ${formatList(unrecordedVoters)} does not count before its first contact with a leader; start the other voters`;
+  if (unrecordedVoters.length === 0) return [];
+  const cause = `no leader is known; the vote of ${formatList(unrecordedVoters)} does not count before its first contact with a leader`;
+  return [problem("quorum_lost", cause, { remedy: { text: "start the other voters" } })];
 }
 
 /** Reports the other members. Only the leader knows their replication progress. */

@@ -260,6 +260,7 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
     const { own, timing, clock, log } = this.#deps;
     const nowMs = clock.monotonicMs();
     return modeHealth({
+      state,
       view: this.core.view(state),
       own,
       tickMs: timing.tickMs,

@@ -1,5 +1,6 @@
 import { type NodeId, type Position, unreachable } from "../../base/index.js";
 import { CLUSTER_DIAGNOSTICS_ACTION, toClusterDiagnostics } from "../diagnostics.js";
+import { diskProblems } from "../driver/disk-conditions.js";
 import { COMMON_EVENTS, info } from "../driver/events.js";
 import {
   type AdminCommand,
@@ -108,6 +109,7 @@ export class StandaloneMode extends Mode<StandaloneState, StandaloneInput, never
 
   override health(): ModeHealth {
     const faultTolerance = { survives: "no loss of a node: this is the only one" };
-    return { address: null, leaderAddr: null, peers: [], lagMs: 0, faultTolerance };
+    const problems = diskProblems(this.host.state().space);
+    return { address: null, leaderAddr: null, peers: [], lagMs: 0, faultTolerance, problems };
   }
 }

@@ -64,6 +64,11 @@ export class Lane {
   /** Connection attempts since a connection last stayed up for a whole ping interval. */
   #failures = 0;
   #lastError = new TransportError("DISCONNECTED", "not connected yet");
+  /**
+   * The cause of the last refused handshake, until one succeeds or the peer stops listening. A peer
+   * that blocks this host after repeated failures closes its connections without giving the cause.
+   */
+  refusal: string | undefined;
   #retry: Cancel | undefined;
   #nextId = 1;
   readonly #calls = new InFlightMap<number, PendingCall>();
@@ -188,6 +193,7 @@ export class Lane {
       return;
     }
     this.#state = "ready";
+    this.refusal = undefined;
     this.#histories = session?.gate && new HistoryExchange(session.gate, link, session.peer);
     const onInterval = (quiet: boolean) => {
       this.#failures = 0;
@@ -207,6 +213,9 @@ export class Lane {
   /** Fails all pending calls and schedules a reconnect with exponential backoff and jitter. */
   #lost(error: TransportError): void {
     this.#lastError = error;
+    const { reason, dialFailedMs } = error.details;
+    if (dialFailedMs !== undefined || reason === "handshake_timeout") this.refusal = undefined;
+    else if (error.code === "REFUSED") this.refusal = error.message;
     for (const call of this.#calls.values()) this.#settle(call, error);
     this.#sweep?.cancel();
     this.#sweep = undefined;

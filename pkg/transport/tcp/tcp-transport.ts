@@ -208,6 +208,10 @@ class Peer implements PeerConnection {
     return this.#lanes.normal.kindConflict;
   }
 
+  get refusal(): string | undefined {
+    return this.#lanes.urgent.refusal ?? this.#lanes.normal.refusal;
+  }
+
   isConnected(): boolean {
     return this.#lanes.urgent.ready && this.#lanes.normal.ready;
   }

@@ -52,12 +52,6 @@ export async function writeSnapshot(
 export function nodeFilesOf(
   machine: StateMachine,
   node: RunningNode,
-): { freeBytes(): number; snapshot(): Promise<SnapshotReader> } {
-  const { config, kind } = node;
-  // An application that opens its own state machine need not have a data directory.
-  const directory = kind.files.length === 0 ? config.cluster.dataDir : config.dataDir;
-  return {
-    freeBytes: () => nodeFileSystem().freeBytes(directory),
-    snapshot: async () => toSavedSnapshot(await machine.snapshot(), node),
-  };
+): { snapshot(): Promise<SnapshotReader> } {
+  return { snapshot: async () => toSavedSnapshot(await machine.snapshot(), node) };
 }

@@ -13,7 +13,6 @@ import { HranaServer } from "../../hrana/server.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { explainAddressError } from "../../replication/listen-error.js";
 import type { Address, Metrics } from "../../runtime/index.js";
-import { nodeFileSystem } from "../../runtime/node/file-system.js";
 import { processMemoryPlan } from "../../runtime/node/process-memory.js";
 import { threadProgram } from "../../runtime/node/threads.js";
 import { SqliteNode, type SqliteNodeDeps } from "../../sqlite/database.js";
@@ -115,7 +114,7 @@ export class ServingNode extends SqliteNode {
 
   #nodeOf(readers: ReaderProcesses): HranaNode {
     const { replicator, machine, timers } = this.#deps;
-    const { mode, cluster, dataDir } = this.#config;
+    const { mode, cluster } = this.#config;
     const barrier = mode === "ha_standby" ? standbyBarrier(replicator) : undefined;
     const beforeRead = cluster.isReadConsistencySet ? undefined : barrier;
     const sources = {
@@ -123,7 +122,6 @@ export class ServingNode extends SqliteNode {
       timers,
       storage: machine,
       limits: SERVICE_LIMITS,
-      freeBytes: () => nodeFileSystem().freeBytes(dataDir),
       workers: { stuckReason: () => this.pendingSetup() ?? null },
     };
     return {

@@ -76,7 +76,9 @@ export class Cluster {
       });
     this.members.push(...ids.map(create));
     this.#remotes.push(...remotes.map(create));
-    if (mode === "ha_standby") this.#witnessEnv = envOf(WITNESS);
+    const secret = settings?.NORNICDB_CLUSTER_SECRET;
+    if (mode === "ha_standby")
+      this.#witnessEnv = { ...envOf(WITNESS), ...(secret && { NORNICDB_CLUSTER_SECRET: secret }) };
     await (this.#setup.isUnstarted ? this.#startWitness() : this.start());
   }
 
@@ -176,7 +178,7 @@ export class Cluster {
     await Promise.all(this.#replicas.map((node) => node.stop()));
   }
 
-  async #stopWitness(): Promise<void> {
+  async stopWitness(): Promise<void> {
     await this.#witness?.close();
     this.#witness = undefined;
   }
@@ -187,7 +189,7 @@ export class Cluster {
     // The locks name this process, which stays alive.
     cpSync(this.home, image, { recursive: true, filter: (file) => !/LOCK|\.lock/.test(file) });
     await this.stop();
-    await this.#stopWitness();
+    await this.stopWitness();
     rmSync(this.home, { recursive: true });
     renameSync(image, this.home);
   }
@@ -226,7 +228,7 @@ export class Cluster {
 
   async destroy(): Promise<void> {
     await Promise.allSettled([...this.#replicas, ...this.#extras].map((node) => node.stop()));
-    await this.#stopWitness();
+    await this.stopWitness();
     rmSync(this.home, { recursive: true, force: true });
     this.#volume?.destroy();
   }

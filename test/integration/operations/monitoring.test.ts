@@ -38,7 +38,7 @@ describe("examples/monitoring", () => {
   beforeAll(async () => {
     await once(silentPeer.listen(0, "127.0.0.1"), "listening");
     const peer = `127.0.0.1:${(silentPeer.address() as AddressInfo).port}`;
-    const [primary, region] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+    const [primary, region, witness = ""] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
     const cluster = (mode: string, address = "", more = {}) => ({
       NORNICDB_CLUSTER_MODE: mode,
       NORNICDB_CLUSTER_BIND_ADDR: address,
@@ -50,6 +50,8 @@ describe("examples/monitoring", () => {
       pair: cluster("ha_standby", primary, {
         NORNICDB_CLUSTER_HA_ROLE: "primary",
         NORNICDB_CLUSTER_HA_PEER_ADDR: peer,
+        NORNICDB_CLUSTER_HA_ARBITER: "witness",
+        NORNICDB_CLUSTER_HA_ARBITER_ADDR: witness,
       }),
       region: cluster("multi_region", region, {
         NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "true",
@@ -63,7 +65,12 @@ describe("examples/monitoring", () => {
       nodes.push(node);
       if (name === "alone")
         await httpRequest(`${node.url}/query`, "POST", { statement: "RETURN 1" });
-      return (await httpRequest(`${node.url}/metrics`)).text;
+      const scrape = async () => (await httpRequest(`${node.url}/metrics`)).text;
+      if (name === "pair")
+        await until("the witness is missed", async () =>
+          (await scrape()).includes("arbiter_unreachable"),
+        );
+      return scrape();
     });
     metrics = (await Promise.all(started)).join("\n");
   });

@@ -1,13 +1,10 @@
-import {
-  type Hint,
-  readHints,
-  statusMessages,
-} from "../../../cmd/nornicctl/doctor/recovery/hints.js";
+import { expect } from "vitest";
 import { describeError } from "../../../cmd/nornicd/describe-error.js";
-import { replicationHealth } from "../../../pkg/admin/http/routes/health-body.js";
 import { environmentName, SETTING_NAMES } from "../../../pkg/config/settings.js";
 import { rejoin } from "../../../pkg/data-dir/rejoin.js";
 import type { AdminAction } from "../../../pkg/replication/admin/commands.js";
+import { readCommands } from "../../../pkg/replication/health/earlier-releases.js";
+import type { RemedyCommand } from "../../../pkg/replication/health/problem.js";
 import { ReplicationError } from "../../../pkg/replication/index.js";
 import type { Deployment } from "./deployment.js";
 import { DIRECTORIES } from "./layout.js";
@@ -56,16 +53,16 @@ export class Operator {
     const { world, machines } = this.#deployment;
     if (await this.#correctSettings(source, message)) return true;
     const namesOf = ({ name, config }: Machine): string[] => [name, config.region.id ?? name];
-    for (const hint of readHints(message, machines.flatMap(namesOf))) {
+    for (const hint of readCommands(message, machines.flatMap(namesOf))) {
       // The condition of a readmission is that the region runs again, as all do by now.
-      const presumesLoss = hint.isConditional && hint.command !== "region readmit";
+      const presumesLoss = hint.isConditional && hint.name !== "region readmit";
       if (presumesLoss && !this.#areDisksLost) continue;
-      if (!this.#areDisksLost && (hint.command === "recover" || hint.flags.includes("--force")))
+      if (!this.#areDisksLost && (hint.name === "recover" || hint.args.includes("--force")))
         world.violate("wrong hint", `no disk is lost, but ${source.name} says: ${message}`);
       const target = machines.find((one) => namesOf(one).includes(hint.place ?? "")) ?? source;
       const refusal = await this.#run(target, hint);
       if (refusal === undefined) {
-        world.tags.add(`command: ${hint.command}`);
+        world.tags.add(`command: ${hint.name}`);
         return true;
       }
       if (refusalsLeft > 0 && (await this.#follow(target, refusal, refusalsLeft - 1))) return true;
@@ -94,9 +91,9 @@ export class Operator {
   }
 
   /** @returns the message with which the command was refused */
-  async #run(machine: Machine, hint: Hint): Promise<string | undefined> {
-    const { command, operands, flags } = hint;
-    const [name, address] = operands;
+  async #run(machine: Machine, hint: RemedyCommand): Promise<string | undefined> {
+    const { name: command, args } = hint;
+    const [name, address] = args.filter((word) => !word.startsWith("--"));
     const leader = this.#deployment.groupOf(machine).find(({ isLeader }) => isLeader);
     switch (command) {
       case "rejoin":
@@ -107,7 +104,7 @@ export class Operator {
       case "member add":
         return admin(leader ?? machine, "add member", { node_id: name, address });
       case "promote":
-        return admin(machine, "promote", { force: flags.includes("--force") });
+        return admin(machine, "promote", { force: args.includes("--force") });
       case "region readmit":
         return admin(machine, "readmit region", { region: name });
       case "region rejoin":
@@ -131,7 +128,27 @@ export class Operator {
 /** What `nornicctl status` shows, or the error with which the node exited. */
 export async function messagesOf({ process, failure }: Machine): Promise<readonly string[]> {
   if (process === undefined) return failure === undefined ? [] : [failure];
-  return statusMessages(replicationHealth(await process.replicator.health()));
+  const {
+    reason,
+    regions = [],
+    backup,
+    faultTolerance,
+    problems = [],
+  } = await process.replicator.health();
+  // An operator must read in a remedy's text the command that `doctor` would run.
+  for (const { text, command } of problems.map(({ remedy }) => remedy)) {
+    if (command === undefined) continue;
+    expect(readCommands(text, command.place ? [command.place] : [])).toEqual([
+      { isConditional: false, ...command },
+    ]);
+  }
+  const messages = [
+    reason,
+    ...regions.map((one) => one.reason),
+    backup?.error,
+    faultTolerance?.remedy,
+  ];
+  return messages.filter((message) => typeof message === "string");
 }
 
 /** @returns the message with which the command was refused */

@@ -22,7 +22,7 @@ async function probe(script: Script, machine: Machine): Promise<Health & { ready
       replicator: { health: async () => health },
       storage: { getWALPosition: () => null },
       timers: script.time,
-      limits: { checkTimeoutMs: 1_000, diskFreeBytesMin: 0 },
+      limits: { checkTimeoutMs: 1_000 },
     }),
   );
   return { ...health, ready: checks.every(({ ok }) => ok) };

@@ -27,7 +27,7 @@ export type Trace = (line: string) => void;
 
 /** More than a run writes. The default allocates megabytes. */
 const REMEMBERED_REQUESTS = 1_000;
-const CHECK_LIMITS = { checkTimeoutMs: 1_000, diskFreeBytesMin: 0 };
+const CHECK_LIMITS = { checkTimeoutMs: 1_000 };
 
 /** A node with data. A region's store survives every crash; the others are rebuilt from the log. */
 export class Member extends SimNode {

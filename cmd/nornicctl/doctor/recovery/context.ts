@@ -3,6 +3,7 @@ import type { Client, ClientOptions } from "../../client.js";
 import type { StateOptions } from "../../commands/stopped-state.js";
 import type { Io } from "../../io.js";
 import type { SettingsOptions } from "../../settings.js";
+import type { NodeExamination } from "../problems.js";
 
 export interface DoctorOptions extends SettingsOptions, StateOptions, ClientOptions {
   readonly yes?: boolean | undefined;
@@ -20,10 +21,8 @@ export interface Context {
   readonly hasBackup: boolean;
 }
 
-export interface RunningNode extends Context {
+export interface RunningNode extends Context, NodeExamination {
   readonly client: Client;
-  /** The `replication` object of `/health`. */
-  readonly health: { readonly [field: string]: unknown };
   /** Whether the configured data directory is this node's. */
   readonly isLocal: boolean;
 }

@@ -1,36 +1,73 @@
+import { existsSync } from "node:fs";
 import { peekIdentity } from "../../../../pkg/data-dir/identity.js";
+import { walDirectory } from "../../../../pkg/data-dir/layout.js";
 import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
 import { Client } from "../../client.js";
-import { object, unexpected } from "../../response-fields.js";
+import { toFailure } from "../../failure.js";
+import { show } from "../../response-fields.js";
 import { directoriesOf } from "../../settings.js";
-import { ownEndpoint } from "../clocks.js";
 import { isLocked } from "../data.js";
+import type { Finding } from "../finding.js";
+import { findNode, ownEndpoint } from "../own-node.js";
+import { examineNode, toFinding } from "../problems.js";
 import type { Context } from "./context.js";
 import { chooseSide, type Plan, refusal } from "./plan.js";
 import { planRunning } from "./running.js";
 import { planStopped } from "./stopped.js";
 
-/** Changes nothing. Returns undefined if the node needs no recovery. */
-export async function diagnose(context: Context): Promise<Plan | undefined> {
-  const { keep } = context.options;
-  const plan = await planFor(context);
-  return keep === undefined ? plan : chooseSide(plan, keep);
+export interface Assessment {
+  readonly findings: readonly Finding[];
+  /** Undefined if nothing that was examined needs recovery. */
+  readonly plan: Plan | undefined;
+  /** False if there was neither a log nor a node that runs on this directory. */
+  readonly hasData: boolean;
 }
 
-async function planFor(context: Context): Promise<Plan | undefined> {
+/** Changes nothing. */
+export async function diagnose(context: Context): Promise<Assessment> {
+  const { keep } = context.options;
+  const assessment = await assess(context);
+  return keep === undefined
+    ? assessment
+    : { ...assessment, plan: chooseSide(assessment.plan, keep) };
+}
+
+async function assess(context: Context): Promise<Assessment> {
   const { options, loaded, io } = context;
   const directories = directoriesOf(loaded);
   const isRunning = isLocked(directories);
-  if (!isRunning && options.endpoint === undefined) return planStopped(context);
+  if (!isRunning && options.endpoint === undefined) {
+    const hasData = existsSync(walDirectory(directories));
+    return {
+      plan: await planStopped(context),
+      findings: await otherNodeFindings(context),
+      hasData,
+    };
+  }
   const client = new Client({ ...options, endpoint: endpointOf(context) }, io.env);
-  const health = object((await client.json("/health", { alsoOk: [503] })).replication);
-  if (health.node_id === undefined) throw unexpected(client, "/health");
+  const { health, problems } = await examineNode(client);
   const { nodeId, stored } = peekIdentity(nodeFileSystem(), directories.replicationDir);
   const isLocal =
     isRunning && health.node_id === nodeId && health.cluster_id === stored?.cluster_id;
   if (!isLocal && options.endpoint === undefined)
     throw refusal(`${client.endpoint} is not the node in ${directories.dataDir}`, NAME_ENDPOINT);
-  return planRunning({ ...context, client, health, isLocal });
+  const plan = await planRunning({ ...context, client, health, problems, isLocal });
+  return { plan, findings: problems.map(toFinding), hasData: true };
+}
+
+/** Reports a node at the configured address that has not locked the directory. No plan acts on it. */
+async function otherNodeFindings({ options, loaded, io }: Context): Promise<readonly Finding[]> {
+  const client = await findNode(loaded.config, options, io);
+  if (client === undefined) return [];
+  const name = "running node";
+  const next = "run doctor with that node's --config or --data-dir, or with --endpoint";
+  try {
+    const { health, problems } = await examineNode(client);
+    const detail = `${show(health.node_id)} at ${client.endpoint} does not run on the files in ${directoriesOf(loaded).dataDir}`;
+    return [{ name, status: "warn", detail, next }, ...problems.map(toFinding)];
+  } catch (error) {
+    return [{ name, status: "unknown", detail: toFailure(error).message, next }];
+  }
 }
 
 const NAME_ENDPOINT = "pass the node's own address with --endpoint, or stop the node";
@@ -38,8 +75,7 @@ const NAME_ENDPOINT = "pass the node's own address with --endpoint, or stop the 
 /** Ignores `NORNICDB_ENDPOINT`, which usually lists the whole cluster. */
 export function endpointOf({ options: { endpoint }, loaded: { config } }: Context): string {
   if (endpoint?.includes(",")) throw refusal("--endpoint lists several nodes", NAME_ENDPOINT);
-  if (endpoint !== undefined) return endpoint;
-  const { enabled, address } = config.admin ?? config.http;
-  if (enabled && address.port !== 0) return ownEndpoint(config, address);
+  const found = endpoint ?? ownEndpoint(config);
+  if (found !== undefined) return found;
   throw refusal("the node is running, and its settings name no HTTP or admin port", NAME_ENDPOINT);
 }

@@ -6,7 +6,6 @@ import type { MemberReport } from "../../../../pkg/wiring/survey-members.js";
 import type { Json } from "../../client.js";
 import { list, show } from "../../response-fields.js";
 import type { RunningNode } from "./context.js";
-import { readHints } from "./hints.js";
 import { NOTHING, onFiles, online, type Plan, refusal, requireKnown, START } from "./plan.js";
 
 const problemOf = (lost: readonly string[]): string => `declared lost: ${formatList(lost)}`;
@@ -17,13 +16,36 @@ function requireSilent(responding: readonly string[]): void {
   throw refusal(`--lost names ${names}, which still responds`, `stop ${names}, or correct --lost`);
 }
 
-export function planLossOnline({ health }: RunningNode, lost: readonly string[]): Plan {
+/** A member that refuses the handshake runs, and may belong to a working cluster. */
+function requireNoRefusal({ problems }: RunningNode, lost: readonly string[]): void {
+  const found = problems.find(
+    ({ code, subject = "" }) => code === "member_refused" && lost.includes(subject),
+  );
+  if (found !== undefined) throw refusal(show(found.cause), show(found.remedy.text));
+}
+
+/**
+ * The only peer of a pair may be configured by its address, which then also names it. If this node
+ * has never stored that peer's name, any name but its own can only mean that peer.
+ */
+function toPeerName(name: string, { mode, node_id, peers }: Json): string {
+  const [only, ...more] = list(peers);
+  if (mode !== "ha_standby" || only === undefined || more.length > 0 || name === node_id)
+    return name;
+  const byAddress = show(only.address).replace(/[^A-Za-z0-9.-]/g, "_");
+  return name === byAddress || only.id === byAddress ? show(only.id) : name;
+}
+
+export function planLossOnline(node: RunningNode, names: readonly string[]): Plan {
+  const { health } = node;
+  const lost = names.map((name) => toPeerName(name, health));
+  requireNoRefusal(node, lost);
   const peers = list(health.peers);
   const regions = list(health.regions);
   const nameOf = ({ id, region }: Json): string => show(id ?? region);
   const isLost = (one: Json): boolean => lost.includes(nameOf(one));
   requireKnown(lost, [...peers, ...regions].map(nameOf));
-  if (health.mode === "ha_standby") return planPromotion(health, lost);
+  if (health.mode === "ha_standby") return planPromotion(node, lost);
   const problem = problemOf(lost);
   if (health.leader_id === null)
     return {
@@ -44,13 +66,14 @@ export function planLossOnline({ health }: RunningNode, lost: readonly string[])
   return { problem, steps, loses, next: "do the same in every remaining region" };
 }
 
-function planPromotion(health: Json, lost: readonly string[]): Plan {
+function planPromotion({ health, problems }: RunningNode, lost: readonly string[]): Plan {
   const problem = problemOf(lost);
   const peers = list(health.peers);
   const named = peers.filter(({ id }) => lost.includes(show(id)));
   // A peer that has returned with an empty disk responds. The node then names this command itself.
-  const isAdvised = readHints(show(health.reason), []).some(({ flags }) =>
-    flags.includes("--force"),
+  const isAdvised = problems.some(
+    ({ remedy, reportedBy }) =>
+      reportedBy === undefined && remedy.command?.args.includes("--force"),
   );
   if (!isAdvised)
     requireSilent(named.filter(({ state }) => state !== "unreachable").map(({ id }) => show(id)));

@@ -1,61 +1,79 @@
-import { formatList } from "../../../../pkg/base/index.js";
-import { pendingRejoin } from "../../../../pkg/data-dir/rejoin.js";
-import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
+import { readCommands } from "../../../../pkg/replication/health/earlier-releases.js";
+import type {
+  HealthProblem,
+  ProblemCode,
+  RemedyCommand,
+} from "../../../../pkg/replication/health/problem.js";
+import { needsAttention } from "../../../../pkg/replication/health/verdict.js";
 import { configuredPeers } from "../../../../pkg/wiring/survey-members.js";
-import type { Json } from "../../client.js";
 import { changesText } from "../../commands/region-recovery.js";
 import { readSides } from "../../commands/rejoin/sides.js";
+import { attributed } from "../../health-reports.js";
 import { list, object, show } from "../../response-fields.js";
 import { directoriesOf } from "../../settings.js";
 import type { RunningNode } from "./context.js";
 import { planFailedEntry } from "./failed-entry.js";
 import { planFork, REJOIN } from "./fork.js";
-import { type Hint, type HintedCommand, readHints, statusMessages } from "./hints.js";
 import { planLossOnline } from "./lost.js";
 import { NOTHING, onFiles, online, type Plan, type Remedy } from "./plan.js";
 
-/** Adds to a hint what its command would lose. Undefined if `doctor` cannot run it here. */
+/** Adds to a remedy what its command would lose. Undefined if `doctor` cannot run it here. */
 type Assessment = Omit<Plan, "problem"> | undefined;
-type Assess = (node: RunningNode, hint: Hint) => Assessment | Promise<Assessment>;
+type Assess = (node: RunningNode, command: RemedyCommand) => Assessment | Promise<Assessment>;
 
 const ON_ITS_MACHINE = "run nornicctl doctor on this node's machine, with its settings";
 const IF_LOST = "or if they are permanently lost, run on a survivor: nornicctl doctor --lost";
+const START_MEMBERS = `start the other members on their own disks, ${IF_LOST} ID,ID`;
 
-/** Plans from the hints in the status of a running node. */
-export async function planRunning(own: RunningNode): Promise<Plan | undefined> {
-  const { options, client, loaded, isLocal } = own;
-  // Only the leader knows the state of the other members and regions.
-  const cluster = await client.json("/cluster/status");
-  const peers = list(cluster.members).filter(({ id }) => id !== own.health.node_id);
-  const health: Json = { ...own.health, peers, regions: cluster.regions };
-  const node = { ...own, health };
-  if (options.lost !== undefined) return planLossOnline(node, options.lost);
-  const directories = directoriesOf(loaded);
-  if (isLocal && pendingRejoin(directories, nodeFileSystem()) !== undefined)
+/** Plans from the problems of a running node. */
+export async function planRunning(node: RunningNode): Promise<Plan | undefined> {
+  const { options, loaded, health, problems, isLocal } = node;
+  if (options.lost !== undefined) return planLossOnline(await asLeaderSees(node), options.lost);
+  if (has(node, "rejoin_pending"))
     return { problem: "a rejoin is pending", next: "restart the node", isOptional: true };
   const plans = [
-    isLocal && !health.healthy ? planFailedEntry(directories) : undefined,
-    ...(await planHints(node)),
-    planUnhinted(health),
-    health.mode === "ha_standby" && health.healthy ? await planSalvage(node) : undefined,
+    isLocal && !health.healthy ? planFailedEntry(directoriesOf(loaded)) : undefined,
+    // Every other remedy for a missing leader would treat a member that responds as lost.
+    health.leader_id === null
+      ? planAdvice(problems.filter(({ code }) => code === "member_refused"))
+      : undefined,
+    ...(await planCommands(node)),
+    planAdvice(problems.filter(needsAttention)),
   ].filter((plan) => plan !== undefined);
   // A state that may be intended, and lasts, must not hide another problem.
-  return plans.find(({ isOptional }) => !isOptional) ?? plans[0];
+  const plan = plans.find(({ isOptional }) => !isOptional) ?? plans[0];
+  const maySalvage = health.mode === "ha_standby" && health.healthy === true;
+  return maySalvage && (plan === undefined || options.keep === "salvage")
+    ? planSalvage(node)
+    : plan;
 }
 
-async function planHints(node: RunningNode): Promise<readonly Plan[]> {
-  const places = list(node.health.regions).map(({ region }) => show(region));
+/** Only the leader knows the state of the other members and regions. */
+async function asLeaderSees(node: RunningNode): Promise<RunningNode> {
+  const cluster = await node.client.json("/cluster/status");
+  const peers = list(cluster.members).filter(({ id }) => id !== node.health.node_id);
+  return { ...node, health: { ...node.health, peers, regions: cluster.regions } };
+}
+
+function has({ problems }: RunningNode, code: ProblemCode): boolean {
+  return problems.some((one) => one.code === code && one.reportedBy === undefined);
+}
+
+async function planCommands(node: RunningNode): Promise<readonly Plan[]> {
   const plans: Plan[] = [];
-  for (const problem of statusMessages(node.health)) {
-    for (const hint of readHints(problem, places)) {
-      const assessment = await ASSESSMENTS[hint.command](node, hint);
-      if (assessment !== undefined) plans.push({ problem, ...assessment });
-    }
+  for (const found of node.problems) {
+    const [command = found.remedy.command] =
+      found.code === "backup_failing" ? readCommands(found.cause, []) : [];
+    // Any member forwards a region's command to its leader; the others act on one node.
+    if (command === undefined || (found.reportedBy && !command.name.startsWith("region ")))
+      continue;
+    const assessment = await ASSESSMENTS[command.name]?.(node, command);
+    if (assessment !== undefined) plans.push({ problem: show(found.message), ...assessment });
   }
   return plans;
 }
 
-const ASSESSMENTS: Readonly<Record<HintedCommand, Assess>> = {
+const ASSESSMENTS: Readonly<Record<string, Assess>> = {
   rejoin({ loaded, health, isLocal }) {
     if (!isLocal) return { next: ON_ITS_MACHINE };
     const sides = readSides(directoriesOf(loaded));
@@ -63,7 +81,7 @@ const ASSESSMENTS: Readonly<Record<HintedCommand, Assess>> = {
     const doesOtherLead = sides.conflicts.some(({ peerLeads }) => peerLeads);
     return planFork(sides, doesOtherLead && health.leader_id === null);
   },
-  recover: () => ({ next: `start the other members on their own disks, ${IF_LOST} ID,ID` }),
+  recover: () => ({ next: START_MEMBERS }),
   promote: ({ health }, { isConditional }) =>
     isConditional
       ? {
@@ -71,24 +89,24 @@ const ASSESSMENTS: Readonly<Record<HintedCommand, Assess>> = {
         }
       : { steps: [online("promote")], loses: NOTHING },
   // A removed node cannot reach the leader with an admin command, but an empty one can join.
-  "member add"({ loaded, health, isLocal }) {
-    const canJoin = isLocal && configuredPeers(loaded.config).length > 0;
-    if (!canJoin || !String(health.reason).startsWith("removed")) return undefined;
+  "member add"(node) {
+    const canJoin = node.isLocal && configuredPeers(node.loaded.config).length > 0;
+    if (!canJoin || !has(node, "removed")) return undefined;
     const loses = "nothing: this node's data is set aside, and it copies the cluster's";
     return { steps: [REJOIN], loses, next: "restart the node" };
   },
-  "region readmit": (_, { place, operands, isConditional }) =>
+  "region readmit": (_, { place, args, isConditional = false }) =>
     place === undefined
       ? {
-          steps: [online("region", "readmit", ...operands)],
+          steps: [online("region", "readmit", ...args)],
           loses: "nothing: the writes of both regions are merged, and their conflicts are listed",
           isOptional: isConditional,
         }
       : { next: `in region ${place}, run nornicctl doctor` },
   "region rejoin": assessRegionFork,
-  "region repair"({ health }) {
+  "region repair"({ health, problems }) {
     const own = show(health.region);
-    const other = show(list(health.regions).find(({ differences }) => differences)?.region);
+    const other = show(problems.find(({ code }) => code === "region_differs")?.subject);
     const loss = (region: string): string =>
       `the differing copies in ${region}, which are set aside`;
     const steps = [online("region", "repair", "--from", other, "--yes")];
@@ -96,7 +114,7 @@ const ASSESSMENTS: Readonly<Record<HintedCommand, Assess>> = {
       sides: { [own]: yieldThere(other, own, loss(other)), [other]: { steps, loses: loss(own) } },
     };
   },
-  "verify --keep"({ health }) {
+  verify({ health }) {
     const keep = (id: string): Remedy => ({
       steps: [online("verify", "--keep", id)],
       loses: `the state of each replica that differs from ${id}, which is set aside`,
@@ -104,10 +122,10 @@ const ASSESSMENTS: Readonly<Record<HintedCommand, Assess>> = {
     const ids = [show(health.node_id), ...idsOf(health.peers)].sort();
     return { sides: Object.fromEntries(ids.map((id) => [id, keep(id)])) };
   },
-  "backup replace": ({ health }, { operands: [url = "", id = ""] }) => ({
+  "backup replace": ({ health }, { args }) => ({
     sides: {
       [show(health.node_id)]: {
-        steps: [onFiles("backup", "replace", "--from", url, "--with", id)],
+        steps: [onFiles("backup", "replace", ...args)],
         loses: "the writes that only the backup has, once its retention has passed",
       },
       backup: {
@@ -124,8 +142,13 @@ function yieldThere(other: string, own: string, loses: string): Remedy {
   return { loses, next: `in region ${other}, run nornicctl doctor --keep ${own} --yes` };
 }
 
-async function assessRegionFork({ client }: RunningNode, hint: Hint): Promise<Assessment> {
-  const dryRun = await client.admin("rejoin region", { from: hint.place ?? hint.operands[0] });
+async function assessRegionFork(
+  { client, health }: RunningNode,
+  { place, args }: RemedyCommand,
+): Promise<Assessment> {
+  // A command for the other region names this one as its source.
+  const from = place === undefined || place === health.region ? args.at(-1) : place;
+  const dryRun = await client.admin("rejoin region", { from });
   const own = show(dryRun.region);
   const other = show(dryRun.from);
   const yielding: Remedy = {
@@ -138,25 +161,37 @@ async function assessRegionFork({ client }: RunningNode, hint: Hint): Promise<As
   };
 }
 
-/** Reports a problem for which the status names no command. */
-function planUnhinted(health: Json): Plan | undefined {
-  const regions = list(health.regions).filter(({ state }) => state !== "given_up");
-  const silent = [
-    ...idsOf(list(health.peers).filter(({ healthy }) => !healthy)),
-    ...regions.filter(({ state }) => state === "asking").map(({ region }) => show(region)),
-  ];
-  const bringBack = `start or reconnect the missing nodes, ${IF_LOST} ${silent.join()}`;
-  if (!health.healthy) {
-    const inspect = "if this persists, stop the node and run doctor again, which checks its files";
-    return { problem: show(health.reason), next: silent.length > 0 ? bringBack : inspect };
-  }
-  const troubled = regions.find(({ state, reason }) => state !== "asking" && reason);
-  if (troubled !== undefined) {
-    const problem = `region ${show(troubled.region)}: ${show(troubled.reason)}`;
-    return { problem, next: "nornicctl region status", isOptional: troubled.state !== "refused" };
-  }
-  if (silent.length === 0) return undefined;
-  return { problem: `not replicating: ${formatList(silent)}`, next: bringBack, isOptional: true };
+const ABSENCES: readonly ProblemCode[] = ["member_down", "region_unreachable"];
+const CAUSED_BY_ABSENCE: readonly ProblemCode[] = [
+  ...ABSENCES,
+  "no_leader",
+  "quorum_lost",
+  "no_standby",
+  "writes_paused",
+  "region_recovering",
+];
+
+/** Reports the first problem, for which `doctor` has no step to run here. */
+function planAdvice(problems: readonly HealthProblem[]): Plan | undefined {
+  const [first] = problems;
+  return (
+    first && { problem: attributed(first, first.cause), next: show(adviceFor(first, problems)) }
+  );
+}
+
+function adviceFor(
+  { code, remedy, reportedBy }: HealthProblem,
+  all: readonly HealthProblem[],
+): string {
+  const absent = all
+    .filter((one) => ABSENCES.includes(one.code) && one.reportedBy === reportedBy)
+    .map(({ subject }) => subject);
+  if (absent.length > 0 && CAUSED_BY_ABSENCE.includes(code))
+    return `start or reconnect the missing nodes, ${IF_LOST} ${absent.join()}`;
+  if (reportedBy !== undefined) return `on ${reportedBy}, run nornicctl doctor`;
+  return code === "seeking_cluster"
+    ? `correct any setting named above; ${START_MEMBERS}`
+    : remedy.text;
 }
 
 /** A replay overwrites what clients have written since, so it is the operator's choice. */

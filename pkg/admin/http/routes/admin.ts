@@ -2,6 +2,7 @@ import type { FastifyInstance } from "fastify";
 import { type JsonValue, stringifyJson } from "../../../base/index.js";
 import { messageOf } from "../../../base/message-of.js";
 import { ADMIN_COMMANDS, type AdminAction, routesOf } from "../../../replication/admin/commands.js";
+import { clusterProblems } from "../../../replication/health/cluster.js";
 import { auditEntry } from "../audit.js";
 import type { AdminContext } from "../context.js";
 import { idempotencyKey } from "../headers.js";
@@ -12,7 +13,7 @@ import { sendJson } from "../response.js";
 import { openStream } from "../response-stream.js";
 import { addRoute } from "../route.js";
 import { ANY, object, string, WRITE_HEADERS } from "../schemas.js";
-import { clusterStatus, members, raftState, replicationLag } from "./health-body.js";
+import { clusterStatus, members, problemsBody, raftState, replicationLag } from "./health-body.js";
 
 const READ_ROUTE = { method: "GET", role: "monitor", responses: { 200: ANY } } as const;
 
@@ -43,7 +44,9 @@ function addStatusRoutes(app: FastifyInstance, context: AdminContext): void {
   const health = () => service.health();
   const cluster = () => service.clusterHealth();
   const status = async () => {
-    const body = clusterStatus(await cluster());
+    const ofLeader = await cluster();
+    const problems = problemsBody(clusterProblems(await health(), [ofLeader]));
+    const body = { ...clusterStatus(ofLeader), problems };
     const withUrls = body.members.map((one) => ({ ...one, http: context.httpOf(one.id) ?? null }));
     return { ...body, members: withUrls };
   };

@@ -1,3 +1,5 @@
+import { problemsOf } from "../../../replication/health/earlier-releases.js";
+import type { HealthProblem } from "../../../replication/health/problem.js";
 import type { Health } from "../../../replication/index.js";
 
 /** The `replication` object of `/health`, with the field names of the original NornicDB. */
@@ -14,6 +16,7 @@ export function replicationHealth(health: Health) {
     state: health.state,
     reason: health.reason,
     healthy: health.healthy,
+    problems: problemsBody(problemsOf(health)),
     term: health.term,
     commit_index: health.commitIndex,
     applied_index: health.appliedIndex,
@@ -33,6 +36,17 @@ export function replicationHealth(health: Health) {
       last_contact: lastContactMs,
     })),
   };
+}
+
+export function problemsBody(problems: readonly HealthProblem[]): readonly object[] {
+  return problems.map(({ reportedBy, remedy: { text, command }, ...rest }) => {
+    const { isConditional = false, ...fields } = command ?? {};
+    const remedy = {
+      text,
+      ...(command && { command: { ...fields, is_conditional: isConditional } }),
+    };
+    return { ...rest, ...(reportedBy && { reported_by: reportedBy }), remedy };
+  });
 }
 
 /** This node's region and, in multi-region mode, the lag and clock offset of the other regions. */
@@ -127,6 +141,7 @@ export function clusterStatus(health: Health) {
     term: health.term,
     ...(health.regions === undefined ? {} : regionHealth(health)),
     ...(health.history && { history: historyHealth(health.history) }),
+    ...(health.faultTolerance && { fault_tolerance: health.faultTolerance }),
     as_seen_by: health.nodeId,
     write_outage: health.leaderId === null,
   };

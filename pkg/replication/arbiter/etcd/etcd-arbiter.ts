@@ -100,7 +100,7 @@ export class EtcdArbiter implements Arbiter {
     return this.#tryMembers(async () => recordOf(await this.#readKeys()));
   }
 
-  watch(onChange: (record: LeaseRecord) => void): () => void {
+  watch(onChange: (record: LeaseRecord) => void, onRead?: (error?: string) => void): () => void {
     const { timers, retryMs } = this.#deps;
     let revision = ABSENT;
     const read = () =>
@@ -111,7 +111,7 @@ export class EtcdArbiter implements Arbiter {
       });
     const untilChange = (_known: LeaseRecord, stop: AbortSignal) =>
       this.#waitForChange(revision, stop);
-    const watch = new RecordWatch({ read, untilChange, timers, retryMs }, onChange);
+    const watch = new RecordWatch({ read, untilChange, timers, retryMs, onRead }, onChange);
     this.#watches.add(watch);
     return () => {
       watch.stop();

@@ -68,7 +68,7 @@ export class WitnessArbiter implements Arbiter {
     return (await this.#call({ kind: "read" })).record;
   }
 
-  watch(onChange: (record: LeaseRecord) => void): () => void {
+  watch(onChange: (record: LeaseRecord) => void, onRead?: (error?: string) => void): () => void {
     const { timers, retryMs } = this.#deps;
     const watch = new RecordWatch(
       {
@@ -78,6 +78,7 @@ export class WitnessArbiter implements Arbiter {
         },
         timers,
         retryMs,
+        onRead,
       },
       onChange,
     );

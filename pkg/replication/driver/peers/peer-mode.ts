@@ -11,6 +11,7 @@ import {
 import { ReplicationError } from "../../errors.js";
 import { FailoverLog } from "../../failover-log.js";
 import type { Router, RouterDeps } from "../../forwarding/index.js";
+import { problemIf } from "../../health/catalogue.js";
 import {
   type ContentCheck,
   type Entry,
@@ -228,25 +229,23 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
     const conflicts = (transport.kindConflicts?.() ?? []).filter(
       ({ address }) => address !== null || log.last.index === 0,
     );
-    const [first] = conflicts;
-    if (first === undefined) return this.#withSettingsWarning(health);
-    const peers = health.peers.map((peer) =>
-      conflicts.some(({ address }) => address === peer.address)
-        ? { ...peer, healthy: false, state: "wrong_kind" }
-        : peer,
-    );
-    return { ...health, peers, ...(this.leader() === null && { condition: first }) };
+    const connections = this.otherMembers().map((id) => this.connection(id));
+    const peers = health.peers.map((peer) => {
+      if (conflicts.some(({ address }) => address === peer.address))
+        return { ...peer, healthy: false, state: "wrong_kind" };
+      const refusal = connections.find((one) => one?.address === peer.address)?.refusal;
+      return refusal === undefined ? peer : { ...peer, refusal };
+    });
+    const problems = [
+      ...health.problems,
+      ...problemIf("wrong_kind", this.leader() === null && conflicts[0]?.reason),
+      ...problemIf("settings_differ", this.settingsWarning()),
+    ];
+    return { ...health, peers, problems };
   }
 
   protected settingsWarning(): string | undefined {
     return this.sharedSettings.difference;
-  }
-
-  /** Any other reason is more urgent. */
-  #withSettingsWarning(health: ModeHealth): ModeHealth {
-    if (health.condition || health.catchingUp || this.host.view().reason) return health;
-    const reason = this.settingsWarning();
-    return reason === undefined ? health : { ...health, condition: { reason, isAdvisory: true } };
   }
 
   /** RB-15: why this node's state is not recent enough to serve clients; null when it is. */

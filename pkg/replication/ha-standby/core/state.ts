@@ -1,5 +1,6 @@
 import type { LogIndex, NodeId, Position, Term } from "../../../base/index.js";
 import { type Durability, EMPTY_LOG_STATE, type LogState } from "../../core/state.js";
+import type { Diagnosis } from "../../health/problem.js";
 import type { LeaseRecord } from "../../ports/index.js";
 import type { Progress } from "../../progress/index.js";
 import type { HaMessage, PositionAnswer, WalBatch } from "../messages.js";
@@ -193,7 +194,7 @@ export interface HaState extends LogState<HaMessage> {
   /** HI-10: this log forked from a peer's without a write of its own. Implies `lost`. */
   readonly superseded: boolean;
   /** Why this node cannot become primary without an operator; null if there is no such reason. */
-  readonly blocked: string | null;
+  readonly blocked: Diagnosis | null;
   readonly early: readonly WalBatch[];
   /**
    * Tick of the last evidence of a primary or a candidate. The failover timeout counts from here.

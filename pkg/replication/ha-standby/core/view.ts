@@ -2,6 +2,7 @@ import type { LogIndex, NodeId, Term } from "../../../base/index.js";
 import { beginTurn } from "../../core/turn.js";
 import { diskPressureReason } from "../../driver/disk-conditions.js";
 import type { CoreView } from "../../driver/effects.js";
+import { diagnosisText } from "../../health/problem.js";
 import { hasAuthority } from "./failover/authority.js";
 import { type Stage, stageOf } from "./standby/stage.js";
 import type { HaState } from "./state.js";
@@ -58,6 +59,8 @@ export interface HaView extends CoreView {
   readonly standbys: readonly StandbyView[];
 }
 
+export const LOG_INCOMPLETE = "committed entries are missing: a snapshot from a primary is needed";
+
 export function viewOf(deps: CoreDeps, s: HaState): HaView {
   const turn = beginTurn<HaCoreTypes>(deps, s);
   const { options } = deps;
@@ -72,8 +75,9 @@ export function viewOf(deps: CoreDeps, s: HaState): HaView {
     stage: stageOf(deps, s),
     state: stateOf(s, readOnlyReason, failed),
     reason: failed
-      ? "committed entries are missing: a snapshot from a primary is needed"
-      : (readOnlyReason ?? (followed(deps, s) === null ? s.blocked : null)),
+      ? LOG_INCOMPLETE
+      : (readOnlyReason ??
+        (s.blocked && followed(deps, s) === null ? diagnosisText(s.blocked) : null)),
     isLeader: serves && (authority || s.now < (s.lead?.stalledDeadline ?? 0)),
     term: s.hard.term,
     epoch: s.hard.term,

@@ -1,13 +1,14 @@
 import type { RegionId } from "../../../base/index.js";
 import { ReplicationError } from "../../errors.js";
+import { problem } from "../../health/catalogue.js";
+import { byCommand, type Diagnosis, type HealthProblem } from "../../health/problem.js";
 import type { RegionInfo } from "../../ports/index.js";
 import type { RegionHealth } from "../../replicator.js";
 import type { Contact } from "./gate.js";
 import { conditionOf, forkedFrom } from "./report.js";
 
-export interface HistoryProblem {
+export interface HistoryProblem extends Diagnosis {
   readonly history: NonNullable<RegionHealth["history"]>;
-  readonly reason: string;
   /** The state to show for the stream, instead of `refused`. */
   readonly state?: "needs_copy";
 }
@@ -25,24 +26,30 @@ export function problemWith(
   const other = contact?.report.condition ?? "open";
   const history = conflict?.kind ?? "forked";
   const [source] = forkedFrom(info);
-  if (source !== undefined) return { history, reason: forkText(self, source) };
-  if (other === "forked") return { history, reason: forkText(region, self) };
+  if (source !== undefined) return { history, ...forked(self, source) };
+  if (other === "forked") return { history, ...forked(region, self) };
   if (conflict !== undefined && own !== "copying") {
-    const reason = `the two regions hold different histories of region "${conflict.origin}"; run nornicctl region rejoin in the region whose history is to be discarded`;
-    return { history, reason };
+    const cause = `the two regions hold different histories of region "${conflict.origin}"`;
+    const remedy = byCommand(
+      { name: "region rejoin", args: [] },
+      (line) => `run ${line} in the region whose history is to be discarded`,
+    );
+    return { history, cause, remedy };
   }
-  if (own !== "open") return { history: "behind", reason: recoveryText(info) };
+  if (own !== "open") return { history: "behind", cause: recoveryText(info) };
   if (other !== "open") {
-    const reason = `region "${region}" takes no writes until it has copied or merged the data of another region`;
-    return { history: "behind", reason };
+    const cause = `region "${region}" takes no writes until it has copied or merged the data of another region`;
+    return { history: "behind", cause };
   }
   if (contact?.verdict.split === undefined) return undefined;
-  const reason = splitText(info, contact) + (mergeDelay === undefined ? "" : `: ${mergeDelay}`);
-  return { history: "behind", state: "needs_copy", reason };
+  const cause = splitText(info, contact) + (mergeDelay === undefined ? "" : `: ${mergeDelay}`);
+  return { history: "behind", state: "needs_copy", cause };
 }
 
-export function givenUpByText(region: RegionId, self: RegionId): string {
-  return `it has given this region up; in "${region}", run nornicctl region readmit ${self}`;
+export function givenUpBy(region: RegionId, self: RegionId): Diagnosis {
+  const readmit = { name: "region readmit", args: [self], place: region };
+  const remedy = byCommand(readmit, (line) => `in "${region}", run ${line}`);
+  return { cause: "it has given this region up", remedy };
 }
 
 function splitText({ self, canMerge }: RegionInfo, { region, report, verdict }: Contact): string {
@@ -53,30 +60,44 @@ function splitText({ self, canMerge }: RegionInfo, { region, report, verdict }: 
 }
 
 /**
- * MR-62, MR-63: the error with which a forked or recovering region refuses requests.
+ * MR-62, MR-63: why a forked or recovering region refuses requests.
  * @param isSuspect - whether the leader has a verdict that is not committed yet
  * @param delay - why the recovery makes no progress, if known
  */
-export function historyRefusal(
+export function ownHistoryProblem(
   info: RegionInfo,
   isSuspect: boolean,
-  delay: string | undefined,
-): ReplicationError | undefined {
+  delay: Diagnosis | undefined,
+): HealthProblem | undefined {
   const [source] = forkedFrom(info);
   if (source !== undefined) {
-    const hint = "nornicctl region rejoin shows what each side would lose";
-    return new ReplicationError("CONFLICT", forkText(info.self, source), { hint });
+    const { cause, remedy } = forked(info.self, source);
+    return problem("region_forked", cause, { remedy });
   }
   if (!isSuspect && conditionOf(info) === "open") return undefined;
-  const cause = recoveryText(info) + (delay === undefined ? "" : `: ${delay}`);
-  return new ReplicationError("LAGGING", cause, {
+  const cause = recoveryText(info) + (delay === undefined ? "" : `: ${delay.cause}`);
+  return problem("region_recovering", cause, { remedy: delay?.remedy });
+}
+
+/** The error for a request to a region that has this problem. */
+export function historyRefusal({ code, message }: HealthProblem): ReplicationError {
+  if (code === "leadership_uncertain") return new ReplicationError("NO_LEADER", message);
+  if (code === "region_forked") {
+    const hint = "nornicctl region rejoin shows what each side would lose";
+    return new ReplicationError("CONFLICT", message, { hint });
+  }
+  return new ReplicationError("LAGGING", message, {
     retryAfterMs: 1_000,
     hint: "retry, or use another region; nornicctl region status shows the progress",
   });
 }
 
-function forkText(region: RegionId, source: RegionId): string {
-  return `region "${region}" runs on old or foreign data whose history differs from that in another region, and takes no writes; in "${region}", run nornicctl region rejoin --from ${source}`;
+function forked(region: RegionId, source: RegionId): Diagnosis {
+  const rejoin = { name: "region rejoin", args: ["--from", source], place: region };
+  return {
+    cause: `region "${region}" runs on old or foreign data whose history differs from that in another region, and takes no writes`,
+    remedy: byCommand(rejoin, (line) => `in "${region}", run ${line}`),
+  };
 }
 
 function recoveryText({ self: region, history }: RegionInfo): string {

@@ -1,4 +1,5 @@
 import type { RegionId } from "../../../base/index.js";
+import { byCommand, type Diagnosis, type Remedy } from "../../health/problem.js";
 import {
   FORK_MARK,
   type RegionInfo,
@@ -36,14 +37,14 @@ const BEHIND: RegionRecovery = { phase: "behind", from: null };
 export class Recovery {
   readonly #deps: RecoveryDeps;
   #isRunning = false;
-  #delay: string | undefined;
+  #delay: Diagnosis | undefined;
 
   constructor(deps: RecoveryDeps) {
     this.#deps = deps;
   }
 
   /** Why the last step failed. */
-  get delay(): string | undefined {
+  get delay(): Diagnosis | undefined {
     return this.#delay;
   }
 
@@ -54,7 +55,10 @@ export class Recovery {
     void this.#step()
       .then(
         () => undefined,
-        (error: Error) => error.message,
+        (error: Error) => ({
+          cause: error.message,
+          remedy: error instanceof RecoveryBlocked ? error.remedy : undefined,
+        }),
       )
       .then(async (delay) => {
         this.#delay = delay;
@@ -127,8 +131,7 @@ export class Recovery {
     const forked = contacts.find((contact) => mayHaveForked(info, contact));
     // After a rejoin, a third region may still hold the branch that was discarded.
     const ally = contacts.find((contact) => hasSameStream(info, contact));
-    if (forked?.verdict.own === "forked" && ally !== undefined)
-      throw new Error(conflictText(forked));
+    if (forked?.verdict.own === "forked" && ally !== undefined) throw conflictWith(forked);
     if (forked !== undefined) return this.#mark(info, forked);
     if (contacts.some(({ verdict }) => verdict.own !== "intact")) return this.#copy(info, contacts);
     await access.write({ op: "recovery", recovery: null, unmark: false });
@@ -141,11 +144,12 @@ export class Recovery {
     const source =
       from === null ? chooseSource(info, contacts) : contacts.find(({ region }) => region === from);
     const rival = contacts.find(({ verdict }) => verdict.conflict !== undefined);
-    if (source === undefined && rival !== undefined) throw new Error(conflictText(rival));
-    if (source === undefined)
-      throw new Error(
-        "no region has all its changes yet; if that persists, run nornicctl region rejoin",
-      );
+    if (source === undefined && rival !== undefined) throw conflictWith(rival);
+    if (source === undefined) {
+      const rejoin = { name: "region rejoin", args: [], isConditional: true };
+      const remedy = byCommand(rejoin, (line) => `if that persists, run ${line}`);
+      throw new RecoveryBlocked("no region has all its changes yet", remedy);
+    }
     const pin = access.nonce();
     const state = await access.remote(source.region, { kind: "pin", region: info.self, pin });
     await this.#awaitSpread(source, new Map(state.have));
@@ -182,8 +186,20 @@ export class Recovery {
   }
 }
 
-function conflictText({ region }: Contact): string {
-  return `region "${region}" holds another history; to see what each side would lose, run nornicctl region rejoin --from ${region}`;
+/** A step that cannot succeed until an operator acts. */
+class RecoveryBlocked extends Error {
+  readonly remedy: Remedy;
+
+  constructor(cause: string, remedy: Remedy) {
+    super(cause);
+    this.remedy = remedy;
+  }
+}
+
+function conflictWith({ region }: Contact): RecoveryBlocked {
+  const rejoin = { name: "region rejoin", args: ["--from", region] };
+  const remedy = byCommand(rejoin, (line) => `to see what each side would lose, run ${line}`);
+  return new RecoveryBlocked(`region "${region}" holds another history`, remedy);
 }
 
 function hasSameStream({ self, have }: RegionInfo, { verdict, report }: Contact): boolean {

@@ -1,6 +1,7 @@
 import type { LogIndex, RegionId } from "../../../base/index.js";
 import type { Clock } from "../../../runtime/index.js";
 import { ReplicationError } from "../../errors.js";
+import { diagnosisText } from "../../health/problem.js";
 import type { EntityText, KeyRange, RegionInfo } from "../../ports/index.js";
 import type {
   RegionComparison,
@@ -189,7 +190,7 @@ export class RegionVerifier {
     const differences = this.differencesWith(region);
     const isDifferent = differences.length > 0 || (problem && problem.history !== "behind");
     const otherwise = this.#deps.isEarlierRelease(region) ? "unsupported" : "unknown";
-    const reason = problem?.reason ?? error.message;
+    const reason = (problem && diagnosisText(problem)) ?? error.message;
     return {
       region,
       result: isDifferent ? "different" : otherwise,

@@ -1,4 +1,6 @@
 import { formatList, type NodeId, type Position, type Term } from "../../../../base/index.js";
+import { PROBLEM_KINDS } from "../../../health/catalogue.js";
+import { byCommand, type Diagnosis, type Remedy } from "../../../health/problem.js";
 import type { LeaseRecord } from "../../../ports/index.js";
 import { lastPosition } from "../../../progress/index.js";
 import type { PromotionAttempt, PromotionReason } from "../state.js";
@@ -19,11 +21,11 @@ export type Decision =
       /** The operator's next step. */
       readonly hint?: string | undefined;
       readonly yields: boolean;
-      /** The failure lasts until an operator acts, so the node's status shows it. */
-      readonly needsOperator?: boolean;
+      /** Set if the failure lasts until an operator acts, so that the node's status shows it. */
+      readonly blocked?: Diagnosis | undefined;
     };
 
-type Failure = Extract<Decision, { kind: "fail" }>;
+export type Failure = Extract<Decision, { kind: "fail" }>;
 
 const WAIT: Decision = { kind: "wait" };
 const proceed = (promotionReason: PromotionReason): Decision => ({
@@ -37,14 +39,15 @@ const fail = (reason: string, hint?: string, yields = false): Failure => ({
   yields,
 });
 
-const failUntilOperatorActs = (reason: string, hint: string): Failure => ({
-  ...fail(reason, hint),
-  needsOperator: true,
+const failUntilOperatorActs = (cause: string, remedy: Remedy): Failure => ({
+  ...fail(cause, remedy.text),
+  blocked: { cause, remedy },
 });
 
-export const ARBITER_UNREACHABLE = {
-  reason: "the arbiter does not answer",
-  hint: "bring the arbiter back, then run the command again; no flag overrides this",
+const NO_ARBITER = "the arbiter does not answer";
+export const ARBITER_UNREACHABLE: Failure = {
+  ...fail(NO_ARBITER, "bring the arbiter back, then run the command again; no flag overrides this"),
+  blocked: { cause: NO_ARBITER, remedy: { text: PROBLEM_KINDS.arbiter_unreachable.remedy } },
 };
 
 /**
@@ -102,8 +105,7 @@ function decideWithArbiter(turn: Turn, attempt: PromotionAttempt): Decision {
   const { s, options, rules } = turn;
   const { record } = attempt;
   if (record === null) {
-    const { reason, hint } = ARBITER_UNREACHABLE;
-    return hasTimedOut(turn, attempt, options.ticks.requestTicks) ? fail(reason, hint) : WAIT;
+    return hasTimedOut(turn, attempt, options.ticks.requestTicks) ? ARBITER_UNREACHABLE : WAIT;
   }
   if (record.held && record.holder !== null && record.holder !== options.id) {
     return failPrimaryExists(record.holder);
@@ -137,8 +139,11 @@ function decideWithArbiter(turn: Turn, attempt: PromotionAttempt): Decision {
   const decision = decideByNewestLog(turn, attempt);
   if (decision.kind !== "go" || hasIntactMember(turn, attempt, basis)) return decision;
   const reason = `acknowledged writes may be missing: only ${formatList(basis.inSync)} had all of them, and returned with an empty or older disk`;
-  const hint = "bring the original disk back, or accept the loss: nornicctl promote --force";
-  return failUntilOperatorActs(reason, hint);
+  const remedy = byCommand(
+    { name: "promote", args: ["--force"], isConditional: true },
+    (line) => `bring the original disk back, or accept the loss: ${line}`,
+  );
+  return failUntilOperatorActs(reason, remedy);
 }
 
 /** HA-41: the last primary resumes its role unless a standby has entries that it lacks. */
@@ -155,7 +160,7 @@ function decideResumption(turn: Turn, attempt: PromotionAttempt): Decision {
   );
   const newer = findNewerLog(turn, rivals);
   if (newer === undefined) return proceed("own");
-  return { ...failBehind(turn, newer), needsOperator: !canTakeOver };
+  return { ...failBehind(turn, newer), blocked: canTakeOver ? undefined : behind(turn, newer) };
 }
 
 function decideWithoutArbiter(turn: Turn, attempt: PromotionAttempt): Decision {
@@ -247,8 +252,8 @@ function decideBootstrap(turn: Turn, attempt: PromotionAttempt): Decision {
   const known = s.hard.votedFor === options.id ? (0 as Term) : s.hard.term;
   const configured = rules.startsAsPrimary(options.startsAsPrimary, known);
   if (!configured && attempt.ticket === null) {
-    const hint = "start one node with cluster.ha.role set to primary";
-    return failUntilOperatorActs("there has been no primary yet", hint);
+    const text = "start one node with cluster.ha.role set to primary";
+    return failUntilOperatorActs("there has been no primary yet", { text });
   }
   // An arbiter's record proves that there has never been a primary, so bootstrap may proceed after
   // a timeout. Without an arbiter, every peer must respond.
@@ -262,7 +267,11 @@ function decideBootstrap(turn: Turn, attempt: PromotionAttempt): Decision {
 function decideByNewestLog(turn: Turn, attempt: PromotionAttempt): Decision {
   if (!isAutomatic(turn) && attempt.ticket === null) {
     const reason = turn.s.paused ? "automatic failover is paused" : "automatic failover is off";
-    return failUntilOperatorActs(reason, "start the primary, or run nornicctl promote");
+    const remedy = byCommand(
+      { name: "promote", args: [] },
+      (line) => `start the primary, or run ${line}`,
+    );
+    return failUntilOperatorActs(reason, remedy);
   }
   if (!haveAllResponded(turn, attempt)) {
     return hasTimedOut(turn, attempt, turn.options.ticks.fenceTicks)
@@ -301,12 +310,17 @@ export function findNewerLog(
 }
 
 export function failBehind(turn: Turn, newer: NodeId, yields = false): Failure {
-  const flags = turn.options.arbiter === "peer" ? "--force --others-stopped" : "--force";
-  return fail(
-    `${newer} has newer writes than this node`,
-    `promote ${newer}; or accept the loss of its newer writes: nornicctl promote ${flags}`,
-    yields,
+  const { cause, remedy } = behind(turn, newer);
+  return fail(cause, remedy?.text, yields);
+}
+
+function behind({ options }: Turn, newer: NodeId): Diagnosis {
+  const args = options.arbiter === "peer" ? ["--force", "--others-stopped"] : ["--force"];
+  const remedy = byCommand(
+    { name: "promote", args, isConditional: true },
+    (line) => `promote ${newer}; or accept the loss of its newer writes: ${line}`,
   );
+  return { cause: `${newer} has newer writes than this node`, remedy };
 }
 
 export { fail, proceed, WAIT };

@@ -7,7 +7,13 @@ import type { PromotionAttempt, PromotionReason } from "../state.js";
 import { nextRequestId, requestArbiter, setEpoch, type Turn } from "../turn.js";
 import { decideAfterFencing } from "./fencing.js";
 import { isSameSet } from "./lease.js";
-import { ARBITER_UNREACHABLE, basisOf, decidePromotion, findNewerLog } from "./promotion-reason.js";
+import {
+  ARBITER_UNREACHABLE,
+  basisOf,
+  decidePromotion,
+  type Failure,
+  findNewerLog,
+} from "./promotion-reason.js";
 import { abortPromotion, becomePrimary, releaseLease } from "./roles.js";
 
 type PromotionOptions = Pick<PromotionAttempt, "ticket" | "force" | "othersStopped">;
@@ -101,7 +107,7 @@ export function onPromotionArbiterResponse(turn: Turn, { id, answer }: ArbiterOu
   const { claim: attempt } = s;
   if (attempt === null || attempt.id !== id) return;
   if (answer === null) {
-    abortPromotion(turn, ARBITER_UNREACHABLE.reason, ARBITER_UNREACHABLE.hint);
+    failPromotion(turn, ARBITER_UNREACHABLE);
   } else if (attempt.stage === "asking") {
     updateAttempt(turn, { record: answer.record });
     advancePromotion(turn);
@@ -153,6 +159,11 @@ const isForced = ({ promotionReason, force }: PromotionAttempt) =>
   (promotionReason === "order" && force) ||
   (promotionReason === "founding" && force);
 
+function failPromotion(turn: Turn, { reason, hint, blocked }: Failure): void {
+  turn.s.blocked = blocked ?? null;
+  abortPromotion(turn, reason, hint);
+}
+
 /** Re-evaluates the promotion attempt after new information or a tick. */
 export function advancePromotion(turn: Turn): void {
   const { s, options } = turn;
@@ -160,11 +171,7 @@ export function advancePromotion(turn: Turn): void {
   if (attempt === null) return;
   if (attempt.stage === "asking") {
     const decision = decidePromotion(turn, attempt);
-    if (decision.kind === "fail") {
-      const { reason, hint, needsOperator } = decision;
-      s.blocked = needsOperator === true ? `${reason}; ${hint}` : null;
-      abortPromotion(turn, reason, hint);
-    }
+    if (decision.kind === "fail") failPromotion(turn, decision);
     if (decision.kind === "go") fence(turn, attempt, decision.promotionReason);
   } else if (attempt.stage === "fencing" && attempt.promotionReason !== null) {
     const decision = decideAfterFencing(turn, attempt, attempt.promotionReason);
@@ -174,7 +181,7 @@ export function advancePromotion(turn: Turn): void {
     }
     if (decision.kind === "go") acquire(turn, attempt);
   } else if (s.now - attempt.since >= options.ticks.requestTicks) {
-    abortPromotion(turn, ARBITER_UNREACHABLE.reason, ARBITER_UNREACHABLE.hint);
+    failPromotion(turn, ARBITER_UNREACHABLE);
   }
 }
 

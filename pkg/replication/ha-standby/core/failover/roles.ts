@@ -8,7 +8,6 @@ import { newStandbyProgress } from "../standby-progress.js";
 import type { FollowedPrimary, PrimaryState, PromotionAttempt } from "../state.js";
 import { requestArbiter, setEpoch, type Turn } from "../turn.js";
 import { openingEntries } from "./fork.js";
-import { ARBITER_UNREACHABLE } from "./promotion-reason.js";
 import { rolledBackPrimary } from "./rolled-back.js";
 
 const DAMPING_STEPS_MAX = 4;
@@ -179,8 +178,6 @@ export function abortPromotion(turn: Turn, reason: string, hint?: string): void 
   if (s.claim === null) return;
   const { ticket, stage } = s.claim;
   if (ticket !== null) refuse(turn, [ticket], "CONFLICT", reason, hint);
-  if (reason === ARBITER_UNREACHABLE.reason)
-    s.blocked = `${reason}; start it, or correct cluster.ha.arbiter_addr`;
   s.claim = null;
   // HA-33: an operator's promotion that failed before it fenced other nodes needs no backoff, which
   // would delay automatic failover.

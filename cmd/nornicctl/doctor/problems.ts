@@ -1,0 +1,57 @@
+import { problem, problemIf } from "../../../pkg/replication/health/catalogue.js";
+import { clusterProblems } from "../../../pkg/replication/health/cluster.js";
+import { problemsOf } from "../../../pkg/replication/health/earlier-releases.js";
+import type { HealthProblem } from "../../../pkg/replication/health/problem.js";
+import { needsAttention } from "../../../pkg/replication/health/verdict.js";
+import type { Health } from "../../../pkg/replication/replicator.js";
+import type { Client, Json } from "../client.js";
+import { Failure } from "../failure.js";
+import { attributed, ownReport } from "../health-reports.js";
+import { list, object, show, unexpected } from "../response-fields.js";
+import type { Finding } from "./finding.js";
+
+export interface NodeExamination {
+  /** The `replication` object of `/health`. */
+  readonly health: Json;
+  /** Those of the node, then those that its members report. */
+  readonly problems: readonly HealthProblem[];
+}
+
+/** Collects the problems of a running node and of every other member. */
+export async function examineNode(client: Client): Promise<NodeExamination> {
+  const health = object((await client.json("/health", { alsoOk: [503] })).replication);
+  if (health.node_id === undefined) throw unexpected(client, "/health");
+  const own = ownReport(health);
+  // A failed node runs no admin command, and its store may be closed.
+  if (own.state === "failed") return { health, problems: problemsOf(own) };
+  const [failed] = list((await client.json("/readyz/storage", { alsoOk: [503] })).failed);
+  const ofStore = problemIf("storage_unresponsive", failed && `the store: ${show(failed.reason)}`);
+  return { health, problems: [...ofStore, ...(await withMembers(client, own))] };
+}
+
+async function withMembers(
+  client: Client,
+  own: Partial<Health>,
+): Promise<readonly HealthProblem[]> {
+  const members = (own.peers ?? []).map(({ id }) => id);
+  if (members.length === 0) return problemsOf(own);
+  try {
+    const diagnostics = Object.values(await client.json("/admin/accounts"));
+    const reports = diagnostics.flatMap((one) => object(one).health ?? []) as Health[];
+    return clusterProblems(
+      own,
+      reports.filter(({ nodeId }) => nodeId !== own.nodeId),
+      members,
+    );
+  } catch (error) {
+    if (!(error instanceof Failure)) throw error;
+    const cause = `the other members were not examined: ${error.message}`;
+    return [...problemsOf(own), problem("not_examined", cause, { remedy: { text: error.next } })];
+  }
+}
+
+export function toFinding(found: HealthProblem): Finding {
+  const { code, severity, cause, remedy } = found;
+  const status = severity === "unknown" ? severity : needsAttention(found) ? "fail" : "warn";
+  return { name: show(code), status, detail: attributed(found, cause), next: show(remedy.text) };
+}

@@ -1,0 +1,32 @@
+import type { NodeState } from "../app/use-node.js";
+import { capitalize, count } from "../ui/format.js";
+import { Notice } from "../ui/states.js";
+
+const TONES = {
+  critical: "bad",
+  error: "bad",
+  degraded: "warn",
+  unknown: "warn",
+  warning: "info",
+} as const;
+
+/** The problems that this node and its leader report, and this node's set-aside data. */
+export function ProblemNotices({ node: { own, status } }: { readonly node: NodeState }) {
+  const { items = 0 } = own.set_aside ?? {};
+  return (
+    <>
+      {status.problems.map(({ code, severity, cause, remedy, reported_by }) => (
+        <Notice key={cause} tone={TONES[severity]}>
+          <strong>{`${capitalize(code.replaceAll("_", " "))}: ${cause}`}</strong>
+          <p>{`${reported_by ? `Reported by ${reported_by}. ` : ""}${capitalize(remedy.text)}`}</p>
+        </Notice>
+      ))}
+      {items > 0 && (
+        <Notice tone="info">
+          {`${own.node_id} keeps ${count(items, "item")} of replaced data: `}
+          <code>nornicctl set-aside list</code>
+        </Notice>
+      )}
+    </>
+  );
+}

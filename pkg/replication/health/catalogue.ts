@@ -1,0 +1,177 @@
+import { diagnosisText, type HealthProblem, type ProblemCode, type Remedy } from "./problem.js";
+
+export const CHECK_NAMES = ["loop", "storage", "log", "disk", "leader", "queries"] as const;
+export type CheckName = (typeof CHECK_NAMES)[number];
+
+interface ProblemKind {
+  readonly severity: HealthProblem["severity"];
+  /** The readiness check that a critical problem fails. */
+  readonly check?: CheckName;
+  /** The state that a critical problem gives the node. */
+  readonly state?: "failed" | "unavailable";
+  /** `Health.reason` shows the problem even if it is not critical. */
+  readonly isReason?: true;
+  /** The node logs the problem once it has lasted, because restarts and elections also cause it. */
+  readonly isAnnounced?: true;
+  readonly remedy: string;
+}
+
+const ANNOUNCED = { isAnnounced: true } as const;
+const CRITICAL = { severity: "critical" } as const;
+const UNREADY = { ...CRITICAL, check: "log" } as const;
+const UNAVAILABLE = { ...UNREADY, state: "unavailable" } as const;
+const READ_ONLY = { ...CRITICAL, ...ANNOUNCED, check: "disk" } as const;
+const ERROR = { severity: "error" } as const;
+const DEGRADED = { severity: "degraded", ...ANNOUNCED } as const;
+const WARNING = { severity: "warning" } as const;
+const NOTICE = { ...WARNING, isReason: true } as const;
+
+const WAIT = "wait; this ends by itself";
+const REGION_STATUS = "see nornicctl region status";
+const FREE_SPACE = "free disk space, or enlarge the volume";
+
+/** Every problem and its effects. A cause precedes its consequences, and lists keep this order. */
+export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
+  node_failed: {
+    ...UNREADY,
+    state: "failed",
+    remedy: "stop the node, and run nornicctl doctor, which checks its files",
+  },
+  backup_not_owned: {
+    ...UNAVAILABLE,
+    remedy: "send requests to the instance that owns the backup",
+  },
+  sync_overdue: { ...UNAVAILABLE, remedy: "check the disk" },
+  apply_stalled: {
+    ...UNAVAILABLE,
+    remedy: "check the disk, and look for a command that does not return",
+  },
+  state_lost: { ...UNAVAILABLE, remedy: "keep the leader running, which sends a snapshot" },
+  repair_blocked: { ...UNAVAILABLE, remedy: "remove the cause, then run nornicctl verify" },
+  data_corrupt: {
+    ...CRITICAL,
+    remedy: "run nornicctl verify; stop a single node, and run nornicctl doctor",
+  },
+  history_conflict: {
+    ...UNAVAILABLE,
+    isReason: true,
+    remedy: "choose a side with nornicctl doctor",
+  },
+  region_not_bootstrapped: { ...CRITICAL, ...ANNOUNCED, remedy: REGION_STATUS },
+  leadership_uncertain: { ...UNAVAILABLE, remedy: WAIT },
+  region_forked: { ...UNAVAILABLE, remedy: REGION_STATUS },
+  region_recovering: { ...UNAVAILABLE, ...ANNOUNCED, remedy: REGION_STATUS },
+  wrong_kind: { ...CRITICAL, ...ANNOUNCED, remedy: "run the same application on every node" },
+  removed: { ...CRITICAL, remedy: "stop the node, or add it again" },
+  not_a_member: { ...CRITICAL, ...ANNOUNCED, remedy: "add the node on the leader" },
+  log_incomplete: { ...READ_ONLY, remedy: "start a primary, which sends a snapshot" },
+  no_standby: { ...READ_ONLY, remedy: "start a standby, or use cluster.ha.sync_fallback" },
+  writes_paused: {
+    ...READ_ONLY,
+    remedy: "if this persists, start or reconnect the standbys and the arbiter",
+  },
+  disk_full: { ...READ_ONLY, remedy: FREE_SPACE },
+  disk_low: { ...READ_ONLY, remedy: FREE_SPACE },
+  seeking_cluster: {
+    ...CRITICAL,
+    ...ANNOUNCED,
+    remedy: "start the other members, and check cluster.raft.peers or cluster.raft.join",
+  },
+  quorum_lost: { ...CRITICAL, ...ANNOUNCED, remedy: "start the other voters" },
+  promotion_blocked: { ...CRITICAL, ...ANNOUNCED, remedy: "start the primary" },
+  no_leader: {
+    ...CRITICAL,
+    ...ANNOUNCED,
+    check: "leader",
+    remedy: "start or reconnect the other members; see nornicctl explain leader",
+  },
+  catching_up: { ...UNREADY, remedy: "if this persists, run nornicctl explain lag" },
+  starting: { ...UNREADY, remedy: WAIT },
+  stopping: { ...CRITICAL, remedy: "send requests to another node" },
+  // VF-21: the node stays ready, because no other node is known to be better.
+  replicas_diverged: { ...CRITICAL, remedy: "run nornicctl verify" },
+  setup_pending: { ...UNREADY, remedy: "start the other nodes, and wait for the migrations" },
+  node_unresponsive: {
+    ...CRITICAL,
+    check: "loop",
+    remedy: "check the disk, and restart the process",
+  },
+  storage_unresponsive: { ...CRITICAL, check: "storage", remedy: "check the disk" },
+  queries_stuck: { ...CRITICAL, check: "queries", remedy: "restart the node" },
+  unclassified: {
+    ...CRITICAL,
+    remedy: "if this persists, stop the node and run nornicctl doctor, which checks its files",
+  },
+  backup_failing: { ...ERROR, remedy: "check the backup's volume or bucket, and its credentials" },
+  region_conflict: { ...ERROR, remedy: REGION_STATUS },
+  region_refused: { ...ERROR, ...ANNOUNCED, remedy: REGION_STATUS },
+  region_differs: { ...ERROR, remedy: "run nornicctl verify" },
+  member_refused: {
+    ...DEGRADED,
+    remedy: "give all nodes the same cluster.secret, cluster id and certificate authority",
+  },
+  member_down: { ...DEGRADED, remedy: "start or reconnect it; see nornicctl member list" },
+  arbiter_unreachable: { ...DEGRADED, remedy: "start it, or correct cluster.ha.arbiter_addr" },
+  standby_not_in_sync: { ...DEGRADED, remedy: "if this persists, run nornicctl explain lag" },
+  region_unreachable: { ...DEGRADED, remedy: "start or reconnect it" },
+  backup_pending: {
+    severity: "degraded",
+    remedy: "if this persists, check the backup's volume or bucket",
+  },
+  not_examined: { severity: "unknown", remedy: "run nornicctl doctor on that node" },
+  settings_differ: { ...NOTICE, remedy: "give all nodes the same settings" },
+  snapshot_incomplete: { ...NOTICE, remedy: "correct snapshot() and restore(), and restart" },
+  state_field_missing: { ...NOTICE, remedy: "raise the version, and assign the fields in migrate" },
+  command_failed: {
+    ...NOTICE,
+    remedy: "correct the command; use context.reject for expected errors",
+  },
+  sqlite_file_modified: { ...NOTICE, remedy: "open the file read-only, and run nornicctl verify" },
+  sqlite_source_differs: { ...NOTICE, remedy: "stop the program that writes to the adopted file" },
+  region_waiting: { ...WARNING, remedy: REGION_STATUS },
+  region_given_up: { ...WARNING, remedy: REGION_STATUS },
+  fault_tolerance_limited: {
+    ...WARNING,
+    remedy: "change the named settings, unless this is intended",
+  },
+  failover_paused: { ...WARNING, remedy: "run nornicctl failover resume" },
+  backup_at_risk: { ...WARNING, remedy: "review the backup with nornicctl backup list" },
+  clock_skew: { ...WARNING, remedy: "synchronize the clock of every machine" },
+  protection_inactive: {
+    ...WARNING,
+    remedy: "upgrade every node, then run nornicctl upgrade finish",
+  },
+  rejoin_pending: { ...WARNING, remedy: "restart the node" },
+};
+
+const CODES = Object.keys(PROBLEM_KINDS);
+
+interface ProblemDetails extends Partial<Pick<HealthProblem, "severity" | "subject">> {
+  readonly remedy?: Remedy | undefined;
+}
+
+export function problem(code: ProblemCode, cause: string, details?: ProblemDetails): HealthProblem {
+  const kind = PROBLEM_KINDS[code];
+  const { severity = kind.severity, subject, remedy } = details ?? {};
+  return {
+    code,
+    severity,
+    ...(subject !== undefined && { subject }),
+    cause,
+    remedy: remedy ?? { text: kind.remedy },
+    message: diagnosisText({ cause, remedy }),
+  };
+}
+
+/** A list with the problem, which is empty if there is no cause. */
+export function problemIf(
+  code: ProblemCode,
+  cause: string | false | null | undefined,
+  details?: ProblemDetails,
+): HealthProblem[] {
+  return typeof cause === "string" ? [problem(code, cause, details)] : [];
+}
+
+export function inOrder(problems: readonly HealthProblem[]): HealthProblem[] {
+  return problems.toSorted((a, b) => CODES.indexOf(a.code) - CODES.indexOf(b.code));
+}

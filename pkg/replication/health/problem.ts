@@ -1,0 +1,112 @@
+/** The reference page "Problems" describes each code. Later releases may add codes. */
+export type ProblemCode =
+  | "node_failed"
+  | "backup_not_owned"
+  | "sync_overdue"
+  | "apply_stalled"
+  | "state_lost"
+  | "repair_blocked"
+  | "data_corrupt"
+  | "history_conflict"
+  | "region_not_bootstrapped"
+  | "leadership_uncertain"
+  | "region_forked"
+  | "region_recovering"
+  | "wrong_kind"
+  | "removed"
+  | "not_a_member"
+  | "log_incomplete"
+  | "no_standby"
+  | "writes_paused"
+  | "disk_full"
+  | "disk_low"
+  | "seeking_cluster"
+  | "quorum_lost"
+  | "promotion_blocked"
+  | "no_leader"
+  | "catching_up"
+  | "starting"
+  | "stopping"
+  | "replicas_diverged"
+  | "setup_pending"
+  | "node_unresponsive"
+  | "storage_unresponsive"
+  | "queries_stuck"
+  | "unclassified"
+  | "backup_failing"
+  | "region_conflict"
+  | "region_refused"
+  | "region_differs"
+  | "member_refused"
+  | "member_down"
+  | "arbiter_unreachable"
+  | "standby_not_in_sync"
+  | "region_unreachable"
+  | "backup_pending"
+  | "not_examined"
+  | "settings_differ"
+  | "snapshot_incomplete"
+  | "state_field_missing"
+  | "command_failed"
+  | "sqlite_file_modified"
+  | "sqlite_source_differs"
+  | "region_waiting"
+  | "region_given_up"
+  | "fault_tolerance_limited"
+  | "failover_paused"
+  | "backup_at_risk"
+  | "clock_skew"
+  | "protection_inactive"
+  | "rejoin_pending";
+
+/** A `nornicctl` command that resolves a problem. */
+export interface RemedyCommand {
+  /** Such as `region rejoin`. */
+  readonly name: string;
+  readonly args: readonly string[];
+  /** The node or region that must run the command, if the remedy names one. */
+  readonly place?: string | undefined;
+  /** The command rests on something that only the operator knows, such as the loss of a disk. */
+  readonly isConditional?: boolean | undefined;
+}
+
+export interface Remedy {
+  readonly text: string;
+  readonly command?: RemedyCommand | undefined;
+}
+
+/** One thing that is wrong with a node or its deployment. Match on `code`; the texts may change. */
+export interface HealthProblem {
+  readonly code: ProblemCode;
+  /**
+   * - `critical`: this node is not healthy.
+   * - `error`: the node serves, but its data is not backed up or conflicts with a peer's.
+   * - `degraded`: the deployment survives fewer failures than it is configured to.
+   * - `unknown`: something could not be examined.
+   * - `warning`: a risk, or a state that may be intended.
+   */
+  readonly severity: "critical" | "error" | "degraded" | "unknown" | "warning";
+  /** The other member or region that the problem concerns. */
+  readonly subject?: string | undefined;
+  /** In a list for the whole cluster: the other member that reports the problem. */
+  readonly reportedBy?: string | undefined;
+  readonly cause: string;
+  readonly remedy: Remedy;
+  /** The cause, followed by the remedy unless that is the general one for the code. */
+  readonly message: string;
+}
+
+/** A cause, with a remedy if one is known that is more specific than that of the problem's code. */
+export interface Diagnosis {
+  readonly cause: string;
+  readonly remedy?: Remedy | undefined;
+}
+
+export function diagnosisText({ cause, remedy }: Diagnosis): string {
+  return remedy === undefined ? cause : `${cause}; ${remedy.text}`;
+}
+
+/** Renders the text from the command, so that an operator reads what `doctor` acts on. */
+export function byCommand(command: RemedyCommand, phrase: (line: string) => string): Remedy {
+  return { text: phrase(["nornicctl", command.name, ...command.args].join(" ")), command };
+}
