@@ -42,7 +42,7 @@ export function encodeError(error: unknown): string {
   if (!(error instanceof ReplicationError)) return JSON.stringify({ message, code: "INTERNAL" });
   const { code, outcome, details } = error;
   // A libSQL client cannot send a request id.
-  const isRetryHint = code === "COMMIT_UNKNOWN" && details.hint?.includes("request id");
+  const isRetryHint = details.reason === "unconfirmed";
   const advice = isRetryHint ? "read the data before you repeat the write" : details.hint;
   const hint = advice === undefined ? "" : `; ${advice}`;
   return JSON.stringify({ message: message + hint, code, outcome });

@@ -45,6 +45,12 @@ export interface ErrorDetails {
    * were committed.
    */
   readonly outcome?: "applied" | "partial" | undefined;
+  /**
+   * Distinguishes some causes of one code. `unconfirmed`: a retry under the same request id settles
+   * the outcome. `format_level`: the feature needs `nornicctl upgrade finish`. `auth_scheme`: the
+   * `Authorization` header is malformed.
+   */
+  readonly reason?: "unconfirmed" | "format_level" | "auth_scheme" | undefined;
   /** The suggested next command or setting. */
   readonly hint?: string | undefined;
   /**

@@ -190,6 +190,7 @@ export function toCredentials(header: string | undefined, isStrict = true): Cred
   throw new ReplicationError(
     "UNAUTHENTICATED",
     "Authorization: the scheme must be Basic or Bearer",
+    { reason: "auth_scheme" },
   );
 }
 

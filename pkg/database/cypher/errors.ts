@@ -106,6 +106,17 @@ export class CypherError extends Error {
   }
 }
 
+export class UndefinedVariable extends CypherError {
+  readonly variable: string;
+
+  constructor(variable: string, suggestion: string, at: number) {
+    super("SyntaxError", "UndefinedVariable", `Variable \`${variable}\` not defined${suggestion}`, {
+      at,
+    });
+    this.variable = variable;
+  }
+}
+
 export function positionOf(text: string, offset: number): SourcePosition {
   const before = text.slice(0, Math.min(offset, text.length)).split(/\r\n|\r|\n/);
   return { offset, line: before.length, column: (before.at(-1) ?? "").length + 1 };

@@ -45,7 +45,7 @@ const VALUE_ERRORS = {
 export function located(error: unknown, at: number | undefined): unknown {
   if (!(error instanceof ValueError)) return error;
   const [kind, detail] = VALUE_ERRORS[error.code];
-  const isByZero = error.message === "division by zero";
+  const isByZero = error.reason === "division_by_zero";
   // Clients of Neo4j recognize this error by Java's wording.
   const message = isByZero ? `${error.message} (/ by zero)` : error.message;
   return new CypherError(kind, isByZero ? "DivisionByZero" : detail, message, {

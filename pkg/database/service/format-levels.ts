@@ -52,6 +52,7 @@ export class FormatLevels {
       if (!(error instanceof ReplicationError)) throw error;
       throw new ReplicationError(error.code, `${error.message} at format level ${level}`, {
         ...error.details,
+        reason: "format_level",
         hint: `nornicctl upgrade finish raises it to ${LEVEL_NEWEST}`,
       });
     }
@@ -68,6 +69,7 @@ export class FormatLevels {
     if (level >= required) return;
     const message = `${what} need format level ${required}, and the data has level ${level}: a member may still run an older version`;
     throw new ReplicationError("INVALID", message, {
+      reason: "format_level",
       hint: `nornicctl upgrade finish raises it to ${LEVEL_NEWEST}`,
     });
   }

@@ -118,7 +118,7 @@ function unknown(reason: string, cause?: Error): ReplicationError {
   return new ReplicationError(
     "COMMIT_UNKNOWN",
     `the write may or may not take effect: ${reason}`,
-    { hint: "retry with the same request id: it is applied once" },
+    { reason: "unconfirmed", hint: "retry with the same request id: it is applied once" },
     cause && { cause },
   );
 }

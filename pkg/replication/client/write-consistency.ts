@@ -240,7 +240,7 @@ export class WriteConsistency {
       return new ReplicationError(
         "COMMIT_UNKNOWN",
         "the write may or may not take effect: the primary changed before enough standbys confirmed it",
-        { hint: "retry with the same request id: it is applied once" },
+        { reason: "unconfirmed", hint: "retry with the same request id: it is applied once" },
       );
     }
     if (status.regions.length === 0 || waiter.regionSeq !== undefined) return undefined;
@@ -296,6 +296,7 @@ export class WriteConsistency {
       `the write is committed as entry ${index}, but write consistency ${this.#deps.policy.level} was not reached: ${cause}`,
       {
         committed: { index, term },
+        reason: "unconfirmed",
         hint: "replication continues; to wait again, retry with the same request id: it is applied once",
       },
     );

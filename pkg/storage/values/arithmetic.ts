@@ -97,12 +97,12 @@ export function divide(a: Value, b: Value): Value {
   if (a === null || b === null) return null;
   if (isNumeric(a) && isNumeric(b)) {
     if (!isInteger(a) || !isInteger(b)) return float(toNumber(a) / toNumber(b));
-    if (b === 0) throw new ValueError("ARITHMETIC", "division by zero");
+    if (b === 0) throw divisionByZero();
     return integer(BigInt(a) / BigInt(b));
   }
   if (a instanceof DurationValue && isNumeric(b)) {
     const { numerator, denominator } = fraction(b);
-    if (numerator === 0n) throw new ValueError("ARITHMETIC", "division by zero");
+    if (numerator === 0n) throw divisionByZero();
     const sign = numerator < 0n ? -1n : 1n;
     return scaleDuration(a, { numerator: sign * denominator, denominator: sign * numerator });
   }
@@ -114,7 +114,7 @@ export function modulo(a: Value, b: Value): Value {
   if (a === null || b === null) return null;
   if (!isNumeric(a) || !isNumeric(b)) throw undefinedOperation("%", a, b);
   if (!isInteger(a) || !isInteger(b)) return float(toNumber(a) % toNumber(b));
-  if (b === 0) throw new ValueError("ARITHMETIC", "division by zero");
+  if (b === 0) throw divisionByZero();
   return integer(BigInt(a) % BigInt(b));
 }
 
@@ -158,4 +158,8 @@ export function scalarToString(value: Value): string | null {
     default:
       return String(value);
   }
+}
+
+function divisionByZero(): ValueError {
+  return new ValueError("ARITHMETIC", "division by zero", "division_by_zero");
 }

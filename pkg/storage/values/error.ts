@@ -13,6 +13,7 @@ export class ValueError extends Error {
   constructor(
     readonly code: ValueErrorCode,
     message: string,
+    readonly reason?: "division_by_zero",
   ) {
     super(message);
   }

@@ -1,4 +1,4 @@
-import { CypherError, syntaxError } from "../errors.js";
+import { type CypherError, syntaxError, UndefinedVariable } from "../errors.js";
 import { expectKinds } from "../failures.js";
 import type { CallExpression, Expression, ProjectionItem } from "../parser/ast.js";
 import type { AggregateCall, Assignment, Expr, Step, Variable } from "../planner/plan.js";
@@ -147,8 +147,8 @@ export class Aggregation {
     try {
       return this.#b.expression(expression, inner);
     } catch (error) {
-      if (!(error instanceof CypherError) || error.detail !== "UndefinedVariable") throw error;
-      const name = /`(.*?)`/.exec(error.reason)?.[1] ?? "";
+      if (!(error instanceof UndefinedVariable)) throw error;
+      const name = error.variable;
       if (!this.#scope.has(name)) throw error;
       throw ambiguous(name, error.at);
     }

@@ -1,4 +1,4 @@
-import { CypherError, syntaxError } from "../errors.js";
+import { CypherError, syntaxError, UndefinedVariable } from "../errors.js";
 import { typeMismatch } from "../failures.js";
 import type { Expression, Projection, ProjectionItem } from "../parser/ast.js";
 import type { Count, Expr, Step } from "../planner/plan.js";
@@ -52,8 +52,8 @@ function bindSortKey(
   try {
     return b.expression(replaced, visible);
   } catch (error) {
-    if (!(error instanceof CypherError) || error.detail !== "UndefinedVariable") throw error;
-    const name = /`(.*?)`/.exec(error.reason)?.[1] ?? "";
+    if (!(error instanceof UndefinedVariable)) throw error;
+    const name = error.variable;
     const keys = items.filter((item) => !hasAggregate(b, item.expression));
     const isInKey = keys.some((item) => namesIn(item.expression).has(name));
     if (isAggregating && isInKey && before.has(name)) throw ambiguous(name, error.at);

@@ -1,4 +1,4 @@
-import { syntaxError } from "../errors.js";
+import { syntaxError, UndefinedVariable } from "../errors.js";
 import { suggest } from "../nearest.js";
 import type { Notice } from "../notices.js";
 import type { Holds, Variable } from "../planner/plan.js";
@@ -99,7 +99,7 @@ export class Scope {
         name,
         this.names.filter((known) => !known.startsWith(" ")),
       );
-      throw syntaxError("UndefinedVariable", `Variable \`${name}\` not defined${hint}`, at);
+      throw new UndefinedVariable(name, hint, at);
     }
     return binding;
   }

@@ -26,7 +26,7 @@ export function explainRefusal(error: unknown, operations: readonly Operation[])
 
 function describeLevel({ details }: ReplicationError, operation: Operation): string | undefined {
   if (operation.op !== "create_schema" || !isExtended(operation)) return undefined;
-  if (!details.hint?.includes("upgrade finish")) return undefined;
+  if (details.reason !== "format_level") return undefined;
   const advice = "Once all members are upgraded, run: nornicctl upgrade finish";
   if (isSearchIndexType(operation.indexType))
     return `Vector and full-text indexes need format level ${FEATURE_LEVELS.searchIndexes}. ${advice}`;

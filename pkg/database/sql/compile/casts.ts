@@ -93,10 +93,19 @@ export function assign(given: Typed, column: Column, context: CastContext): Type
   const needsCast = isText(a) || isExplicit(a) !== isExplicit(b);
   const converted = needsCast && !isText(b) ? undefined : castSql(value, to);
   if (converted !== undefined) return { sql: converted, type: to };
-  const [wanted, found] = [typeInfo(to).displayName, typeInfo(from).displayName];
-  const message = `column "${column.name}" is of type ${wanted} but expression is of type ${found}`;
-  const hint = "You will need to rewrite or cast the expression.";
-  throw new SqlError("42804", message, { hint });
+  throw new AssignmentMismatch(column.name, typeInfo(to).displayName, typeInfo(from).displayName);
+}
+
+export class AssignmentMismatch extends SqlError {
+  readonly column: string;
+  readonly columnType: string;
+
+  constructor(column: string, columnType: string, found: string) {
+    const message = `column "${column}" is of type ${columnType} but expression is of type ${found}`;
+    super("42804", message, { hint: "You will need to rewrite or cast the expression." });
+    this.column = column;
+    this.columnType = columnType;
+  }
 }
 
 /** What becomes another type only when it is told to. */

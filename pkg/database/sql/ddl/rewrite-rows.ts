@@ -1,3 +1,4 @@
+import { AssignmentMismatch } from "../compile/casts.js";
 import { selectRows } from "../dml/compile.js";
 import { executeDml } from "../dml/execute.js";
 import { SqlError } from "../errors.js";
@@ -72,9 +73,9 @@ function withUsingHint(compile: () => string): string {
   try {
     return compile();
   } catch (error) {
-    const [, name, type] =
-      /^column (".*") is of type (.*) but /.exec(String(Object(error).message)) ?? [];
-    if (name === undefined) throw error;
+    if (!(error instanceof AssignmentMismatch)) throw error;
+    const name = `"${error.column}"`;
+    const type = error.columnType;
     throw new SqlError("42804", `column ${name} cannot be cast automatically to type ${type}`, {
       hint: `You might need to specify "USING ${name}::${type}".`,
     });

@@ -162,7 +162,7 @@ class ScriptRunner {
         for (const one of statements) await this.#apply([one], false);
         return;
       }
-      const needsAutocommit = !isExplicit && error.message.includes("an implicit transaction");
+      const needsAutocommit = !isExplicit && error.code.endsWith(".TransactionStartFailed");
       const refusal = needsAutocommit ? await this.#runInBatches(failed.at) : error;
       if (refusal !== undefined) {
         run.addBadRow(

@@ -14,7 +14,7 @@ function failureOf(error: ReplicationError): Failure {
   if (cause instanceof QueryError && error.outcome === "not_applied")
     return { code: cause.code, message };
   const failure = toFailure(error) as Failure;
-  if (error.code === "UNAUTHENTICATED" && message.startsWith("Authorization:"))
+  if (error.details.reason === "auth_scheme")
     return { ...failure, code: "Neo.ClientError.Request.InvalidFormat" };
   const isMalformed = error.code === "INVALID" && !failure.code.endsWith("InvalidBookmark");
   return isMalformed ? { ...failure, code: INVALID_REQUEST } : failure;
