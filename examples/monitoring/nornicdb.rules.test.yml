@@ -99,6 +99,8 @@ tests:
         values: "0x15 1x5"
       - series: 'nornicdb_standbys_in_sync{job="nornicdb",instance="n2"}'
         values: "0x20"
+      - series: 'nornicdb_problems{job="nornicdb",instance="n2",code="arbiter_unreachable",severity="degraded"}'
+        values: "1x20"
       - series: 'nornicdb_standby_lag_seconds{job="nornicdb",instance="n2",peer="n1"}'
         values: "0+30x20"
       - series: 'nornicdb_region_lag_seconds{job="nornicdb",instance="n2",region="us"}'
@@ -152,6 +154,7 @@ tests:
           - {labels: '{alertname="NornicFramesRefused"}', value: 1}
           - {labels: '{alertname="NornicTakeover"}', value: 1}
           - {labels: '{alertname="NornicNobodyCouldTakeOver"}', value: 1}
+          - {labels: '{alertname="NornicArbiterUnreachable"}', value: 1}
           - {labels: '{alertname="NornicStandbyBehind"}', value: 1}
           - {labels: '{alertname="NornicRegionBehind"}', value: 1}
           - {labels: '{alertname="NornicRegionTakesNothing"}', value: 1}

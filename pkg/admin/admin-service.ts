@@ -3,7 +3,6 @@ import { messageOf } from "../base/message-of.js";
 import type { AdminAction } from "../replication/admin/commands.js";
 import { sendAdminCommand } from "../replication/admin/send.js";
 import type { ReplicatorClient } from "../replication/client/replicator-client.js";
-import { problemsOf } from "../replication/health/earlier-releases.js";
 import { withProblems } from "../replication/health/verdict.js";
 import {
   type Health,

@@ -10,6 +10,7 @@ import { freePorts } from "../../../cmd/testing/launcher/free-ports.js";
 import { httpRequest } from "../../harness/http-request.js";
 import { type Nornicd, ROOT, startNornicd } from "../../harness/nornicd.js";
 import { requires } from "../../harness/prerequisites.js";
+import { until } from "../../harness/until.js";
 
 const FILES = path.join(ROOT, "examples/monitoring");
 const read = (name: string) => readFileSync(path.join(FILES, name), "utf8");

@@ -70,7 +70,12 @@ async function verdict(nodes: ConfiguredNodes, host: string): Promise<string[]> 
 const FAULTS = {
   async cut(nodes: ConfiguredNodes, host: string, { hosts }: Layout) {
     cutOff(nodes, host, hosts.replace(host, ""));
-    return async () => nodes.network.heal();
+    return async () => {
+      for (const peer of hosts.replace(host, "")) {
+        nodes.network.setLink(host, peer, { cut: false });
+        nodes.network.setLink(peer, host, { cut: false });
+      }
+    };
   },
   async full(nodes: ConfiguredNodes, host: string) {
     const disk = nodes.disk(host);
@@ -119,8 +124,8 @@ it.each(SEEDS)(
     for (const host of members.filter((one) => nodes.node(one) !== undefined))
       expect((await verdict(nodes, host)).length > 0, `${incident}, on ${host}`).toBe(isBroken);
     for (const repair of repairs) await repair();
-    // A host that has sent wrong secrets stays blocked for up to a minute.
-    await nodes.time.advance(DETECTION_MS + (incident.includes("secret") ? 60_000 : 0));
+    // A host that has sent wrong secrets stays blocked for up to 10 s.
+    await nodes.time.advance(DETECTION_MS + (incident.includes("secret") ? 10_000 : 0));
     for (const host of members) expect(await verdict(nodes, host), `after ${incident}`).toEqual([]);
   },
 );

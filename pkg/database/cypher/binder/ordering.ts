@@ -1,4 +1,4 @@
-import { CypherError, syntaxError, UndefinedVariable } from "../errors.js";
+import { syntaxError, UndefinedVariable } from "../errors.js";
 import { typeMismatch } from "../failures.js";
 import type { Expression, Projection, ProjectionItem } from "../parser/ast.js";
 import type { Count, Expr, Step } from "../planner/plan.js";

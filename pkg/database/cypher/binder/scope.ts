@@ -1,4 +1,4 @@
-import { syntaxError, UndefinedVariable } from "../errors.js";
+import { UndefinedVariable } from "../errors.js";
 import { suggest } from "../nearest.js";
 import type { Notice } from "../notices.js";
 import type { Holds, Variable } from "../planner/plan.js";
