@@ -35,3 +35,18 @@ it("SM-1 evicts the oldest large results and keeps their ids, equally after a re
     ]);
   }
 });
+
+it("keeps its entries when its buffers grow", () => {
+  const cache = new RequestCache();
+  const indexes = Array.from({ length: 1_100 }, (_, at) => at + 1);
+  const outcomeOf = (index: number) => ({ kind: index % 2, text: `result ${index}` });
+  for (const index of indexes) {
+    cache.advance(index, index);
+    cache.add(`r${index}`, index, index, outcomeOf(index));
+    expect(cache.find("r1", index + 1)?.index).toBe(1);
+  }
+  expect(indexes.map((index) => cache.find(`r${index}`, 1_101))).toEqual(
+    indexes.map((index) => ({ index, checksum: index, ...outcomeOf(index) })),
+  );
+  expect([...cache.toImage(1_100).timestamps]).toEqual(indexes);
+});

@@ -2,6 +2,8 @@ import { IdempotencyCache } from "./idempotency-cache.js";
 import { MACHINE_LIMITS } from "./limits.js";
 
 const WINDOW = MACHINE_LIMITS.rememberedRequestsMax;
+/** The buffers of a whole window take 10 MB, which a short log, as in a test, does not need. */
+const FIRST_CAPACITY = 1_024;
 
 /**
  * The kinds of command outcome in the idempotency cache. The numeric values are stored in snapshots
@@ -53,13 +55,13 @@ export interface RequestCacheImage {
  */
 export class RequestCache {
   readonly lastCommand = { index: 0, timestampMs: 0 };
-  // The cached fields are held in ring buffers, indexed by log index modulo the cache's capacity.
-  readonly #ids = new Array<string>(WINDOW).fill("");
-  readonly #texts = new Array<string>(WINDOW).fill("");
-  readonly #kinds = new Uint8Array(WINDOW);
-  readonly #checksums = new Uint32Array(WINDOW);
-  readonly #timestamps = new Float64Array(WINDOW);
-  readonly #lookup = new IdempotencyCache({ window: WINDOW, idAt: (at) => this.#ids[at % WINDOW] });
+  // The cached fields are held in ring buffers, indexed by log index modulo the window.
+  #ids = new Array<string>(FIRST_CAPACITY).fill("");
+  #texts = new Array<string>(FIRST_CAPACITY).fill("");
+  #kinds = new Uint8Array(FIRST_CAPACITY);
+  #checksums = new Uint32Array(FIRST_CAPACITY);
+  #timestamps = new Float64Array(FIRST_CAPACITY);
+  #lookup = this.#newLookup(FIRST_CAPACITY);
   #resultChars = 0;
   /**
    * The log index from which the oldest cached results are evicted next. All results before it have
@@ -72,6 +74,7 @@ export class RequestCache {
    * log entry, in order.
    */
   advance(index: number, timestampMs: number): void {
+    if (index >= FIRST_CAPACITY && this.#ids.length < WINDOW) this.#grow();
     const slot = index % WINDOW;
     if (this.#kinds[slot] === OutcomeKind.applied) {
       this.#resultChars -= (this.#texts[slot] as string).length;
@@ -83,6 +86,27 @@ export class RequestCache {
     if (timestampMs === 0) return;
     this.lastCommand.index = index;
     this.lastCommand.timestampMs = timestampMs;
+  }
+
+  #newLookup(window: number): IdempotencyCache {
+    return new IdempotencyCache({ window, idAt: (at) => this.#ids[at % WINDOW] });
+  }
+
+  /** The buffers have not wrapped around yet, so each slot is its entry's index. */
+  #grow(): void {
+    const { horizonMs } = this.#lookup;
+    const entries = this.#ids.map((requestId, index) => ({
+      index,
+      requestId,
+      timestampMs: this.#timestamps[index] as number,
+    }));
+    this.#ids = copiedInto(new Array<string>(WINDOW).fill(""), this.#ids);
+    this.#texts = copiedInto(new Array<string>(WINDOW).fill(""), this.#texts);
+    this.#kinds = copiedInto(new Uint8Array(WINDOW), this.#kinds);
+    this.#checksums = copiedInto(new Uint32Array(WINDOW), this.#checksums);
+    this.#timestamps = copiedInto(new Float64Array(WINDOW), this.#timestamps);
+    this.#lookup = this.#newLookup(WINDOW);
+    this.#lookup.reload(horizonMs, entries);
   }
 
   find(requestId: string, index: number): CachedRequest | undefined {
@@ -171,4 +195,12 @@ export class RequestCache {
     }
     return cache;
   }
+}
+
+function copiedInto<Target extends Record<number, unknown>>(
+  target: Target,
+  source: ArrayLike<unknown>,
+): Target {
+  for (let at = 0; at < source.length; at += 1) target[at] = source[at];
+  return target;
 }
