@@ -10,6 +10,7 @@ const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>>
   regions: () => import("./regions.js"),
   "region-cpu": () => import("./region-cpu.js"),
   "snapshot-pause": () => import("./snapshot-pause.js"),
+  exceptions: () => import("./exceptions.js"),
   wal: () => import("./wal.js"),
   storage: () => import("./storage.js"),
   transport: () => import("./transport.js"),

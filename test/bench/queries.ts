@@ -145,9 +145,12 @@ export async function run(): Promise<void> {
         : result;
     });
     print([
-      `\nQueries: ${PEOPLE} people, ${relationshipCount(PEOPLE)} relationships; median time per statement in ms`,
+      `\nQueries: ${PEOPLE} people, ${relationshipCount(PEOPLE)} relationships; time per statement in ms`,
       "Grafeo runs in memory, the others on disk. * marks a result that differs from the first column's.",
-      ...resultTable(results, statements),
+      "\nFirst execution, after the statements above it",
+      ...resultTable(results, statements, "firstMs"),
+      "\nMedian of the repeated executions",
+      ...resultTable(results, statements, "value"),
       ...results.flatMap((result) => problemsOf(result, results[0] ?? result)),
     ]);
     verify(results);

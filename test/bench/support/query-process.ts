@@ -18,6 +18,7 @@ export interface Job {
 /** Written as a line of JSON to file descriptor 3, so that a killed process loses only the rest. */
 export interface Measurement {
   readonly name: string;
+  /** For a statement, the median of its repeated executions. */
   readonly value?: number;
   readonly firstMs?: number;
   /** The results of the first executions. */
@@ -26,9 +27,8 @@ export interface Measurement {
 }
 
 const ANSWERS_MAX = 20;
-const EXECUTIONS_MIN = 3;
-/** A statement whose first execution takes longer is not repeated to reach `EXECUTIONS_MIN`. */
-const SLOW_MS = 5_000;
+/** The first execution builds the read cache, so it is reported apart from these. */
+const REPEATS_MIN = 3;
 const MIB = 2 ** 20;
 
 function report(measurement: Measurement): void {
@@ -52,10 +52,9 @@ async function measure(engine: Engine, statement: Statement, job: Job): Promise<
   const random = seededRandom(12_345);
   const timesMs: number[] = [];
   const answers: string[] = [];
-  const endMs = performance.now() + job.seconds * 1000;
-  const needsMore = (): boolean =>
-    timesMs.length < (job.seconds > 0 ? EXECUTIONS_MIN : 1) && (timesMs[0] ?? 0) < SLOW_MS;
-  while (needsMore() || performance.now() < endMs) {
+  const executionsMin = job.seconds > 0 ? 1 + REPEATS_MIN : 1;
+  let endMs = 0;
+  while (timesMs.length < executionsMin || performance.now() < endMs) {
     const parameters = Object.fromEntries(
       names.map((name) => [name, Math.floor(random() * job.people)]),
     );
@@ -64,9 +63,15 @@ async function measure(engine: Engine, statement: Statement, job: Job): Promise<
     const startMs = performance.now();
     const rows = await engine.query(text, parameters);
     timesMs.push(performance.now() - startMs);
+    if (timesMs.length === 1) endMs = performance.now() + job.seconds * 1000;
     if (answers.length < ANSWERS_MAX) answers.push(canonical(rows, text.includes("ORDER BY")));
   }
-  return { name: statement.name, firstMs: timesMs[0] as number, value: median(timesMs), answers };
+  return {
+    name: statement.name,
+    firstMs: timesMs[0] as number,
+    value: median(timesMs.slice(1)),
+    answers,
+  };
 }
 
 function directoryBytes(directory: string): number {

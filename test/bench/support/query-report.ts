@@ -50,10 +50,11 @@ function geometricMean(values: readonly number[]): number {
 export function resultTable(
   results: readonly EngineResult[],
   statements: readonly Statement[],
+  field: "firstMs" | "value",
 ): string[] {
   const row = (title: string, names: readonly string[]): string => {
     const cells = results.map((result) => {
-      const values = names.map((name) => result.measurements.get(name)?.value ?? Number.NaN);
+      const values = names.map((name) => result.measurements.get(name)?.[field] ?? Number.NaN);
       const mean = geometricMean(values);
       const differs = names.some((name) => difference(name, result, results[0] ?? result));
       if (Number.isNaN(mean)) return "- ";
@@ -69,6 +70,7 @@ export function resultTable(
     lines.push(row(`${group}, geometric mean`, names));
     lines.push(...names.map((name) => row(`  ${name}`, [name])));
   }
+  if (field === "firstMs") return lines;
   const totals = new Set(results.flatMap(({ measurements }) => [...measurements.keys()]));
   for (const { name } of statements) totals.delete(name);
   return [...lines, ...[...totals].map((name) => row(name, [name]))];
