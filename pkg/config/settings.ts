@@ -146,7 +146,7 @@ export const SETTINGS = {
   read_cache_bytes: optional(
     count(0, 1e12),
     "Memory in bytes for the read cache, which speeds up Cypher traversals and scans; 0 disables it.",
-    { defaultNote: "(1/8 of the heap limit, at most 512 MiB)" },
+    { defaultNote: "(3/8 of the heap limit)" },
   ),
   witness: setting(
     bool,

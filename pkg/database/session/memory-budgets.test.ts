@@ -11,8 +11,8 @@ const MIB = 1024 * 1024;
 const SETTINGS = { memoryBytes: MIB, memoryTotalBytes: 4 * MIB, readCacheBytes: 2 * MIB };
 
 it.each([
-  [512, [128, 256, 64]],
-  [16_384, [1_024, 2_048, 512]],
+  [512, [128, 256, 192]],
+  [16_384, [1_024, 2_048, 6_144]],
 ])("derives the default limits from a heap limit of %i MiB", (heapMib, expected) => {
   const { memory, readCache } = openBudgets(createSharedBudgets(), 0, heapMib * MIB);
   const limits = [memory.queryBytesMax, memory.total.bytesMax, readCache.bytesMax];
@@ -54,7 +54,7 @@ it("under a plan, refuses what the other uses have taken, and everything under p
   const shared = createSharedBudgets(undefined, plan);
   const { memory, readCache, connections } = openBudgets(shared, 1, 4_096 * MIB);
   const requests = openRequestBudget(shared, plan);
-  expect([memory.queryBytesMax, readCache.bytesMax]).toEqual([64 * MIB, 32 * MIB]);
+  expect([memory.queryBytesMax, readCache.bytesMax]).toEqual([64 * MIB, 96 * MIB]);
   expect(requests.reserve(plan.requestsBytes)).toBe(true);
   expect(readCache.reserve(32 * MIB)).toBe(true);
   expect(memory.total.reserve(memory.total.bytesMax)).toBe(false);

@@ -47,6 +47,8 @@ export interface SharedBudgets {
   readonly ledgers: Readonly<Record<(typeof USES)[number], BudgetLedger>>;
   /** Element 0 is 1 while the measured memory of the process is about to exceed the budget. */
   readonly pressure: Int32Array;
+  /** Element 0 is 1 once the read cache has reached its limit. */
+  readonly cacheFull: Int32Array;
   /** The growth that large commits will still cause. Once logged, they cannot be refused. */
   readonly commits: BudgetLedger;
 }
@@ -71,12 +73,14 @@ export function createSharedBudgets(
 ): SharedBudgets {
   const slots = POOL_LIMITS.workersMax + 1;
   const ledgers = Object.fromEntries(USES.map((use) => [use, budgetLedger(slots)]));
-  const pressure = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+  const flag = (): Int32Array =>
+    new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
   return {
     settings,
     plan,
     ledgers: ledgers as SharedBudgets["ledgers"],
-    pressure,
+    pressure: flag(),
+    cacheFull: flag(),
     commits: budgetLedger(1),
   };
 }
@@ -107,8 +111,8 @@ export function openBudgets(
   heapBytes: number = heapLimitBytes(),
 ): MemoryBudgets {
   const { settings, plan, ledgers } = shared;
-  const limit = (name: keyof MemorySettings, divisor: number, mibMax: number): number => {
-    const share = Math.floor(Math.min(heapBytes, plan?.workerHeapBytes ?? Infinity) / divisor);
+  const limit = (name: keyof MemorySettings, fraction: number, mibMax = Infinity): number => {
+    const share = Math.floor(Math.min(heapBytes, plan?.workerHeapBytes ?? Infinity) * fraction);
     const wanted = settings[name] ?? Math.min(share, mibMax * MIB);
     return plan === undefined ? wanted : Math.min(wanted, settingsMax(plan)[name]);
   };
@@ -127,8 +131,8 @@ export function openBudgets(
     admitsTransaction: () =>
       ledgerBytes(ledgers.snapshots) < SNAPSHOT_SHARES.transaction * snapshotsBytes && hasRoom(),
   });
-  const queryBytesMax = limit("memoryBytes", 4, 1_024);
-  const total = open(ledgers.statements, limit("memoryTotalBytes", 2, 2_048));
+  const queryBytesMax = limit("memoryBytes", 1 / 4, 1_024);
+  const total = open(ledgers.statements, limit("memoryTotalBytes", 1 / 2, 2_048));
   const canRetry = plan !== undefined && queryBytesMax <= total.bytesMax;
   const room = plan && new MeasuredRoom(plan, () => dueBytes(shared));
   return {
@@ -139,9 +143,20 @@ export function openBudgets(
       results: plan && room?.forResults(retained(ledgers.results, plan.resultsBytes)),
       writeSets: plan && retained(ledgers.write_sets, plan.writeSetsBytes),
     },
-    readCache: open(ledgers.read_cache, limit("readCacheBytes", 8, 512)),
+    // One worker may hold the whole cache beside all statements, which leaves an eighth of its heap.
+    readCache: reportingFull(open(ledgers.read_cache, limit("readCacheBytes", 3 / 8)), shared),
     connections: plan && openConnections(plan),
   };
+}
+
+function reportingFull(cache: ByteBudget, { ledgers, cacheFull }: SharedBudgets): ByteBudget {
+  const reserve = (bytes: number): boolean => {
+    if (cache.reserve(bytes)) return true;
+    if (cache.bytesMax > 0 && ledgerBytes(ledgers.read_cache) + bytes > cache.bytesMax)
+      cacheFull[0] = 1;
+    return false;
+  };
+  return { ...cache, reserve };
 }
 
 /** Statements and results reserve for copies that they make later: about half of their memory. */

@@ -79,7 +79,8 @@ export class CachedLinks {
     }
     const validFrom = view.isCurrent(number) ? view.validFrom(number) : view.sequence;
     const page = new LinkPage(validFrom, found.offsets, found.links);
-    view.keep(number, page, 12 * size + linkBytes(found.links));
+    const bytes = 12 * size + linkBytes(found.links);
+    if (!view.admit(number, page, bytes)) view.buffer(number, page, bytes);
     return page;
   }
 }

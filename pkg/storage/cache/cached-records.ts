@@ -142,9 +142,11 @@ export class CachedRecords<E extends Entity> implements EntityTable<E> {
   get(column: number, key: Key): Value {
     const { view } = this;
     const page = view.pages[(key * view.scale) | 0];
-    if (page !== undefined && page.changedAt <= view.sequence) {
-      const cell = page.columns[column]?.get(key & view.mask);
+    const cells = page?.columns[column];
+    if (page !== undefined && cells !== undefined && page.changedAt <= view.sequence) {
+      const cell = cells.get(key & view.mask);
       page.usedAt = this.#cache.clock;
+      cells.usedAt = page.usedAt;
       if (cell !== undefined) return cell;
     }
     return this.#getSlowly(column, key);
@@ -166,7 +168,9 @@ export class CachedRecords<E extends Entity> implements EntityTable<E> {
         number = (key * scale) | 0;
         const page = pages[number];
         cells = page !== undefined && page.changedAt <= sequence ? page.columns[column] : undefined;
+        cells ??= this.view.buffered(number)?.columns[column];
         if (page !== undefined) page.usedAt = clock;
+        if (cells !== undefined) cells.usedAt = clock;
       }
       let cell: Cell = cells?.shared ?? cells?.get(key & mask);
       if (cell === undefined) {
@@ -187,7 +191,7 @@ export class CachedRecords<E extends Entity> implements EntityTable<E> {
   scan(label: string | undefined, after: Key, members?: Members): KeyPage<Key> | undefined {
     const { pages, scale, mask, sequence } = this.view;
     const number = ((after + 1) * scale) | 0;
-    const page = pages[number];
+    const page = pages[number] ?? this.view.buffered(number);
     if (page?.columns[LABELS] === undefined || page.changedAt > sequence) return undefined;
     page.usedAt = this.#cache.clock;
     const all = page.keysWith(label, number * page.size, members);
@@ -201,8 +205,7 @@ export class CachedRecords<E extends Entity> implements EntityTable<E> {
     const { view } = this;
     const number = (key * view.scale) | 0;
     for (const column of columns) this.#want(column);
-    const page = view.buffered(number) ?? view.pages[number];
-    if (columns.every((column) => page?.columns[column] !== undefined)) return;
+    if (columns.every((column) => this.#columnOf(number, column) !== undefined)) return;
     if (view.isCurrent(number) && view.miss(number, view.mask + 1)) this.#build(number);
   }
 
@@ -243,8 +246,10 @@ export class CachedRecords<E extends Entity> implements EntityTable<E> {
       isCached && cached.isValidAt(offset, view.sequence) ? cached : view.buffered(number);
     let cells = page?.columns[column];
     const isRecent = this.#recent?.[key % RECENT]?.key === key;
-    if (cells === undefined && !isRecent && view.miss(number))
-      cells = this.#build(number)?.columns[column];
+    if (cells === undefined && !isRecent && view.miss(number)) {
+      this.#build(number);
+      cells = this.#columnOf(number, column);
+    }
     const cell = cells?.get(offset);
     if (cell !== undefined) return cell;
     const loaded = this.#load(key);
@@ -289,34 +294,48 @@ export class CachedRecords<E extends Entity> implements EntityTable<E> {
     if (!this.#wanted.includes(column)) this.#wanted.push(column);
   }
 
-  /** Builds a page, or adds the wanted columns to it. */
-  #build(number: number): RecordPage | undefined {
+  /** A column that is valid in this snapshot for all keys of its page. */
+  #columnOf(number: number, column: number): Column | undefined {
+    const { view } = this;
+    const cached = view.isCurrent(number) ? view.pages[number]?.columns[column] : undefined;
+    return cached ?? view.buffered(number)?.columns[column];
+  }
+
+  /** Reads the wanted columns that a page lacks. */
+  #build(number: number): void {
     const { view } = this;
     const size = view.mask + 1;
     if (this.#hasLabels) this.#want(LABELS);
-    const isCurrent = view.isCurrent(number);
-    const known = isCurrent ? view.pages[number] : undefined;
-    const page = known ?? new RecordPage(size, isCurrent ? view.validFrom(number) : view.sequence);
-    const missing = this.#wanted.filter((one) => page.columns[one] === undefined);
-    // The column of labels or types also pays for the key lists of scans.
-    let bytes = (known === undefined ? PAGE_BYTES : 0) + (missing.includes(LABELS) ? 8 * size : 0);
+    const missing = this.#wanted.filter((one) => this.#columnOf(number, one) === undefined);
     const columns = missing.map(() => new Column());
     const visitor: Visitor = (key, entity) => {
       const loaded = entity && new Loaded(key, entity);
       for (let at = 0; at < missing.length; at += 1) {
         const one = missing[at] as number;
         const cell = this.#cell(loaded, one);
-        bytes += (columns[at] as Column).set(key & view.mask, cell, size, one === LABELS);
+        (columns[at] as Column).set(key & view.mask, cell, size, one === LABELS);
       }
     };
     const withEnds = missing.includes(SOURCE) || missing.includes(TARGET);
-    if (!this.#source.visit(number * size, (number + 1) * size, visitor, withEnds)) {
-      view.giveUp(number);
-      return undefined;
+    if (this.#source.visit(number * size, (number + 1) * size, visitor, withEnds))
+      for (const [at, one] of missing.entries()) this.#keep(number, one, columns[at] as Column);
+    else view.giveUp(number);
+  }
+
+  /** Adds a column to the cached page if it fits, and otherwise to the snapshot's own. */
+  #keep(number: number, column: number, cells: Column): void {
+    const { view } = this;
+    const size = view.mask + 1;
+    // The column of labels or types also pays for the key lists of scans.
+    const bytesIn = ({ bytes }: RecordPage): number =>
+      cells.bytes + (bytes === 0 ? PAGE_BYTES : 0) + (column === LABELS ? 8 * size : 0);
+    let page = view.pages[number] ?? new RecordPage(size, view.validFrom(number));
+    if (!view.admit(number, page, bytesIn(page), column)) {
+      page = view.buffered(number) ?? new RecordPage(size, view.sequence);
+      view.buffer(number, page, bytesIn(page));
     }
-    for (const [at, one] of missing.entries()) page.columns[one] = columns[at];
-    view.keep(number, page, bytes);
-    return page;
+    cells.usedAt = this.#cache.clock;
+    page.columns[column] = cells;
   }
 
   /** A value that cannot be decoded must fail only the statements that read it. */

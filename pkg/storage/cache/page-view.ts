@@ -69,9 +69,13 @@ export class PageView<P extends Page> {
     misses[number] = -1_000_000;
   }
 
-  /** Keeps a page that was just built or extended, in the cache if possible. */
-  keep(number: number, page: P, addedBytes: number): void {
-    if (this.isCurrent(number) && this.#cache.put(this.#table, number, page, addedBytes)) return;
+  /** Offers the cache a page or a column that was just built. @returns whether it is cached */
+  admit(number: number, page: P, bytes: number, column?: number): boolean {
+    return this.isCurrent(number) && this.#cache.admit(this.#table, number, page, bytes, column);
+  }
+
+  /** Keeps a new or extended page that the cache did not take, in place of the oldest if necessary. */
+  buffer(number: number, page: P, addedBytes: number): void {
     const bytes = page.bytes + addedBytes;
     this.#unbuffer(number);
     page.bytes = bytes;

@@ -4,7 +4,7 @@ import { LargeRecords } from "./large-records.js";
 import type { LinkPage } from "./link-page.js";
 import type { Page } from "./page.js";
 import { PropertyReader } from "./property-reader.js";
-import { FIRST_PROPERTY, type RecordPage } from "./record-page.js";
+import { type Column, FIRST_PROPERTY, RecordPage } from "./record-page.js";
 import type { SeekPage } from "./seek-page.js";
 import type { VectorPage } from "./vector-page.js";
 
@@ -46,13 +46,10 @@ export const LOW_LATENCY_TUNING: CacheTuning = {
   patchesMax: 1_024,
 };
 
-/**
- * A page that one of this many recent snapshots has read is not evicted. A graph that exceeds the
- * budget thus keeps a stable part cached, where LRU would evict every page before its next scan.
- */
+/** Data that is needed for the first time evicts nothing that this many recent snapshots have read. */
 const RECENT_SNAPSHOTS = 16;
-/** Pages examined for each eviction. */
-const CANDIDATES = 32;
+/** A column with more bytes per key holds strings or lists, and saves few reads for its size. */
+const WIDE_BYTES_PER_KEY = 32;
 
 /** The cached pages of one structure, by page number. */
 export class PageTable<P extends Page> {
@@ -61,6 +58,8 @@ export class PageTable<P extends Page> {
   readonly misses: number[] = [];
   /** The last commit that changed each page, whether it is cached or not. */
   readonly changedAt: number[] = [];
+  /** The cache's clock at the last build of each page, by column, whether it is cached or not. */
+  readonly builtAt: number[][] = [];
 }
 
 export class RecordTable extends PageTable<RecordPage> {
@@ -148,16 +147,29 @@ export class ReadCache {
 
   /** Caches a page, or accounts for its growth. @returns false if it is not cached afterwards */
   put<P extends Page>(table: PageTable<P>, number: number, page: P, addedBytes: number): boolean {
-    page.usedAt = this.clock;
-    if (addedBytes < 0) this.#budget.release(-addedBytes);
-    else if (!this.#reserve(addedBytes)) {
-      this.drop(page);
-      return false;
-    }
-    page.bytes += addedBytes;
-    table.pages[number] = page;
-    if (!this.#slots.has(page)) this.#slots.set(page, { table, number });
-    return true;
+    if (this.#grow(table, number, page, addedBytes, this.clock - RECENT_SNAPSHOTS)) return true;
+    this.drop(page);
+    return false;
+  }
+
+  /**
+   * RC-4: caches a page, or one column of it, that has just been built. It evicts only what has not
+   * been read since its previous build, and so is needed less often. Statements in rotation thus keep
+   * a stable part cached, where LRU would evict every page just before its next use.
+   * @returns false if it does not fit; the page's other columns then stay cached
+   */
+  admit<P extends Page>(
+    table: PageTable<P>,
+    number: number,
+    page: P,
+    bytes: number,
+    column = 0,
+  ): boolean {
+    table.builtAt[column] ??= [];
+    const builtAt = table.builtAt[column];
+    const previous = builtAt[number] ?? this.clock - RECENT_SNAPSHOTS;
+    builtAt[number] = this.clock;
+    return this.#grow(table, number, page, bytes, previous);
   }
 
   drop(page: Page): void {
@@ -196,19 +208,49 @@ export class ReadCache {
     return [this.nodes, this.edges, this.outgoing, this.incoming, this.nodeSeeks, this.edgeSeeks];
   }
 
-  #reserve(bytes: number): boolean {
-    this.isFull = !this.#budget.reserve(bytes);
-    if (!this.isFull) return true;
-    let examined = 0;
+  #grow(
+    table: PageTable<Page>,
+    number: number,
+    page: Page,
+    bytes: number,
+    usedBefore: number,
+  ): boolean {
+    page.usedAt = this.clock;
+    if (bytes < 0) this.#budget.release(-bytes);
+    else {
+      this.isFull = !this.#budget.reserve(bytes);
+      const isAdjacency = table === this.outgoing || table === this.incoming;
+      if (this.isFull && !this.#evictFor(bytes, usedBefore, isAdjacency)) return false;
+    }
+    page.bytes += bytes;
+    table.pages[number] = page;
+    if (!this.#slots.has(page)) this.#slots.set(page, { table, number });
+    return true;
+  }
+
+  /**
+   * Evicts what was last read before `usedBefore` until `bytes` are reserved. Adjacency is read in
+   * random order, where a miss costs most, so it also evicts the wide columns of other statements.
+   */
+  #evictFor(bytes: number, usedBefore: number, isAdjacency: boolean): boolean {
+    const { pageSize } = this.tuning;
+    const isVictim = (column: Column): boolean =>
+      column.usedAt <
+      (isAdjacency && column.bytes > WIDE_BYTES_PER_KEY * pageSize ? this.clock : usedBefore);
+    // Examining a page costs much less than reading a key, so the search costs less than the build.
+    let candidates = Math.min(this.#slots.size, pageSize);
     for (const [page, slot] of this.#slots) {
-      if (++examined > CANDIDATES) break;
-      if (page.usedAt < this.clock - RECENT_SNAPSHOTS) {
-        this.drop(page);
-        if (this.#budget.reserve(bytes)) return true;
-      } else {
+      if (--candidates < 0) break;
+      if (page.usedAt < usedBefore) this.drop(page);
+      else {
         this.#slots.delete(page);
         this.#slots.set(page, slot);
+        const freed = page instanceof RecordPage ? page.evictColumns(isVictim) : 0;
+        if (freed === 0) continue;
+        page.bytes -= freed;
+        this.#budget.release(freed);
       }
+      if (this.#budget.reserve(bytes)) return true;
     }
     return false;
   }

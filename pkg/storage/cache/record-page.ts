@@ -2,7 +2,10 @@ import { COLUMN_VALUE_BYTES_MAX, type Key } from "../keyed-graph.js";
 import { estimateBytes, type Value } from "../values/index.js";
 import { Page } from "./page.js";
 
-const COLUMN_BYTES = 128;
+const COLUMN_BYTES = 256;
+const NULL_INTEGER = -(2 ** 31);
+/** V8 stores a string without these characters in one byte per character. */
+const BEYOND_LATIN1 = /[\u0100-\uffff]/;
 
 /** A cached value; undefined if it must be read from the store. */
 export type Cell = Value | undefined;
@@ -21,11 +24,21 @@ export const FIRST_PROPERTY = 6;
 export class Column {
   /** The interned value that all entities of the page have, if there is one. Reading it misses no CPU cache. */
   shared: Cell;
+  /** The memory that it takes, including the values that have been replaced. */
+  bytes = 0;
+  /** The cache's clock at the last read. */
+  usedAt = 0;
+  #integers: Int32Array | undefined;
   /** NaN stands for null. */
   #numbers: Float64Array | undefined;
   #cells: Cell[] | undefined;
 
   get(offset: number): Cell {
+    const integers = this.#integers;
+    if (integers !== undefined) {
+      const integer = integers[offset] as number;
+      return integer === NULL_INTEGER ? null : integer;
+    }
     const numbers = this.#numbers;
     if (numbers === undefined) return this.#cells === undefined ? null : this.#cells[offset];
     const number = numbers[offset] as number;
@@ -37,22 +50,47 @@ export class Column {
    * @returns the bytes that this allocated
    */
   set(offset: number, cell: Cell, size: number, isShared: boolean): number {
-    const isEmpty = this.#numbers === undefined && this.#cells === undefined;
-    if (isEmpty && cell === null) return 0;
-    if (isShared && cell !== null) this.shared = isEmpty || cell === this.shared ? cell : undefined;
-    const allocated = isEmpty ? 8 * size + COLUMN_BYTES : 0;
-    if (this.#cells === undefined && (cell === null || Number.isFinite(cell))) {
-      this.#numbers ??= new Float64Array(size).fill(Number.NaN);
+    const before = this.bytes;
+    if (before === 0 && cell === null) return 0;
+    if (isShared && cell !== null)
+      this.shared = before === 0 || cell === this.shared ? cell : undefined;
+    if (this.#cells === undefined) this.#widenFor(cell, size);
+    if (this.#integers !== undefined)
+      this.#integers[offset] = (cell as number | null) ?? NULL_INTEGER;
+    else if (this.#numbers !== undefined)
       this.#numbers[offset] = (cell as number | null) ?? Number.NaN;
-      return allocated;
+    else {
+      const bytes = cell === undefined || isShared ? 0 : estimateBytes(cell);
+      const fits = bytes <= COLUMN_VALUE_BYTES_MAX;
+      (this.#cells as Cell[])[offset] = fits ? cell : undefined;
+      if (fits)
+        this.bytes +=
+          typeof cell === "string" && !BEYOND_LATIN1.test(cell) ? bytes - cell.length : bytes;
     }
-    this.#cells ??= isEmpty
-      ? new Array(size).fill(null)
-      : Array.from({ length: size }, (_, at) => this.get(at));
-    this.#numbers = undefined;
-    const bytes = cell === undefined || isShared ? 0 : estimateBytes(cell);
-    this.#cells[offset] = bytes > COLUMN_VALUE_BYTES_MAX ? undefined : cell;
-    return allocated + (bytes > COLUMN_VALUE_BYTES_MAX ? 0 : bytes);
+    return this.bytes - before;
+  }
+
+  /** Selects the smallest representation that holds the present values and `cell`. */
+  #widenFor(cell: Cell, size: number): void {
+    if (cell === null) return;
+    const isEmpty = this.bytes === 0;
+    if (typeof cell !== "number" || !Number.isFinite(cell)) {
+      this.#cells = isEmpty
+        ? new Array(size).fill(null)
+        : Array.from({ length: size }, (_, at) => this.get(at));
+      this.#integers = undefined;
+      this.#numbers = undefined;
+    } else if (this.#numbers !== undefined) return;
+    else if (Object.is(cell | 0, cell) && cell !== NULL_INTEGER)
+      this.#integers ??= new Int32Array(size).fill(NULL_INTEGER);
+    else {
+      const numbers = new Float64Array(size);
+      for (let at = 0; at < size; at += 1)
+        numbers[at] = (this.get(at) as number | null) ?? Number.NaN;
+      this.#numbers = numbers;
+      this.#integers = undefined;
+    }
+    this.bytes = COLUMN_BYTES + size * (this.#integers === undefined ? 8 : 4);
   }
 }
 
@@ -76,6 +114,21 @@ export class RecordPage extends Page {
     });
     if (labels === undefined || this.columns[LABELS]?.get(offset) !== labels)
       this.#keysByLabel.clear();
+    return bytes;
+  }
+
+  /**
+   * The labels stay, because the key lists of scans are derived from them.
+   * @returns the bytes freed
+   */
+  evictColumns(isVictim: (column: Column) => boolean): number {
+    let bytes = 0;
+    for (let column = LABELS + 1; column < this.columns.length; column += 1) {
+      const cells = this.columns[column];
+      if (cells === undefined || cells.bytes === 0 || !isVictim(cells)) continue;
+      this.columns[column] = undefined;
+      bytes += cells.bytes;
+    }
     return bytes;
   }
 

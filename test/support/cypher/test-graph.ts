@@ -4,7 +4,7 @@ import type { WriteSet } from "../../../pkg/database/cypher/index.js";
 import { toOperations } from "../../../pkg/database/session/cypher/write-set-operations.js";
 import { toPosition } from "../../../pkg/storage/apply/state-engine.js";
 import { type CacheTuning, ReadCache } from "../../../pkg/storage/cache/read-cache.js";
-import { type GraphSource, LEVEL_NEWEST, type Operation } from "../../../pkg/storage/index.js";
+import { LEVEL_NEWEST, type Operation } from "../../../pkg/storage/index.js";
 import { DigestSums } from "../../../pkg/storage/integrity/digest-sums.js";
 import { graphModel } from "../../../pkg/storage/sqlite/graph/graph-model.js";
 import { SqliteSource } from "../../../pkg/storage/sqlite/graph/sqlite-source.js";
@@ -49,7 +49,7 @@ export class TestGraph {
   readonly #connection = emptyDatabase();
   readonly #store = graphModel.open(this.#connection);
   readonly #digest = new DigestSums();
-  readonly #cache: ReadCache;
+  #cache: ReadCache;
   #source: SqliteSource | undefined;
   #version = 0;
 
@@ -59,7 +59,7 @@ export class TestGraph {
     this.apply([]);
   }
 
-  get source(): GraphSource {
+  get source(): SqliteSource {
     if (this.#source === undefined) {
       this.#source = new SqliteSource(this.#connection, this.#cache);
       this.#source.begin();
@@ -87,8 +87,14 @@ export class TestGraph {
       digest,
       changesFrom: 0,
     });
+    this.endSnapshot();
+  }
+
+  /** @param cache - replaces the read cache for the next snapshots */
+  endSnapshot(cache = this.#cache): void {
     this.#source?.end();
     this.#source = undefined;
+    this.#cache = cache;
   }
 
   addIndex(label: string, property: string): void {

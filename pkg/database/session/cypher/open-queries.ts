@@ -47,6 +47,9 @@ export interface OpenQueriesParts extends RuntimeDeps {
   readonly random: Random;
 }
 
+const CACHE_FULL =
+  "[query] The read cache is full, so some statements read from the store and are slower: raise NORNICDB_READ_CACHE_BYTES, or the memory budget (NORNICDB_MEMORY_BYTES)";
+
 /** Queries over a storage and its replicator, neither of which they own. */
 export async function openQueries(parts: OpenQueriesParts): Promise<Queries> {
   const { replicator, storage, service, readLevel, clock, timers, random } = parts;
@@ -58,6 +61,7 @@ export async function openQueries(parts: OpenQueriesParts): Promise<Queries> {
     repair = undefined;
   });
   void startVectorPreload(parts, host, closing.signal);
+  let cacheFull = parts.budgets?.cacheFull;
   return new Queries({
     host,
     inline,
@@ -75,6 +79,11 @@ export async function openQueries(parts: OpenQueriesParts): Promise<Queries> {
     isLeader: () => replicator.isLeader(),
     findRequest: (requestId) => storage.findRequest(requestId),
     read: (level, { after, timeoutMs, signal, seesOwnWrites }) => {
+      // Workers have no logger, so the next statement reports what they have found.
+      if (cacheFull?.[0] === 1) {
+        cacheFull = undefined;
+        parts.logger.log("warn", "read_cache_full", CACHE_FULL);
+      }
       const options = { after, timeoutMs, signal, seesOwnWrites, ignoresUncommitted: true };
       return readAtBookmark(replicator, storage, level, options);
     },

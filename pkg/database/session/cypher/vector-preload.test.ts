@@ -1,9 +1,13 @@
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from "vitest";
 import { seededRandom, VirtualTime } from "../../../../test/support/index.js";
-import { openQueryFixture, type QueryFixture } from "../../../../test/support/query-fixture.js";
+import {
+  allRows,
+  openQueryFixture,
+  type QueryFixture,
+} from "../../../../test/support/query-fixture.js";
 import { randomVector, referenceSearch } from "../../../../test/support/vector-model.js";
 import { byteBudget, ledgerBytes } from "../../../base/index.js";
-import { silentLogger } from "../../../runtime/index.js";
+import { type Logger, silentLogger } from "../../../runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../../runtime/node/index.js";
 import { GraphSnapshots } from "../../../storage/index.js";
 import { openConnection } from "../../../storage/sqlite/connection.js";
@@ -121,3 +125,35 @@ it.each(["worker", "single"] as const)(
   },
   40_000,
 );
+
+it("a full cache is logged once, with its setting", async () => {
+  const budgets = createSharedBudgets({
+    memoryBytes: null,
+    memoryTotalBytes: null,
+    readCacheBytes: 1_000,
+  });
+  const lines: string[] = [];
+  const logger: Logger = { log: (...line) => void lines.push(line.join()), child: () => logger };
+  const ports = { clock: systemClock, timers: systemTimers, random: systemRandom, logger };
+  const queries = await openQueries({
+    ...db,
+    ...ports,
+    budgets,
+    importDir: null,
+    threads: "single",
+    readLevel: "ONE",
+  });
+  for (const _ of [1, 2, 3])
+    await allRows(
+      await queries.run(
+        "MATCH (n:A) RETURN sum(n.x)",
+        {},
+        { kind: "json", jsonFormat: "readable" },
+        {},
+      ),
+    );
+  await queries.close();
+  expect(lines).toEqual([
+    expect.stringMatching(/^warn,read_cache_full,.*NORNICDB_READ_CACHE_BYTES/),
+  ]);
+});
