@@ -5,6 +5,7 @@ import {
   existsSync,
   mkdirSync,
   mkdtempSync,
+  readdirSync,
   rmSync,
   symlinkSync,
   writeFileSync,
@@ -74,6 +75,17 @@ describe("an application", () => {
   ])("runs %s", (_, args, env) => {
     const { stdout, stderr } = runApp(args, { DATA: killedGraph(), ...env });
     expect(stdout, stderr).toContain("started 1");
+  });
+
+  it("writes only into data/, which the manual tells a file watcher to ignore", () => {
+    const cwd = newFolder();
+    const program = `import { openStateMachine } from "nornic-replication";
+      const node = await openStateMachine({ initial: () => ({}), apply() {} }, { env: {} });
+      await node.apply(1);
+      await node.close();`;
+    const args = ["--input-type=module", "--eval", program];
+    expect(spawnSync(process.execPath, args, { cwd }).status).toBe(0);
+    expect(readdirSync(cwd)).toEqual(["data"]);
   });
 
   it.each([
