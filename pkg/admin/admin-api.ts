@@ -1,6 +1,7 @@
 import type { JsonValue, Position } from "../base/index.js";
 import type { AdminAction } from "../replication/admin/commands.js";
 import type { Health, ReplicatorEvent } from "../replication/index.js";
+import type { ConflictEvent } from "../replication/ports/conflict-events.js";
 import type { SnapshotReader } from "../replication/ports/index.js";
 import type { Admission } from "./admission.js";
 import type { AuditLog } from "./auth/audit-log.js";
@@ -10,9 +11,10 @@ import type { RequestMemory } from "./memory/request-memory.js";
 import type { CheckName, CheckResult } from "./monitoring/health-checks.js";
 import type { HistoryEntry } from "./monitoring/history.js";
 
-/** An event for `onEvent` listeners: a replicator event, or a change in lag. */
+/** An event for `onEvent` listeners: a replicator event, a conflict, or a change in lag. */
 export type ServiceEvent =
   | ReplicatorEvent
+  | ConflictEvent
   | {
       readonly kind: "lag";
       readonly lagEntries: number;

@@ -38,7 +38,7 @@ import { WriteMetrics } from "./monitoring/write-metrics.js";
 import { VerificationRunner } from "./verification-runner.js";
 
 export interface AdminServiceDeps extends RuntimeDeps, Pick<HealthSources, "workers"> {
-  readonly replicator: Replicator & Pick<ReplicatorClient, "order">;
+  readonly replicator: Replicator & Pick<ReplicatorClient, "order" | "onConflict">;
   /** Needed if the replicator learns its id only when it starts. */
   readonly nodeId?: string | undefined;
   readonly storage: Pick<

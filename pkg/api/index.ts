@@ -101,6 +101,7 @@ export type {
   ReplicatorEvent,
   WriteOptions,
 } from "../replication/index.js";
+export type { ConflictEvent } from "../replication/ports/conflict-events.js";
 export type {
   ApplyResult,
   Digest,

@@ -1,7 +1,6 @@
 import type { JsonValue, LogIndex, NodeId, Position, Term } from "../base/index.js";
 import type { Command } from "./command.js";
 import type { HealthProblem } from "./health/problem.js";
-import type { ConflictEvent } from "./ports/conflict-events.js";
 
 export const MODES = ["standalone", "ha_standby", "raft", "multi_region"] as const;
 export type Mode = (typeof MODES)[number];
@@ -319,7 +318,6 @@ export interface SetAsideHealth {
 }
 
 export type ReplicatorEvent =
-  | ConflictEvent
   | { readonly kind: "role"; readonly role: string; readonly term: Term; readonly at: number }
   | {
       readonly kind: "leader";

@@ -1,7 +1,6 @@
 import { isError } from "../base/built-ins.js";
 import { deferred } from "../base/index.js";
 import { ReplicationError } from "../replication/errors.js";
-import { isConflictEvent } from "../replication/ports/conflict-events.js";
 import type { Replicator, ReplicatorEvent } from "../replication/replicator.js";
 import { type Cancel, delay, type Logger, type Timers } from "../runtime/index.js";
 
@@ -80,7 +79,6 @@ export class LeaderTasks {
   }
 
   #onEvent(event: ReplicatorEvent): void {
-    if (isConflictEvent(event)) return;
     this.#events += 1;
     if (event.kind === "state" && ["stopping", "failed"].includes(event.state)) this.#stop();
     if (!this.#replicator.isLeader()) this.#tasks.forEach(abort);

@@ -19,6 +19,7 @@ import {
   type ReplicatorEvent,
   unpackPayloads,
 } from "../../pkg/replication/index.js";
+import type { ConflictEvent } from "../../pkg/replication/ports/conflict-events.js";
 import { type Entry, encodeLevel, type StateMachine } from "../../pkg/replication/ports/index.js";
 import { noMetrics, silentLogger } from "../../pkg/runtime/index.js";
 import { createMemoryStorage, type MemoryStorage } from "../../pkg/storage/index.js";
@@ -37,6 +38,7 @@ export class DirectReplicator implements Replicator {
   healthOverride: Partial<Health> = {};
   /** While set, writes fail with this error. */
   refuse: ReplicationError | undefined;
+  readonly conflictListeners = new Set<(event: ConflictEvent) => void>();
   readonly #listeners = new Set<(event: ReplicatorEvent) => void>();
   readonly #term = toTerm(1);
   #index = 0;
@@ -127,6 +129,11 @@ export class DirectReplicator implements Replicator {
   onEvent(listener: (event: ReplicatorEvent) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
+  }
+
+  onConflict(listener: (event: ConflictEvent) => void): () => void {
+    this.conflictListeners.add(listener);
+    return () => this.conflictListeners.delete(listener);
   }
 
   async shutdown(): Promise<void> {}

@@ -1,10 +1,11 @@
+import type { ReplicatorClient } from "../../replication/client/replicator-client.js";
 import { ReplicationError, type Replicator } from "../../replication/index.js";
 import type { Cancel, Clock, Timers } from "../../runtime/index.js";
 import type { ServiceEvent } from "../admin-api.js";
 import type { ServiceLimits } from "../limits.js";
 
 export interface EventSources {
-  readonly replicator: Replicator;
+  readonly replicator: Replicator & Pick<ReplicatorClient, "onConflict">;
   readonly clock: Clock;
   readonly timers: Timers;
 }
@@ -17,14 +18,15 @@ export class EventBroadcaster {
   readonly #sources: EventSources;
   readonly #limits: ServiceLimits;
   readonly #listeners = new Set<(event: ServiceEvent) => void>();
-  readonly #stop: () => void;
+  readonly #subscriptions: readonly Cancel[];
   #cancelPoll: Cancel = () => {};
   #lag = "";
 
   constructor(sources: EventSources, limits: ServiceLimits) {
     this.#sources = sources;
     this.#limits = limits;
-    this.#stop = sources.replicator.onEvent((event) => this.#emit(event));
+    const emit = (event: ServiceEvent): void => this.#emit(event);
+    this.#subscriptions = [sources.replicator.onEvent(emit), sources.replicator.onConflict(emit)];
   }
 
   /** @throws ReplicationError `OVERLOADED` */
@@ -44,7 +46,7 @@ export class EventBroadcaster {
   }
 
   close(): void {
-    this.#stop();
+    for (const cancel of this.#subscriptions) cancel();
     this.#cancelPoll();
     this.#listeners.clear();
   }

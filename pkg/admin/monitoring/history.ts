@@ -1,5 +1,4 @@
 import type { Replicator, ReplicatorEvent } from "../../replication/index.js";
-import { isConflictEvent } from "../../replication/ports/conflict-events.js";
 
 /** An event of this node, numbered from 1 since startup. */
 export interface HistoryEntry {
@@ -20,8 +19,6 @@ export class History {
   /** @returns a function that stops recording */
   record(replicator: Replicator): () => void {
     return replicator.onEvent((event) => {
-      // A burst of conflicts would displace the changes of role and leader.
-      if (isConflictEvent(event)) return;
       this.#sequence += 1;
       this.#entries.push({ sequence: this.#sequence, event });
       if (this.#entries.length > this.#entriesMax) this.#entries.shift();

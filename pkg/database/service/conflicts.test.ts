@@ -48,7 +48,7 @@ async function setUp() {
     const receive = { op: "receive", from: US, upTo: received, contains, texts: [text] } as const;
     await replicator.apply(encodeRegionOperation(receive));
   };
-  return { service, metrics, writeConcurrently };
+  return { service, replicator, metrics, writeConcurrently };
 }
 
 it("conflicts are counted by strategy, each once", async () => {
@@ -63,4 +63,13 @@ it("conflicts are counted by strategy, each once", async () => {
   expect(await counted()).toBe("2");
   await service.write([{ op: "put_node", id: "a", properties: { x: 1 } }]);
   expect(await counted()).toBe("2");
+});
+
+it("the service's events include those of conflicts", async () => {
+  const { service, replicator } = await setUp();
+  const kinds: string[] = [];
+  close.push(service.onEvent(({ kind }) => kinds.push(kind)));
+  for (const listener of replicator.conflictListeners)
+    listener({ kind: "conflicts_missed", at: 0 });
+  expect(kinds).toEqual(["conflicts_missed"]);
 });

@@ -6,6 +6,7 @@ import type { ErrorData } from "../errors.js";
 import type { BookmarkTimelines } from "../history/index.js";
 import type { PackedPayloads } from "../payload.js";
 import type { PeerCredentials } from "../peer-credentials.js";
+import type { ConflictEvent } from "../ports/conflict-events.js";
 import type { Durability, Health, ReplicatorEvent } from "../replicator.js";
 
 /**
@@ -61,7 +62,7 @@ export type FromNode =
   | { readonly kind: "metrics"; readonly call: number; readonly metrics: JsonValue }
   /** A request from the client of another member. The node numbers these. */
   | { readonly kind: "member_request"; readonly call: number; readonly request: MemberRequest }
-  | { readonly kind: "event"; readonly event: ReplicatorEvent }
+  | { readonly kind: "event"; readonly event: ReplicatorEvent | ConflictEvent }
   /** For this long from now, default write timeouts do not expire. */
   | { readonly kind: "grace"; readonly ms: number }
   | { readonly kind: "timelines"; readonly timelines: BookmarkTimelines }

@@ -46,13 +46,8 @@ export interface RegionConflict {
 export type ConflictChoice =
   | { readonly keep: "winner" }
   | { readonly keep: "loser"; readonly origin: string; readonly seq: number }
-  /** Valid only for a conflict with one loser. */
-  | { readonly keep: "loser"; readonly origin?: undefined; readonly seq?: undefined }
   /** Replaces the conflicting values with a new one. Valid only for a conflict on a property. */
   | { readonly value: JsonValue };
-
-/** A choice that names its loser, as the log stores it. */
-type CompleteChoice = Exclude<ConflictChoice, { readonly keep: "loser"; readonly seq?: undefined }>;
 
 export interface ConflictPageOptions {
   /** Selects whether open or ended conflicts are listed. Default: `open`. */
@@ -93,7 +88,7 @@ export interface MultiRegionDeps extends ReplicatorDeps {
         endedConflicts(after: string, limit: number): StoredPage;
       }
     | undefined;
-  readonly encodeResolution: (id: string, choice: CompleteChoice) => Command | Promise<Command>;
+  readonly encodeResolution: (id: string, choice: ConflictChoice) => Command | Promise<Command>;
 }
 
 type ConfirmOptions = OperationOptions & { readonly confirm?: boolean };
@@ -196,10 +191,13 @@ export class MultiRegionReplicator extends RaftGroupReplicator<"multi_region"> {
     return { conflicts: page.conflicts, next: page.next ?? null };
   }
 
-  /** Resolves an open conflict with a write, which reaches the other regions like any other. */
+  /**
+   * Resolves an open conflict with a write, which reaches the other regions like any other. A sole
+   * loser needs no `origin` and `seq`.
+   */
   async resolveConflict(
     id: string,
-    choice: ConflictChoice,
+    choice: ConflictChoice | { readonly keep: "loser" },
     options: ResolveConflictOptions = {},
   ): Promise<Receipt> {
     if (typeof id !== "string" || id === "") throw invalid("id", "must be the id of a conflict");
@@ -215,7 +213,7 @@ export class MultiRegionReplicator extends RaftGroupReplicator<"multi_region"> {
  * Validates a conflict resolution and returns it without extra fields, so that a caller may write
  * `{ keep: "loser", ...side }` with a `ConflictSide`.
  */
-function checkChoice(choice: ConflictChoice): CompleteChoice {
+function checkChoice(choice: object): ConflictChoice {
   const { keep, origin, seq, value } = Object(choice);
   if (keep === "winner") return { keep };
   if (keep === "loser" && typeof origin === "string" && Number.isInteger(seq)) {

@@ -39,6 +39,7 @@ import {
 import { withRequestId } from "../options/request-id.js";
 import { toTimestamp } from "../payload.js";
 import type { PeerCredentials } from "../peer-credentials.js";
+import { type ConflictEvent, isConflictEvent } from "../ports/conflict-events.js";
 import type {
   ApplyOptions,
   BarrierOptions,
@@ -135,6 +136,7 @@ export class ReplicatorClient implements Replicator {
   readonly #pending: PendingWrites;
   readonly #consistency: WriteConsistency | undefined;
   readonly #requests = new InFlightMap<number, Deferred<NodeResponse>>();
+  readonly #conflictListeners = new Set<(event: ConflictEvent) => void>();
   readonly #listeners = new Set<(event: ReplicatorEvent) => void>();
   readonly #started = deferred();
   readonly #stopped = deferred();
@@ -568,6 +570,15 @@ export class ReplicatorClient implements Replicator {
     return () => this.#listeners.delete(listener);
   }
 
+  /**
+   * Reports conflicts between regions as they open and end. Only mode `multi_region` has any.
+   * @returns a function that removes the listener
+   */
+  onConflict(listener: (event: ConflictEvent) => void): () => void {
+    this.#conflictListeners.add(listener);
+    return () => this.#conflictListeners.delete(listener);
+  }
+
   #deliver(message: FromNode): void {
     switch (message.kind) {
       case "started":
@@ -648,7 +659,11 @@ export class ReplicatorClient implements Replicator {
     });
   }
 
-  #onEvent(event: ReplicatorEvent): void {
+  #onEvent(event: ReplicatorEvent | ConflictEvent): void {
+    if (isConflictEvent(event)) {
+      for (const listener of this.#conflictListeners) listener(event);
+      return;
+    }
     if (this.#health !== undefined) this.#health = applyHealthEvent(this.#health, event);
     if (event.kind === "leader") void this.health().catch(() => {});
     for (const listener of this.#listeners) listener(event);

@@ -3,6 +3,7 @@ import type { Acknowledgeable } from "../core/state.js";
 import { ReplicationError } from "../errors.js";
 import type { HealthProblem } from "../health/problem.js";
 import type { TimelineCause } from "../history/index.js";
+import type { ConflictEvent } from "../ports/conflict-events.js";
 import type { ContentCheck, Entry } from "../ports/index.js";
 import type { Divergence, Health, ReadLevel, ReplicatorEvent } from "../replicator.js";
 import type { Core, CoreView, Input } from "./effects.js";
@@ -50,7 +51,7 @@ export interface ModeHost<State, I> {
   peerAhead(): NodeId | undefined;
   /** The last other node that has written entries of this node's log. */
   otherWriter(): NodeId | undefined;
-  emit(event: ReplicatorEvent): void;
+  emit(event: ReplicatorEvent | ConflictEvent): void;
   /** Fails the node: nothing more is acknowledged, and the process must exit. */
   fail(error: unknown): void;
 }

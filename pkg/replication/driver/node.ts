@@ -21,6 +21,7 @@ import {
   type HistoryGate,
   type NodeHistory,
 } from "../history/index.js";
+import type { ConflictEvent } from "../ports/conflict-events.js";
 import { type Entry, type LogStore, StateMachineError } from "../ports/index.js";
 import type { Health, Mode as ModeName, ReplicatorEvent } from "../replicator.js";
 import type { SetAside } from "../set-aside/index.js";
@@ -100,7 +101,7 @@ export interface NodeListener {
   onRead(call: number, outcome: Position | ReplicationError): void;
   onAdminResult(call: number, outcome: JsonValue | ReplicationError): void;
   onMemberRequest?(request: MemberRequest): Promise<string>;
-  onEvent(event: ReplicatorEvent): void;
+  onEvent(event: ReplicatorEvent | ConflictEvent): void;
   onTimelines?(timelines: BookmarkTimelines): void;
   /** For this long from now, default write timeouts do not expire. */
   onGrace?(ms: number): void;

@@ -52,6 +52,8 @@ export function remoteReplicator(
     leaderAddr: () => client.status.leaderAddr,
     adminUrl: () => client.status.adminUrl,
     timelineOf: ({ index, term }) => client.callBlocking(REPLICATOR, "timelineOf", { index, term }),
+    // SQLite does not run in mode `multi_region`.
+    onConflict: () => () => {},
     onEvent(listener) {
       client.listeners.add(listener);
       return () => client.listeners.delete(listener);

@@ -11,7 +11,7 @@ export const REGION_LIMITS = {
   pendingCharsMax: 4 * 1024 * 1024,
   /** Maximum number of conflict notifications buffered for listeners. */
   noticesMax: 256,
-  /** The openings and endings of conflicts that are buffered for `onEvent`. */
+  /** The openings and endings of conflicts that are buffered for `onConflict`. */
   conflictChangesMax: 1_024,
   /** A page of conflicts ends once its JSON exceeds this many characters. */
   pageCharsMax: 4 * 1024 * 1024,

@@ -160,8 +160,8 @@ describe("MultiRegionReplicator", () => {
       code: "INVALID",
       details: { field: "choice" },
     });
-    const events: api.ReplicatorEvent[] = [];
-    us.replicator.onEvent((event) => events.push(event));
+    const events: api.ConflictEvent[] = [];
+    us.replicator.onConflict((event) => events.push(event));
     const once = { requestId: "resolution" };
     await eu.replicator.resolveConflict(id, { keep: "loser" }, once);
     const retry = await eu.replicator.resolveConflict(id, { keep: "loser", ...loser }, once);

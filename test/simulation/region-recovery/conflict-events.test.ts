@@ -1,19 +1,17 @@
 import { Readable } from "node:stream";
-import { expect, test } from "vitest";
+import { expect, expectTypeOf, test } from "vitest";
 import { keepSoleLoser } from "../../../pkg/replication/client/conflict-lookup.js";
 import { ConflictReporter } from "../../../pkg/replication/multi-region/conflict-reporter.js";
-import {
-  type ConflictEvent,
-  isConflictEvent,
-} from "../../../pkg/replication/ports/conflict-events.js";
+import type { ConflictEvent } from "../../../pkg/replication/ports/conflict-events.js";
 import type { RegionInfo } from "../../../pkg/replication/ports/index.js";
+import type { ReplicatorEvent } from "../../../pkg/replication/replicator.js";
 import { REGION_LIMITS } from "../../../pkg/storage/crdt/limits.js";
 import { AP, EU, type LabNode, put, US } from "../support/regions-lab.js";
 import { Deployment } from "./deployment.js";
 
 function listen({ client }: LabNode): readonly ConflictEvent[] {
   const events: ConflictEvent[] = [];
-  client.onEvent((event) => void (isConflictEvent(event) && events.push(event)));
+  client.onConflict((event) => events.push(event));
   return events;
 }
 
@@ -31,11 +29,16 @@ async function disagree(lab: Deployment, ids: readonly string[]): Promise<void> 
 test("MR-74 every node reports once that a conflict opened, and that a later write ended it", async () => {
   await using lab = await Deployment.open([EU, US], { strategy: "manual" }, 2);
   const all = lab.nodes.map(listen);
+  const others: string[] = [];
+  lab.eu.client.onEvent(({ kind }) => others.push(kind));
   await disagree(lab, ["ada"]);
   const id = lab.eu.storage?.conflicts("", 1).conflicts[0]?.id;
   const conflict = { id, key: "n:ada", field: "property:city", conflict: "value" };
   await (await lab.leader(EU)).write([put("ada", { city: US, age: 36 })]);
   await lab.settled();
+  // Released programs switch exhaustively over the kinds that `onEvent` delivers.
+  expectTypeOf<ReplicatorEvent["kind"]>().toEqualTypeOf<"role" | "leader" | "members" | "state">();
+  expect(others.join()).not.toContain("conflict");
   for (const events of all)
     expect(events).toMatchObject([
       { kind: "conflict", ...conflict },
