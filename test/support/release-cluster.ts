@@ -1,5 +1,5 @@
 import { type Config, loadConfig } from "../../pkg/config/index.js";
-import type { Logger } from "../../pkg/runtime/index.js";
+import { delay, type Logger } from "../../pkg/runtime/index.js";
 import {
   type NodeTime,
   ProcessNetwork,
@@ -16,6 +16,7 @@ import type { ApplicationNode, StateMachineDefinition } from "../../pkg/state-ma
 import { preloadModes } from "../../pkg/wiring/create-replicator.js";
 import { openStateMachineOn } from "../../pkg/wiring/open-state-machine.js";
 import type { EmbeddedMode, LogLine } from "../harness/embedded-cluster.js";
+import { MemoryBucket } from "./backup/memory-bucket.js";
 
 export interface Store {
   values: Map<string, string>;
@@ -52,6 +53,8 @@ interface Host {
 export class ReleaseCluster {
   readonly time = new VirtualTime();
   readonly lines: LogLine[] = [];
+  /** Holds the backup, if the settings name one. */
+  readonly bucket = new MemoryBucket();
   readonly names: string[];
   readonly #random: SeededRandom;
   readonly #network: SimNetwork;
@@ -79,16 +82,20 @@ export class ReleaseCluster {
     mode: EmbeddedMode,
     release: Release | ((name: string) => Release),
     settings?: Record<string, string>,
-    seed?: number,
   ): Promise<ReleaseCluster> {
-    await preloadModes();
-    const cluster = new ReleaseCluster(mode, settings, seed);
-    const deps = { time: cluster.time, random: cluster.#random, network: cluster.#network };
-    if (mode === "ha_standby") await cluster.run(new SimWitness(WITNESS, deps).start());
-    for (const name of cluster.names)
-      await cluster.start(name, typeof release === "function" ? release(name) : release);
+    const cluster = new ReleaseCluster(mode, settings);
+    await cluster.boot(release);
     await cluster.settle();
     return cluster;
+  }
+
+  /** Starts the nodes, and the witness of a pair. */
+  async boot(release: Release | ((name: string) => Release)): Promise<void> {
+    await preloadModes();
+    const deps = { time: this.time, random: this.#random, network: this.#network };
+    if (this.names.length === 2) await this.run(new SimWitness(WITNESS, deps).start());
+    for (const name of this.names)
+      await this.start(name, typeof release === "function" ? release(name) : release);
   }
 
   run<T>(promise: Promise<T>): Promise<T> {
@@ -113,10 +120,16 @@ export class ReleaseCluster {
       network,
       random: this.#random,
       fileSystem: this.host(name).disk,
+      backupStore: this.bucket.connect(() => delay(clock, 1)),
     };
   }
 
-  async start(name: string, release: Release): Promise<void> {
+  start(name: string, release: Release): Promise<void> {
+    return this.run(this.open(name, release));
+  }
+
+  /** As `start`, but the caller runs the simulation, so several nodes can start together. */
+  async open(name: string, release: Release): Promise<void> {
     const host = this.host(name);
     const system = this.system(name);
     const logger: Logger = {
@@ -125,9 +138,7 @@ export class ReleaseCluster {
       child: () => logger,
     };
     host.process = { ...system };
-    host.process.node = await this.run(
-      openStateMachineOn(system, release, host.config, { logger }),
-    );
+    host.process.node = await openStateMachineOn(system, release, host.config, { logger });
   }
 
   async stop(name: string, how: "close" | "kill" | "power" = "kill"): Promise<void> {

@@ -5,13 +5,16 @@ import { ExceptionRun } from "./run.js";
 
 const FIRST = Number(process.env.SIM_SEED ?? 1);
 const COUNT = Number(process.env.SIM_COUNT ?? scaled(repeated(2, 100), 2_000));
+const EVENTS = ["command_failed", "node_failed", "snapshot_saved", "restored"];
 
 it.each(["standalone", "raft", "ha_standby"] as const)(
   "SM-24 in %s, the replicas equal a model that omits the failed calls",
   async (mode) => {
-    for (let seed = FIRST; seed < FIRST + COUNT; seed += 1) await ExceptionRun.of(mode, seed);
+    const seen = new Set<string>();
+    for (let seed = FIRST; seed < FIRST + COUNT; seed += 1)
+      for (const event of (await ExceptionRun.of(mode, seed)).events) seen.add(event);
+    if (COUNT >= 100) expect([...seen]).toEqual(expect.arrayContaining(EVENTS));
   },
-  COUNT * 30_000,
 );
 
 it.each(["raft", "ha_standby"] as const)(
@@ -27,5 +30,4 @@ it.each(["raft", "ha_standby"] as const)(
     bug.mockRestore();
     expect(await runSeed(seed)).toBe("");
   },
-  600_000,
 );
