@@ -67,5 +67,6 @@ it.each(SECTIONS)("the tutorial: $title", async ({ title, nodes, programs, goal 
   expect(afterThree).toContain(goal);
   await launcher.kill("SIGINT");
   expect(launcher.output()).toContain("all nodes are stopped");
-  expect(launcher.output()).not.toContain("Warning");
+  // The tutorial kills nodes, which the others rightly report if they stay down for 10 s.
+  expect(launcher.output()).not.toMatch(/(?<!\[problem_persists\] )Warning/);
 });
