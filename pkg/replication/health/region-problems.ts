@@ -7,7 +7,8 @@ export function regionProblems(report: RegionHealth, diagnosis?: Diagnosis): Hea
   const { region: subject, state, clockAheadMs } = report;
   const code = codeOf(report);
   const cause = `region ${subject}: ${diagnosis?.cause ?? state}`;
-  const skew = clockAheadMs > 0 && `region ${subject}: its clock is ${clockAheadMs} ms ahead`;
+  const skew =
+    clockAheadMs > 0 && `region ${subject}: its clock is ${clockAheadMs / 1_000} s ahead`;
   return [
     ...(code ? problemIf(code, cause, { subject, remedy: diagnosis?.remedy }) : []),
     ...problemIf("clock_skew", skew, { subject }),

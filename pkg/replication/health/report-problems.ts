@@ -19,7 +19,10 @@ export function reportProblems(report: Partial<Health>): HealthProblem[] {
     ...(backup ? backupProblems(backup) : []),
     ...problemIf("fault_tolerance_limited", report.faultTolerance?.remedy),
     ...problemIf("failover_paused", isPaused && "automatic failover is paused"),
-    ...problemIf("clock_skew", clockSkewMs > 0 && `another clock is ${clockSkewMs} ms ahead`),
+    ...problemIf(
+      "clock_skew",
+      clockSkewMs > 0 && `another clock is ${clockSkewMs / 1_000} s ahead`,
+    ),
     ...(history?.inactive ?? []).map((name) =>
       problem("protection_inactive", `until nornicctl upgrade finish: ${name}`),
     ),

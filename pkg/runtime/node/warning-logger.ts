@@ -71,7 +71,10 @@ export function warningLogger(): Logger {
         level === "error" ||
         (level === "warn" && fields.audit !== true && isDue(code, message))
       )
-        process.emitWarning(message, { code, detail: JSON.stringify(fields) });
+        process.emitWarning(message, {
+          code,
+          ...(Object.keys(fields).length > 0 && { detail: JSON.stringify(fields) }),
+        });
     },
     child: () => logger,
   };

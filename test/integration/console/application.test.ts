@@ -47,7 +47,7 @@ it("shows an application's diverged cluster, keeps one replica and backs it up",
 
   const page = await browser.open(url, { viewport: { width: 1280, height: 1100 } });
   await signIn(page, "ops", "a long password");
-  await sees(page, "The replicas have diverged: a, b, c");
+  await sees(page, "Replicas diverged: the replicas have diverged (a, b, c)");
   await sees(region(page, "Verification"), "different");
   expect(await page.getByRole("navigation").getByRole("link").allTextContents()).toEqual([
     "Cluster",
