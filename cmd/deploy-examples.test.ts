@@ -36,7 +36,6 @@ const CONFIG_MAPS: Readonly<Record<string, object>> = {
   "nornicdb-backup": {
     NORNICDB_BACKUP_URL: "s3://backups/nornicdb",
     NORNICDB_BACKUP_S3_ENDPOINT: "http://127.0.0.1:8333",
-    NORNICDB_BACKUP_S3_ACCESS_KEY_ID: "nornic",
   },
 };
 const NAMESPACE = "databases";

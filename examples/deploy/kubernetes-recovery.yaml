@@ -33,6 +33,7 @@ spec:
             - {name: NORNICDB_CLUSTER_NODE_ID, value: __POD__}
             - {name: NORNICDB_CLUSTER_ADVERTISE_ADDR, value: "__POD__.nornicdb-nodes:7688"}
             - {name: NORNICDB_BACKUP_ENCRYPTION_KEY_FILE, value: /secrets/backup-key}
+            - {name: NORNICDB_BACKUP_S3_ACCESS_KEY_ID_FILE, value: /secrets/s3-key-id}
             - {name: NORNICDB_BACKUP_S3_SECRET_ACCESS_KEY_FILE, value: /secrets/s3-secret}
           resources:
             limits: {memory: 2Gi}

@@ -71,7 +71,7 @@ spec:
             - {name: http, containerPort: 7474}
             - {name: bolt, containerPort: 7687}
             - {name: cluster, containerPort: 7688}
-          # The backup's URL, endpoint, region and access key id.
+          # The backup's URL, endpoint and region.
           envFrom:
             - configMapRef: {name: nornicdb-backup}
           env:
@@ -99,6 +99,7 @@ spec:
             - name: NORNICDB_CLUSTER_RAFT_PEERS
               value: nornicdb-0:nornicdb-0.nornicdb-nodes:7688,nornicdb-1:nornicdb-1.nornicdb-nodes:7688,nornicdb-2:nornicdb-2.nornicdb-nodes:7688
             - {name: NORNICDB_BACKUP_ENCRYPTION_KEY_FILE, value: /secrets/backup-key}
+            - {name: NORNICDB_BACKUP_S3_ACCESS_KEY_ID_FILE, value: /secrets/s3-key-id}
             - {name: NORNICDB_BACKUP_S3_SECRET_ACCESS_KEY_FILE, value: /secrets/s3-secret}
             # After the loss of all volumes, nornicdb-0 restores the backup and the others copy it.
             - {name: NORNICDB_BACKUP_RESTORE_IF_EMPTY, value: "true"}

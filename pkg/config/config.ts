@@ -177,6 +177,7 @@ export interface BackupConfig {
     readonly kmsKeyId?: string | null | undefined;
     readonly retryTimeoutMs?: number | undefined;
     readonly accessKeyId: string | null;
+    readonly accessKeyIdFile?: string | null | undefined;
     readonly secretAccessKey: Secret | null;
     readonly secretAccessKeyFile: string | null;
   };
@@ -302,6 +303,7 @@ function backupConfig(v: Values): BackupConfig {
       kmsKeyId: v["backup.s3.kms_key_id"],
       retryTimeoutMs: v["backup.s3.retry_timeout"],
       accessKeyId: v["backup.s3.access_key_id"],
+      accessKeyIdFile: v["backup.s3.access_key_id_file"],
       secretAccessKey: v["backup.s3.secret_access_key"],
       secretAccessKeyFile: v["backup.s3.secret_access_key_file"],
     },

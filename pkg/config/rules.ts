@@ -42,7 +42,11 @@ export function checkRules(v: Values): Violation[] {
 }
 
 function checkBackup(v: Values, report: Report): void {
-  for (const secret of ["backup.encryption_key", "backup.s3.secret_access_key"] as const) {
+  for (const secret of [
+    "backup.encryption_key",
+    "backup.s3.access_key_id",
+    "backup.s3.secret_access_key",
+  ] as const) {
     if (v[secret] !== null && v[`${secret}_file`] !== null)
       report(`${secret}_file`, `is set together with ${name(secret)}; keep one`);
   }
@@ -72,7 +76,8 @@ function checkBucket(v: Values, report: Report): void {
       report("backup.s3.addressing", "must be path: the bucket and the endpoint form no host name");
   }
   const secret = v["backup.s3.secret_access_key"] ?? v["backup.s3.secret_access_key_file"];
-  if ((secret === null) !== (v["backup.s3.access_key_id"] === null)) {
+  const id = v["backup.s3.access_key_id"] ?? v["backup.s3.access_key_id_file"];
+  if ((secret === null) !== (id === null)) {
     const missing = secret === null ? "backup.s3.secret_access_key" : "backup.s3.access_key_id";
     report(missing, "is missing; set both keys, or neither to use the AWS credential chain");
   }

@@ -230,6 +230,10 @@ export const SETTINGS = {
     text,
     "Access key id for S3. If unset, the AWS credential chain is used.",
   ),
+  "backup.s3.access_key_id_file": optional(
+    path,
+    "File that contains the access key id for S3, so that it can change together with the secret.",
+  ),
   "backup.s3.secret_access_key": optional(credential, "Secret access key for S3.", {
     secret: true,
   }),

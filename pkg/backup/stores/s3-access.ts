@@ -4,7 +4,8 @@ export interface S3Access {
   /** Without the two keys, the AWS credential chain is used. */
   readonly accessKeyId?: string | undefined;
   readonly secretAccessKey?: string | undefined;
-  /** Read again for each request. */
+  /** Both files are read again for each request. */
+  readonly accessKeyIdFile?: string | null | undefined;
   readonly secretAccessKeyFile?: string | null | undefined;
   /** PEM certificates that are trusted besides those built into Node.js. */
   readonly ca?: string | undefined;

@@ -4,6 +4,7 @@ import type { Duplex } from "node:stream";
 import { type ConnectionOptions, connect, createSecureContext, rootCertificates } from "node:tls";
 import { urlToHttpOptions } from "node:url";
 import type { S3Access } from "./s3-access.js";
+import { ProxyError } from "./s3-errors.js";
 
 const TUNNEL_TIMEOUT_MS = 15_000;
 
@@ -38,7 +39,7 @@ function tunnel(proxy: URL, target: ConnectionOptions, done: OnConnected): void 
     timeout: TUNNEL_TIMEOUT_MS,
   };
   const request = (proxy.protocol === "https:" ? httpsRequest : httpRequest)(options);
-  const fail = (reason: string): void => done(new Error(`the proxy ${proxy.host}: ${reason}`));
+  const fail = (reason: string): void => done(new ProxyError(`the proxy ${proxy.host}: ${reason}`));
   request.setHeader("host", path);
   request.on("timeout", () => request.destroy(new Error("no response")));
   request.on("error", ({ message }) => fail(message));

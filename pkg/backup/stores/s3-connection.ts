@@ -1,10 +1,10 @@
 import { deferred } from "../../base/index.js";
 import { delay, type Random, type Timers } from "../../runtime/index.js";
 import { BackupError } from "../errors.js";
-import { rereadSecret } from "./reread-secret.js";
 import type { S3Access } from "./s3-access.js";
 import { s3Agent } from "./s3-agent.js";
-import { hintFor, isCorrectable, isTransient, reasonOf, statusOf } from "./s3-errors.js";
+import { RotatingKey } from "./s3-credentials.js";
+import { hintFor, isCorrectable, isDenied, isTransient, reasonOf, statusOf } from "./s3-errors.js";
 import type * as Sdk from "./s3-sdk.js";
 
 export interface S3Deps {
@@ -14,7 +14,12 @@ export interface S3Deps {
   readonly onRetry?: ((text: string) => void) | undefined;
 }
 
-type Send<T> = (client: Sdk.S3Client, options: { abortSignal: AbortSignal }) => Promise<T>;
+/** `onProgress` restarts the timeout. */
+type Send<T> = (
+  client: Sdk.S3Client,
+  options: { abortSignal: AbortSignal },
+  onProgress: () => void,
+) => Promise<T>;
 
 interface RequestOptions {
   /** Added to the timeout of each attempt. */
@@ -24,21 +29,13 @@ interface RequestOptions {
 }
 
 const TIMEOUT_MS = 15_000;
+/** A stop has 6 s for its last upload, and a successor presumes silence after 10 s. */
+const FIRST_TIMEOUT_MS = 3_000;
 const RETRY_TIMEOUT_MS = 300_000;
 const FAST_RETRIES = 3;
 const DELAY_MS_MIN = 100;
 const DELAY_MS_MAX = 15_000;
 const STOPPING = "the node is stopping";
-
-function credentialsOf(accessKeyId: string, initial: string, { secretAccessKeyFile }: S3Access) {
-  let secretAccessKey = initial;
-  if (!secretAccessKeyFile) return { accessKeyId, secretAccessKey };
-  return async () => {
-    secretAccessKey = rereadSecret(secretAccessKeyFile) || secretAccessKey;
-    // The SDK caches credentials until they expire.
-    return { accessKeyId, secretAccessKey, expiration: new Date(0) };
-  };
-}
 
 /** The client of an S3 service, with timeouts and retries. */
 export class S3Connection {
@@ -46,22 +43,30 @@ export class S3Connection {
   readonly #access: S3Access;
   readonly #deps: S3Deps;
   readonly #client: Sdk.S3Client;
+  readonly #key: RotatingKey | undefined;
   /** Attempts, and the delays between them. */
   readonly #inFlight = new Set<AbortController>();
   #isClosed = false;
   /** An endpoint that has never responded is more likely wrong than busy. */
   #hasResponded = false;
+  /** Whether the last attempt that ended has outlasted `FIRST_TIMEOUT_MS`. */
+  #isSlow = false;
 
   constructor(url: string, access: S3Access, deps: S3Deps) {
     const { endpoint, region, accessKeyId, secretAccessKey, addressing } = access;
     this.#url = url;
     this.#access = access;
     this.#deps = deps;
+    const key =
+      accessKeyId && secretAccessKey
+        ? new RotatingKey({ accessKeyId, secretAccessKey }, access)
+        : undefined;
+    this.#key = key;
     this.#client = new deps.sdk.S3Client({
       endpoint,
       region,
-      ...(accessKeyId &&
-        secretAccessKey && { credentials: credentialsOf(accessKeyId, secretAccessKey, access) }),
+      // The SDK caches credentials until they expire.
+      ...(key && { credentials: async () => ({ ...key.current, expiration: new Date(0) }) }),
       ...((access.ca || access.proxy) && { requestHandler: { httpsAgent: s3Agent(access) } }),
       forcePathStyle: addressing !== "virtual",
       // The SDK's retries cover neither the body of a response nor its validation.
@@ -89,8 +94,12 @@ export class S3Connection {
     let cancel: (() => void) | undefined;
     try {
       for (let attempt = 0; ; attempt += 1) {
+        const isHurried = attempt === 0 && !isPatient && this.#hasResponded && !this.#isSlow;
         try {
-          return await this.#attempt(TIMEOUT_MS + extraMs, send);
+          return await this.#withEitherKey(
+            (isHurried ? FIRST_TIMEOUT_MS : TIMEOUT_MS) + extraMs,
+            send,
+          );
         } catch (error) {
           this.#hasResponded ||= statusOf(error) !== undefined;
           const mayRetry = isTransient(error) || (attempt === 0 && isCorrectable(error));
@@ -111,6 +120,21 @@ export class S3Connection {
     }
   }
 
+  async #withEitherKey<T>(timeoutMs: number, send: Send<T>): Promise<T> {
+    const key = this.#key;
+    if (key === undefined) return this.#attempt(timeoutMs, send);
+    for (let isFirst = true; ; isFirst = false) {
+      const pair = key.reload();
+      try {
+        const result = await this.#attempt(timeoutMs, send);
+        key.onAccepted(pair);
+        return result;
+      } catch (error) {
+        if (!(isDenied(error) && key.onRefused(pair) && isFirst)) throw error;
+      }
+    }
+  }
+
   async #pause(delayMs: number): Promise<void> {
     const pause = new AbortController();
     this.#inFlight.add(pause);
@@ -125,19 +149,30 @@ export class S3Connection {
     // Credential providers ignore the signal.
     const aborted = deferred<never>();
     signal.addEventListener("abort", () => aborted.reject(signal.reason));
-    const cancel = this.#deps.timers.after(timeoutMs, () =>
-      request.abort(new Error(`no response within ${Math.round(timeoutMs / 1_000)} s`)),
-    );
+    const { timers } = this.#deps;
+    let isSlow = false;
+    const cancelSlow = timers.after(FIRST_TIMEOUT_MS, () => {
+      isSlow = true;
+    });
+    const expire = (): void =>
+      request.abort(new Error(`no response within ${Math.round(timeoutMs / 1_000)} s`));
+    let cancel = timers.after(timeoutMs, expire);
+    const onProgress = (): void => {
+      cancel();
+      if (!signal.aborted) cancel = timers.after(timeoutMs, expire);
+    };
     this.#inFlight.add(request);
     try {
       const result = await Promise.race([
         aborted.promise,
-        send(this.#client, { abortSignal: signal }),
+        send(this.#client, { abortSignal: signal }, onProgress),
       ]);
       this.#hasResponded = true;
       return result;
     } finally {
       cancel();
+      cancelSlow();
+      this.#isSlow = isSlow;
       this.#inFlight.delete(request);
     }
   }

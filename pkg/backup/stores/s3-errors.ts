@@ -6,6 +6,10 @@ export class InvalidResponse extends Error {
   override readonly name = "InvalidResponse";
 }
 
+export class ProxyError extends Error {
+  override readonly name = "ProxyError";
+}
+
 /** The fields that the SDK adds to an error. */
 interface SdkError {
   readonly name?: string;
@@ -23,6 +27,8 @@ export function statusOf(error: unknown): number | undefined {
 }
 
 export const codeOf = (error: unknown): string => (Object(error) as SdkError).Code ?? "";
+
+export const isDenied = (error: unknown): boolean => [401, 403].includes(statusOf(error) ?? 0);
 
 const lacksCredentials = (error: unknown): boolean =>
   (Object(error) as SdkError).name === "CredentialsProviderError";
@@ -69,9 +75,9 @@ export function hintFor(error: unknown, region: string): string {
   if (code.startsWith("KMS.")) return "check NORNICDB_BACKUP_S3_KMS_KEY_ID and that key's policy";
   if (lacksCredentials(error))
     return "set NORNICDB_BACKUP_S3_ACCESS_KEY_ID and the secret access key, or provide AWS credentials";
-  if (status === 401 || status === 403) return "check the S3 credentials and the bucket's policy";
+  if (isDenied(error)) return "check the S3 credentials and the bucket's policy";
   if (status !== undefined && isTransient(error)) return "try again when the service has recovered";
-  if (messageOf(error).startsWith("the proxy ")) return "check NORNICDB_BACKUP_S3_PROXY";
+  if (error instanceof ProxyError) return "check NORNICDB_BACKUP_S3_PROXY";
   if (/SELF_SIGNED|^UNABLE_TO_(GET_ISSUER|VERIFY)/.test(String(Object(error).code)))
     return "set NORNICDB_BACKUP_S3_CA_FILE to the certificate of the endpoint's CA";
   return "check NORNICDB_BACKUP_S3_ENDPOINT and NORNICDB_BACKUP_S3_REGION, and that the service is running; a proxy must be named in NORNICDB_BACKUP_S3_PROXY";

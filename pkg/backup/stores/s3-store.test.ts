@@ -120,3 +120,18 @@ it("requests server-side encryption, and waits minutes for an upload to complete
   await store.put("large", bodyOf(8 * 1024 * 1024));
   expect(requests).toEqual(["PUT aws:kms key", "POST aws:kms key", "PUT", "POST"]);
 });
+
+it("repeats an unanswered download within a stop's time", async () => {
+  let requests = 0;
+  const { store, time } = await open(
+    async (_, reply, clock) => {
+      requests += 1;
+      if (requests === 2) return clock.advance(3_000);
+      return reply.writeHead(200, { etag: '"e"' }).end("x");
+    },
+    { failsFast: true },
+  );
+  await buffer(store.get("writer"));
+  expect(String(await buffer(store.get("writer")))).toBe("x");
+  expect([requests, time.monotonicMs() < 4_000]).toEqual([3, true]);
+});

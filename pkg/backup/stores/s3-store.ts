@@ -11,7 +11,7 @@ const PART_BYTES = 8 * 1024 * 1024;
 /** S3 allows 10,000 parts. The margin is for a body that exceeds its size hint. */
 const PARTS_MAX = 9_000;
 const PAGE_OBJECTS = 1_000;
-/** A transfer gets additional time for its size at this rate. */
+/** An upload gets additional time for its size at this rate. */
 const BYTES_PER_MS_MIN = 100;
 /** S3 may take several minutes to assemble the parts of an upload. */
 const COMPLETION_MS = 1_800_000;
@@ -194,19 +194,23 @@ export class S3Store implements ObjectStore {
   /** @returns undefined if the object ends before the range */
   #getRange(name: string, at: number, length: number): Promise<ByteRange | undefined> {
     const input = { ...this.#address(name), Range: `bytes=${at}-${at + length - 1}` };
-    return this.#connection.request(
-      async (s3, options) => {
-        try {
-          const response = await s3.send(new this.#sdk.GetObjectCommand(input), options);
-          const bytes = await required(response.Body, "the body").transformToByteArray();
-          return validRange(bytes, at, response.ContentRange, response.ETag);
-        } catch (error) {
-          if (statusOf(error) === 416) return undefined;
-          throw codeOf(error) === "NoSuchKey" ? missingObject(name) : error;
+    return this.#connection.request(async (s3, options, onProgress) => {
+      try {
+        const response = await s3.send(new this.#sdk.GetObjectCommand(input), options);
+        const chunks: Uint8Array[] = [];
+        for await (const chunk of required(
+          response.Body,
+          "the body",
+        ) as AsyncIterable<Uint8Array>) {
+          chunks.push(chunk);
+          onProgress();
         }
-      },
-      { extraMs: length / BYTES_PER_MS_MIN },
-    );
+        return validRange(Buffer.concat(chunks), at, response.ContentRange, response.ETag);
+      } catch (error) {
+        if (statusOf(error) === 416) return undefined;
+        throw codeOf(error) === "NoSuchKey" ? missingObject(name) : error;
+      }
+    });
   }
 
   async delete(name: string): Promise<void> {

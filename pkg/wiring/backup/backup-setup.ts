@@ -90,6 +90,8 @@ function toS3Access(s3: Config["backup"]["s3"]): StoreLocation["s3"] {
   };
   const field = "NORNICDB_BACKUP_S3_SECRET_ACCESS_KEY";
   const secret = readSecret(s3.secretAccessKey, s3.secretAccessKeyFile, `${field}_FILE`);
+  const idField = "NORNICDB_BACKUP_S3_ACCESS_KEY_ID";
+  const id = s3.accessKeyId ?? readSecret(null, s3.accessKeyIdFile ?? null, `${idField}_FILE`);
   return {
     endpoint: required(s3.endpoint, "NORNICDB_BACKUP_S3_ENDPOINT"),
     region: s3.region,
@@ -99,9 +101,10 @@ function toS3Access(s3: Config["backup"]["s3"]): StoreLocation["s3"] {
     serverSideEncryption: s3.serverSideEncryption,
     kmsKeyId: s3.kmsKeyId,
     retryTimeoutMs: s3.retryTimeoutMs,
+    accessKeyIdFile: s3.accessKeyIdFile,
     secretAccessKeyFile: s3.secretAccessKeyFile,
-    ...((s3.accessKeyId !== null || secret !== undefined) && {
-      accessKeyId: required(s3.accessKeyId, "NORNICDB_BACKUP_S3_ACCESS_KEY_ID"),
+    ...((id !== undefined || secret !== undefined) && {
+      accessKeyId: required(id, idField),
       secretAccessKey: required(secret, field),
     }),
   };

@@ -24,6 +24,7 @@ export function secretDigests(config: Config): SecretDigests {
   const files: readonly (readonly [SettingName, string | null | undefined])[] = [
     ["auth_tokens_file", authTokensFile],
     ["backup.encryption_key_file", backup.encryptionKeyFile],
+    ["backup.s3.access_key_id_file", backup.s3.accessKeyIdFile],
     ["backup.s3.secret_access_key_file", backup.s3.secretAccessKeyFile],
     ["cluster.previous_secret_file", cluster.previousSecretFile],
     ["cluster.secret_file", cluster.secretFile],
