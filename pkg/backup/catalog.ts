@@ -60,6 +60,8 @@ export interface Catalog {
   readonly nested: readonly string[];
   /** The names of all identity objects by timeline, including corrupt and orphaned ones. */
   readonly identityNames: ReadonlyMap<string, string>;
+  /** The readable identities by timeline, including those of reservations. */
+  readonly identities: ReadonlyMap<string, Identity>;
   readonly contests: readonly Contest[];
   /** The ids that `backup replace` has named. */
   readonly replacements: readonly string[];
@@ -118,6 +120,7 @@ export function buildCatalog(
     histories: distinctHistories(timelines),
     nested: [...nested].sort(),
     identityNames,
+    identities,
     contests: others.flatMap((name) => parseContestName(name) ?? []),
     replacements: others.flatMap((name) => parseReplacementName(name) ?? []),
     handovers: others.filter((name) => parseHandoverName(name) !== undefined),

@@ -34,6 +34,8 @@ export interface Identity {
   readonly history: LogHistory;
   readonly retentionMs: number;
   readonly tenure: Tenure;
+  /** The disk id of a writer that reserves its timelines, and so can be fenced. */
+  readonly claimant?: string | undefined;
 }
 
 /** The data that a node's directory was restored from. */
@@ -44,7 +46,8 @@ export interface RestoredFrom {
   readonly history: LogHistory;
 }
 
-export function encodeIdentity({ clusterId, history, retentionMs, tenure }: Identity): JsonObject {
+export function encodeIdentity(identity: Identity): JsonObject {
+  const { clusterId, history, retentionMs, tenure, claimant } = identity;
   const { generation, settled, replacedAtMs, provisionalAtMs, restores } = tenure;
   return {
     clusterId,
@@ -55,19 +58,26 @@ export function encodeIdentity({ clusterId, history, retentionMs, tenure }: Iden
     replacedAtMs,
     provisionalAtMs,
     restores: [...restores],
+    ...(claimant !== undefined && { claimant }),
   };
 }
 
 /** @returns undefined if a field is invalid */
 export function decodeIdentity(metadata: JsonObject): Identity | undefined {
-  const { clusterId, history, retentionMs, restores } = Object(metadata);
+  const { clusterId, history, retentionMs, restores, claimant } = Object(metadata);
   const { generation, settled, replacedAtMs, provisionalAtMs } = Object(metadata);
   const counts = [retentionMs, generation, settled, replacedAtMs, provisionalAtMs ?? 0];
   if (typeof clusterId !== "string" || !counts.every(isSafeCount) || !Array.isArray(restores))
     return undefined;
   const tenure = { generation, settled, replacedAtMs, provisionalAtMs, restores };
   try {
-    return { clusterId, history: decodeHistory(history), retentionMs, tenure };
+    return {
+      clusterId,
+      history: decodeHistory(history),
+      retentionMs,
+      tenure,
+      ...(typeof claimant === "string" && { claimant }),
+    };
   } catch {
     return undefined;
   }

@@ -10,7 +10,8 @@
  * Only `stores` touches the machine. See docs/architecture/wal.md for the design.
  */
 
-export { Archiver, type ArchiveSchedule } from "./archive/archiver.js";
+export { Archiver } from "./archive/archiver.js";
+export type { ArchiveSchedule } from "./archive/archiver-deps.js";
 export type { RunningArchiver } from "./archive/node-archive.js";
 export type { ArchiveProgress, ArchiveSource } from "./archive/source.js";
 export type { Catalog, History } from "./catalog.js";

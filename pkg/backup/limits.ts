@@ -23,9 +23,19 @@ export const BACKUP_LIMITS = {
   idleOwnerCheckMs: 5_000,
   /** A writer that does not respond for this long is presumed to have stopped. */
   silenceMs: 10_000,
+  /** Interval at which the holder of a reservation shows that it runs. */
+  heartbeatMs: 2_000,
+  /** Interval between the probes of a successor whose request has not been granted. */
+  reprobeMs: 5_000,
+  /** How long a start waits for a running writer that ignores its request. */
+  ignoredRequestMs: 20_000,
+  /** A successor that gets no write activates after this long, so that retention continues. */
+  reservedMsMax: 900_000,
+  /** The same, counted from its last entry, if the backup lacks its setup or its snapshot. */
+  setupIdleMs: 10_000,
   /** How long a restarted owner of a backup refuses writes while it checks that it still is. */
   admissionMsMax: 5_000,
-  /** How long the start of a restored node waits for its first upload. It then serves reads. */
+  /** How long the start of a restored node waits for its reservation. It then serves reads. */
   takeoverMsMax: 60_000,
   /** A node that still leads this long after a later leader has appeared is in another group. */
   deposedMsMax: 15_000,

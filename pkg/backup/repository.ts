@@ -27,6 +27,10 @@ export type SnapshotOrigin = {
   readonly isEmpty?: true;
   /** The size of the body before compression. Earlier releases neither write nor read it. */
   readonly sizeBytes?: number;
+  /** Set if an application's state has changed only through the log since the previous snapshot. */
+  readonly isRedundant?: true;
+  /** Set if the entries after an application's snapshot can be replayed without its code. */
+  readonly replaysWithoutCode?: true;
 };
 
 export interface SegmentContent {

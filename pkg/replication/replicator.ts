@@ -185,6 +185,11 @@ export interface BackupHealth {
   readonly snapshotAtMs: number | null;
   /** Risks that do not prevent a restore of the latest state. */
   readonly warnings?: readonly string[] | undefined;
+  /**
+   * `claiming` and `releasing`: a handover is in progress. `replaced`: another instance has taken
+   * the backup over. `refused`: it belongs to another history. Undefined if passive.
+   */
+  readonly ownership?: "owner" | "claiming" | "releasing" | "replaced" | "refused" | undefined;
   /** If the backup belongs to another history: the id for `nornicctl backup replace --with`. */
   readonly replaceWith?: string | undefined;
 }

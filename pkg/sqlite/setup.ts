@@ -1,4 +1,8 @@
 import type { AnyReplicator } from "../replication/client/index.js";
+import {
+  ACTIVATE_BACKUP_ACTION,
+  STATE_MODIFIED_ACTION,
+} from "../replication/driver/log-archive.js";
 import { type ErrorCode, ReplicationError } from "../replication/errors.js";
 import type { Logger } from "../runtime/index.js";
 import { type Clock, delay, type Timers } from "../runtime/time.js";
@@ -43,6 +47,7 @@ export class Setup {
   reason = "no leader has responded";
   /** True if the last attempt failed for want of other nodes, or of their handover. */
   lacksPeers = false;
+  #hasMigrated = false;
   readonly #deps: SetupDeps;
   readonly adoption: Adoption;
 
@@ -60,6 +65,10 @@ export class Setup {
 
   /** The checks that need no cluster. Call once the node has started, which may restore it. */
   async prepare(): Promise<void> {
+    const { machine, replicator } = this.#deps;
+    // The node was not running yet when its writer found that the file had been changed.
+    if (machine.content.isSuspect)
+      await replicator.order(STATE_MODIFIED_ACTION, {}).catch(() => {});
     await this.#countMigrations();
     await this.adoption.prepare();
   }
@@ -75,7 +84,8 @@ export class Setup {
         if (this.#deps.replicator.mode() === "standalone" && this.#deps.machine.format().isEmpty)
           await this.#declare();
         await this.#migrate();
-        return await this.#declare();
+        await this.#declare();
+        return await this.#activateBackup();
       } catch (error) {
         if (!(error instanceof ReplicationError && RETRIED.includes(error.code))) throw error;
         this.reason = error.message;
@@ -86,6 +96,17 @@ export class Setup {
       }
       await delay(this.#deps.timers, SQLITE_LIMITS.retryMs);
     }
+  }
+
+  /** BK-24: the replaced instance can resume until all migrations have succeeded. */
+  async #activateBackup(): Promise<void> {
+    const { replicator } = this.#deps;
+    if (!this.#hasMigrated || replicator.mode() !== "standalone") return;
+    await replicator.order(
+      ACTIVATE_BACKUP_ACTION,
+      {},
+      { timeoutMs: SQLITE_LIMITS.migrationTimeoutMs },
+    );
   }
 
   async #settleFirstVersion(): Promise<void> {
@@ -102,6 +123,7 @@ export class Setup {
       at < migrations.length;
       at = await this.#countMigrations()
     ) {
+      this.#hasMigrated = true;
       await this.#commit(["migrate", at + 1, migrations[at] as string]).catch((error: unknown) => {
         throw migrationError(at + 1, error);
       });
@@ -131,7 +153,12 @@ export class Setup {
   async #commit(body: CommandBody): Promise<void> {
     const { replicator, sender } = this.#deps;
     const timeoutMs = body[0] === "migrate" ? SQLITE_LIMITS.migrationTimeoutMs : undefined;
-    const after = await sender.send(sender.encode(body), { timeoutMs });
+    const isSetup = replicator.mode() === "standalone" && ["migrate", "declare"].includes(body[0]);
+    const after = await sender.send(
+      sender.encode(body),
+      { timeoutMs },
+      isSetup ? { isSetup } : undefined,
+    );
     await replicator.read("ONE", { after });
   }
 

@@ -19,7 +19,6 @@ const REPLICATED_MODE = inTurn(/\b(raft|ha_standby|multi_region)\b/);
 export const REPETITIONS: Readonly<Record<string, readonly Variants[]>> = {
   "compat/mixed-transactions": [first(/member on \w+/)],
   "integration/backup/commands": [PLACEMENT],
-  "integration/backup/s3": [MODE],
   "integration/cypher/cypher-batches": [SEED],
   "integration/cypher/vector-replicas": [first(/\b(raft|ha_standby)\b/)],
   "integration/library/defined-state-machine": [MODE],
@@ -31,7 +30,6 @@ export const REPETITIONS: Readonly<Record<string, readonly Variants[]>> = {
   "integration/storage/storage-worker": [inTurn(/(sqlite|a region's) in threads/)],
   "integration/transfer/resume": [SEED],
   "simulation/application-node": [REPLICATED_MODE],
-  "simulation/backup/handover": [SEED],
   "simulation/backup/ownership": [inTurn(/'(raft|ha_standby|multi_region)', seed \d+/)],
   "simulation/divergence": [MODE],
   "simulation/queries/replicas": [REPLICATED_MODE],

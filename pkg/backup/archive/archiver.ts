@@ -1,150 +1,103 @@
-import { type Deferred, deferred } from "../../base/index.js";
-import type { SnapshotReader } from "../../replication/ports/index.js";
-import type { Cancel, Logger, Random, Timers } from "../../runtime/index.js";
-import { type Catalog, isUnused, newestTimelineId } from "../catalog.js";
+import { delay } from "../../runtime/index.js";
 import { describeFailure } from "../errors.js";
-import { Handover } from "../handover/handover.js";
-import { PendingRequest } from "../handover/request.js";
-import { encodeIdentity, type Identity } from "../identity.js";
 import { BACKUP_LIMITS } from "../limits.js";
-import { identityName, type Point, sequenceOf, timelineId } from "../names.js";
-import {
-  type Admission,
-  NotOwner,
-  Ownership,
-  type OwnershipDeps,
-  type Standing,
-} from "../ownership/ownership.js";
-import { type Continuation, findContinuation } from "./continuation.js";
-import { Housekeeper } from "./housekeeper.js";
+import { WHOLE_TIMELINE } from "../ownership/core/state.js";
+import { Handover } from "../ownership/handover.js";
+import { NotOwner, Ownership, type Standing } from "../ownership/ownership.js";
+import type { ArchiverDeps } from "./archiver-deps.js";
+import { createTimeline, type NewTimeline } from "./new-timeline.js";
 import { observeCompletion } from "./observer.js";
-import type { RetentionPolicy } from "./retention.js";
-import {
-  snapshotAt,
-  TimelineBroken,
-  type TimelineStart,
-  TimelineWriter,
-  uploadSnapshot,
-} from "./timeline-writer.js";
+import { OpenTimeline } from "./open-timeline.js";
+import { TimelineReservation } from "./reservation.js";
+import { Rounds } from "./rounds.js";
+import { SnapshotSource } from "./snapshot-source.js";
+import type { SourceStatus, WritePermit } from "./source.js";
+import { TimelineBroken } from "./timeline-writer.js";
+import { permitOf, type RoundFailure } from "./write-permit.js";
 
-export interface ArchiveSchedule extends RetentionPolicy {
-  /** Interval between rounds, each of which archives the entries applied since the last one. */
-  readonly intervalMs: number;
-  readonly snapshotIntervalMs: number;
-  /** Whether nothing may be deleted. */
-  readonly appendOnly: boolean;
-}
+type Phase =
+  /** Another node is responsible for the backup. */
+  | { readonly name: "passive" }
+  /** `gap`: why the backup cannot be restored until the next timeline has its snapshot. */
+  | { readonly name: "opening"; readonly gap?: string }
+  | { readonly name: "reserved"; readonly reservation: TimelineReservation }
+  | { readonly name: "archiving"; readonly timeline: OpenTimeline };
 
-export interface ArchiverDeps extends OwnershipDeps {
-  readonly schedule: ArchiveSchedule;
-  /** The last entry after which the store was modified offline, which no replay reproduces. */
-  readonly modifiedAt: number;
-  /** Whether replaying the log runs the application's code, which any restart can change. */
-  readonly runsUserCode?: boolean | undefined;
-  /** Returns the key that its file holds now, or undefined if there is no such file. */
-  readonly readKey?: (() => string | undefined) | undefined;
-  readonly timers: Timers;
-  readonly random: Random;
-  readonly logger: Logger;
-}
+/** Attempts of one round to open a timeline, if other instances do so at the same time. */
+const ATTEMPTS_MAX = 5;
 
-/**
- * Copies the log of a node to the backup while the node leads. Rounds run one at a time. Periodic
- * snapshots and housekeeping run beside them, so that a long upload does not delay the segments.
- */
+/** Copies the log of a node to the backup while the node leads. */
 export class Archiver {
+  readonly #rounds: Rounds;
+  readonly #snapshots: SnapshotSource;
+  /** Set if an instance on an empty disk may replace this node. */
+  readonly #handover: Handover | undefined;
   #deps: ArchiverDeps;
-  #handover: Handover | undefined;
-  #request: PendingRequest | undefined;
-  #writer: TimelineWriter | undefined;
-  #housekeeper: Housekeeper | undefined;
-  #identity: Identity | undefined;
+  #phase: Phase = { name: "passive" };
+  #failure: RoundFailure | undefined;
   #ownership: Ownership | undefined;
-  #isRefused = false;
-  /** The last refusal, which stays in force while the store is unavailable. */
-  #disowned: string | null | undefined;
+  /** The newest timeline that this node has owned. */
+  #lastTimeline: OpenTimeline | undefined;
+  /** The node's status in the last round, and the monotonic time since which it has not written. */
+  #seen: { readonly status: SourceStatus; readonly idleSinceMs: number } | undefined;
   /** The last term of leadership whose entries have been archived or left to the next leader. */
   #finishedTerm: number | undefined;
-  #isActive = false;
-  #running: Promise<void> = Promise.resolve();
-  #timer: Cancel | undefined;
-  #isStopping = false;
-  #failedRounds = 0;
-  #roundError: string | null = null;
-  #snapshotError: string | null = null;
-  /** Why the backup cannot be restored until the next timeline has its snapshot. */
-  #gapError: string | null = null;
-  #isMaintenanceFailing = false;
   #completeAtMs: number | undefined;
   #observeAtMs: number;
-  #maintenance: Promise<void> | undefined;
-  #modifications = 0;
-  /** Those that the newest snapshot includes; -1 if another program may have written it. */
-  #snapshotModifications = 0;
-  #lastWrite = { index: -1, atMs: 0 };
-  /** The monotonic time before which no snapshot is attempted. */
-  #snapshotNotBeforeMs = Number.NEGATIVE_INFINITY;
-  /** A copy with a shorter retention must not prune before the running original has noticed it. */
-  #retentionFromMs = Number.NEGATIVE_INFINITY;
-  #roundEnded: Deferred = deferred();
 
   constructor(deps: ArchiverDeps) {
-    const { repository, schedule } = deps;
+    const { repository, schedule, claimant, clock, timers } = deps;
     this.#deps = { ...deps, repository: schedule.appendOnly ? repository.writeOnce() : repository };
-    this.#observeAtMs = deps.clock.monotonicMs() + BACKUP_LIMITS.probeMs;
+    this.#observeAtMs = clock.monotonicMs() + BACKUP_LIMITS.probeMs;
+    this.#snapshots = new SnapshotSource(deps);
+    this.#handover = claimant && new Handover(this.#deps, claimant);
+    this.#rounds = new Rounds(timers, async () => {
+      const beganMs = clock.monotonicMs();
+      await this.#run(false);
+      return this.#pauseAfter(clock.monotonicMs() - beganMs);
+    });
   }
 
   start(): void {
-    const { takeoverFile } = this.#deps;
-    this.#handover =
-      takeoverFile &&
-      new Handover({
-        ...this.#deps,
-        takeoverFile,
-        pollMs: () => this.#ownerCheckMs(),
-        runRound: () => this.#runNow(),
-      });
-    this.#schedule(0);
+    const onRequest = (): void => {
+      this.#report(this.#permit());
+      this.wake();
+    };
+    this.#handover?.watch(() => this.#ownerCheckMs(), onRequest);
+    this.wake();
   }
 
-  #runNow(): void {
-    if (this.#timer === undefined) return;
-    this.#timer();
-    this.#schedule(0);
-  }
-
-  #ownerCheckMs(): number {
-    const { idleHeadMs, idleOwnerCheckMs, ownerCheckMs } = BACKUP_LIMITS;
-    const idleMs = this.#deps.clock.monotonicMs() - this.#lastWrite.atMs;
-    return this.#writer !== undefined && idleMs >= idleHeadMs ? idleOwnerCheckMs : ownerCheckMs;
+  /** Runs a round now, because a write waits for the activation. */
+  wake(): void {
+    this.#rounds.wake();
   }
 
   /** Archives the remaining entries, with one attempt. Never rejects. */
   async stop(): Promise<void> {
-    this.#isStopping = true;
-    this.#timer?.();
     this.#handover?.close();
-    await this.#running;
+    await this.#rounds.stop();
     await this.#run(true);
     this.#deps.repository.store.close();
   }
 
-  #schedule(delayMs: number): void {
-    const { timers, clock, schedule } = this.#deps;
-    this.#timer = timers.after(delayMs, () => {
-      this.#timer = undefined;
-      const beganMs = clock.monotonicMs();
-      this.#running = this.#run(false).then(() => {
-        if (this.#isStopping) return;
-        const { intervalMs } = schedule;
-        const backoffMs = Math.min(intervalMs * 2 ** this.#failedRounds, BACKUP_LIMITS.retryMsMax);
-        const remainingMs = Math.max(0, beganMs + intervalMs - clock.monotonicMs());
-        // A refused writer lists the backup in every round, and waits for `backup replace`.
-        const pauseMs = BACKUP_LIMITS.backoffFactor * (clock.monotonicMs() - beganMs);
-        if (this.#isRefused) this.#schedule(Math.max(BACKUP_LIMITS.ownerCheckMs, pauseMs));
-        else this.#schedule(this.#failedRounds > 0 ? backoffMs : remainingMs);
-      });
-    });
+  #ownerCheckMs(): number {
+    const { idleHeadMs, idleOwnerCheckMs, ownerCheckMs } = BACKUP_LIMITS;
+    const idleMs = this.#deps.clock.monotonicMs() - (this.#seen?.idleSinceMs ?? 0);
+    const isIdle = this.#phase.name === "archiving" && idleMs >= idleHeadMs;
+    return isIdle ? idleOwnerCheckMs : ownerCheckMs;
+  }
+
+  #pauseAfter(roundMs: number): number {
+    const { ownerCheckMs, backoffFactor, retryMsMax } = BACKUP_LIMITS;
+    const { intervalMs } = this.#deps.schedule;
+    const failure = this.#failure;
+    // A refused writer lists the backup in every round, and waits for `backup replace`.
+    if (failure !== undefined && failure.reason === failure.refusal?.message)
+      return Math.max(ownerCheckMs, backoffFactor * roundMs);
+    if (failure !== undefined) return Math.min(intervalMs * 2 ** failure.rounds, retryMsMax);
+    const name = this.#handover?.state.phase.name ?? "owner";
+    if (name === "owner") return Math.max(0, intervalMs - roundMs);
+    return name === "releasing" ? Math.min(intervalMs, ownerCheckMs) : ownerCheckMs;
   }
 
   async #run(isLast: boolean): Promise<void> {
@@ -152,89 +105,105 @@ export class Archiver {
     const { url } = repository.store;
     try {
       await this.#round(isLast);
-      if (this.#roundError !== null && this.#isActive)
+      if (this.#failure !== undefined && this.#phase.name === "archiving")
         logger.log("info", "backup_resumed", "The backup is up to date again", { url });
-      this.#roundError = null;
-      this.#failedRounds = 0;
-      this.#isRefused = false;
-      this.#disowned = null;
+      this.#failure = undefined;
     } catch (error) {
-      const reason = describeFailure(error);
-      const wasRefused = this.#isRefused;
-      this.#isRefused = error instanceof NotOwner;
-      // The owner's silence proves nothing while the store is unavailable.
-      if (!this.#isRefused) this.#request = undefined;
-      this.#disowned = this.#isRefused ? reason : (this.#disowned ?? null);
-      if (this.#roundError === null || (this.#isRefused && !wasRefused)) {
-        const isAtRisk = this.#handover && !this.#handover.takeover && !this.#disowned;
-        const risk = isAtRisk
-          ? ". An instance that replaces this one now would lack its new writes"
-          : "";
-        const text = `The backup is failing and will be retried: ${reason}${risk}`;
-        logger.log("error", "backup_failed", text, { url });
-      }
-      this.#roundError = reason;
-      this.#failedRounds += 1;
+      await this.#onFailure(error);
     }
-    this.#report();
-    this.#endRound();
+    this.#report(this.#permit());
+    this.#rounds.announce(this.#failure === undefined);
   }
 
-  #endRound(): void {
-    this.#roundEnded.resolve();
-    this.#roundEnded = deferred();
+  async #onFailure(error: unknown): Promise<void> {
+    const { logger, repository } = this.#deps;
+    const before = this.#failure;
+    const isRefused = error instanceof NotOwner;
+    const refusal = isRefused ? error : before?.refusal;
+    const reason = describeFailure(error);
+    this.#failure = { reason, refusal, rounds: (before?.rounds ?? 0) + 1 };
+    await this.#handover?.input({ kind: isRefused ? "refused" : "failed" });
+    const state = this.#handover?.state;
+    const isNew = before === undefined || (isRefused && before.refusal === undefined);
+    // Every redeployment ends with a replaced owner.
+    if (!isNew || (state?.phase.name === "replaced" && state.claim?.index === WHOLE_TIMELINE))
+      return;
+    const isAtRisk = state !== undefined && state.claim === undefined && refusal === undefined;
+    const risk = isAtRisk
+      ? ". An instance that replaces this one now would lack its new writes"
+      : "";
+    const text = `The backup is failing and will be retried: ${reason}${risk}`;
+    logger.log("error", "backup_failed", text, { url: repository.store.url });
   }
 
   async #round(isLast: boolean): Promise<void> {
+    const { source, clock } = this.#deps;
     const handover = this.#handover;
-    if (!isLast && (await handover?.expire())) this.#writer = undefined;
-    const stage = handover?.stage;
-    if (stage === "released") return;
-    // The node refuses writes from this report on, so a drained status is final.
-    if (stage === "requested") this.#report();
-    const status = await this.#deps.source.status();
-    const { ledTerm, term, isLeader, appliedIndex, chosenIndex = 0 } = status;
-    this.#modifications = status.modifications ?? 0;
-    if (appliedIndex !== this.#lastWrite.index)
-      this.#lastWrite = { index: appliedIndex, atMs: this.#deps.clock.monotonicMs() };
-    const previous = this.#writer;
+    if (handover && !isLast) await handover.input({ kind: "tick", nowMs: clock.monotonicMs() });
+    // The node has been told to refuse writes in this phase, so a drained status is final.
+    const releasing = handover?.state.phase.name === "releasing" ? handover.state.phase : undefined;
+    if (releasing) this.#report(this.#permit());
+    const status = await source.status();
+    const isIdle = status.appliedIndex === this.#seen?.status.appliedIndex;
+    const idleSinceMs = (isIdle ? this.#seen?.idleSinceMs : undefined) ?? clock.monotonicMs();
+    this.#seen = { status, idleSinceMs };
+    const ownership = await this.#followLeadership(status, isLast);
+    if (ownership === undefined) return;
+    this.#renewKey();
+    if (this.#phase.name === "opening") this.#report(undefined);
+    const ends = (): boolean =>
+      isLast || Boolean(releasing && releasing === handover?.state.phase && status.isDrained);
+    try {
+      let standing = await this.#archiveAndCheck(ownership, status, ends());
+      if (standing === "displaced")
+        standing = await this.#archiveAndCheck(ownership, status, ends());
+      const phase = this.#phase;
+      if (isLast && handover?.state.claim) await handover.input({ kind: "completed" });
+      // A deposed leader must not add a snapshot to a part of the history that its successor has pruned.
+      if (standing !== "owner" || phase.name !== "archiving") return;
+      if (ends()) {
+        await phase.timeline.finish(status);
+        await handover?.input({ kind: "completed" });
+      } else if (status.isLeader) phase.timeline.maintain(status);
+    } catch (error) {
+      if (!(error instanceof NotOwner) || this.#failure?.refusal || handover) throw error;
+      // A former leader is behind its successor, which has archived its entries.
+      const now = await source.status();
+      if (now.term === ownership.term && (now.isLeader || isLast)) throw error;
+      this.#enter({ name: "passive" });
+    }
+  }
+
+  #enter(phase: Phase): void {
+    if (this.#phase.name === "archiving") this.#phase.timeline.close();
+    this.#phase = phase;
+  }
+
+  /** @returns undefined if another node is responsible for the backup */
+  async #followLeadership(
+    { ledTerm, term }: SourceStatus,
+    isLast: boolean,
+  ): Promise<Ownership | undefined> {
+    const previous = this.#phase.name === "archiving" ? this.#phase.timeline.writer : undefined;
     if (previous !== undefined && previous.term !== term) {
-      this.#writer = undefined;
+      this.#enter({ name: "opening" });
       // This node may hold committed entries that its successor lacks, or be the last one running.
       await previous.archive(true).catch((error: unknown) => {
         if (isLast) throw error;
       });
       this.#finishedTerm = previous.term;
     }
-    this.#isActive = ledTerm === term || (isLast && ledTerm !== this.#finishedTerm);
-    if (ledTerm === undefined || !this.#isActive) {
-      this.#gapError = null;
+    if (
+      ledTerm === undefined ||
+      !(ledTerm === term || (isLast && ledTerm !== this.#finishedTerm))
+    ) {
+      this.#enter({ name: "passive" });
       if (!isLast) void this.#observe();
-      return;
+      return undefined;
     }
-    this.#renewKey();
-    if (this.#writer === undefined) this.#report();
+    if (this.#phase.name === "passive") this.#enter({ name: "opening" });
     if (this.#ownership?.term !== ledTerm) this.#ownership = new Ownership(this.#deps, ledTerm);
-    const ownership = this.#ownership;
-    try {
-      const ends = isLast || (stage === "requested" && status.isDrained === true);
-      let standing = await this.#archiveAndCheck(ownership, ends);
-      if (standing === "displaced") standing = await this.#archiveAndCheck(ownership, ends);
-      const writer = this.#writer;
-      // A deposed leader must not add a snapshot to a part of the history that its successor has pruned.
-      if (standing !== "owner" || writer === undefined) return;
-      if (ends) await this.#finish(writer);
-      else if (isLeader)
-        this.#maintenance ??= this.#maintain(writer, chosenIndex).finally(() => {
-          this.#maintenance = undefined;
-        });
-    } catch (error) {
-      if (!(error instanceof NotOwner) || this.#isRefused) throw error;
-      // A former leader is behind its successor, which has archived its entries.
-      const now = await this.#deps.source.status();
-      if (now.term === ledTerm && (now.isLeader || isLast)) throw error;
-      this.#isActive = false;
-    }
+    return this.#ownership;
   }
 
   /** A history has one key, so a new key starts another. Uploads in flight keep the old one. */
@@ -243,47 +212,7 @@ export class Archiver {
     const key = readKey?.();
     if (key === undefined || repository.hasKey(key)) return;
     this.#deps = { ...this.#deps, repository: repository.withKey(key) };
-    this.#writer = undefined;
-  }
-
-  async #archiveAndCheck(ownership: Ownership, isLast: boolean): Promise<Standing> {
-    const writer = await this.#archive(ownership, isLast);
-    const standing = await ownership.check(writer.name.id, isLast ? 0 : this.#ownerCheckMs());
-    if (standing === "displaced") this.#writer = undefined;
-    const handover = this.#handover;
-    if (standing === "owner" && handover?.takeover && handover.stage === undefined) {
-      const catalog = await this.#deps.repository.catalog();
-      this.#writer = undefined;
-      await ownership.checkTakeover(handover.takeover, catalog);
-      this.#writer = writer;
-      await handover.confirm();
-    }
-    return standing;
-  }
-
-  /** BK-18: ends a timeline so that the application's next release can restore it. */
-  async #finish(writer: TimelineWriter): Promise<void> {
-    const handover = this.#handover;
-    const isDue = (): boolean =>
-      this.#needsSnapshot() ||
-      Boolean(handover && this.#deps.runsUserCode && writer.archived.index > writer.snapshot.index);
-    if (isDue()) {
-      this.#endRound();
-      await this.#maintenance;
-    }
-    try {
-      // A state machine that has failed in an entry may hold a part of its effects.
-      if (isDue() && (await this.#deps.source.status()).isDrained)
-        await this.#addSnapshot(writer, true);
-    } catch (error) {
-      // The log is complete, and the running release can replay it.
-      if (this.#needsSnapshot()) throw error;
-    }
-    await handover?.release();
-  }
-
-  #needsSnapshot(): boolean {
-    return this.#snapshotModifications < this.#modifications;
+    if (this.#phase.name !== "opening") this.#enter({ name: "opening" });
   }
 
   /** Never rejects. */
@@ -292,265 +221,148 @@ export class Archiver {
     if (clock.monotonicMs() < this.#observeAtMs) return;
     this.#observeAtMs = Number.POSITIVE_INFINITY;
     const timeMs = await observeCompletion(this.#deps).catch(() => undefined);
-    if (!this.#isActive) this.#completeAtMs = timeMs ?? this.#completeAtMs;
+    if (this.#phase.name === "passive") this.#completeAtMs = timeMs ?? this.#completeAtMs;
     this.#observeAtMs = clock.monotonicMs() + BACKUP_LIMITS.observeMs;
   }
 
-  async #archive(ownership: Ownership, isLast: boolean): Promise<TimelineWriter> {
-    this.#writer ??= await this.#openTimeline(ownership);
-    try {
-      await this.#writer.archive(isLast);
-    } catch (error) {
+  /** @returns undefined if the node owns no timeline */
+  async #archiveAndCheck(
+    ownership: Ownership,
+    status: SourceStatus,
+    ends: boolean,
+  ): Promise<Standing | undefined> {
+    const archive = async (): Promise<OpenTimeline | undefined> => {
+      if (this.#handover) await this.#acquire(this.#handover, ownership, status);
+      else if (this.#phase.name === "opening") await this.#create(ownership);
+      const timeline = this.#phase.name === "archiving" ? this.#phase.timeline : undefined;
+      await timeline?.writer.archive(ends);
+      return timeline;
+    };
+    const timeline = await archive().catch((error: unknown) => {
       if (!(error instanceof TimelineBroken)) throw error;
-      this.#writer = undefined;
       const text = `The backup has a gap and starts again with a snapshot: ${error.message}`;
       this.#deps.logger.log("warn", "backup_gap", text);
-      this.#gapError = `waiting for a new snapshot: ${error.message}`;
-      this.#report();
-      this.#writer = await this.#openTimeline(ownership);
-      await this.#writer.archive(isLast);
-    }
-    this.#completeAtMs = this.#writer.completeAtMs;
-    return this.#writer;
-  }
-
-  async #admit(
-    ownership: Ownership,
-    maySummarize: boolean,
-  ): Promise<Admission & { readonly found?: Continuation | undefined }> {
-    const { repository, source } = this.#deps;
-    const admission = await ownership.admit(maySummarize, this.#handover?.takeover);
-    const { catalog, right, identity, isSummarized } = admission;
-    const end = catalog.histories[0]?.end;
-    if (right === "continuation") this.#completeAtMs = end?.timeMs;
-    if (this.#gapError !== null || right === "command") return admission;
-    const found = await findContinuation(catalog, identity.history, source, repository);
-    // The summary may lack the segment from which this log continues.
-    const isInDoubt = found === undefined && isSummarized && right === "continuation";
-    if (isInDoubt && (await source.status()).firstIndex <= (end?.index ?? 0))
-      return this.#admit(ownership, false);
-    return { ...admission, found };
-  }
-
-  /**
-   * BK-17: keeps a node that has started without a handover from superseding a running owner.
-   * @throws NotOwner
-   */
-  async #requireHandover(ownership: Ownership): Promise<void> {
-    const takeover = this.#handover?.takeover;
-    if (!takeover?.awaitsOwner) return;
-    // A node with outdated data is refused here, before it can interrupt the owner.
-    if ((await ownership.admit(true, takeover)).right === "command") return;
-    this.#request ??= new PendingRequest(this.#deps, takeover.timeline);
-    if (await this.#request.poll()) return;
-    throw new NotOwner(
-      `the writer of timeline ${takeover.timeline} may still be running, and has not handed the backup over. Stop that node, or set another NORNICDB_BACKUP_URL to use this one as a copy`,
-    );
-  }
-
-  async #openTimeline(ownership: Ownership): Promise<TimelineWriter> {
-    const { repository, logger, modifiedAt } = this.#deps;
-    const { term } = ownership;
-    await this.#requireHandover(ownership);
-    const admission = await this.#admit(ownership, true);
-    const { catalog, identity, manifest, found } = admission;
-    if (admission.right === "command") await this.#handover?.confirm();
-    const id = this.#newTimelineId(catalog);
-    if (this.#handover) this.#handover.timeline = id;
-    let start: TimelineStart;
-    if (found === undefined || found.snapshot.index <= modifiedAt) {
-      const isFirst =
-        this.#gapError === null && this.#modifications === 0 && catalog.histories.every(isUnused);
-      start = await this.#startWithSnapshot(id, term, identity, isFirst);
-      this.#snapshotModifications = this.#modifications;
-    } else {
-      const { fork, parent, snapshot, proofFrom } = found;
-      const name = { id, start: fork.index, parent };
-      await repository.writePlain(identityName(name), encodeIdentity(identity));
-      start = { name, term, archived: fork, snapshot, proofFrom };
-      if (this.#deps.runsUserCode) this.#snapshotModifications = -1;
-    }
-    ownership.opened(id, admission);
-    this.#onSuccession(admission, id);
-    const { parent, start: index } = start.name;
-    const origin = parent === undefined ? "with a snapshot" : `from timeline ${parent}`;
-    const text = `Backup timeline ${id} starts ${origin} at position ${index}`;
-    logger.log("info", "backup_started", text, { url: repository.store.url, timeline: id, index });
-    const writer = new TimelineWriter(this.#deps, start);
-    this.#housekeeper = new Housekeeper(this.#deps, {
-      writer,
-      manifest,
-      isCancelled: () => this.#writer !== writer || this.#isStopping,
-      onOtherWriter: () => ownership.recheck(),
+      this.#enter({ name: "opening", gap: `waiting for a new snapshot: ${error.message}` });
+      this.#report(undefined);
+      return archive();
     });
-    this.#identity = identity;
-    this.#gapError = null;
-    this.#snapshotError = null;
-    return writer;
+    if (timeline === undefined) return undefined;
+    const { name, completeAtMs } = timeline.writer;
+    this.#completeAtMs = completeAtMs;
+    const standing = await ownership.check(name.id, ends ? 0 : this.#ownerCheckMs());
+    if (standing === "displaced") this.#enter({ name: "opening" });
+    return standing;
   }
 
-  #onSuccession({ catalog, right, identity }: Admission, timeline: string): void {
-    const { clock, logger } = this.#deps;
-    const [previous] = catalog.histories;
-    if (identity.retentionMs < (previous?.identity?.retentionMs ?? 0))
-      this.#retentionFromMs = clock.monotonicMs() + BACKUP_LIMITS.retentionDelayMs;
-    if (right === "reclaim") {
-      const text = `A copy of this database has written to the backup; timeline ${timeline} takes it back. Stop the copy, or give it another NORNICDB_BACKUP_URL`;
-      logger.log("warn", "backup_reclaimed", text, { timeline });
-    } else if (right === "restore" || right === "command") {
-      const cause = right === "restore" ? "a restore" : "nornicctl backup replace";
-      const text = `Backup timeline ${timeline} supersedes ${previous?.id} after ${cause}`;
-      logger.log("info", "backup_replaced", text, { timeline });
+  /** Does what the ownership state machine allows a replaceable node to do. */
+  async #acquire(handover: Handover, ownership: Ownership, status: SourceStatus): Promise<void> {
+    const { timers, random, clock } = this.#deps;
+    const isHolder = (): boolean => "timeline" in handover.state.phase;
+    for (let attempt = 1; ; attempt += 1) {
+      const beganMs = clock.monotonicMs();
+      const wasReserved = this.#phase.name === "reserved";
+      if (!isHolder() && this.#phase.name !== "opening") this.#enter({ name: "opening" });
+      if (attempt > ATTEMPTS_MAX) throw new Error("other instances claim it at the same time");
+      if (this.#phase.name === "opening") {
+        await handover.input({ kind: "abandoned" });
+        if (!(await this.#mayClaim(handover, ownership))) return;
+        await this.#create(ownership);
+      }
+      if (this.#phase.name === "reserved") {
+        const { reservation } = this.#phase;
+        await reservation.advance(status, () => this.#reportAcceptance());
+        const { name } = handover.state.phase;
+        if (name === "reserved") this.#completeAtMs = status.ledUntilMs;
+        if (name === "owner" || name === "releasing") this.#open(ownership, reservation.created);
+      }
+      if (isHolder()) return;
+      if (wasReserved) continue;
+      // Instances that have fenced each other must not try again at the same time.
+      const attemptMs = Math.min(clock.monotonicMs() - beganMs, BACKUP_LIMITS.heartbeatMs);
+      await delay(timers, (attempt * attemptMs * (random.bytes(1)[0] as number)) / 128);
     }
   }
 
-  #newTimelineId(catalog: Catalog): string {
-    const suffix = this.#handover?.takeover?.suffix;
-    const random = suffix === undefined ? this.#deps.random.bytes(4) : Buffer.from(suffix, "hex");
-    return timelineId((sequenceOf(newestTimelineId(catalog)) || 0) + 1, random);
+  /** @throws NotOwner if another instance has replaced this one */
+  async #mayClaim(handover: Handover, ownership: Ownership): Promise<boolean> {
+    if (handover.state.claim === undefined) return true;
+    if (this.#rounds.isStopped) return false;
+    if (await ownership.takeCommand(await handover.survey()))
+      await handover.input({ kind: "chosen" });
+    const { phase, claim } = handover.state;
+    if (phase.name === "replaced")
+      await ownership.refuseReplaced(phase.by, claim?.index === WHOLE_TIMELINE);
+    return phase.name === "claiming";
   }
 
-  /** @param isFirst - whether the backup has never had data */
-  async #startWithSnapshot(
-    id: string,
-    term: number,
-    identity: Identity,
-    isFirst: boolean,
-  ): Promise<TimelineStart> {
-    const { source, repository, origin, clock } = this.#deps;
-    const startAt = async (at: Point): Promise<TimelineStart> => {
-      const name = { id, start: at.index, parent: undefined };
-      await repository.writePlain(identityName(name), encodeIdentity(identity));
-      return { name, term, archived: at, snapshot: snapshotAt(name, at), proofFrom: at.index + 1 };
+  async #create(ownership: Ownership): Promise<void> {
+    const handover = this.#handover;
+    const created = await createTimeline({
+      ...this.#deps,
+      ownership,
+      handover,
+      snapshots: this.#snapshots,
+      hasGap: "gap" in this.#phase,
+      isLast: this.#rounds.isStopped,
+      onAdmission: ({ right, catalog }) => {
+        if (right === "continuation") this.#completeAtMs = catalog.histories[0]?.end.timeMs;
+      },
+      onUpload: () => this.#reportAcceptance(),
+    });
+    if (created === undefined) return;
+    if (handover !== undefined) {
+      const reservation = new TimelineReservation(this.#deps, handover, created);
+      return this.#enter({ name: "reserved", reservation });
+    }
+    await created.prepare?.();
+    this.#open(ownership, created);
+  }
+
+  #open(ownership: Ownership, created: NewTimeline): void {
+    const shared = {
+      snapshots: this.#snapshots,
+      rounds: this.#rounds,
+      previous: this.#lastTimeline,
     };
-    // A new database is archived from its first entry, however soon that was written.
-    const { emptyAtMs } = await source.status();
-    if (emptyAtMs !== undefined && isFirst) {
-      const start = await startAt({ index: 0, term: 0, timeMs: emptyAtMs });
-      const content = { metadata: { ...origin, isEmpty: true }, body: [] };
-      await repository.write(start.snapshot.name, content);
-      return start;
-    }
-    if (clock.monotonicMs() < this.#snapshotNotBeforeMs && !this.#isStopping)
-      throw new Error(this.#roundError ?? this.#snapshotError ?? "the last snapshot failed");
-    return this.#withSnapshot(async (reader, at) => {
-      if (at.term > term) throw new Error("another node has become the leader");
-      const start = await startAt(at);
-      await uploadSnapshot(this.#deps, start.name, reader, at);
-      return start;
-    });
+    this.#lastTimeline = new OpenTimeline({ ...this.#deps, ...shared, ownership }, created);
+    this.#enter({ name: "archiving", timeline: this.#lastTimeline });
+    this.#reportAcceptance();
   }
 
-  async #withSnapshot<T>(upload: (reader: SnapshotReader, at: Point) => Promise<T>): Promise<T> {
-    const { source, clock } = this.#deps;
-    const beganMs = clock.monotonicMs();
-    let copyMs: number | undefined;
-    try {
-      const reader = await source.snapshot();
-      copyMs = clock.monotonicMs() - beganMs;
-      try {
-        const { ledUntilMs } = await source.status();
-        return await upload(reader, { ...reader.position, timeMs: ledUntilMs });
-      } finally {
-        await reader.close();
-      }
-    } catch (error) {
-      const nowMs = clock.monotonicMs();
-      this.#snapshotNotBeforeMs = nowMs + BACKUP_LIMITS.backoffFactor * (copyMs ?? nowMs - beganMs);
-      throw error;
-    }
+  #permit(): WritePermit | undefined {
+    return permitOf(this.#handover?.state, this.#failure);
   }
 
-  /** Takes a snapshot if one is due, and then does a step of housekeeping. Never rejects. */
-  async #maintain(writer: TimelineWriter, chosenIndex: number): Promise<void> {
-    const { clock, schedule } = this.#deps;
-    const housekeeper = this.#housekeeper as Housekeeper;
-    const mayPrune = clock.monotonicMs() >= this.#retentionFromMs;
-    const { snapshot, archived } = writer;
-    const isDue =
-      clock.wallMs() - snapshot.timeMs >= schedule.snapshotIntervalMs ||
-      snapshot.index < chosenIndex;
-    try {
-      if (
-        (this.#needsSnapshot() || (mayPrune && isDue && archived.index > snapshot.index)) &&
-        clock.monotonicMs() >= this.#snapshotNotBeforeMs
-      ) {
-        await this.#addSnapshot(writer, false);
-        this.#snapshotError = null;
-        housekeeper.onSnapshot();
-      }
-    } catch (error) {
-      const retryAtMs = clock.monotonicMs() + BACKUP_LIMITS.retryMsMax;
-      this.#snapshotNotBeforeMs = Math.max(this.#snapshotNotBeforeMs, retryAtMs);
-      if (this.#writer === writer && !this.#isStopping)
-        this.#snapshotError = `snapshot: ${describeFailure(error)}`;
-    }
-    if (mayPrune && this.#writer === writer && !this.#isStopping) await housekeeper.step();
+  /** Lets the writes of a replaceable node proceed before the round ends. */
+  #reportAcceptance(): void {
+    if (this.#handover && this.#handover.state.claim === undefined) this.#report(this.#permit());
   }
 
-  #addSnapshot(writer: TimelineWriter, isLast: boolean): Promise<void> {
-    const deps = this.#deps;
-    const { source, logger, schedule, repository } = deps;
-    const modifications = this.#modifications;
-    const identity = this.#identity as Identity;
-    return this.#withSnapshot(async (reader, at) => {
-      // In a later term the state may have come from another history.
-      const { term, isLeader } = await source.status();
-      if (term !== writer.term || !(isLeader || isLast)) return;
-      // A snapshot beyond the last segment would make the segments in between look lost.
-      while (writer.archived.index < at.index) {
-        if (this.#isStopping || this.#handover?.stage !== undefined) return;
-        await this.#roundEnded.promise;
-        if (this.#writer !== writer || this.#roundError !== null) return;
-      }
-      await uploadSnapshot(deps, writer.name, reader, at);
-      // A lifecycle rule must not expire the identity before the objects that it describes.
-      if (schedule.appendOnly)
-        await repository.writePlain(
-          `${identityName(writer.name)}-${Math.floor(at.timeMs)}`,
-          encodeIdentity(identity),
-        );
-      writer.snapshot = snapshotAt(writer.name, at);
-      if (this.#writer === writer) this.#snapshotModifications = modifications;
-      const fields = { index: at.index, bytes: reader.sizeBytes };
-      logger.log("info", "backup_snapshot", `Backed up a snapshot at position ${at.index}`, fields);
-    });
-  }
-
-  /** The failure beside the rounds, if any. It is logged when it begins. */
-  #checkMaintenance(): string | null {
-    const writer = this.#writer;
+  #report(permit: WritePermit | undefined): void {
+    const phase = this.#phase;
+    const status = this.#seen?.status;
+    const timeline = phase.name === "archiving" ? phase.timeline : undefined;
+    const reservation = phase.name === "reserved" ? phase.reservation : undefined;
+    const writer = (timeline ?? reservation?.created)?.writer;
+    const isActive = phase.name !== "passive";
+    const isUnanswered = this.#handover !== undefined && "probedMs" in this.#handover.state.phase;
     const error =
-      writer && (writer.deletionError ?? this.#snapshotError ?? this.#housekeeper?.error);
-    if (error && !this.#isMaintenanceFailing) {
-      const text = `The backup is failing and will be retried: ${error}`;
-      this.#deps.logger.log("error", "backup_failed", text);
-    }
-    this.#isMaintenanceFailing = Boolean(error);
-    return error ?? null;
-  }
-
-  #whyDisowned(): string | null | undefined {
-    if (this.#disowned) return this.#disowned;
-    if (this.#handover?.stage !== undefined) return "another instance is taking it over";
-    if (this.#handover?.takeover === undefined) return this.#disowned;
-    return this.#roundError ?? undefined;
-  }
-
-  #report(): void {
-    const writer = this.#writer;
-    const isActive = this.#isActive;
+      this.#failure?.reason ??
+      (phase.name === "opening" ? phase.gap : timeline?.checkMaintenance()) ??
+      (isUnanswered ? this.#permit()?.refusal : undefined);
     this.#deps.source.report({
       isActive,
-      needsSnapshot: this.#needsSnapshot(),
-      disowned: this.#whyDisowned(),
-      timeline: writer?.name.id ?? null,
+      permit,
+      hasClaim: this.#handover?.state.claim !== undefined,
+      needsSnapshot: status && (timeline?.needsSnapshot(status) ?? reservation?.isBehind(status)),
+      // A reserved timeline cannot be restored, but its parent has the same data.
+      timeline: (reservation && writer?.name.parent) ?? writer?.name.id ?? null,
       archived: writer?.archived ?? null,
       completeAtMs: this.#completeAtMs,
-      warnings: this.#housekeeper?.warnings,
+      warnings: this.#lastTimeline?.housekeeper.warnings,
       retainFrom: writer?.proofFrom ?? null,
       snapshotAtMs: writer?.snapshot.timeMs ?? null,
-      error: isActive ? (this.#roundError ?? this.#gapError ?? this.#checkMaintenance()) : null,
+      error: isActive ? (error ?? null) : null,
     });
   }
 }

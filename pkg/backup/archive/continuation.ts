@@ -59,6 +59,28 @@ export async function findContinuation(
   return undefined;
 }
 
+/**
+ * BK-3: the end of the current history, for a node with a claim. It has restored or written that
+ * state, so its log need not contain a command as proof.
+ */
+export async function continuationOfClaim(
+  { histories: [current] }: Catalog,
+  own: LogHistory,
+  source: ArchiveSource,
+  repository: Repository,
+): Promise<Continuation | undefined> {
+  const snapshot = current?.snapshots.at(-1);
+  if (current?.timelines.at(-1)?.identity === undefined || snapshot === undefined) return undefined;
+  const { id: parent, end: fork, log } = current;
+  if (fork.index === 0 || compareHistories(own, log).common < fork.index) return undefined;
+  if ((await source.termsAt([fork.index]))[0] !== fork.term) return undefined;
+  if ("gap" in segmentsBetween(current, snapshot.index, fork.index)) return undefined;
+  // The key may have changed since.
+  if ((await unlessUnreadable(repository.readOrigin(snapshot.name))) === undefined)
+    return undefined;
+  return { parent, fork, snapshot, proofFrom: (await source.status()).firstIndex };
+}
+
 async function lastCommonSegment(
   retained: Segment[],
   source: ArchiveSource,

@@ -1,5 +1,11 @@
 import type { Logger } from "../../runtime/index.js";
-import { type Catalog, historyOf, segmentsBetween, type Timeline } from "../catalog.js";
+import {
+  type Catalog,
+  type History,
+  historyOf,
+  segmentsBetween,
+  type Timeline,
+} from "../catalog.js";
 import { describeFailure } from "../errors.js";
 import { BACKUP_LIMITS } from "../limits.js";
 import {
@@ -15,6 +21,7 @@ import { latestWriter } from "../ownership/succession.js";
 import { gapWarnings, keyWarnings, strandedWriteWarnings } from "../warnings.js";
 import type { MergeTask } from "./merge-plan.js";
 import { Merger } from "./merger.js";
+import { surplusSnapshots } from "./restart-snapshots.js";
 import { expiredObjects, type RetentionPolicy } from "./retention.js";
 import type { TimelineDeps, TimelineWriter } from "./timeline-writer.js";
 
@@ -198,6 +205,9 @@ export class Housekeeper {
   async #prune(catalog: Catalog): Promise<boolean> {
     const { repository, schedule, clock } = this.#deps;
     const expired = expiredObjects(catalog, schedule, clock.wallMs());
+    const current = catalog.histories[0] as History;
+    const snapshots = current.snapshots.filter(({ name }) => !expired.includes(name));
+    expired.push(...(await surplusSnapshots({ ...current, snapshots }, schedule, repository)));
     for (const name of expired) {
       if (this.#assignment.isCancelled()) return true;
       await repository.store.delete(name);

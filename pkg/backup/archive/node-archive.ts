@@ -1,4 +1,5 @@
 import { type Deferred, deferred, toLogIndex } from "../../base/index.js";
+import { ReplicationError } from "../../replication/errors.js";
 import type { History, NodeHistory } from "../../replication/history/index.js";
 import type { ArchiveHost, BackupHealth, LogArchive, LogHold } from "../../replication/index.js";
 import type { OutcomeFiles } from "../../replication/outcomes/outcome-files.js";
@@ -9,13 +10,15 @@ import type { SkipList } from "../../replication/skip/skip-list.js";
 import { decodeMarker } from "../../replication/verification/wire.js";
 import type { RuntimeDeps } from "../../runtime/index.js";
 import { commandOf, digestHash, packEntries } from "../entry-codec.js";
-import type { TakeoverFile } from "../handover/takeover.js";
 import { BACKUP_LIMITS } from "../limits.js";
+import type { ClaimFile } from "../ownership/claim-file.js";
 import type { CompletionFile } from "./completion-file.js";
+import { HeldWrites } from "./held-writes.js";
 import type { ArchiveProgress, ArchiveSource, PackedRange, SourceStatus } from "./source.js";
 
 /** An `Archiver` in this thread or in another. */
 export interface RunningArchiver {
+  wake(): void;
   stop(): Promise<void>;
   /** Releases its resources, whether or not `stop` has finished. */
   close(): void;
@@ -36,6 +39,8 @@ export interface NodeArchiveDeps extends RuntimeDeps {
   readonly warnings: readonly string[];
   /** Undefined if the state machine has no format levels. */
   readonly formatLevel: () => number | undefined;
+  /** The format level from which a replay runs none of the application's code, if there is one. */
+  readonly replayLevel?: number | undefined;
   /** Whether the store had no data when the node started. */
   readonly startedEmpty: boolean;
   readonly outcomes?: OutcomeFiles | undefined;
@@ -44,7 +49,7 @@ export interface NodeArchiveDeps extends RuntimeDeps {
   /** BK-17: whether the node refuses writes while it does not own the backup. */
   readonly requiresOwnership: boolean;
   /** Set if an instance on an empty disk may replace this node. */
-  readonly takeoverFile: TakeoverFile | undefined;
+  readonly claimFile: ClaimFile | undefined;
   readonly startArchiver: (source: ArchiveSource) => RunningArchiver;
 }
 
@@ -64,7 +69,10 @@ export class NodeArchive implements LogArchive, ArchiveSource {
   #released = 0;
   #chosenIndex: number | undefined;
   #modifications = 0;
-  #disowned: string | null = null;
+  readonly #writes = new HeldWrites();
+  #atStart = { index: 0, level: 0 };
+  /** The last entry that this process has seen in the backup. */
+  #uploadedIndex = 0;
   readonly #ownershipKnown: Deferred = deferred();
   #isClosed = false;
   /** When the backup last held every committed write, or else when it was first configured. */
@@ -81,15 +89,18 @@ export class NodeArchive implements LogArchive, ArchiveSource {
   }
 
   async start(): Promise<void> {
-    const { takeoverFile, timers } = this.#deps;
-    const isClaimant = takeoverFile?.read() !== undefined;
-    if (isClaimant)
-      this.#disowned =
-        "its first upload has not finished; if this lasts, check the backup's volume or bucket";
+    const { claimFile, timers, host, formatLevel } = this.#deps;
+    const isClaimant = claimFile?.read() !== undefined;
+    const refusal =
+      "its first upload has not finished; if this lasts, check the backup's volume or bucket";
+    if (isClaimant) this.#writes.update({ ownership: "claiming", refusal });
+    const { index } = host.applied();
+    // The first entry of a new log sets the newest level.
+    this.#atStart = { index, level: index === 0 ? Number.MAX_SAFE_INTEGER : (formatLevel() ?? 0) };
     for (const warning of this.#deps.warnings)
       this.#deps.logger.log("warn", "backup_warning", `The backup is at risk: ${warning}`);
     this.#archiver = this.#deps.startArchiver(this);
-    if (takeoverFile === undefined) return;
+    if (claimFile === undefined) return;
     // An unresponsive store does not block the start. A claimant still refuses writes.
     const { takeoverMsMax, admissionMsMax } = BACKUP_LIMITS;
     const cancel = timers.after(isClaimant ? takeoverMsMax : admissionMsMax, () =>
@@ -100,9 +111,21 @@ export class NodeArchive implements LogArchive, ArchiveSource {
   }
 
   writeRefusal(): string | undefined {
-    if (this.#disowned === null || !this.#deps.requiresOwnership || !this.#isResponsible())
-      return undefined;
-    return `this node accepts no writes, because it does not own its backup: ${this.#disowned}`;
+    const { refusal } = this.#writes;
+    return refusal && this.#deps.requiresOwnership && this.#isResponsible() ? refusal : undefined;
+  }
+
+  get holdsWrites(): boolean {
+    return this.#writes.permit.holdsWrites === true;
+  }
+
+  activate(resume: () => void): void {
+    if (!this.holdsWrites) {
+      resume();
+      return;
+    }
+    if (!this.#writes.isWanted) this.#archiver?.wake();
+    this.#writes.hold(resume);
   }
 
   stateModified(): void {
@@ -142,6 +165,7 @@ export class NodeArchive implements LogArchive, ArchiveSource {
     const progress = isResponsible ? this.#progress : undefined;
     const error = progress === undefined ? null : (progress.error ?? this.#stallError(progress));
     const { timeline = null, archived, snapshotAtMs = null } = progress ?? {};
+    const { ownership, replaceWith } = this.#writes.permit;
     const isComplete = archived && !progress?.needsSnapshot;
     const active = error !== null ? "failing" : isComplete ? "archiving" : "starting";
     return {
@@ -153,6 +177,7 @@ export class NodeArchive implements LogArchive, ArchiveSource {
       ageMs: isResponsible ? Math.max(0, clock.wallMs() - this.#completeAtMs) : null,
       snapshotAtMs,
       warnings: [...this.#deps.warnings, ...(progress?.warnings ?? [])],
+      ...(isResponsible && { ownership, ...(replaceWith && { replaceWith }) }),
     };
   }
 
@@ -165,7 +190,7 @@ export class NodeArchive implements LogArchive, ArchiveSource {
   }
 
   async stop(timeoutMs: number): Promise<void> {
-    const { timers, logger, host, log, url } = this.#deps;
+    const { timers } = this.#deps;
     const archiver = this.#archiver;
     if (archiver === undefined) return;
     const isInTime = await new Promise<boolean>((resolve) => {
@@ -179,16 +204,37 @@ export class NodeArchive implements LogArchive, ArchiveSource {
     this.#saveCompletion(0);
     this.#isClosed = true;
     archiver.close();
-    const { isActive, archived, error, needsSnapshot } = this.#progress ?? {};
+    if (this.holdsWrites)
+      this.#writes.update({ ownership: "releasing", refusal: "it is stopping" });
+    const error = isInTime ? this.#progress?.error : undefined;
+    this.#checkCompleteness(
+      error ?? `the upload took more than ${Math.round(timeoutMs / 1_000)} s`,
+    );
+  }
+
+  /** BK-27 */
+  #checkCompleteness(reason: string): void {
+    const { logger, host, log, url, claimFile } = this.#deps;
+    const { isActive, archived, needsSnapshot, hasClaim } = this.#progress ?? {};
     const { index } = host.applied();
     if (!(isActive || this.#isResponsible())) return;
+    if (hasClaim ?? claimFile?.read() !== undefined) return;
     const nextTerm = archived && log.termAt(toLogIndex(archived.index + 1));
     const isComplete = (archived?.index ?? -1) >= index && !needsSnapshot;
     if (isComplete || (nextTerm ?? 0) > (this.#led?.term ?? 0)) return;
-    const reason =
-      (isInTime && error) || `the upload took more than ${Math.round(timeoutMs / 1_000)} s`;
     const text = `The backup lacks the last writes until this node or another leader runs again: ${reason}`;
     logger.log("error", "backup_incomplete", text, { url, archived: archived?.index, index });
+    // A refused node has no timeline, and answers only for the writes that it took since its start.
+    const isRefused = this.#writes.permit.ownership === "refused";
+    const safeIndex = isRefused
+      ? Math.max(this.#atStart.index, this.#uploadedIndex)
+      : archived?.index;
+    if (claimFile === undefined || index <= (safeIndex ?? 0)) return;
+    throw new ReplicationError(
+      "STORAGE_FAILED",
+      `the node has stopped, but its backup lacks acknowledged writes up to position ${index}: ${reason}`,
+      { hint: "keep the data directory, correct the cause, and start this node before any other" },
+    );
   }
 
   status(): SourceStatus {
@@ -205,6 +251,10 @@ export class NodeArchive implements LogArchive, ArchiveSource {
       chosenIndex: this.#chosenIndex,
       appliedIndex: host.applied().index,
       isDrained: host.isDrained(),
+      hasHeldWrites: this.#writes.isWanted,
+      replaysWithoutCode:
+        Math.min(this.#atStart.level, this.#deps.formatLevel() ?? 0) >=
+        (this.#deps.replayLevel ?? Number.POSITIVE_INFINITY),
       modifications: this.#modifications,
       mayMerge: (this.#deps.formatLevel() ?? MERGE_LEVEL) >= MERGE_LEVEL,
     };
@@ -253,8 +303,10 @@ export class NodeArchive implements LogArchive, ArchiveSource {
 
   report(progress: ArchiveProgress): void {
     this.#progress = progress;
-    if (progress.disowned !== undefined) this.#disowned = progress.disowned;
-    if (progress.disowned !== undefined || progress.error !== null) this.#ownershipKnown.resolve();
+    const { permit, error, archived } = progress;
+    this.#uploadedIndex = Math.max(this.#uploadedIndex, archived?.index ?? 0);
+    if (!this.#isClosed) this.#writes.update(permit ?? this.#writes.permit, error ?? undefined);
+    if (permit !== undefined || error !== null) this.#ownershipKnown.resolve();
     this.#reportedAtMs = this.#deps.clock.monotonicMs();
     this.#completeAtMs = progress.completeAtMs ?? this.#completeAtMs;
     this.#saveCompletion(progress.error === null ? BACKUP_LIMITS.busyHeadMs : 0);

@@ -1,5 +1,6 @@
 import type { Awaitable, Position } from "../../base/index.js";
 import type { History } from "../../replication/history/index.js";
+import type { BackupHealth } from "../../replication/index.js";
 import type { SnapshotReader } from "../../replication/ports/index.js";
 import type { Point, Range } from "../names.js";
 
@@ -21,6 +22,10 @@ export interface SourceStatus {
   readonly chosenIndex?: number | undefined;
   /** Whether every write that the node has accepted is applied or refused. */
   readonly isDrained?: boolean | undefined;
+  /** Whether a write waits for the activation of the node's timeline. */
+  readonly hasHeldWrites?: boolean | undefined;
+  /** Whether an application's entries since the start can be replayed without its code. */
+  readonly replaysWithoutCode?: boolean | undefined;
   /** How often the state has changed without a log entry since the start. */
   readonly modifications?: number | undefined;
   /** Whether the format level allows merging segments. */
@@ -32,6 +37,13 @@ export interface PackedRange extends Omit<Range, "timeMs"> {
   readonly bytes: Uint8Array;
   /** One per entry, if the state machine records outcomes. */
   readonly outcomes?: readonly number[] | undefined;
+}
+
+export interface WritePermit extends Pick<BackupHealth, "ownership" | "replaceWith"> {
+  /** Why the node does not own the backup. */
+  readonly refusal?: string;
+  /** Whether writes wait until the node has activated its timeline. */
+  readonly holdsWrites?: boolean;
 }
 
 export interface ArchiveProgress {
@@ -46,8 +58,10 @@ export interface ArchiveProgress {
   readonly error: string | null;
   /** True while the running program may be unable to replay the log from the newest snapshot. */
   readonly needsSnapshot?: boolean | undefined;
-  /** Why the node does not own the backup; null if it does. Undefined if that is not known yet. */
-  readonly disowned?: string | null | undefined;
+  /** Undefined if the last one stays in force. */
+  readonly permit?: WritePermit | undefined;
+  /** Whether the node has a claim, and so no acknowledged write that the backup lacks. */
+  readonly hasClaim?: boolean | undefined;
   readonly warnings?: readonly string[] | undefined;
   /** When the backup last held every committed write, if the archiver knows. */
   readonly completeAtMs?: number | undefined;

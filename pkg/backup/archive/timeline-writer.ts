@@ -39,13 +39,21 @@ export class TimelineBroken extends Error {
   override readonly name = "TimelineBroken";
 }
 
-export function uploadSnapshot(
-  { repository, origin }: TimelineDeps,
+export async function uploadSnapshot(
+  { repository, origin, source }: TimelineDeps,
   timeline: TimelineName,
   reader: SnapshotReader,
   at: Point,
+  isRedundant = false,
 ): Promise<void> {
-  const content = { metadata: { ...origin, sizeBytes: reader.sizeBytes }, body: reader.chunks() };
+  const { replaysWithoutCode } = await source.status();
+  const metadata: SnapshotOrigin = {
+    ...origin,
+    sizeBytes: reader.sizeBytes,
+    ...(isRedundant && { isRedundant }),
+    ...(replaysWithoutCode && { replaysWithoutCode }),
+  };
+  const content = { metadata, body: reader.chunks() };
   return repository.write(pointName(timeline, "snapshot", at), content, reader.sizeBytes);
 }
 

@@ -1,12 +1,13 @@
 import type { History as LogHistory, Relation } from "../../replication/history/index.js";
 import type { TimelineDeps } from "../archive/timeline-writer.js";
 import { type Catalog, type History, isUnused } from "../catalog.js";
-import { conflictingTimeline, type Takeover, type TakeoverFile } from "../handover/takeover.js";
 import type { Identity, RestoredFrom } from "../identity.js";
 import { BACKUP_LIMITS } from "../limits.js";
 import { type Manifest, type RecentCatalog, readManifest, recentCatalog } from "../manifest.js";
 import { type Contest, contestName, handoverName } from "../names.js";
 import { isSibling } from "./contest.js";
+import { HANDOVER_RULES } from "./core/rules.js";
+import type { Claimant } from "./handover.js";
 import { isRestoredFrom, relationTo } from "./relation.js";
 import { closeRequest, isRequested } from "./replacement.js";
 import { BACKUP_RULES } from "./rules.js";
@@ -25,12 +26,19 @@ export interface OwnershipDeps extends TimelineDeps {
   readonly schedule: TimelineDeps["schedule"] & { readonly retentionMs: number };
   readonly restoredFrom: RestoredFrom | undefined;
   /** Set if an instance on an empty disk may replace this node. */
-  readonly takeoverFile?: TakeoverFile | undefined;
+  readonly claimant?: Claimant | undefined;
 }
 
 /** The backup belongs to another history. The message names the remedy. */
 export class NotOwner extends Error {
   override readonly name = "NotOwner";
+  /** @param replaceWith - the id for `backup replace`, if that is a remedy */
+  constructor(
+    message: string,
+    readonly replaceWith?: string,
+  ) {
+    super(message);
+  }
 }
 
 export interface Admission extends RecentCatalog {
@@ -79,10 +87,11 @@ export class Ownership {
   /**
    * BK-8: decides whether this node may open a timeline.
    * @param maySummarize - false to list the whole backup
+   * @param hasClaim - whether the ownership state machine has already ruled out other instances
    * @throws NotOwner
    */
-  async admit(maySummarize: boolean, takeover: Takeover | undefined): Promise<Admission> {
-    const { repository, source, origin, schedule, clock, restoredFrom } = this.#deps;
+  async admit(maySummarize: boolean, hasClaim: boolean): Promise<Admission> {
+    const { repository, source, origin, schedule, clock, restoredFrom, claimant } = this.#deps;
     this.#seen = await readWriter(repository);
     const stored = await readManifest(repository);
     // A listing from the manifest on would miss a later writer whose timeline sorts before it.
@@ -90,14 +99,11 @@ export class Ownership {
     const manifest = maySummarize && isCurrent ? stored : stored && { ...stored, cursor: null };
     const { catalog, isSummarized } = await recentCatalog(repository, manifest);
     const history = await source.history();
-    for (const id of catalog.replacements) {
-      if (!history.timelines.some((one) => one.id === id)) continue;
-      if (!(await isRequested(repository, id))) continue;
-      this.#pending = "command";
-      await closeRequest(repository, id, schedule.appendOnly);
-    }
-    if (takeover && this.#pending !== "command") await this.checkTakeover(takeover, catalog);
+    if (!hasClaim) await this.takeCommand(catalog);
     const right = this.#pending ?? (await this.#rightTo(catalog, history));
+    const continues = right === "continuation" || (right === "vacancy" && history.last === 0);
+    if (claimant && !hasClaim && continues)
+      await this.#requireNoSuccessor(catalog, history, claimant);
     const tenure = nextTenure({
       right,
       current: catalog.histories[0],
@@ -106,9 +112,32 @@ export class Ownership {
       restores: restoreIds(history, restoredFrom),
       nowMs: clock.wallMs(),
     });
-    const { retentionMs } = schedule;
-    const identity = { clusterId: origin.clusterId, history, retentionMs, tenure };
+    const latest = latestWriter(catalog)?.id ?? "";
+    const fenced = [...catalog.identities].filter(([id]) => claimant !== undefined && id > latest);
+    const generation = HANDOVER_RULES.generationAbove(
+      tenure.generation,
+      fenced.map(([, one]) => one.tenure.generation),
+    );
+    const identity: Identity = {
+      clusterId: origin.clusterId,
+      history,
+      retentionMs: schedule.retentionMs,
+      tenure: { ...tenure, generation },
+      claimant: claimant?.id,
+    };
     return { catalog, isSummarized, manifest, right, identity };
+  }
+
+  /** @returns whether `backup replace` has named this node */
+  async takeCommand({ replacements }: Catalog): Promise<boolean> {
+    const { repository, source, schedule } = this.#deps;
+    for (const id of replacements) {
+      if (!(await source.history()).timelines.some((one) => one.id === id)) continue;
+      if (!(await isRequested(repository, id))) continue;
+      this.#pending = "command";
+      await closeRequest(repository, id, schedule.appendOnly);
+    }
+    return this.#pending === "command";
   }
 
   opened(timeline: string, { identity, right }: Admission): void {
@@ -125,17 +154,22 @@ export class Ownership {
     this.#relistAtMs = delays.map((ms) => this.#deps.clock.monotonicMs() + 2 * ms);
   }
 
+  async #requireNoSuccessor(catalog: Catalog, own: LogHistory, { id }: Claimant): Promise<void> {
+    const latest = latestWriter(catalog);
+    if (latest === undefined || catalog.handovers.includes(handoverName(latest.id, "released")))
+      return;
+    if (BACKUP_RULES.isOtherInstance(latest.identity, own, id))
+      await this.refuseReplaced(latest.id, true);
+  }
+
   /** @throws NotOwner */
-  async checkTakeover(takeover: Takeover, catalog: Catalog): Promise<void> {
-    const other = conflictingTimeline(takeover, catalog);
-    if (other === undefined) return;
-    const cause = `another instance has continued it in timeline ${other}`;
+  async refuseReplaced(timeline: string, wasOwner: boolean): Promise<never> {
+    const cause = `another instance has continued it in timeline ${timeline}`;
+    if (wasOwner) return this.#refuse(cause, await this.#deps.source.history());
     // This node has acknowledged nothing, and `backup replace` would discard the owner's writes.
-    if (takeover.awaitsOwner)
-      throw new NotOwner(
-        `${cause}, so this node's data is outdated. Stop both, then start this node on a new data directory or run nornicctl restore --force. To use it as a copy, set another NORNICDB_BACKUP_URL`,
-      );
-    await this.#refuse(cause, await this.#deps.source.history());
+    throw new NotOwner(
+      `${cause}, so this node's data is outdated. Stop this node, or start it on a new data directory to replace that instance. To use it as a copy, set another NORNICDB_BACKUP_URL`,
+    );
   }
 
   async #rightTo(catalog: Catalog, own: LogHistory): Promise<Right> {
@@ -175,6 +209,7 @@ export class Ownership {
     const id = own.timelines.findLast((one) => one.id !== null)?.id;
     throw new NotOwner(
       `this node's writes are not backed up, because the backup belongs to another history: ${cause}. Set another NORNICDB_BACKUP_URL, or stop the node and run nornicctl restore --force, or make this node's data the current history: nornicctl backup replace --from ${url} --with ${id}`,
+      id ?? undefined,
     );
   }
 
@@ -236,7 +271,7 @@ export class Ownership {
     await this.#recordContest();
     // A successor that found this node unresponsive has acknowledged writes since.
     const isReplaced =
-      this.#deps.takeoverFile !== undefined &&
+      this.#deps.claimant !== undefined &&
       catalog.handovers.includes(handoverName(timeline, "requested"));
     const isEntitled = this.#isIncumbent && other !== "promoted" && !isReplaced;
     if (isEntitled && BACKUP_RULES.mayReclaim(own.tenure, tenure)) this.#pending = "reclaim";

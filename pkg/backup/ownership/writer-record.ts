@@ -2,9 +2,6 @@ import { unlessUnreadable } from "../errors.js";
 import { WRITER_NAME } from "../names.js";
 import type { Repository } from "../repository.js";
 
-/** Marks a record that an empty node wrote, to see whether a running owner replaces it. */
-export const PROBE_PREFIX = "-";
-
 /** @returns an empty string if the record is missing or corrupt */
 export async function readWriter(repository: Repository): Promise<string> {
   const metadata = await unlessUnreadable(repository.readPlain(WRITER_NAME));

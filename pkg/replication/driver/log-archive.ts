@@ -1,7 +1,9 @@
 import type { Position } from "../../base/index.js";
+import { ReplicationError } from "../errors.js";
 import type { BackupHealth } from "../replicator.js";
 import type { CoreView } from "./effects.js";
 import type { LogHold } from "./log-retention.js";
+import type { Write } from "./tickets.js";
 
 /** What a node provides to its continuous backup, besides the log and the state machine. */
 export interface ArchiveHost {
@@ -14,12 +16,32 @@ export interface ArchiveHost {
 /** The admin action that reports a change of the state without a log entry. */
 export const STATE_MODIFIED_ACTION = "state modified";
 
-/** The continuous backup of a node. No write waits for it. */
+/** The admin action that makes the entries of a program's setup count as acknowledged writes. */
+export const ACTIVATE_BACKUP_ACTION = "activate backup";
+
+/** Whether a write is part of the setup that a program repeats at each start. */
+export function isSetupWrite({ claim }: Pick<Write, "claim">): boolean {
+  return Object(claim).isSetup === true;
+}
+
+/** Undefined if the node may acknowledge writes. */
+export function refusalOf(archive: LogArchive | undefined): ReplicationError | undefined {
+  const refusal = archive?.writeRefusal();
+  if (refusal === undefined) return undefined;
+  const hint = "the write was not applied; send it to the instance that owns the backup";
+  return new ReplicationError("NO_LEADER", refusal, { hint });
+}
+
+/** The continuous backup of a node. Only the first write after a handover waits for it. */
 export interface LogArchive {
   /** Resolves when `writeRefusal` is known. */
   start(): Promise<void>;
   /** Why the node must not acknowledge writes; undefined if it may. */
   writeRefusal(): string | undefined;
+  /** Whether writes must wait for `activate`. */
+  readonly holdsWrites: boolean;
+  /** Calls `resume`, in the order of the calls, once the node accepts or refuses writes. */
+  activate(resume: () => void): void;
   /** Requests a snapshot, because replaying the log no longer reproduces the state. */
   stateModified(): void;
   /** Called when the node has gained or lost leadership. */
@@ -27,6 +49,9 @@ export interface LogArchive {
   /** The entries that may not be archived yet, for a compaction up to `target`. */
   logHold(target: number): LogHold;
   health(): BackupHealth;
-  /** Archives the remaining entries, for at most `timeoutMs`. Never rejects. */
+  /**
+   * Archives the remaining entries, for at most `timeoutMs`.
+   * @throws ReplicationError `STORAGE_FAILED` if the node's replacement would lack some
+   */
   stop(timeoutMs: number): Promise<void>;
 }

@@ -36,7 +36,14 @@ import { info } from "./events.js";
 import { HistoryKeeper } from "./history-keeper.js";
 import { LargeEntries } from "./large-entries.js";
 import { LatencyHistory } from "./latency-history.js";
-import { type ArchiveHost, type LogArchive, STATE_MODIFIED_ACTION } from "./log-archive.js";
+import {
+  ACTIVATE_BACKUP_ACTION,
+  type ArchiveHost,
+  isSetupWrite,
+  type LogArchive,
+  refusalOf,
+  STATE_MODIFIED_ACTION,
+} from "./log-archive.js";
 import { LogPresence } from "./log-presence.js";
 import type { AdminCommand, MemberRequest, Mode, ModeHost } from "./mode.js";
 import { NodeReads } from "./node-reads.js";
@@ -398,6 +405,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     else if (command.action === "reclaim space")
       void this.#space.reclaim().then((result) => this.#deps.listener.onAdminResult(call, result));
     else if (command.action === STATE_MODIFIED_ACTION) this.#onStateModified(call);
+    else if (command.action === ACTIVATE_BACKUP_ACTION) this.#activateBackup(call);
     else if (command.action === HISTORY_ACTION) this.#reportHistory(call);
     else if (command.action === COORDINATE_ACTION) void this.#coordinate(call, command.args);
     else
@@ -409,6 +417,12 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   #onStateModified(call: number): void {
     this.#archive?.stateModified();
     this.#deps.listener.onAdminResult(call, null);
+  }
+
+  #activateBackup(call: number): void {
+    const respond = () => this.#deps.listener.onAdminResult(call, refusalOf(this.#archive) ?? null);
+    if (this.#archive === undefined) respond();
+    else this.#archive.activate(respond);
   }
 
   #reportHistory(call: number): void {
@@ -499,10 +513,12 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
    * and internal ones.
    */
   #append(offered: readonly Write[]): void {
-    const refusal = this.#archive?.writeRefusal();
-    if (refusal !== undefined) {
-      const hint = "the write was not applied; send it to the instance that owns the backup";
-      const refused = new ReplicationError("NO_LEADER", refusal, { hint });
+    if (this.#archive?.holdsWrites && !offered.every(isSetupWrite)) {
+      this.#archive.activate(() => this.#append(offered));
+      return;
+    }
+    const refused = this.#archive && refusalOf(this.#archive);
+    if (refused !== undefined) {
       for (const write of offered) write.onResult({ refused });
       return;
     }

@@ -62,7 +62,10 @@ function backupProblems(backup: BackupHealth): HealthProblem[] {
     return [problem("backup_pending", "backup: the first upload has not finished"), ...risks];
   if (state !== "failing") return risks;
   const failing = problem("backup_failing", `backup: ${error}`);
-  if (replaceWith === undefined) return [failing, ...risks];
+  if (replaceWith === undefined) {
+    const restart = { text: "stop this node, or start it on a new data directory" };
+    return [backup.ownership === "replaced" ? { ...failing, remedy: restart } : failing, ...risks];
+  }
   const replace = { name: "backup replace", args: ["--from", url, "--with", replaceWith] };
   // The backup's error already lists the choices, so the message does not repeat this one.
   const remedy = byCommand(replace, (line) => `restore the backup, or supersede it: ${line}`);

@@ -67,6 +67,8 @@ export type WriteClaim = {
   readonly keepalive?: string;
   /** How long that caller's node waits for the leader's response. */
   readonly responseMs?: number;
+  /** Marks a step of the setup of a standalone node, which does not activate its backup. */
+  readonly isSetup?: true;
 };
 
 /** The `verdict` of a refusal for which a connection reports `SQLITE_BUSY`. */

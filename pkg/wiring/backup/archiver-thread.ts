@@ -13,7 +13,7 @@ export interface ArchiverWorkerData extends ArchiverSetup {
 }
 
 export type SourceCalls = Omit<ArchiveSource, "snapshot"> & SnapshotCalls & Pick<Logger, "log">;
-export type ArchiverCalls = { stop(): Promise<ArchiveProgress | undefined> };
+export type ArchiverCalls = { wake(): void; stop(): Promise<ArchiveProgress | undefined> };
 
 interface ThreadDeps {
   readonly logger: Logger;
@@ -70,6 +70,10 @@ export class ArchiverThread implements RunningArchiver {
     const unknown = { timeline: null, archived: null, retainFrom: null, snapshotAtMs: null };
     this.#source.report({ ...unknown, isActive: false, error });
     this.#restart = this.#deps.system.timers.after(RESTART_DELAY_MS, () => this.#start());
+  }
+
+  wake(): void {
+    this.#thread?.control.tell("wake", []);
   }
 
   async stop(): Promise<void> {

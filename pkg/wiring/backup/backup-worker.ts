@@ -45,6 +45,7 @@ const archiver = startArchiver(setup, {
   logger,
 });
 serveCalls(parentPort, {
+  wake: () => archiver.wake(),
   stop: async () => {
     await archiver.stop();
     return lastProgress;

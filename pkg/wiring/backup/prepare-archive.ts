@@ -2,8 +2,8 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { CompletionFile } from "../../backup/archive/completion-file.js";
 import { NodeArchive, type RunningArchiver } from "../../backup/archive/node-archive.js";
-import { TakeoverFile } from "../../backup/handover/takeover.js";
 import type { ArchiveSource } from "../../backup/index.js";
+import { ClaimFile } from "../../backup/ownership/claim-file.js";
 import { openStore } from "../../backup/stores/open-store.js";
 import { FILES } from "../../data-dir/layout.js";
 import type { NodeHistory } from "../../replication/history/index.js";
@@ -45,10 +45,10 @@ export async function prepareArchive(
   const restoredFrom = readRestoredFrom(system.fileSystem, setup.directory);
   const { location } = backup;
   const completionFile = new CompletionFile(system.fileSystem, setup.directory, location.url);
-  const takeoverFile = new TakeoverFile(system.fileSystem, setup.directory, location.url);
+  const claimFile = new ClaimFile(system.fileSystem, setup.directory, location.url);
   const isReplaceable =
     backup.restoresIfEmpty && setup.raft === undefined && setup.ha === undefined;
-  if (!isReplaceable) await takeoverFile.remove();
+  if (!isReplaceable) await claimFile.remove();
   const wasUsed = completionFile.read() !== undefined;
   const volume = location.volume && { ...location.volume, isWritable: true, wasUsed };
   const archiverSetup: ArchiverSetup = {
@@ -57,7 +57,7 @@ export async function prepareArchive(
     modifiedAt,
     restoredFrom,
     runsUserCode: kind.runsUserCode,
-    isReplaceable,
+    claimantId: isReplaceable ? setup.identity.diskId : undefined,
   };
   const start = backup.hasThread
     ? (source: ArchiveSource) => new ArchiverThread(archiverSetup, source, deps)
@@ -82,9 +82,10 @@ export async function prepareArchive(
       intervalMs: backup.schedule.intervalMs,
       completionFile,
       requiresOwnership: backup.restoresIfEmpty,
-      takeoverFile: isReplaceable ? takeoverFile : undefined,
+      claimFile: isReplaceable ? claimFile : undefined,
       warnings: backup.warnings,
       formatLevel: () => deps.level.current?.level,
+      replayLevel: kind.replayLevel,
       startedEmpty,
       digest: kind.hasIncrementalDigest ? undefined : throttledDigest(stateMachine, system),
       startArchiver: start,
@@ -99,6 +100,6 @@ async function inThisThread(
     system.backupStore ?? (await openStore(setup.backup.location, system.timers, system.random));
   return (source) => {
     const archiver = startArchiver(setup, { ...system, source, store, logger });
-    return { stop: () => archiver.stop(), close: () => store.close() };
+    return { wake: () => archiver.wake(), stop: () => archiver.stop(), close: () => store.close() };
   };
 }

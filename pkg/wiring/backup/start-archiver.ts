@@ -1,6 +1,6 @@
 import { Archiver } from "../../backup/archive/archiver.js";
-import { TakeoverFile } from "../../backup/handover/takeover.js";
 import type { ArchiveSource, ObjectStore, RestoredFrom } from "../../backup/index.js";
+import { ClaimFile } from "../../backup/ownership/claim-file.js";
 import { Repository } from "../../backup/repository.js";
 import { rereadSecret } from "../../backup/stores/reread-secret.js";
 import type { Logger } from "../../runtime/index.js";
@@ -15,8 +15,8 @@ export interface ArchiverSetup {
   readonly modifiedAt: number;
   readonly restoredFrom: RestoredFrom | undefined;
   readonly runsUserCode: boolean;
-  /** Whether an instance on an empty disk may replace this node. */
-  readonly isReplaceable: boolean;
+  /** The node's disk id, if an instance on an empty disk may replace it. */
+  readonly claimantId: string | undefined;
 }
 
 interface StartDeps extends Pick<NodeSystem, "clock" | "timers" | "random" | "fileSystem"> {
@@ -26,14 +26,14 @@ interface StartDeps extends Pick<NodeSystem, "clock" | "timers" | "random" | "fi
 }
 
 export function startArchiver({ backup, ...setup }: ArchiverSetup, deps: StartDeps): Archiver {
-  const takeoverFile = new TakeoverFile(deps.fileSystem, setup.directory, backup.location.url);
+  const file = new ClaimFile(deps.fileSystem, setup.directory, backup.location.url);
   const archiver = new Archiver({
     ...deps,
     ...backup,
     ...setup,
     repository: new Repository(deps.store, backup.encryptionKey, deps.random),
     readKey: () => checkKey(rereadSecret(backup.encryptionKeyFile)),
-    takeoverFile: setup.isReplaceable ? takeoverFile : undefined,
+    claimant: setup.claimantId === undefined ? undefined : { id: setup.claimantId, file },
   });
   archiver.start();
   return archiver;

@@ -8,6 +8,7 @@ export const SQLITE_KIND: StateKind = {
   ...STORED_SQLITE,
   unsupported: { multi_region: NO_CONFLICT_RESOLUTION, snapshotSettings: NO_SNAPSHOT_FILES },
   runsUserCode: true,
+  replayLevel: 9,
   canBePreloaded: false,
   hasIncrementalDigest: false,
   isVersioned: true,

@@ -22,6 +22,8 @@ export interface KindTraits extends StoredKind {
   readonly unsupported: { readonly [Name in Capability]?: string | undefined };
   /** True if apply runs the application's code, whose results and progress are then checked. */
   readonly runsUserCode: boolean;
+  /** The format level from which a replay of the log no longer runs that code. */
+  readonly replayLevel?: number | undefined;
   /** True if a command that throws can be aborted, and the state rebuilt without it. */
   readonly abortsCommands?: boolean;
   /** True if the state may have been filled before its first log entry. */

@@ -1,10 +1,10 @@
 import { existsSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { type Catalog, isUnused, newestTimelineId } from "../../backup/catalog.js";
+import { type Catalog, isUnused } from "../../backup/catalog.js";
 import { BackupError } from "../../backup/errors.js";
-import { requestHandover } from "../../backup/handover/request.js";
-import { newTakeover, TakeoverFile } from "../../backup/handover/takeover.js";
+import { ClaimFile } from "../../backup/ownership/claim-file.js";
+import { grantOf, requestHandover } from "../../backup/ownership/request-handover.js";
 import { planRecovery } from "../../backup/recovery/plan.js";
 import { originOf } from "../../backup/recovery/replay.js";
 import { chooseHistory } from "../../backup/recovery/target.js";
@@ -116,7 +116,7 @@ export async function takeBackupOver(
   const records = config.backup.appendOnly ? repository.writeOnce() : repository;
   const isStandalone = config.mode === "standalone";
   const deps = { ...system, repository: records, logger };
-  const final = await requestHandover(deps, before).catch((error: unknown) => {
+  const final = await requestHandover(deps).catch((error: unknown) => {
     // The archiver repeats the request, and reports its failure.
     if (isStandalone && error instanceof BackupError) return undefined;
     throw error;
@@ -127,19 +127,14 @@ export async function takeBackupOver(
       "a running node writes to it, and has not handed it over",
       "stop that node first. For a copy, run nornicctl restore and set another NORNICDB_BACKUP_URL",
     );
-  const catalog = final ?? (await repository.catalog());
-  const found = await latestState(repository, catalog, config, kind);
+  const grant = final ?? grantOf(await repository.catalog(), undefined);
+  const found = await latestState(repository, grant.catalog, config, kind);
   if (found === undefined) {
     const text = `The backup at ${url} has no data; starting a new database`;
     logger.log("warn", "backup_empty", text, { url });
   } else logger.log("info", "backup_restoring", `The node is empty; restoring ${url}`, { url });
-  const index = catalog.histories[0]?.end.index ?? 0;
-  const takeover = {
-    ...newTakeover(newestTimelineId(catalog), index, system.random),
-    awaitsOwner: final === undefined,
-  };
   const claim = (directory: string): Promise<void> =>
-    new TakeoverFile(system.fileSystem, directory, url).write(takeover);
+    new ClaimFile(system.fileSystem, directory, url).write(grant.claim, system.random);
   return { found, claim };
 }
 

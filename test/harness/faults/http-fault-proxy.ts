@@ -38,7 +38,11 @@ export class HttpFaultProxy {
   /** `METHOD URL` of each request. */
   readonly requests: string[] = [];
   faultOf: (request: string) => HttpFault | undefined = () => undefined;
-  readonly #server = createServer((incoming, reply) => this.#handle(incoming, reply));
+  latencyMs = 0;
+  readonly #server = createServer((incoming, reply) => {
+    if (this.latencyMs === 0) this.#handle(incoming, reply);
+    else setTimeout(() => this.#handle(incoming, reply), this.latencyMs);
+  });
   readonly #target: number;
 
   private constructor(target: number) {

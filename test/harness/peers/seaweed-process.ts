@@ -9,6 +9,7 @@ import { untilSucceeds } from "../until.js";
 
 export const BUCKET = "backups";
 const CREDENTIALS = { accessKeyId: "nornic", secretAccessKey: "a secret of the tests" };
+export const KEYS = [CREDENTIALS, { accessKeyId: "rotated", secretAccessKey: "another secret" }];
 const SERVICES = ["s3", "master", "volume", "filer"] as const;
 
 /** A SeaweedFS server on loopback, with one bucket and signature checks. */
@@ -21,8 +22,11 @@ export class SeaweedProcess {
     const folder = this.#folder;
     this.port = ports[0] as number;
     const config = path.join(folder, "s3.json");
-    const { accessKeyId: accessKey, secretAccessKey: secretKey } = CREDENTIALS;
-    const identity = { name: "tests", credentials: [{ accessKey, secretKey }], actions: ["Admin"] };
+    const credentials = KEYS.map((key) => ({
+      accessKey: key.accessKeyId,
+      secretKey: key.secretAccessKey,
+    }));
+    const identity = { name: "tests", credentials, actions: ["Admin"] };
     writeFileSync(config, JSON.stringify({ identities: [identity] }));
     const flags = [
       ...SERVICES.flatMap((service, at) => [

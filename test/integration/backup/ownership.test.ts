@@ -1,4 +1,4 @@
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { pathToFileURL } from "node:url";
@@ -158,6 +158,19 @@ it("BK-12 an empty node restores its backup at start, or does not start", async 
     expect(await idsIn(at(name))).toBe("ab");
   }
   expect(renames).toBeGreaterThan(5);
+});
+
+it("BK-27 nornicd exits with an error if its replacement would lack a write", async () => {
+  const env = { ...backupAt("unwritable"), NORNICDB_BACKUP_RESTORE_IF_EMPTY: "true" };
+  symlinkSync(mkdtempSync(at("volume-")), at("unwritable"));
+  const node = await start("incomplete", env);
+  await put(node, "a");
+  await untilArchived(node);
+  writeFileSync(at("no-directory"), "");
+  renameSync(at("no-directory"), at("unwritable"));
+  await put(node, "b");
+  expect(await node.kill("SIGTERM")).toMatchObject({ code: 1 });
+  expect(node.log()).toContain("its backup lacks acknowledged writes");
 });
 
 function crashingAfter(renames: number): FileSystem {

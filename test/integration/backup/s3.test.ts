@@ -10,15 +10,17 @@ import { bootstrapFromBackup } from "../../guarantees/cases/backup.js";
 import { graph } from "../../guarantees/drivers/graph.js";
 import { Cluster } from "../../guarantees/harness/cluster.js";
 import { testDirectory } from "../../harness/access.js";
-import { backupStatus, runProcessRounds } from "../../harness/backup-rounds.js";
+import { backupStatus } from "../../harness/backup-rounds.js";
 import { HttpFaultProxy } from "../../harness/faults/http-fault-proxy.js";
 import { runFaultyRestores } from "../../harness/faulty-restores.js";
 import { httpRequest } from "../../harness/http-request.js";
 import { startNornicd } from "../../harness/nornicd.js";
-import { BUCKET, SeaweedProcess } from "../../harness/peers/seaweed-process.js";
+import { BUCKET, KEYS, SeaweedProcess } from "../../harness/peers/seaweed-process.js";
 import { requires } from "../../harness/prerequisites.js";
 import { until } from "../../harness/until.js";
+import { repeated, repetition } from "../../support/lane-sampling.js";
 import { run } from "../../support/nornicctl.js";
+import { SqliteService } from "./redeployments.js";
 
 const MIB = 1024 * 1024;
 const SNAPSHOT = "000001-00000000-at-0/snapshot-0000000000000000-0-20260101T000000000Z";
@@ -58,21 +60,41 @@ describe("a backup in an S3 bucket", requires("seaweedfs"), () => {
     await server?.close();
   });
 
-  it("BK-20 three emptied Raft nodes return from an append-only bucket by their settings", async () => {
-    const { endpoint, accessKeyId, secretAccessKey } = server.access(server.port);
-    const settings = {
-      ...bootstrapFromBackup.setup.settings,
-      NORNICDB_BACKUP_URL: `s3://${BUCKET}/emptied`,
-      NORNICDB_BACKUP_APPEND_ONLY: "true",
-      NORNICDB_BACKUP_S3_ENDPOINT: endpoint,
-      NORNICDB_BACKUP_S3_ACCESS_KEY_ID: accessKeyId,
-      NORNICDB_BACKUP_S3_SECRET_ACCESS_KEY: secretAccessKey,
-    };
-    const cluster = new Cluster(graph, "raft", { settings });
-    onTestFinished(() => cluster.destroy());
-    await cluster.bootstrap();
-    await bootstrapFromBackup.run(cluster);
+  it("BK-17 BK-24 BK-26 BK-27 redeployments lose nothing and need no operator", {
+    ...requires("history"),
+    timeout: 600_000,
+  }, async () => {
+    const service = new SqliteService(server, proxy);
+    await service.startWithPreviousRelease();
+    for (let round = 0; round < repeated(1, 5); round += 1) {
+      await service.failingRelease();
+      await service.twoSuccessors();
+      await service.keyRotation();
+      await service.migration();
+    }
+    await service.stopWithoutUpload();
   });
+
+  // The guarantees run this case on a directory.
+  it(
+    "BK-20 three emptied Raft nodes return from an append-only bucket by their settings",
+    repetition(),
+    async () => {
+      const { endpoint, accessKeyId, secretAccessKey } = server.access(server.port);
+      const settings = {
+        ...bootstrapFromBackup.setup.settings,
+        NORNICDB_BACKUP_URL: `s3://${BUCKET}/emptied`,
+        NORNICDB_BACKUP_APPEND_ONLY: "true",
+        NORNICDB_BACKUP_S3_ENDPOINT: endpoint,
+        NORNICDB_BACKUP_S3_ACCESS_KEY_ID: accessKeyId,
+        NORNICDB_BACKUP_S3_SECRET_ACCESS_KEY: secretAccessKey,
+      };
+      const cluster = new Cluster(graph, "raft", { settings });
+      onTestFinished(() => cluster.destroy());
+      await cluster.bootstrap();
+      await bootstrapFromBackup.run(cluster);
+    },
+  );
 
   it("signs with the current content of the secret's file", async () => {
     const secretAccessKeyFile = path.join(testDirectory(), "secret");
@@ -82,6 +104,28 @@ describe("a backup in an S3 bucket", requires("seaweedfs"), () => {
     writeFileSync(secretAccessKeyFile, `${server.access(server.port).secretAccessKey}\n`);
     expect(await store.list()).toEqual([]);
   });
+
+  it.each([
+    ["accessKeyId", "secretAccessKey"],
+    ["secretAccessKey", "accessKeyId"],
+  ] as const)(
+    "BK-26 keeps the accepted key while %s has changed and %s has not",
+    async (...order) => {
+      const folder = testDirectory();
+      const fileOf = (half: string) => path.join(folder, half);
+      const files = {
+        accessKeyIdFile: fileOf("accessKeyId"),
+        secretAccessKeyFile: fileOf("secretAccessKey"),
+      };
+      const store = storeAt(`${BUCKET}/rotated`, files);
+      for (const half of order) {
+        writeFileSync(fileOf(half), KEYS[1]![half]);
+        expect(await Promise.all([store.list(), store.list()])).toEqual([[], []]);
+      }
+      const revoked = storeAt(`${BUCKET}/rotated`, { ...files, accessKeyId: "revoked" });
+      expect(await revoked.list()).toEqual([]);
+    },
+  );
 
   it("lists more than one page, and nothing from a longer prefix", async () => {
     const names = Array.from({ length: 1_010 }, (_, at) => `t${at % 3}/object-${at}`);
@@ -192,10 +236,4 @@ describe("a backup in an S3 bucket", requires("seaweedfs"), () => {
     expect(JSON.parse(verified.out)).toMatchObject({ valid: true, first: 0, nodes: 20 });
     expect(node.log()).not.toContain(server.access().secretAccessKey);
   });
-
-  // test/chaos/backup.test.ts runs more rounds, in every mode.
-  it.each(["ha_standby", "raft"] as const)(
-    "BK-7 %s: restores after a kill and a clean stop equal the model",
-    (mode) => runProcessRounds({ mode, seed: 1, rounds: 1, server }),
-  );
 });

@@ -1,8 +1,10 @@
-import { mkdirSync, rmdirSync, rmSync } from "node:fs";
+import { mkdirSync, readdirSync, rmdirSync, rmSync } from "node:fs";
 import path from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, it, onTestFinished } from "vitest";
-import { scratchDirectory, sqlite } from "../../support/sqlite/cluster.js";
+import type { Logger } from "../../../pkg/runtime/index.js";
+import { run } from "../../support/nornicctl.js";
+import { open as openNode, scratchDirectory, sqlite } from "../../support/sqlite/cluster.js";
 
 it("BK-17 openSqlite resolves while a new migration waits for the backup", async () => {
   const backup = scratchDirectory();
@@ -24,4 +26,67 @@ it("BK-17 openSqlite resolves while a new migration waits for the backup", async
   rmdirSync(record);
   await database.ready();
   expect(await database.query("SELECT v FROM t")).toEqual([{ v: 1 }]);
+});
+
+const backedUpIn = (directory: string) => ({
+  NORNICDB_BACKUP_URL: pathToFileURL(directory).href,
+  NORNICDB_BACKUP_INTERVAL: "50ms",
+  NORNICDB_CLUSTER_THREADS: "single",
+});
+
+it("BK-23 both instances warn of a takeover, and a migration that has succeeded is backed up", async () => {
+  const env = { ...backedUpIn(scratchDirectory()), NORNICDB_BACKUP_RESTORE_IF_EMPTY: "true" };
+  const warnings: string[][] = [];
+  const migrations = ["CREATE TABLE t (v)", "INSERT INTO t VALUES (1)"];
+  const start = (count: number) => {
+    const events: string[] = [];
+    warnings.push(events);
+    const logger: Logger = {
+      log(level, event) {
+        if (level !== "info" && event.startsWith("backup_")) events.push(event);
+      },
+      child: () => logger,
+    };
+    return openNode({
+      dataDir: scratchDirectory(),
+      env,
+      logger,
+      migrations: migrations.slice(0, count),
+    });
+  };
+  const production = await start(1);
+  await (await start(2)).close();
+  await expect
+    .poll(async () => (await production.replicator.health()).backup?.ownership)
+    .toBe("replaced");
+  expect(await (await start(1)).query("SELECT v FROM t")).toEqual([{ v: 1 }]);
+  expect(warnings).toEqual([
+    ["backup_empty", "backup_handover", "backup_taken_over"],
+    ["backup_taken_over"],
+    [],
+  ]);
+});
+
+it("BK-25 the snapshots of restarts expire early, and every position stays restorable", async () => {
+  const backup = scratchDirectory();
+  const env = backedUpIn(backup);
+  const options = { dataDir: scratchDirectory(), env, migrations: ["CREATE TABLE t (v)"] };
+  const snapshots = () =>
+    readdirSync(backup, { recursive: true }).filter((name) => name.includes("/snapshot-"));
+  const positions: number[] = [];
+  for (let starts = 0; starts < 5; starts += 1) {
+    const database = await openNode(options);
+    await expect
+      .poll(async () => (await database.replicator.health()).backup?.state)
+      .toBe("archiving");
+    positions.push((await database.execute("INSERT INTO t VALUES (1)")).index);
+    // The empty state, the first that has data, and the last two.
+    await expect.poll(() => snapshots().length).toBe(Math.min(starts + 1, 4));
+    await database.close();
+  }
+  const dataDir = scratchDirectory();
+  const restore = ["restore", "--data-dir", dataDir, "--position", String(positions[2])];
+  expect(await run(restore, env)).toMatchObject({ exit: 0, err: "" });
+  const copy = await openNode({ dataDir });
+  expect(await copy.query("SELECT v FROM t")).toHaveLength(3);
 });

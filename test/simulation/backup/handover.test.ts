@@ -1,7 +1,6 @@
 import { beforeAll, expect, it, onTestFinished } from "vitest";
-import { newestTimelineId } from "../../../pkg/backup/catalog.js";
-import { requestHandover } from "../../../pkg/backup/handover/request.js";
-import { newTakeover, TakeoverFile } from "../../../pkg/backup/handover/takeover.js";
+import { ClaimFile } from "../../../pkg/backup/ownership/claim-file.js";
+import { grantOf, requestHandover } from "../../../pkg/backup/ownership/request-handover.js";
 import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
 import { silentLogger } from "../../../pkg/runtime/index.js";
 import { encodeOperations } from "../../../pkg/storage/index.js";
@@ -9,8 +8,6 @@ import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
 import { type LogLine, recordingLogger } from "../../harness/embedded-cluster.js";
 import { type Deployment, LIMIT, SharedBucket } from "./shared-bucket.js";
 
-const FIRST = Number(process.env.SIM_SEED ?? 1);
-const SEEDS = Array.from({ length: Number(process.env.SIM_COUNT ?? 4) }, (_, at) => FIRST + at);
 const REPLACEABLE = { NORNICDB_BACKUP_RESTORE_IF_EMPTY: "true" };
 const DAY_MS = 86_400_000;
 
@@ -19,8 +16,8 @@ beforeAll(async () => {
   await preloadModes(GRAPH_KIND);
 });
 
-async function open(settings: Record<string, string> = REPLACEABLE, seed = 1) {
-  const shared = new SharedBucket("standalone", seed);
+async function open(settings: Record<string, string> = REPLACEABLE) {
+  const shared = new SharedBucket("standalone", 1);
   onTestFinished(async () => {
     for (const one of shared.deployments) await one.close();
   });
@@ -35,18 +32,17 @@ async function successor(shared: SharedBucket, logger = silentLogger): Promise<D
   const { time, random } = node;
   const repository = shared.repository();
   const deps = { repository, clock: time, timers: time, random, logger };
-  const final = await time.run(requestHandover(deps, await repository.catalog()), LIMIT);
-  const catalog = final ?? (await repository.catalog());
+  const granted = await time.run(requestHandover(deps), LIMIT);
+  const { claim } = granted ?? grantOf(await repository.catalog(), undefined);
   await node.restore(await shared.source());
-  const takeover = newTakeover(newestTimelineId(catalog), catalog.histories[0]!.end.index, random);
-  const file = new TakeoverFile(node.machines[0]!.files.disk, "/replication", "file:///backup");
-  await time.run(file.write({ ...takeover, awaitsOwner: final === undefined }), LIMIT);
+  const file = new ClaimFile(node.machines[0]!.files.disk, "/replication", "file:///backup");
+  await time.run(file.write(claim, random), LIMIT);
   return node;
 }
 
 async function acknowledges(node: Deployment, id: string): Promise<boolean> {
   const command = encodeOperations([{ op: "put_node", id, labels: ["Write"], properties: {} }]);
-  const write = node.leader()?.process?.replicator?.apply(command, { timeoutMs: 100 });
+  const write = node.leader()?.process?.replicator?.apply(command, { timeoutMs: 2_000 });
   if (write === undefined) return false;
   return node.time.run(
     write.then(
@@ -132,9 +128,9 @@ it("BK-17 a successor does not take another's probe for the silence of the owner
   await time.advance(70_000);
   const repository = shared.repository();
   const deps = { repository, clock: time, timers: time, random, logger: silentLogger };
-  const earlier = requestHandover(deps, await repository.catalog());
+  const earlier = requestHandover(deps);
   await time.advance(9_990);
-  const later = requestHandover(deps, await repository.catalog());
+  const later = requestHandover(deps);
   expect(await time.run(Promise.all([earlier, later]), LIMIT)).toEqual([undefined, undefined]);
 });
 
@@ -149,23 +145,6 @@ it("BK-17 a node that started without a handover never supersedes later writes",
   expect(await acknowledges(outdated, "x")).toBe(false);
   await (await successor(shared)).write("c");
   expect(await shared.restored()).toEqual(["a", "b", "c"]);
-});
-
-it.each(SEEDS)("BK-17 racing instances lose no acknowledged write, seed %i", async (seed) => {
-  const { shared, first } = await open(REPLACEABLE, seed);
-  const nodes = [first, await successor(shared), await successor(shared)];
-  first.kill();
-  for (const node of seed % 2 === 0 ? nodes : nodes.slice(1)) {
-    await node.boot();
-    await shared.time.advance(first.random.below(300));
-  }
-  const acknowledged = ["a"];
-  for (let step = 0; step < 45; step += 1) {
-    await shared.time.advance(30);
-    if (await acknowledges(nodes[step % 3]!, `w${step}`)) acknowledged.push(`w${step}`);
-  }
-  await shared.time.advance(5_000);
-  expect(await shared.restored()).toEqual(acknowledged.sort());
 });
 
 it("BK-5 histories expire although restores follow each other within the retention", async () => {

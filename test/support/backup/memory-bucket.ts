@@ -15,7 +15,7 @@ export class MemoryBucket {
   refusesOverwrites = false;
   requests = 0;
 
-  connect(intercept: Interceptor = async () => {}): ObjectStore {
+  connect(intercept: Interceptor = async () => {}, missing = missingObject): ObjectStore {
     const { objects } = this;
     const request = async <T>(what: string, effect: () => T): Promise<T> => {
       await intercept("request", what);
@@ -48,7 +48,7 @@ export class MemoryBucket {
       },
       get: async function* (name) {
         const bytes = await request(`GET ${name}`, () => objects.get(name));
-        if (bytes === undefined) throw missingObject(name);
+        if (bytes === undefined) throw missing(name);
         yield bytes;
       },
       delete: (name) => request(`DELETE ${name}`, () => void objects.delete(name)),

@@ -1,0 +1,39 @@
+import { HANDOVER_RULES } from "../ownership/core/rules.js";
+import type { OwnershipState } from "../ownership/core/state.js";
+import type { NotOwner } from "../ownership/ownership.js";
+import type { WritePermit } from "./source.js";
+
+/** The consecutive failed rounds of an archiver. */
+export interface RoundFailure {
+  readonly reason: string;
+  readonly rounds: number;
+  /** The last refusal among them, which stays in force while the store is unavailable. */
+  readonly refusal: NotOwner | undefined;
+}
+
+/**
+ * BK-17: what the node may do with a write.
+ * @param state - undefined unless the node is replaceable
+ * @returns undefined if the last permit stays in force
+ */
+export function permitOf(
+  state: OwnershipState | undefined,
+  failure: RoundFailure | undefined,
+): WritePermit | undefined {
+  if (failure?.refusal !== undefined) {
+    const { message, replaceWith } = failure.refusal;
+    const ownership = state?.phase.name === "replaced" ? "replaced" : "refused";
+    return { ownership, refusal: message, replaceWith };
+  }
+  const access = state === undefined ? "accept" : HANDOVER_RULES.writeAccess(state);
+  if (access === "unchanged") return undefined;
+  if (access !== "refuse") return { ownership: "owner", holdsWrites: access === "hold" };
+  const name = state?.phase.name;
+  if (name === "releasing" || (name === "waiting" && failure === undefined))
+    return { ownership: "releasing", refusal: "another instance is taking it over" };
+  if (failure !== undefined) return { ownership: "claiming", refusal: failure.reason };
+  if (name !== "requesting") return undefined;
+  const refusal =
+    "its writer may still be running, and has not handed it over. Stop that node, or set another NORNICDB_BACKUP_URL to use this one as a copy";
+  return { ownership: "claiming", refusal };
+}

@@ -1,0 +1,112 @@
+import type { Clock, Random } from "../../runtime/index.js";
+import type { Catalog } from "../catalog.js";
+import { unlessUnreadable } from "../errors.js";
+import { type Manifest, readManifest, recentCatalog } from "../manifest.js";
+import { handoverName, sequenceOf } from "../names.js";
+import type { Repository } from "../repository.js";
+import type { Base, Survey, TimelineRecord } from "./core/state.js";
+import { readWriter, writeWriter } from "./writer-record.js";
+
+export interface RecordDeps {
+  readonly repository: Repository;
+  readonly clock: Clock;
+  readonly random: Random;
+}
+
+/** An owner of version 0.5.0 keeps waiting while a record with this prefix changes. */
+const SUCCESSOR_PREFIX = "-";
+const HEARTBEAT_SUFFIX = "/0";
+/** A pessimistic estimate. A restore runs the application's code, which can block its thread. */
+const RESTORE_MS = { base: 60_000, perByte: 0.002, perSegment: 50, perCommand: 2 };
+
+export function baseOf({ timelines, histories: [current] }: Catalog): Base {
+  return { timeline: timelines.at(-1)?.id ?? "", index: current?.end.index ?? 0 };
+}
+
+export function restoreMsOf({ histories: [current] }: Catalog): number {
+  const { base, perByte, perSegment, perCommand } = RESTORE_MS;
+  const snapshot = current?.snapshots.at(-1);
+  let ms = base + perByte * (snapshot?.sizeBytes ?? 0);
+  for (const { index, sizeBytes, commands } of current?.segments ?? [])
+    if (index > (snapshot?.index ?? 0))
+      ms += perSegment + perByte * sizeBytes + perCommand * commands;
+  return Math.ceil(ms);
+}
+
+/** The objects through which instances communicate. They are those of version 0.5.0. */
+export class HandoverRecords {
+  readonly #deps: RecordDeps;
+  readonly #isOwn: (id: string, claimant: string | undefined) => boolean;
+  /** An outdated manifest only makes a listing longer. */
+  #cached: { readonly manifest: Manifest | undefined } | undefined;
+
+  constructor(deps: RecordDeps, isOwn: (id: string, claimant: string | undefined) => boolean) {
+    this.#deps = deps;
+    this.#isOwn = isOwn;
+  }
+
+  async survey(): Promise<{ readonly survey: Survey; readonly catalog: Catalog }> {
+    const { repository, clock } = this.#deps;
+    this.#cached ??= { manifest: await readManifest(repository) };
+    const beganMs = clock.monotonicMs();
+    const [writer, { catalog }] = await Promise.all([
+      readWriter(repository),
+      recentCatalog(repository, this.#cached.manifest),
+    ]);
+    const survey: Survey = {
+      beganMs,
+      endedMs: clock.monotonicMs(),
+      timelines: this.#timelinesOf(catalog),
+      end: catalog.histories[0]?.end ?? { index: 0, timeMs: 0 },
+      writer,
+      isProbed: writer.startsWith(SUCCESSOR_PREFIX) && !writer.endsWith(HEARTBEAT_SUFFIX),
+      holdMs: restoreMsOf(catalog),
+    };
+    return { survey, catalog };
+  }
+
+  #timelinesOf({ timelines, identityNames, identities, handovers }: Catalog): TimelineRecord[] {
+    const activated = new Set(timelines.map(({ id }) => id));
+    const records = new Set(handovers);
+    return [...new Set([...activated, ...identityNames.keys()])].sort().map((id) => {
+      const claimant = identities.get(id)?.claimant;
+      return {
+        id,
+        sequence: sequenceOf(id),
+        isOwn: this.#isOwn(id, claimant),
+        isActivated: activated.has(id),
+        isFenceable: claimant !== undefined,
+        isRequested: records.has(handoverName(id, "requested")),
+        isReleased: records.has(handoverName(id, "released")),
+      };
+    });
+  }
+
+  forgetManifest(): void {
+    this.#cached = undefined;
+  }
+
+  /** @returns the time that the requester needs for its restore, if there is a request */
+  async readRequest(timeline: string): Promise<number | undefined> {
+    const name = handoverName(timeline, "requested");
+    const found = await unlessUnreadable(this.#deps.repository.readPlain(name));
+    return found && Number(found.holdMs);
+  }
+
+  async write(name: string, metadata: { readonly holdMs?: number } = {}): Promise<void> {
+    const { repository } = this.#deps;
+    try {
+      await repository.writePlain(name, metadata);
+    } catch (error) {
+      // A bucket that refuses overwrites may have the record from an earlier attempt.
+      if ((await unlessUnreadable(repository.readPlain(name))) === undefined) throw error;
+    }
+  }
+
+  signal(kind: "probe" | "heartbeat"): Promise<void> {
+    const { repository, random } = this.#deps;
+    const unique = Buffer.from(random.bytes(4)).toString("hex");
+    const suffix = kind === "heartbeat" ? HEARTBEAT_SUFFIX : "";
+    return writeWriter(repository, SUCCESSOR_PREFIX + unique + suffix);
+  }
+}

@@ -1,0 +1,236 @@
+import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import { BACKUP_RULES } from "../../../pkg/backup/index.js";
+import { HANDOVER_RULES } from "../../../pkg/backup/ownership/core/rules.js";
+import { requires } from "../../harness/prerequisites.js";
+import { partsOf, runsOf } from "../../support/lane-sampling.js";
+import type { Instance } from "./instances/instance.js";
+import { Platform } from "./instances/platform.js";
+import { simulateRedeployments } from "./instances/redeployments.js";
+import { CURRENT, loadReleased, type Version } from "./instances/versions.js";
+
+const FIRST = Number(process.env.SIM_SEED ?? 1);
+const chunksOf = (count: number) => partsOf(FIRST, count, Math.ceil(count / 50));
+
+async function expectSafe(seeds: readonly number[], versions?: Version[]): Promise<void> {
+  for (const seed of seeds) {
+    const { violations, lines } = await simulateRedeployments(seed, versions);
+    expect(violations, `seed ${seed}\n${lines.join("\n")}`).toEqual([]);
+  }
+}
+
+/** A running owner with one write, which is not uploaded yet. */
+async function open(version = CURRENT, seed = 1) {
+  const platform = new Platform(seed, true);
+  const deploy = async (release = CURRENT): Promise<Instance> => {
+    const instance = platform.add(release);
+    await platform.run(instance.deploy());
+    return instance;
+  };
+  const accepts = (instance: Instance) => platform.run(platform.offerWrite(instance));
+  const expectNoLoss = async (): Promise<void> => {
+    await platform.time.advance(3_000);
+    expect(await platform.checkBackup()).toEqual(platform.writes.map(({ value }) => value));
+    expect(platform.violations).toEqual([]);
+  };
+  const owner = await deploy(version);
+  await accepts(owner);
+  return { platform, time: platform.time, owner, deploy, accepts, expectNoLoss };
+}
+
+it.each(chunksOf(runsOf(480)))(
+  "BK-17 BK-21 BK-22 BK-23 BK-24 one instance acknowledges writes, and none is lost, from $from",
+  ({ seeds }) => expectSafe(seeds),
+);
+
+const { writeAccess, successorOf, holders } = HANDOVER_RULES;
+type Bug = Partial<typeof HANDOVER_RULES & typeof BACKUP_RULES>;
+
+/** A successor dies during its activation, which arrives after the owner has resumed and died. */
+async function lateActivation(): Promise<Platform> {
+  const { platform, time, owner, deploy, accepts } = await open();
+  const successor = await deploy();
+  successor.trap = { pattern: /^PUT .*head/, fault: "crash and stall", stallMs: 20_000 };
+  void platform.offerWrite(successor);
+  await time.advance(15_000);
+  expect(await accepts(owner)).toBe(true);
+  await platform.run(owner.stop());
+  await time.advance(10_000);
+  await platform.checkBackup();
+  return platform;
+}
+
+/** A stopped owner restarts between its successor's first write and the upload of that write. */
+async function earlyRestart(): Promise<Platform> {
+  const { platform, owner, deploy, accepts } = await open();
+  await platform.run(owner.stop());
+  const successor = await deploy();
+  successor.trap = { pattern: /^PUT .*log/, fault: "fail", stallMs: 0 };
+  expect(await accepts(successor)).toBe(true);
+  await platform.run(owner.start());
+  await accepts(owner);
+  return platform;
+}
+
+/** The seed from which to search, or a schedule that few seeds produce. */
+type Run = number | (() => Promise<Platform>);
+
+const BUGS: readonly (readonly [title: string, run: Run, bug: Bug])[] = [
+  [
+    "a write precedes the activation",
+    1,
+    { writeAccess: (state) => (writeAccess(state) === "hold" ? "accept" : writeAccess(state)) },
+  ],
+  [
+    "a releasing owner accepts writes",
+    17,
+    { writeAccess: (state) => (state.phase.name === "releasing" ? "accept" : writeAccess(state)) },
+  ],
+  ["an activation is ignored", 1, { successorOf: () => undefined }],
+  [
+    "a reservation counts as an activation",
+    2,
+    {
+      successorOf: (base, survey) =>
+        successorOf(base, {
+          ...survey,
+          timelines: survey.timelines.map((one) => ({ ...one, isActivated: true })),
+        }),
+    },
+  ],
+  ["a fence is ignored", 127, { isFenced: () => false }],
+  [
+    "a fenced timeline can become current",
+    lateActivation,
+    { generationAbove: (generation) => generation },
+  ],
+  [
+    "the owner is not asked",
+    2,
+    { holders: (survey) => holders(survey).filter((one) => !one.isActivated) },
+  ],
+  ["silence is presumed at once", 9, { silenceMs: () => 0 }],
+  ["a restart ignores a successor without uploads", earlyRestart, { isOtherInstance: () => false }],
+];
+
+it.each(BUGS)("detects the planted bug: %s", async (_, run, bug) => {
+  const rules = "isOtherInstance" in bug ? BACKUP_RULES : HANDOVER_RULES;
+  const correct = { ...rules };
+  onTestFinished(() => void Object.assign(rules, correct));
+  Object.assign(rules, bug);
+  const violations = async (offset: number): Promise<string[]> =>
+    (await (typeof run === "number" ? simulateRedeployments(run + offset) : run())).violations;
+  // A change of the protocol's timing moves the seed.
+  let offset = 0;
+  for (; (await violations(offset)).length === 0; offset += 1) expect(offset).toBeLessThan(200);
+  Object.assign(rules, correct);
+  expect(await violations(offset)).toEqual([]);
+});
+
+it.each([
+  ["stop", 3_000],
+  ["kill", 15_000],
+] as const)(
+  "BK-24 the owner resumes after the %s of a successor without writes",
+  async (end, ms) => {
+    const { platform, time, owner, deploy, accepts, expectNoLoss } = await open();
+    const failing = await deploy();
+    await time.advance(90_000);
+    expect(await accepts(owner)).toBe(false);
+    await platform.run(Promise.resolve(failing[end]()));
+    await time.advance(ms);
+    expect(await accepts(owner)).toBe(true);
+    await platform.run(failing.start());
+    expect(await accepts(failing)).toBe(false);
+    await expectNoLoss();
+  },
+);
+
+it.each([1, 2, 3, 4])("BK-22 of two successors at once, one accepts writes (%i)", async (seed) => {
+  const { platform, accepts, expectNoLoss } = await open(CURRENT, seed);
+  const successors = [platform.add(), platform.add()];
+  for (const one of platform.instances) one.latencyMs = 60;
+  await platform.run(Promise.all(successors.map((one) => one.deploy())));
+  const results = [await accepts(successors[0]!), await accepts(successors[1]!)];
+  expect(results.sort()).toEqual([false, true]);
+  await expectNoLoss();
+});
+
+it("BK-23 BK-27 a takeover from an owner whose key was refused for hours is reported by both", async () => {
+  const { platform, time, owner, deploy, accepts } = await open();
+  await time.advance(2_000);
+  owner.latencyMs = 60_000;
+  owner.cutOff(Number.POSITIVE_INFINITY);
+  await time.advance(3 * 3_600_000);
+  expect(await accepts(owner)).toBe(true);
+  expect((await deploy()).events).toContain("backup_owner_silent");
+  expect(await platform.run(owner.stop())).toBe(false);
+});
+
+it("BK-21 an owner that returns before the activation keeps its writes", async () => {
+  const { time, owner, deploy, accepts, expectNoLoss } = await open();
+  owner.cutOff(12_000);
+  const successor = await deploy();
+  await time.advance(30_000);
+  expect([await accepts(successor), await accepts(owner)]).toEqual([false, true]);
+  await expectNoLoss();
+});
+
+it("BK-17 a write is refused if the activation fails, and the node is then unready", async () => {
+  const { time, deploy, accepts, expectNoLoss } = await open();
+  const successor = await deploy();
+  successor.cutOff(5_000, /^PUT/);
+  expect(await accepts(successor)).toBe(false);
+  expect(successor.archive?.writeRefusal()).toContain("access denied");
+  await time.advance(15_000);
+  expect(await accepts(successor)).toBe(true);
+  await expectNoLoss();
+});
+
+describe("with instances of 689cf09", requires("history"), () => {
+  let released: Version;
+  beforeAll(() => {
+    released = loadReleased();
+  });
+
+  it.each(chunksOf(runsOf(240)))("BK-21 no write is lost, from $from", ({ seeds }) =>
+    expectSafe(seeds, [CURRENT, released]),
+  );
+
+  it("BK-23 the backup is handed over in both directions, also from a reservation", async () => {
+    const { time, owner, deploy, accepts, expectNoLoss } = await open(released);
+    let previous = owner;
+    for (const version of [CURRENT, released, CURRENT]) {
+      const next = await deploy(version);
+      await time.advance(previous === owner ? 90_000 : 0);
+      expect([await accepts(previous), await accepts(next)]).toEqual([false, true]);
+      expect(next.events).not.toContain("backup_owner_silent");
+      previous = next;
+    }
+    const idle = await deploy();
+    expect([await accepts(await deploy(released)), await accepts(idle)]).toEqual([true, false]);
+    await expectNoLoss();
+  });
+
+  it("BK-24 its owner resumes after a release of this version has failed", async () => {
+    const { time, owner, deploy, accepts, expectNoLoss } = await open(released);
+    (await deploy()).kill();
+    await time.advance(70_000);
+    expect(await accepts(owner)).toBe(true);
+    await expectNoLoss();
+  });
+
+  it.each(["upgrade", "downgrade"])("BK-24 a claim survives an %s in place", async (change) => {
+    const [before, after] = change === "upgrade" ? [released, CURRENT] : [CURRENT, released];
+    const { platform, time, owner, accepts, expectNoLoss } = await open(before);
+    void platform.add().deploy(Number.POSITIVE_INFINITY);
+    await time.advance(5_000);
+    owner.kill();
+    owner.version = after;
+    owner.cutOff(1_000);
+    await platform.run(owner.start());
+    expect(await accepts(owner)).toBe(false);
+    await time.advance(5_000);
+    expect(await accepts(owner)).toBe(true);
+    await expectNoLoss();
+  });
+});
