@@ -17,7 +17,16 @@ export async function replaceFile(
 ): Promise<void> {
   const temporary = `${path}.tmp`;
   if (fileSystem.exists(temporary)) fileSystem.remove(temporary);
-  const file = fileSystem.open(temporary, "create");
+  await writeAndClose(fileSystem.open(temporary, "create"), content);
+  fileSystem.rename(temporary, path);
+  await fileSystem.syncDirectory(dirname(path));
+}
+
+/** Durably fills an empty file, and closes it even if that fails. */
+export async function writeAndClose(
+  file: File,
+  content: string | Uint8Array | Chunks,
+): Promise<void> {
   try {
     if (typeof content === "string") file.write(Buffer.from(content), 0);
     else if (ArrayBuffer.isView(content)) file.write(content, 0);
@@ -26,8 +35,6 @@ export async function replaceFile(
   } finally {
     file.close();
   }
-  fileSystem.rename(temporary, path);
-  await fileSystem.syncDirectory(dirname(path));
 }
 
 async function writeChunks(file: File, chunks: Chunks): Promise<void> {

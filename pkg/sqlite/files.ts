@@ -24,7 +24,8 @@ export function temporaryFile(database: string): string {
 
 export async function removeDatabase(file: string): Promise<void> {
   for (const suffix of ["", "-wal", "-shm", "-journal"]) {
-    await fs.promises.rm(file + suffix, { force: true });
+    // After a successful restore nothing is left, and nothing waits for libuv's pool.
+    if (fs.existsSync(file + suffix)) await fs.promises.rm(file + suffix, { force: true });
   }
 }
 

@@ -1,12 +1,9 @@
 import {
-  closeSync,
   existsSync,
-  fdatasync,
   fstatSync,
   ftruncateSync,
   lstatSync,
   mkdirSync,
-  openSync,
   readdirSync,
   readlinkSync,
   readSync,
@@ -19,18 +16,19 @@ import { dirname, resolve } from "node:path";
 import type { File, FileSystem } from "../file-system.js";
 import { takeFileLock } from "./file-lock.js";
 import { syncDirectory } from "./sync-path.js";
+import { SyncedDescriptor } from "./synced-descriptor.js";
 import { hasCode, systemError } from "./system-error.js";
 import { freeBytes } from "./volume.js";
 
 const FLAGS = { read: "r", write: "r+", create: "wx+" } as const;
 
 /**
- * The real file system. Reads and writes are synchronous and use the page cache; syncs run on
- * libuv's thread pool, so that they do not block the event loop.
+ * The real file system. Reads and writes are synchronous and use the page cache; syncs run in
+ * other threads, so that they do not block the event loop.
  */
 export function nodeFileSystem(): FileSystem {
   return {
-    open: (path, mode) => new NodeFile(path, openSync(path, FLAGS[mode], 0o600)),
+    open: (path, mode) => new NodeFile(path, mode),
     makeDirectory,
     list: (path) => readdirSync(path).sort(),
     exists: (path) => existsSync(path),
@@ -76,13 +74,15 @@ function makeDirectoryTree(path: string): void {
 
 class NodeFile implements File {
   readonly path: string;
-  readonly #fd: number;
-  #closed = false;
-  #syncs = 0;
+  readonly #descriptor: SyncedDescriptor;
 
-  constructor(path: string, fd: number) {
+  constructor(path: string, mode: keyof typeof FLAGS) {
     this.path = path;
-    this.#fd = fd;
+    this.#descriptor = new SyncedDescriptor(
+      path,
+      FLAGS[mode],
+      mode === "read" ? undefined : FLAGS.write,
+    );
   }
 
   sizeBytes(): number {
@@ -115,30 +115,16 @@ class NodeFile implements File {
   }
 
   async sync(): Promise<void> {
-    const fd = this.#open();
-    this.#syncs += 1;
-    try {
-      await new Promise<void>((resolve, reject) => {
-        fdatasync(fd, (error) => (error ? reject(error) : resolve()));
-      });
-    } finally {
-      this.#syncs -= 1;
-      if (this.#closed && this.#syncs === 0) closeSync(fd);
-    }
+    this.#open();
+    await this.#descriptor.sync("fdatasync");
   }
 
-  /**
-   * The descriptor stays open until in-flight syncs finish, so that its number is not reused for
-   * another file.
-   */
   close(): void {
-    if (this.#closed) return;
-    this.#closed = true;
-    if (this.#syncs === 0) closeSync(this.#fd);
+    this.#descriptor.close();
   }
 
   #open(): number {
-    if (this.#closed) throw systemError("EBADF", `the file is closed, '${this.path}'`);
-    return this.#fd;
+    if (this.#descriptor.isClosed) throw systemError("EBADF", `the file is closed, '${this.path}'`);
+    return this.#descriptor.fd;
   }
 }

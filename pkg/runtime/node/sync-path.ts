@@ -1,4 +1,5 @@
-import { closeSync, fsync, fsyncSync, openSync } from "node:fs";
+import { closeSync, fsyncSync, openSync } from "node:fs";
+import { SyncedDescriptor } from "./synced-descriptor.js";
 import { codeOf, systemError } from "./system-error.js";
 
 /**
@@ -10,13 +11,13 @@ const SYNCS_DIRECTORIES = process.platform !== "win32";
 /** Makes the creations, renames and removals in a directory durable. */
 export async function syncDirectory(path: string): Promise<void> {
   if (!SYNCS_DIRECTORIES) return;
-  const fd = openSync(path, "r");
+  const directory = new SyncedDescriptor(path, "r", "r");
   try {
-    await new Promise<void>((done, fail) => fsync(fd, (error) => (error ? fail(error) : done())));
+    await directory.sync("fsync");
   } catch (error) {
     throwUnlessUnsupported(error, path);
   } finally {
-    closeSync(fd);
+    directory.close();
   }
 }
 

@@ -37,6 +37,11 @@ export const systemTimers: Timers = {
   },
 };
 
+/** Lets the event loop handle pending I/O. */
+export function nextTurn(): Promise<void> {
+  return new Promise((resolve) => setImmediate(resolve));
+}
+
 /** Runs `run` on the next tick, before the event loop handles new I/O. */
 export function nextTick(run: () => void): void {
   onNextTick(run);

@@ -1,9 +1,9 @@
 import { closeSync, openSync, rmSync, writeFileSync } from "node:fs";
-import { access } from "node:fs/promises";
 import type { Position } from "../../base/index.js";
 import { type Reservation, reserveSpace } from "../../replication/ports/disk-space.js";
 import { type SnapshotReader, StateMachineError } from "../../replication/ports/index.js";
 import { nodeFileSystem } from "../../runtime/node/file-system.js";
+import { nextTurn } from "../../runtime/node/time.js";
 import type { SqliteConnection } from "./file-size.js";
 import { type PageImage, readAt } from "./page-image.js";
 
@@ -50,7 +50,7 @@ export class PinnedSnapshot<Connection extends SqliteConnection> {
       await this.#verifying;
       signal.throwIfAborted();
       for (const _ of this.#image?.prepare() ?? []) {
-        await this.#pause();
+        await nextTurn();
         signal.throwIfAborted();
       }
     } catch (error) {
@@ -65,7 +65,7 @@ export class PinnedSnapshot<Connection extends SqliteConnection> {
   async *#chunks(): AsyncGenerator<Uint8Array> {
     if (this.#offset > 0) throw new Error("a snapshot can be read only once");
     while (this.unreadBytes > 0) {
-      await this.#pause();
+      await nextTurn();
       const chunk = this.#read(this.#offset);
       this.#offset += chunk.length;
       // The sender keeps its reader open until the receiver has installed the snapshot.
@@ -106,7 +106,7 @@ export class PinnedSnapshot<Connection extends SqliteConnection> {
       // Without a name, the file cannot outlive the process.
       rmSync(path);
       for (let offset = from; offset < this.#sizeBytes; offset += CHUNK_BYTES) {
-        await this.#pause();
+        await nextTurn();
         writeFileSync(descriptor, this.#read(offset));
         reservation.use(CHUNK_BYTES);
       }
@@ -131,11 +131,6 @@ export class PinnedSnapshot<Connection extends SqliteConnection> {
     this.#spilled = undefined;
     if (this.#verifying !== undefined) await this.#verifying.catch(() => {});
     this.#onUnpinned();
-  }
-
-  /** Lets other work run. Unlike a timer, a file system call also holds a simulation's clock. */
-  #pause(): Promise<void> {
-    return access(this.#directory).catch(() => {});
   }
 
   #closeImage(): void {

@@ -1,5 +1,13 @@
-import { closeSync, openSync, readdirSync, renameSync, rmSync, statSync } from "node:fs";
-import { open, rm } from "node:fs/promises";
+import {
+  closeSync,
+  openSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
+import { rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import type { Awaitable, Position } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
@@ -11,8 +19,10 @@ import {
   type SnapshotReader,
   StateMachineError,
 } from "../../replication/ports/index.js";
+import { readChunks, writeAndClose } from "../../runtime/files.js";
 import { nodeFileSystem } from "../../runtime/node/file-system.js";
 import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.js";
+import { nextTurn } from "../../runtime/node/time.js";
 import { usedBytes } from "../../state-machine/sqlite-file/file-size.js";
 import { LEVEL_FIRST } from "../apply/format-level.js";
 import type { EngineState, StateRules } from "../apply/state-engine.js";
@@ -27,8 +37,6 @@ import { TEXT_KEY_LAYOUT, TEXT_KEY_LEVEL_MAX } from "./layout/versions.js";
 import type { SqliteModel } from "./model.js";
 import { openProblem, readState, type StoreIdentity, storedFormat, storedModel } from "./schema.js";
 import { toStateMachineError } from "./sqlite-error.js";
-
-const CHUNK_BYTES = 1024 * 1024;
 
 export function snapshotPath(path: string, number: number): string {
   return `${path}.snapshot-${number}`;
@@ -145,22 +153,15 @@ export function openSnapshot(file: string, position: Position): SnapshotReader {
   return {
     position,
     sizeBytes: statSync(file).size,
-    chunks: () => readChunks(file),
+    chunks: () => streamChunks(file),
     close: () => rm(file, { force: true }),
   };
 }
 
-async function* readChunks(file: string): AsyncIterable<Uint8Array> {
-  const handle = await open(file, "r");
-  try {
-    for (;;) {
-      const chunk = new Uint8Array(CHUNK_BYTES);
-      const { bytesRead } = await handle.read(chunk, 0, CHUNK_BYTES);
-      if (bytesRead === 0) return;
-      yield chunk.subarray(0, bytesRead);
-    }
-  } finally {
-    await handle.close();
+async function* streamChunks(file: string): AsyncIterable<Uint8Array> {
+  for (const chunk of readChunks(nodeFileSystem(), file)) {
+    await nextTurn();
+    yield chunk;
   }
 }
 
@@ -169,13 +170,8 @@ export async function receiveSnapshot(
   chunks: AsyncIterable<Uint8Array>,
   target: string,
 ): Promise<void> {
-  const handle = await open(target, "w", 0o600);
-  try {
-    for await (const chunk of chunks) await handle.writeFile(chunk);
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
+  writeFileSync(target, "", { mode: 0o600 });
+  await writeAndClose(nodeFileSystem().open(target, "write"), chunks);
 }
 
 type SnapshotModel = Pick<SqliteModel<StateRules>, "check" | "growsFrom" | "layout">;

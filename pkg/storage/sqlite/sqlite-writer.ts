@@ -1,4 +1,3 @@
-import { open } from "node:fs/promises";
 import { dirname } from "node:path";
 import { NO_POSITION, type Position } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
@@ -14,6 +13,7 @@ import {
 } from "../../replication/ports/index.js";
 import type { ReclaimedSpace } from "../../replication/ports/state-machine.js";
 import type { Cancel, Timers } from "../../runtime/index.js";
+import { nodeFileSystem } from "../../runtime/node/file-system.js";
 import { collectIfTight } from "../../runtime/node/garbage-collection.js";
 import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.js";
 import { trimAllocator } from "../../runtime/node/trim-allocator.js";
@@ -651,11 +651,11 @@ function freeGarbage(commandBytes: number): void {
 
 async function syncWal(path: string): Promise<void> {
   // Windows cannot sync a read-only handle.
-  const file = await open(`${path}-wal`, "r+");
+  const file = nodeFileSystem().open(`${path}-wal`, "write");
   try {
-    await file.datasync();
+    await file.sync();
   } finally {
-    await file.close();
+    file.close();
   }
 }
 

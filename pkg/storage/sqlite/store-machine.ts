@@ -1,5 +1,4 @@
 import { rmSync } from "node:fs";
-import { stat } from "node:fs/promises";
 import type { Awaitable, LogIndex, Position } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type {
@@ -14,6 +13,7 @@ import type {
 } from "../../replication/ports/index.js";
 import type { ReclaimedSpace } from "../../replication/ports/state-machine.js";
 import type { Clock, FileLock } from "../../runtime/index.js";
+import { nextTurn } from "../../runtime/node/time.js";
 import type { CachedRequest, Outcome, Prepared, StateRules } from "../apply/state-engine.js";
 import type { Change } from "../graph/graph.js";
 import { checkApplied, toLaggingError } from "../graph/queries.js";
@@ -103,12 +103,11 @@ export class StoreMachine<Rules extends StateRules, Reader> implements StateMach
   }
 
   /**
-   * Lets other work run during a long snapshot verification, by awaiting a file system call. Does
-   * nothing if no timers are configured, as in simulations, whose virtual clock must not advance
-   * during real disk I/O.
+   * Lets other work run during a long snapshot verification. Does nothing if no timers are
+   * configured, as in simulations, whose virtual clock must not advance meanwhile.
    */
   readonly #pause = async (): Promise<void> => {
-    if (this.#options.timers !== undefined) await stat(this.path);
+    if (this.#options.timers !== undefined) await nextTurn();
   };
 
   applyBatch(entries: readonly Entry[]): readonly ApplyResult[] {

@@ -1,12 +1,13 @@
 import { systemTimers } from "../../../pkg/runtime/node/index.js";
+import { hasPendingSyncs } from "../../../pkg/runtime/node/synced-descriptor.js";
 import { settle } from "../../support/index.js";
 
-/** Node's resource types for pending file system requests. */
-const DISK = ["FSReqPromise", "CloseReq"];
+/** Node's resource types for pending file system requests, and for the pauses between chunks. */
+const DISK = ["FSReqPromise", "CloseReq", "Immediate"];
 
 async function settleRequests(kinds: readonly string[]): Promise<void> {
   await settle();
-  while (process.getActiveResourcesInfo().some((one) => kinds.includes(one))) {
+  while (hasPendingSyncs() || process.getActiveResourcesInfo().some((one) => kinds.includes(one))) {
     await new Promise<void>((resolve) => void systemTimers.soon(resolve));
     await settle();
   }
