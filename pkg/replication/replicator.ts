@@ -73,7 +73,7 @@ export interface ReadOptions extends ApplyOptions {
    * for uncommitted writes of that key.
    */
   readonly key?: string | undefined;
-  /** @deprecated Internal: the read has no `key`, and need not be ordered after any unacknowledged write. */
+  /** @deprecated Internal: implied for every read without a `key`. */
   readonly ignoresUncommitted?: boolean | undefined;
   /** @deprecated Internal: the read also waits for every write that was acknowledged through this node. */
   readonly seesOwnWrites?: boolean | undefined;

@@ -95,7 +95,7 @@ export class FormatLevels {
           // The leader's release does not know the command.
           if (!(error instanceof ReplicationError && error.code === "CONFLICT")) throw error;
         });
-        await replicator.read("LEADER", { signal, ignoresUncommitted: true });
+        await replicator.read("LEADER", { signal });
         return;
       } catch (error) {
         if (!(error instanceof ReplicationError && RETRIED.includes(error.code))) throw error;

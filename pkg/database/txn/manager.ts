@@ -124,7 +124,7 @@ export class TransactionManager {
     const isReplicated = replicator.mode() !== "standalone";
     const isCurrent = isReplicated && (level === "LEADER" || replicator.isLeader());
     const after = index === 0 || isCurrent ? undefined : positionAt(index);
-    return replicator.read(level, { ...STABLE_SHAPE, ...options, after, ignoresUncommitted: true });
+    return replicator.read(level, { ...STABLE_SHAPE, ...options, after });
   }
 
   /** The leader has applied a grant's index before it sends the grant, so it needs no barrier. */

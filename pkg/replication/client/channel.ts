@@ -1,6 +1,6 @@
 import type { JsonValue, Position } from "../../base/index.js";
 import type { AdminCommand, MemberRequest } from "../driver/mode.js";
-import type { LeaseMemory } from "../driver/read-lease.js";
+import type { Grant, LeaseMemory } from "../driver/read-lease.js";
 import type { ReadRequest } from "../driver/waiting-reads.js";
 import type { ErrorData } from "../errors.js";
 import type { BookmarkTimelines } from "../history/index.js";
@@ -45,8 +45,7 @@ export interface PositionResponse {
   readonly kind: "position";
   readonly call: number;
   readonly position: Position;
-  /** See `ReadLeaseGrantor.grant`. */
-  readonly grant?: number | undefined;
+  readonly grant?: Grant | undefined;
 }
 
 /** Messages from the node to the client. */

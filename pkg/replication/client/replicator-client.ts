@@ -26,6 +26,7 @@ import type { AdminCommand } from "../driver/mode.js";
 import { CALL_MEMBERS, type MemberReply } from "../driver/peers/member-requests.js";
 import { ReadLease } from "../driver/read-lease.js";
 import { withTerm } from "../driver/term-fence.js";
+import type { ReadRequest } from "../driver/waiting-reads.js";
 import { type ErrorData, fromErrorData, ReplicationError } from "../errors.js";
 import { withProblems } from "../health/verdict.js";
 import { checkTimeline, NO_TIMELINES, timelineOf } from "../history/index.js";
@@ -64,6 +65,7 @@ import { durabilityRefusal } from "./durability.js";
 import { applyHealthEvent, failedHealth } from "./health-events.js";
 import { MemberCalls } from "./member-calls.js";
 import { lacksWrite, PendingWrites } from "./pending-writes.js";
+import { SharedBarriers } from "./shared-barriers.js";
 import { stateProblemsOf } from "./state-problems.js";
 import { WriteBatcher } from "./write-batcher.js";
 import { WriteConsistency, type WritePolicy } from "./write-consistency.js";
@@ -134,6 +136,7 @@ export class ReplicatorClient implements Replicator {
   readonly #deps: ClientDeps;
   readonly #batcher: WriteBatcher;
   readonly #pending: PendingWrites;
+  readonly #barriers: SharedBarriers<ReadRequest, Position>;
   readonly #consistency: WriteConsistency | undefined;
   readonly #requests = new InFlightMap<number, Deferred<NodeResponse>>();
   readonly #conflictListeners = new Set<(event: ConflictEvent) => void>();
@@ -160,6 +163,7 @@ export class ReplicatorClient implements Replicator {
       this.#channel?.send(message),
     );
     this.#pending = new PendingWrites(deps.clock, deps.timers);
+    this.#barriers = new SharedBarriers(deps.timers, (request) => this.#sendBarrier(request));
     this.#consistency =
       deps.writePolicy &&
       new WriteConsistency({
@@ -363,6 +367,11 @@ export class ReplicatorClient implements Replicator {
     return this.#pending.lastAcknowledged;
   }
 
+  /** @deprecated Internal: undefined until the node has started. */
+  get readLease(): ReadLease | undefined {
+    return this.#lease;
+  }
+
   /** SM-20: without a level, the configured one applies and the read sees this node's own writes. */
   read(level?: ReadLevel | BarrierOptions, given?: BarrierOptions): Promise<Position> {
     try {
@@ -389,19 +398,22 @@ export class ReplicatorClient implements Replicator {
     if (options.after !== undefined) checkTimeline(this.#timelines, options.after, applied);
     if (this.#deps.mode === "standalone" && after <= seen.index) return seen;
     const nowMs = this.#deps.clock.monotonicMs();
-    const leased = level === "LEADER" ? this.#leasedPosition(nowMs, options) : undefined;
-    if (leased !== undefined && after <= leased.index) {
+    const maxLagEntries = options.maxLagEntries ?? this.#deps.maxLagEntries ?? null;
+    const key = options.key !== undefined && this.#mayBlockKeys(level) ? options.key : undefined;
+    const leased = this.#leasedPosition(nowMs, level, key !== undefined, maxLagEntries !== null);
+    if (
+      leased !== undefined &&
+      after <= leased.index &&
+      !(options.seesOwnWrites && lacksWrite(leased, seen))
+    ) {
       if (options.after !== undefined) checkTimeline(this.#timelines, options.after, leased.index);
       return leased;
     }
     const timeoutMs = options.timeoutMs || this.#deps.limits.commitTimeoutMs;
-    const maxLagEntries = options.maxLagEntries ?? this.#deps.maxLagEntries ?? null;
     const waitsFor = this.#deps.mode === "standalone" ? 0 : after;
-    const { key } = options;
     const request = { level, after: waitsFor, maxLagEntries, timeoutMs, key };
-    const read = (call: number): ToNode => ({ kind: "read", call, request });
-    const { position: reached, grant } = (await this.#request(read, options)) as PositionResponse;
-    if (grant !== undefined && level === "LEADER") this.#lease?.accept(reached, grant, nowMs);
+    const name = `${level} ${waitsFor} ${maxLagEntries} ${timeoutMs} ${key ?? ""}`;
+    const reached = await this.#barriers.join(name, request, options.signal);
     if (options.after !== undefined) checkTimeline(this.#timelines, options.after, reached.index);
     // The leader acknowledges a forwarded write before this node has applied it.
     if (options.seesOwnWrites && lacksWrite(reached, seen)) {
@@ -436,13 +448,33 @@ export class ReplicatorClient implements Replicator {
     }
   }
 
-  /** A point read must not overtake this client's writes that the node has not received yet (RB-6). */
+  async #sendBarrier(request: ReadRequest): Promise<Position> {
+    if (this.#failure !== undefined || this.#phase === "closed") throw this.#refusal();
+    const sentMs = this.#deps.clock.monotonicMs();
+    const read = (call: number): ToNode => ({ kind: "read", call, request });
+    const { position, grant } = (await this.#request(read, request)) as PositionResponse;
+    if (grant !== undefined) this.#lease?.accept(grant, request.level, sentMs);
+    return position;
+  }
+
+  /** RB-6: only a Raft leader holds a strong read back for the uncommitted writes of its key. */
+  #mayBlockKeys(level: ReadLevel): boolean {
+    if (level === "ONE" || level === "LOCAL_ONE" || this.#deps.mode === "ha_standby") return false;
+    const leader = this.leaderId();
+    return leader === null || leader === this.nodeId();
+  }
+
   #leasedPosition(
     nowMs: number,
-    { ignoresUncommitted = false }: ReadOptions,
+    level: ReadLevel,
+    hasKey: boolean,
+    limitsLag: boolean,
   ): Position | undefined {
-    const mayRead = this.#phase === "open" && (ignoresUncommitted || this.#pending.size === 0);
-    return mayRead ? this.#lease?.positionAt(nowMs, ignoresUncommitted) : undefined;
+    // A read of a key must not overtake this client's writes that the node has not received yet.
+    if (this.#phase !== "open" || (hasKey && this.#pending.size > 0)) return undefined;
+    if (level === "LEADER") return this.#lease?.leaderPosition(nowMs, hasKey);
+    const isLocal = level === "ONE" || level === "LOCAL_ONE";
+    return isLocal ? this.#lease?.localPosition(nowMs, limitsLag) : undefined;
   }
 
   timelineOf(position: Position): string | undefined {
@@ -599,6 +631,7 @@ export class ReplicatorClient implements Replicator {
         return;
       case "answers":
         for (const result of message.answers) this.#onWriteResult(result);
+        this.#lease?.publishAcknowledged(this.#pending.lastAcknowledged);
         this.#batcher.onResponse();
         return;
       case "position":
@@ -700,6 +733,7 @@ export class ReplicatorClient implements Replicator {
       await this.#consistency.drain(this.#deps.limits.drainTimeoutMs);
     }
     this.#batcher.flush();
+    this.#barriers.flush();
     this.#channel?.send({ kind: "stop" });
     const { timers, abandonStateMachine } = this.#deps;
     // Limit the wait, because a node with a hung disk may never report that it has stopped.

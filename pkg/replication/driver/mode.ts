@@ -162,6 +162,11 @@ export abstract class Mode<State, I, E> {
     return false;
   }
 
+  /** DR-18: true if a read at `ONE` needs only the applied position. */
+  isLocallyReadable(): boolean {
+    return true;
+  }
+
   /** Called after the core has handled inputs. The applied log index may have advanced. */
   stepped(): void {}
 

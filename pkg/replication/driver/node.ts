@@ -130,6 +130,7 @@ const ARCHIVE_EXTRA_MS = 1_000;
 export class ReplicationNode<State, I extends Kind, E extends Kind> {
   readonly readLease: ReadLeaseGrantor = new ReadLeaseGrantor({
     isReadable: (durationMs) => this.#isReadable(durationMs),
+    isLocallyReadable: () => this.#deps.mode.isLocallyReadable() && !this.#readError(true),
     view: () => this.#driver.view(),
     applied: () => this.#driver.applier.applied,
   });

@@ -1,4 +1,5 @@
 import type { LogIndex, Position, Term } from "../../base/index.js";
+import type { ReadLevel } from "../replicator.js";
 import type { CoreView } from "./effects.js";
 
 /**
@@ -15,82 +16,152 @@ export type LeaseMemory = BigInt64Array;
 
 /** The number of revocations so far. */
 const REVOCATIONS = 0;
-/** The applied index if no later entry is committed, and otherwise `NONE`. */
+/** The commit index, negated until it is applied. */
 const COMMITTED = 1;
-/** The applied index if the log has no later entry, and otherwise `NONE`. */
+/** The last index of the log, negated until it is applied. */
 const LAST = 2;
-const NONE = -1n;
+/** The position of the last write that the client has acknowledged. Only the client writes these. */
+const ACKNOWLEDGED_INDEX = 3;
+const ACKNOWLEDGED_TERM = 4;
+const MEMORY_BYTES = 5 * BigInt64Array.BYTES_PER_ELEMENT;
+
+/** Permits reads at `ONE` from the shared memory, and with `isLeader` also at `LEADER`. */
+export interface Grant {
+  /** The grant is valid until the number of revocations changes. */
+  readonly revocations: bigint;
+  readonly term: Term;
+  readonly isLeader: boolean;
+}
 
 export interface GrantorDeps {
-  /** True if the node may serve reads, and its lease lasts at least that long. */
+  /** True if the node may serve reads at `LEADER`, and its lease lasts at least that long. */
   isReadable(durationMs: number): boolean;
+  isLocallyReadable(): boolean;
   view(): Pick<CoreView, "term" | "commitIndex" | "lastIndex">;
   applied(): Position;
 }
 
-/**
- * DR-18: lends the leader lease to the node's client, whose reads at `LEADER` then need no message
- * between threads.
- */
+/** DR-18: lets the node's client pass read barriers without a message between threads. */
 export class ReadLeaseGrantor {
-  readonly memory: LeaseMemory = new BigInt64Array(new SharedArrayBuffer(24));
+  readonly memory: LeaseMemory = new BigInt64Array(new SharedArrayBuffer(MEMORY_BYTES));
   readonly #deps: GrantorDeps;
   /** 0 while there is no grant. */
   #checksLeft = 0;
+  /** Whether any grant since the last revocation has lent the leader's lease. */
+  #hasLentLease = false;
+  /** The last position that was published since the last revocation. */
+  #applied: Position | undefined;
 
   constructor(deps: GrantorDeps) {
     this.#deps = deps;
   }
 
-  /** @returns the revocation count for which the grant is valid; undefined if there is no grant */
-  grant(): number | undefined {
-    if (!this.#publish(GRANT_MS)) return undefined;
+  grant(): Grant | undefined {
+    if (!this.#deps.isLocallyReadable() || !this.#publish()) return undefined;
+    const isLeader = this.#deps.isReadable(GRANT_MS);
+    this.#hasLentLease ||= isLeader;
     this.#checksLeft = CHECKS_MAX;
-    return Number(Atomics.load(this.memory, REVOCATIONS));
+    const { term } = this.#applied as Position;
+    return { revocations: Atomics.load(this.memory, REVOCATIONS), term, isLeader };
   }
 
   /** Call after every state transition, before any of its effects can be observed. */
   check(): void {
     if (this.#checksLeft === 0) return;
-    this.#checksLeft = this.#publish(0) ? this.#checksLeft - 1 : 0;
-    if (this.#checksLeft === 0) Atomics.add(this.memory, REVOCATIONS, 1n);
+    const holds = this.#hasLentLease ? this.#deps.isReadable(0) : this.#deps.isLocallyReadable();
+    this.#checksLeft = holds && this.#publish() ? this.#checksLeft - 1 : 0;
+    if (this.#checksLeft > 0) return;
+    Atomics.add(this.memory, REVOCATIONS, 1n);
+    this.#hasLentLease = false;
+    this.#applied = undefined;
   }
 
-  /** @returns false if the lease cannot be lent for that long */
-  #publish(durationMs: number): boolean {
-    if (!this.#deps.isReadable(durationMs)) return false;
-    const { term, commitIndex, lastIndex = Infinity } = this.#deps.view();
+  /** @returns false if the term has changed, or the state was rolled back */
+  #publish(): boolean {
+    const { term, commitIndex, lastIndex = Number.MAX_SAFE_INTEGER } = this.#deps.view();
     const applied = this.#deps.applied();
+    const before = this.#applied ?? applied;
     // A leader knows the commit index only once an entry of its own term has committed.
-    if (applied.term !== term) return false;
-    const index = BigInt(applied.index);
-    Atomics.store(this.memory, LAST, applied.index < lastIndex ? NONE : index);
-    Atomics.store(this.memory, COMMITTED, applied.index < commitIndex ? NONE : index);
+    if (applied.term !== term || before.term !== term || applied.index < before.index) return false;
+    const { index } = applied;
+    this.#applied = applied;
+    Atomics.store(this.memory, LAST, BigInt(index < lastIndex ? -lastIndex : index));
+    Atomics.store(this.memory, COMMITTED, BigInt(index < commitIndex ? -commitIndex : index));
     return true;
   }
 }
 
-/** The client's side of a `ReadLeaseGrantor`. */
+interface HeldGrant {
+  readonly grant: Grant;
+  readonly untilMs: number;
+  /** A write that was acknowledged before the grant may have been rolled back on a full disk. */
+  readonly acknowledgedIndex: bigint;
+}
+
+/** The rest of a leader's grant, for a third thread. */
+export interface LentGrant {
+  readonly grant: Grant;
+  readonly leftMs: number;
+}
+
+/** The client's side of a `ReadLeaseGrantor`. A position is undefined if the node must be asked. */
 export class ReadLease {
-  readonly #memory: LeaseMemory;
-  #grant: { term: Term; count: bigint; untilMs: number } | undefined;
+  readonly memory: LeaseMemory;
+  #local: HeldGrant | undefined;
+  #leader: HeldGrant | undefined;
 
   constructor(memory: LeaseMemory) {
-    this.#memory = memory;
+    this.memory = memory;
   }
 
-  /** @param requestedMs - when the read was sent; the threads' clocks have different origins */
-  accept({ term }: Position, count: number, requestedMs: number): void {
-    this.#grant = { term, count: BigInt(count), untilMs: requestedMs + GRANT_MS };
+  /**
+   * @param level - of the read. One at `ONE` does not advance the node's clock, so it lends no lease.
+   * @param requestedMs - when the read was sent; the threads' clocks have different origins
+   */
+  accept(grant: Grant, level: ReadLevel, requestedMs: number, durationMs: number = GRANT_MS): void {
+    const { acknowledgedIndex } = this;
+    this.#local = { grant, untilMs: requestedMs + durationMs, acknowledgedIndex };
+    if (grant.isLeader && level === "LEADER") this.#leader = this.#local;
   }
 
-  /** The position that satisfies a read now; undefined if the node must be asked. */
-  positionAt(nowMs: number, ignoresUncommitted: boolean): Position | undefined {
-    const grant = this.#grant;
-    if (grant === undefined || nowMs >= grant.untilMs) return undefined;
-    // In this order, the index cannot belong to a later grant.
-    const index = Atomics.load(this.#memory, ignoresUncommitted ? COMMITTED : LAST);
-    if (index === NONE || Atomics.load(this.#memory, REVOCATIONS) !== grant.count) return undefined;
-    return { index: Number(index) as LogIndex, term: grant.term };
+  lend(nowMs: number): LentGrant | undefined {
+    return this.#leader && { grant: this.#leader.grant, leftMs: this.#leader.untilMs - nowMs };
+  }
+
+  get acknowledgedIndex(): bigint {
+    return Atomics.load(this.memory, ACKNOWLEDGED_INDEX);
+  }
+
+  publishAcknowledged({ index, term }: Position): void {
+    // In this order, a thread that has read the term cannot read an index of an earlier term.
+    Atomics.store(this.memory, ACKNOWLEDGED_INDEX, BigInt(index));
+    Atomics.store(this.memory, ACKNOWLEDGED_TERM, BigInt(term));
+  }
+
+  /** @param hasKey - the read must wait for the uncommitted writes of a key */
+  leaderPosition(nowMs: number, hasKey: boolean): Position | undefined {
+    return this.#positionAt(nowMs, this.#leader, hasKey ? LAST : COMMITTED);
+  }
+
+  /** @param limitsLag - the read has a limit, and only the node knows how far a follower lags */
+  localPosition(nowMs: number, limitsLag: boolean): Position | undefined {
+    if (limitsLag && !this.#local?.grant.isLeader) return undefined;
+    return this.#positionAt(nowMs, this.#local, COMMITTED);
+  }
+
+  #positionAt(nowMs: number, held: HeldGrant | undefined, cell: number): Position | undefined {
+    if (held === undefined || nowMs >= held.untilMs) return undefined;
+    const index = Atomics.load(this.memory, cell);
+    if (index < 0n && !this.#hasAcknowledged(held, -index)) return undefined;
+    // Checked last, so that the index cannot belong to a later grant.
+    if (Atomics.load(this.memory, REVOCATIONS) !== held.grant.revocations) return undefined;
+    return { index: Math.abs(Number(index)) as LogIndex, term: held.grant.term };
+  }
+
+  /** DR-16: on a leader, the client can learn before the node that its write is applied. */
+  #hasAcknowledged({ grant, acknowledgedIndex }: HeldGrant, index: bigint): boolean {
+    if (!grant.isLeader || index <= acknowledgedIndex) return false;
+    const term = Number(Atomics.load(this.memory, ACKNOWLEDGED_TERM));
+    return term === grant.term && this.acknowledgedIndex === index;
   }
 }

@@ -216,6 +216,14 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
     return this.#deps.core.acknowledgedOnApply(this.host.state(), upTo);
   }
 
+  override isReadable(durationMs: number): boolean {
+    const { core, timing } = this.#deps;
+    const ticks = Math.ceil(durationMs / timing.tickMs);
+    return (
+      core.servesReadsIn(this.host.state(), ticks) && this.verification.quarantine() === undefined
+    );
+  }
+
   override explain(refusal: ReplicationError): ReplicationError {
     return this.#names.toLeader(refusal);
   }

@@ -158,6 +158,8 @@ export interface ReadIndex {
   readonly kind: "read_index";
   readonly term: Term;
   readonly id: number;
+  /** The leader may answer from its lease. Releases up to 0.5.0 ignore this, and ask a quorum. */
+  readonly lease?: true;
 }
 
 /** Wire type 39. `index` is null if the responder could not confirm its leadership. */

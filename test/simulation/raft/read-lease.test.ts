@@ -14,9 +14,10 @@ async function withGrant() {
   await script.ended(client.read("LEADER"));
   const readsInCore = () => script.inputs.filter(({ input }) => input.kind === "read").length;
   /** Reads at `LEADER`, and returns the position only if the node was not asked. */
-  const readLocally = async (ignoresUncommitted = false): Promise<Position | undefined> => {
+  const readLocally = async (isStatement = false): Promise<Position | undefined> => {
     const before = readsInCore();
-    const read = client.read("LEADER", { ignoresUncommitted }).catch(() => undefined);
+    const read = client.read("LEADER", isStatement ? {} : { key: "n:b" }).catch(() => undefined);
+    await script.time.advance(0);
     return readsInCore() === before ? read : undefined;
   };
   return { script, leader, follower: followers[0] as Machine, client, readsInCore, readLocally };
@@ -31,6 +32,7 @@ describe("the lease that a leader grants to its client", () => {
     const after = { ...position!, index: position!.index + 1 } as Position;
     client.read("LEADER", { after }).catch(() => {});
     client.read("QUORUM").catch(() => {});
+    await script.time.advance(0);
     expect(readsInCore()).toBe(before + 2);
     await script.time.advance(20);
     expect(await readLocally()).toBeUndefined();
@@ -55,7 +57,7 @@ describe("the lease that a leader grants to its client", () => {
     await script.until("the leader appends", () => stateOf(leader)!.log.last > last);
     expect((await readLocally(true))?.index).toBe(last);
     const { index } = (await script.ended(write)) as Receipt;
-    const seen = await script.ended(client.read("LEADER", { ignoresUncommitted: true }));
+    const seen = await script.ended(client.read("LEADER"));
     expect(seen.index).toBe(index);
   });
 
@@ -81,6 +83,7 @@ describe("the lease that a leader grants to its client", () => {
       script.cutOff(leader);
       await script.time.advance(cutMs);
       client.read("LEADER").catch(() => {});
+      await script.time.advance(0);
       if (isBlocked) leader.pause();
       await script.time.advance(19);
       const isGranted = (await readLocally()) !== undefined;

@@ -84,7 +84,7 @@ export async function openQueries(parts: OpenQueriesParts): Promise<Queries> {
         cacheFull = undefined;
         parts.logger.log("warn", "read_cache_full", CACHE_FULL);
       }
-      const options = { after, timeoutMs, signal, seesOwnWrites, ignoresUncommitted: true };
+      const options = { after, timeoutMs, signal, seesOwnWrites };
       return readAtBookmark(replicator, storage, level, options);
     },
     committed: (at) => storage.committed(at),

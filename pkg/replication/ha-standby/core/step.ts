@@ -50,7 +50,7 @@ import { copyState, type HaState, INITIAL_HA_STATE } from "./state.js";
 import { onStalled, onTick } from "./tick.js";
 import { type HaCoreTypes, setEpoch, type Turn } from "./turn.js";
 import { type HaView, viewOf } from "./view.js";
-import { onDisk, onPropose, onRead, onStop } from "./writes.js";
+import { onDisk, onPropose, onRead, onStop, servesReadsIn } from "./writes.js";
 
 /**
  * The replication protocol of one primary and its standbys, as a pure function of state and input.
@@ -60,6 +60,7 @@ export interface HaCore {
   step(state: HaState, input: HaInput): HaStep<HaState>;
   view(state: HaState): HaView;
   acknowledgedOnApply(state: HaState, upTo: LogIndex): Acknowledgeable | undefined;
+  servesReadsIn(state: HaState, ticks: number): boolean;
   /** @throws InvariantViolation if the state is inconsistent */
   assertInvariants(state: HaState): void;
 }
@@ -87,6 +88,7 @@ export function createHaCore(options: HaOptions, rules: Rules = RULES): HaCore {
     },
     acknowledgedOnApply: (state, upTo) =>
       acknowledgedOnApply(beginTurn<HaCoreTypes>(deps, state), upTo),
+    servesReadsIn: (state, ticks) => servesReadsIn(beginTurn<HaCoreTypes>(deps, state), ticks),
     assertInvariants: assertHaInvariants,
   };
 }

@@ -123,6 +123,14 @@ export function onRead(turn: Turn, input: Of<"read">): void {
   }
 }
 
+/** DR-18: whether this primary will still serve linearizable reads then, unless an input intervenes. */
+export function servesReadsIn(turn: Turn, ticks: number): boolean {
+  const { s } = turn;
+  if (s.lead === null || s.phase !== "ready" || s.lead.switchover !== null) return false;
+  const later = ticks === 0 ? turn : { ...turn, s: { ...s, now: s.now + ticks } };
+  return s.hard.commit >= s.lead.readyIndex && hasAuthority(later);
+}
+
 /** Begins shutdown: a primary switches over, a standby says so, and a candidate gives up. */
 export function onStop(turn: Turn): void {
   if (turn.s.phase === "stopping") return;

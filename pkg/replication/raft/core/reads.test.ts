@@ -91,6 +91,32 @@ describe("raft core: reads", () => {
     expect(cluster.takeResponses("n2")).toMatchObject([{ kind: "read_ready", ticket: 9 }]);
   });
 
+  it("RA-15 the leader's lease confirms a follower's read at LEADER, until it expires", () => {
+    const cluster = withLeader();
+    cluster.droppedKind = "heartbeat_response";
+    read(cluster, "n2", "LEADER");
+    cluster.deliver();
+    expect(cluster.takeResponses("n2")).toMatchObject([{ kind: "read_ready", ticket: 9 }]);
+    cluster.tick(["n1"], 6);
+    read(cluster, "n2", "LEADER");
+    cluster.deliver();
+    expect(cluster.takeResponses("n2")).toEqual([]);
+  });
+
+  it("RA-14 a follower's read at QUORUM needs a quorum, also in a request with reads at LEADER", () => {
+    const cluster = withLeader();
+    cluster.droppedKind = "heartbeat_response";
+    for (const [ticket, level] of (["LEADER", "LEADER", "QUORUM", "LEADER"] as const).entries())
+      cluster.input("n2", { kind: "read", ticket, level });
+    cluster.deliver();
+    expect(cluster.takeResponses("n2")).toMatchObject([{ kind: "read_ready", ticket: 0 }]);
+    cluster.droppedKind = null;
+    cluster.tick(["n1"], 2);
+    expect(cluster.takeResponses("n2")).toMatchObject(
+      [1, 2, 3].map((ticket) => ({ kind: "read_ready", ticket })),
+    );
+  });
+
   it("RA-14 an unanswered ReadIndex request fails instead of returning stale data (FC-077)", () => {
     const cluster = withLeader();
     cluster.isolate("n2");

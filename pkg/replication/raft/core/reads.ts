@@ -6,7 +6,7 @@ import { followCommit } from "./follower.js";
 import { reachedByQuorum } from "./leader-quorum.js";
 import { broadcastHeartbeat } from "./leadership.js";
 import { holdsLease } from "./lease.js";
-import type { Reader } from "./state.js";
+import type { ForwardedReads, Reader } from "./state.js";
 import type { Turn } from "./turn.js";
 
 type Of<Kind extends RaftInput["kind"]> = Extract<RaftInput, { kind: Kind }>;
@@ -19,7 +19,7 @@ const READ_INDEX_TIMEOUTS_MAX = 4;
 
 /** RA-13 to RA-16: serves a linearizable read, using the leader lease or the ReadIndex protocol. */
 export function onRead(turn: Turn, input: Of<"read">): void {
-  const { s, options, rules } = turn;
+  const { s, options } = turn;
   const { ticket, level } = input;
   if (s.phase !== "ready") {
     const code = s.phase === "starting" ? "NO_LEADER" : "SHUTTING_DOWN";
@@ -31,22 +31,20 @@ export function onRead(turn: Turn, input: Of<"read">): void {
     return;
   }
   if (s.lead !== null) {
-    const ready = rules.mayRead(s.hard.commit, s.lead.readyIndex);
-    if (level === "LEADER" && ready && holdsLease(turn)) {
-      serveReadAt(turn, ticket, s.hard.commit);
-      return;
-    }
-    queueRead(turn, { ticket });
+    if (level === "LEADER" && mayUseLease(turn)) serveReadAt(turn, ticket, s.hard.commit);
+    else queueRead(turn, { ticket });
     return;
   }
   if (s.leader === null) {
     refuse(turn, [ticket], "NO_LEADER", "no leader is known");
-  } else if (level === "LEADER") {
-    refuse(turn, [ticket], "NOT_LEADER", `${s.leader} leads`);
   } else {
-    s.queuedForwards = [...s.queuedForwards, ticket];
+    s.queuedForwards = [...s.queuedForwards, { ticket, level }];
     forwardReads(turn);
   }
+}
+
+function mayUseLease(turn: Turn): boolean {
+  return turn.rules.mayRead(turn.s.hard.commit, leadershipOf(turn).readyIndex) && holdsLease(turn);
 }
 
 function pendingReadCount(turn: Turn): number {
@@ -109,9 +107,17 @@ export function forwardReads(turn: Turn): void {
   if (s.forwarded !== null || s.queuedForwards.length === 0 || s.leader === null) return;
   s.forwardId += 1;
   const deadline = s.now + options.ticks.electionTicks;
-  s.forwarded = { id: s.forwardId, deadline, tickets: s.queuedForwards };
+  const tickets = s.queuedForwards.map(({ ticket }) => ticket);
+  const acceptsLease = s.queuedForwards.every(({ level }) => level === "LEADER");
+  s.forwarded = { id: s.forwardId, deadline, tickets, acceptsLease };
   s.queuedForwards = [];
-  send(turn, s.leader, { kind: "read_index", term: s.hard.term, id: s.forwardId });
+  sendReadIndex(turn, s.leader, s.forwarded);
+}
+
+function sendReadIndex(turn: Turn, leader: NodeId, { id, acceptsLease }: ForwardedReads): void {
+  const { term } = turn.s.hard;
+  const kind = "read_index";
+  send(turn, leader, acceptsLease ? { kind, term, id, lease: true } : { kind, term, id });
 }
 
 /** Repeats an overdue ReadIndex request, which may have been lost while a connection was down. */
@@ -121,13 +127,15 @@ export function repeatForwarded(turn: Turn): void {
   const { electionTicks, heartbeatTicks } = options.ticks;
   const age = s.now - (s.forwarded.deadline - electionTicks);
   if (age % (2 * heartbeatTicks) !== 0) return;
-  send(turn, s.leader, { kind: "read_index", term: s.hard.term, id: s.forwarded.id });
+  sendReadIndex(turn, s.leader, s.forwarded);
 }
 
 export function onReadIndex(turn: Turn, from: NodeId, message: ReadIndex): void {
   const { s, options } = turn;
   if (s.lead === null || message.term !== s.hard.term) {
     sendReadIndexResponse(turn, from, message.id, null);
+  } else if (message.lease && mayUseLease(turn)) {
+    sendReadIndexResponse(turn, from, message.id, s.hard.commit);
   } else if (pendingReadCount(turn) < options.limits.readsMax) {
     queueRead(turn, { from, id: message.id });
   }

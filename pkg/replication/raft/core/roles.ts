@@ -99,7 +99,8 @@ function endLeadership(turn: Turn, reason: string): void {
 export function failForwardedReads(turn: Turn, reason: string): void {
   const { s } = turn;
   if (s.forwarded === null && s.queuedForwards.length === 0) return;
-  refuse(turn, [...(s.forwarded?.tickets ?? []), ...s.queuedForwards], "NO_LEADER", reason);
+  const queued = s.queuedForwards.map(({ ticket }) => ticket);
+  refuse(turn, [...(s.forwarded?.tickets ?? []), ...queued], "NO_LEADER", reason);
   s.forwarded = null;
   s.queuedForwards = [];
 }

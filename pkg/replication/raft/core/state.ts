@@ -104,6 +104,8 @@ export interface ForwardedReads {
   readonly id: number;
   readonly deadline: number;
   readonly tickets: readonly number[];
+  /** None of the reads is at `QUORUM`, which must not depend on clocks. */
+  readonly acceptsLease: boolean;
 }
 
 export interface Installing {
@@ -176,7 +178,10 @@ export interface RaftState extends LogState<RaftMessage> {
   readonly backoffCount: number;
   readonly round: number;
   readonly lead: Leadership | null;
-  readonly queuedForwards: readonly number[];
+  readonly queuedForwards: readonly {
+    readonly ticket: number;
+    readonly level: "LEADER" | "QUORUM";
+  }[];
   readonly forwarded: ForwardedReads | null;
   /**
    * ReadIndex request id. Randomized at startup, so a response from before a restart cannot match.

@@ -41,12 +41,8 @@ export class ReadIndexes {
     this.#deps = deps;
   }
 
-  /**
-   * Requests a read index. Only the leader has a lease, so other nodes serve a lease read as a
-   * quorum read, which is at least as strong.
-   */
   request({ level, key }: LeaderRead, settle: SettleRead): void {
-    this.#deps.requestIndex(this.#deps.leads() ? level : "QUORUM", (response) => {
+    this.#deps.requestIndex(level, (response) => {
       if ("refused" in response) settle(response.refused);
       else this.#ready(key, response.index, settle);
     });

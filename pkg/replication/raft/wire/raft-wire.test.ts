@@ -151,6 +151,12 @@ const rest = fc.oneof(
   }),
   fc.record({ kind: fc.constant("read_index" as const), term, id: count }),
   fc.record({
+    kind: fc.constant("read_index" as const),
+    term,
+    id: count,
+    lease: fc.constant(true as const),
+  }),
+  fc.record({
     kind: fc.constant("read_index_response" as const),
     term,
     id: count,

@@ -84,7 +84,10 @@ export function toPeerMessage(body: RaftMessage, sender: WireSender): PeerMessag
       });
     }
     case "read_index":
-      return { type: MessageType.readIndex, payload: { term, id: body.id } };
+      return {
+        type: MessageType.readIndex,
+        payload: body.lease ? { term, id: body.id, lease: true } : { term, id: body.id },
+      };
     case "read_index_response": {
       const { id, index } = body;
       return { type: MessageType.readIndexResponse, payload: { term, id, index } };
@@ -340,7 +343,10 @@ function toResponse(from: NodeId, payload: PeerPayload): AppendResponse | Heartb
 
 function toReadIndex(payload: PeerPayload): RaftMessage {
   const fields = new PayloadFields(payload, "read_index");
-  return { kind: "read_index", term: fields.term("term"), id: fields.count("id") };
+  const term = fields.term("term");
+  const id = fields.count("id");
+  const kind = "read_index";
+  return fields.value("lease") === true ? { kind, term, id, lease: true } : { kind, term, id };
 }
 
 function toReadIndexResponse(payload: PeerPayload): RaftMessage {
