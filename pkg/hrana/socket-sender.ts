@@ -1,28 +1,70 @@
+import type { Writable } from "node:stream";
 import type { WebSocket } from "ws";
 import type { HranaContext } from "./context.js";
+
+/** Small messages that leave in one system call. */
+interface Group {
+  readonly messages: Buffer[];
+  bytes: number;
+}
 
 /** Sends the messages of one WebSocket in order, and disconnects a client that stops reading. */
 export class SocketSender {
   readonly #context: HranaContext;
   readonly #socket: WebSocket;
+  readonly #stream: Writable;
+  /** The last group in the queue, until it is written. */
+  #group: Group | undefined;
   #tail: Promise<void> = Promise.resolve();
   #unsentBytes = 0;
 
-  constructor(context: HranaContext, socket: WebSocket) {
+  /** @param stream - the connection under `socket` */
+  constructor(context: HranaContext, socket: WebSocket, stream: Writable) {
     this.#context = context;
     this.#socket = socket;
+    this.#stream = stream;
   }
 
   /** Resolves when the message has left this process, or the socket has closed. */
   send(text: string): Promise<void> {
     const message = Buffer.from(text);
     this.#unsentBytes += message.length;
-    this.#tail = this.#tail.then(() => this.#write(message));
+    const { chunkBytes } = this.#context.limits;
+    if (message.length > chunkBytes) {
+      this.#group = undefined;
+      this.#tail = this.#tail.then(() => this.#write(message));
+    } else if (this.#group === undefined || this.#group.bytes + message.length > chunkBytes) {
+      const group = { messages: [message], bytes: message.length };
+      this.#group = group;
+      this.#tail = this.#tail.then(() => this.#writeGroup(group));
+    } else {
+      this.#group.messages.push(message);
+      this.#group.bytes += message.length;
+    }
     return this.#tail;
   }
 
   async writable(): Promise<void> {
     while (this.#unsentBytes > this.#context.limits.socketUnsentBytesMax) await this.#tail;
+  }
+
+  async #writeGroup(group: Group): Promise<void> {
+    const { timers, limits } = this.#context;
+    const socket = this.#socket;
+    await new Promise<void>((resolve) => timers.soon(resolve));
+    if (this.#group === group) this.#group = undefined;
+    if (socket.readyState === socket.OPEN) {
+      const last = group.messages.at(-1);
+      const cancel = timers.after(limits.streamStallMs, () => socket.terminate());
+      await new Promise((resolve) => {
+        this.#stream.cork();
+        for (const message of group.messages)
+          socket.send(message, { binary: false }, message === last ? resolve : undefined);
+        this.#stream.uncork();
+      });
+      cancel();
+    }
+    this.#unsentBytes -= group.bytes;
   }
 
   /** Fragments distinguish a slow client from a stalled one. */

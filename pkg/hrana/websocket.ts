@@ -49,7 +49,7 @@ export class SocketSession {
     this.#context = context;
     this.#socket = socket;
     this.#upgrade = upgrade;
-    this.#sender = new SocketSender(context, socket);
+    this.#sender = new SocketSender(context, socket, upgrade.socket);
     this.#incoming = new Allocation(context);
     this.#cancelReceiveTimeout = timers.after(limits.headersTimeoutMs, () => socket.terminate());
     upgrade.socket.prependListener("data", (chunk: Buffer) => this.#onData(chunk.length));

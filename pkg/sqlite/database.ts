@@ -1,4 +1,4 @@
-import { type Deferred, deferred } from "../base/index.js";
+import { type Deferred, deferred, invariant } from "../base/index.js";
 import type { AnyReplicator } from "../replication/client/index.js";
 import { lacksWrite } from "../replication/client/pending-writes.js";
 import { reportStateProblems } from "../replication/client/state-problems.js";
@@ -32,6 +32,7 @@ import { invalid } from "./errors.js";
 import { EXECUTE_FIRST_LEVEL } from "./execution.js";
 import { SQLITE_LIMITS } from "./limits.js";
 import type { SqliteMachine } from "./machine.js";
+import { ReaderPermit, type ReadPass } from "./remote/reader-permit.js";
 import { Sender } from "./sender.js";
 import { ReplicatedConnection } from "./session/connection.js";
 import type { ConnectionDeps } from "./session/deps.js";
@@ -81,6 +82,7 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
   #waiting: Set<() => void> | undefined = new Set();
   #setupError: Error | undefined;
   #isServing = true;
+  #permit: ReaderPermit | undefined;
   /** Defined until the start has ended, which may be after `openSqlite` has returned. */
   #starting: Promise<void> | undefined;
 
@@ -103,6 +105,7 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
     reportStateProblems(replicator, () => this.#problems());
     replicator.onEvent((event) => {
       if (event.kind === "state") this.#isServing = event.state === "ready";
+      this.#publishApplied();
     });
   }
 
@@ -172,6 +175,36 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
       return this.#afterBarrier(options, () => machine.reader.query(sql, copied, asArrays) as R[]);
     }
     return machine.reader.query(sql, params, asArrays) as R[];
+  }
+
+  /** Lets another thread query the file after `passBarrier`. `onRecall` must tell it to stop. */
+  shareFile(onRecall: () => void): void {
+    const { machine, timers } = this.#deps;
+    const permit = new ReaderPermit();
+    this.#permit = permit;
+    machine.recallReader = () => permit.recall(timers, onRecall);
+    machine.feed.listeners.add(() => this.#publishApplied());
+  }
+
+  passBarrier(options: QueryOptions, needsMemory: boolean): Promise<ReadPass> {
+    const { machine, clock } = this.#deps;
+    return this.#afterBarrier(options, () => {
+      if (machine.feed.isClosed) throw closedError();
+      const permit = this.#permit;
+      const lease = this.replicator.readLease;
+      invariant(permit !== undefined && lease !== undefined, "the file must be shared and open");
+      this.#publishApplied();
+      permit.issue();
+      const memory = needsMemory ? { permit: permit.memory, lease: lease.memory } : undefined;
+      return { memory, lent: lease.lend(clock.monotonicMs()) };
+    });
+  }
+
+  #publishApplied(): void {
+    const { machine, hasLagLimit } = this.#deps;
+    this.#permit?.publishApplied(
+      this.#isServing && !hasLagLimit ? machine.getWALPosition().index : undefined,
+    );
   }
 
   async execute<R>(

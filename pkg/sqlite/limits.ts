@@ -76,6 +76,12 @@ export const SQLITE_LIMITS = {
   readerProcessesMax: 4,
   /** A query that runs this long makes others use another process. */
   slowQueryMs: 250,
+  /** Queries that were this short and small are sent to a process together, up to this many. */
+  shortQueryMs: 50,
+  smallResultBytes: 16 * 1024,
+  batchedQueriesMax: 32,
+  /** Point reads that the listener's thread runs in one event loop turn. Further ones use a process. */
+  pointReadsPerTurnMax: 256,
   /** How long a query may run once its connection has closed, and while it delays another. */
   abandonedQueryMs: 1_000,
   contendedQueryMs: 20_000,

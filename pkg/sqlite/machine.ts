@@ -1,4 +1,4 @@
-import { writeFile } from "node:fs/promises";
+import { writeFileSync } from "node:fs";
 import { MessageChannel, type MessagePort } from "node:worker_threads";
 import { type Deferred, deferred, type Position } from "../base/index.js";
 import { STATE_MODIFIED_ACTION } from "../replication/driver/log-archive.js";
@@ -14,6 +14,7 @@ import type {
   StateMachine,
 } from "../replication/ports/index.js";
 import type { ReclaimedSpace } from "../replication/ports/state-machine.js";
+import { writeAndClose } from "../runtime/files.js";
 import type { Logger } from "../runtime/index.js";
 import { nodeFileSystem } from "../runtime/node/file-system.js";
 import { systemClock } from "../runtime/node/time.js";
@@ -59,6 +60,8 @@ export class SqliteMachine implements StateMachine {
   readonly gatePort: MessagePort;
   /** Readers in other processes, which must close the file before it is replaced or closed. */
   otherReaders: { closeAll(): Promise<void> } | undefined;
+  /** Ends the queries of the application's thread, if that is another one. */
+  recallReader: (() => Promise<void>) | undefined;
   /** Set by `serveReclaim`, because it needs the running node. */
   reclaimSpace?: () => Promise<ReclaimedSpace>;
   readonly #snapshots: ReplicaSnapshots;
@@ -246,7 +249,9 @@ export class SqliteMachine implements StateMachine {
   async restore(chunks: AsyncIterable<Uint8Array>, expected?: Position): Promise<Position> {
     const received = temporaryFile(this.file);
     try {
-      await writeFile(received, chunks, { flush: true });
+      // The file gets the default permissions, like a database that SQLite creates.
+      writeFileSync(received, "");
+      await writeAndClose(nodeFileSystem().open(received, "write"), chunks);
       await this.#attaching;
       this.#status = await this.#writer.calls.call("restore", [received, expected]);
       this.content.isSuspect = false;
@@ -268,7 +273,11 @@ export class SqliteMachine implements StateMachine {
     this.feed.close();
     this.#closeReader();
     try {
-      await Promise.all([this.content.close(), this.otherReaders?.closeAll()]);
+      await Promise.all([
+        this.content.close(),
+        this.otherReaders?.closeAll(),
+        this.recallReader?.(),
+      ]);
       await this.#snapshots.detach();
       await this.#writer.calls.call("close", []);
     } finally {
@@ -317,7 +326,11 @@ export class SqliteMachine implements StateMachine {
   async #suspend(): Promise<void> {
     this.#replacing = deferred();
     this.#closeReader();
-    await Promise.all([this.content.interrupt(), this.otherReaders?.closeAll()]);
+    await Promise.all([
+      this.content.interrupt(),
+      this.otherReaders?.closeAll(),
+      this.recallReader?.(),
+    ]);
     await this.#snapshots.detach();
     send<ToWriter>(this.#port, { kind: "suspended" });
   }

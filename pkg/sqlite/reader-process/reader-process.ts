@@ -6,11 +6,14 @@ import { processPort } from "../../threads/process-port.js";
 import { connectCalls, type Remote } from "../../threads/thread-calls.js";
 import { fromRejection } from "../errors.js";
 import type { ResultRoom } from "../session/result-room.js";
-import type { ReaderCalls, ReadRequest } from "./protocol.js";
+import type { ReaderCalls, ReadRequest, ReadResponse } from "./protocol.js";
+import type { ReadProfile } from "./read-profile.js";
 
 export interface Query {
   readonly request: ReadRequest;
   readonly response: Deferred<unknown>;
+  /** Defined for a SELECT outside a transaction. */
+  readonly profile: ReadProfile | undefined;
   isAbandoned(): boolean;
 }
 
@@ -22,10 +25,13 @@ export interface ReaderProcessDeps {
   readonly heapMib?: number | undefined;
 }
 
-/** A child process that runs one query at a time. */
+/** Receives the queries of a batch that must be sent again. */
+type OnChange = (unanswered?: readonly Query[]) => void;
+
+/** A child process that runs one query, or one batch of short ones, at a time. */
 export class ReaderProcess {
-  query: Query | undefined;
-  /** When the last query began. */
+  queries: readonly Query[] = [];
+  /** When the last query or batch began. */
   sinceMs: number;
   hasStarted = false;
   /** Set once the process is ending. */
@@ -33,11 +39,11 @@ export class ReaderProcess {
   hasExited = false;
   readonly #child: ChildProcess;
   readonly #calls: Remote<ReaderCalls>;
-  readonly #onChange: () => void;
+  readonly #onChange: OnChange;
   readonly #clock: Clock;
   readonly #exited = deferred();
 
-  constructor({ file, program, clock, heapMib }: ReaderProcessDeps, onChange: () => void) {
+  constructor({ file, program, clock, heapMib }: ReaderProcessDeps, onChange: OnChange) {
     this.#clock = clock;
     this.sinceMs = clock.monotonicMs();
     this.#child = fork(program, [file, String(process.pid)], {
@@ -54,9 +60,9 @@ export class ReaderProcess {
       this.hasStarted = true;
       onChange();
     };
-    this.#child.on("error", ({ message }) => void this.kill(processFailed(message)));
+    this.#child.on("error", ({ message }) => this.abort(processFailed(message)));
     this.#child.on("close", (code, signal) => {
-      void this.kill(processFailed(signal ?? `exit code ${code}`));
+      this.abort(processFailed(signal ?? `exit code ${code}`));
       this.hasExited = true;
       this.#exited.resolve();
       onChange();
@@ -64,38 +70,58 @@ export class ReaderProcess {
   }
 
   get isIdle(): boolean {
-    return this.hasStarted && this.query === undefined && this.failure === undefined;
+    return this.hasStarted && this.queries.length === 0 && this.failure === undefined;
   }
 
-  run(query: Query, room: ResultRoom | undefined): void {
-    this.query = query;
+  run(queries: readonly Query[], room: ResultRoom | undefined): void {
+    this.queries = queries;
     this.sinceMs = this.#clock.monotonicMs();
-    this.#calls.call("run", [{ room, ...query.request }]).then(
-      ({ value, error }) => {
-        if (error === undefined) query.response.resolve(value);
-        else query.response.reject(fromRejection(error));
-        this.query = undefined;
-        this.#onChange();
+    this.#calls.call("run", [queries.map(({ request }) => request), room]).then(
+      (responses) => {
+        if (this.failure !== undefined) return;
+        for (const [at, response] of responses.entries()) settle(queries[at] as Query, response);
+        this.queries = [];
+        this.#onChange(queries.slice(responses.length));
       },
-      ({ message }: Error) => this.kill(processFailed(message)),
+      ({ message }: Error) => this.abort(processFailed(message)),
     );
   }
 
   release(id: number): void {
-    this.#calls.tell("run", [{ kind: "release", id }]);
+    this.#calls.tell("run", [[{ kind: "release", id }]]);
   }
 
-  /** Fails the running query, and resolves when the process no longer has the file open. */
+  /** Like `kill`, but repeats the queries of a batch singly, because the cause may be any of them. */
+  abort(failure: Error): void {
+    const { queries } = this;
+    const isBatch = queries.length > 1;
+    if (isBatch) this.queries = [];
+    void this.kill(failure);
+    if (!isBatch) return;
+    for (const { profile } of queries) profile?.demote();
+    this.#onChange(queries);
+  }
+
+  /** Fails the running queries, and resolves when the process no longer has the file open. */
   kill(failure: Error): Promise<void> {
     if (this.failure === undefined) {
       this.failure = failure;
       this.#calls.fail(failure);
-      this.query?.response.reject(failure);
-      this.query = undefined;
+      for (const { response } of this.queries) response.reject(failure);
+      this.queries = [];
       if (this.#child.pid !== undefined) this.#child.kill("SIGKILL");
     }
     return this.#exited.promise;
   }
+}
+
+function settle(
+  { response, profile }: Query,
+  { value, error, isShort = false, pointVersion }: ReadResponse,
+): void {
+  profile?.record(isShort, pointVersion);
+  if (error === undefined) response.resolve(value);
+  else response.reject(fromRejection(error));
 }
 
 export function processFailed(cause: string): ReplicationError {

@@ -1,6 +1,7 @@
 import { deferred } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
 import type { Cancel, Timers } from "../../runtime/index.js";
+import type { PackedResult } from "../command.js";
 import { SqliteError } from "../errors.js";
 import { lostTransaction } from "../gate/protocol.js";
 import { SQLITE_LIMITS } from "../limits.js";
@@ -11,7 +12,13 @@ import {
   type Readers,
 } from "../session/readers.js";
 import type { ResultRoom } from "../session/result-room.js";
+import type { StatementInfo } from "../sql/classify.js";
+import { StatementCache } from "../sql/statement-cache.js";
+import type { SqlParams } from "../values.js";
+import type { Session } from "../writer/executor.js";
+import { PointReader } from "./point-reads.js";
 import type { ReadRequest } from "./protocol.js";
+import { isSmallResult, ReadProfile } from "./read-profile.js";
 import {
   processFailed,
   type Query,
@@ -36,14 +43,18 @@ interface RemoteReader extends BorrowedReader {
 
 /**
  * Readers in child processes. better-sqlite3 cannot interrupt a statement, and Node.js cannot end a
- * thread that runs one, so only a process can be taken back from an endless query.
+ * thread that runs one, so only a process can be taken back from an endless query. A statement
+ * that a process has classified as a point read runs in this thread.
  */
 export class ReaderProcesses implements Readers {
   readonly #deps: ReaderProcessesDeps;
   /** The process of each read transaction. */
   readonly #pinned = new Map<number, ReaderProcess>();
   /** In order of arrival. Each connection has at most one. */
-  readonly #waiting = new Set<Query>();
+  #waiting = new Set<Query>();
+  readonly #profiles = new StatementCache<ReadProfile>();
+  #pointReader: PointReader | undefined;
+  #pointReadsInTurn = 0;
   #processes: ReaderProcess[] = [];
   readonly #processesMax: number;
   #lastId = 0;
@@ -57,9 +68,9 @@ export class ReaderProcesses implements Readers {
   acquire(isAbandoned: () => boolean): RemoteReader {
     this.#lastId += 1;
     const id = this.#lastId;
-    const send = <T>(request: ReadRequest): Promise<T> => {
+    const send = <T>(request: ReadRequest, profile?: ReadProfile): Promise<T> => {
       const response = deferred<unknown>();
-      this.#waiting.add({ request, response, isAbandoned });
+      this.#waiting.add({ request, response, profile, isAbandoned });
       this.#dispatch();
       return response.promise as Promise<T>;
     };
@@ -69,7 +80,14 @@ export class ReaderProcesses implements Readers {
         checkReaderCount(this.#pinned.size);
         return send({ kind: "pin", id });
       },
-      read: ({ sql }, params, session) => send({ kind: "read", id, sql, params, session }),
+      read: (info, params, session) => {
+        const profile = this.#pinned.has(id) ? undefined : this.#profileOf(info);
+        const result = profile && this.#readPoint(profile, info, params, session);
+        const classifies = profile?.needsClassification === true;
+        return (
+          result ?? send({ kind: "read", id, sql: info.sql, params, session, classifies }, profile)
+        );
+      },
       describe: ({ sql }) => send({ kind: "describe", id, sql }),
     };
   }
@@ -84,11 +102,55 @@ export class ReaderProcesses implements Readers {
     const error = lostTransaction(FILE_CLOSED);
     this.#check?.();
     this.#check = undefined;
+    // Another file can have another schema with the same version.
+    this.#profiles.clear();
+    this.#pointReader?.close();
+    this.#pointReader = undefined;
     for (const query of this.#waiting) this.#reject(query, error);
     await Promise.all(this.#processes.map((one) => one.kill(error)));
   }
 
-  #dispatch(): void {
+  #profileOf({ sql, kind, writeError }: StatementInfo): ReadProfile | undefined {
+    if (kind !== "select" || writeError !== undefined) return undefined;
+    return this.#profiles.get(sql) ?? this.#profiles.add(sql, new ReadProfile());
+  }
+
+  /** @returns undefined if a process must run the statement */
+  #readPoint(
+    profile: ReadProfile,
+    info: StatementInfo,
+    params: SqlParams,
+    session: Session,
+  ): PackedResult | undefined {
+    const { pointVersion } = profile;
+    if (pointVersion === undefined || this.#pointReadsInTurn >= SQLITE_LIMITS.pointReadsPerTurnMax)
+      return undefined;
+    this.#pointReadsInTurn += 1;
+    if (this.#pointReadsInTurn === 1)
+      this.#deps.timers.soon(() => {
+        this.#pointReadsInTurn = 0;
+      });
+    try {
+      this.#pointReader ??= new PointReader(this.#deps.file);
+      const result = this.#pointReader.read(
+        pointVersion,
+        info,
+        params,
+        session,
+        this.#deps.resultRoom?.(),
+      );
+      if (result === undefined) profile.record(false);
+      else if (!isSmallResult(result)) profile.demote();
+      return result;
+    } catch {
+      // The process reports the error.
+      profile.demote();
+      return undefined;
+    }
+  }
+
+  #dispatch(unanswered: readonly Query[] = []): void {
+    if (unanswered.length > 0) this.#waiting = new Set([...unanswered, ...this.#waiting]);
     for (const { hasExited, hasStarted, failure } of this.#processes)
       if (hasExited && !hasStarted) this.#rejectUnpinned(failure as Error);
     this.#processes = this.#processes.filter(({ hasExited }) => !hasExited);
@@ -107,17 +169,36 @@ export class ReaderProcesses implements Readers {
       else if (chosen.isIdle) {
         this.#waiting.delete(query);
         if (kind === "pin") this.#pinned.set(id, chosen);
-        chosen.run(query, this.#deps.resultRoom?.());
+        chosen.run(this.#takeBatch(query, chosen), this.#deps.resultRoom?.());
       }
     }
     const allAreSlow = live.every((one) => this.#runningMs(one) >= slowQueryMs);
     if (needsProcess && allAreSlow && live.length < this.#processesMax) this.#start();
-    if (live.length > 1 || live[0]?.query !== undefined) this.#scheduleCheck();
+    if (live.length > 1 || live[0]?.queries.length) this.#scheduleCheck();
+  }
+
+  /** A batch that turns out slow costs its process, so a process with read transactions gets none. */
+  #takeBatch(first: Query, process: ReaderProcess): Query[] {
+    const batch = [first];
+    if (!first.profile?.mayBatch || this.#hasTransaction(process)) return batch;
+    for (const query of this.#waiting) {
+      const joins = query.profile?.mayBatch && !query.isAbandoned();
+      if (!joins || batch.length === SQLITE_LIMITS.batchedQueriesMax) break;
+      this.#waiting.delete(query);
+      batch.push(query);
+    }
+    return batch;
+  }
+
+  #hasTransaction(one: ReaderProcess): boolean {
+    return [...this.#pinned.values()].includes(one);
   }
 
   #start(): void {
     try {
-      this.#processes.push(new ReaderProcess(this.#deps, () => this.#dispatch()));
+      this.#processes.push(
+        new ReaderProcess(this.#deps, (unanswered) => this.#dispatch(unanswered)),
+      );
     } catch (error) {
       this.#rejectUnpinned(processFailed(messageOf(error)));
     }
@@ -130,7 +211,7 @@ export class ReaderProcesses implements Readers {
       for (const one of this.#processes) {
         const reason = this.#reasonToKill(one);
         if (reason === undefined) continue;
-        void one.kill(interrupted(reason));
+        one.abort(interrupted(reason));
         break;
       }
       this.#dispatch();
@@ -139,14 +220,15 @@ export class ReaderProcesses implements Readers {
 
   #reasonToKill(one: ReaderProcess): string | undefined {
     const runningMs = this.#runningMs(one);
-    if (runningMs >= abandonedQueryMs && one.query?.isAbandoned())
+    if (one.queries.length > 1) return runningMs >= slowQueryMs ? "its batch was slow" : undefined;
+    if (runningMs >= abandonedQueryMs && one.queries[0]?.isAbandoned())
       return "its connection was closed";
     const { timeoutMs } = this.#deps;
     if (timeoutMs && runningMs >= timeoutMs)
       return `it exceeded NORNICDB_QUERY_TIMEOUT (${timeoutMs / 1_000} s)`;
     if (runningMs >= contendedQueryMs && this.#delaysOthers(one))
       return `it had run for ${contendedQueryMs / 1_000} s, and delayed other queries: make it faster, or run it on an idle node`;
-    const isUnused = one.isIdle && ![...this.#pinned.values()].includes(one);
+    const isUnused = one.isIdle && !this.#hasTransaction(one);
     const isOld = this.#deps.clock.monotonicMs() - one.sinceMs >= idleMs;
     return isUnused && isOld && one !== this.#processes[0] ? "its process was idle" : undefined;
   }
@@ -159,8 +241,8 @@ export class ReaderProcesses implements Readers {
     });
   }
 
-  #runningMs({ query, sinceMs }: ReaderProcess): number {
-    return query === undefined ? 0 : this.#deps.clock.monotonicMs() - sinceMs;
+  #runningMs({ queries, sinceMs }: ReaderProcess): number {
+    return queries.length === 0 ? 0 : this.#deps.clock.monotonicMs() - sinceMs;
   }
 
   #rejectUnpinned(error: Error): void {

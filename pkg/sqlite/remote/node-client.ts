@@ -32,6 +32,8 @@ export class NodeClient {
     adminUrl: null,
     hranaUrl: null,
   };
+  /** Called when this thread must close its connection to the file. */
+  onRecall: (() => void) | undefined;
   readonly #worker: Worker;
   readonly #pending = new Map<number, Deferred<Response>>();
   readonly #subscriptions = new Map<number, Cancel[]>();
@@ -100,6 +102,7 @@ export class NodeClient {
 
   onMessage(message: FromNodeThread): void {
     if (message.kind === "status") this.status = message.status;
+    else if (message.kind === "recall") this.onRecall?.();
     else if (message.kind === "event")
       for (const listener of this.listeners) listener(message.event);
     else if (message.kind === "response") {
@@ -117,6 +120,7 @@ export class NodeClient {
   /** Fails all pending and future calls. */
   end(failure: ReplicationError): void {
     this.#failure ??= failure;
+    this.onRecall?.();
     this.status = { ...this.status, isLeader: false };
     // A node that closes has settled its writes. A thread that fails has not.
     const lost =

@@ -57,6 +57,8 @@ export interface Response {
 
 export type FromNodeThread =
   | ({ readonly kind: "response"; readonly id: number } & Response)
+  /** The node needs its `ReaderPermit` back. */
+  | { readonly kind: "recall" }
   | { readonly kind: "status"; readonly status: NodeStatus }
   | { readonly kind: "event"; readonly event: ReplicatorEvent };
 
@@ -78,6 +80,8 @@ export function unwrap<T>({ value, failure }: Response): T {
 function withBuffers(value: unknown): unknown {
   if (typeof value !== "object" || value === null) return value;
   if (value instanceof Uint8Array) return Buffer.from(value.buffer, value.byteOffset, value.length);
+  // Writing shared memory back would undo the changes of another thread.
+  if (ArrayBuffer.isView(value)) return value;
   const fields = value as Record<string, unknown>;
   for (const key of Object.keys(fields)) fields[key] = withBuffers(fields[key]);
   return value;

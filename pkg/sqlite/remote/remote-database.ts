@@ -25,12 +25,15 @@ import { runTransaction, TRANSACTION_OPTIONS } from "../session/interactive.js";
 import type { ConnectionOptions, TransactionConnection } from "../session/types.js";
 import type { InteractiveWrites, SqliteHandle, WriteReceipt } from "../types.js";
 import { checkParams, parse, stringify } from "../values.js";
+import type { LocalQueries } from "./local-queries.js";
 import type { NodeClient } from "./node-client.js";
 import { DATABASE, unwrap } from "./protocol.js";
 import { RemoteWatch } from "./remote-watch.js";
 
 interface RemoteDeps extends NodeHandleDeps {
   readonly client: NodeClient;
+  /** Without it, queries run in the node's thread. */
+  readonly queries: LocalQueries | undefined;
   readonly path: string;
 }
 
@@ -41,12 +44,14 @@ interface RemoteDeps extends NodeHandleDeps {
 export class RemoteDatabase extends BaseNode<InteractiveWrites> implements SqliteHandle {
   readonly path: string;
   readonly #client: NodeClient;
+  readonly #queries: LocalQueries | undefined;
   readonly #logger: Logger;
 
   constructor(deps: RemoteDeps) {
     super(deps);
     this.path = deps.path;
     this.#client = deps.client;
+    this.#queries = deps.queries;
     this.#logger = deps.logger;
   }
 
@@ -59,6 +64,8 @@ export class RemoteDatabase extends BaseNode<InteractiveWrites> implements Sqlit
   }
 
   readonly query: SqliteHandle["query"] = async (sql, params, given) => {
+    if (this.#queries !== undefined)
+      return this.#queries.query(sql, params, QUERY_OPTIONS.check(given, this.#logger)) as never;
     const options = QUERY_OPTIONS.copy(given, this.#logger);
     return this.#client.call(DATABASE, "query", sql, checkParams(params), options);
   };

@@ -18,7 +18,7 @@ import { Transactions } from "./transactions.js";
 
 interface LocalOptions extends NodeArguments, Pick<SqliteMachineDeps, "relayFunctions"> {
   /** Called before the node starts. */
-  readonly onCreated?: (node: SqliteHandle, machine: SqliteMachine) => void;
+  readonly onCreated?: (node: SqliteNode, machine: SqliteMachine) => void;
   readonly onStopped?: () => void;
 }
 

@@ -5,6 +5,7 @@ import { type Deferred, deferred, once } from "../../base/index.js";
 import type { Config } from "../../config/index.js";
 import { sqliteFile } from "../../data-dir/layout.js";
 import { ReplicationError } from "../../replication/errors.js";
+import type { Logger } from "../../runtime/index.js";
 import { noMetrics } from "../../runtime/index.js";
 import { WIDE_THREAD_LIMITS } from "../../runtime/node/thread-limits.js";
 import { startThread, threadProgram } from "../../runtime/node/threads.js";
@@ -12,6 +13,7 @@ import { systemClock, systemTimers } from "../../runtime/node/time.js";
 import { blockingChannel } from "../../sqlite/blocking-port.js";
 import type { CheckedDefinition } from "../../sqlite/definition.js";
 import { serveFunctions } from "../../sqlite/remote/function-relay.js";
+import { LocalQueries } from "../../sqlite/remote/local-queries.js";
 import { NodeClient } from "../../sqlite/remote/node-client.js";
 import { DATABASE, type Response, toFailure, unwrap } from "../../sqlite/remote/protocol.js";
 import { RemoteDatabase } from "../../sqlite/remote/remote-database.js";
@@ -72,10 +74,28 @@ export async function openInWorker(
     initialized?.resolve();
     initialized = undefined;
   });
-  const close = once(() => client.call<void>(DATABASE, "close").finally(exit));
+  return handleOf(client, config, logger, exit);
+}
+
+function handleOf(
+  client: NodeClient,
+  config: Config,
+  logger: Logger,
+  exit: () => Promise<void>,
+): SqliteHandle {
+  const deps = { client, timers: systemTimers, path: path.resolve(sqliteFile(config)) };
+  const readLevel = config.cluster.readConsistency;
+  // Windows cannot replace a file that a blocked application keeps open.
+  const queries =
+    process.platform === "win32"
+      ? undefined
+      : new LocalQueries({ ...deps, readLevel, clock: systemClock });
+  const close = once(() => {
+    queries?.flush();
+    return client.call<void>(DATABASE, "close").finally(exit);
+  });
   const replicator = remoteReplicator(client, config.mode, close);
-  const file = path.resolve(sqliteFile(config));
-  return new RemoteDatabase({ client, replicator, logger, timers: systemTimers, path: file });
+  return new RemoteDatabase({ ...deps, replicator, logger, queries });
 }
 
 /** Dispatches the thread's messages. Settles when the node has started. */

@@ -41,6 +41,7 @@ try {
       relayFunctions: (writer) => relayFunctions(writer, data.functionPort, systemTimers),
       onCreated(node, { feed }) {
         server = new NodeServer(node, post);
+        node.shareFile(() => post({ kind: "recall" }));
         feed.listeners.add(() => server?.publishStatus());
       },
       onStopped: () => post({ kind: "stopped" }),

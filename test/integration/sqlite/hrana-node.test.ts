@@ -1,6 +1,8 @@
+import { statSync } from "node:fs";
+import { Worker } from "node:worker_threads";
 import { createClient } from "@libsql/client";
 import Libsql from "libsql";
-import { expect, it } from "vitest";
+import { expect, it, vi } from "vitest";
 import type { RaftReplicator } from "../../../pkg/api/index.js";
 import type { Transaction } from "../../../pkg/api/sqlite.js";
 import { clusterEnvironments } from "../../harness/embedded-cluster.js";
@@ -14,6 +16,26 @@ const transactions = {
   add: (tx: Transaction, v: string) => tx.execute(INSERT, [v]).rows,
   echo: (_: Transaction, args: unknown) => args,
 };
+
+/** The fewest messages to the node's thread in 20 rounds, because a grant can expire in any of them. */
+async function messagesOf(work: () => Promise<unknown>): Promise<number> {
+  const counts: number[] = [];
+  while (counts.length < 20) {
+    const posted = vi.spyOn(Worker.prototype, "postMessage");
+    await work()
+      .then(() => counts.push(posted.mock.calls.length))
+      .finally(() => posted.mockRestore());
+  }
+  return Math.min(...counts);
+}
+
+/** Blocks this thread until a snapshot has replaced the file. */
+function blockUntilReplaced(file: string, inode: number): void {
+  const cell = new Int32Array(new SharedArrayBuffer(4));
+  for (let polls = 0; polls < 6_000 && statSync(file).ino === inode; polls += 1)
+    Atomics.wait(cell, 0, 0, 10);
+  expect(statSync(file).ino).not.toBe(inode);
+}
 
 it("serves a synchronous driver that blocks the application's thread of every node", async () => {
   const environments = await clusterEnvironments("raft", { NORNICDB_AUTH: "ada:secret" });
@@ -59,7 +81,16 @@ it("serves a synchronous driver that blocks the application's thread of every no
   await expect(call).rejects.toThrow("application thread is blocked");
   expect((await follower.transaction("add", "d")).result).toEqual([{ v: "d" }]);
 
-  await (leader.replicator as RaftReplicator).reseed(follower.replicator.nodeId());
+  const values = async (db: TestDatabase, level?: "ONE") =>
+    (await db.query("SELECT group_concat(v, '') AS v FROM t", [], { level }))[0]?.v;
+  expect(await messagesOf(() => values(leader))).toBe(0);
+  expect(await messagesOf(() => Promise.all(nodes.map(() => values(follower))))).toBe(1);
+  expect(await messagesOf(() => values(follower, "ONE"))).toBe(0);
+
+  const { ino } = statSync(follower.path);
+  const reseeded = (leader.replicator as RaftReplicator).reseed(follower.replicator.nodeId());
+  blockUntilReplaced(follower.path, ino);
+  await reseeded;
 
   const led = new Promise((resolve) =>
     follower.whileLeader((task) => resolve(task.execute(INSERT, ["e"]))),
@@ -69,6 +100,11 @@ it("serves a synchronous driver that blocks the application's thread of every no
   });
   await led;
   expect(driver.prepare("SELECT group_concat(v, '') AS v FROM t").all()).toEqual([{ v: "abcde" }]);
+  for (const db of nodes) expect(await values(db)).toBe("abcde");
+  insert.run("f");
+  expect(await Promise.all([values(follower, "ONE"), ...nodes.map((db) => values(db))])).toEqual(
+    Array(4).fill("abcdef"),
+  );
 });
 
 class Price {
@@ -141,7 +177,7 @@ async function useHandle(db: TestDatabase): Promise<unknown[]> {
   for await (const chunk of snapshot.chunks()) missing -= chunk.length;
   await snapshot.close();
   const unfinished = db.watch().next();
-  await db.close();
+  seen.push(await Promise.all([db.query("SELECT 2", [], { level: "QUORUM" }), db.close()]));
   return [...seen, missing, await unfinished, await db.query("SELECT 1").catch(({ code }) => code)];
 }
 
