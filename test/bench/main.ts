@@ -23,6 +23,7 @@ const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>>
   console: () => import("./console.js"),
   transfer: () => import("./transfer.js"),
   sqlite: () => import("./sqlite.js"),
+  reads: () => import("./reads.js"),
   users: () => import("./users.js"),
 };
 
