@@ -128,6 +128,7 @@ describe("replicator client in a cluster", () => {
   it("flushes the batch before a read and before a stop", async () => {
     const requests = await busy();
     void requests.client.read("LEADER").catch(() => {});
+    await Promise.resolve();
     expect(requests.sent.slice(2)).toMatchObject([
       { kind: "propose", firstCall: 3 },
       { kind: "read" },

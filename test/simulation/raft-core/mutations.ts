@@ -15,7 +15,7 @@ const always = () => true;
 export const MUTATIONS: readonly Mutation[] = [
   {
     name: "the longer log wins, whatever its last term (FC-005)",
-    seed: 73,
+    seed: 9,
     rules: { upToDate: (candidate, own) => candidate.index >= own.index },
   },
   { name: "any log wins", seed: 1, rules: { upToDate: always } },
@@ -23,10 +23,10 @@ export const MUTATIONS: readonly Mutation[] = [
   { name: "every step down clears the vote (FC-003)", seed: 1, rules: { voteAfter: () => null } },
   {
     name: "the vote is kept into the next term",
-    seed: 1,
+    seed: 2,
     rules: { voteAfter: (votedFor) => votedFor },
   },
-  { name: "no leader stickiness (FC-020)", seed: 28, rules: { hasLiveLeader: never } },
+  { name: "no leader stickiness (FC-020)", seed: 29, rules: { hasLiveLeader: never } },
   {
     name: "messages are sent before the term and vote are durable (FC-002)",
     seed: 1,
@@ -39,7 +39,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: "a follower acknowledges its whole log (FC-009)",
-    seed: 1,
+    seed: 32,
     rules: { acknowledged: (_, durable) => durable },
   },
   {
@@ -54,7 +54,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: "a follower commits beyond its matched index (FC-011)",
-    seed: 9,
+    seed: 1,
     rules: { commitBound: (leaderCommit) => leaderCommit },
   },
   { name: "no log consistency check", seed: 1, rules: { matchesPrevEntry: always } },
@@ -80,7 +80,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: "joint consensus uses only the new voters",
-    seed: 13,
+    seed: 43,
     rules: { electorate: ({ voters }) => ({ voters, outgoing: [] }) },
   },
   {
@@ -105,41 +105,41 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: "a wiped voter still counts toward quorum (FC-071)",
-    seed: 11,
+    seed: 25,
     rules: { matchesDisk: always },
   },
   {
     name: "a membership change starts before the last one is committed (FC-063)",
-    seed: 22,
+    seed: 8,
     rules: { mayChange: always },
   },
   {
     name: "a truncated configuration stays in effect (FC-064)",
-    seed: 20,
+    seed: 29,
     rules: { keepsConfig: always },
   },
   {
     name: "reads before the first commit of the term (FC-075)",
-    seed: 2,
+    seed: 8,
     rules: { mayRead: always },
   },
-  { name: "reads without a heartbeat round (FC-074)", seed: 67, rules: { confirms: always } },
-  { name: "a lease that never expires (FC-074)", seed: 2, rules: { leaseHolds: always } },
+  { name: "reads without a heartbeat round (FC-074)", seed: 231, rules: { confirms: always } },
+  { name: "a lease that never expires (FC-074)", seed: 21, rules: { leaseHolds: always } },
   {
     name: "a lease as long as two election timeouts",
-    seed: 2,
+    seed: 21,
     rules: {
       leaseHolds: ({ now, deadline }) => now < deadline + 18,
     },
   },
   {
     name: "the lease survives a leadership transfer",
-    seed: 2,
+    seed: 11,
     rules: { leaseHolds: (lease) => RULES.leaseHolds({ ...lease, forfeited: false }) },
   },
   {
     name: "the lease survives a stall (FC-079)",
-    seed: 9,
+    seed: 16,
     rules: { leaseFloor: (_, before) => before },
   },
   {
@@ -159,11 +159,11 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: "the leader assumes its own lease",
-    seed: 28,
+    seed: 376,
     rules: { leaseTicks: (_, configured) => configured },
   },
-  { name: "a new leader starts its tasks at once", seed: 36, rules: { mayRunTasks: always } },
-  { name: "an old snapshot is installed (FC-055)", seed: 93, rules: { isNewerSnapshot: always } },
+  { name: "a new leader starts its tasks at once", seed: 53, rules: { mayRunTasks: always } },
+  { name: "an old snapshot is installed (FC-055)", seed: 1, rules: { isNewerSnapshot: always } },
 ];
 
 export function mutate(mutation: Mutation): Rules {

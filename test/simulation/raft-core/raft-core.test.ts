@@ -40,7 +40,11 @@ describe("a simulated raft cluster", () => {
 describe("the checkers find planted bugs", () => {
   it.each(MUTATIONS)("RA-31 $name", (mutation) => {
     const from = searchAll ? 1 : mutation.seed;
-    const finding = findMutation(mutation, { from, to: 500, steps: MUTATION_STEPS });
+    const finding = findMutation(mutation, {
+      from,
+      to: mutation.seed + 500,
+      steps: MUTATION_STEPS,
+    });
     expect(finding).toBeDefined();
   });
 });

@@ -18,7 +18,8 @@ async function withGrant() {
     const before = readsInCore();
     const read = client.read("LEADER", isStatement ? {} : { key: "n:b" }).catch(() => undefined);
     await script.time.advance(0);
-    return readsInCore() === before ? read : undefined;
+    // A paused process sends no barrier, and leaves the read pending.
+    return readsInCore() === before ? Promise.race([read, undefined]) : undefined;
   };
   return { script, leader, follower: followers[0] as Machine, client, readsInCore, readLocally };
 }

@@ -260,7 +260,7 @@ describe("raft message validation", () => {
   const samples = () => fc.sample(anyMessage, { seed: 7, numRuns: 300 });
 
   it("RW-4 rejects a missing or mistyped field and names it (FC-138)", () => {
-    const optional = /^(conflict_index|conflict_term|leader_addr|entries|x)$/;
+    const optional = /^(conflict_index|conflict_term|leader_addr|entries|lease|x)$/;
     for (const body of samples()) {
       const { type, payload } = toPeerMessage(body, SELF);
       for (const name of Object.keys(payload as object)) {
