@@ -2,7 +2,7 @@ import type { Entry, LogStore } from "../replication/ports/index.js";
 import { EntryReader, type ReadBatch } from "./entry-reader.js";
 import type { LogLocation } from "./inspect.js";
 import { LOG_LIMITS } from "./limits.js";
-import { assertNotCorrupt, listSegments, type Segment, scanLog } from "./log-scan.js";
+import { assertNotCorrupt, type LogScan, listSegments, type Segment, scanLog } from "./log-scan.js";
 
 /** A read-only view of a log, in the state that recovery would produce. */
 export interface LogView
@@ -21,7 +21,13 @@ export function readLog({ directory, fileSystem }: LogLocation, clusterId?: stri
   const identity = clusterId === undefined ? undefined : { clusterId, group: 0 };
   const scan = scanLog(fileSystem, segments, identity);
   assertNotCorrupt(scan);
-  const { map, hardState } = scan;
+  return viewOf({ directory, fileSystem }, scan);
+}
+
+export function viewOf(
+  { directory, fileSystem }: LogLocation,
+  { map, hardState, segments }: Pick<LogScan, "map" | "hardState" | "segments">,
+): LogView {
   const nameOf = (sequence: number) =>
     (segments.find((segment) => segment.sequence === sequence) as Segment).name;
   function* batches(from: number, to: number, bytesMax: number): Iterable<Entry[]> {
