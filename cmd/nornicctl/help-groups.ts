@@ -12,6 +12,7 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
   "Manage regions:": ["region", "conflicts"],
   "Recover step by step:": [
     "recover",
+    "rebuild",
     "rejoin",
     "reseed",
     "damage",

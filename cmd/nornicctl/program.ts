@@ -307,12 +307,13 @@ function addMemberCommands(program: Command, { io, print, online }: Actions): vo
     .command("step-down")
     .description("transfers leadership to the most up-to-date member")
     .action(online(stepDown));
-  withSettings(program.command("recover"))
+  withStateKind(program.command("recover"))
     .description("after a permanent loss of quorum: makes this stopped node the only voter")
     .option("--yes", "apply the change; without it, this is a dry run")
-    .action(async (options: SettingsOptions & { yes?: boolean }) => {
+    .option("--keep <side>", "this node's id or backup, if they differ or the backup is unreadable")
+    .action(async (options: SettingsOptions & { yes?: boolean; keep?: string }) => {
       const { recover, settingsFrom } = await offlineCommands();
-      print(await recover(settingsFrom(options, io), options.yes === true));
+      print(await recover(settingsFrom(options, io), options, io));
     });
 }
 
@@ -668,6 +669,16 @@ function addDoctor(program: Command, { io, print }: Actions): void {
     await buildProgram(io, (result) => results.push(result)).parseAsync(args, { from: "user" });
     return results[0] as CommandResult;
   };
+  withStateKind(program.command("rebuild"))
+    .description("replaces a stopped node's data by a chain of copies, as doctor prints it")
+    .argument(
+      "<copy...>",
+      "NAME:INDEX, such as backup/snapshot:17 log:57; or first a snapshot file",
+    )
+    .action(async (copies: string[], options: SettingsOptions & { stateKind?: string }) => {
+      const { rebuild, settingsFrom } = await offlineCommands();
+      print(await rebuild(settingsFrom(options, io), copies, options, io));
+    });
   withStateKind(program.command("doctor"))
     .description("checks a running or stopped node, and plans its recovery; exit 2 on a problem")
     .option("--yes", "run the steps of the plan; without it, nothing is changed")
@@ -676,12 +687,7 @@ function addDoctor(program: Command, { io, print }: Actions): void {
       "declare that these nodes or regions, or their disks, are permanently lost",
       (text: string, before: readonly string[] = []) => [...before, ...text.split(",")],
     )
-    .addOption(
-      new Option(
-        "--keep <side>",
-        "if two sides have acknowledged writes, the one to keep",
-      ).conflicts("lost"),
-    )
+    .option("--keep <side>", "if two sides may have acknowledged writes, the one to keep")
     .action(async (_options, command: Command) =>
       print(await (await offlineCommands()).doctor(command.optsWithGlobals(), io, run)),
     );

@@ -38,12 +38,12 @@ export async function serveNode(options: NodeOptions, network?: Network): Promis
 /** @returns the snapshot's cluster id, which the node adopts */
 async function restore(sources: LoadOptions, file: string): Promise<string> {
   // Loaded on demand, because few tests start from a snapshot.
-  const { recover } = await import("../nornicctl/commands/recover.js");
+  const { forceVoter } = await import("../nornicctl/commands/recover.js");
   const { snapshotRestore } = await import("../nornicctl/commands/snapshot/restore.js");
   const io = { env: {}, out: () => {}, err: () => {}, progress: () => {} };
   const loaded = loadConfig(sources);
   const { json } = await snapshotRestore({ file, loaded, force: false }, io);
   // Force the restored Raft membership to contain only this node, so that it has a quorum.
-  if (loaded.config.mode === "raft") await recover(loaded, true);
+  if (loaded.config.mode === "raft") await forceVoter(loaded, true);
   return (json as { readonly clusterId: string }).clusterId;
 }

@@ -13,14 +13,18 @@ export type BackupErrorCode =
 
 export class BackupError extends Error {
   override readonly name = "BackupError";
+  /** The hint names flags of `nornicctl restore`, which other callers must say. */
+  readonly needsTarget: boolean;
+
   constructor(
     readonly code: BackupErrorCode,
     message: string,
     /** The next step for the operator. */
     readonly hint: string,
-    options?: ErrorOptions,
+    options?: ErrorOptions & { readonly needsTarget?: boolean },
   ) {
     super(message, options);
+    this.needsTarget = options?.needsTarget === true;
   }
 }
 
@@ -29,7 +33,7 @@ const OTHER_TARGET =
 
 export function missingObject(name: string, detail = ""): BackupError {
   const message = `the backup object ${name} is missing${detail}`;
-  return new BackupError("BACKUP_MISSING", message, OTHER_TARGET);
+  return new BackupError("BACKUP_MISSING", message, OTHER_TARGET, { needsTarget: true });
 }
 
 export function corruptObject(name: string, defect: string): BackupError {
@@ -37,7 +41,7 @@ export function corruptObject(name: string, defect: string): BackupError {
   const hint = name.includes("/snapshot-")
     ? "copy the object back from a replica of the backup, or delete it to restore from an earlier snapshot"
     : OTHER_TARGET;
-  return new BackupError("BACKUP_CORRUPT", message, hint);
+  return new BackupError("BACKUP_CORRUPT", message, hint, { needsTarget: hint === OTHER_TARGET });
 }
 
 /** Resolves to undefined if the object is missing, is corrupt or has another key. */

@@ -48,6 +48,7 @@ const table = (stateFiles: readonly FilePattern[]): readonly FileGroup[] => [
       "backup-complete.json",
       "backup-takeover.json",
       FILES.restoredFrom,
+      FILES.restoreDeferred,
       ...Object.values(PENDING_RESTORE),
       "incoming",
       "installing.json",

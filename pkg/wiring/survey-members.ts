@@ -1,61 +1,97 @@
-import { type Config, formatHostPort } from "../config/index.js";
-import type { StoredIdentity } from "../data-dir/identity.js";
+import type { NodeId } from "../base/index.js";
+import { formatHostPort } from "../config/address.js";
+import type { Config } from "../config/index.js";
+import type { AdminResult } from "../replication/driver/mode.js";
 import { callAdminCommand } from "../replication/driver/peers/admin-rpc.js";
 import { ReplicationError } from "../replication/errors.js";
-import type { PeerConnection } from "../replication/ports/index.js";
+import { decodeHistory, type History, LOG_HISTORY_ACTION } from "../replication/history/index.js";
+import { type PeerConnection, TransportError } from "../replication/ports/index.js";
 import {
-  BOOTSTRAP_REPORT_ACTION,
-  decodeBootstrapReport,
-} from "../replication/raft/membership/bootstrap-report.js";
-import type { Health } from "../replication/replicator.js";
+  type Seed,
+  type SeedFailure,
+  type SeedResponse,
+  surveySeed,
+} from "../replication/raft/membership/survey.js";
+import { PayloadFields } from "../replication/wire/index.js";
 import { toPort } from "./modes/node-setup.js";
 import type { NodeSystem } from "./node-system.js";
 import { createCommandTransport } from "./skip/with-members.js";
 
 const TIMEOUT_MS = 3_000;
 
-export interface MemberReport extends Health {
-  /** The term of its last entry; undefined in a pair, and from an earlier release. */
-  readonly lastTerm: number | undefined;
+export interface MemberResponse extends SeedResponse {
+  /** Absent from an earlier release. */
+  readonly log?: { readonly history: History; readonly lastWrite: number };
 }
 
-/** The cluster addresses of the other members, as far as the settings name them. */
-export function configuredPeers({ mode, raft, ha, cluster }: Config): readonly string[] {
+export type MemberReport = MemberResponse | (SeedFailure & { readonly isRefusal: boolean });
+
+/** The other members, as far as the settings name them. */
+export function configuredPeers({ mode, nodeId, raft, ha, cluster }: Config): readonly Seed[] {
   if (mode === "standalone") return [];
   const peers =
-    mode === "ha_standby" ? [ha.peer ?? ha.peers].flat() : [...raft.peers, ...(raft.join ?? [])];
-  return peers.map(formatHostPort).filter((one) => one !== formatHostPort(cluster.advertise));
+    mode === "ha_standby" ? [ha.peer ?? ha.peers].flat() : [...(raft.join ?? []), ...raft.peers];
+  const seeds = peers.map(
+    (peer): Seed => ({
+      ...("id" in peer && { id: peer.id as NodeId }),
+      address: formatHostPort(peer),
+    }),
+  );
+  return [...new Map(seeds.map((seed) => [seed.address, seed])).values()].filter(
+    ({ id, address }) => id !== nodeId && address !== formatHostPort(cluster.advertise),
+  );
 }
 
 /**
- * Asks the members at these addresses for their status, in the name of a node. That node must be
- * stopped, because a member accepts only one set of connections from it.
- * @returns the reports of those that respond
+ * Asks other members what they hold, in the name of a node. That node must be stopped, because a
+ * member accepts only one set of connections from it.
  */
 export async function surveyMembers(
   system: NodeSystem,
   config: Config,
-  identity: StoredIdentity,
-  addresses: readonly string[],
+  nodeId: string,
+  seeds: readonly Seed[],
 ): Promise<readonly MemberReport[]> {
+  if (seeds.length === 0) return [];
+  const identity = { nodeId: nodeId as NodeId, clusterId: config.cluster.clusterId };
   const transport = createCommandTransport(system, toPort(config), identity);
   try {
-    const connections = [...new Set(addresses)].map((address) => transport.connect({ address }));
-    return (await Promise.all(connections.map(reportOf))).filter((one) => one !== undefined);
+    return await Promise.all(
+      seeds.map((seed) => reportOf(seed, transport.connect({ address: seed.address }))),
+    );
   } finally {
     await transport.close();
   }
 }
 
-async function reportOf(connection: PeerConnection): Promise<MemberReport | undefined> {
-  const call = (action: string) =>
-    callAdminCommand("a member", { action, args: {} }, (message) =>
-      connection.call(message, { timeoutMs: TIMEOUT_MS }),
+async function reportOf(seed: Seed, connection: PeerConnection): Promise<MemberReport> {
+  let refusal: string | undefined;
+  const call = (action: string): Promise<AdminResult> =>
+    callAdminCommand(seed.id ?? seed.address, { action, args: {} }, (message) =>
+      connection.call(message, { timeoutMs: TIMEOUT_MS }).catch((error: unknown) => {
+        refusal = refusalOf(error);
+        throw error;
+      }),
     );
-  const health = await call("describe");
-  if (health instanceof ReplicationError) return undefined;
-  const report = await call(BOOTSTRAP_REPORT_ACTION);
-  const lastTerm =
-    report instanceof ReplicationError ? undefined : decodeBootstrapReport(report)?.lastTerm;
-  return { ...(health as unknown as Health), lastTerm };
+  const found = await surveySeed(seed, call);
+  if ("error" in found) {
+    await connection.close();
+    return { seed, error: refusal ?? found.error, isRefusal: refusal !== undefined };
+  }
+  const log = await call(LOG_HISTORY_ACTION);
+  if (log === null || log instanceof ReplicationError) return found;
+  const fields = new PayloadFields(log, LOG_HISTORY_ACTION);
+  const history = decodeHistory(fields.value("history"));
+  return { ...found, log: { history, lastWrite: fields.count("last_write") } };
+}
+
+/** @returns the cause, if the error shows that a process listens at the address */
+function refusalOf(error: unknown): string | undefined {
+  if (!(error instanceof TransportError)) return undefined;
+  const { code, details, message } = error;
+  if (code === "TIMEOUT" || details.reason === "handshake_timeout") return undefined;
+  if (code !== "DISCONNECTED") return message;
+  if (details.dialFailedMs !== undefined && Object(error.cause).code !== "ECONNRESET")
+    return undefined;
+  return "it closes the connection at once, as a member does after repeated wrong cluster secrets";
 }

@@ -34,7 +34,7 @@ export function damageList(
   options: StateOptions = {},
 ): Promise<CommandResult> {
   return withStoppedNode(loaded, { ...options, access: "read" }, (node) =>
-    withState(node, async (state) => toResult(state, await check(state), [], REPAIR)),
+    withState(node, async (state) => toResult(state, await checkState(state), [], REPAIR)),
   );
 }
 
@@ -58,8 +58,9 @@ async function repair(
   state: StoppedState,
   acceptLoss: boolean,
 ): Promise<CommandResult> {
-  let found = await check(state);
-  if (!isValidContent(found) && (await state.content?.mend?.(found))) found = await check(state);
+  let found = await checkState(state);
+  if (!isValidContent(found) && (await state.content?.mend?.(found)))
+    found = await checkState(state);
   if (isValidContent(found) || canRebuild(node) || !acceptLoss)
     return toResult(state, found, [], state.dropCorrupt ? ACCEPT : RESTORE);
   if (state.dropCorrupt === undefined) {
@@ -69,7 +70,7 @@ async function repair(
   const modifiedAt = join(node.replicationDir, FILES.modifiedAt);
   writeFileSync(modifiedAt, String(found.position.index), { flush: true });
   const lost = await state.dropCorrupt(found);
-  return toResult(state, await check(state), lost, RESTORE);
+  return toResult(state, await checkState(state), lost, RESTORE);
 }
 
 /** The log must be complete, and the files that make way for its replay must be known. */
@@ -86,7 +87,7 @@ async function setStateAside(node: LockedNode): Promise<string> {
   return kept;
 }
 
-async function check(state: StoppedState): Promise<ContentCheck> {
+export async function checkState(state: StoppedState): Promise<ContentCheck> {
   if (state.content?.check) return state.content.check();
   const reader = await state.snapshot();
   try {

@@ -4,6 +4,7 @@ export { doctor } from "../doctor/doctor.js";
 export { directoriesOf, settingsFrom } from "../settings.js";
 export { configCheck, configShow } from "./config.js";
 export { damageList, damageRepair } from "./damage.js";
+export { rebuild } from "./rebuild/rebuild.js";
 export { recover } from "./recover.js";
 export { regionRevert } from "./region-revert.js";
 export { rejoinNode } from "./rejoin/rejoin.js";

@@ -22,17 +22,39 @@ import { openSegmentedLog } from "../../../pkg/wal/index.js";
 import { hasRunInPair } from "../../../pkg/wiring/modes/mode-change.js";
 import { EXIT } from "../../exit-codes.js";
 import { Failure, usageError } from "../failure.js";
+import type { Io } from "../io.js";
 import { type CommandResult, rangeText, table } from "../output.js";
 import { directoriesOf } from "../settings.js";
+import { catchUp, type RecoverOptions } from "./rebuild/catch-up.js";
 import { DIRECTORY_HINT, requireLog } from "./wal.js";
 
 /**
  * Recovers from permanent quorum loss by making the stopped node the only voter, with its whole
- * log. Without `yes` this is a dry run.
+ * log and any later entries of its backup. Without `yes` this is a dry run.
  * @throws Failure, LogError `LOG_DAMAGED`, or an error with code `ELOCKED` while the node is
  * running
  */
-export async function recover(loaded: LoadedConfig, yes: boolean): Promise<CommandResult> {
+export async function recover(
+  loaded: LoadedConfig,
+  options: RecoverOptions,
+  io: Io,
+): Promise<CommandResult> {
+  // The dry run checks the settings and the lock before anything is replaced.
+  const before = await forceVoter(loaded, false);
+  const rows = await catchUp(loaded, options, io);
+  const after = options.yes ? await forceVoter(loaded, true) : before;
+  return toResult({ ...after, info: { ...after.info, members: before.info.members } }, rows);
+}
+
+interface Outcome {
+  readonly identity: StoredIdentity;
+  readonly address: string;
+  readonly info: RecoveryInfo;
+  readonly written: Written;
+}
+
+/** The change of membership alone, without a look at other copies. */
+export async function forceVoter(loaded: LoadedConfig, yes: boolean): Promise<Outcome> {
   const { config } = loaded;
   if (config.mode !== "raft" && config.mode !== "multi_region") throw notRaft(config.mode);
   const directories = directoriesOf(loaded);
@@ -60,9 +82,9 @@ export async function recover(loaded: LoadedConfig, yes: boolean): Promise<Comma
       clusterId: stored.clusterId,
     });
     try {
-      const standing = readRecoveryInfo({ log, directory: directories.replicationDir, fileSystem });
+      const info = readRecoveryInfo({ log, directory: directories.replicationDir, fileSystem });
       // No peer knows a standalone node by its id, so it can take the configured one.
-      const isStandalone = !standing.members && !hasRunInPair(log);
+      const isStandalone = !info.members && !hasRunInPair(log);
       const nodeId = isStandalone ? parseNodeId(config.nodeId ?? "") : undefined;
       const identity = nodeId
         ? { ...stored, nodeId }
@@ -72,7 +94,7 @@ export async function recover(loaded: LoadedConfig, yes: boolean): Promise<Comma
       const address = formatHostPort(config.cluster.advertise);
       const self = { id: identity.nodeId, address, disk: identity.diskId };
       const written = yes ? await forceSingleVoter(log, self, systemClock.wallMs()) : null;
-      return toResult(identity, address, standing, written);
+      return { identity, address, info, written };
     } finally {
       await log.close();
     }
@@ -84,11 +106,11 @@ export async function recover(loaded: LoadedConfig, yes: boolean): Promise<Comma
 type Written = Awaited<ReturnType<typeof forceSingleVoter>> | null;
 
 function toResult(
-  { nodeId, clusterId }: StoredIdentity,
-  address: string,
-  { last, term, commit, members }: RecoveryInfo,
-  written: Written,
+  { identity, address, info, written }: Outcome,
+  copies: Readonly<Record<string, string>>,
 ): CommandResult {
+  const { nodeId, clusterId } = identity;
+  const { last, term, commit, members } = info;
   const voters = members?.membership.voters.map(({ id }) => id) ?? [];
   const lost = voters.filter((id) => id !== nodeId);
   const undecided =
@@ -105,11 +127,12 @@ function toResult(
     ["term", String(term)],
     ["committed", `up to index ${commit}, as far as this node knows`],
     ["undecided", undecided],
+    ...Object.entries(copies),
     ["may be lost", mayBeLost],
   ];
   return {
     exit: EXIT.ok,
-    json: { nodeId, clusterId, address, last, term, commit, members, lost, written },
+    json: { nodeId, clusterId, address, last, term, commit, members, lost, written, copies },
     text: table(rows) + (written === null ? dryRunText(nodeId) : done(nodeId, written, lost)),
   };
 }

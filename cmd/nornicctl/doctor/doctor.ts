@@ -18,8 +18,7 @@ export async function doctor(
 ): Promise<CommandResult> {
   const { findings, loaded } = await runChecks(options, io);
   if (loaded === undefined) return report(findings);
-  const hasBackup = findings.some(({ name, status }) => name === "backup" && status === "ok");
-  const context: Context = { options, loaded, io, hasBackup };
+  const context: Context = { options, loaded, io };
   const isAskedToAct = (options.yes ?? options.lost ?? options.keep) !== undefined;
   let assessment: Assessment;
   try {

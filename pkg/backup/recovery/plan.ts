@@ -81,3 +81,18 @@ export async function* readSegments(
     yield { ...content, segment };
   }
 }
+
+/** Reads the entries after `after` up to `upTo`, once each, from segments that may overlap. */
+export async function* readRange(
+  segments: readonly Segment[],
+  repository: Repository,
+  after: number,
+  upTo: number,
+): AsyncGenerator<SegmentContent> {
+  let last = after;
+  for await (const { segment, entries, digest } of readSegments(segments, repository)) {
+    const due = entries.slice(last + 1 - segment.first, upTo + 1 - segment.first);
+    last += due.length;
+    if (due.length > 0) yield { entries: due, digest: last === segment.index ? digest : undefined };
+  }
+}

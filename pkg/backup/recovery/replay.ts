@@ -60,6 +60,7 @@ export async function replay(
       "BACKUP_CORRUPT",
       `after the backup object ${segment.name}, the data differs from what the leader had`,
       `restore with the version that wrote the backup, or with --timeline ${plan.timeline} --position ${segment.first - 1}`,
+      { needsTarget: true },
     );
   }
   return stateMachine.getWALPosition();

@@ -20,7 +20,7 @@ export interface RecoveryTarget {
 const iso = (ms: number): string => new Date(ms).toISOString();
 const LIST = "nornicctl backup list shows the timelines and what each can restore";
 const targetError = (message: string, hint = LIST) =>
-  new BackupError("BACKUP_TARGET", message, hint);
+  new BackupError("BACKUP_TARGET", message, hint, { needsTarget: hint !== LIST });
 
 /** @throws BackupError if the location holds no backup */
 export function requireBackup({ histories, nested }: Catalog, url: string): History {
@@ -30,7 +30,9 @@ export function requireBackup({ histories, nested }: Catalog, url: string): Hist
     nested.length > 0
       ? `each region has its own: ${nested.map((name) => `--from ${base}/${name}`).join(", or ")}`
       : "pass the node's NORNICDB_BACKUP_URL with --from";
-  throw new BackupError("BACKUP_MISSING", `there is no backup at ${url}`, hint);
+  throw new BackupError("BACKUP_MISSING", `there is no backup at ${url}`, hint, {
+    needsTarget: true,
+  });
 }
 
 /** @throws BackupError `BACKUP_TARGET` if the choice would be a guess */
@@ -51,7 +53,9 @@ export function chooseHistory(catalog: Catalog, url: string, target: RecoveryTar
   const corrupt = corruptIdentities(catalog).findLast((name) => name > chosen.id);
   if (corrupt !== undefined) {
     const message = `the backup object ${corrupt} is corrupt, so the current history is unknown`;
-    throw new BackupError("BACKUP_CORRUPT", message, `choose one with --timeline; ${LIST}`);
+    throw new BackupError("BACKUP_CORRUPT", message, `choose one with --timeline; ${LIST}`, {
+      needsTarget: true,
+    });
   }
   if (chosen === all[0] && isContested(catalog)) {
     throw targetError(

@@ -66,6 +66,10 @@ export class VolumeGuard {
     await writeFile(this.#record.path, text, { flush: true, mode: 0o600 }).catch(() => {});
   }
 
+  async hasHeldObjects(): Promise<boolean> {
+    return (await this.#read()) !== undefined;
+  }
+
   async #read(): Promise<Volume | undefined> {
     const found = await readFile(this.#record.path, "utf8")
       .then(JSON.parse)

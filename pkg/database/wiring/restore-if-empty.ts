@@ -10,7 +10,7 @@ import { fileStamp } from "../../replication/set-aside/inventory.js";
 import type { Logger } from "../../runtime/index.js";
 import { systemClock } from "../../runtime/node/time.js";
 import type { NodeSystem } from "../../wiring/node-system.js";
-import { shouldRestore, voterAddressOf } from "../../wiring/restore/empty-cluster.js";
+import { awaitFounding, isRestoreDeferred } from "../../wiring/restore/empty-cluster.js";
 import { takeBackupOver, withBackup } from "../../wiring/restore/restore-if-empty.js";
 import { stageNode } from "./stage-node.js";
 
@@ -30,9 +30,12 @@ export async function restoreIfEmpty(
   if (existsSync(join(directories.replicationDir, FILES.rejoining))) return;
   const target = new RestoreTarget(directories, fileSystem);
   const intent = join(config.dataDir, FILES.restoringAtStart);
-  const isEmpty = ![databaseFile(directories), walDirectory(directories)].some(existsSync);
+  const isEmpty =
+    ![databaseFile(directories), walDirectory(directories)].some(existsSync) ||
+    isRestoreDeferred(config, fileSystem);
   const isDue = target.isInterrupted() ? existsSync(intent) : isEmpty;
-  if (isDue && (await shouldRestore(config, system, logger))) {
+  const founding = isDue ? await awaitFounding(config, system, logger) : undefined;
+  if (founding !== undefined) {
     await withBackup(config, async (repository) => {
       const { url } = repository.store;
       const { found, claim } = await takeBackupOver(repository, config, STORED_GRAPH, logger);
@@ -49,7 +52,7 @@ export async function restoreIfEmpty(
         wanted,
         joins: false,
         bootstrap: undefined,
-        voterAddress: voterAddressOf(config),
+        ...founding,
       };
       try {
         const { nodeId, position } = await stageNode(options, "graph");

@@ -14,6 +14,7 @@ import {
   type TimelineCause,
   withConflicts,
 } from "../history/index.js";
+import { lastWriteOf } from "../history/log-history.js";
 import type { Entry, LogStore } from "../ports/index.js";
 import type { Health, Mode } from "../replicator.js";
 import type { FormatLevelCache } from "../upgrade/format-level-cache.js";
@@ -68,6 +69,11 @@ export class HistoryKeeper {
 
   encodedUpTo(index: LogIndex): JsonValue {
     return encodeHistory(historyUpTo(this.#deps.history.current(), index));
+  }
+
+  describeLog(): JsonValue {
+    const { history, log } = this.#deps;
+    return { history: encodeHistory(history.current()), last_write: lastWriteOf(log) };
   }
 
   /** HI-8: why a conflict of histories keeps this node from serving; undefined if none does. */

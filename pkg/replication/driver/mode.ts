@@ -34,6 +34,8 @@ export interface ModeHost<State, I> {
   health(): Health;
   /** Per-minute latencies of the last hour. */
   latencyHistory(): readonly LatencyMinute[];
+  /** The response to `LOG_HISTORY_ACTION`. */
+  logHistory(): JsonValue;
   /** Reports that the mode restored a snapshot. Call only with no apply in flight. */
   restored(position: Position): void;
   /**

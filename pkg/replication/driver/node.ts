@@ -275,6 +275,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       graceMs: () => this.#largeEntries.graceMs,
       health: () => this.health(),
       latencyHistory: () => this.#latency.minutes(),
+      logHistory: () => this.#history?.describeLog() ?? null,
       restored: (position) => this.#driver.applier.restored(position),
       withImmediateApply: (work) => this.#withImmediateApply(work),
       exclusively: (body) => this.#driver.exclusively(body),

@@ -6,6 +6,7 @@ import {
   type ConfigEntry,
   decodeMembership,
   encodeMembership,
+  type Learner,
   type Member,
 } from "./core/membership.js";
 import { MembersFile } from "./membership/members-file.js";
@@ -60,18 +61,19 @@ export async function forceSingleVoter(
   log: LogStore,
   self: Member,
   nowMs: number,
+  learners: readonly Learner[] = [],
 ): Promise<Position> {
   const { hardState, last } = log;
   const term = termOfNewHistory(Math.max(hardState.term, last.term) as Term, nowMs);
   const index = (last.index + 1) as LogIndex;
-  const payload = encodeMembership({ voters: [self], outgoing: [], learners: [] });
+  const payload = encodeMembership({ voters: [self], outgoing: [], learners });
   log.saveHardState({ ...hardState, term, votedFor: self.id });
   log.append([{ index, term, kind: "config", payload }]);
   await log.sync();
   return { index, term };
 }
 
-function newestInLog(log: RecoveryInfoDeps["log"]): ConfigEntry | undefined {
+export function newestInLog(log: RecoveryInfoDeps["log"]): ConfigEntry | undefined {
   const index = log.outline().configs.at(-1);
   if (index === undefined) return undefined;
   const [entry] = log.read(index, index, 1);

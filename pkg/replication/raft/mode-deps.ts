@@ -16,6 +16,8 @@ export interface RaftSettings extends PeerSettings {
    * `bootstrap`, it founds one if all of them are empty; without, it keeps them from doing so.
    */
   readonly bootstrapOnce?: boolean | undefined;
+  /** The cluster must begin with the data of its backup, so this node founds no empty one. */
+  readonly awaitsRestore?: boolean | undefined;
   /** Addresses of members, which a node without a membership asks to add it. */
   readonly join?: readonly string[] | undefined;
   /**

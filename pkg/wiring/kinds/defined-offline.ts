@@ -32,6 +32,11 @@ export const withState: OfflineAccess["withState"] = (node, use) => {
   return use({
     unit: "snapshot files",
     snapshot: () => newestSnapshot(node),
+    checkpoint: async () =>
+      readerOf(
+        node,
+        (await readFiles(node)).findLast(({ position }) => position !== undefined),
+      ),
     content: { check, mend: () => setCorruptAside(node) },
   });
 };
@@ -70,14 +75,17 @@ async function setCorruptAside(node: StoppedNode): Promise<string[]> {
 
 async function newestSnapshot(node: StoppedNode): Promise<SnapshotReader> {
   const newest = (await readFiles(node)).at(-1);
-  if (newest === undefined)
+  const reader = readerOf(node, newest);
+  if (!hasCommandsAfter(node, reader.position.index)) return reader;
+  const message = `the log has commands after the newest snapshot, ${newest?.path}`;
+  throw new ReplicationError("NOT_FOUND", message);
+}
+
+function readerOf(node: StoppedNode, file: SnapshotFile | undefined): SnapshotReader {
+  if (file === undefined)
     throw new ReplicationError("NOT_FOUND", `${node.dataDir} has no snapshot file`);
-  const { path, position, problem } = newest;
+  const { path, position, problem } = file;
   if (position === undefined) throw new StateMachineError("STORAGE_DAMAGED", problem);
-  if (hasCommandsAfter(node, position.index)) {
-    const message = `the log has commands after the newest snapshot, ${path}`;
-    throw new ReplicationError("NOT_FOUND", message);
-  }
   return {
     position,
     sizeBytes: statSync(path).size,

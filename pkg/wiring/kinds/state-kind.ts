@@ -68,6 +68,8 @@ export interface StoppedNode extends DataDirectories {
 export interface StoppedState extends OfflineState {
   /** What `ContentCheck.things` counts. */
   readonly unit?: string;
+  /** The newest valid state, for a kind whose `snapshot` refuses one that is behind the log. */
+  checkpoint?: OfflineState["snapshot"];
   /** Deletes the corrupt records, and returns descriptions of what was lost. */
   dropCorrupt?(found: ContentCheck): Promise<readonly string[]>;
 }

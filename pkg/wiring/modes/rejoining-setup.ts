@@ -7,7 +7,7 @@ import type { FileSystem, Logger } from "../../runtime/index.js";
 import type { NodeSetup } from "./node-setup.js";
 
 /**
- * Disables bootstrap for a node that rejoins, until it has received its first entries.
+ * Disables bootstrap for a node that rejoins or awaits a restore, until it has its first entries.
  * @throws ReplicationError `INVALID` if the node cannot rejoin as it was started
  */
 export async function toRejoiningSetup(
@@ -23,6 +23,12 @@ export async function toRejoiningSetup(
     throw new ReplicationError("INVALID", message, { hint });
   }
   if (!isLogEmpty) await removeFile(fileSystem, join(directory, FILES.rejoining));
+  const deferred = join(directory, FILES.restoreDeferred);
+  if (raft !== undefined && fileSystem.exists(deferred)) {
+    if (isLogEmpty && setup.backup?.restoresIfEmpty)
+      return { ...setup, raft: { ...raft, settings: { ...raft.settings, awaitsRestore: true } } };
+    await removeFile(fileSystem, deferred);
+  }
   if (!fileSystem.exists(join(directory, FILES.rejoining))) return setup;
   logger.log("info", "rejoining", "Rejoining: waiting for the data of the other nodes");
   if (raft !== undefined)

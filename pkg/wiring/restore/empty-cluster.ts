@@ -1,122 +1,152 @@
 /** BK-20: decides whether an empty node restores the backup, or copies its peers. */
 
-import type { NodeId } from "../../base/index.js";
+import { join } from "node:path";
+import { once } from "../../base/index.js";
 import { formatHostPort } from "../../config/address.js";
 import type { Config } from "../../config/index.js";
-import { callAdminCommand } from "../../replication/driver/peers/admin-rpc.js";
+import { directoriesIn, FILES, walDirectory } from "../../data-dir/layout.js";
+import { removeFile } from "../../data-dir/move-files.js";
 import { ReplicationError } from "../../replication/errors.js";
-import type { Health } from "../../replication/index.js";
-import type { PeerConnection } from "../../replication/ports/index.js";
-import {
-  BOOTSTRAP_REPORT_ACTION,
-  decodeBootstrapReport,
-} from "../../replication/raft/membership/bootstrap-report.js";
-import { delay, type Logger, noMetrics, silentLogger } from "../../runtime/index.js";
-import { createTransport } from "../../transport/index.js";
-import { toPort } from "../modes/node-setup.js";
+import { founderOf } from "../../replication/raft/membership/survey.js";
+import { replaceFile } from "../../runtime/files.js";
+import { delay, type FileSystem, type Logger } from "../../runtime/index.js";
+import { readLog } from "../../wal/index.js";
+import { withBackupCopies } from "../copies/open-backup-copies.js";
+import { peerCopies } from "../copies/peer-copies.js";
+import { selectChain } from "../copies/select-chain.js";
 import type { NodeSystem } from "../node-system.js";
+import {
+  configuredPeers,
+  type MemberReport,
+  type MemberResponse,
+  surveyMembers,
+} from "../survey-members.js";
+import type { ReplicationOptions } from "./stage-replication.js";
 
-const CALL_TIMEOUT_MS = 2_000;
 const ROUND_MS = 500;
+/** A member blocks a host that presents a wrong secret more often. */
+const REFUSED_ROUND_MS = 5_000;
 const WAIT_MS_MAX = 300_000;
-/** These connections carry no data, so they are compatible with every format level. */
-const ANY_FORMAT = { current: { level: 1, newest: Number.MAX_SAFE_INTEGER } };
+/** How long a node waits for a peer with a lower id, which does not listen if it is the founder. */
+const FOUNDER_WAIT_MS = 3_000;
 
-/** `source`: the node gets its data, or its membership, through this peer. */
-type Finding = "empty" | "source" | { readonly waitsFor: string };
+/** The membership with which a restored Raft node starts. */
+type Founding = Pick<ReplicationOptions, "voterAddress" | "learners">;
 
-/** The address with which a restored Raft node becomes the only voter, whom the others then join. */
-export function voterAddressOf({ mode, cluster }: Config): string | undefined {
-  return mode === "raft" ? formatHostPort(cluster.advertise) : undefined;
-}
+type Decision =
+  | { readonly kind: "restore" | "join" }
+  /** `defer`: a peer that does not respond may be the founder, and be waiting for this node. */
+  | { readonly kind: "wait" | "defer"; readonly reason: string };
 
 /**
- * Only the node that would bootstrap an empty cluster restores, when every peer is empty too. It
- * does not listen meanwhile, so the others cannot bootstrap without it.
+ * Only the founder of an empty cluster restores, when every peer is empty too. It does not listen
+ * meanwhile, so the others cannot bootstrap without it.
+ * @returns undefined if this node does not restore
  * @throws ReplicationError `NO_LEADER` if the state of the peers stays unknown
  */
-export async function shouldRestore(
+export async function awaitFounding(
   config: Config,
   system: NodeSystem,
   logger: Logger,
-): Promise<boolean> {
-  const addresses = peersOfFounder(config);
-  if (addresses === undefined) return false;
-  if (addresses.length === 0) return true;
-  const transport = createTransport({
-    ...system,
-    ...toPort(config),
-    nodeId: (config.nodeId ?? "restoring") as NodeId,
-    clusterId: config.cluster.clusterId,
-    format: ANY_FORMAT,
-    limits: { backoffMaxMs: CALL_TIMEOUT_MS },
-    logger: silentLogger,
-    metrics: noMetrics,
-  });
-  const peers = addresses.map((address) => ({
-    address,
-    connection: transport.connect({ address }),
-  }));
-  const deadlineMs = system.clock.monotonicMs() + WAIT_MS_MAX;
+): Promise<Founding | undefined> {
+  const { mode, raft, ha, nodeId, cluster } = config;
+  const { clock, fileSystem } = system;
+  if (mode === "raft" ? !raft.bootstrap : mode === "ha_standby" && ha.role !== "primary")
+    return undefined;
+  const seeds = configuredPeers({ ...config, raft: { ...raft, join: [] } });
+  const marker = join(cluster.dataDir, FILES.restoreDeferred);
+  const startMs = clock.monotonicMs();
+  const hasBackup = once(() => mayHoldWrites(config));
   let reason = "";
-  try {
-    while (system.clock.monotonicMs() < deadlineMs) {
-      const findings = await Promise.all(
-        peers.map((peer) => survey(peer.address, peer.connection, config)),
-      );
-      if (findings.includes("source")) return false;
-      const pending = findings.flatMap((one) => (typeof one === "object" ? one.waitsFor : []));
-      if (pending.length === 0) return true;
-      const previous = reason;
-      reason = pending.join("; ");
-      const text = "This node is empty, and restores the backup if all its peers are";
-      if (reason !== previous) logger.log("info", "cluster_awaited", text, { reason });
-      await delay(system.timers, ROUND_MS);
+  while (clock.monotonicMs() < startMs + WAIT_MS_MAX) {
+    const reports = await surveyMembers(system, config, nodeId ?? "restoring", seeds);
+    const decision = decide(config, reports);
+    if (!("reason" in decision)) {
+      if (fileSystem.exists(marker) && !(await hasBackup())) await removeFile(fileSystem, marker);
+      return decision.kind === "restore" ? foundingOf(config, reports) : undefined;
     }
-  } finally {
-    await transport.close();
+    if (decision.kind === "defer" && !(await hasBackup())) return undefined;
+    if (decision.kind === "defer" && clock.monotonicMs() >= startMs + FOUNDER_WAIT_MS) {
+      await fileSystem.makeDirectory(cluster.dataDir);
+      await replaceFile(fileSystem, marker, []);
+      return undefined;
+    }
+    const text = "This node is empty, and restores the backup if all its peers are";
+    if (decision.reason !== reason)
+      logger.log("info", "cluster_awaited", text, { reason: decision.reason });
+    reason = decision.reason;
+    const isRefused = reports.some((one) => "error" in one && one.isRefusal);
+    await delay(system.timers, isRefused ? REFUSED_ROUND_MS : ROUND_MS);
   }
   const message = `the node is empty and does not start, because its peers may have newer data than the backup: ${reason}`;
   throw new ReplicationError("NO_LEADER", message, { hint: "start all nodes together" });
 }
 
-/** @returns undefined unless this is the node that would bootstrap */
-function peersOfFounder({ mode, nodeId, raft, ha }: Config): string[] | undefined {
-  if (mode === "standalone") return [];
-  const others = (mode === "raft" ? raft : ha).peers.filter(({ id }) => id !== nodeId);
-  if (mode === "ha_standby")
-    return ha.role === "primary" ? (ha.peer ? [ha.peer] : others).map(formatHostPort) : undefined;
-  const isFirst = raft.bootstrap && others.every(({ id }) => id > (nodeId ?? ""));
-  return isFirst ? others.map(formatHostPort) : undefined;
+/** Whether an earlier start left the restore to another node, and has received no entry since. */
+export function isRestoreDeferred(config: Config, fileSystem: FileSystem): boolean {
+  if (!fileSystem.exists(join(config.cluster.dataDir, FILES.restoreDeferred))) return false;
+  return readLog({ fileSystem, directory: walDirectory(directoriesIn(config)) }).last.index === 0;
 }
 
-async function survey(
-  address: string,
-  connection: PeerConnection,
-  { mode, nodeId, raft }: Config,
-): Promise<Finding> {
-  const call = (action: string) =>
-    callAdminCommand(address, { action, args: {} }, (message) =>
-      connection.call(message, { timeoutMs: CALL_TIMEOUT_MS }),
-    );
-  const described = await call("describe");
-  if (described instanceof ReplicationError) return { waitsFor: described.message };
-  const health = described as unknown as Health;
-  if (health.mode !== mode) return { waitsFor: `${address} runs in mode ${health.mode}` };
-  if (mode === "ha_standby") return health.lastIndex > 0 ? "source" : "empty";
-  if (health.leaderId !== null && health.leaderId !== nodeId) return "source";
-  const response = await call(BOOTSTRAP_REPORT_ACTION);
-  const report = response instanceof ReplicationError ? undefined : decodeBootstrapReport(response);
-  if (report === undefined) return { waitsFor: `${address} does not report whether it is empty` };
-  // A bootstrap was interrupted, or this node is not among the initial members.
-  if (report.firstMembership !== null || report.initialVoters?.includes(nodeId ?? "") === false)
-    return "source";
-  const unlisted = report.survivors.find(
-    (id) => id !== nodeId && raft.peers.every((peer) => peer.id !== id),
+function mayHoldWrites(config: Config): Promise<boolean> {
+  return withBackupCopies(
+    config,
+    ({ copies, unknown }) => unknown.length > 0 || selectChain(copies).target.last > 0,
   );
-  const survivor = report.state === "data" ? health.nodeId : unlisted;
-  if (survivor === undefined) return "empty";
-  return {
-    waitsFor: `${survivor} has data but no leader; if a majority has lost its data, stop ${survivor}, run nornicctl recover --yes there, and start it`,
-  };
+}
+
+function decide(config: Config, reports: readonly MemberReport[]): Decision {
+  const self = config.nodeId ?? "";
+  const responses = reports.filter((one) => "health" in one);
+  const members = responses.filter(({ health }) => health.mode === config.mode);
+  if (members.some((one) => isSource(one, self)) || founderOf(self, members) !== self)
+    return { kind: "join" };
+  const failures = reports.filter((one) => "error" in one);
+  const reason = [...failures.map(({ error }) => error), ...obstaclesOf(config, responses)].join(
+    "; ",
+  );
+  if (reason === "") return { kind: "restore" };
+  const isPreceded =
+    config.mode === "raft" && failures.some(({ seed }) => (seed.id ?? self) < self);
+  return { kind: isPreceded ? "defer" : "wait", reason };
+}
+
+/** Whether this node gets its data, or its membership, through that peer. */
+function isSource({ health, report }: MemberResponse, self: string): boolean {
+  if (health.mode === "ha_standby") return health.lastIndex > 0;
+  if (health.leaderId !== null) return health.leaderId !== self;
+  // A bootstrap was interrupted, or this node is not among the initial members.
+  return report?.firstMembership != null || report?.initialVoters?.includes(self) === false;
+}
+
+function obstaclesOf(
+  { mode, nodeId, raft }: Config,
+  responses: readonly MemberResponse[],
+): string[] {
+  const obstacles = responses.flatMap(({ seed, health, report }) => {
+    if (health.mode !== mode) return `${seed.address} runs in mode ${health.mode}`;
+    return mode === "raft" && !report ? `${seed.address} does not report whether it is empty` : [];
+  });
+  const withData = responses.filter(({ report }) => report?.state === "data");
+  const { chain } = selectChain(withData.flatMap((one) => peerCopies(one).copies));
+  const unlisted = responses
+    .flatMap(({ report }) => report?.survivors ?? [])
+    .find((id) => id !== nodeId && raft.peers.every((peer) => peer.id !== id));
+  const survivor = chain[0]?.holder ?? withData[0]?.health.nodeId ?? unlisted;
+  if (survivor === undefined) return obstacles;
+  return [
+    ...obstacles,
+    `${survivor} has data but no leader; if a majority has lost its data, stop ${survivor}, run nornicctl recover --yes there, and start it`,
+  ];
+}
+
+/** An initial member that does not bootstrap may know no peer through which to join. */
+function foundingOf({ mode, cluster }: Config, reports: readonly MemberReport[]): Founding {
+  if (mode !== "raft") return {};
+  const learners = reports.flatMap((one) =>
+    "health" in one && one.report?.initialVoters === null
+      ? { id: one.health.nodeId, address: one.seed.address, disk: one.report.disk, promote: true }
+      : [],
+  );
+  return { voterAddress: formatHostPort(cluster.advertise), learners };
 }

@@ -22,7 +22,7 @@ import { systemRandom } from "../../runtime/node/random.js";
 import { systemTimers } from "../../runtime/node/time.js";
 import { backupUrlOf, toBackupAccess } from "../backup/backup-setup.js";
 import { type NodeSystem, nodeSystem } from "../node-system.js";
-import { shouldRestore, voterAddressOf } from "./empty-cluster.js";
+import { awaitFounding, isRestoreDeferred } from "./empty-cluster.js";
 import { backupContent, stageApplication } from "./stage-application.js";
 
 const SETTING = "NORNICDB_BACKUP_RESTORE_IF_EMPTY";
@@ -49,10 +49,12 @@ export async function stageRestoreIfEmpty(
     ])
       rmSync(join(replicationDir, name), { recursive: true, force: true });
   }
-  if ([walDirectory(stage), join(replicationDir, FILES.rejoining)].some(existsSync)) return;
+  if (existsSync(join(replicationDir, FILES.rejoining))) return;
+  if (existsSync(walDirectory(stage)) && !isRestoreDeferred(config, fileSystem)) return;
   if ((await stateMachine.getWALPosition()).index > 0) return;
   await fileSystem.makeDirectory(replicationDir);
-  if (await shouldRestore(config, system, logger))
+  const founding = await awaitFounding(config, system, logger);
+  if (founding !== undefined)
     await withBackup(config, async (repository) => {
       const { found, claim } = await takeBackupOver(repository, config, application, logger);
       await claim(replicationDir);
@@ -65,7 +67,7 @@ export async function stageRestoreIfEmpty(
         wanted: config.nodeId,
         joins: false,
         bootstrap: undefined,
-        voterAddress: voterAddressOf(config),
+        ...founding,
       });
     });
   rmSync(intent, { force: true });
@@ -90,7 +92,7 @@ export async function withBackup(
   } catch (cause) {
     if (!(cause instanceof BackupError)) throw cause;
     const message = `the node is empty and does not start, because its backup cannot be restored: ${cause.message}`;
-    const hint = cause.hint.includes(" --") ? `use nornicctl restore: ${cause.hint}` : cause.hint;
+    const hint = cause.needsTarget ? `use nornicctl restore: ${cause.hint}` : cause.hint;
     throw new ReplicationError("STORAGE_FAILED", message, { field: SETTING, hint }, { cause });
   } finally {
     store.close();

@@ -5,7 +5,7 @@
 
 import { join } from "node:path";
 import { withOutcomes } from "../../backup/entry-codec.js";
-import { type RecoveryPlan, readSegments } from "../../backup/recovery/plan.js";
+import { type RecoveryPlan, readRange } from "../../backup/recovery/plan.js";
 import type { Repository, SegmentContent } from "../../backup/repository.js";
 import { type Position, toLogIndex, toTerm } from "../../base/index.js";
 import { PENDING_RESTORE } from "../../data-dir/layout.js";
@@ -104,14 +104,10 @@ export async function backupContent(
     }
   }
   async function* segments(): AsyncGenerator<SegmentContent> {
-    let last = index;
-    for await (const { segment, entries, digest } of readSegments(plan.segments, repository)) {
-      const due = entries.slice(last + 1 - segment.first, plan.position + 1 - segment.first);
-      last += due.length;
-      onProgress?.(`read the log to position ${last} of ${plan.position}`);
-      if (due.length === 0) continue;
-      if (ignoreDigests) yield { entries: withOutcomes(due), digest: undefined };
-      else yield { entries: due, digest: last === segment.index ? digest : undefined };
+    for await (const segment of readRange(plan.segments, repository, index, plan.position)) {
+      const { entries } = segment;
+      onProgress?.(`read the log to position ${entries.at(-1)?.index} of ${plan.position}`);
+      yield ignoreDigests ? { entries: withOutcomes(entries), digest: undefined } : segment;
     }
   }
   const position = { index: toLogIndex(index), term: toTerm(term) };

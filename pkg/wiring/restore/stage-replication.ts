@@ -3,6 +3,7 @@ import { loadOrCreateIdentity } from "../../data-dir/identity.js";
 import { type DataDirectories, walDirectory } from "../../data-dir/layout.js";
 import type { StoredKind } from "../../data-dir/stored-kinds.js";
 import { type History, historyUpTo, writeStoredHistory } from "../../replication/history/index.js";
+import type { Learner } from "../../replication/raft/core/membership.js";
 import { forceSingleVoter } from "../../replication/raft/force-recovery.js";
 import { noMetrics, silentLogger } from "../../runtime/index.js";
 import { openSegmentedLog } from "../../wal/index.js";
@@ -35,6 +36,8 @@ export interface ReplicationOptions {
   readonly bootstrap: NewCluster | undefined;
   /** Makes the node the only voter of its cluster, as `nornicctl recover` does. */
   readonly voterAddress?: string | undefined;
+  /** The nodes that the only voter contacts, and promotes once they have caught up. */
+  readonly learners?: readonly Learner[] | undefined;
 }
 
 export interface StagedNode {
@@ -77,7 +80,7 @@ export async function stageReplication(
     const address = bootstrap?.address ?? options.voterAddress;
     if (address !== undefined) {
       const self = { id: identity.nodeId, address, disk: identity.diskId };
-      await forceSingleVoter(log, self, clock.wallMs());
+      await forceSingleVoter(log, self, clock.wallMs(), options.learners);
     }
   } finally {
     await log.close();

@@ -22,7 +22,7 @@ const ANY_FORMAT = { current: { level: 1, newest: 2 ** 31 } };
 export function createCommandTransport(
   system: NodeSystem,
   port: ClusterPort,
-  { nodeId, clusterId }: NodeSetup["identity"],
+  { nodeId, clusterId }: Pick<NodeSetup["identity"], "nodeId" | "clusterId">,
 ): Transport {
   return createTransport({
     ...system,

@@ -159,7 +159,7 @@ const INCIDENTS: Readonly<Record<string, () => Promise<Cluster>>> = {
     const cluster = await deploy("standalone");
     const { leader } = cluster;
     await corrupt(leader, "log");
-    await resolve(leader, "snapshot save --offline");
+    await resolve(leader, "rebuild store");
     expect(leader.files()).not.toContain("doctor.snapshot");
     return cluster;
   },
@@ -173,7 +173,7 @@ const INCIDENTS: Readonly<Record<string, () => Promise<Cluster>>> = {
     await compactLogs(cluster);
     await untilBackedUp(leader);
     await corrupt(leader, "state");
-    await resolve(leader, "restore --force");
+    await resolve(leader, "rebuild backup/snapshot");
     return cluster;
   },
   async "The application fails at one entry"() {
@@ -199,7 +199,7 @@ const INCIDENTS: Readonly<Record<string, () => Promise<Cluster>>> = {
     const { leader } = cluster;
     await untilBackedUp(leader);
     await loseDisk(cluster, leader);
-    await resolve(leader, "restore");
+    await resolve(leader, "rebuild backup/snapshot");
     return cluster;
   },
   async "A failover left writes behind"() {
@@ -251,7 +251,7 @@ const INCIDENTS: Readonly<Record<string, () => Promise<Cluster>>> = {
     const cluster = await runBesideBackup();
     const { leader } = cluster;
     await leader.stop();
-    await resolve(leader, "restore --force", "--keep", "backup");
+    await resolve(leader, "rebuild backup/snapshot", "--keep", "backup");
     return cluster;
   },
   async "A region has forked"() {

@@ -17,8 +17,6 @@ export interface Context {
   readonly options: DoctorOptions;
   readonly loaded: LoadedConfig;
   readonly io: Io;
-  /** Whether the check of the backup has found one that can be restored. */
-  readonly hasBackup: boolean;
 }
 
 export interface RunningNode extends Context, NodeExamination {

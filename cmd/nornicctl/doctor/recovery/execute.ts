@@ -1,9 +1,7 @@
-import { rmSync } from "node:fs";
 import { EXIT } from "../../../exit-codes.js";
 import { toFailure } from "../../failure.js";
 import type { CommandResult } from "../../output.js";
 import type { Context } from "./context.js";
-import { interimSnapshot } from "./corruption.js";
 import { endpointOf } from "./diagnose.js";
 import { commandLine, type Step } from "./plan.js";
 
@@ -26,8 +24,6 @@ export async function execute(
     results.push({ ...result, text: `\n$ ${commandLine(step)}\n${result.text}` });
     if (result.exit !== EXIT.ok) return results;
   }
-  const interim = interimSnapshot(context);
-  if (steps.some(({ args }) => args.includes(interim))) rmSync(interim);
   return results;
 }
 

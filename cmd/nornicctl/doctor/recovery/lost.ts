@@ -1,12 +1,10 @@
 /** The plans for `--lost`. No node can tell a lost peer from an unreachable one. */
 
 import { formatList } from "../../../../pkg/base/index.js";
-import type { RecoveryInfo } from "../../../../pkg/replication/raft/force-recovery.js";
-import type { MemberReport } from "../../../../pkg/wiring/survey-members.js";
 import type { Json } from "../../client.js";
 import { list, show } from "../../response-fields.js";
 import type { RunningNode } from "./context.js";
-import { NOTHING, onFiles, online, type Plan, refusal, requireKnown, START } from "./plan.js";
+import { NOTHING, online, type Plan, refusal, requireKnown } from "./plan.js";
 
 const problemOf = (lost: readonly string[]): string => `declared lost: ${formatList(lost)}`;
 
@@ -87,55 +85,4 @@ function planPromotion({ health, problems }: RunningNode, lost: readonly string[
       ? NOTHING
       : `the writes that only ${formatList(lost)} had, if any; this node has those up to entry ${show(health.commit_index)}`;
   return { problem, steps: [online("promote", "--force", "--others-stopped")], loses, next };
-}
-
-/** NC-57: plans a forced recovery only on the survivor with the newest log. */
-export function planQuorumLoss(
-  self: string,
-  { last, members }: RecoveryInfo,
-  reports: readonly MemberReport[],
-  lost: readonly string[],
-): Plan {
-  const { voters = [], outgoing = [], learners = [] } = members?.membership ?? {};
-  const ids = new Set<string>([...voters, ...outgoing, ...learners].map(({ id }) => id));
-  const others = [...ids].filter((id) => id !== self);
-  requireKnown(lost, others);
-  // The first entry holds only the initial membership.
-  const withData = reports.filter(({ lastIndex }) => lastIndex > 1);
-  requireSilent(withData.map(({ nodeId }) => nodeId).filter((id) => lost.includes(id)));
-  const problem = problemOf(lost);
-  const hasQuorum = [voters, outgoing].every(
-    (set) => set.length === 0 || 2 * set.filter(({ id }) => !lost.includes(id)).length > set.length,
-  );
-  if (hasQuorum || reports.some(({ isLeader }) => isLeader))
-    return { problem, next: `the cluster has a quorum: ${START}, and run doctor again` };
-  const survivors = others.filter((id) => !lost.includes(id));
-  const silent = survivors.filter((id) => !reports.some(({ nodeId }) => nodeId === id));
-  if (silent.length > 0)
-    return {
-      problem,
-      next: `start ${formatList(silent)}, whose log may be newer, or add it to --lost`,
-    };
-  const unknown = withData.find(({ lastTerm }) => lastTerm === undefined);
-  if (unknown !== undefined)
-    return {
-      problem,
-      next: `${unknown.nodeId} does not report its last term; nornicctl recover says how to compare the logs`,
-    };
-  const newer = withData.find(
-    ({ lastTerm = 0, lastIndex }) => (lastTerm - last.term || lastIndex - last.index) > 0,
-  );
-  if (newer !== undefined) {
-    const { nodeId } = newer;
-    return {
-      problem,
-      next: `${nodeId} has a newer log: start this node, stop ${nodeId}, and run this command there`,
-    };
-  }
-  return {
-    problem,
-    steps: [onFiles("recover", "--yes")],
-    loses: `the writes after entry ${last.index} that only ${formatList(lost)} had, if any`,
-    next: survivors.length === 0 ? START : `${START}, then run doctor on ${formatList(survivors)}`,
-  };
 }

@@ -22,6 +22,8 @@ export interface Remedy {
 
 export interface Plan extends Remedy {
   readonly problem: string;
+  /** The range of each copy that was compared, or why it is unknown. */
+  readonly copies?: Readonly<Record<string, string>> | undefined;
   /** The state may be intended, so it does not affect the exit code. */
   readonly isOptional?: boolean;
   /** NC-56: where two sides have acknowledged writes, the remedy that keeps each side. */
@@ -49,7 +51,7 @@ export function requireKnown(lost: readonly string[], known: readonly string[]):
 export function chooseSide(plan: Plan | undefined, keep: string): Plan {
   const names = Object.keys(plan?.sides ?? {});
   if (plan !== undefined && names.includes(keep))
-    return { problem: plan.problem, ...plan.sides?.[keep] };
+    return { problem: plan.problem, copies: plan.copies, ...plan.sides?.[keep] };
   throw usageError(
     `nothing was changed: --keep ${keep} names no side of a conflict on this node`,
     names.length === 0 ? "omit --keep" : `choose among ${formatList(names)}`,
@@ -58,10 +60,18 @@ export function chooseSide(plan: Plan | undefined, keep: string): Plan {
 
 export const commandLine = ({ args }: Step): string => ["nornicctl", ...args].join(" ");
 
-export function planText({ problem, steps = [], loses, next, sides = {} }: Plan): string {
+export function planText({
+  problem,
+  copies = {},
+  steps = [],
+  loses,
+  next,
+  sides = {},
+}: Plan): string {
   const choices = steps.length > 0 ? [] : Object.entries(sides);
   return table([
     ["problem", problem],
+    ...Object.entries(copies).map(([name, range]) => ["copy", `${name}: ${range}`]),
     ...steps.map((step, at) => [`step ${at + 1}`, commandLine(step)]),
     ...(loses === undefined ? [] : [["loses", loses]]),
     ...choices.map(([name, side]) => [`--keep ${name}`, `loses ${side.loses}`]),

@@ -16,6 +16,7 @@ import { planFailedEntry } from "./failed-entry.js";
 import { planFork, REJOIN } from "./fork.js";
 import { planLossOnline } from "./lost.js";
 import { NOTHING, onFiles, online, type Plan, type Remedy } from "./plan.js";
+import { guardBackup } from "./promotion-backup.js";
 
 /** Adds to a remedy what its command would lose. Undefined if `doctor` cannot run it here. */
 type Assessment = Omit<Plan, "problem"> | undefined;
@@ -28,7 +29,8 @@ const START_MEMBERS = `start the other members on their own disks, ${IF_LOST} ID
 /** Plans from the problems of a running node. */
 export async function planRunning(node: RunningNode): Promise<Plan | undefined> {
   const { options, loaded, health, problems, isLocal } = node;
-  if (options.lost !== undefined) return planLossOnline(await asLeaderSees(node), options.lost);
+  if (options.lost !== undefined)
+    return guardBackup(node, planLossOnline(await asLeaderSees(node), options.lost));
   if (has(node, "rejoin_pending"))
     return { problem: "a rejoin is pending", next: "restart the node", isOptional: true };
   const plans = [

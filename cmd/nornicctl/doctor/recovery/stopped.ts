@@ -1,103 +1,120 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { IDENTITY_FILE, readIdentity, resolveIdentity } from "../../../../pkg/data-dir/identity.js";
-import { walDirectory } from "../../../../pkg/data-dir/layout.js";
-import { holdsState, pendingRejoin } from "../../../../pkg/data-dir/rejoin.js";
+import { resolveIdentity } from "../../../../pkg/data-dir/identity.js";
+import { pendingRejoin } from "../../../../pkg/data-dir/rejoin.js";
 import { ReplicationError } from "../../../../pkg/replication/errors.js";
-import {
-  type RecoveryInfo,
-  readRecoveryInfo,
-} from "../../../../pkg/replication/raft/force-recovery.js";
+import { readHistoryFile } from "../../../../pkg/replication/history/history-file.js";
 import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
-import { type LogView, readLog, verifyLog } from "../../../../pkg/wal/index.js";
+import type { LogView } from "../../../../pkg/wal/index.js";
+import { type Inventory, verifyBackup } from "../../../../pkg/wiring/copies/inventory.js";
+import { withBackupCopies } from "../../../../pkg/wiring/copies/open-backup-copies.js";
 import { toHaSetup } from "../../../../pkg/wiring/modes/ha-setup.js";
 import { checkModeChange } from "../../../../pkg/wiring/modes/mode-change.js";
 import { toNodeSetup } from "../../../../pkg/wiring/modes/node-setup.js";
 import { nodeSystem } from "../../../../pkg/wiring/node-system.js";
+import { setAsideDirectories } from "../../commands/rebuild/local-copies.js";
 import {
-  configuredPeers,
-  type MemberReport,
-  surveyMembers,
-} from "../../../../pkg/wiring/survey-members.js";
+  storedMembership,
+  takeInventory,
+  withPeers,
+  withSetAside,
+} from "../../commands/rebuild/take-inventory.js";
 import { readSides } from "../../commands/rejoin/sides.js";
 import { directoriesOf } from "../../settings.js";
 import type { Context } from "./context.js";
-import { planCorruptLog, planCorruptState } from "./corruption.js";
 import { planFailedEntry } from "./failed-entry.js";
 import { planFork, REJOIN } from "./fork.js";
-import { planEmpty, planOtherBackup } from "./from-backup.js";
-import { planQuorumLoss } from "./lost.js";
 import { NOTHING, type Plan, refusal, START } from "./plan.js";
+import { planCopies, planUnreadableBackup } from "./plan-copies.js";
 
-/** Plans from the files of a stopped node, and from what its peers report. */
+/** Plans from the files of a stopped node, from its backup, and from what its peers report. */
 export async function planStopped(context: Context): Promise<Plan | undefined> {
-  const { lost } = context.options;
-  const directories = directoriesOf(context.loaded);
-  const fileSystem = nodeFileSystem();
-  const wal = { directory: walDirectory(directories), fileSystem };
-  const withoutLost = (state: string, next = "omit --lost"): void => {
-    if (lost !== undefined) throw refusal(`--lost does not apply, because ${state}`, next);
-  };
-  if (pendingRejoin(directories, fileSystem) !== undefined) {
+  const { loaded, options, io } = context;
+  const directories = directoriesOf(loaded);
+  if (pendingRejoin(directories, nodeFileSystem()) !== undefined) {
     const problem = "a rejoin is pending";
-    withoutLost(problem);
+    if (options.lost !== undefined)
+      throw refusal(`--lost does not apply, because ${problem}`, "omit --lost");
     const loses = `${NOTHING} that the next start would not set aside`;
     return { problem, steps: [REJOIN], loses, next: START, isOptional: true };
   }
-  if (!existsSync(wal.directory)) {
-    withoutLost("this node has no log", "run it on a node that has data");
-    if (!holdsState(directories, fileSystem)) return planEmpty(context);
-    return planCorruptLog(context, "missing", await survey(context));
-  }
-  if (verifyLog(wal).state === "damaged") {
-    withoutLost("this node's log is corrupt");
-    return planCorruptLog(context, "corrupt", await survey(context));
-  }
-  const log = readLog(wal);
-  const info = (): RecoveryInfo =>
-    readRecoveryInfo({ log, fileSystem, directory: directories.replicationDir });
-  const refused = planRefusedStart(context, log);
-  if (refused !== undefined) return refused;
-  const sides = readSides(directories);
-  if (sides.voters === null)
-    withoutLost(
-      "this stopped node is no Raft member",
-      `in a pair, ${START} and repeat the command`,
+  if (loaded.config.witness) return undefined;
+  return withBackupCopies(loaded.config, async (backup) => {
+    io.progress("checking the stored data");
+    const local = await takeInventory(loaded, options, backup);
+    const refused = planSettings(context, local);
+    if (refused !== undefined) return refused;
+    // A check before the first start must not connect to a cluster in the name of a member.
+    const isNew =
+      local.node.isEmpty && backup.copies.length === 0 && setAsideDirectories(loaded).size === 0;
+    if (isNew && options.lost === undefined) return planUnreadableBackup(local);
+    const inventory = await withPeers(local, loaded, options.lost ?? []);
+    return (
+      planRecordedFork(context, inventory) ??
+      (local.node.defect === undefined && !options.lost
+        ? planFailedEntry(directories)
+        : undefined) ??
+      (await planInventory(context, inventory)) ??
+      planUnreadableBackup(inventory)
     );
-  if (lost !== undefined)
-    return planQuorumLoss(sides.node, info(), (await survey(context, info())) ?? [], lost);
-  if (sides.conflicts.length > 0) {
-    const conflictingPeers = sides.conflicts.map(({ peer }) => peer);
-    const reports = (await survey(context, info())) ?? [];
-    return planFork(
-      sides,
-      reports.some(({ nodeId, isLeader }) => isLeader && conflictingPeers.includes(nodeId)),
-    );
-  }
-  return (
-    (await planCorruptState(context, log, () => survey(context, info()))) ??
-    planFailedEntry(directories) ??
-    planOtherBackup(context, log, sides.node)
+  });
+}
+
+/** Set-aside data and the backup's objects are read only if a recovery may need them. */
+async function planInventory(
+  { loaded, options, io }: Context,
+  listed: Inventory,
+): Promise<Plan | undefined> {
+  const { lost = [], stateKind } = options;
+  const flags = { lost, stateFlags: stateKind === undefined ? [] : ["--state-kind", stateKind] };
+  const first = planCopies({ ...listed, ...flags });
+  const hasLeader = listed.peers.some(({ state }) => state === "leader");
+  if (hasLeader ? first?.sides === undefined : first === undefined && !listed.node.isEmpty)
+    return first;
+  io.progress("verifying the other copies");
+  const inventory = await withSetAside(listed, loaded, options);
+  await verifyBackup(inventory);
+  const plan = planCopies({ ...inventory, ...flags });
+  const { backup, mode, region } = loaded.config;
+  const fillsItself =
+    backup.restoreIfEmpty === true || (mode === "multi_region" && region.remotes.length > 0);
+  const isAlone = inventory.peers.every(({ state }) => state === "empty" || state === "silent");
+  return plan && listed.node.isEmpty && fillsItself && isAlone
+    ? { ...plan, isOptional: true }
+    : plan;
+}
+
+/** The node has recorded the conflict, so it is known even while the other side is stopped. */
+function planRecordedFork(
+  { loaded, options }: Context,
+  { node, peers }: Inventory,
+): Plan | undefined {
+  const directories = directoriesOf(loaded);
+  const stored = readHistoryFile({
+    fileSystem: nodeFileSystem(),
+    directory: directories.replicationDir,
+  });
+  const others: string[] = stored?.conflicts.map(({ peer }) => peer) ?? [];
+  if (others.length === 0 || options.lost !== undefined || node.log.state !== "valid")
+    return undefined;
+  return planFork(
+    readSides(directories),
+    peers.some(({ id, state }) => state === "leader" && others.includes(id)),
   );
 }
 
-function identityOf({ loaded }: Context): ReturnType<typeof readIdentity> {
-  return readIdentity(nodeFileSystem(), join(directoriesOf(loaded).replicationDir, IDENTITY_FILE));
-}
-
-/** @returns undefined if the node has no peers */
-async function survey(
-  context: Context,
-  info?: RecoveryInfo,
-): Promise<readonly MemberReport[] | undefined> {
-  const { config } = context.loaded;
-  const identity = identityOf(context);
-  const { voters = [], outgoing = [], learners = [] } = info?.members?.membership ?? {};
-  const listed = [...voters, ...outgoing, ...learners].filter(({ id }) => id !== identity.nodeId);
-  const addresses = info?.members ? listed.map(({ address }) => address) : configuredPeers(config);
-  if (addresses.length === 0) return undefined;
-  context.io.progress("asking the other members");
-  return surveyMembers(nodeSystem(), config, identity, addresses);
+function planSettings(context: Context, { node, mode }: Inventory): Plan | undefined {
+  const { loaded } = context;
+  if (node.log.state === "valid")
+    return planRefusedStart(context, node.log.fragments[0] as LogView);
+  if (mode !== "standalone" || node.defect === undefined) return undefined;
+  // Without its log, only these files tell that a node may have peers.
+  const wasMember =
+    storedMembership(loaded, node) !== undefined ||
+    existsSync(join(directoriesOf(loaded).replicationDir, "failovers.jsonl"));
+  const next =
+    "pass the node's settings, because it has had peers; if it has none now: nornicctl snapshot save --offline FILE, then nornicctl rebuild FILE";
+  return wasMember ? { problem: node.defect, next } : undefined;
 }
 
 /** Optional, because `doctor` may have been given the directory without the node's settings. */

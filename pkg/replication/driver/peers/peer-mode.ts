@@ -12,6 +12,7 @@ import { ReplicationError } from "../../errors.js";
 import { FailoverLog } from "../../failover-log.js";
 import type { Router, RouterDeps } from "../../forwarding/index.js";
 import { problemIf } from "../../health/catalogue.js";
+import { LOG_HISTORY_ACTION } from "../../history/index.js";
 import {
   type ContentCheck,
   type Entry,
@@ -459,6 +460,8 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
         return () => verification.reseed(node());
       case "describe":
         return async () => host.health() as never;
+      case LOG_HISTORY_ACTION:
+        return async () => host.logHistory();
       case "failovers":
         return async () => this.failovers.list() as never;
       case SYNC_LATENCY_ACTION:

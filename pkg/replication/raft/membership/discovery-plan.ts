@@ -2,25 +2,7 @@ import { formatList, type NodeId } from "../../../base/index.js";
 import type { Health } from "../../replicator.js";
 import { bootstrapMembership, isVoter, type Membership } from "../core/membership.js";
 import type { BootstrapReport } from "./bootstrap-report.js";
-
-/** A node to ask. Its id is known if it is an initial member. */
-export interface Seed {
-  readonly id?: NodeId;
-  readonly address: string;
-}
-
-export interface SeedResponse {
-  readonly seed: Seed;
-  readonly health: Health;
-  /** Absent if the seed has a leader, or runs a release without the report. */
-  readonly report?: BootstrapReport | undefined;
-}
-
-export interface SeedFailure {
-  readonly seed: Seed;
-  readonly error: string;
-  readonly isWrongKind?: true;
-}
+import { founderOf, type SeedFailure, type SeedResponse } from "./survey.js";
 
 /** What one round of requests to the seeds has found. */
 export interface Survey {
@@ -140,11 +122,8 @@ function planBootstrap({ self, report, responses }: Survey): DiscoveryPlan {
     const objection = objectionOf(response, report);
     if (objection !== undefined) return wait(`cannot bootstrap: ${objection}`);
   }
-  const [founder] = responses
-    .filter((one) => one.report?.initialVoters != null && one.health.nodeId < self.id)
-    .map(({ health }) => health.nodeId)
-    .sort();
-  if (founder !== undefined) {
+  const founder = founderOf(self.id, responses);
+  if (founder !== self.id) {
     return wait(`all initial members are empty; waiting for ${founder} to bootstrap the cluster`);
   }
   const others = responses.map(({ seed, health, report: other }) => ({

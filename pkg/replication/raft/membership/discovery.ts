@@ -11,20 +11,10 @@ import { MEMBERS_MAX, type Membership } from "../core/membership.js";
 import type { RaftState } from "../core/state.js";
 import { isBootstrapLog } from "../core/turn.js";
 import type { RaftMessage } from "../messages.js";
-import {
-  BOOTSTRAP_REPORT_ACTION,
-  type BootstrapReport,
-  decodeBootstrapReport,
-} from "./bootstrap-report.js";
-import {
-  awaitsLeader,
-  type DiscoveryPlan,
-  planDiscovery,
-  type Seed,
-  type SeedFailure,
-  type SeedResponse,
-} from "./discovery-plan.js";
+import type { BootstrapReport } from "./bootstrap-report.js";
+import { awaitsLeader, type DiscoveryPlan, planDiscovery } from "./discovery-plan.js";
 import { type OwnKind, probeKind } from "./probe-kind.js";
+import { type Seed, type SeedFailure, type SeedResponse, surveySeed } from "./survey.js";
 
 export interface DiscoverySettings {
   /** The other nodes to ask. Without any, this node only responds. */
@@ -39,7 +29,10 @@ export interface DiscoverySettings {
 export interface DiscoveryDeps {
   readonly discovery: DiscoverySettings;
   readonly own: { readonly id: NodeId; readonly address: string };
-  readonly settings: { readonly learner?: boolean | undefined };
+  readonly settings: {
+    readonly learner?: boolean | undefined;
+    readonly awaitsRestore?: boolean | undefined;
+  };
   readonly kind?: OwnKind | undefined;
   readonly transport: Transport;
   readonly clock: Clock;
@@ -66,6 +59,9 @@ const LOG_INTERVAL = 3;
  * interval stays below that rate.
  */
 const WRONG_SECRET_RETRY_MS = 5_000;
+
+const MUST_RESTORE =
+  "all initial members are empty, and this node started before the others; restart it, so that it restores the backup";
 
 /**
  * RA-44, RA-45: finds the cluster of a node that has no membership. It asks the seeds until it can
@@ -157,6 +153,7 @@ export class Discovery {
     });
     if (plan.kind === "join") await this.#join(plan);
     else if ("reason" in plan) this.#wait(plan.reason);
+    else if (plan.kind === "found" && this.#deps.settings.awaitsRestore) this.#wait(MUST_RESTORE);
     else if (plan.kind === "adopt" || mayFound) this.#node.bootstrap(plan.membership);
     else this.#wait("all initial members are empty; about to bootstrap the cluster");
     if (plan.kind !== "duplicate") return ROUND_INTERVAL;
@@ -165,22 +162,17 @@ export class Discovery {
   }
 
   async #survey(seed: Seed): Promise<SeedResponse | SeedFailure> {
-    const described = await this.#call(seed.address, { action: "describe", args: {} });
-    if (described instanceof ReplicationError) return { seed, error: described.message };
-    const health = described as unknown as Health | null;
-    if (!Array.isArray(health?.peers)) return { seed, error: `${seed.address} is not a member` };
+    const found = await surveySeed(seed, (action) =>
+      this.#call(seed.address, { action, args: {} }),
+    );
+    if ("error" in found) return found;
     const { kind, timing } = this.#deps;
     const connection = this.#connections.get(seed.address);
     if (kind !== undefined && connection !== undefined && connection.peerKind === undefined) {
       const error = await probeKind(connection, kind, timing.callTimeoutMs);
       if (error !== undefined) return { seed, error, isWrongKind: true };
     }
-    if (health.leaderId !== null) return { seed, health };
-    const report = await this.#call(seed.address, { action: BOOTSTRAP_REPORT_ACTION, args: {} });
-    if (!(report instanceof ReplicationError))
-      return { seed, health, report: decodeBootstrapReport(report) };
-    // An earlier release rejects the action with CONFLICT.
-    return report.code === "CONFLICT" ? { seed, health } : { seed, error: report.message };
+    return found;
   }
 
   async #join({ leader, address }: Extract<DiscoveryPlan, { kind: "join" }>): Promise<void> {

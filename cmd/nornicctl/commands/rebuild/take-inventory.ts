@@ -1,0 +1,126 @@
+import type { NodeId } from "../../../../pkg/base/index.js";
+import type { LoadedConfig } from "../../../../pkg/config/index.js";
+import { peekIdentity } from "../../../../pkg/data-dir/identity.js";
+import {
+  type HistoryLocation,
+  NO_HISTORY_FILE,
+  readHistoryFile,
+} from "../../../../pkg/replication/history/history-file.js";
+import type { Membership } from "../../../../pkg/replication/raft/core/membership.js";
+import { newestInLog } from "../../../../pkg/replication/raft/force-recovery.js";
+import { MembersFile } from "../../../../pkg/replication/raft/membership/members-file.js";
+import type { Seed } from "../../../../pkg/replication/raft/membership/survey.js";
+import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
+import type { Copies } from "../../../../pkg/wiring/copies/copy.js";
+import type { DirectoryCopies } from "../../../../pkg/wiring/copies/directory-copies.js";
+import type { Inventory } from "../../../../pkg/wiring/copies/inventory.js";
+import { type PeerCopies, peerCopies } from "../../../../pkg/wiring/copies/peer-copies.js";
+import { copyUpTo } from "../../../../pkg/wiring/copies/reconcile.js";
+import { nodeSystem } from "../../../../pkg/wiring/node-system.js";
+import { readRestoredFrom } from "../../../../pkg/wiring/restore/restored-from.js";
+import { configuredPeers, surveyMembers } from "../../../../pkg/wiring/survey-members.js";
+import { directoriesOf } from "../../settings.js";
+import type { StateOptions } from "../stopped-state.js";
+import { localCopies, setAsideCopies } from "./local-copies.js";
+
+const locationOf = (loaded: LoadedConfig): HistoryLocation => ({
+  fileSystem: nodeFileSystem(),
+  directory: directoriesOf(loaded).replicationDir,
+});
+
+/** The inventory of a stopped node and its backup, still without peers and set-aside data. */
+export async function takeInventory(
+  loaded: LoadedConfig,
+  options: StateOptions,
+  backup: Copies,
+): Promise<Inventory> {
+  const location = locationOf(loaded);
+  const { fileSystem, directory } = location;
+  const self = peekIdentity(fileSystem, directory).nodeId ?? loaded.config.nodeId ?? "node";
+  const node = await localCopies(loaded, options, { place: "node", holder: self });
+  const restoredAt = readRestoredFrom(fileSystem, directory)?.history.last ?? -1;
+  const { own, followed } = readHistoryFile(location) ?? NO_HISTORY_FILE;
+  const hasRun = followed !== null || own.timelines.some(({ first }) => first > restoredAt);
+  const isRestored =
+    restoredAt >= 0 && !hasRun && node.copies.every(({ lastWrite }) => lastWrite <= restoredAt);
+  return {
+    self,
+    mode: loaded.config.mode,
+    node,
+    backup,
+    isRestored,
+    peers: [],
+    quorums: [],
+    setAside: [],
+  };
+}
+
+/** What a restore has left behind was given up, so it counts only up to the restored position. */
+export async function withSetAside(
+  inventory: Inventory,
+  loaded: LoadedConfig,
+  options: StateOptions,
+): Promise<Inventory> {
+  const { fileSystem, directory } = locationOf(loaded);
+  const end = readRestoredFrom(fileSystem, directory)?.history.last ?? Number.POSITIVE_INFINITY;
+  const setAside = (await setAsideCopies(loaded, options)).map(({ copies, unknown }) => ({
+    copies: copies.map((copy) => copyUpTo(copy, end)),
+    unknown,
+  }));
+  return { ...inventory, setAside };
+}
+
+/** Asks the members that the node has stored, or else those that its settings name. */
+export async function withPeers(
+  inventory: Inventory,
+  loaded: LoadedConfig,
+  lost: readonly string[],
+): Promise<Inventory> {
+  const { self, mode, node } = inventory;
+  if (mode === "standalone") return inventory;
+  const stored = storedMembership(loaded, node);
+  const history = node.copies.at(-1)?.history;
+  const members = stored && [...stored.outgoing, ...stored.voters, ...stored.learners];
+  let seeds: readonly Seed[] = members
+    ? [...new Map(members.map((one) => [one.id, one])).values()].filter(({ id }) => id !== self)
+    : configuredPeers(loaded.config);
+  if (mode === "ha_standby" && loaded.config.ha.peer) {
+    // `peer_addr` gives no name, but there is only one other node.
+    const writers = history?.timelines.map(({ writer }) => writer) ?? [];
+    const id = [...writers, ...lost].findLast((name) => name !== null && name !== self);
+    seeds = seeds.map((seed) => (id ? { ...seed, id: id as NodeId } : seed));
+  }
+  const reports = await surveyMembers(nodeSystem(), loaded.config, self, seeds);
+  const peers = reports.map((report) => peerCopies(report, history));
+  if (stored === undefined && seeds.length === 0 && node.log.state !== "valid")
+    peers.push(...(lost.length > 0 ? lost : ["others"]).map(unlocatedPeer));
+  const sets = stored
+    ? [stored.voters, stored.outgoing].map((set) => set.map(({ id }) => id))
+    : [[self, ...peers.map(({ id }) => id)]];
+  return {
+    ...inventory,
+    peers,
+    quorums: mode === "ha_standby" ? [] : sets.filter((set) => set.length > 0),
+  };
+}
+
+export function storedMembership(
+  loaded: LoadedConfig,
+  { log }: DirectoryCopies,
+): Membership | undefined {
+  const { fileSystem, directory } = locationOf(loaded);
+  const { configs } = new MembersFile(fileSystem, directory).read();
+  const logged = log.fragments.flatMap((fragment) => newestInLog(fragment) ?? []);
+  return [...configs, ...logged].sort((a, b) => a.index - b.index).at(-1)?.membership;
+}
+
+function unlocatedPeer(id: string): PeerCopies {
+  const reason = "neither the settings nor the node's files give the members' addresses";
+  const remedy = "pass settings that name this node's peers";
+  return {
+    id,
+    state: "silent",
+    copies: [],
+    unknown: [{ name: id, place: "peer", reason, remedy }],
+  };
+}

@@ -1,0 +1,194 @@
+/** Decides from an inventory whether a stopped node needs recovery, and who must choose. Pure. */
+
+import { formatList } from "../../../../pkg/base/index.js";
+import {
+  compareHistories,
+  HISTORY_RULES,
+  type History,
+  isDivergent,
+} from "../../../../pkg/replication/history/index.js";
+import { BACKUP, type Copy } from "../../../../pkg/wiring/copies/copy.js";
+import {
+  copiesOf,
+  type Inventory,
+  reasonsToChoose,
+  unreadableBeyond,
+} from "../../../../pkg/wiring/copies/inventory.js";
+import type { PeerCopies } from "../../../../pkg/wiring/copies/peer-copies.js";
+import { type Selection, selectChain } from "../../../../pkg/wiring/copies/select-chain.js";
+import { copiesText } from "../../commands/rebuild/chain-text.js";
+import { type Plan, refusal, requireKnown, START } from "./plan.js";
+import { continueFrom, copyLeader, type Incident, repairInPlace } from "./remedies.js";
+
+type Advice = Omit<Plan, "problem">;
+
+const idsOf = (peers: readonly PeerCopies[]): string[] => peers.map(({ id }) => id);
+const canStart = ({ node }: Inventory): boolean => node.defect === undefined && !node.isEmpty;
+
+/** @returns undefined if the node may simply be started */
+export function planCopies(incident: Incident): Plan | undefined {
+  requireLost(incident);
+  const refusing = incident.peers
+    .filter(({ state }) => state === "refusing")
+    .flatMap(({ unknown }) => unknown);
+  if (refusing.length > 0) {
+    const causes = refusing.map(
+      ({ name, reason }) => `${name} runs, but refuses this node: ${reason}`,
+    );
+    return { problem: causes.join("; "), next: refusing[0]?.remedy };
+  }
+  const best = selectChain(copiesOf(incident).copies);
+  const problem = problemOf(incident, best);
+  if (problem === undefined) return undefined;
+  const advice = adviseWithoutChoice(incident, best);
+  const reasons = advice === undefined ? reasonsToChoose(incident, best) : [];
+  return {
+    problem: [...new Set([problem, ...reasons])].join("; "),
+    copies: copiesText(incident),
+    ...(advice ?? adviseRecovery(incident, best, reasons.length > 0)),
+  };
+}
+
+function requireLost({ peers, lost }: Incident): void {
+  requireKnown(lost, idsOf(peers));
+  const alive = peers.filter(
+    ({ id, state }) => lost.includes(id) && state !== "silent" && state !== "empty",
+  );
+  if (alive.length === 0) return;
+  const names = formatList(idsOf(alive));
+  const [cause] = alive.flatMap(({ unknown }) => unknown);
+  throw refusal(
+    `--lost names ${names}, which still responds${cause ? `: ${cause.reason}` : ""}`,
+    `${cause?.remedy ?? "correct --lost"}, or stop ${names}`,
+  );
+}
+
+/** A start resolves the fork of a failover: the former primary salvages its last writes. */
+function hasStrayed({ history }: Copy, target: History): boolean {
+  const relation = compareHistories(history, target);
+  if (relation.kind !== "forked") return isDivergent(relation);
+  const isNewer = (history.timelines.at(-1)?.term ?? 0) > (target.timelines.at(-1)?.term ?? 0);
+  const winner = isNewer ? history : target;
+  const isPromoted = winner.timelines.some(
+    ({ first, cause }) => first > relation.common && (cause === "failover" || cause === "forced"),
+  );
+  return !(
+    isPromoted && HISTORY_RULES.isFailoverFork(winner, isNewer ? target : history, relation.common)
+  );
+}
+
+function leaderOn({ peers }: Inventory, { copies, target }: Selection): PeerCopies | undefined {
+  return peers.find(
+    ({ id, state }) =>
+      state === "leader" && !copies.some((copy) => copy.holder === id && hasStrayed(copy, target)),
+  );
+}
+
+function hasQuorum(incident: Incident): boolean {
+  const { self, peers, quorums, lost } = incident;
+  const out = [...lost, ...idsOf(peers.filter(({ state }) => state === "empty"))];
+  if (!canStart(incident)) out.push(self);
+  return (
+    quorums.length > 0 &&
+    quorums.every((set) => 2 * set.filter((id) => !out.includes(id)).length > set.length)
+  );
+}
+
+function problemOf(incident: Incident, best: Selection): string | undefined {
+  const { node, peers, quorums, lost } = incident;
+  const { copies, target, conflicting } = best;
+  if (node.defect !== undefined) return node.defect;
+  if (lost.length > 0) return `declared lost: ${formatList(lost)}`;
+  if (conflicting.some((copy) => hasStrayed(copy, target))) return "the histories have diverged";
+  if (target.last === 0) return undefined;
+  const members = copies.filter(({ place }) => place === "node" || place === "peer");
+  const holdsAll = ({ history }: Copy): boolean =>
+    compareHistories(history, target).common === target.last;
+  const newest = `${copies.find(holdsAll)?.holder} has writes up to entry ${target.last}`;
+  const stray = members.find((copy) => hasStrayed(copy, target));
+  if (stray !== undefined) return `${stray.holder} has begun another history, but ${newest}`;
+  if (leaderOn(incident, best) !== undefined) return undefined;
+  if (members.length === 0)
+    return `the data directory is empty, but ${newest}; check that its volume is mounted`;
+  if (quorums.length > 0 && !hasQuorum(incident))
+    return "the voters that have data are no majority";
+  // A stopped member is usually behind the backup, which its leader writes.
+  if (
+    members.some(holdsAll) ||
+    conflicting.length > 0 ||
+    peers.some(({ unknown }) => unknown.length > 0)
+  )
+    return undefined;
+  return `${peers.length > 0 ? "all members are" : "this node is"} behind: ${newest}`;
+}
+
+/** The remedies that begin no new history, and so leave the backup as it is. */
+function adviseWithoutChoice(incident: Incident, best: Selection): Advice | undefined {
+  const { peers, lost, node } = incident;
+  const leader = leaderOn(incident, best);
+  const hasStrays = best.copies.some((copy) => hasStrayed(copy, best.target));
+  if (lost.length > 0 && canStart(incident) && (leader !== undefined || hasQuorum(incident)))
+    return { next: `the others have a leader or a quorum: ${START}, and run doctor again` };
+  if (best.conflicting.length > 0) return undefined;
+  const repair = lost.length === 0 && !hasStrays ? repairInPlace(incident, best) : undefined;
+  if (repair !== undefined) return repair;
+  if (leader !== undefined) return copyLeader(incident, leader, best);
+  const willElect =
+    hasQuorum(incident) && peers.every(({ id, state }) => state !== "silent" || lost.includes(id));
+  if (node.defect === undefined || hasStrays || !willElect) return undefined;
+  return { next: "no other node leads yet; run doctor on the others, then again here" };
+}
+
+/** NC-57: a new history begins only when every member has responded or is declared lost. */
+function adviseRecovery(incident: Incident, best: Selection, mustChoose: boolean): Advice {
+  const { peers, lost, node, isRestored } = incident;
+  const isDeclared = lost.length > 0 || node.isEmpty;
+  const missing = peers.filter(
+    ({ id, state, unknown }) =>
+      !lost.includes(id) && (unknown.length > 0 || (state === "empty" && !isDeclared)),
+  );
+  const sides = sidesOf(incident, best);
+  if (isRestored && canStart(incident) && lost.length === 0)
+    return { sides, isOptional: true, next: `after a restore to an earlier time, ${START}` };
+  if (missing.length > 0 && leaderOn(incident, best) === undefined) {
+    const actions = missing.map(
+      ({ id, unknown }) => `${id}: ${unknown[0]?.remedy ?? "mount its volume"}`,
+    );
+    const next = `no other node leads, and ${formatList(idsOf(missing))} may have newer writes (${actions.join("; ")}); if they are lost or corrupt, run on the node whose copies reach furthest: nornicctl doctor --lost ${[...lost, ...idsOf(missing)].join()}`;
+    const mayChoose = lost.length === 0 && (!canStart(incident) || best.conflicting.length > 0);
+    return { next, ...(mayChoose && { sides }) };
+  }
+  if (!mustChoose) {
+    const remedy = continueFrom(incident, best);
+    return { ...remedy, ...(remedy.steps && { sides }) };
+  }
+  const remedies = unreadableBeyond(incident, best).map(({ remedy }) => remedy);
+  return { sides, next: remedies.join("; ") || undefined };
+}
+
+/** @returns undefined if no side has anything to recover */
+function sidesOf(incident: Incident, best: Selection): Plan["sides"] {
+  const { copies } = copiesOf(incident);
+  const all = [...new Set(copies.map(({ holder }) => holder))];
+  const near = all.filter((holder) => holder === incident.self || holder === BACKUP);
+  const sides = (best.conflicting.length > 0 || near.length === 0 ? all : near).flatMap(
+    (holder) => {
+      const selection = selectChain(copies, holder);
+      const leader = leaderOn(incident, selection);
+      if (leader !== undefined && selection.conflicting.every((copy) => copy.holder !== leader.id))
+        return [[holder, copyLeader(incident, leader, selection)] as const];
+      return selection.chain.length === 0
+        ? []
+        : [[holder, continueFrom(incident, selection, holder)] as const];
+    },
+  );
+  return sides.length === 0 ? undefined : Object.fromEntries(sides);
+}
+
+/** Optional for an empty node, whose first start creates the backup's directory. */
+export function planUnreadableBackup({ backup, node }: Inventory): Plan | undefined {
+  const [unknown] = backup.unknown;
+  if (unknown === undefined) return undefined;
+  const problem = `the backup cannot be read, and may have writes that this node lacks: ${unknown.reason}`;
+  return { problem, next: `${unknown.remedy}, unless the backup is new`, isOptional: node.isEmpty };
+}

@@ -1,0 +1,54 @@
+import type { NodeId } from "../../../base/index.js";
+import type { AdminResult } from "../../driver/mode.js";
+import { ReplicationError } from "../../errors.js";
+import type { Health } from "../../replicator.js";
+import {
+  BOOTSTRAP_REPORT_ACTION,
+  type BootstrapReport,
+  decodeBootstrapReport,
+} from "./bootstrap-report.js";
+
+/** A node to ask. Its id is known if it is an initial member. */
+export interface Seed {
+  readonly id?: NodeId;
+  readonly address: string;
+}
+
+export interface SeedResponse {
+  readonly seed: Seed;
+  readonly health: Health;
+  /** Absent if the seed has a leader, is in a pair, or runs a release without the report. */
+  readonly report?: BootstrapReport | undefined;
+}
+
+export interface SeedFailure {
+  readonly seed: Seed;
+  readonly error: string;
+  readonly isWrongKind?: true;
+}
+
+/** Asks one node what it holds. Discovery, a restore at start and `doctor` all use this. */
+export async function surveySeed(
+  seed: Seed,
+  call: (action: string) => Promise<AdminResult>,
+): Promise<SeedResponse | SeedFailure> {
+  const described = await call("describe");
+  if (described instanceof ReplicationError) return { seed, error: described.message };
+  const health = described as unknown as Health | null;
+  if (!Array.isArray(health?.peers)) return { seed, error: `${seed.address} is not a member` };
+  if (health.leaderId !== null || health.mode === "ha_standby") return { seed, health };
+  const report = await call(BOOTSTRAP_REPORT_ACTION);
+  if (!(report instanceof ReplicationError))
+    return { seed, health, report: decodeBootstrapReport(report) };
+  // An earlier release rejects the action with CONFLICT.
+  return report.code === "CONFLICT" ? { seed, health } : { seed, error: report.message };
+}
+
+/**
+ * The one node that founds an empty cluster, or restores its backup: the lowest id among those
+ * that may bootstrap. `self` is one of them.
+ */
+export function founderOf(self: string, responses: readonly SeedResponse[]): string {
+  const others = responses.filter(({ report }) => report?.initialVoters != null);
+  return [self, ...others.map(({ health }) => health.nodeId)].sort()[0] ?? self;
+}
