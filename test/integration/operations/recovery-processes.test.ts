@@ -1,0 +1,141 @@
+/** Each remedy for a stopped node, with servers and `nornicctl` in processes of their own. */
+
+import { mkdtempSync } from "node:fs";
+import { tmpdir } from "node:os";
+import path from "node:path";
+import { describe, expect, it, onTestFinished } from "vitest";
+import {
+  type Environment,
+  LocalCluster,
+  loopbackAddresses,
+  numberedIds,
+} from "../../../cmd/testing/launcher/index.js";
+import { corruptFile, corruptRecord } from "../../harness/corrupt-files.js";
+import { httpRequest } from "../../harness/http-request.js";
+import { NORNICCTL, NORNICD } from "../../harness/nornicd.js";
+import { runNode } from "../../harness/run-program.js";
+import { until } from "../../harness/until.js";
+import { repetition } from "../../support/lane-sampling.js";
+
+class Deployment extends LocalCluster {
+  readonly keys: string[] = [];
+
+  async start(...ids: readonly string[]): Promise<void> {
+    await Promise.all(ids.map((id) => this.launch(id)));
+  }
+
+  async write(count: number): Promise<void> {
+    const { url } = this.node(await until("a leader", () => this.findLeader()));
+    for (let done = 0; done < count; done += 1) {
+      const key = `key-${this.keys.length}`;
+      expect((await httpRequest(`${url}/nodes/${key}`, "PUT", {})).status).toBe(201);
+      this.keys.push(key);
+    }
+    await until("the backup is complete", async () => {
+      const { backup, commit_index } = (await httpRequest(`${url}/health`)).body.replication;
+      return backup.archived_index >= commit_index;
+    });
+  }
+
+  async lose(...ids: readonly string[]): Promise<void> {
+    await Promise.all(ids.map((id) => this.kill(id)));
+    for (const id of ids) this.wipe(id);
+  }
+
+  async doctor(id: string, ...flags: readonly string[]): Promise<string> {
+    const url = this.find(id)?.url;
+    const env = {
+      ...this.environmentOf(id),
+      NORNICDB_HTTP_ADDR: "127.0.0.1:0",
+      NORNICDB_BOLT_ENABLED: "false",
+    };
+    const args = [NORNICCTL, "doctor", "--yes", ...flags, ...(url ? ["--endpoint", url] : [])];
+    const { code, out, err } = await runNode(args, env);
+    return `exit ${code}\n${err}${out}`;
+  }
+
+  async expectComplete(): Promise<void> {
+    for (const id of this.ids()) {
+      await until(`${id} is ready`, () => this.isOk(id, "/readyz"), 60_000);
+      for (const key of this.keys)
+        expect(await this.isOk(id, `/nodes/${key}`), `${key} on ${id}`).toBe(true);
+    }
+  }
+}
+
+async function deploy(
+  size: number,
+  settings = (_id: string): Environment => ({}),
+): Promise<Deployment> {
+  const voters = numberedIds(size);
+  const directory = mkdtempSync(path.join(tmpdir(), "recovery-"));
+  const cluster = new Deployment({
+    topology: { mode: "raft", voters, bootstrap: "once" },
+    addresses: await loopbackAddresses(voters),
+    directory,
+    environment: (id) => ({ NORNICDB_BACKUP_URL: `file://${directory}/backup`, ...settings(id) }),
+    process: { program: NORNICD },
+  });
+  onTestFinished(() => cluster.destroy());
+  await cluster.start(...voters);
+  await cluster.write(5);
+  await cluster.expectComplete();
+  return cluster;
+}
+
+describe("recovery with real processes", repetition(), () => {
+  it("recovers four voters from two, on the survivor with the newer log", async () => {
+    const cluster = await deploy(4);
+    await cluster.kill("n4", "SIGTERM");
+    await cluster.write(5);
+    await cluster.lose("n1", "n2");
+    expect(await cluster.doctor("n4", "--lost", "n1,n2")).toMatch(/^exit 2\n.*n3 has a newer log/s);
+    await cluster.kill("n3", "SIGTERM");
+    expect(await cluster.doctor("n3", "--lost", "n1,n2")).toMatch(/^exit 2\n.*n4: start it/s);
+    await cluster.start("n4");
+    expect(await cluster.doctor("n3", "--lost", "n1,n2")).toMatch(
+      /^exit 0\n.*step 1 +nornicctl recover/s,
+    );
+    await cluster.start("n3");
+    await cluster.write(1);
+    const health = async () =>
+      (await httpRequest(`${cluster.node("n4").url}/health`)).body.replication.reason;
+    await expect.poll(health).toContain("removed");
+    expect(await cluster.doctor("n4")).toMatch(/^exit 0\n.*rejoin --yes/s);
+    await cluster.kill("n4", "SIGTERM");
+    await cluster.start("n1", "n2", "n4");
+    await cluster.expectComplete();
+  });
+
+  it("repairs a store, copies the leader, and rebuilds a lagging survivor", async () => {
+    const cluster = await deploy(3);
+    await cluster.kill("n3", "SIGTERM");
+    await cluster.write(1);
+    corruptFile(path.join(cluster.folder("n3"), "graph.db"));
+    expect(await cluster.doctor("n3")).toMatch(/^exit 0\n.*damage repair/s);
+    await cluster.start("n3");
+    await cluster.expectComplete();
+    await cluster.kill("n3");
+    corruptRecord(cluster.folder("n3"), "RequestID");
+    expect(await cluster.doctor("n3")).toMatch(/^exit 0\n.*rejoin --yes/s);
+    await cluster.start("n3");
+    await cluster.expectComplete();
+    await cluster.kill("n3");
+    await cluster.write(50);
+    await cluster.lose("n1", "n2");
+    expect(await cluster.doctor("n3", "--lost", "n1,n2")).toMatch(/^exit 0\n.*rebuild/s);
+    await cluster.start("n1", "n2", "n3");
+    await cluster.expectComplete();
+  });
+
+  it("restores at start on the only member that bootstraps", async () => {
+    const cluster = await deploy(3, (id) => ({
+      NORNICDB_BACKUP_RESTORE_IF_EMPTY: "true",
+      NORNICDB_CLUSTER_RAFT_BOOTSTRAP: id === "n2" ? "once" : "false",
+    }));
+    await cluster.lose("n1", "n2", "n3");
+    await cluster.start("n1", "n2", "n3");
+    await cluster.expectComplete();
+    await cluster.write(1);
+  });
+});
