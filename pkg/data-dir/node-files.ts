@@ -67,6 +67,7 @@ const table = (stateFiles: readonly FilePattern[]): readonly FileGroup[] => [
       FILES.identity,
       "failovers.jsonl",
       "failover-pause.json",
+      "promise.json",
       FILES.backupVolume,
       "verification",
     ],

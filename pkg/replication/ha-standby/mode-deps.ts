@@ -1,6 +1,7 @@
 import type { Metrics } from "../../runtime/index.js";
 import type { Effect } from "../driver/effects.js";
 import type { PeerDeps, PeerSettings, PeerTiming } from "../driver/peers/peer-deps.js";
+import type { PromiseFile } from "../driver/peers/promise-file.js";
 import type { Arbiter, VersionGuards } from "../ports/index.js";
 import type { HaEffect } from "./core/effects.js";
 import type { SyncMode } from "./core/options.js";
@@ -66,6 +67,7 @@ export interface HaModeDeps
   readonly salvageSnapshots: SalvageSnapshots;
   readonly pause: FailoverPause;
   readonly metrics: Metrics;
+  readonly promises: PromiseFile;
   readonly timing: HaTiming;
 }
 

@@ -15,6 +15,7 @@ import { isLeavingInSyncSet } from "./core/standby/wal-receiver.js";
 import type { HaState } from "./core/state.js";
 import { haHealth, primaryOf, replicaPosition } from "./health.js";
 import { LeaseKeeper } from "./lease-keeper.js";
+import type { HaHeartbeatResponse } from "./messages.js";
 import { HaMetrics } from "./metrics.js";
 import type { HaModeDeps, HaOwnEffect } from "./mode-deps.js";
 import { NodeNames } from "./node-names.js";
@@ -98,7 +99,10 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
       role: () => this.host.view().role,
       term: () => this.host.state().hard.term,
       isPrimary: () => this.host.state().lead !== null,
-      onMessage: (from, body) => this.input({ kind: "message", from, body }),
+      onMessage: (from, body) => {
+        if (body.kind === "heartbeat") this.#deps.promises.update(body.promiseMs);
+        this.input({ kind: "message", from, body });
+      },
       onUnreachable: (peer) => this.input({ kind: "unreachable", peer }),
       onGone: (peer) => this.input({ kind: "gone", peer }),
       onRequest: (from, message) => this.handleRequest(from, message),
@@ -153,10 +157,20 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
     this.begin();
   }
 
+  /** HA-45: confirms a promise only if a restart would keep it. */
+  #withStoredPromise(response: HaHeartbeatResponse): HaHeartbeatResponse {
+    return this.#deps.promises.isSufficient ? response : { ...response, leasePromise: false };
+  }
+
   override execute(effect: HaOwnEffect): void {
     switch (effect.kind) {
       case "send":
-        this.#peers.send(effect.to, effect.body);
+        this.#peers.send(
+          effect.to,
+          effect.body.kind === "heartbeat_response"
+            ? this.#withStoredPromise(effect.body)
+            : effect.body,
+        );
         return;
       case "send_entries":
         this.#streamer.take(effect);

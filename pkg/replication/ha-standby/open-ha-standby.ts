@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import { noMetrics } from "../../runtime/index.js";
+import { PromiseFile } from "../driver/peers/promise-file.js";
 import type { LogStore, StateMachine } from "../ports/index.js";
 import { DEFAULT_HA_LIMITS, type HaTicks } from "./core/options.js";
 import { createHaCore } from "./core/step.js";
@@ -9,6 +10,9 @@ import { HaMode } from "./mode.js";
 import type { HaSettings, HaTiming, OpenHaStandbyDeps } from "./mode-deps.js";
 import { SalvageFiles } from "./salvage/salvage-files.js";
 import { SalvageSnapshots } from "./salvage/salvage-snapshots.js";
+
+/** The default lease TTL of the last release that stores no promise. */
+const UNSTORED_PROMISE_MS = 1_200;
 
 /**
  * Opens the hot standby mode, first completing a snapshot install that a crash interrupted. The
@@ -22,9 +26,11 @@ export async function openHaStandby(deps: OpenHaStandbyDeps): Promise<HaMode> {
   await finishInstall(installing, stateMachine, log);
   const timing = toTiming(settings);
   const salvageFolder = join(directory, "salvage");
+  const promises = await PromiseFile.open(deps, timing.leaseTtlMs, UNSTORED_PROMISE_MS);
   return new HaMode({
     ...deps,
-    core: newCore(deps, timing),
+    core: newCore(deps, timing, promises.inheritedMs),
+    promises,
     syncMode: settings.syncMode,
     own: settings.own,
     peers: settings.peers,
@@ -39,7 +45,11 @@ export async function openHaStandby(deps: OpenHaStandbyDeps): Promise<HaMode> {
   });
 }
 
-function newCore({ settings, diskId }: OpenHaStandbyDeps, timing: HaTiming) {
+function newCore(
+  { settings, diskId }: OpenHaStandbyDeps,
+  timing: HaTiming,
+  inheritedPromiseMs: number,
+) {
   return createHaCore({
     id: settings.own.id,
     disk: diskId,
@@ -51,6 +61,7 @@ function newCore({ settings, diskId }: OpenHaStandbyDeps, timing: HaTiming) {
     autoFailover: settings.autoFailover,
     ticks: toTicks(settings, timing.tickMs),
     tickMs: timing.tickMs,
+    inheritedPromiseMs,
     limits: { ...DEFAULT_HA_LIMITS, batchEntriesMax: settings.batchEntriesMax },
   });
 }

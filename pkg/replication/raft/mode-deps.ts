@@ -1,5 +1,6 @@
 import type { NodeId } from "../../base/index.js";
 import type { PeerDeps, PeerSettings, PeerTiming } from "../driver/peers/peer-deps.js";
+import type { PromiseFile } from "../driver/peers/promise-file.js";
 import type { ConfigEntry } from "./core/membership.js";
 import type { RaftCore } from "./core/step.js";
 import type { DiscoverySettings } from "./membership/discovery.js";
@@ -59,6 +60,7 @@ export interface RaftModeDeps extends OpenRaftDeps {
   readonly discovery: DiscoverySettings;
   readonly members: MembersFile;
   readonly storedConfigs: readonly ConfigEntry[];
+  readonly promises: PromiseFile;
   readonly timing: RaftTiming;
 }
 

@@ -23,7 +23,7 @@ import { Discovery } from "./membership/discovery.js";
 import { DiskRenewal } from "./membership/disk-renewal.js";
 import { LearnerSetting } from "./membership/learner-setting.js";
 import { probeKind } from "./membership/probe-kind.js";
-import { type RaftMessage, toAppend } from "./messages.js";
+import { type HeartbeatResponse, type RaftMessage, toAppend } from "./messages.js";
 import type { RaftModeDeps } from "./mode-deps.js";
 import { membersEvent, modeHealth, replicaPosition, silentMs } from "./mode-health.js";
 import { RAFT_EVENTS } from "./notes.js";
@@ -174,7 +174,12 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
   override execute(effect: RaftOwnEffect): void {
     switch (effect.kind) {
       case "send":
-        this.#peers.send(effect.to, effect.body);
+        this.#peers.send(
+          effect.to,
+          effect.body.kind === "heartbeat_response"
+            ? this.#withStoredPromise(effect.body)
+            : effect.body,
+        );
         return;
       case "send_entries":
         this.host.input(sendEntries(effect, this.#deps.log, this.#peers, toAppend));
@@ -191,6 +196,14 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
       default:
         this.host.tickets.settle(effect);
     }
+  }
+
+  /** RA-51: confirms no longer a promise than a restart would keep. */
+  #withStoredPromise(response: HeartbeatResponse): HeartbeatResponse {
+    const { promises } = this.#deps;
+    if (promises.isSufficient || response.promise === undefined) return response;
+    const electionMs = promises.storedMs;
+    return { ...response, promise: { ms: Math.min(response.promise.ms, electionMs), electionMs } };
   }
 
   override acknowledgedOnApply(): Acknowledgeable | undefined {

@@ -1,9 +1,13 @@
+import { PromiseFile } from "../driver/peers/promise-file.js";
 import { DEFAULT_RAFT_LIMITS, type RaftLimits, type RaftTicks } from "./core/options.js";
 import { createRaftCore, type RaftCore } from "./core/step.js";
 import type { DiscoverySettings } from "./membership/discovery.js";
 import { MembersFile } from "./membership/members-file.js";
 import { RaftMode } from "./mode.js";
 import type { OpenRaftDeps, RaftModeDeps, RaftSettings, RaftTiming } from "./mode-deps.js";
+
+/** The default election timeout of the releases that store no promise. */
+const UNSTORED_PROMISE_MS = 1_000;
 
 export async function openRaft(deps: OpenRaftDeps): Promise<RaftMode> {
   return new RaftMode(await recoverRaft(deps));
@@ -19,9 +23,19 @@ export async function recoverRaft(deps: OpenRaftDeps): Promise<RaftModeDeps> {
   await recoverInterruptedInstall(deps, members, stored);
   const timing = toTiming(deps.settings);
   const discovery = toDiscovery(deps);
-  const core = newCore(deps, discovery, timing.tickMs);
+  const promises = await PromiseFile.open(deps, timing.electionMs, UNSTORED_PROMISE_MS);
+  const core = newCore(deps, discovery, timing.tickMs, promises.inheritedMs);
   const own = { id: deps.nodeId, address: deps.settings.address };
-  return { ...deps, core, own, discovery, members, storedConfigs: stored.configs, timing };
+  return {
+    ...deps,
+    core,
+    own,
+    discovery,
+    members,
+    storedConfigs: stored.configs,
+    promises,
+    timing,
+  };
 }
 
 function toDiscovery({ nodeId, settings }: OpenRaftDeps): DiscoverySettings {
@@ -38,6 +52,7 @@ function newCore(
   deps: OpenRaftDeps,
   { seeds, intent }: DiscoverySettings,
   tickMs: number,
+  inheritedPromiseMs: number,
 ): RaftCore {
   const { settings } = deps;
   return createRaftCore({
@@ -49,6 +64,7 @@ function newCore(
     initialVoters: settings.initialVoters,
     ticks: toTicks(settings, tickMs),
     tickMs,
+    inheritedPromiseMs,
     limits: toLimits(settings),
   });
 }

@@ -2,6 +2,7 @@ import { expect, it } from "vitest";
 import { type NodeId, toLogIndex, toTerm } from "../../../pkg/base/index.js";
 import { loadOrCreateIdentity } from "../../../pkg/data-dir/identity.js";
 import { RecordFiles } from "../../../pkg/replication/arbiter/witness/record-files.js";
+import { PromiseFile } from "../../../pkg/replication/driver/peers/promise-file.js";
 import { FailoverLog } from "../../../pkg/replication/failover-log.js";
 import { FailoverPause } from "../../../pkg/replication/ha-standby/failover-pause.js";
 import { InstallMarker } from "../../../pkg/replication/ha-standby/install-marker.js";
@@ -66,6 +67,8 @@ it("the small files of a data directory keep their names and bytes", async () =>
     await new InstallMarker(fileSystem, directory).write(position);
     const lease = { epoch, holder: N1, inSync: [N2], ttlMs: 900, released: false };
     await new RecordFiles(directory, fileSystem).write("witness", lease);
+
+    await PromiseFile.open({ ...deps, log: { last: position } }, 5_000, 1_000);
 
     const history = FailoverLog.open(deps);
     history.record({ event: "rejoined", epoch, cause: "why", entries: 2, salvage: "s1" });

@@ -1,10 +1,18 @@
 import { describe, expect, it } from "vitest";
-import type { RaftReplicator } from "../../../pkg/replication/client/index.js";
+import { HaStandbyReplicator, type RaftReplicator } from "../../../pkg/replication/client/index.js";
 import { silentLogger } from "../../../pkg/runtime/index.js";
 import { LeaderTasks } from "../../../pkg/state-machine/leader-tasks.js";
 import { encodeOperations } from "../../../pkg/storage/index.js";
-import type { ConfiguredNodes } from "../raft/configured-nodes.js";
-import { create, cutOff, elapsedMs, startPair, startRaft, suspend } from "./deployments.js";
+import type { ConfiguredNodes, Settings } from "../raft/configured-nodes.js";
+import {
+  create,
+  cutOff,
+  elapsedMs,
+  pairSettings,
+  startPair,
+  startRaft,
+  suspend,
+} from "./deployments.js";
 
 const LONG_TIMINGS = {
   RAFT_ELECTION_TIMEOUT: "5s",
@@ -46,6 +54,50 @@ describe("RA-15 the read lease", () => {
       await nodes.time.advance(37);
       expect(await elapsedMs(nodes, nodes.node("a").replicator.read("LEADER"))).toBe(0);
     }
+  });
+});
+
+describe("a restart with shorter timings keeps the earlier promises", () => {
+  /** Restarts the hosts while `a` is cut off, and returns the time until one of them leads. */
+  async function replaceA(nodes: ConfiguredNodes, hosts: string, settings: Settings) {
+    const events = await recordTasks(nodes, "a");
+    const startMs = nodes.time.monotonicMs();
+    cutOff(nodes, "a", hosts);
+    // The second process must not forget what the first has inherited.
+    await nodes.start([...hosts, ...hosts], settings);
+    const { replicator } = nodes.node("b");
+    // A restarted standby does not take over by itself before it has heard its primary.
+    if (replicator instanceof HaStandbyReplicator)
+      await nodes.run(replicator.promote({ force: true, timeoutMs: 20_000 }));
+    await nodes.until("a successor", () =>
+      [...hosts].some((host) => nodes.node(host).replicator.isLeader()),
+    );
+    const read = nodes.node("a").replicator.read("LEADER", { timeoutMs: 10 });
+    await expect(nodes.run(read)).rejects.toMatchObject({ name: "ReplicationError" });
+    expect(events).toEqual(["start a", "abort a"]);
+    return nodes.time.monotonicMs() - startMs;
+  }
+
+  it("RA-51 of voters", async () => {
+    await replaceA(await startRaft({}, LONG_TIMINGS), "bc", {});
+  });
+
+  it("RA-51 until they have expired", async () => {
+    const nodes = await startRaft({}, LONG_TIMINGS);
+    await nodes.start(["b", "c"], {});
+    await nodes.time.advance(11_000);
+    expect(await replaceA(nodes, "bc", {})).toBeLessThan(3_000);
+  });
+
+  it("HA-45 of a standby, whose own lease is shorter than its primary's", async () => {
+    const long = { HA_LEASE_TTL: "8s", HA_FAILOVER_TIMEOUT: "10s", HA_HEARTBEAT_MS: "250" };
+    const standby = { ...pairSettings(), HA_ROLE: "standby" };
+    const nodes = await startPair(long);
+    await nodes.start(["b"], standby);
+    await nodes.time.advance(9_000);
+    cutOff(nodes, "a", "w");
+    await nodes.time.advance(9_000);
+    await replaceA(nodes, "b", standby);
   });
 });
 

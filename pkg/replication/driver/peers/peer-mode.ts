@@ -51,6 +51,7 @@ import { AdminRouter } from "./admin-router.js";
 import { callAdminCommand, callLeaderCommand, handleAdminCommand } from "./admin-rpc.js";
 import { CALL_MEMBERS, callMembers, MEMBER_REQUEST, type MemberCall } from "./member-requests.js";
 import { type PeerDeps, type PeerTiming, VERIFY_INTERVAL_MS } from "./peer-deps.js";
+import type { PromiseFile } from "./promise-file.js";
 import { SHARED_SETTINGS_ACTION, SharedSettings } from "./shared-settings.js";
 import { SlowLeader, SYNC_LATENCY_ACTION } from "./slow-leader.js";
 import { TickClock } from "./tick-clock.js";
@@ -75,6 +76,7 @@ const LONG_COMMANDS: ReadonlySet<string> = new Set([
 export interface PeerModeDeps extends PeerDeps {
   readonly own: { readonly id: NodeId };
   readonly timing: PeerTiming;
+  readonly promises: PromiseFile;
 }
 
 type PeerState = LogState & { readonly lead: { readonly readyIndex: LogIndex } | null };
@@ -384,6 +386,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
         this.#slowMs = nowMs;
         this.snapshots?.tick();
         this.onSlowTick(nowMs);
+        this.#deps.promises.update();
         this.#checkForwarding(nowMs);
         this.verification.tick();
         this.sharedSettings.tick(nowMs);
@@ -648,5 +651,6 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
     await this.#deps.transport.close();
     await this.snapshots?.close();
     await this.failovers.close();
+    await this.#deps.promises.flushed();
   }
 }

@@ -28,7 +28,8 @@ export function onRecovered(turn: Turn, input: Of<"recovered">): void {
   s.seen = epoch;
   s.logged = s.applied;
   s.fenced = epoch > 0 && votedFor !== options.id && options.startsAsPrimary;
-  s.promiseUntil = s.now + promiseTicks(options);
+  s.promiseUntil =
+    s.now + Math.max(promiseTicks(options), promiseTicks(options, options.inheritedPromiseMs));
   const ownsEpoch = votedFor === options.id;
   if (ownsEpoch || rules.startsAsPrimary(options.startsAsPrimary, epoch)) {
     s.quietSince = Number.NEGATIVE_INFINITY;

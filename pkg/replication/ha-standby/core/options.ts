@@ -83,6 +83,8 @@ export interface HaOptions {
   readonly ticks: HaTicks;
   /** Tick length in milliseconds, for durations in messages. Default: 10. */
   readonly tickMs?: number;
+  /** How long the promises of this node's earlier processes can last from its start. */
+  readonly inheritedPromiseMs?: number;
   readonly limits: HaLimits;
 }
 

@@ -6,7 +6,7 @@ import type { TimeoutNow, VoteRefusal, VoteRequest, VoteResponse } from "../mess
 import { holdsNoData } from "./bootstrap.js";
 import { stickinessTicks } from "./early-election.js";
 import { becomeLeader } from "./leadership.js";
-import { delayTasks, taskDelayMs } from "./lease.js";
+import { delayTasks, keepsInheritedPromise, taskDelayMs } from "./lease.js";
 import { findVoter, includes, isVoter, type Member, memberIds } from "./membership.js";
 import {
   becomeFollower,
@@ -51,7 +51,7 @@ export function onElectionTimeout(turn: Turn): void {
   if (s.leader !== null || s.role === "candidate") {
     becomeFollower(turn, s.hard.term, null, "no leader was heard");
   }
-  if (mayCampaign(turn)) startPreVote(turn);
+  if (mayCampaign(turn) && !keepsInheritedPromise(turn)) startPreVote(turn);
   else if (s.role === "precandidate")
     becomeFollower(turn, s.hard.term, null, "not eligible to campaign");
 }
@@ -59,7 +59,7 @@ export function onElectionTimeout(turn: Turn): void {
 /** RA-48: starts or repeats a pre-vote. If it fails, the election timer is still running. */
 export function campaignEarly(turn: Turn): void {
   const { s } = turn;
-  if (!mayCampaign(turn)) return;
+  if (!mayCampaign(turn) || keepsInheritedPromise(turn)) return;
   if (s.role === "precandidate") requestVotes(turn, true);
   else {
     becomeFollower(turn, s.hard.term, null, "the leader refuses connections");
@@ -190,10 +190,8 @@ function rejectionBeforeTerm(turn: Turn, from: NodeId, request: VoteRequest): Vo
   if (request.lastIndex <= 1 && request.lastTerm <= 1 && !isBootstrapLog(s))
     return "already_bootstrapped";
   if (request.transfer) return null;
-  const leads = s.role === "leader";
-  return leads || rules.hasLiveLeader(s.sinceLeader, stickinessTicks(turn))
-    ? "leader_active"
-    : null;
+  if (s.role === "leader" || keepsInheritedPromise(turn)) return "leader_active";
+  return rules.hasLiveLeader(s.sinceLeader, stickinessTicks(turn)) ? "leader_active" : null;
 }
 
 function voteRejection(turn: Turn, from: NodeId, request: VoteRequest): VoteRefusal | null {

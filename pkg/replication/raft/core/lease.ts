@@ -9,8 +9,9 @@ import type { NodeId } from "../../../base/index.js";
 import { setLead } from "../../core/turn.js";
 import type { Heartbeat, HeartbeatResponse, VoteResponse } from "../messages.js";
 import { reachedByQuorum } from "./leader-quorum.js";
+import { memberIds } from "./membership.js";
 import type { Grant, Peer } from "./state.js";
-import type { Turn } from "./turn.js";
+import { isBootstrapLog, membershipOf, type Turn } from "./turn.js";
 
 const NEVER = Number.NEGATIVE_INFINITY;
 /** Two nodes each count whole ticks, and lose up to one. */
@@ -39,6 +40,15 @@ export function recordPromise(turn: Turn, ticks: number = turn.options.ticks.ele
   const { s } = turn;
   s.promisedUntil = Math.max(s.promisedUntil, s.now + ticks);
   s.tasksFreeAt = Math.max(s.tasksFreeAt, s.now + taskDelayTicksMax(turn));
+}
+
+/** RA-51: whether a lease may still rest on a longer election timeout from before the restart. */
+export function keepsInheritedPromise(turn: Turn): boolean {
+  const { s, options } = turn;
+  const ticks = Math.ceil((options.inheritedPromiseMs ?? 0) / tickMsOf(turn));
+  if (ticks <= options.ticks.electionTicks || isBootstrapLog(s)) return false;
+  const hasPeers = memberIds(membershipOf(s)).some((id) => id !== options.id);
+  return hasPeers && s.now < withDrift(turn, ticks) + PARTIAL_TICKS;
 }
 
 function taskDelayTicksMax(turn: Turn): number {

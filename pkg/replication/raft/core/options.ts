@@ -51,6 +51,8 @@ export interface RaftOptions {
    * to the tick length that `DEFAULT_TICKS` assumes.
    */
   readonly tickMs?: number;
+  /** How long the promises of this node's earlier processes can last from its start. */
+  readonly inheritedPromiseMs?: number;
   readonly limits: RaftLimits;
 }
 
