@@ -644,7 +644,7 @@ export const SETTINGS = {
   "cluster.cross_region_kept_changes": setting(
     count(0, 1e12),
     "0",
-    "Maximum changes retained for a lagging region, which beyond that has to merge this region's data; 0 means unlimited.",
+    "Maximum changes retained for a lagging region, which beyond that has to merge this region's data; 0 leaves only the bound of free disk space.",
     REGIONS,
   ),
   "cluster.region_clock_drift": setting(

@@ -59,10 +59,15 @@ function keptAfter(hold: LogHold, input: RetentionInput): number {
     return logBytes > Math.min(hold.logBytesMax, spareBytes / 2) ? target : hold.after;
   if (hold.holder === "salvage" || cause === "routine")
     return Math.max(hold.after, lastIndex - hold.entriesMax);
-  const { spareFactor, bytesMin } = hold.isResponsive ? RESPONSIVE : ABSENT;
-  const share = cause === "reclaim" && !hold.isResponsive ? 0 : spareFactor * spareBytes;
-  const isTooLarge = input.bytesAfter(hold.after) > Math.max(share, bytesMin);
+  const usable = cause === "reclaim" && !hold.isResponsive ? 0 : spareBytes;
+  const isTooLarge = input.bytesAfter(hold.after) > heldBytesMax(hold.isResponsive, usable);
   return isTooLarge || prolongsOutage(hold, input) ? target : hold.after;
+}
+
+/** The most bytes that are kept for a member or a region that lacks them. */
+export function heldBytesMax(isResponsive: boolean, spareBytes: number): number {
+  const { spareFactor, bytesMin } = isResponsive ? RESPONSIVE : ABSENT;
+  return Math.max(spareFactor * spareBytes, bytesMin);
 }
 
 /** A hold of a few entries keeps their whole segment. It ends only if that lets writes resume. */

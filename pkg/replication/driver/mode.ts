@@ -31,6 +31,8 @@ export interface ModeHost<State, I> {
   applied(): Position;
   /** How much longer writes may be delayed by large entries ahead of them. */
   graceMs(): number;
+  /** Free disk space above the reserve; negative below it. */
+  spareBytes(): number;
   health(): Health;
   /** Per-minute latencies of the last hour. */
   latencyHistory(): readonly LatencyMinute[];

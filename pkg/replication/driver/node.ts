@@ -273,6 +273,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       view: () => this.#driver.view(),
       applied: () => this.#driver.applier.applied,
       graceMs: () => this.#largeEntries.graceMs,
+      spareBytes: () => this.#disk.spareBytes(),
       health: () => this.health(),
       latencyHistory: () => this.#latency.minutes(),
       logHistory: () => this.#history?.describeLog() ?? null,

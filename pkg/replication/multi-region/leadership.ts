@@ -44,6 +44,7 @@ export interface LeadershipDeps extends RegionAccessDeps {
   readonly isFirstLeader: boolean;
   info(): RegionInfo;
   applied(): LogIndex;
+  spareBytes(): number;
   append(writes: readonly Write[]): void;
   note(event: RegionEvent, region: RegionId, reason: string): void;
 }
@@ -81,6 +82,7 @@ export class Leadership {
     this.readmission = new Readmission(access, links);
     this.retention = new Retention({
       ...deps,
+      isConnected: (region) => links.isConnected(region),
       reportOf: (region) => this.#contactOf(region)?.report,
     });
     this.admission = new WriteAdmission({

@@ -201,6 +201,7 @@ export class MultiRegionMode extends RaftMode {
       streamer: this.#streamer,
       metrics: this.#metrics,
       isFirstLeader: this.#isFirstLeader,
+      spareBytes: () => this.host.spareBytes(),
       hasLease: () => this.core.view(this.host.state()).hasLease(),
       info: () => this.#info as RegionInfo,
       applied: () => this.host.applied().index,

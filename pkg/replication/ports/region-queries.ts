@@ -58,6 +58,13 @@ export type RegionQuery =
       readonly pin: string | null;
       readonly have: VectorPairs;
     }
+  /** Measures the next stored changes of an origin, until they reach `bytesMax`. */
+  | {
+      readonly kind: "sizes";
+      readonly origin: RegionId;
+      readonly after: number;
+      readonly bytesMax: number;
+    }
   /** Whether the staged pages are too many to merge in one log entry. */
   | { readonly kind: "needs parts" }
   /** The buffered openings and endings of conflicts in a range of log indexes. */
@@ -95,6 +102,7 @@ export interface RegionResults {
       readonly isCovered: boolean;
     }[];
   };
+  readonly sizes: { readonly upTo: number; readonly bytes: number };
   readonly "needs parts": boolean;
   readonly "conflict changes": {
     readonly changes: readonly ConflictChange[];

@@ -1,6 +1,7 @@
 import { CommandType } from "../../replication/command.js";
 import type { Envelope } from "../../replication/command-envelope.js";
 import { ReplicationError } from "../../replication/errors.js";
+import { REGION_COMMAND, readRegionOperation } from "../crdt/codec/region-commands.js";
 import { readCommand } from "../graph/commands.js";
 import type { Operation } from "../graph/graph.js";
 import { ObjectCommandType, readOperation } from "../objects/commands.js";
@@ -44,6 +45,8 @@ export function onlyDeletes(envelope: Envelope): boolean {
       const operations = decodeUserCommand(envelope.data);
       return operations.length > 0 && operations.every(({ op }) => op === "drop");
     }
+    if (envelope.type === REGION_COMMAND)
+      return readRegionOperation(envelope, LEVEL_NEWEST).op === "trim";
     // An application may use the same type codes, so the fields are validated too.
     if (envelope.type === ObjectCommandType.remove || envelope.type === ObjectCommandType.evict) {
       readOperation(envelope);

@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { NO_POSITION } from "../../../pkg/base/index.js";
+import { DEFAULT_LIMITS } from "../../../pkg/replication/index.js";
 import { REGION_STREAM_LIMITS } from "../../../pkg/replication/multi-region/limits.js";
 import { LEVEL_NEWEST } from "../../../pkg/storage/apply/format-level.js";
 import { REGION_LIMITS } from "../../../pkg/storage/crdt/limits.js";
@@ -106,6 +107,29 @@ test("MR-41 MR-70 regions that are both past retention merge by themselves, and 
         node.countLogged(event),
       ),
     ).toEqual([1, 1, 0]);
+});
+
+test("MR-41 the backlog of an absent region is bounded by the free space, and no write is lost", async () => {
+  const mib = 2 ** 20;
+  await using lab = await Deployment.open([EU, US]);
+  const { disk } = lab.eu;
+  const size = "SELECT total(octet_length(texts)) FROM region_changes";
+  const backlogMib = () =>
+    withStore(lab.eu, (file) => Number(file.prepare(size).pluck().get())) / mib;
+  partition(lab);
+  const ids = await diverge(lab, 2);
+  for (let count = 0; count < 12; count += 1)
+    await lab.eu.write([put("eu0", { count, text: "x".repeat(mib / 2) })]);
+  await lab.time.advance(3_000);
+  expect(backlogMib()).toBeGreaterThan(6);
+  const capacityBytes = disk.capacityBytes;
+  disk.capacityBytes = DEFAULT_LIMITS.freeBytesMin;
+  await lab.expectSoon(() => expect(backlogMib()).toBeLessThan(4));
+  expect(backlogMib()).toBeGreaterThan(3);
+  disk.capacityBytes = capacityBytes;
+  partition(lab, false);
+  await expectMerged(lab, ids);
+  expect((await lab.us.storage?.getNode("eu0", NO_POSITION))?.properties.count).toBe(11);
 });
 
 test.each([

@@ -56,6 +56,7 @@ function regionFootprint(operation: RegionOperation): readonly string[] | undefi
     case "forget":
     case "promote":
     case "publish_schema":
+    case "trim":
       return [];
     default:
       // An operator's command, which may change the outcome of any conflict.

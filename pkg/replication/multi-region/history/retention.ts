@@ -1,18 +1,26 @@
 import type { RegionId } from "../../../base/index.js";
 import type { Clock } from "../../../runtime/index.js";
-import type { RegionInfo, Vector } from "../../ports/index.js";
+import { heldBytesMax } from "../../driver/log-retention.js";
+import type { RegionInfo, RegionLog, Vector } from "../../ports/index.js";
 import { seqOf } from "../core/index.js";
 import { REGION_STREAM_LIMITS } from "../limits.js";
 import type { RegionEvent } from "../notes.js";
 import type { Propose } from "../region-proposals.js";
+import { BacklogSizes } from "./backlog-sizes.js";
 import { type HistoryReport, peersOf } from "./report.js";
+
+/** One entry deletes about this much at most, so that it does not stall writes. */
+const TRIM_BYTES_MAX = 256 * 1024 * 1024;
 
 export interface RetentionDeps {
   readonly clock: Clock;
-  /** The changes of each origin that are retained for a region which lacks them; 0 for all. */
+  /** The changes of each origin that are retained for a region which lacks them; 0 for all that fit. */
   readonly keptChangesMax: number;
   readonly propose: Propose;
+  readonly regions: RegionLog;
   info(): RegionInfo;
+  spareBytes(): number;
+  isConnected(region: RegionId): boolean;
   reportOf(region: RegionId): HistoryReport | undefined;
   note(event: RegionEvent, region: RegionId, reason: string): void;
 }
@@ -28,10 +36,13 @@ interface Hold {
 export class Retention {
   readonly #deps: RetentionDeps;
   readonly #holds = new Map<RegionId, Hold>();
+  readonly #sizes: BacklogSizes;
   #isProposing = false;
+  #isMeasuring = false;
 
   constructor(deps: RetentionDeps) {
     this.#deps = deps;
+    this.#sizes = new BacklogSizes(deps.regions);
   }
 
   /** Called before the state is pinned for the region. */
@@ -49,25 +60,56 @@ export class Retention {
   tick(): void {
     const { keptChangesMax, propose, note } = this.#deps;
     const info = this.#deps.info();
-    if (keptChangesMax === 0 || !info.canMerge || this.#isProposing) return;
+    if (!info.canMerge || this.#isProposing) return;
+    if (!this.#isMeasuring) void this.#measure(info);
     const peers = peersOf(info);
+    const forSpace = this.#floorForSpace(info);
     const floor = new Map<RegionId, number>();
     for (const [origin, last] of info.have) {
       const held = peers.map((region) => this.#heldAfter(region, origin));
-      const seq = Math.min(last - keptChangesMax, ...held);
+      const byCount = keptChangesMax === 0 ? 0 : Math.min(last - keptChangesMax, ...held);
+      const seq = Math.max(byCount, seqOf(forSpace, origin));
       const isLacked = peers.some((region) => this.#positionOf(region, origin) < seq);
       if (isLacked && seq > seqOf(info.floor, origin)) floor.set(origin, seq);
     }
     if (floor.size === 0) return;
     for (const region of peers) {
       const position = this.#positionOf(region, info.self);
+      const limit =
+        position < seqOf(forSpace, info.self)
+          ? "the free disk space can hold"
+          : `${keptChangesMax} changes`;
       if (position >= seqOf(info.floor, info.self) && position < seqOf(floor, info.self))
-        note("region_past_retention", region, `it lacks more than ${keptChangesMax} changes`);
+        note("region_past_retention", region, `it lacks more than ${limit}`);
     }
     this.#isProposing = true;
     propose({ op: "trim", floor: [...floor] }, () => {
       this.#isProposing = false;
     });
+  }
+
+  async #measure(info: RegionInfo): Promise<void> {
+    this.#isMeasuring = true;
+    // The next tick continues. A failure of the store is reported by the next apply.
+    await this.#sizes.measure(info).catch(() => {});
+    this.#isMeasuring = false;
+  }
+
+  /** The bound on disk space applies during a merge too, which then starts again. */
+  #floorForSpace(info: RegionInfo): Vector {
+    const { isConnected, spareBytes } = this.#deps;
+    const floor = new Map<RegionId, number>();
+    for (const region of peersOf(info)) {
+      const positionOf = (origin: RegionId): number => this.#positionOf(region, origin);
+      const bytes = this.#sizes.lackedBytes(positionOf);
+      const share = bytes && 1 - heldBytesMax(isConnected(region), spareBytes()) / bytes;
+      if (share <= 0) continue;
+      for (const origin of info.have.keys()) {
+        const seq = this.#sizes.floorFor(origin, positionOf(origin), share, TRIM_BYTES_MAX);
+        floor.set(origin, Math.max(seq, seqOf(floor, origin)));
+      }
+    }
+    return floor;
   }
 
   #positionOf(region: RegionId, origin: RegionId): number {

@@ -57,6 +57,8 @@ export function inspectRegion(query: RegionQuery, deps: InspectDeps): RegionResu
       return texts(query, deps);
     case "hashes":
       return hashes(query, deps);
+    case "sizes":
+      return deps.file.store.changeSizes(query.origin, query.after, query.bytesMax);
     case "needs parts":
       return needsParts(session.view, region);
     case "conflict changes":

@@ -15,7 +15,7 @@ const UNPARSABLE = `SELECT 1 FROM nodes WHERE NOT (json_valid(labels) AND json_v
 
 /** Access to rows that may be corrupt, which only a store in a file has. */
 export interface RegionFile {
-  readonly store: Pick<SqliteRegionStore, "entityKeys" | "readOnly">;
+  readonly store: Pick<SqliteRegionStore, "changeSizes" | "entityKeys" | "readOnly">;
   /** The unverified record of a node or edge; null if there is none. */
   rawRecord(key: string): JsonValue;
   purge(keys: readonly string[], version: number): Repaired;

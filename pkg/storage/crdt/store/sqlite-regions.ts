@@ -152,6 +152,18 @@ export class SqliteRegionStore extends SqliteStore implements RegionStore {
     this.#run(sql, origin, firstSeq, lastSeq, texts.join("\n"));
   }
 
+  changeSizes(origin: string, after: number, bytesMax: number): { upTo: number; bytes: number } {
+    const sql = `SELECT last_seq AS "upTo", octet_length(texts) AS bytes FROM region_changes
+      WHERE origin = ? AND last_seq > ? ORDER BY last_seq`;
+    const sum = { upTo: after, bytes: 0 };
+    for (const run of this.#prepared(sql).iterate(origin, after) as Iterable<typeof sum>) {
+      sum.upTo = run.upTo;
+      sum.bytes += run.bytes;
+      if (sum.bytes >= bytesMax) break;
+    }
+    return sum;
+  }
+
   dropChanges(origin: string, upTo: number): void {
     this.#run("DELETE FROM region_changes WHERE origin = ? AND last_seq <= ?", origin, upTo);
   }
