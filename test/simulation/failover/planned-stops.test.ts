@@ -24,6 +24,7 @@ async function switchOver(nodes: ConfiguredNodes, from: string): Promise<void> {
 describe("HA-48 a standby that stops cleanly", () => {
   it.each([
     {},
+    { HA_HEARTBEAT_MS: "200" },
     { HA_SYNC_MODE: "sync", HA_SYNC_FALLBACK: "async:0s" },
     { HA_SYNC_MODE: "sync", ...THREE_NODES },
   ])("does not pause writes: %o", async (settings) => {
@@ -104,4 +105,14 @@ describe("RA-27 a leader hands over to a voter that keeps running", () => {
     expect(await stopAndWriteMs(nodes, "a", "c")).toBeLessThan(PAUSE_MS_MAX);
     await nodes.run(stopped);
   });
+});
+
+it.each([
+  [{}, "NO_STANDBY"],
+  [{ HA_CONTACT_TIMEOUT: "3s" }, "ok"],
+])("HA-7 a killed standby fails writes only past the contact timeout: %o", async (more, code) => {
+  const nodes = await startPair({ HA_HEARTBEAT_MS: "200", HA_FAILOVER_TIMEOUT: "3s", ...more });
+  nodes.kill("b");
+  await nodes.time.advance(1_000);
+  expect(await nodes.run(create(nodes, "a", "k"))).toBe(code);
 });
