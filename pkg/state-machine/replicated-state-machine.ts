@@ -1,4 +1,5 @@
 import { andThen } from "../base/index.js";
+import { CallQueue } from "../replication/client/call-queue.js";
 import type { AnyReplicator } from "../replication/client/index.js";
 import { reportStateProblems } from "../replication/client/state-problems.js";
 import { ReplicationError } from "../replication/errors.js";
@@ -14,7 +15,6 @@ import { JSON_COMMAND } from "./machine-state.js";
 import { BaseNode, type Fence, type NodeHandle, type NodeHandleDeps } from "./node-handle.js";
 import { RolloutGuard, type RolloutGuardDeps } from "./rollout-guard.js";
 import { validateCommand } from "./validate-command.js";
-import { ValidationQueue } from "./validation-queue.js";
 import type { FirstVersion } from "./versions.js";
 import { type WatchEvent, Watchers, type WatchOptions } from "./watchers.js";
 
@@ -119,7 +119,7 @@ export class StateMachineNode<State extends object, Command, Result>
   readonly #firstVersion: FirstVersion;
   readonly #rollout: RolloutGuard;
   readonly #logger: Logger;
-  readonly #queue: ValidationQueue;
+  readonly #queue: CallQueue;
   readonly #watchers: Watchers;
 
   constructor(
@@ -130,7 +130,7 @@ export class StateMachineNode<State extends object, Command, Result>
     super(deps);
     this.#machine = machine;
     this.#logger = deps.logger;
-    this.#queue = new ValidationQueue(deps.timers);
+    this.#queue = new CallQueue(deps.timers, notValidated);
     this.#watchers = new Watchers(deps.replicator, machine.feed, deps.logger);
     this.#firstVersion = firstVersion;
     this.#rollout = new RolloutGuard(() => machine.format(), deps);
@@ -207,4 +207,10 @@ export class StateMachineNode<State extends object, Command, Result>
       apply: async (command, options) => this.apply(command, fence(WRITE_OPTIONS, options)),
     };
   }
+}
+
+function notValidated(): ReplicationError {
+  const message =
+    "the command was not sent: validate() had not finished with it or an earlier command when the call timed out or was aborted";
+  return new ReplicationError("OVERLOADED", message, { field: "validate" });
 }

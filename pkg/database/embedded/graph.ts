@@ -1,4 +1,5 @@
 import { type Awaitable, andThen } from "../../base/index.js";
+import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import { toBookmark } from "../../replication/bookmark.js";
 import { READ_OPTIONS } from "../../replication/options/call-options.js";
 import type { Bookmark, StateReadOptions } from "../../replication/replicator.js";
@@ -146,7 +147,11 @@ export class Graph extends BaseNode<GraphWrites> {
   async write(operations: readonly PlainOperation[], options?: WriteOptions): Promise<WriteResult> {
     const convert = this.#deps.conversions;
     const checked = convert.GRAPH_WRITE_OPTIONS.check(options, this.#deps.logger);
-    return this.#service.write(operations.map(convert.toStoredOperation), checked);
+    return this.#service.write(operations.map(convert.toStoredOperation), {
+      ...STABLE_SHAPE,
+      ...checked,
+      isOrdered: true,
+    });
   }
 
   async get<P = PlainNode["properties"]>(

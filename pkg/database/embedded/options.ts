@@ -34,6 +34,7 @@ export const GRAPH_WRITE_OPTIONS = new OptionChecker<WriteOptions & { readonly i
   isQuery: INTERNAL,
   omitsResults: INTERNAL,
   client: INTERNAL,
+  isOrdered: INTERNAL,
   if: { ...INTERNAL, ...strict(matching("in the operation, not in the options", () => false)) },
 });
 

@@ -6,6 +6,7 @@ import { BudgetQueue, type Release } from "../../admin/memory/budget-queue.js";
 import { byteBudget, type JsonValue, NO_POSITION, type Position } from "../../base/index.js";
 import type { AdminAction } from "../../replication/admin/commands.js";
 import { parseBookmark, toBookmark } from "../../replication/bookmark.js";
+import { CallQueue, type HoldQueue } from "../../replication/client/call-queue.js";
 import {
   type Command,
   READ_LEVELS,
@@ -71,6 +72,8 @@ export interface ServiceDeps extends AdminServiceDeps {
   readonly readLevel?: ReadLevel | undefined;
 }
 
+type GraphCommand = Command & Partial<Pick<CreationBatch, "listBytes">>;
+
 /** Creates the service of one node. It does not take ownership of its dependencies. */
 export function createService(deps: ServiceDeps): Service & Pick<NodeAdminService, "observeWrite"> {
   return new NodeService(deps);
@@ -79,6 +82,7 @@ export function createService(deps: ServiceDeps): Service & Pick<NodeAdminServic
 class NodeService extends NodeAdminService implements Service {
   readonly #deps: ServiceDeps;
   readonly #largeCommands: BudgetQueue;
+  readonly #calls: CallQueue;
   readonly #users: UserDirectory;
   readonly #feed: ChangeFeed;
   readonly #conflictMetrics: ConflictMetrics | undefined;
@@ -92,6 +96,7 @@ class NodeService extends NodeAdminService implements Service {
     super(deps, users);
     this.#deps = deps;
     this.#users = users;
+    this.#calls = new CallQueue(timers);
     this.#largeCommands = new BudgetQueue(byteBudget(this.limits.largeCommandsBytesMax), timers);
     this.#feed = new ChangeFeed(storage, timers, this.limits, this.memory?.output);
     if (hasConflicts(storage)) this.#conflictMetrics = new ConflictMetrics(storage, metrics);
@@ -266,48 +271,87 @@ class NodeService extends NodeAdminService implements Service {
   async #apply(operations: unknown, options: WriteOptions): Promise<Receipt> {
     const plain = normalizeOperations(operations);
     const { operations: valid, level } = inspectOperations(plain);
-    // Fast path: most operations are supported at every format level, so the cluster's current
-    // level need not be checked.
+    const requestId = toRequestId(options.requestId);
+    // Fast path: one operation that every format level supports needs no asynchronous check.
+    const isSimple =
+      level <= LEVEL_FIRST && valid.length === 1 && !options.omitsResults && !mayHaveFloats(valid);
+    const prepared = isSimple
+      ? withId(encodeValidated(valid, formOf(options)), requestId)
+      : this.#prepare(plain, { operations: valid, level }, requestId, options);
+    const receipt = await (options.isOrdered && !options.signal?.aborted
+      ? this.#calls.send(prepared, options, (command, hold) =>
+          this.#submit(valid, command, options, hold),
+        )
+      : this.#submit(valid, await prepared, options));
+    const mayBeBatch = options.omitsResults && requestId === undefined;
+    if (receipt.replayed && !options.isQuery && !mayBeBatch)
+      checkSameRequest(valid, receipt.result);
+    return receipt;
+  }
+
+  async #prepare(
+    plain: unknown,
+    { operations: valid, level }: ReturnType<typeof inspectOperations>,
+    requestId: Command["requestId"],
+    options: WriteOptions,
+  ): Promise<GraphCommand> {
     if (level > LEVEL_FIRST) await this.#levels.check(plain, level, options.signal);
-    const { storage, timers, transactions } = this.#deps;
+    const { storage, timers } = this.#deps;
     await checkChangeSize(valid, storage, timers, () => this.allows("changesBound"));
     if (this.memory !== undefined && valid.length > 1)
       await checkChangeMemory(valid, storage, timers, this.memory);
-    const requestId = toRequestId(options.requestId);
-    const form = requestId === undefined ? "plain" : options.isQuery ? "query" : "canonical";
+    const form = formOf(options);
     const packs = mayHaveFloats(valid) && (await this.allows("packedVectors"));
     const mayBatch =
       options.omitsResults && form === "plain" && (await this.allows("creationBatches"));
     const batch = mayBatch ? encodeCreations(valid) : undefined;
-    const { type, data } =
-      batch || (packs && encodePackedOperations(valid, form)) || encodeValidated(valid, form);
-    const propose = (claim: JsonValue | undefined) =>
-      this.#replicate(batch ?? { type, data, requestId }, options, claim);
+    if (batch) return batch;
+    const encoded = (packs && encodePackedOperations(valid, form)) || encodeValidated(valid, form);
+    return withId(encoded, requestId);
+  }
+
+  #submit(
+    operations: readonly Operation[],
+    command: GraphCommand,
+    options: WriteOptions,
+    hold?: HoldQueue,
+  ): Promise<Receipt> {
+    const { transactions } = this.#deps;
     const isCommit = options.isQuery && options.client === undefined;
-    const receipt = await (isCommit || transactions === undefined
-      ? propose(options.claim)
-      : transactions.write(valid, propose, options));
-    if (receipt.replayed && !options.isQuery && !batch) checkSameRequest(valid, receipt.result);
+    if (isCommit || transactions === undefined)
+      return this.#replicate(command, options, options.claim, hold);
+    // An attempt after a lock wait no longer has its turn in the queue.
+    let hasTurn = true;
+    const propose = (claim: JsonValue | undefined) =>
+      this.#replicate(command, options, claim, hasTurn ? hold : undefined);
+    const receipt = transactions.write(operations, propose, options);
+    hasTurn = false;
     return receipt;
   }
 
   async #replicate(
-    command: Command & Partial<Pick<CreationBatch, "listBytes">>,
+    command: GraphCommand,
     options: WriteOptions,
     claim: JsonValue | undefined,
+    hold?: HoldQueue,
   ): Promise<Receipt> {
     const { timeoutMs, durability, signal, term } = options;
     this.#checkTimeout(timeoutMs);
     const bytes = command.listBytes ?? command.data.byteLength;
     this.admission.enter(bytes);
     let release = () => {};
-    const apply = (): Promise<Receipt> =>
-      this.#deps.replicator.apply(command, { timeoutMs, durability, signal, term, claim });
+    let passTurn: (() => void) | undefined;
+    const apply = (): Promise<Receipt> => {
+      passTurn?.();
+      return this.#deps.replicator.apply(command, { timeoutMs, durability, signal, term, claim });
+    };
     try {
       if (bytes < this.limits.largeCommandBytes) return await apply();
+      passTurn = hold?.();
       release = await this.#admitLarge(bytes, options);
       return await (this.memory?.commit(bytes, apply) ?? apply());
     } finally {
+      passTurn?.();
       release();
       this.admission.leave(bytes);
     }
@@ -423,4 +467,13 @@ function beyondTheLog(after: number, last: number): ReplicationError {
 
 function hasConflicts(storage: ServiceStorage): storage is ServiceStorage & ConflictReads {
   return storage.conflicts !== undefined;
+}
+
+function formOf({ requestId, isQuery }: WriteOptions): "plain" | "query" | "canonical" {
+  if (requestId === undefined) return "plain";
+  return isQuery ? "query" : "canonical";
+}
+
+function withId({ type, data }: Command, requestId: Command["requestId"]): Command {
+  return { type, data, requestId };
 }

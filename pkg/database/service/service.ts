@@ -42,6 +42,8 @@ export interface WriteOptions {
   readonly claim?: JsonValue | undefined;
   /** @deprecated Internal: the client of a write outside a transaction, listed during a lock wait. */
   readonly client?: SessionClient | undefined;
+  /** @deprecated Internal: the writes with this option are applied in call order. */
+  readonly isOrdered?: boolean | undefined;
 }
 
 export type RowWriteOptions = Pick<

@@ -82,10 +82,16 @@ export class DiskMonitor {
     const hasSpaceToDelete = this.#freeBytes >= DELETE_BYTES_MIN;
     const reason = hasSpaceToDelete ? lowDiskReason(this.#refusesDeletes()) : FULL;
     const refused: Write[] = [];
+    const deferred: Write[] = [];
     const fitting = writes.filter((write) => {
       const { payload } = write;
       const needed = DISK_BYTES_PER_BYTE * payload.byteLength;
       if (needed <= spare || (hasSpaceToDelete && onlyDeletes?.(payload) === true)) {
+        // DR-40: a forwarded write that is refused is retried if the response is lost.
+        if (write.call === undefined && refused.length > 0) {
+          deferred.push(write);
+          return false;
+        }
         spare -= needed;
         this.#bytesSinceCheck += payload.byteLength;
         return true;
@@ -100,6 +106,8 @@ export class DiskMonitor {
         retryAfterMs: limits.applyRetryMs,
       });
       for (const { onResult } of refused) onResult({ refused: error });
+      const resend = new ReplicationError("NO_LEADER", `an earlier write was refused: ${reason}`);
+      for (const { onResult } of deferred) onResult({ refused: resend });
     }
     return fitting;
   }

@@ -264,23 +264,18 @@ export class Forwarder {
   }
 
   #send(leader: NodeId, writes: readonly PendingWrite[]): void {
-    if (writes.length === 0) return;
     const isLocal = leader === this.#deps.self;
-    let count = 0;
-    let bytes = 0;
-    for (const { payload } of writes) {
-      if (!isLocal && bytes >= MESSAGE_BYTES) break;
-      bytes += payload.length;
-      count += 1;
+    for (let start = 0; start < writes.length; ) {
+      const count = isLocal ? writes.length : messageEnd(writes, start) - start;
+      const sent = count === writes.length ? writes : writes.slice(start, start + count);
+      start += count;
+      const attempt: Attempt = { leader, writes: sent, unanswered: count, deposedMs: undefined };
+      for (const write of sent) write.attempt = attempt;
+      this.#inFlight.add(attempt);
+      this.#leader = leader;
+      if (isLocal) this.#deps.append(sent);
+      else void this.#forward(attempt);
     }
-    const sent = count === writes.length ? writes : writes.slice(0, count);
-    const attempt: Attempt = { leader, writes: sent, unanswered: count, deposedMs: undefined };
-    for (const write of sent) write.attempt = attempt;
-    this.#inFlight.add(attempt);
-    this.#leader = leader;
-    if (isLocal) this.#deps.append(sent);
-    else void this.#forward(attempt);
-    if (count < writes.length) this.#send(leader, writes.slice(count));
   }
 
   async #forward(attempt: Attempt): Promise<void> {
@@ -303,6 +298,23 @@ export class Forwarder {
       else write.onResult(fromLeader(results[at]));
     }
   }
+}
+
+/**
+ * The end of the message that begins at `start`. A primary refuses only the writes that need a
+ * standby, so they come last: if that response were lost, their retry would follow the others.
+ */
+function messageEnd(writes: readonly ForwardedWrite[], start: number): number {
+  let bytes = 0;
+  let mayBeRefused = false;
+  for (let end = start; end < writes.length; end += 1) {
+    const { payload, durability } = writes[end] as ForwardedWrite;
+    const needsStandby = durability === "received" || durability === "persisted";
+    if (bytes >= MESSAGE_BYTES || (mayBeRefused && !needsStandby)) return end;
+    mayBeRefused = needsStandby;
+    bytes += payload.length;
+  }
+  return writes.length;
 }
 
 function unordered(cause: string): ReplicationError {

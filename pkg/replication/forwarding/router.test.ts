@@ -57,7 +57,7 @@ function open(script: Record<number, ErrorCode | "hold">, deliver = (sent: PeerM
     await settle();
   };
   for (const id of [1, 2, 3]) write(id);
-  return { router, log, outcomes, write, tick };
+  return { router, leader, log, outcomes, write, tick };
 }
 
 it.each([
@@ -96,4 +96,22 @@ it("DR-41 reads and the lock holder's commit pass queued writes, which still exp
   expect(outcomes).toEqual({ 4: "ok" });
   await tick(1_000);
   expect(outcomes).toEqual({ 2: "NO_LEADER", 3: "NO_LEADER", 4: "ok" });
+});
+
+it("DR-40 no write passes one that needs a standby, if that refusal is lost", async () => {
+  const { router, leader, log, tick } = open({ 4: "NO_STANDBY" });
+  await tick();
+  const take = leader.take.bind(leader);
+  leader.take = async (...message) => {
+    leader.take = take;
+    await take(...message);
+    throw new Error("the connection was reset");
+  };
+  const onResult = () => {};
+  router.submit([
+    { payload: Uint8Array.of(4), durability: "received", onResult },
+    { payload: Uint8Array.of(5), onResult },
+  ]);
+  await tick();
+  expect(log).toEqual([1, 2, 3, 4, 5]);
 });
