@@ -2,7 +2,8 @@
  * What applications see while every node is restarted in turn, with default timings. Each node runs
  * pipelined writes, LEADER reads and a leader task. BENCH_ROUNDS sets the restarts per node, and
  * BENCH_CASES selects rows such as `pair, sqlite, restart` or `raft, own, upgrade`.
- * BENCH_INTERVAL_MS is the interval at which each node starts two writes and a read.
+ * BENCH_INTERVAL_MS is the interval at which each node starts two writes and a read: by default
+ * 20 ms, and 100 ms in regions.
  */
 import { numberedIds } from "../../cmd/testing/launcher/index.js";
 import { buildReleased } from "../harness/released.js";

@@ -9,7 +9,12 @@ import { pathToFileURL } from "node:url";
 import { type History, nowMs } from "./history.js";
 import { KINDS } from "./kinds.js";
 
-const INTERVAL_MS = Number(process.env.BENCH_INTERVAL_MS ?? 20);
+const group = process.env.NORNICDB_CLUSTER_REGION_ID ?? "";
+/**
+ * Every node applies every write, so six nodes in regions do four times the work of three. The
+ * longer interval is meant for two cores, and is included in the measured pauses.
+ */
+const INTERVAL_MS = Number(process.env.BENCH_INTERVAL_MS ?? (group === "" ? 20 : 100));
 const WRITES_PER_INTERVAL = 2;
 
 const [kind, nornicd] = process.argv.slice(2) as [keyof typeof KINDS, string];
@@ -19,7 +24,6 @@ process.on("disconnect", () => process.exit());
 
 const caller = randomUUID();
 const store = await KINDS[kind]({ ...(await load("sqlite")), ...(await load("index")) }, caller);
-const group = process.env.NORNICDB_CLUSTER_REGION_ID ?? "";
 const history: History = { group, writes: [], failures: [], staleReads: [], tasks: [] };
 const inFlight = new Set<Promise<unknown>>();
 let acknowledgedKey: string | undefined;

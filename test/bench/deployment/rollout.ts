@@ -93,7 +93,10 @@ class Rollout {
 
   async start(id: string, nornicd: string): Promise<void> {
     // The launcher passes settings of nornicd, about which the library would warn at each start.
-    const environment = { NODE_OPTIONS: "--disable-warning=configuration_doubtful" };
+    // A primary also warns at each stop of its standby.
+    const environment = {
+      NODE_OPTIONS: "--disable-warning=configuration_doubtful --disable-warning=degraded",
+    };
     const application = {
       program: APPLICATION,
       args: [this.#plan.kind, nornicd],
