@@ -104,7 +104,7 @@ const FIRST_SEED = Number(process.env.SIM_FIRST ?? 0);
 const SEEDS = Array.from({ length: runsOf(48) }, (_, at) => FIRST_SEED + at);
 
 it.each(SEEDS)(
-  "DR-40 every node passes a working deployment, and no other: seed %i",
+  "DR-42 every node passes a working deployment, and no other: seed %i",
   async (seed) => {
     const random = seededRandom(`problems-${seed}`);
     const layout = LAYOUTS[seed % LAYOUTS.length] as Layout;
