@@ -25,3 +25,25 @@ it.each([
   };
   expect(decode(text)).toEqual(decode(` ${text}`));
 });
+
+it("decodes a payload with any one byte changed as the JSON parser does", () => {
+  const decode = (payload: string) => {
+    const { data, ...fields } = decodeEnvelope(Buffer.from(payload, "latin1"));
+    return JSON.stringify(fields) + data.toString("hex");
+  };
+  const edits = ["", ...'0A=-"\\,} \n\x7f\xc1'];
+  for (const [type, bytes, id] of [
+    [0, 0, ""],
+    [12, 4, "r".repeat(128)],
+    [128, 8, "r"],
+  ] as const) {
+    const tail = envelopeTail("2026-01-02T03:04:05.6Z", JSON.stringify(id));
+    const text = `${envelopeHead(type)}"${base64(bytes)}"${tail}`;
+    for (let at = 0; at < text.length; at += at === 90 ? Math.max(1, text.length - 160) : 1) {
+      const changed = edits.flatMap((edit) =>
+        [at, at + 1].map((rest) => text.slice(0, at) + edit + text.slice(rest)),
+      );
+      expect(changed.map(decode)).toEqual(changed.map((one) => decode(` ${one}`)));
+    }
+  }
+});

@@ -42,6 +42,9 @@ const LARGE_BYTES = 128 * 1024;
 const CHUNK_CHARS = 64 * 1024;
 const CANONICAL_HEAD = /^\{"Type":\d+,"Data":"/;
 const CANONICAL_TAIL = /^","Timestamp":"[^"\\]*","RequestID":"(?:[^"\\]|\\.)*"\}$/;
+/** The parts around the data of an envelope that is valid and has no escapes. */
+const PLAIN_HEAD = /^\{"Type":(0|[1-9]\d{0,2}),"Data":"/;
+const PLAIN_TAIL = /","Timestamp":"([\w:.+-]*)","RequestID":"([ !#-[\]-~]{0,128})"\}$/y;
 
 /** The text before the value of `Data`. */
 export function envelopeHead(type: number): string {
@@ -129,8 +132,12 @@ export function envelopeFields(payload: Uint8Array): Fields | undefined {
  * an error result that is identical on every replica.
  */
 export function decodeEnvelope(payload: Uint8Array): Envelope {
-  const large = payload.length < LARGE_BYTES ? undefined : splitLarge(asBuffer(payload));
-  const envelope = large?.fields ?? envelopeFields(payload);
+  const bytes = asBuffer(payload);
+  const isLarge = bytes.length >= LARGE_BYTES;
+  const plain = isLarge ? undefined : matchPlain(bytes);
+  if (plain !== undefined) return plain;
+  const large = isLarge ? splitLarge(bytes) : undefined;
+  const envelope = large?.fields ?? envelopeFields(bytes);
   if (envelope === undefined) return refused("", 0, invalid("the entry is not a JSON object"));
   const timestampMs = parseTimestamp(envelope.Timestamp);
   const requestId = envelope.RequestID ?? "";
@@ -173,6 +180,27 @@ function parseTimestamp(text: unknown): number {
     lastTimestamp = { text, ms: Number.isNaN(ms) ? 0 : Math.max(ms, 0) };
   }
   return lastTimestamp.ms;
+}
+
+/**
+ * Spares the JSON parser's pass over the data, and its copy of it. The base64 decoder rejects every
+ * character to which JSON gives a meaning, so the result is the same.
+ * @returns undefined unless the envelope is canonical, valid and without escapes
+ */
+function matchPlain(payload: Buffer): Envelope | undefined {
+  const text = payload.toString("latin1");
+  const head = PLAIN_HEAD.exec(text);
+  if (head === null) return undefined;
+  const end = text.indexOf('"', head[0].length);
+  PLAIN_TAIL.lastIndex = end;
+  const tail = PLAIN_TAIL.exec(text);
+  if (tail === null) return undefined;
+  const data = decodeBase64(text.slice(head[0].length, end));
+  if (data instanceof ReplicationError) return undefined;
+  // A substring would keep the whole payload alive in the idempotency cache.
+  const idEnd = text.length - 2;
+  const requestId = payload.toString("latin1", idEnd - (tail[2] as string).length, idEnd);
+  return { requestId, timestampMs: parseTimestamp(tail[1]), type: Number(head[1]), data };
 }
 
 /**
