@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { seededRandom } from "../../test/support/index.js";
-import { createRequestIds, uuidV7TimeMs } from "./uuid.js";
+import { createRequestIds, isUuidV7Before } from "./uuid.js";
 
 function withClock() {
   let nowMs = 1_767_225_600_123;
@@ -14,9 +14,10 @@ describe("createRequestIds", () => {
     const { next, nowMs } = withClock();
     const id = next();
     expect(id).toMatch(/^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/);
-    expect(uuidV7TimeMs(id)).toBe(nowMs());
-    expect(uuidV7TimeMs("00000000-0000-4000-8000-000000000000")).toBeUndefined();
-    expect(uuidV7TimeMs("")).toBeUndefined();
+    for (const text of [id, id.toUpperCase()])
+      expect([0, 1].map((ms) => isUuidV7Before(text, nowMs() + ms))).toEqual([false, true]);
+    expect(isUuidV7Before("00000000-0000-4000-8000-000000000000", nowMs())).toBe(false);
+    expect(isUuidV7Before("", nowMs())).toBe(false);
   });
 
   test("RT-7 each id is greater than the one before, whatever the wall clock does (FC-110)", () => {

@@ -48,10 +48,18 @@ export function createRequestIds(ports: {
   };
 }
 
-/** @returns the id's Unix timestamp in milliseconds, or undefined if it is not a version 7 UUID */
-export function uuidV7TimeMs(text: string): number | undefined {
-  if (!UUID_V7.test(text)) return undefined;
-  return Number.parseInt(text.slice(0, 8) + text.slice(9, 13), 16);
+/**
+ * Whether the id is a version 7 UUID with a Unix timestamp before `limitMs`. Nearly every id is
+ * recent, so its form is checked last.
+ */
+export function isUuidV7Before(text: string, limitMs: number): boolean {
+  if (text.length !== 36) return false;
+  let timeMs = 0;
+  for (let at = 0; at < 13; at += 1) {
+    const code = text.charCodeAt(at);
+    if (at !== 8) timeMs = timeMs * 16 + (code & 15) + (code > 0x39 ? 9 : 0);
+  }
+  return timeMs < limitMs && UUID_V7.test(text);
 }
 
 function timePrefix(timeMs: number): string {

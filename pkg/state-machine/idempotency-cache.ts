@@ -1,7 +1,7 @@
 import { invariant } from "../base/index.js";
 import type { Refusal } from "../replication/command-envelope.js";
 import { STORED_KEY_REUSED_MESSAGE } from "../replication/errors.js";
-import { uuidV7TimeMs } from "../runtime/uuid.js";
+import { isUuidV7Before } from "../runtime/uuid.js";
 
 /** The error result for a request whose id was already used by a different request. */
 export const KEY_REUSED: Refusal = {
@@ -47,6 +47,9 @@ export class IdempotencyCache {
   readonly #times: Float64Array;
   /** The latest leader timestamp among the entries that have left the window. */
   #horizonMs = 0;
+  /** An id is added right after its lookup, so it is hashed once. */
+  #lastHashed: string | undefined;
+  #lastHash = 0;
 
   constructor(options: IdempotencyCacheOptions) {
     const { window } = options;
@@ -89,9 +92,7 @@ export class IdempotencyCache {
    * expired.
    */
   isExpired(requestId: string, timestampMs: number): boolean {
-    const createdMs = this.#horizonMs === 0 ? undefined : uuidV7TimeMs(requestId);
-    if (createdMs === undefined) return false;
-    return createdMs < this.#horizonMs && createdMs < timestampMs - EXPIRY_GRACE_MS;
+    return isUuidV7Before(requestId, Math.min(this.#horizonMs, timestampMs - EXPIRY_GRACE_MS));
   }
 
   /** Moves the window to `index`. Must be called for every index, in order. */
@@ -141,10 +142,13 @@ export class IdempotencyCache {
 
   /** FNV-1a, 32 bits. */
   #hash(text: string): number {
+    if (text === this.#lastHashed) return this.#lastHash;
     let hash = (0x811c9dc5 ^ (this.#options.seed ?? 0)) >>> 0;
     for (let i = 0; i < text.length; i += 1) {
       hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193);
     }
-    return hash >>> 0;
+    this.#lastHashed = text;
+    this.#lastHash = hash >>> 0;
+    return this.#lastHash;
   }
 }
