@@ -8,6 +8,11 @@ export function asBuffer(bytes: Uint8Array): Buffer {
     : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
+/** Uninitialized memory that belongs to no pool, so that it can be transferred to a thread. */
+export function allocateBytes(length: number): Uint8Array {
+  return new Uint8Array(Buffer.allocUnsafeSlow(length).buffer, 0, length);
+}
+
 /** The offset of the quote that closes a JSON string; at least `json.length` if there is none. */
 export function closingQuote(json: Uint8Array, opening: number): number {
   let at = opening + 1;

@@ -1,4 +1,4 @@
-import { asBuffer } from "../base/bytes.js";
+import { allocateBytes, asBuffer } from "../base/bytes.js";
 import type { JsonValue, RequestId } from "../base/index.js";
 import type { CommandTypeCode } from "./command.js";
 import { envelopeHead, envelopeTail } from "./command-envelope.js";
@@ -26,14 +26,14 @@ export function toTimestamp(wallMs: number): string {
   return new Date(wallMs).toISOString().replace(/\.?0+Z$/, "Z");
 }
 
-const RETAINED_BYTES_MAX = 1024 * 1024;
+const RETAINED_BYTES_MAX = 2 * 1024 * 1024;
 /** Chunk size for base64, so that large data never becomes one string. Must be a multiple of 3. */
 const CHUNK_BYTES = 48 * 1024;
 
 /** Several payloads in one buffer. Payload `i` ends at offset `ends[i]`, exclusive. */
 export interface PackedPayloads {
   readonly bytes: Uint8Array;
-  readonly ends: Uint32Array;
+  readonly ends: readonly number[];
   /** The writes that request their own durability level, as pairs of payload index and level. */
   readonly wants?: readonly (readonly [number, Durability])[];
   /** The claims for the leader's write gate, by payload index; null for a write without one. */
@@ -115,7 +115,7 @@ export class PayloadPacker {
       this.#buffer = Buffer.allocUnsafeSlow(64 * 1024);
       return new Uint8Array(buffer, byteOffset, this.#used);
     }
-    const bytes = new Uint8Array(this.#used);
+    const bytes = allocateBytes(this.#used);
     bytes.set(this.#buffer.subarray(0, this.#used));
     return bytes;
   }
@@ -123,7 +123,7 @@ export class PayloadPacker {
   /** Returns the batch in a buffer that the caller owns, and resets the packer. */
   take(): PackedPayloads {
     const bytes = this.#takeBytes();
-    const ends = Uint32Array.from(this.#ends);
+    const ends = this.#ends;
     this.#used = 0;
     this.#ends = [];
     const [wants, claims] = [this.#wants, this.#claims];

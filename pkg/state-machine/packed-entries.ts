@@ -1,4 +1,5 @@
-import { toLogIndex, toTerm } from "../base/index.js";
+import { allocateBytes } from "../base/bytes.js";
+import type { LogIndex, Term } from "../base/index.js";
 import type { Entry, EntryKind } from "../replication/ports/index.js";
 
 const KINDS: readonly EntryKind[] = ["command", "noop", "config", "marker", "level"];
@@ -17,8 +18,9 @@ export interface PackedEntries {
 
 export function packEntries(entries: readonly Entry[]): PackedEntries {
   const headers: number[] = [];
-  const size = entries.reduce((sum, { payload }) => sum + payload.length, 0);
-  const bytes = new Uint8Array(Buffer.allocUnsafeSlow(size).buffer);
+  let size = 0;
+  for (const { payload } of entries) size += payload.length;
+  const bytes = allocateBytes(size);
   let end = 0;
   for (const { term, kind, payload } of entries) {
     bytes.set(payload, end);
@@ -34,8 +36,8 @@ export function unpackEntries({ firstIndex, headers, bytes }: PackedEntries): En
   for (let at = 0; at < headers.length; at += HEADER_FIELDS) {
     const end = headers[at + 2] as number;
     entries.push({
-      index: toLogIndex(firstIndex + entries.length),
-      term: toTerm(headers[at] as number),
+      index: (firstIndex + entries.length) as LogIndex,
+      term: headers[at] as Term,
       kind: KINDS[headers[at + 1] as number] as EntryKind,
       payload: bytes.subarray(start, end),
     });

@@ -34,6 +34,8 @@ export class LogMap {
   #base: Position = NO_POSITION;
   #lastIndex = 0;
   #lastTerm = 0;
+  /** Every step and message reads the last position, so its object is reused. */
+  #last: Position = NO_POSITION;
   #runs: Run[] = [];
   #terms: TermRun[] = [];
   /** Indexes of the membership (`config`) entries still in the log, ascending. */
@@ -44,7 +46,9 @@ export class LogMap {
     return this.#base;
   }
   get last(): Position {
-    return { index: this.#lastIndex as LogIndex, term: this.#lastTerm as Term };
+    if (this.#last.index !== this.#lastIndex || this.#last.term !== this.#lastTerm)
+      this.#last = { index: this.#lastIndex as LogIndex, term: this.#lastTerm as Term };
+    return this.#last;
   }
   get lastIndex(): number {
     return this.#lastIndex;

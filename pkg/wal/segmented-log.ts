@@ -182,7 +182,8 @@ export class SegmentedLog implements LogStore {
   }
 
   #indexEntries(entries: readonly Entry[], offsets: readonly number[]): void {
-    for (const [i, entry] of entries.entries()) {
+    for (let i = 0; i < entries.length; i += 1) {
+      const entry = entries[i] as Entry;
       this.#map.add(this.#active.sequence, entry.index, entry.term, offsets[i] as number);
       if (entry.kind === "config") this.#map.markConfig();
       this.#tail.push(entry);

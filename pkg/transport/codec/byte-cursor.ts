@@ -11,6 +11,8 @@ export class ByteCursor {
   #view: DataView | undefined;
   /** The entries of a batch repeat one timestamp, which is converted to a string once. */
   #lastDecimal = "";
+  #rememberedAt = 0;
+  #rememberedLength = 0;
 
   constructor(bytes: Uint8Array, from: number, end: number) {
     this.bytes = asBuffer(bytes);
@@ -39,17 +41,38 @@ export class ByteCursor {
     return true;
   }
 
+  /** Marks the input from `start` to here, which the caller has validated, for `skipRepetition`. */
+  remember(start: number): void {
+    this.#rememberedAt = start;
+    this.#rememberedLength = this.at - start;
+  }
+
+  /** Consumes a copy of the remembered input, if one follows and has at least four bytes. */
+  skipRepetition(): boolean {
+    const { at, view } = this;
+    const earlier = this.#rememberedAt;
+    const length = this.#rememberedLength;
+    if (length < 4 || at + length > this.end) return false;
+    for (let next = 0; next < length; next += 4) {
+      const offset = Math.min(next, length - 4);
+      if (view.getInt32(at + offset, true) !== view.getInt32(earlier + offset, true)) return false;
+    }
+    this.at = at + length;
+    return true;
+  }
+
   /** @returns a non-negative integer of up to 15 digits without leading zeros, or -1 */
   count(): number {
-    const start = this.at;
+    const { bytes, end, at: start } = this;
     let value = 0;
-    for (;;) {
-      const digit = this.peek() - 0x30;
+    let at = start;
+    for (; at < end; at += 1) {
+      const digit = (bytes[at] as number) - 0x30;
       if (digit < 0 || digit > 9) break;
       value = value * 10 + digit;
-      this.at += 1;
     }
-    const digits = this.at - start;
+    this.at = at;
+    const digits = at - start;
     if (digits === 0 || digits > 15) return -1;
     return digits > 1 && this.bytes[start] === 0x30 ? -1 : value;
   }
@@ -59,7 +82,7 @@ export class ByteCursor {
     const start = this.at;
     if (this.peek() === 0x2d) this.at += 1;
     const first = this.at;
-    while (this.peek() >= 0x30 && this.peek() <= 0x39) this.at += 1;
+    this.count();
     const digits = this.at - first;
     if (digits === 0 || digits > 19 || (this.bytes[first] === 0x30 && this.at - start > 1))
       return "";

@@ -70,7 +70,15 @@ export class ByteWriter {
   /** Writes a short constant byte sequence, such as a pre-encoded field name. */
   literal(source: Uint8Array): void {
     this.#reserve(source.length);
-    for (let i = 0; i < source.length; i++) this.#buffer[this.#at++] = source[i] as number;
+    const buffer = this.#buffer;
+    const start = this.#at;
+    for (let i = 0; i < source.length; i++) buffer[start + i] = source[i] as number;
+    this.#at = start + source.length;
+  }
+
+  byte(value: number): void {
+    if (this.#at === this.#buffer.length) this.#reserve(1);
+    this.#buffer[this.#at++] = value;
   }
 
   /**
@@ -82,8 +90,8 @@ export class ByteWriter {
     for (let bound = 10; bound <= value; bound *= 10) digits += 1;
     this.skip(digits);
     for (let back = 1, rest = value; back <= digits; back += 1) {
-      // The remainder operator is slow for floating-point operands.
-      const quotient = Math.floor(rest / 10);
+      // Division and remainder are slow for floating-point operands.
+      const quotient = rest < 2 ** 31 ? ((rest | 0) / 10) | 0 : Math.floor(rest / 10);
       this.#buffer[this.#at - back] = 0x30 + (rest - quotient * 10);
       rest = quotient;
     }

@@ -96,26 +96,45 @@ export function skipCanonicalCommand(cursor: ByteCursor): boolean {
   const type = cursor.count();
   if (type < 0 || type > 255 || !cursor.literal(DATA)) return false;
   if (!cursor.literal(NULL) && !skipBase64(cursor)) return false;
-  if (!cursor.literal(TIMESTAMP)) return false;
-  const start = cursor.at;
-  const close = cursor.plainString();
-  if (close < 0 || !isCanonicalTime(cursor.bytes, start, close)) return false;
-  if (!cursor.literal(REQUEST_ID) || cursor.plainString() < 0) return false;
+  if (!skipToRequestId(cursor) || cursor.plainString() < 0) return false;
   if (cursor.peek() !== 0x7d) return false;
   cursor.at += 1;
   return true;
+}
+
+/** The commands of a batch mostly have the same timestamp, which is then validated once. */
+function skipToRequestId(cursor: ByteCursor): boolean {
+  if (cursor.skipRepetition()) return true;
+  const start = cursor.at;
+  if (!cursor.literal(TIMESTAMP)) return false;
+  const close = cursor.plainString();
+  if (close < 0 || !isCanonicalTime(cursor.bytes, start + TIMESTAMP.length, close)) return false;
+  if (!cursor.literal(REQUEST_ID)) return false;
+  cursor.remember(start);
+  return true;
+}
+
+/** Returns the offset of the first block of 16 bytes that is not entirely in the alphabet. */
+function skipBlocks(view: DataView, start: number, end: number): number {
+  const pairs = BASE64_PAIRS;
+  let at = start;
+  for (; at + 16 <= end; at += 16) {
+    const a = view.getInt32(at, true);
+    const b = view.getInt32(at + 4, true);
+    const c = view.getInt32(at + 8, true);
+    const d = view.getInt32(at + 12, true);
+    const low = pairs[a & 0xffff]! & pairs[b & 0xffff]! & pairs[c & 0xffff]! & pairs[d & 0xffff]!;
+    const high = pairs[a >>> 16]! & pairs[b >>> 16]! & pairs[c >>> 16]! & pairs[d >>> 16]!;
+    if ((low & high) === 0) break;
+  }
+  return at;
 }
 
 function skipBase64(cursor: ByteCursor): boolean {
   if (cursor.peek() !== 0x22) return false;
   const { bytes, end, view } = cursor;
   const start = cursor.at + 1;
-  let at = start;
-  while (at + 4 <= end) {
-    const word = view.getUint32(at, true);
-    if (BASE64_PAIRS[word & 0xffff] === 0 || BASE64_PAIRS[word >>> 16] === 0) break;
-    at += 4;
-  }
+  let at = skipBlocks(view, start, end);
   while (at < end && BASE64[bytes[at] as number] !== 64) at += 1;
   const last = at === start ? 0 : (BASE64[bytes[at - 1] as number] as number);
   let padding = 0;

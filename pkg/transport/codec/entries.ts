@@ -296,10 +296,10 @@ function writeItems<T>(
   }
   if (!Array.isArray(items))
     throw new CodecError("UNENCODABLE", `${where} must be an array`, where);
-  let before = "[";
+  let before = 0x5b;
   for (const item of items as readonly (T | null)[]) {
-    writer.text(before);
-    before = ",";
+    writer.byte(before);
+    before = 0x2c;
     if (item === null) writer.text("null");
     else writeItem(item);
   }
@@ -327,7 +327,7 @@ export function writeAppendEntries(writer: ByteWriter, payload: PeerPayload): vo
     if (entry.kind !== undefined) writer.text(`,"kind":${quote(entry.kind)}`);
     writer.literal(COMMAND);
     writeCommand(writer, entry.command, OWN_COMMAND);
-    writer.text("}");
+    writer.byte(0x7d);
   });
   writeCount(writer, COMMIT, message.leader_commit, "appendEntries.leader_commit");
   writeExtra(writer, message.x as JsonValue | undefined);
@@ -349,6 +349,6 @@ export function writeWALBatch(writer: ByteWriter, payload: PeerPayload): void {
     writeExtra(writer, entry.x);
     writer.literal(WAL_COMMAND);
     writeCommand(writer, entry.Command, WAL_OWN_COMMAND);
-    writer.text("}");
+    writer.byte(0x7d);
   });
 }

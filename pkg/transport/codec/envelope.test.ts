@@ -38,6 +38,18 @@ function command(size: number, type = 1) {
   });
 }
 
+function message(entries: AppendEntries["entries"]) {
+  return {
+    term: 1,
+    leader_id: "é<",
+    leader_addr: "",
+    prev_log_index: 0,
+    prev_log_term: 0,
+    entries,
+    leader_commit: 0,
+  };
+}
+
 describe("codec against captured frames", () => {
   it.each(VECTORS)("%s round-trips to the same bytes", (_, hex) => {
     const body = Buffer.from(hex, "hex").subarray(FRAME_HEADER_BYTES);
@@ -178,15 +190,25 @@ describe("canonical messages", () => {
     );
   });
 
+  const outcome = (body: Uint8Array) => {
+    try {
+      return decodeEnvelope(body);
+    } catch (error) {
+      if (error instanceof CodecError) return "refused";
+      throw error;
+    }
+  };
+
+  it("validate every byte of a command that repeats the previous one's timestamp", () => {
+    const entries = [1, 2].map((index) => ({ index, term: 1, command: command(28) }));
+    const intact = bodyOf({ type: MessageType.appendEntries, payload: message(entries) });
+    for (let at = intact.lastIndexOf('{"Type"'); at < intact.length; at += 1) {
+      const body = Buffer.from(intact).fill("!", at, at + 1);
+      expect(outcome(body)).toEqual(outcome(Buffer.concat([json(" "), body])));
+    }
+  });
+
   it("with a corrupt byte, decode or fail the same on the fast and the slow path", () => {
-    const outcome = (body: Uint8Array) => {
-      try {
-        return decodeEnvelope(body);
-      } catch (error) {
-        if (error instanceof CodecError) return "refused";
-        throw error;
-      }
-    };
     const wrong = fc.constantFrom(...json('"\\{},:-.0e9 T'));
     const property = fc.property(response, fc.nat(), wrong, (payload, at, byte) => {
       const body = bodyOf({ type, payload });
@@ -248,18 +270,6 @@ describe("commands as bytes", () => {
   function plain(batch: WALBatch): unknown {
     const text = (bytes: Uint8Array | null) => bytes && Buffer.from(bytes).toString();
     return batch?.map((entry) => ({ ...entry, Command: text(entry?.Command ?? null) }));
-  }
-
-  function message(entries: AppendEntries["entries"]) {
-    return {
-      term: 1,
-      leader_id: "é<",
-      leader_addr: "",
-      prev_log_index: 0,
-      prev_log_term: 0,
-      entries,
-      leader_commit: 0,
-    };
   }
 });
 

@@ -1,3 +1,5 @@
+import { allocateBytes } from "../../base/bytes.js";
+
 /**
  * Maximum size of a frame body in bytes, inclusive. It equals the limit of NornicDB, a separate
  * database with the same wire protocol.
@@ -79,7 +81,7 @@ export class FrameParser {
         onFrame(chunk.subarray(at, end));
         at = end;
       } else {
-        this.#body = new Uint8Array(Math.min(this.#bodyBytes, FIRST_ALLOCATION_BYTES));
+        this.#body = allocateBytes(Math.min(this.#bodyBytes, FIRST_ALLOCATION_BYTES));
         this.#bodyFill = 0;
       }
     }
@@ -102,7 +104,7 @@ export class FrameParser {
     let body = this.#body as Uint8Array;
     if (needed > body.length) {
       const allocatesAll = needed * FULL_ALLOCATION_SHARE >= this.#bodyBytes;
-      const grown = new Uint8Array(
+      const grown = allocateBytes(
         allocatesAll ? this.#bodyBytes : Math.max(needed, body.length * 2),
       );
       grown.set(body.subarray(0, this.#bodyFill));
