@@ -7,7 +7,7 @@
 
 import type { MessagePort } from "node:worker_threads";
 import { hasField } from "../base/has-field.js";
-import { InFlightMap } from "../base/index.js";
+import { SequenceMap } from "../base/sequence-map.js";
 import { toWriteResultData } from "../replication/client/node-host.js";
 import type { WaitingCalls } from "../replication/driver/tickets.js";
 import type { FromNode, WriteResultData } from "../replication/index.js";
@@ -77,7 +77,7 @@ export class AcknowledgedCalls implements LocalAcknowledgement {
   /** Set once the node has been opened. */
   host: Pick<Host, "callsAcknowledgedBy"> | undefined;
   /** The calls passed to the application's thread, and whether it has acknowledged them. */
-  readonly #calls = new InFlightMap<number, boolean>();
+  readonly #calls = new SequenceMap<boolean>();
 
   callsAcknowledgedBy(entries: readonly Entry[]): WaitingCalls | undefined {
     const calls = this.host?.callsAcknowledgedBy(entries);
@@ -87,7 +87,8 @@ export class AcknowledgedCalls implements LocalAcknowledgement {
 
   /** A leader that stepped down during the apply has already responded, so no duplicate follows. */
   onAcknowledged({ ids }: WaitingCalls): void {
-    for (const call of ids) if (this.#calls.has(call)) this.#calls.set(call, true);
+    for (const call of ids)
+      if (call !== 0 && this.#calls.get(call) === false) this.#calls.set(call, true);
   }
 
   /** Removes the duplicate acknowledgements from a message. Returns undefined if nothing is left. */

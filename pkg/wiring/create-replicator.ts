@@ -80,7 +80,7 @@ export function createReplicatorOn(
   const stateMachine = checked ?? storage;
   const limits: ReplicationLimits = {
     ...DEFAULT_LIMITS,
-    ...(checked && { applyBatchEntriesMax: APPLY_BATCH_ENTRIES_MAX }),
+    ...(checked && APPLY_BATCH_LIMITS),
     applyTimeoutMs: config.cluster.applyTimeoutMs ?? (checked ? APPLY_TIMEOUT_MS : 0),
     trailingEntries: config.logKeeping.trailingEntries,
     compactionThresholdEntries: config.logKeeping.snapshotThresholdEntries,
@@ -183,10 +183,10 @@ function logClock(clock: Clock, storage: StateMachine): Clock {
  */
 const APPLY_TIMEOUT_MS = 20_000;
 /**
- * Maximum entries per apply batch for an application's state machine, where every batch is a round
+ * Limits of an apply batch for an application's state machine, where every batch is a round
  * trip between two threads.
  */
-const APPLY_BATCH_ENTRIES_MAX = 512;
+const APPLY_BATCH_LIMITS = { applyBatchEntriesMax: 512, applyBatchBytesMax: 1024 * 1024 };
 
 /**
  * Warns about settings that have no effect on this store. Configuration validation cannot

@@ -1,5 +1,6 @@
-import { InFlightMap, NO_POSITION, type Position } from "../../base/index.js";
+import { NO_POSITION, type Position } from "../../base/index.js";
 import { onAbort } from "../../base/on-abort.js";
+import { SequenceMap } from "../../base/sequence-map.js";
 import type { Cancel, Clock, Timers } from "../../runtime/index.js";
 import { GRACE_MS_MAX } from "../driver/large-entries.js";
 import { ReplicationError } from "../errors.js";
@@ -29,7 +30,7 @@ const STALL_MS = 1_000;
 export class PendingWrites {
   readonly #clock: Clock;
   readonly #timers: Timers;
-  readonly #waiters = new InFlightMap<number, Waiter>();
+  readonly #waiters = new SequenceMap<Waiter>();
   #graceUntilMs = 0;
   #sweep: Cancel | undefined;
   /** The highest log position of an acknowledged write. */

@@ -46,11 +46,11 @@ export function recoverLog(turn: LogTurn, input: RecoveredLog): boolean {
 /** Appends entries in the leader's current term and returns the index of the first. */
 export function appendOwn(
   turn: LogTurn,
-  items: readonly { readonly kind: EntryKind; readonly payload: Uint8Array }[],
+  items: readonly { readonly kind?: EntryKind | undefined; readonly payload: Uint8Array }[],
 ): LogIndex {
   const first = turn.s.log.last + 1;
   const term = turn.s.hard.term;
-  const entries = items.map(({ kind, payload }, offset) => ({
+  const entries = items.map(({ kind = "command", payload }, offset) => ({
     index: (first + offset) as LogIndex,
     term,
     kind,
@@ -129,10 +129,6 @@ export function logWrites(
 ): void {
   const { s } = turn;
   const tickets = proposals.map((proposal) => proposal.ticket);
-  const items = proposals.map(({ kind, payload }) => ({
-    kind: kind ?? ("command" as const),
-    payload,
-  }));
-  const first = appendOwn(turn, items);
+  const first = appendOwn(turn, proposals);
   s.waiting = [...s.waiting, { first, term: s.hard.term, tickets, wants }];
 }

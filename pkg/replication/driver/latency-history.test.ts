@@ -7,8 +7,7 @@ const MINUTE_MS = 60_000;
 it("keeps per-minute totals and maxima of write and sync latency for an hour", async () => {
   const time = new VirtualTime();
   const history = new LatencyHistory(time);
-  history.write(2);
-  history.write(5);
+  history.writes([time.monotonicMs() - 2, time.monotonicMs() - 5]);
   history.sync(1);
   const first = { writes: 2, writeMs: 7, writeMsMax: 5, syncs: 1, syncMs: 1, syncMsMax: 1 };
   expect(history.minutes()).toMatchObject([first]);

@@ -27,12 +27,16 @@ export class LatencyHistory {
     this.#clock = clock;
   }
 
-  /** Records the latency of a write submitted through this node. */
-  write(ms: number): void {
+  /** Records writes through this node that complete now, given their monotonic start times. */
+  writes(startsMs: readonly number[]): void {
+    if (startsMs.length === 0) return;
+    const nowMs = this.#clock.monotonicMs();
     const minute = this.#minute();
-    minute.writes += 1;
-    minute.writeMs += ms;
-    minute.writeMsMax = Math.max(minute.writeMsMax, ms);
+    minute.writes += startsMs.length;
+    for (const startMs of startsMs) {
+      minute.writeMs += nowMs - startMs;
+      minute.writeMsMax = Math.max(minute.writeMsMax, nowMs - startMs);
+    }
   }
 
   /** Records the latency of a log sync. */

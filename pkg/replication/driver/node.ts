@@ -158,6 +158,8 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   readonly #tickets = new TicketBook();
   /** Responses buffered for the client, which receives them in one message. */
   #results: ClientResult[] = [];
+  /** When each admitted write among `#results` arrived. */
+  readonly #resultStartsMs: number[] = [];
   readonly #largeEntries: LargeEntries;
   readonly #latency: LatencyHistory;
   #drained: Deferred | undefined;
@@ -209,7 +211,8 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     const execute = (effect: E) => mode.execute(effect);
     const atMarker = mode.atMarker.bind(mode);
     const isAwaited = () => this.#isAwaited();
-    const driverDeps = { ...deps, listener, execute, atMarker, isAwaited };
+    const groupEnd = () => this.#gate?.groupEnd;
+    const driverDeps = { ...deps, listener, execute, atMarker, isAwaited, groupEnd };
     this.#driver = new Driver(mode.core, driverDeps, applied);
     this.#lastView = this.#driver.view();
     this.#compactor = new Compactor({
@@ -354,9 +357,11 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   propose(writes: readonly ClientWrite[]): void {
     const accepted: Write[] = [];
     const sinceMs = this.#deps.clock.monotonicMs();
+    const failure = this.#failureError() ?? this.#history?.isolationError();
+    let largestBytes = 0;
     for (const { call, payload, durability, claim } of writes) {
-      const bytes = payload.byteLength;
-      const refused = this.#admit(bytes);
+      const bytes = payload.length;
+      const refused = failure ?? this.#admit(bytes);
       if (refused !== undefined) {
         this.#respond(call, { refused });
         continue;
@@ -365,9 +370,10 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
         this.#respond(call, result);
         this.#release(bytes, sinceMs);
       };
-      this.#largeEntries.onPropose(bytes);
+      largestBytes = Math.max(largestBytes, bytes);
       accepted.push({ call, payload, durability, claim, onResult });
     }
+    this.#largeEntries.onPropose(largestBytes);
     this.#flushResults();
     if (accepted.length > 0) this.#deps.mode.propose(accepted);
   }
@@ -482,8 +488,6 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   #admit(bytes: number): ReplicationError | undefined {
     const { pendingProposalsMax, pendingBytesMax, commandBytesMax, applyRetryMs } =
       this.#deps.limits;
-    const failure = this.#failureError() ?? this.#history?.isolationError();
-    if (failure !== undefined) return failure;
     if (bytes > commandBytesMax) {
       return new ReplicationError(
         "TOO_LARGE",
@@ -507,7 +511,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   #release(bytes: number, sinceMs: number): void {
     this.#pendingCount -= 1;
     this.#pendingBytes -= bytes;
-    this.#latency.write(this.#deps.clock.monotonicMs() - sinceMs);
+    this.#resultStartsMs.push(sinceMs);
     if (this.#pendingCount === 0) this.#drained?.resolve();
   }
 
@@ -562,6 +566,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     const results = this.#results;
     if (results.length === 0) return;
     this.#results = [];
+    this.#latency.writes(this.#resultStartsMs.splice(0));
     this.#history?.publishIfChanged();
     this.#deps.listener.onResults(results);
   }

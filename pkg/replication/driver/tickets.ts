@@ -1,4 +1,5 @@
-import { InFlightMap, type JsonValue } from "../../base/index.js";
+import type { JsonValue } from "../../base/index.js";
+import { SequenceMap } from "../../base/sequence-map.js";
 import type { PendingBatch } from "../core/state.js";
 import type { ReplicationError } from "../errors.js";
 import type { ApplyResult, Entry } from "../ports/index.js";
@@ -39,14 +40,18 @@ export interface WaitingCalls {
 /** A read or an admin command for the core, before it has a ticket number. */
 export type CoreRequest<I> = I extends { readonly ticket: number } ? Omit<I, "ticket"> : never;
 
+interface TicketOwner {
+  readonly callback: (result: never) => void;
+  readonly call: number | undefined;
+}
+
 /**
  * DR-14: maps tickets to callbacks. A core's state is plain data and cannot hold callbacks, so each
  * write, read and admin command gets a ticket number when it enters the core. Each node has one
  * instance.
  */
 export class TicketBook {
-  readonly #callbacks = new InFlightMap<number, (result: never) => void>();
-  readonly #calls = new InFlightMap<number, number>();
+  readonly #owners = new SequenceMap<TicketOwner>();
   #last = 0;
 
   /**
@@ -56,8 +61,7 @@ export class TicketBook {
    */
   issue<T>(callback: (result: T | Refusal) => void, call?: number): number {
     this.#last += 1;
-    if (call !== undefined) this.#calls.set(this.#last, call);
-    this.#callbacks.set(this.#last, callback);
+    this.#owners.set(this.#last, { callback, call });
     return this.#last;
   }
 
@@ -74,7 +78,7 @@ export class TicketBook {
         const entry = entries[index - firstIndex];
         // A skipped command reaches the state machine as a `noop`, which has no result there.
         if (entry?.term !== term || entry.kind === "noop") continue;
-        calls[index - firstIndex] = this.#calls.get(tickets[index - first] as number) ?? 0;
+        calls[index - firstIndex] = this.#owners.get(tickets[index - first] as number)?.call ?? 0;
       }
     }
     return calls;
@@ -82,7 +86,6 @@ export class TicketBook {
 
   /** Calls the ticket's callback and releases the ticket. */
   settle(result: { readonly ticket: number }): void {
-    this.#calls.take(result.ticket);
-    this.#callbacks.take(result.ticket)?.(result as never);
+    this.#owners.take(result.ticket)?.callback(result as never);
   }
 }

@@ -24,7 +24,7 @@ const core: Core<null, Commit, Nothing> = {
 };
 
 /** Starts a driver with 100 log entries, and records the size of each applied batch. */
-async function start(isAwaited: boolean) {
+async function start(isAwaited: boolean, limits = DEFAULT_LIMITS) {
   const time = new VirtualTime();
   const fileSystem = new SimDisk({ time, random: seededRandom(1) });
   const deps = { fileSystem, logger: silentLogger, metrics: noMetrics, clock: time };
@@ -56,7 +56,7 @@ async function start(isAwaited: boolean) {
   const timing = { clock: time, timers: time, isAwaited: () => isAwaited };
   const driver = new Driver(
     core,
-    { log, stateMachine, limits: DEFAULT_LIMITS, listener, execute: nothing, ...timing },
+    { log, stateMachine, limits, listener, execute: nothing, ...timing },
     NO_POSITION,
   );
   const commit = async (upTo: number) => {
@@ -114,6 +114,12 @@ test.each(["end", "fail"] as const)(
     expect(batches).toEqual([]);
   },
 );
+
+test("DR-13 does not delay entries once the backlog has the bytes of a full batch", async () => {
+  const { batches, commit } = await start(false, { ...DEFAULT_LIMITS, applyBatchBytesMax: 4_096 });
+  await commit(2);
+  expect(batches).toEqual([2]);
+});
 
 test("DR-13 applies awaited entries immediately", async () => {
   const { batches, commit } = await start(true);

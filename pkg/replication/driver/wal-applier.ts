@@ -27,6 +27,8 @@ export interface WalApplierDeps {
   readonly timers: Timers;
   /** True if a request is waiting for entries to be applied on this node. */
   readonly isAwaited: () => boolean;
+  /** See `WriteGate.groupEnd`. */
+  readonly groupEnd?: (() => number | undefined) | undefined;
   /**
    * Called when a verification marker was applied. Later entries wait until the promise resolves.
    */
@@ -111,10 +113,17 @@ export class WalApplier {
     const { limits, timers, isAwaited } = this.#deps;
     const count = upTo - this.#submitted;
     const isWanted = this.#catchingUp !== undefined || isAwaited();
-    if (isWanted || count >= this.#batchSize.entries) this.#submitBatches();
+    if (isWanted || this.#fillsBatch(count)) this.#submitBatches();
     else if (count > 0) {
       this.#batchTimer ??= timers.after(limits.applyGatherMs, () => void this.catchUp());
     }
+  }
+
+  /** Large entries that waited would leave the log's cache, and be read from disk again. */
+  #fillsBatch(count: number): boolean {
+    const { log, limits } = this.#deps;
+    if (count >= this.#batchSize.entries) return true;
+    return count > 0 && log.bytesAfter(this.#submitted) >= limits.applyBatchBytesMax;
   }
 
   /**
@@ -182,8 +191,9 @@ export class WalApplier {
   }
 
   #batchEnd(from: LogIndex): number {
-    const { suspects } = this.#deps;
-    const end = from - 1 + this.#batchSize.entries;
+    const { suspects, groupEnd, limits } = this.#deps;
+    const wanted = Math.max(from - 1 + this.#batchSize.entries, groupEnd?.() ?? 0);
+    const end = Math.min(wanted, from - 1 + limits.applyBatchEntriesMax);
     if (suspects === undefined || from > suspects.to) return end;
     return Math.max(from, Math.min(end, suspects.from - 1));
   }

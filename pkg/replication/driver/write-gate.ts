@@ -34,6 +34,8 @@ export interface WriteGate {
   /** Called at the node's housekeeping interval. */
   tick(): void;
   health?(): { readonly clockSkewMs: number };
+  /** The last index of entries that the leader executes again unless one batch applies them all. */
+  readonly groupEnd?: number | undefined;
   /** Set while the gate is stuck. The node is then unhealthy, and steps down. */
   readonly stall?: string | undefined;
   /** True while the node should keep leading despite `stall`. */

@@ -55,6 +55,10 @@ export class ExecutionGate implements WriteGate {
     this.#writer = connectCalls(deps.port);
   }
 
+  get groupEnd(): number | undefined {
+    return this.#state.flights.at(-1)?.lastIndex;
+  }
+
   get stall(): string | undefined {
     return this.#state.stall;
   }
