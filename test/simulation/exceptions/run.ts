@@ -88,8 +88,7 @@ export class ExceptionRun {
     const leader = cluster.leader();
     const followers = cluster.followers();
     const fault = random.pick<Fault>(names.length > 1 ? faults : ["none", "all"]);
-    const throwers =
-      fault === "acknowledger" ? [] : random.pick([names, names, [random.pick(names)], followers]);
+    const throwers = fault === "acknowledger" ? [] : this.#throwers();
     const logged = lines.length;
     if (fault === "down") {
       await cluster.stop(followers[0]);
@@ -99,7 +98,7 @@ export class ExceptionRun {
     const count = random.between(3, 10);
     const answered = this.#acknowledged.size + this.#failed.size;
     for (let at = 0; at < count; at += 1) {
-      this.#call(`${this.#round}.${at}`, random.chance(1, 3) ? throwers : []);
+      this.#call(`${this.#round}.${at}`, random.chance(1, 3) || at === 1 ? throwers : []);
       await time.advance(random.pick([0, 0, 1, 4]));
     }
     await time.advance(random.pick([0, 2, 8, 20, 60]));
@@ -124,6 +123,13 @@ export class ExceptionRun {
       if (!kept.some(({ nodeId }) => nodeId === name)) await cluster.stop(name);
     await this.#startMissing();
     await this.#compare();
+  }
+
+  /** Only a command that throws everywhere is usually aborted, so most rounds have those. */
+  #throwers(): readonly string[] {
+    const { names } = this.#cluster;
+    if (this.#random.chance(3, 4)) return names;
+    return this.#random.chance(2, 3) ? [this.#random.pick(names)] : this.#cluster.followers();
   }
 
   #command(key: string, throwers: readonly string[]) {
@@ -237,7 +243,12 @@ export class ExceptionRun {
     if (2 * serving.length < cluster.names.length) return true;
     // The remaining node of a pair cannot take over unless it is in sync.
     const [first] = serving;
-    if (names === undefined && serving.length === 1 && first?.role === "standby" && !first.inSync)
+    if (
+      names === undefined &&
+      serving.length === 1 &&
+      first?.role !== "primary" &&
+      first?.inSync === false
+    )
       return true;
     const nodes: object[] = serving.map(({ nodeId }) => cluster.node(nodeId));
     if ([...this.#open].some(({ node }) => nodes.includes(node))) return false;
