@@ -1,4 +1,3 @@
-import { readCommands } from "../../../../pkg/replication/health/earlier-releases.js";
 import type {
   HealthProblem,
   ProblemCode,
@@ -64,8 +63,7 @@ function has({ problems }: RunningNode, code: ProblemCode): boolean {
 async function planCommands(node: RunningNode): Promise<readonly Plan[]> {
   const plans: Plan[] = [];
   for (const found of node.problems) {
-    const [command = found.remedy.command] =
-      found.code === "backup_failing" ? readCommands(found.cause, []) : [];
+    const { command } = found.remedy;
     // Any member forwards a region's command to its leader; the others act on one node.
     if (command === undefined || (found.reportedBy && !command.name.startsWith("region ")))
       continue;
