@@ -26,6 +26,8 @@ import { SET_ASIDE, stage } from "./stage.js";
 
 const FIRST = Number(process.env.SIM_FIRST ?? 1);
 const COUNT = Number(process.env.SIM_COUNT ?? repeated(200, 2_000));
+/** A node with a corrupt log has writes that the leader lacks. */
+const REGRESSIONS = [1_075];
 
 const idsOf = (line: Line): string[] => line.map(({ id }) => id);
 const committedLines = (model: Model): Line[] =>
@@ -208,6 +210,9 @@ async function resolve(
     (isOpaque && !canStart(model, members[0].disk))
   )
     return "choice";
+  // A leader's next write forks from any acknowledged write that it lacks.
+  const led = leaderOf(model)?.disk.line;
+  if (led && acknowledged(members[0].disk.line).some((one) => !led.includes(one))) return "choice";
   assert.equal(plan.sides, undefined, "asks without a reason");
   if (mode !== "standalone" && hasQuorum(model, votes)) return "election";
   assert.deepEqual(idsOf(expected), [], `has no remedy: ${plan.next}`);
@@ -241,7 +246,10 @@ async function runIncident(seed: number): Promise<string> {
 it("WI-25 WI-26 NC-57 doctor recovers the writes that survive a generated incident, and states the loss", async () => {
   const outcomes: Record<string, number> = {};
   const failures: string[] = [];
-  for (let seed = FIRST; seed < FIRST + COUNT; seed += 1) {
+  for (const seed of new Set([
+    ...REGRESSIONS,
+    ...Array.from({ length: COUNT }, (_, at) => FIRST + at),
+  ])) {
     try {
       const outcome = await runIncident(seed);
       outcomes[outcome] = (outcomes[outcome] ?? 0) + 1;

@@ -99,7 +99,7 @@ async function stageDisk(
       log.append([one]);
       await log.sync();
     }
-    log.saveHardState({ ...log.hardState, commit: toLogIndex(applied) });
+    log.saveHardState({ ...log.hardState, commit: toLogIndex(Math.max(base, applied)) });
     await log.sync();
     await log.close();
     for (const [path, bytes] of hole > 0 ? fileSystem.snapshotFiles() : []) {

@@ -15,7 +15,7 @@ import {
   unreadableBeyond,
 } from "../../../../pkg/wiring/copies/inventory.js";
 import type { PeerCopies } from "../../../../pkg/wiring/copies/peer-copies.js";
-import { type Selection, selectChain } from "../../../../pkg/wiring/copies/select-chain.js";
+import { endOf, type Selection, selectChain } from "../../../../pkg/wiring/copies/select-chain.js";
 import { copiesText } from "../../commands/rebuild/chain-text.js";
 import { type Plan, refusal, requireKnown, START } from "./plan.js";
 import { continueFrom, copyLeader, type Incident, repairInPlace } from "./remedies.js";
@@ -132,11 +132,20 @@ function adviseWithoutChoice(incident: Incident, best: Selection): Advice | unde
   if (best.conflicting.length > 0) return undefined;
   const repair = lost.length === 0 && !hasStrays ? repairInPlace(incident, best) : undefined;
   if (repair !== undefined) return repair;
-  if (leader !== undefined) return copyLeader(incident, leader, best);
+  if (leader !== undefined) return adviseBesideLeader(incident, leader, best);
   const willElect =
     hasQuorum(incident) && peers.every(({ id, state }) => state !== "silent" || lost.includes(id));
   if (node.defect === undefined || hasStrays || !willElect) return undefined;
   return { next: "no other node leads yet; run doctor on the others, then again here" };
+}
+
+/** A leader that lacks writes of this node is about to fork from it, so neither side is a default. */
+function adviseBesideLeader(incident: Incident, leader: PeerCopies, best: Selection): Advice {
+  const rejoin = copyLeader(incident, leader, best);
+  const end = endOf(leader.copies).last;
+  if (!best.copies.some(({ place, lastWrite }) => place === "node" && lastWrite > end))
+    return rejoin;
+  return { sides: { [incident.self]: continueFrom(incident, best), [leader.id]: rejoin } };
 }
 
 /** NC-57: a new history begins only when every member has responded or is declared lost. */
