@@ -11,6 +11,7 @@ import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.js";
 import { systemClock } from "../../runtime/node/time.js";
 import { volumeBytes } from "../../runtime/node/volume.js";
 import { numericPragma } from "../../state-machine/sqlite-file/file-size.js";
+import { OpenFiles } from "../../state-machine/sqlite-file/open-files.js";
 import { checkSupported, type VersionedFormat } from "../../state-machine/versions.js";
 import { findCorruption } from "../catalog.js";
 import {
@@ -34,7 +35,6 @@ import { createInternalTables, formatOf, type Metadata, readMetadata } from "../
 import { assemble } from "./adopt.js";
 import { Applier } from "./applier.js";
 import type { WriterCallbacks } from "./callbacks.js";
-import { OpenFiles } from "./open-files.js";
 import { dropRowidGuards } from "./rowid-guards.js";
 import { Speculation } from "./speculation.js";
 

@@ -44,6 +44,17 @@ test("ST-18, ST-21 a crash loses uncommitted data and its position together (FC-
   await storage.close();
 });
 
+test.each(["", "-wal"])("nothing becomes durable once graph.db%s was replaced", async (suffix) => {
+  const storage = await open();
+  const durable = await storage.flush();
+  rmSync(path + suffix);
+  writeFileSync(path + suffix, "");
+  await storage.applyBatch([put(new Entries(), "a")]);
+  await expect(storage.flush()).rejects.toThrow(`graph.db${suffix} was removed or replaced`);
+  expect(await storage.durablePosition()).toEqual(durable);
+  await expect(storage.close()).rejects.toThrow();
+});
+
 test("ST-18 an open transaction is committed after a bounded time", async () => {
   const timers = new VirtualTime();
   const storage = await open({ timers });

@@ -18,6 +18,7 @@ import { collectIfTight } from "../../runtime/node/garbage-collection.js";
 import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.js";
 import { trimAllocator } from "../../runtime/node/trim-allocator.js";
 import { fileBytes } from "../../state-machine/sqlite-file/file-size.js";
+import { OpenFiles } from "../../state-machine/sqlite-file/open-files.js";
 import { isFeatureEnabled } from "../apply/format-level.js";
 import { drivenByLogError } from "../apply/offline-writes.js";
 import type { Slices } from "../apply/slices.js";
@@ -125,6 +126,7 @@ export class SqliteWriter<Rules extends StateRules> {
   readonly #commit;
   readonly #checkpointer: Checkpointer;
   readonly #bulkCache: BulkCache;
+  readonly #files: OpenFiles;
   #committed: Position = NO_POSITION;
   #durable: Position = NO_POSITION;
   #prunedTo = 0;
@@ -173,6 +175,7 @@ export class SqliteWriter<Rules extends StateRules> {
         writeState(this.#connection, this.#state());
       }
       syncFilesNow(options.path);
+      this.#files = new OpenFiles(options.path);
       this.#durable = this.#committed;
       this.#scheduleWork();
     } catch (error) {
@@ -368,6 +371,7 @@ export class SqliteWriter<Rules extends StateRules> {
     this.commit();
     while (this.#syncing !== undefined) await this.#syncing;
     if (this.#durable.index < this.#committed.index) await this.#sync();
+    else if (!this.#closed) this.#checkFiles();
     return this.#durable;
   }
 
@@ -539,8 +543,10 @@ export class SqliteWriter<Rules extends StateRules> {
     this.#syncing = syncWal(this.#options.path);
     try {
       await this.#syncing;
+      this.#checkFiles();
       this.#durable = upTo;
     } catch (error) {
+      this.#checkFiles();
       // A failed fsync is never retried: the kernel may have marked the lost pages clean.
       const failed = new StateMachineError("STORAGE_FAILED", "a sync of the state failed", {
         cause: error,
@@ -550,6 +556,14 @@ export class SqliteWriter<Rules extends StateRules> {
     } finally {
       this.#syncing = undefined;
     }
+  }
+
+  /** The log is compacted up to the durable position, which must not count writes to a removed file. */
+  #checkFiles(): void {
+    const removed = this.#files.check();
+    if (removed === undefined) return;
+    this.#failure = removed;
+    throw removed;
   }
 
   /**
