@@ -1,7 +1,6 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { HTTP_LIMITS } from "../../pkg/admin/http/limits.js";
 import { PROBLEMS } from "../../pkg/admin/http/problem.js";
-import { toCredentials } from "../../pkg/admin/http/route.js";
 import { Access } from "../../pkg/admin/listeners/access.js";
 import { authenticationOf } from "../../pkg/admin/listeners/authentication.js";
 import { clientTlsOf } from "../../pkg/admin/listeners/client-tls.js";
@@ -133,7 +132,7 @@ async function pageOf(
   if (rejection !== undefined) throw rejection;
   if (request.method !== "GET" && request.method !== "HEAD") return notFound;
   if (path === "/metrics") {
-    await access.signIn(toCredentials(request.headers.authorization), request);
+    await access.signIn(request);
     return { status: 200, body: await metricsText(), type: "text/plain; version=0.0.4" };
   }
   if (path === "/health") {

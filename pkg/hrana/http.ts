@@ -1,8 +1,6 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
-import type { Credentials } from "../admin/auth/authentication.js";
 import type { Query } from "../admin/http/query-string.js";
 import { ResponseStream } from "../admin/http/response-stream.js";
-import { toCredentials } from "../admin/http/route.js";
 import { parseTarget, probe } from "../admin/listeners/probes.js";
 import { VERSION } from "../base/version.js";
 import { ReplicationError } from "../replication/errors.js";
@@ -103,7 +101,7 @@ export class HttpEndpoints {
     { endpoint, resumption, memory }: Pick<HttpCall, "endpoint" | "resumption" | "memory">,
   ): Promise<string | Buffer> {
     const { access, limits } = this.#context;
-    const client = await access.signIn(credentialsOf(request.headers.authorization), request);
+    const client = await access.signIn(request);
     const bytes = await readBody(request, limits.bodyBytesMax, memory);
     const body = parseMessage(bytes);
     const text = isAbsent(body.baton) ? resumption.baton : asString(body.baton, "baton");
@@ -130,10 +128,7 @@ export class HttpEndpoints {
     memory: Allocation,
     output: ResponseStream,
   ): Promise<string> {
-    const client = await this.#context.access.signIn(
-      credentialsOf(request.headers.authorization),
-      request,
-    );
+    const client = await this.#context.access.signIn(request);
     const stream = await this.#context.access.auditExport(
       client,
       async () => new Stream(this.#context, client),
@@ -183,12 +178,6 @@ export class HttpEndpoints {
 function onAbandoned(response: ServerResponse, abandon: () => void): void {
   if (response.destroyed) abandon();
   else response.once("close", abandon).once("finish", () => response.off("close", abandon));
-}
-
-/** The token may be `user:password`, and so may contain spaces. */
-function credentialsOf(header: string | undefined): Credentials {
-  const token = /^bearer (.+)/i.exec(header ?? "")?.[1];
-  return token === undefined ? toCredentials(header, false) : { kind: "bearer", token };
 }
 
 async function readBody(

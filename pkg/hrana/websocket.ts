@@ -135,7 +135,7 @@ export class SocketSession {
       ? { kind: "none" }
       : { kind: "bearer", token: asString(jwt, "jwt") };
     try {
-      const client = await this.#context.access.signIn(credentials, this.#upgrade);
+      const client = await this.#context.access.signIn(this.#upgrade, credentials);
       if (this.#isEnded) return;
       if (this.#signedIn === undefined) {
         const streams = new SocketStreams(this.#context, client, () => this.#sender.writable());

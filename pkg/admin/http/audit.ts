@@ -5,7 +5,7 @@ import type { AdminContext } from "./context.js";
 import { principalOf } from "./principal.js";
 
 export function originOf(context: AdminContext, request: IncomingMessage): Origin {
-  return { protocol: "http", address: context.addressOf(request) };
+  return context.access.originOf(request);
 }
 
 /** The audit log's entry for an authenticated request. The target defaults to this node. */

@@ -1,10 +1,9 @@
 import type { Awaitable } from "../../base/index.js";
 import type { Logger, Random, Timers } from "../../runtime/index.js";
 import type { AdminService } from "../admin-api.js";
-import type { ClientAddressOf } from "./client-address.js";
+import type { Access } from "../listeners/access.js";
 import type { ConnectionSignals } from "./connection-signals.js";
 import type { HttpLimits } from "./limits.js";
-import type { OriginGuard } from "./origin-guard.js";
 import type { PathTable } from "./path-table.js";
 
 /** Dependencies shared by all route handlers. */
@@ -18,9 +17,7 @@ export interface AdminContext {
   /** Aborted when the server starts to shut down, which ends all streams. */
   readonly closing: AbortSignal;
   readonly paths: PathTable;
-  readonly guard: OriginGuard;
-  /** Resolves the client address, for rate limiting of failed authentication. */
-  readonly addressOf: ClientAddressOf;
+  readonly access: Access;
   /** Renders the body of `/metrics`. */
   readonly metricsText: () => Awaitable<string>;
   /** Returns the HTTP URL of a node, if it is known. */

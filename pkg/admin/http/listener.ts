@@ -5,10 +5,10 @@ import { once } from "../../base/once.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { Address, Timers } from "../../runtime/index.js";
 import { invalid } from "../invalid-field.js";
+import { Access } from "../listeners/access.js";
 import type { ClientTls } from "../listeners/client-tls.js";
 import { HttpPort } from "../listeners/http-port.js";
 import { admitExecution } from "./body-memory.js";
-import { clientAddresses } from "./client-address.js";
 import { ConnectionSignals } from "./connection-signals.js";
 import { ConsoleFiles } from "./console-files.js";
 import type { AdminContext } from "./context.js";
@@ -16,7 +16,7 @@ import { addCorsHeaders, addPreflightHeaders } from "./cors.js";
 import { dialectOf } from "./dialect.js";
 import { readJsonBody } from "./json-body.js";
 import { HTTP_LIMITS, type HttpLimits } from "./limits.js";
-import { isBrowserNavigation, OriginGuard, type OriginPolicy } from "./origin-guard.js";
+import { isBrowserNavigation, type OriginPolicy } from "./origin-guard.js";
 import { PathTable } from "./path-table.js";
 import { declarePrincipal } from "./principal.js";
 import { HttpError } from "./problem.js";
@@ -82,7 +82,6 @@ class FastifyHttpServer implements HttpServer {
   constructor(deps: ListenerDeps) {
     const { service, timers, random, logger, metricsText } = deps;
     const limits = { ...HTTP_LIMITS, ...deps.limits };
-    const guard = new OriginGuard(deps, deps.address.host, service.authenticator);
     this.#deps = deps;
     this.#context = {
       service,
@@ -94,8 +93,7 @@ class FastifyHttpServer implements HttpServer {
       signals: new ConnectionSignals(service.authenticator),
       closing: this.#closing.signal,
       paths: new PathTable(),
-      guard,
-      addressOf: clientAddresses(deps.trustedProxies ?? []),
+      access: new Access(deps, "http"),
       httpOf: deps.httpOf ?? (() => undefined),
       findHttp: deps.findHttp ?? deps.httpOf ?? (() => undefined),
     };
@@ -152,8 +150,8 @@ class FastifyHttpServer implements HttpServer {
     declarePrincipal(app);
     meterResponses(app, context);
     app.addHook("onRequest", (request, reply, done) => {
-      if (context.guard.hasOrigins) addCorsHeaders(context.guard, reply);
-      const rejection = context.guard.check(request.raw.headers);
+      if (context.access.guard.hasOrigins) addCorsHeaders(context.access.guard, reply);
+      const rejection = context.access.guard.check(request.raw.headers);
       if (rejection === undefined) done();
       else sendProblem(context, request, reply, rejection, false);
     });
@@ -289,7 +287,7 @@ function handleUnmatched(
   const methods = isRoot ? ["GET", "HEAD", "OPTIONS"] : context.paths.methodsOf(path);
   const allow = methods.join(", ");
   if (request.method === "OPTIONS" && methods.length > 0) {
-    addPreflightHeaders(context.guard, reply, allow);
+    addPreflightHeaders(context.access.guard, reply, allow);
     reply.code(204).header("allow", allow).send();
     return;
   }

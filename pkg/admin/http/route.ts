@@ -1,4 +1,3 @@
-import type { IncomingMessage } from "node:http";
 import type {
   FastifyInstance,
   FastifyReply,
@@ -8,7 +7,6 @@ import type {
 } from "fastify";
 import { type Awaitable, andThen } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
-import type { Credentials } from "../auth/authentication.js";
 import type { Principal, Role } from "../auth/principal.js";
 import type { Download } from "../memory/output-memory.js";
 import { originOf } from "./audit.js";
@@ -78,7 +76,6 @@ export const NO_SCHEMAS = {
 } as unknown as NonNullable<FastifyServerOptions["schemaController"]>;
 
 const NO_QUERY: Query = {};
-const NO_CREDENTIALS: Credentials = { kind: "none" };
 const COMMON_PROBLEMS = [400, 429, 503];
 const BODY_PROBLEMS = [413, 415];
 
@@ -160,38 +157,7 @@ function admit(
     // A reservation for a closed connection would never be released.
     if (!request.raw.socket.destroyed) return admitBody(context, request, reply);
   };
-  return andThen(authenticate(context, request.raw), authorize);
-}
-
-/** @throws ReplicationError `UNAUTHENTICATED` or `OVERLOADED`, also as a rejection */
-export function authenticate(
-  context: AdminContext,
-  request: IncomingMessage,
-): Awaitable<Principal> {
-  const { authenticator } = context.service;
-  const credentials = toCredentials(request.headers.authorization, authenticator.required);
-  if (credentials.kind === "none") return authenticator.authenticate(credentials, "");
-  return authenticator.signIn(credentials, originOf(context, request));
-}
-
-/** @throws ReplicationError `UNAUTHENTICATED` for an unknown scheme, if `isStrict` */
-export function toCredentials(header: string | undefined, isStrict = true): Credentials {
-  if (header === undefined) return NO_CREDENTIALS;
-  const [scheme = "", value = ""] = header.split(" ", 2);
-  if (/^bearer$/i.test(scheme)) return { kind: "bearer", token: value };
-  if (/^basic$/i.test(scheme)) {
-    const plain = Buffer.from(value, "base64").toString("utf8");
-    const colon = plain.indexOf(":");
-    if (colon >= 0) {
-      return { kind: "basic", user: plain.slice(0, colon), password: plain.slice(colon + 1) };
-    }
-  }
-  if (!isStrict) return NO_CREDENTIALS;
-  throw new ReplicationError(
-    "UNAUTHENTICATED",
-    "Authorization: the scheme must be Basic or Bearer",
-    { reason: "auth_scheme" },
-  );
+  return andThen(context.access.authenticate(request.raw), authorize);
 }
 
 const responseSchema = (types: readonly string[], schema: Schema) => ({

@@ -1,4 +1,6 @@
 import type { IncomingMessage } from "node:http";
+import type { Awaitable } from "../../base/index.js";
+import { ReplicationError } from "../../replication/errors.js";
 import type { Address, Clock, Logger, Timers } from "../../runtime/index.js";
 import { AuditLog, type Origin } from "../auth/audit-log.js";
 import {
@@ -11,17 +13,24 @@ import type { Principal } from "../auth/principal.js";
 import { type ClientAddressOf, clientAddresses } from "../http/client-address.js";
 import { OriginGuard, type OriginPolicy } from "../http/origin-guard.js";
 
+const NO_CREDENTIALS: Credentials = { kind: "none" };
+
 export interface AccessSettings extends OriginPolicy {
   readonly address: Address;
-  readonly nodeId: string;
   readonly trustedProxies?: readonly string[] | undefined;
 }
 
 export interface AccessDeps extends AccessSettings {
   readonly authentication: AuthenticationPolicy;
+  readonly nodeId: string;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
+}
+
+/** A node's admin service has these already, and shares them with Bolt and SQL. */
+interface SharedAccessDeps extends AccessSettings {
+  readonly service: { readonly audit: AuditLog; readonly authenticator: Authenticator };
 }
 
 /** A client that may read. */
@@ -31,36 +40,55 @@ export interface Client {
   readonly origin: Origin;
 }
 
-/** Applies the node's origin check, authentication and roles on a listener without an admin service. */
+/** Applies the node's origin check, authentication and roles on an HTTP listener. */
 export class Access {
   readonly guard: OriginGuard;
   readonly #audit: AuditLog;
   readonly #authenticator: Authenticator;
   readonly #addressOf: ClientAddressOf;
   readonly #protocol: string;
-  #hasPassword: boolean;
+  #hasPassword = false;
 
-  constructor(deps: AccessDeps, protocol: "hrana" | "http") {
+  constructor(deps: AccessDeps | SharedAccessDeps, protocol: "hrana" | "http") {
     this.#protocol = protocol;
-    const { authentication, clock, logger, nodeId } = deps;
-    const audit = new AuditLog(deps);
-    this.#audit = audit;
-    this.#authenticator = new Authenticator(authentication, clock, { logger, audit, nodeId });
+    if ("service" in deps) {
+      this.#audit = deps.service.audit;
+      this.#authenticator = deps.service.authenticator;
+    } else {
+      const { authentication, clock, logger, nodeId } = deps;
+      const audit = new AuditLog(deps);
+      this.#audit = audit;
+      this.#authenticator = new Authenticator(authentication, clock, { logger, audit, nodeId });
+      this.#hasPassword = authentication.kind === "password";
+    }
     this.#addressOf = clientAddresses(deps.trustedProxies ?? []);
-    this.#hasPassword = authentication.kind === "password";
     this.guard = new OriginGuard(deps, deps.address.host, this.#authenticator);
   }
 
-  /** Applies with authentication too: Hrana requires no content type that would force a preflight. */
+  /** For Hrana and WebSockets, which no preflight protects. It applies with authentication too. */
   checkOrigin({ headers }: IncomingMessage): void {
     const rejection = this.guard.check(headers) ?? this.guard.checkOrigin(headers);
     if (rejection !== undefined) throw rejection;
   }
 
-  async signIn(given: Credentials, request: IncomingMessage): Promise<Client> {
-    const origin = { protocol: this.#protocol, address: this.#addressOf(request) };
+  originOf(request: IncomingMessage): Origin {
+    return { protocol: this.#protocol, address: this.#addressOf(request) };
+  }
+
+  /** @throws ReplicationError `UNAUTHENTICATED` or `OVERLOADED`, also as a rejection */
+  authenticate(
+    request: IncomingMessage,
+    given: Credentials = this.#credentialsOf(request),
+  ): Awaitable<Principal> {
+    if (given.kind === "none") return this.#authenticator.authenticate(given, "");
     const credentials = this.#hasPassword && this.#protocol === "hrana" ? toPassword(given) : given;
-    const principal = await this.#authenticator.signIn(credentials, origin);
+    return this.#authenticator.signIn(credentials, this.originOf(request));
+  }
+
+  /** @param given - replaces the request's `Authorization` header */
+  async signIn(request: IncomingMessage, given?: Credentials): Promise<Client> {
+    const origin = this.originOf(request);
+    const principal = await this.authenticate(request, given);
     const client = { principal, origin, grant: this.#authenticator.grantOf(principal) };
     this.authorize(client, "read");
     return client;
@@ -85,6 +113,34 @@ export class Access {
   close(): void {
     this.#audit.close();
   }
+
+  #credentialsOf({ headers: { authorization } }: IncomingMessage): Credentials {
+    if (this.#protocol === "http")
+      return toCredentials(authorization, this.#authenticator.required);
+    // The token of a libSQL client may be `user:password`, and so may contain spaces.
+    const token = /^bearer (.+)/i.exec(authorization ?? "")?.[1];
+    return token === undefined ? toCredentials(authorization, false) : { kind: "bearer", token };
+  }
+}
+
+/** @throws ReplicationError `UNAUTHENTICATED` for an unknown scheme, if `isStrict` */
+function toCredentials(header: string | undefined, isStrict: boolean): Credentials {
+  if (header === undefined) return NO_CREDENTIALS;
+  const [scheme = "", value = ""] = header.split(" ", 2);
+  if (/^bearer$/i.test(scheme)) return { kind: "bearer", token: value };
+  if (/^basic$/i.test(scheme)) {
+    const plain = Buffer.from(value, "base64").toString("utf8");
+    const colon = plain.indexOf(":");
+    if (colon >= 0) {
+      return { kind: "basic", user: plain.slice(0, colon), password: plain.slice(colon + 1) };
+    }
+  }
+  if (!isStrict) return NO_CREDENTIALS;
+  throw new ReplicationError(
+    "UNAUTHENTICATED",
+    "Authorization: the scheme must be Basic or Bearer",
+    { reason: "auth_scheme" },
+  );
 }
 
 /** libSQL's clients can send only a token, so `user:password` serves as one. */

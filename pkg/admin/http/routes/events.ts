@@ -7,7 +7,6 @@ import type { Principal } from "../../auth/principal.js";
 import { originOf } from "../audit.js";
 import type { AdminContext } from "../context.js";
 import { endWithProblem } from "../response.js";
-import { authenticate } from "../route.js";
 import { replicationHealth } from "./health-body.js";
 
 /** Serves `WS /events`: the node's current state, then one JSON message per event. */
@@ -41,16 +40,14 @@ export class EventSockets {
   }
 
   async #admit(request: IncomingMessage): Promise<Principal> {
-    const { service, closing, guard } = this.#context;
-    const { headers } = request;
-    // Check Origin even with authentication on: browsers add cached credentials to a WebSocket.
-    const rejection = guard.check(headers) ?? guard.checkOrigin(headers);
-    if (rejection !== undefined) throw rejection;
+    const { service, closing, access } = this.#context;
+    // Browsers add cached credentials to a WebSocket.
+    access.checkOrigin(request);
     if (closing.aborted) throw new ReplicationError("SHUTTING_DOWN", "this node is shutting down");
     const path = (request.url ?? "/").split("?", 1)[0];
     if (path !== "/events")
       throw new ReplicationError("NOT_FOUND", "the only WebSocket endpoint is /events");
-    const principal = await authenticate(this.#context, request);
+    const principal = await access.authenticate(request);
     service.authenticator.authorize(principal, "read", () => ({
       ...originOf(this.#context, request),
       action: "GET /events",
