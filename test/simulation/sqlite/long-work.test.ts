@@ -47,6 +47,17 @@ describe.each(["raft", "ha_standby"] as const)("%s", (mode) => {
     expect(await cluster.rows(COUNT)).toEqual([[3n]]);
   });
 
+  it("WG-5 does not count a backlog of statements as a wait for the lock", async () => {
+    const cluster = await SqliteCluster.start(mode, SCHEMA);
+    const { follower } = cluster;
+    const backlog = [..."abcdef"].map((name) =>
+      codeOf(follower.connect().execute(taking(1_200, `CREATE TABLE ${name} (v)`))),
+    );
+    await cluster.time.advance(4_000);
+    await cluster.run(runAll(follower.connect(), "BEGIN", taking(200, INSERT), "COMMIT"));
+    expect(new Set(await cluster.run(Promise.all(backlog)))).toEqual(new Set(["ok"]));
+  });
+
   it("WG-6 finishes a stalled statement whose connection waits", async () => {
     const cluster = await SqliteCluster.start(mode, SCHEMA, SHORT_STALL);
     const { leader, follower } = cluster;

@@ -91,12 +91,18 @@ export function expire(step: GateStep): void {
   }
   const waiters = [...state.waiters.values()].filter(({ deadlineMs }) => deadlineMs <= nowMs);
   for (const waiter of waiters) refuseWaiter(step, waiter, lockedError());
-  const isLate = (one: Queued): boolean => one.deadlineMs <= nowMs && !one.transaction;
-  const writes = holder === undefined ? [] : state.queue.filter(isLate);
+  const isLate = (one: Queued): boolean =>
+    holder !== undefined && !one.transaction && deadlineOf(one, holder) <= nowMs;
+  const writes = state.queue.filter(isLate);
   totals.timeouts += waiters.length + writes.filter(isCommand).length;
   if (writes.length === 0) return;
   state.queue = state.queue.filter((one) => !isLate(one));
   refuse(step, writes, lockedError());
+}
+
+/** WG-5: a caller without a timeout waits behind other statements, so only this holder's time counts. */
+function deadlineOf({ deadlineMs, arrivedMs, keepalive }: Queued, { grantedMs }: Holder): number {
+  return keepalive === undefined ? deadlineMs : deadlineMs + Math.max(0, grantedMs - arrivedMs);
 }
 
 /** WG-5: a contended holder expires before the default wait of a write ends. */
