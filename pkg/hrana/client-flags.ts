@@ -1,8 +1,11 @@
 import type { Clock } from "../runtime/index.js";
 import { type ClientFlags, changeFlags, type FlagChanges } from "../sqlite/client-flags.js";
 
+/** `acknowledged` includes every write that has returned, on any node. `available` needs no leader. */
+export type Freshness = "acknowledged" | "available";
+
 export interface FlagStore {
-  read(isLinearizable: boolean): Promise<ClientFlags>;
+  read(freshness: Freshness): Promise<ClientFlags>;
   /** @returns false if the cluster's format level cannot store flags */
   write(changes: FlagChanges): Promise<boolean>;
 }
@@ -23,9 +26,9 @@ export class BufferedFlags {
   }
 
   /** @returns the remaining lifetime of each flag that is set, in milliseconds */
-  async read(isLinearizable: boolean): Promise<ReadonlyMap<string, number>> {
+  async read(freshness: Freshness): Promise<ReadonlyMap<string, number>> {
     const unwritten = this.#unwritten;
-    const flags = [...(await this.#store.read(isLinearizable)), ...unwritten];
+    const flags = [...(await this.#store.read(freshness)), ...unwritten];
     const nowMs = this.#clock.wallMs();
     return new Map(
       flags.filter(([, atMs]) => atMs > nowMs).map(([name, atMs]) => [name, atMs - nowMs]),

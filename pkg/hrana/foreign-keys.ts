@@ -6,20 +6,15 @@
 import type { Client } from "../admin/listeners/access.js";
 import { invalid } from "../sqlite/errors.js";
 import type { ConnectionResult, SqlConnection } from "../sqlite/session/types.js";
-import { targetsOf, verbOf } from "../sqlite/sql/classify.js";
+import { verbOf } from "../sqlite/sql/classify.js";
 import { tableNames } from "../sqlite/sql/table-names.js";
-import { closingParenthesis, leadingWords, type Token } from "../sqlite/sql/tokens.js";
+import { leadingWords, type Token } from "../sqlite/sql/tokens.js";
+import { findCascade, type TableWrite, tableWriteOf } from "./cascades.js";
 import type { BufferedFlags } from "./client-flags.js";
 
+const WRITING = /^(insert|replace|update|delete|create|drop)$/;
 const REMEMBERED_MS = 600_000;
 const GUARDED_MS = 86_400_000;
-const HAS_DELETE_ACTION = `SELECT 1 FROM sqlite_schema s, pragma_foreign_key_list(s.name) k
-  WHERE s.type = 'table' AND k."table" = ? COLLATE NOCASE
-  AND k.on_delete NOT IN ('NO ACTION', 'RESTRICT') LIMIT 1`;
-const HAS_UPDATE_ACTION = `SELECT 1 FROM sqlite_schema s, pragma_foreign_key_list(s.name) k, pragma_table_info(k."table") c
-  WHERE s.type = 'table' AND k."table" = ? COLLATE NOCASE
-  AND k.on_update NOT IN ('NO ACTION', 'RESTRICT') AND coalesce(c.name = k."to" COLLATE NOCASE, c.pk)
-  AND lower(c.name) IN (SELECT value FROM json_each(?)) LIMIT 1`;
 
 /**
  * The names of the flags are a stored format. Processes may share a name and an address, so `ON`
@@ -31,14 +26,6 @@ const guardedFlag = ({ principal }: Client): string => JSON.stringify(["guarded"
 /** The rows of the table have been copied, as a rebuild does before it drops one. */
 const copiedFlag = ({ principal }: Client, table: string): string =>
   JSON.stringify(["copied", principal.name, table.slice(0, 200)]);
-
-/** What a statement does that foreign keys, or a rebuild, depend on. */
-interface Effects {
-  readonly isDrop: boolean;
-  readonly losesRows: string | undefined;
-  readonly updates: { readonly table: string; readonly columns: readonly string[] } | undefined;
-  readonly copies: readonly string[];
-}
 
 type Flags = ReadonlyMap<string, number>;
 
@@ -61,12 +48,12 @@ export class DiscardedPragmas {
 
   /** For a client that keeps its stream: writes at most once a minute. */
   async keepOff(client: Client): Promise<void> {
-    const leftMs = (await this.#flags.read(false)).get(offFlag(client)) ?? 0;
+    const leftMs = (await this.#flags.read("available")).get(offFlag(client)) ?? 0;
     if (leftMs < 0.9 * REMEMBERED_MS) await this.turnOff(client);
   }
 
   async turnOn(client: Client): Promise<void> {
-    if ((await this.#flags.read(false)).has(offFlag(client)))
+    if ((await this.#flags.read("available")).has(offFlag(client)))
       await this.#flags.clear(offFlag(client));
   }
 
@@ -78,18 +65,21 @@ export class DiscardedPragmas {
   /** @returns the client's flags if one of the statements must go through `run` */
   async guardOf(
     client: Client,
+    connection: SqlConnection,
     statements: readonly (readonly Token[])[],
   ): Promise<Flags | undefined> {
-    const all = statements.flatMap((tokens) => effectsOf(tokens) ?? []);
-    if (all.length === 0) return undefined;
-    const mayRebuild = all.some(({ isDrop, copies }) => isDrop || copies.length > 0);
-    // Updates are frequent and lose no rows, so they skip the round trip to the leader.
-    const flags = await this.#flags.read(
-      mayRebuild || all.some(({ losesRows }) => losesRows !== undefined),
-    );
-    return flags.has(offFlag(client)) || (mayRebuild && flags.has(guardedFlag(client)))
-      ? flags
-      : undefined;
+    if (!statements.some((tokens) => WRITING.test(verbOf(tokens)))) return undefined;
+    const flags = await this.#flags.read("acknowledged");
+    if (flags.size === 0) return undefined;
+    const isOff = flags.has(offFlag(client));
+    if (!isOff && !flags.has(guardedFlag(client))) return undefined;
+    if (statements.some((one) => verbOf(one) === "drop" || copiedTables(one).length > 0))
+      return flags;
+    if (!isOff) return undefined;
+    // The present schema says nothing about the statements that follow a change of it.
+    if (statements.some((one) => /^(create|alter)$/.test(verbOf(one)))) return flags;
+    const writes = statements.flatMap((tokens) => tableWriteOf(tokens) ?? []);
+    return (await cascadeOf(connection, writes)) === undefined ? undefined : flags;
   }
 
   /**
@@ -101,21 +91,15 @@ export class DiscardedPragmas {
     statement: readonly Token[],
     run: () => Promise<ConnectionResult>,
   ): Promise<ConnectionResult> {
-    const { isDrop, losesRows, updates, copies } = effectsOf(statement) as Effects;
+    const write = tableWriteOf(statement);
+    const isDrop = write?.verb === "drop";
     const isOff = flags.has(offFlag(client));
-    const copied = copiedFlag(client, losesRows ?? "");
+    const copied = copiedFlag(client, write?.table ?? "");
     const dropsCopied = isDrop && flags.has(copied);
     const suspends = isOff && isDrop && connection.isAutocommit;
-    if (!suspends && losesRows !== undefined && (isOff || dropsCopied))
-      await checkNoCascade(connection, HAS_DELETE_ACTION, losesRows);
-    if (isOff && updates !== undefined)
-      await checkNoCascade(
-        connection,
-        HAS_UPDATE_ACTION,
-        updates.table,
-        JSON.stringify(updates.columns),
-      );
-    const names = copies
+    if (!suspends && write !== undefined && (isOff || dropsCopied))
+      await checkNoCascade(connection, write);
+    const names = copiedTables(statement)
       .map((table) => copiedFlag(client, table))
       .filter((name) => (flags.get(name) ?? 0) < GUARDED_MS / 2);
     this.#flags.set(names.map((name) => [name, GUARDED_MS]));
@@ -130,38 +114,16 @@ export class DiscardedPragmas {
   }
 }
 
-function effectsOf(statement: readonly Token[]): Effects | undefined {
-  const verb = verbOf(statement);
-  if (!/^(insert|replace|update|delete|create|drop)$/.test(verb)) return undefined;
-  const tokens = statement.filter(({ word }) => word !== ";");
-  const losesRows = tableLosingRows(tokens);
-  const copies = copiedTables(tokens);
-  const columns = verb === "create" ? [] : assignedColumns(tokens);
-  const updates = columns.length === 0 ? undefined : { table: targetsOf(tokens)[0] ?? "", columns };
-  if (losesRows === undefined && updates === undefined && copies.length === 0) return undefined;
-  return { isDrop: verb === "drop", losesRows, updates, copies };
-}
-
-/** The columns that an UPDATE or an upsert sets. */
-function assignedColumns(tokens: readonly Token[]): string[] {
-  const columns: string[] = [];
-  const first = tokens.findIndex(({ word }) => word === "set");
-  for (let at = first + 1; first >= 0 && at < tokens.length; at += 1) {
-    const last = tokens[at]?.word === "(" ? closingParenthesis(tokens, at) : at;
-    if (/^(set|,)$/.test(tokens[at - 1]?.word ?? "") && tokens[last + 1]?.word === "=")
-      for (const { name } of tokens.slice(at, last + 1)) columns.push(name);
-    at = last;
-  }
-  return columns;
-}
-
-async function checkNoCascade(
+function cascadeOf(
   connection: SqlConnection,
-  query: string,
-  table: string,
-  ...more: string[]
-): Promise<void> {
-  if ((await connection.execute(query, [table, ...more])).rows.length === 0) return;
+  writes: readonly TableWrite[],
+): Promise<string | undefined> {
+  return findCascade(async (sql, params) => (await connection.execute(sql, params)).rows, writes);
+}
+
+async function checkNoCascade(connection: SqlConnection, write: TableWrite): Promise<void> {
+  const table = await cascadeOf(connection, [write]);
+  if (table === undefined) return;
   throw invalid(
     `the statement was not run: it would cascade from ${table}, because PRAGMA foreign_keys = OFF ended when the driver closed its stream. Send the statement in one script after PRAGMA foreign_keys = OFF, or after ON to cascade; or use migrate()`,
   );
@@ -172,14 +134,4 @@ function copiedTables(tokens: readonly Token[]): string[] {
   const writesRows =
     /^(insert|replace)$/.test(verbOf(tokens)) || leadingWords(tokens).startsWith("create table");
   return at >= 0 && writesRows ? tableNames(tokens.slice(at)).map(({ name }) => name) : [];
-}
-
-function tableLosingRows(tokens: readonly Token[]): string | undefined {
-  if (leadingWords(tokens).startsWith("drop table")) return tokens.at(-1)?.name;
-  const verb = verbOf(tokens);
-  const at = tokens.findIndex(({ word }) => word === verb);
-  if (verb === "delete") return tokens[tokens[at + 3]?.word === "." ? at + 4 : at + 2]?.name;
-  return verb === "replace" || tokens[at + 2]?.word === "replace"
-    ? targetsOf(tokens)[0]
-    : undefined;
 }

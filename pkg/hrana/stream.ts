@@ -217,6 +217,7 @@ export class Stream {
     if (this.#foreignKeys !== undefined || !mayWrite(this.client.principal)) return undefined;
     return this.context.discardedPragmas.guardOf(
       this.client,
+      this.#connection,
       statements.map(({ tokens }) => tokens),
     );
   }

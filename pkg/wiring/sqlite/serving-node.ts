@@ -18,7 +18,7 @@ import { threadProgram } from "../../runtime/node/threads.js";
 import { SqliteNode, type SqliteNodeDeps } from "../../sqlite/database.js";
 import { ReaderProcesses } from "../../sqlite/reader-process/reader-processes.js";
 import { type SecretWatcher, secretDigests, watchSecretFiles } from "../settings/secret-files.js";
-import { flagStore } from "./flag-store.js";
+import { ReplicatedFlags } from "./flag-store.js";
 import { standbyBarrier } from "./standby-reads.js";
 
 /** The rest of the memory budget is for the processes that run queries. */
@@ -127,7 +127,7 @@ export class ServingNode extends SqliteNode {
     return {
       source: { connect: (options) => this.connectWith(readers, options, beforeRead) },
       probed: { health: () => replicator.health(), checks: (names) => runChecks(names, sources) },
-      flagStore: flagStore(this.#deps, (changes) => this.writeClientFlags(changes)),
+      flagStore: new ReplicatedFlags(this.#deps, (changes) => this.writeClientFlags(changes)),
       members: mode === "standalone" ? undefined : replicator,
     };
   }

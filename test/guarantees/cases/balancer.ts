@@ -102,12 +102,24 @@ const cases: readonly Omit<Guarantee, "setup">[] = [
       const children = async () => (await client.execute("SELECT p FROM c")).rows;
       await client.executeMultiple(`CREATE TABLE p (id INTEGER PRIMARY KEY, v);
         CREATE TABLE c (p REFERENCES p ON DELETE CASCADE ON UPDATE CASCADE);
+        CREATE TABLE log (v); CREATE TRIGGER purge AFTER INSERT ON log BEGIN DELETE FROM p; END;
         INSERT INTO p VALUES (1, 0); INSERT INTO c VALUES (1)`);
       await client.execute("PRAGMA foreign_keys=OFF");
-      for (const sql of ["DELETE FROM p", "UPDATE p SET v = 1, id = 2"])
+      for (const sql of [
+        "DELETE FROM p",
+        "UPDATE p SET v = 1, id = 2",
+        "INSERT INTO log VALUES (1)",
+      ])
         for (const _ of cluster.members)
           await expect(client.execute(sql)).rejects.toThrow("would cascade");
-      await client.execute("UPDATE p SET v = 1 WHERE id = 1");
+      await expect(
+        client.batch([
+          "DROP TRIGGER purge",
+          "CREATE TEMP TRIGGER t AFTER INSERT ON log BEGIN DELETE FROM p; END",
+          "INSERT INTO log VALUES (1)",
+        ]),
+      ).rejects.toThrow("would cascade");
+      await client.batch(["UPDATE p SET v = 1 WHERE id = 1", "DROP TRIGGER purge"]);
       await client.execute("CREATE TABLE n (id INTEGER PRIMARY KEY, v DEFAULT 1)");
       await client.execute("INSERT INTO n SELECT * FROM p");
       await cluster.stop();
