@@ -83,6 +83,13 @@ export class SqliteMember extends SimNode {
   }
 }
 
+/** A hook for each cluster would keep all those of a sweep in memory. */
+const running = new Set<SqliteCluster>();
+
+function destroyAll(): void {
+  for (const cluster of running) cluster.destroy();
+}
+
 /** SQLite nodes with simulated time, network and logs. */
 export class SqliteCluster {
   readonly time = new VirtualTime();
@@ -105,7 +112,8 @@ export class SqliteCluster {
 
   static async start(mode: ModeName, schema: string, options: Options = {}) {
     const cluster = new SqliteCluster(mode, options);
-    onTestFinished(() => cluster.destroy());
+    if (running.size === 0) onTestFinished(destroyAll);
+    running.add(cluster);
     if (mode === "ha_standby") await cluster.run(new SimWitness(WITNESS, cluster.world).start());
     await cluster.run(Promise.all(cluster.members.map((member) => member.start())));
     await cluster.time.advance(3_000);
@@ -139,6 +147,7 @@ export class SqliteCluster {
   }
 
   destroy(): void {
+    running.delete(this);
     for (const member of this.members.splice(0)) member.kill();
     rmSync(this.#directory, { recursive: true, force: true });
   }
