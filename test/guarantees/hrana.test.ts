@@ -1,6 +1,6 @@
 /**
- * A libSQL client has no receipts, bookmarks or options, so it runs only the guarantees that need
- * none, and those of a balancer. The handle of a node with `hrana.addr` runs those that use threads.
+ * A libSQL client runs the guarantees of a balancer, and the common ones that need no call options.
+ * The handle of a node with `hrana.addr` runs those that use threads.
  */
 
 import { repeated } from "../support/lane-sampling.js";
@@ -8,16 +8,26 @@ import { balancer, WITH_HRANA } from "./cases/balancer.js";
 import { GUARANTEES } from "./cases/index.js";
 import { hrana } from "./drivers/hrana.js";
 import { sqlite } from "./drivers/sqlite.js";
-import { type Setup, THREADED } from "./harness/guarantee.js";
-import { cellsOf, testGuarantees } from "./harness/matrix.js";
+import { THREADED } from "./harness/guarantee.js";
+import { type Cell, cellsOf, testGuarantees } from "./harness/matrix.js";
 
-const threaded = (driver: typeof sqlite, topic: string, setup: Setup) =>
-  GUARANTEES[topic]
-    .filter((one) => one.setup === THREADED)
-    .flatMap((one) => cellsOf(driver, topic, { ...one, setup }));
+/** These topics concern the handle's options and methods, or tools for a stopped node. */
+const NOT_FOR_CLIENTS = ["options", "lifecycle", "stall", "offline", "redeployment", "secrets"];
+/** Hrana has no terms, signals or bookmarks, and does not order the requests of different streams. */
+const NEEDS_HANDLE = /with a term|aborted write|bookmark|one caller/;
+
+const ALL = Object.entries(GUARANTEES).flatMap(([topic, all]) =>
+  all.map((one) => ({ topic, one })),
+);
+const atRelease = (cell: Cell): Cell => ({ ...cell, isInCi: repeated(false, cell.isInCi) });
 
 testGuarantees(hrana, [
-  ...threaded(hrana, "request-ids", WITH_HRANA),
+  ...ALL.flatMap(({ topic, one }) => {
+    if (NOT_FOR_CLIENTS.includes(topic) || NEEDS_HANDLE.test(one.title)) return [];
+    if (one.setup === THREADED && /request-ids|reads|errors/.test(topic))
+      return cellsOf(hrana, topic, { ...one, setup: WITH_HRANA });
+    return cellsOf(hrana, topic, one).map(atRelease);
+  }),
   ...balancer.flatMap((one) => cellsOf(hrana, "balancer", one)),
 ]);
 
@@ -25,7 +35,7 @@ const proxy = { ...sqlite, name: "sqlite-proxy" };
 const IN_WORKER = { settings: { ...THREADED.settings, ...WITH_HRANA.settings } };
 testGuarantees(
   proxy,
-  Object.keys(GUARANTEES)
-    .flatMap((topic) => threaded(proxy, topic, IN_WORKER))
-    .map((cell) => ({ ...cell, isInCi: repeated(false, cell.isInCi) })),
+  ALL.filter(({ one }) => one.setup === THREADED)
+    .flatMap(({ topic, one }) => cellsOf(proxy, topic, { ...one, setup: IN_WORKER }))
+    .map(atRelease),
 );

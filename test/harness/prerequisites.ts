@@ -59,6 +59,7 @@ const PREREQUISITES = {
   psql: program("postgresql-client", "psql"),
   python: program("python3", "python3"),
   script: program("bsdutils", "script"),
+  sqlite3: program("sqlite3", "sqlite3"),
   strace: program("strace", "strace"),
   systemd: program("systemd", "systemctl"),
   xfs: program("xfsprogs", "mkfs.xfs", "-V"),

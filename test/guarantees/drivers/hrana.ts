@@ -9,8 +9,8 @@ const tokens = new Set<unknown>();
 function execute({ hranaUrl }: SqliteDatabase, sql: string, args: string[], requestId?: string) {
   return roundRobin(() => [String(hranaUrl)], requestId ? { "idempotency-key": requestId } : {})
     .execute(sql, args)
-    .catch(({ cause: { proto } }) => {
-      throw { outcome: "not_applied", ...proto };
+    .catch((error) => {
+      throw error.cause?.proto ? { outcome: "not_applied", ...error.cause.proto } : error;
     });
 }
 
@@ -19,13 +19,17 @@ export const hrana: Driver<SqliteDatabase> = {
   ...sqlite,
   name: "hrana",
   duplicateCode: "SQLITE_CONSTRAINT",
+  open: (library, { env }, options) =>
+    sqlite.open(library, { env: { ...env, NORNICDB_HRANA_ADDR: "127.0.0.1:0" } }, options),
   async put(node, key, value, options) {
     const sql = "REPLACE INTO items VALUES (?, ?) RETURNING hex(randomblob(8))";
     const response = await execute(node, sql, [key, value], options?.requestId);
     const result = response.rows[0]?.[0];
     const replayed = tokens.has(result);
     tokens.add(result);
-    return { receipt: { result, replayed }, response };
+    // Waiting for the position would hide a stale read, and only the cases of a backup need it.
+    const position = (await node.health()).backup && (await node.replicator.read("LEADER"));
+    return { receipt: { ...position, result, replayed }, response };
   },
   insert: (node, key, value, options) =>
     execute(node, "INSERT INTO items VALUES (?, ?)", [key, value], options?.requestId),

@@ -1,4 +1,5 @@
 import { fileURLToPath } from "node:url";
+import { createClient } from "@libsql/client";
 import { expect, it, onTestFinished } from "vitest";
 import type { RaftReplicator } from "../../../pkg/api/index.js";
 import { silentLogger } from "../../../pkg/runtime/logger.js";
@@ -7,6 +8,7 @@ import { clusterEnvironments } from "../../harness/embedded-cluster.js";
 import { requires } from "../../harness/prerequisites.js";
 import { importReleased } from "../../harness/released.js";
 import { until } from "../../harness/until.js";
+import { repetition } from "../../support/lane-sampling.js";
 import { open, type sqlite } from "../../support/sqlite/cluster.js";
 import { leaderOf, SqliteProcess } from "../../support/sqlite/node-process.js";
 
@@ -58,4 +60,37 @@ it("applies a batch once with 0.5.0 as primary, and as standby", requires("histo
   expect(await insert(2, "c")).toEqual(await insert(2, "c"));
   const rows = await old.query("SELECT v FROM t", [], { ...PATIENT, level: "LEADER" });
   expect(rows).toEqual([{ v: 1 }, { v: 2 }]);
+});
+
+it("serves libSQL clients beside 0.5.0, in both roles", {
+  ...requires("history"),
+  ...repetition(),
+}, async () => {
+  const released: typeof sqlite = await importReleased("689cf09", "sqlite");
+  const [first, second] = await clusterEnvironments("ha_standby");
+  const common = { migrations, settings: { "hrana.addr": "127.0.0.1:0" } };
+  const [old, db] = await Promise.all([
+    released.openSqlite({ ...common, env: first, logger: silentLogger }),
+    open({ ...common, env: second }),
+  ]);
+  onTestFinished(() => old.close());
+  await Promise.all([old.ready(), db.ready()]);
+  await db.execute("CREATE TABLE c (v REFERENCES t (v) ON DELETE CASCADE)");
+  let count = 0;
+  for (const primary of [old, db]) {
+    if (primary === db) await (old.replicator as RaftReplicator).transferLeadership();
+    await until("it is the primary", async () => primary.replicator.isLeader());
+    for (const { hranaUrl } of [old, db]) {
+      const client = createClient({ url: String(hranaUrl) });
+      count += 1;
+      await client.batch([`INSERT INTO t VALUES (${count})`], "write");
+      const tx = await client.transaction("write");
+      await tx.execute(`INSERT INTO c VALUES (${count})`);
+      await tx.commit();
+      const rebuild = `PRAGMA foreign_keys = OFF; CREATE TABLE n (v UNIQUE); INSERT INTO n SELECT v FROM t;
+        DROP TABLE t; ALTER TABLE n RENAME TO t; PRAGMA foreign_keys = ON`;
+      for (const sql of rebuild.split(";")) await client.execute(sql);
+      expect((await client.execute("SELECT v FROM c JOIN t USING (v)")).rows).toHaveLength(count);
+    }
+  }
 });

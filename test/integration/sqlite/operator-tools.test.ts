@@ -1,3 +1,4 @@
+import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import path from "node:path";
 import { createClient } from "@libsql/client";
@@ -5,6 +6,7 @@ import Database from "better-sqlite3";
 import Libsql from "libsql";
 import { expect, it } from "vitest";
 import type { LogLine } from "../../harness/embedded-cluster.js";
+import { requires } from "../../harness/prerequisites.js";
 import { run } from "../../support/nornicctl.js";
 import { open, scratchDirectory } from "../../support/sqlite/cluster.js";
 import { execute, pipeline } from "../../support/sqlite/hrana.js";
@@ -40,72 +42,75 @@ function contentOf(file: Database.Database): unknown[] {
   return queries.map((sql) => file.prepare(`SELECT ${sql}`).safeIntegers().all());
 }
 
-it("lets an operator query, dump, measure and unblock a node with a Hrana listener", async () => {
-  const lines: LogLine[] = [];
-  const settings = {
-    ...ADMIN,
-    "hrana.addr": "127.0.0.1:0",
-    "query.timeout": "2s",
-    "query.slow_threshold": "1s",
-  };
-  const db = await open({ dataDir: scratchDirectory(), settings }, lines);
-  const url = String(db.hranaUrl);
-  const admin = String(db.replicator.adminUrl());
-  const ctl = async (...args: string[]) => {
-    const { exit, out, err } = await run(args, { NORNICDB_ENDPOINT: admin });
-    if (exit !== 0) throw new Error(err);
-    return out;
-  };
-  await ctl("sql", SCRIPT);
-  expect(
-    await ctl("sql", "--endpoint", url, "--format", "csv", "SELECT v, 2 AS n FROM found"),
-  ).toMatch(/^v,n\s+banana,2\s+$/);
-  await expect(ctl("sql", "SELECT 1;\nSELECT x")).rejects.toThrow(/no such column.*line 2/s);
+it(
+  "lets an operator query, dump, measure and unblock a node with a Hrana listener",
+  requires("sqlite3"),
+  async () => {
+    const lines: LogLine[] = [];
+    const settings = {
+      ...ADMIN,
+      "hrana.addr": "127.0.0.1:0",
+      "query.timeout": "2s",
+      "query.slow_threshold": "1s",
+    };
+    const db = await open({ dataDir: scratchDirectory(), settings }, lines);
+    const url = String(db.hranaUrl);
+    const admin = String(db.replicator.adminUrl());
+    const ctl = async (...args: string[]) => {
+      const { exit, out, err } = await run(args, { NORNICDB_ENDPOINT: admin });
+      if (exit !== 0) throw new Error(err);
+      return out;
+    };
+    await ctl("sql", SCRIPT);
+    expect(
+      await ctl("sql", "--endpoint", url, "--format", "csv", "SELECT v, 2 AS n FROM found"),
+    ).toMatch(/^v,n\s+banana,2\s+$/);
+    await expect(ctl("sql", "SELECT 1;\nSELECT x")).rejects.toThrow(/no such column.*line 2/s);
 
-  const file = path.join(scratchDirectory(), "dump.sql");
-  await expect(ctl("export", `${file}.jsonl`)).rejects.toThrow("nornicctl export dump.sql");
-  await ctl("export", file);
-  const loaded = new Database()
-    .unsafeMode()
-    .exec(`${readFileSync(file, "utf8")} PRAGMA writable_schema = RESET`);
-  expect(contentOf(loaded)).toEqual(contentOf(new Database().exec(SCRIPT)));
+    const file = path.join(scratchDirectory(), "dump.sql");
+    await expect(ctl("export", `${file}.jsonl`)).rejects.toThrow("nornicctl export dump.sql");
+    await ctl("export", file);
+    execFileSync("sqlite3", ["-bail", `${file}.db`], { input: readFileSync(file) });
+    const loaded = new Database(readFileSync(`${file}.db`));
+    expect(contentOf(loaded)).toEqual(contentOf(new Database().exec(SCRIPT)));
 
-  const driver = new Libsql(url);
-  driver.exec("BEGIN");
-  driver.exec("DELETE FROM w");
-  const { transactions } = JSON.parse(await ctl("transactions", "list", "--json"));
-  expect(transactions).toMatchObject([
-    {
-      protocol: "hrana",
-      state: "idle in transaction",
-      statement: expect.stringContaining("DELETE FROM w"),
-    },
-    { protocol: "write lock" },
-  ]);
-  const metrics = await (await fetch(`${admin}/metrics`)).text();
-  expect(metrics).toMatch(/^nornicdb_hrana_streams 1$/m);
-  expect(metrics).toContain('nornicdb_hrana_statement_seconds_count{outcome="error"} 1');
-  expect(metrics).toContain("nornicdb_sqlite_lock_held_seconds");
-  await ctl("transactions", "terminate", transactions[0].id);
-  for (const sql of ["DELETE FROM w", "DELETE FROM w"])
-    expect(() => driver.exec(sql)).toThrow("expired");
-  driver.exec("ROLLBACK");
-  expect(driver.prepare("SELECT count(*) AS n FROM w").all()).toEqual([{ n: 200 }]);
+    const driver = new Libsql(url);
+    driver.exec("BEGIN");
+    driver.exec("DELETE FROM w");
+    const { transactions } = JSON.parse(await ctl("transactions", "list", "--json"));
+    expect(transactions).toMatchObject([
+      {
+        protocol: "hrana",
+        state: "idle in transaction",
+        statement: expect.stringContaining("DELETE FROM w"),
+      },
+      { protocol: "write lock" },
+    ]);
+    const metrics = await (await fetch(`${admin}/metrics`)).text();
+    expect(metrics).toMatch(/^nornicdb_hrana_streams 1$/m);
+    expect(metrics).toContain('nornicdb_hrana_statement_seconds_count{outcome="error"} 1');
+    expect(metrics).toContain("nornicdb_sqlite_lock_held_seconds");
+    await ctl("transactions", "terminate", transactions[0].id);
+    for (const sql of ["DELETE FROM w", "DELETE FROM w"])
+      expect(() => driver.exec(sql)).toThrow("expired");
+    driver.exec("ROLLBACK");
+    expect(driver.prepare("SELECT count(*) AS n FROM w").all()).toEqual([{ n: 200 }]);
 
-  const client = createClient({ url });
-  const statement = `${NUMBERS} SELECT max(i) FROM n`;
-  await expect(client.execute(statement)).rejects.toThrow("NORNICDB_QUERY_TIMEOUT");
-  await expect(client.execute("SELECT zeroblob(13000000)")).rejects.toThrow("exceeds 12 MiB");
-  expect(lines).toContainEqual(expect.objectContaining({ event: "slow_query", statement }));
-  await expect(client.execute("SELECT last_insert_rowid()")).rejects.toThrow("new stream");
-  const { results } = await pipeline(url, { requests: [execute("EXPLAIN QUERY PLAN SELECT ?")] });
-  expect(results[0].response.result).toMatchObject({
-    rows_read: 1,
-    rows_written: 0,
-    query_duration_ms: expect.any(Number),
-  });
-  expect(await (await fetch(`${url}/version`)).text()).toMatch(/^nornic-replication \d/);
-});
+    const client = createClient({ url });
+    const statement = `${NUMBERS} SELECT max(i) FROM n`;
+    await expect(client.execute(statement)).rejects.toThrow("NORNICDB_QUERY_TIMEOUT");
+    await expect(client.execute("SELECT zeroblob(13000000)")).rejects.toThrow("exceeds 12 MiB");
+    expect(lines).toContainEqual(expect.objectContaining({ event: "slow_query", statement }));
+    await expect(client.execute("SELECT last_insert_rowid()")).rejects.toThrow("new stream");
+    const { results } = await pipeline(url, { requests: [execute("EXPLAIN QUERY PLAN SELECT ?")] });
+    expect(results[0].response.result).toMatchObject({
+      rows_read: 1,
+      rows_written: 0,
+      query_duration_ms: expect.any(Number),
+    });
+    expect(await (await fetch(`${url}/version`)).text()).toMatch(/^nornic-replication \d/);
+  },
+);
 
 it("names what works on a node without the listener, and ends the holder of its write lock", async () => {
   const lines: LogLine[] = [];
