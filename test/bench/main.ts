@@ -24,6 +24,7 @@ const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>>
   transfer: () => import("./transfer.js"),
   sqlite: () => import("./sqlite.js"),
   reads: () => import("./reads.js"),
+  "libsql-writes": () => import("./libsql-writes.js"),
   users: () => import("./users.js"),
 };
 
