@@ -133,6 +133,20 @@ async function injectFault(cluster: SqliteCluster, workload: Workload): Promise<
   }
 }
 
+/** A write whose outcome stays unknown gets the whole time, because it may still take effect. */
+async function settle(cluster: SqliteCluster, { transactions }: Workload): Promise<void> {
+  for (let ms = 0; ms < 7_000; ms += 500) {
+    const health = await cluster.run(
+      Promise.all(cluster.members.map((one) => one.replicator.health())),
+    );
+    const isSettled =
+      health.every(({ healthy }) => healthy) &&
+      transactions.every(({ outcome }) => outcome !== "unknown");
+    await cluster.time.advance(500);
+    if (isSettled) return;
+  }
+}
+
 function kindWith(rules: GateRules): StateKind {
   const openWriterGate: typeof commandRules.openWriterGate = (host, deps) =>
     new ExecutionGate(host, deps, rules);
@@ -186,7 +200,7 @@ export async function runGate(mode: ModeName, seed: number, bugs: Partial<GateRu
       if (round % 4 === 0) faults = faults.then(() => injectFault(cluster, workload));
     }
     await cluster.run(faults);
-    await cluster.time.advance(7_000);
+    await settle(cluster, workload);
     const after = await cluster.run(cluster.follower.execute("SELECT id FROM journal"));
     for (const { replicator } of cluster.members)
       await cluster.run(replicator.read("ONE", { after }));
