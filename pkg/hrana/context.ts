@@ -13,6 +13,8 @@ import type { Semaphore } from "./semaphore.js";
 export interface HranaNode {
   readonly source: { connect(options: ConnectionOptions): ListenerConnection };
   readonly probed: ProbedNode;
+  /** True until the node has opened its log and finished its setup, or stopped waiting for that. */
+  isStarting(): boolean;
   readonly flagStore: FlagStore;
   /** Undefined on a standalone node. */
   readonly members: { nodeId(): string; readonly memberCalls: MemberCalls } | undefined;

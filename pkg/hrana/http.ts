@@ -14,7 +14,7 @@ import { Forwarding } from "./forwarding.js";
 import { Allocation, DECODED_FACTOR } from "./memory.js";
 import { type HttpCall, runHttpCall } from "./pipeline.js";
 import { asString, isAbsent, parseMessage } from "./requests.js";
-import { encodeError, statusOf } from "./responses.js";
+import { encodeError, starting, statusOf } from "./responses.js";
 import { routeOf } from "./resumption.js";
 import { Stream } from "./stream.js";
 
@@ -107,7 +107,10 @@ export class HttpEndpoints {
     const text = isAbsent(body.baton) ? resumption.baton : asString(body.baton, "baton");
     const baton = text === undefined ? undefined : decodeBaton(text);
     const owner = baton?.held;
-    const key = owner?.key ?? request.headers["idempotency-key"]?.toString();
+    const idempotencyKey = request.headers["idempotency-key"]?.toString();
+    // The key marks a sender that repeats the request on another node after status 503.
+    if (idempotencyKey && this.#context.isStarting()) throw starting();
+    const key = owner?.key ?? idempotencyKey;
     const call = { endpoint, resumption, memory, bytes, body, key };
     const own = owner && this.#batons.redeem(owner.key, client.principal);
     const node = owner?.node;
@@ -119,7 +122,11 @@ export class HttpEndpoints {
     }
     const held = own ?? this.#batons.open(client, baton);
     onAbandoned(response, () => closeStream(held));
-    return runHttpCall(this.#batons, held, call);
+    const results = await runHttpCall(this.#batons, held, call);
+    const { unavailability } = held.stream;
+    if (!idempotencyKey || owner !== undefined || unavailability === undefined) return results;
+    closeStream(held);
+    throw unavailability;
   }
 
   async #dump(

@@ -104,3 +104,8 @@ export function shuttingDown(): ReplicationError {
   const hint = "nothing was executed; connect to another node";
   return new ReplicationError("SHUTTING_DOWN", "this node is shutting down", { hint });
 }
+
+export function starting(): ReplicationError {
+  const hint = "nothing was executed; retry, or connect to another node";
+  return new ReplicationError("NO_LEADER", "this node is starting", { hint });
+}

@@ -10,6 +10,7 @@ import type {
   Description,
   ListenerConnection,
 } from "../sqlite/session/types.js";
+import { classify } from "../sqlite/sql/classify.js";
 import type { Token } from "../sqlite/sql/tokens.js";
 import type { Baton, ForeignKeysUse, SavedStream } from "./baton-format.js";
 import type { HranaContext } from "./context.js";
@@ -45,6 +46,8 @@ export class Stream {
   /** The memory of the request that set it, which identifies that request. */
   #foreignKeysRequest: Allocation | undefined;
   #hasUnwrittenFlags = false;
+  #mayHaveWritten = false;
+  #unavailability: ReplicationError | undefined;
 
   constructor(context: HranaContext, client: Client, saved?: Baton) {
     const { streamsMax } = context.limits;
@@ -87,6 +90,11 @@ export class Stream {
       mayWrite(this.client.principal) &&
       this.#hasForeignKeysOff()
     );
+  }
+
+  /** Set if a statement has failed because this node lags or has no leader, and none has written. */
+  get unavailability(): ReplicationError | undefined {
+    return this.#mayHaveWritten ? undefined : this.#unavailability;
   }
 
   save(): SavedStream {
@@ -150,6 +158,7 @@ export class Stream {
     this.#beforeStatement(tokens, call);
     const control = parseControl(sql);
     if (await this.#retries.hasCommitted(call, control)) {
+      this.#mayHaveWritten = true;
       if (needsResult && control === undefined) throw resultLost();
       return NO_RESULT;
     }
@@ -164,7 +173,7 @@ export class Stream {
     } catch (error) {
       if (sqliteCodeOf(error) === "SQLITE_READONLY")
         this.context.access.authorize(this.client, "write");
-      throw error;
+      return this.#fail(error);
     }
   }
 
@@ -178,10 +187,15 @@ export class Stream {
   ): Promise<BatchResult | undefined> {
     this.checkOpen();
     const isReadOnly = !mayWrite(this.client.principal) || this.#connection.save().isQueryOnly;
-    if (isReadOnly || this.#lostCounters.size > 0 || (await this.#guardOf(statements)))
+    if (
+      isReadOnly ||
+      this.#lostCounters.size > 0 ||
+      (await this.#guardOf(statements)?.catch(this.#fail))
+    )
       return undefined;
     this.checkOpen();
     this.#beforeStatement([], call);
+    this.#mayHaveWritten = true;
     const text = statements
       .map(({ sql }) => sql)
       .slice(0, LISTED_STATEMENTS_MAX)
@@ -194,6 +208,12 @@ export class Stream {
       ? undefined
       : outcome;
   }
+
+  readonly #fail = (error: unknown): never => {
+    if (error instanceof ReplicationError && /^(LAGGING|NO_LEADER)$/.test(error.code))
+      this.#unavailability = error;
+    throw error;
+  };
 
   #beforeStatement(tokens: readonly Token[], { memory }: Call): void {
     for (const name of this.#lostCounters) if (calls(tokens, name)) throw streamExpired();
@@ -230,6 +250,7 @@ export class Stream {
     const connection = this.#connection;
     const run = (): Promise<ConnectionResult> => connection.execute(sql, params, requestId);
     const flags = await this.#guardOf([statement]);
+    this.#mayHaveWritten ||= parseControl(sql) === undefined && !classify(sql).isReadOnly;
     if (flags === undefined) return run();
     this.#hasUnwrittenFlags = !this.isAutocommit;
     return this.context.discardedPragmas.run(

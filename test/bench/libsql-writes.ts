@@ -118,7 +118,7 @@ export async function run(): Promise<void> {
         (one) => addresses.get(one) as string,
       ),
       NORNICDB_HRANA_ADDR: address,
-      NORNICDB_LOG_LEVEL: "warn",
+      NORNICDB_LOG_LEVEL: "error",
     };
     const server = spawnServer({ ...NORNICD, args: ["sqlite"], environment });
     const client = createClient({ url: `http://${address}`, concurrency: 300 });

@@ -34,6 +34,7 @@ export class ServingNode extends SqliteNode {
   readonly #metrics: Metrics | undefined;
   #monitor: MemoryMonitor | undefined;
   #watcher: SecretWatcher | undefined;
+  #isStarting = true;
   #listenerClosed: Promise<void> | undefined;
 
   constructor(deps: SqliteNodeDeps, config: Config, address: Address, metrics?: Metrics) {
@@ -51,6 +52,7 @@ export class ServingNode extends SqliteNode {
     feed.listeners.add(() => feed.isClosed && void this.#closeListener());
     await this.#listen();
     await super.start();
+    this.#isStarting = false;
   }
 
   override async close(): Promise<void> {
@@ -127,6 +129,7 @@ export class ServingNode extends SqliteNode {
     return {
       source: { connect: (options) => this.connectWith(readers, options, beforeRead) },
       probed: { health: () => replicator.health(), checks: (names) => runChecks(names, sources) },
+      isStarting: () => this.#isStarting,
       flagStore: new ReplicatedFlags(this.#deps, (changes) => this.writeClientFlags(changes)),
       members: mode === "standalone" ? undefined : replicator,
     };

@@ -169,6 +169,25 @@ const cases: readonly Omit<Guarantee, "setup">[] = [
       expect(await statusOf(follower, "/health")).toBe(503);
     },
   },
+  {
+    title: "a member that is starting or has no leader makes a proxy repeat the request",
+    modes: ["ha_standby", "raft"],
+    async run({ follower }) {
+      const url = urlOf(follower);
+      const post = (sql: string, headers = {}) =>
+        pipeline(url, { requests: [execute(sql)] }, headers);
+      const proxied = { "idempotency-key": "repeated" };
+      await follower.stop();
+      follower.network.cut();
+      follower.lines.length = 0;
+      const started = follower.start({ NORNICDB_HRANA_ADDR: new URL(url).host });
+      await expect.poll(() => follower.logged("hrana_listening")).toHaveLength(1);
+      const replies = [post(insert("m"), proxied)];
+      await started;
+      replies.push(post(insert("m"), proxied), post(insert("m")));
+      expect((await Promise.all(replies)).map(({ status }) => status)).toEqual([503, 503, 200]);
+    },
+  },
 ];
 
 export const balancer: readonly Guarantee[] = cases.map((one) => ({ ...one, setup: WITH_HRANA }));

@@ -20,7 +20,7 @@ export const hrana: Driver<SqliteDatabase> = {
   name: "hrana",
   duplicateCode: "SQLITE_CONSTRAINT",
   open: (library, { env }, options) =>
-    sqlite.open(library, { env: { ...env, NORNICDB_HRANA_ADDR: "127.0.0.1:0" } }, options),
+    sqlite.open(library, { env: { NORNICDB_HRANA_ADDR: "127.0.0.1:0", ...env } }, options),
   async put(node, key, value, options) {
     const sql = "REPLACE INTO items VALUES (?, ?) RETURNING hex(randomblob(8))";
     const response = await execute(node, sql, [key, value], options?.requestId);

@@ -38,6 +38,7 @@ async function serve(more: Partial<HranaServerDeps> = {}) {
   const server = new HranaServer({
     source: db,
     members: undefined,
+    isStarting: () => false,
     probed: { checks: async () => [] },
     // As below format level 10. The guarantees of a balancer cover the replicated flags.
     flagStore: { read: async () => [], write: async () => false },
@@ -153,6 +154,13 @@ it.each(["another process", "a pause"])("does not let %s make a rebuild cascade"
   expect(await db.query("SELECT p FROM c")).toEqual([{ p: 1 }]);
   await client.executeMultiple("PRAGMA foreign_keys = ON; DROP TABLE p");
   expect(await db.query("SELECT p FROM c")).toEqual([]);
+});
+
+it("refuses a proxy's request while the node starts, and no other", async () => {
+  const { url } = await serve({ isStarting: () => true });
+  const body = { requests: [execute("INSERT INTO p VALUES (1, 'a')")] };
+  expect(await pipeline(url, body, { "idempotency-key": "a" })).toMatchObject({ status: 503 });
+  expect(await pipeline(url, body)).toMatchObject({ results: [{ type: "ok" }] });
 });
 
 it("checks tokens, roles and origins, and ends the transactions of a revoked token", async () => {
