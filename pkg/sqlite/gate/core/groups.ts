@@ -11,7 +11,11 @@ import { SQLITE_LIMITS } from "../../limits.js";
 import { lockWaitMs, notLeading, type WriteClaim } from "../protocol.js";
 import type { ExecutedGroup, Flight, GateStep, Queued, WriterPhase } from "./state.js";
 
-export function toQueued({ state, nowMs, options }: GateStep, write: GatedWrite): Queued {
+export function toQueued(
+  { state, nowMs, options }: GateStep,
+  write: GatedWrite,
+  batch: Queued["batch"],
+): Queued {
   const claim = write.claim as WriteClaim | undefined;
   const waitMs = claim?.waitMs ?? lockWaitMs(claim?.timeoutMs ?? options.commitTimeoutMs);
   state.arrivals += 1;
@@ -19,6 +23,7 @@ export function toQueued({ state, nowMs, options }: GateStep, write: GatedWrite)
     ...STABLE_SHAPE,
     ...claim,
     write,
+    batch,
     sequence: state.arrivals,
     arrivedMs: nowMs,
     deadlineMs: nowMs + waitMs,

@@ -2,10 +2,10 @@
 
 import type { JsonValue } from "../../../base/index.js";
 import { SQLITE_LIMITS } from "../../limits.js";
-import { lockedError, lostTransaction, notLeading } from "../protocol.js";
+import { lockedError, lostTransaction, notLeading, type WriteClaim } from "../protocol.js";
 import { lockStatus, rollBack, serve } from "./lock.js";
 import { leads } from "./rules.js";
-import type { GateInput, GateStep } from "./state.js";
+import type { GateInput, GateStep, Queued } from "./state.js";
 
 /** @returns undefined if a later step responds */
 export function onRequest(
@@ -54,7 +54,13 @@ function keepAlive({ state, view, nowMs }: GateStep, id: string): boolean {
     queue,
     ...flights.map(({ members }) => members),
   ];
-  const writes = lists.flatMap((list) => list.filter((one) => one?.keepalive === id));
-  for (const write of writes) if (write !== undefined) write.heardMs = nowMs;
-  return transaction !== undefined || (writes.length > 0 && view.state === "ready");
+  const batches = new Set<Queued["batch"]>();
+  for (const write of lists.flat()) {
+    if (write !== undefined) batches.add(write.batch);
+    if (write?.keepalive === id) write.heardMs = nowMs;
+  }
+  const isPending = [...batches].some((batch) =>
+    batch.some(({ claim }) => (claim as WriteClaim | undefined)?.keepalive === id),
+  );
+  return transaction !== undefined || (isPending && view.state === "ready");
 }

@@ -16,6 +16,8 @@ import type { GateRules } from "./rules.js";
 
 export interface Queued extends WriteClaim {
   readonly write: GatedWrite;
+  /** The writes that arrived with it. A node that forwarded them gets all results in one response. */
+  readonly batch: readonly GatedWrite[];
   /** The order of arrival, by which the queue is sorted. */
   readonly sequence: number;
   readonly arrivedMs: number;

@@ -74,7 +74,7 @@ function handle(step: GateStep, input: GateInput): void {
 
 function admit(step: GateStep, writes: readonly GatedWrite[]): void {
   const { state } = step;
-  const arrived = writes.map((write) => toQueued(step, write));
+  const arrived = writes.map((write) => toQueued(step, write, writes));
   if (!leads(step.view) || (!step.executesFirst && isIdle(state))) {
     appendUnexecuted(step, arrived);
     return;
