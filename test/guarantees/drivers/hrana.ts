@@ -10,7 +10,9 @@ function execute({ hranaUrl }: SqliteDatabase, sql: string, args: string[], requ
   return roundRobin(() => [String(hranaUrl)], requestId ? { "idempotency-key": requestId } : {})
     .execute(sql, args)
     .catch((error) => {
-      throw error.cause?.proto ? { outcome: "not_applied", ...error.cause.proto } : error;
+      // The client keeps only the code and the message of an error.
+      const outcome = error.code === "COMMIT_UNKNOWN" ? "unknown" : "not_applied";
+      throw error.cause?.proto ? { outcome, ...error.cause.proto } : error;
     });
 }
 
@@ -19,7 +21,8 @@ export const hrana: Driver<SqliteDatabase> = {
   ...sqlite,
   name: "hrana",
   duplicateCode: "SQLITE_CONSTRAINT",
-  open: (library, { env }, options) =>
+  // A client cannot choose a read level, so its nodes keep the default one.
+  open: (library, { env: { NORNICDB_CLUSTER_READ_CONSISTENCY: _level, ...env } }, options) =>
     sqlite.open(library, { env: { NORNICDB_HRANA_ADDR: "127.0.0.1:0", ...env } }, options),
   async put(node, key, value, options) {
     const sql = "REPLACE INTO items VALUES (?, ?) RETURNING hex(randomblob(8))";
