@@ -111,6 +111,7 @@ export class Ownership {
       own: this.#identity?.tenure,
       restores: restoreIds(history, restoredFrom),
       nowMs: clock.wallMs(),
+      hasClaim,
     });
     const latest = latestWriter(catalog)?.id ?? "";
     const fenced = [...catalog.identities].filter(([id]) => claimant !== undefined && id > latest);

@@ -66,23 +66,29 @@ interface Succession {
   readonly own: Tenure | undefined;
   readonly restores: readonly string[];
   readonly nowMs: number;
+  /** Whether the node follows a handover, and so replaces even a history without data. */
+  readonly hasClaim: boolean;
 }
 
-export function nextTenure({ right, current, latest, own, nowMs, ...added }: Succession): Tenure {
-  const all = new Set([...latest.restores, ...added.restores]);
+export function nextTenure(succession: Succession): Tenure {
+  const { right, current, latest, own, nowMs, hasClaim } = succession;
+  const all = new Set([...latest.restores, ...succession.restores]);
   const restores = [...all].slice(-BACKUP_LIMITS.restoresMax);
   const generation = latest.generation + 1;
-  if (right === "continuation") {
+  // A successor continues nothing of an empty history, whose writer may yet upload its own entries.
+  const replacesEmpty = hasClaim && current?.end.index === 0;
+  if (right === "continuation" && !replacesEmpty) {
     // A writer without an identity has succeeded the latest one that had an identity.
     const isBehind = (current?.identity?.tenure.generation ?? 0) < latest.generation;
     return { ...latest, restores, ...(isBehind && { generation, provisionalAtMs: null }) };
   }
   if (right === "reclaim") return { ...(own ?? latest), generation, settled: generation, restores };
   const isProvisional = right === "restore" && current?.timelines.at(-1)?.identity === undefined;
+  const replaces = right !== "vacancy" || replacesEmpty;
   return {
     generation,
     settled: right === "command" ? generation : latest.settled,
-    replacedAtMs: right === "vacancy" ? latest.replacedAtMs : Math.floor(nowMs),
+    replacedAtMs: replaces ? Math.floor(nowMs) : latest.replacedAtMs,
     provisionalAtMs: isProvisional ? (current?.end.timeMs ?? null) : null,
     restores,
   };

@@ -42,6 +42,9 @@ it.each(chunksOf(runsOf(480)))(
   ({ seeds }) => expectSafe(seeds),
 );
 
+it("BK-24 a first owner that was replaced before any upload does not block restores", () =>
+  expectSafe([740]));
+
 const { writeAccess, successorOf, holders } = HANDOVER_RULES;
 type Bug = Partial<typeof HANDOVER_RULES & typeof BACKUP_RULES>;
 
