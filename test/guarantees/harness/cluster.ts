@@ -186,8 +186,11 @@ export class Cluster {
   /** Stops all nodes, and leaves their files as a kill at the time of the call would. */
   async crash(): Promise<void> {
     const image = `${this.home}-image`;
-    // The locks name this process, which stays alive.
-    cpSync(this.home, image, { recursive: true, filter: (file) => !/LOCK|\.lock/.test(file) });
+    // The locks name this process, which stays alive. An upload may be renamed during the copy.
+    cpSync(this.home, image, {
+      recursive: true,
+      filter: (file) => !/LOCK|\.lock|\.partial$/.test(file),
+    });
     await this.stop();
     await this.stopWitness();
     rmSync(this.home, { recursive: true });

@@ -82,7 +82,7 @@ async function loseAllButLaggard(cluster: Cluster): Promise<[TestNode, string]> 
 /** Puts a directory back to its present contents when the result is called. */
 function remember(cluster: Cluster, directory: string): () => void {
   const copy = cluster.newPath();
-  cpSync(directory, copy, { recursive: true });
+  cpSync(directory, copy, { recursive: true, filter: (file) => !file.endsWith(".partial") });
   return () => {
     rmSync(directory, { recursive: true, force: true });
     renameSync(copy, directory);

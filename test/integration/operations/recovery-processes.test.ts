@@ -1,6 +1,6 @@
 /** Each remedy for a stopped node, with servers and `nornicctl` in processes of their own. */
 
-import { mkdtempSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
@@ -66,11 +66,15 @@ class Deployment extends LocalCluster {
 async function deploy(
   size: number,
   settings = (_id: string): Environment => ({}),
+  mode: "raft" | "ha_standby" = "raft",
 ): Promise<Deployment> {
   const voters = numberedIds(size);
   const directory = mkdtempSync(path.join(tmpdir(), "recovery-"));
   const cluster = new Deployment({
-    topology: { mode: "raft", voters, bootstrap: "once" },
+    topology:
+      mode === "raft"
+        ? { mode, voters, bootstrap: "once" }
+        : { mode, members: voters, isAnonymous: true },
     addresses: await loopbackAddresses(voters),
     directory,
     environment: (id) => ({ NORNICDB_BACKUP_URL: `file://${directory}/backup`, ...settings(id) }),
@@ -125,6 +129,42 @@ describe("recovery with real processes", repetition(), () => {
     await cluster.lose("n1", "n2");
     expect(await cluster.doctor("n3", "--lost", "n1,n2")).toMatch(/^exit 0\n.*rebuild/s);
     await cluster.start("n1", "n2", "n3");
+    await cluster.expectComplete();
+  });
+
+  it("continues a snapshot file with the log, and recovers without the backup on request", async () => {
+    const cluster = await deploy(1);
+    const ctl = async (...args: string[]) =>
+      expect(await runNode([NORNICCTL, ...args], cluster.environmentOf("n1"))).toMatchObject({
+        code: 0,
+      });
+    const file = `${cluster.folder("n1")}.snapshot`;
+    await ctl("snapshot", "save", file, "--endpoint", cluster.node("n1").url);
+    await cluster.write(5);
+    const { body } = await httpRequest(`${cluster.node("n1").url}/health`);
+    await cluster.kill("n1", "SIGTERM");
+    rmSync(path.join(file, "../backup"), { recursive: true });
+    await ctl("recover", "--yes", "--keep", "n1");
+    corruptFile(path.join(cluster.folder("n1"), "graph.db"));
+    await ctl("rebuild", file, `log:${body.replication.commit_index}`);
+    await ctl("recover", "--yes");
+    await cluster.start("n1");
+    await cluster.expectComplete();
+  });
+
+  it("rebuilds a lagging standby from the backup, and promotes it", async () => {
+    const cluster = await deploy(
+      2,
+      () => ({ NORNICDB_CLUSTER_HA_SYNC_MODE: "async" }),
+      "ha_standby",
+    );
+    await cluster.kill("n2");
+    await cluster.write(5);
+    await cluster.lose("n1");
+    expect(await cluster.doctor("n2", "--lost", "n1")).toMatch(/^exit 0\n.*rebuild/s);
+    await cluster.start("n2");
+    expect(await cluster.doctor("n2", "--lost", "n1")).toMatch(/^exit 0\n.*promote/s);
+    await cluster.start("n1");
     await cluster.expectComplete();
   });
 
