@@ -97,17 +97,9 @@ const restart: Case = async (clusters) => {
 };
 
 /** One round, because only the first burst finds a node without sync threads. */
-const burst: Case = async (clusters) => {
-  const outcomes: string[] = [];
-  for (const cluster of clusters) {
-    const { elections, failedWrites, slowestMs } = await (await cluster.find("leader")).call(
-      "burst",
-    );
-    outcomes.push(
-      `${elections} elections, ${failedWrites} failed writes, slowest ${Math.round(slowestMs)} ms`,
-    );
-  }
-  return outcomes.join("; the baseline: ");
+const burst: Case = async ([current]) => {
+  const { elections, failedWrites, slowestMs } = await (await current.find("leader")).call("burst");
+  return `${elections} elections, ${failedWrites} failed writes, slowest ${Math.round(slowestMs)} ms`;
 };
 
 /** In this order, because a load changes the footprint, and a burst the leader. */
