@@ -8,23 +8,23 @@ const RECLASSIFY_RUNS = 1_000;
 export class ReadProfile {
   /** The version of the schema in which the statement is a point read. */
   pointVersion: number | undefined;
-  /** Consecutive executions that were short, and had a small result. */
-  #shortRuns = 0;
+  /** The last execution was short, and had a small result. */
+  mayBatch = false;
+  #runsUntilClassified = 0;
   #isDemoted = false;
 
-  get mayBatch(): boolean {
-    return this.#shortRuns > 0;
-  }
-
-  /** Not at the first execution, because a text with literals may never recur. */
-  get needsClassification(): boolean {
-    return this.#shortRuns % RECLASSIFY_RUNS === 1;
+  /** Whether to classify this execution. Not the first, because a text with literals may never recur. */
+  takeClassification(): boolean {
+    if (!this.mayBatch) return false;
+    const isDue = this.#runsUntilClassified === 0;
+    this.#runsUntilClassified = isDue ? RECLASSIFY_RUNS : this.#runsUntilClassified - 1;
+    return isDue;
   }
 
   record(isShort: boolean, pointVersion?: number): void {
-    const counts = isShort && !this.#isDemoted;
-    this.#shortRuns = counts ? this.#shortRuns + 1 : 0;
-    this.pointVersion = counts ? (pointVersion ?? this.pointVersion) : undefined;
+    this.mayBatch = isShort && !this.#isDemoted;
+    this.pointVersion = this.mayBatch ? (pointVersion ?? this.pointVersion) : undefined;
+    if (!this.mayBatch) this.#runsUntilClassified = 0;
   }
 
   /** The statement's cost depends on its parameters, so from now on it runs alone in a process. */

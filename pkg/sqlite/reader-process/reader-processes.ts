@@ -83,10 +83,9 @@ export class ReaderProcesses implements Readers {
       read: (info, params, session) => {
         const profile = this.#pinned.has(id) ? undefined : this.#profileOf(info);
         const result = profile && this.#readPoint(profile, info, params, session);
-        const classifies = profile?.needsClassification === true;
-        return (
-          result ?? send({ kind: "read", id, sql: info.sql, params, session, classifies }, profile)
-        );
+        if (result !== undefined) return result;
+        const classifies = profile?.takeClassification() === true;
+        return send({ kind: "read", id, sql: info.sql, params, session, classifies }, profile);
       },
       describe: ({ sql }) => send({ kind: "describe", id, sql }),
     };

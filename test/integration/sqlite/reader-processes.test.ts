@@ -73,6 +73,7 @@ it("runs point reads in this thread, until the schema changes or a result is lar
   };
   const byId = "SELECT * FROM t WHERE id = ?";
   const byName = "SELECT * FROM t WHERE name = ? LIMIT ?";
+  await Promise.all([1, 1, 1].map((id) => isLocal(byId, id)));
   expect(await becomesLocal(byId, 1)).toBe(true);
   expect(await becomesLocal(byName, "a", 1)).toBe(true);
   expect(await becomesLocal("SELECT id FROM t WHERE v = ? AND kind = ?", "x", "k")).toBe(false);
