@@ -22,6 +22,7 @@ import { CommandFeed } from "../state-machine/command-feed.js";
 import { packEntries } from "../state-machine/packed-entries.js";
 import { unpackResults } from "../state-machine/packed-results.js";
 import type { VersionedFormat } from "../state-machine/versions.js";
+import { ApplyTimer } from "./apply-timer.js";
 import { type BlockingPort, blockingChannel, send } from "./blocking-port.js";
 import { selectColumn } from "./connection.js";
 import { removeDatabase, temporaryFile, toStorageError } from "./files.js";
@@ -80,8 +81,7 @@ export class SqliteMachine implements StateMachine {
   /** Keeps the writer's calls in order while a batch waits for its outcomes. */
   #attaching: Promise<readonly AcknowledgedEntry[]> = Promise.resolve([]);
   #hasLoggedUnchecked = false;
-  /** When each batch that the writer has not finished was sent to it. */
-  readonly #batchesSentMs: number[] = [];
+  readonly #applyTimer = new ApplyTimer(systemClock);
   #replacing: Deferred<void> | undefined;
   #closing: Promise<void> | undefined;
 
@@ -166,8 +166,7 @@ export class SqliteMachine implements StateMachine {
   }
 
   get applyingMs(): number {
-    const [sentMs] = this.#batchesSentMs;
-    return sentMs === undefined ? 0 : systemClock.monotonicMs() - sentMs;
+    return this.#applyTimer.applyingMs;
   }
 
   get defect(): string | undefined {
@@ -189,10 +188,9 @@ export class SqliteMachine implements StateMachine {
     const packed = packEntries(entries);
     const hasOutcomes = entries.some(({ outcome }) => outcome !== undefined);
     const outcomes = hasOutcomes ? entries.map(({ outcome }) => outcome) : undefined;
-    this.#batchesSentMs.push(systemClock.monotonicMs());
-    const response = await calls
-      .call("applyBatch", [packed, outcomes], [packed.bytes.buffer as ArrayBuffer])
-      .finally(() => this.#batchesSentMs.shift());
+    const response = await this.#applyTimer.measure(
+      calls.call("applyBatch", [packed, outcomes], [packed.bytes.buffer as ArrayBuffer]),
+    );
     const results = unpackResults(response.results);
     const hasAdopted = response.status.adopted !== this.#status.adopted;
     this.#status = response.status;

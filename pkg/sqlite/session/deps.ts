@@ -10,7 +10,7 @@ export interface ConnectionDeps extends Pick<RuntimeDeps, "clock" | "timers"> {
   readonly sender: Sender;
   readonly random: Random;
   readonly commitTimeoutMs: number;
-  /** How long this node has been applying its current batch of entries; 0 if it has none. */
+  /** How long the current batch of entries, or a recent one, has taken; see `ApplyTimer`. */
   applyingMs(): number;
   /** Calls `read` once this node's file is set up and recent enough. */
   withReaders<T>(options: StateReadOptions, read: (readers: Readers) => Promise<T>): Promise<T>;

@@ -19,6 +19,14 @@ const codeOf = (call: Promise<unknown>) =>
     ({ code }) => code,
   );
 
+it("WG-6 lets a read wait for the backlog behind a long statement", async () => {
+  const cluster = await SqliteCluster.start("raft", SCHEMA);
+  const connection = cluster.follower.connect();
+  const backlog = new Array(15).fill(taking(200, INSERT));
+  await cluster.run(runAll(connection, taking(7_000, INSERT), ...backlog));
+  expect(await cluster.rows(COUNT)).toEqual([[16n]]);
+});
+
 describe.each(["raft", "ha_standby"] as const)("%s", (mode) => {
   it("WG-4 commits a transaction that spans a verification round", async () => {
     const cluster = await SqliteCluster.start(mode, SCHEMA);

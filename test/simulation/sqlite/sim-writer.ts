@@ -5,6 +5,7 @@ import type { Entry, StateMachine } from "../../../pkg/replication/ports/index.j
 import { VERIFY_LIMITS } from "../../../pkg/replication/verification/core/limits.js";
 import { delay, silentLogger } from "../../../pkg/runtime/index.js";
 import type { SimSystem } from "../../../pkg/simulation/sim-machine.js";
+import { ApplyTimer } from "../../../pkg/sqlite/apply-timer.js";
 import { gateHandlers } from "../../../pkg/sqlite/handlers.js";
 import { ReaderPool } from "../../../pkg/sqlite/session/reader-pool.js";
 import { stringify } from "../../../pkg/sqlite/values.js";
@@ -20,9 +21,9 @@ export const taking = (ms: number, sql: string): string => `${sql} /* takes ${ms
 export class SimWriter implements StateMachine {
   readonly gatePort: MessagePort;
   readonly readers: ReaderPool;
+  readonly applyTimer: ApplyTimer;
   readonly #writer: Writer;
   #last: Promise<unknown> = Promise.resolve();
-  #busySinceMs = Number.POSITIVE_INFINITY;
   #isClosed = false;
 
   constructor(
@@ -36,6 +37,7 @@ export class SimWriter implements StateMachine {
       onModified: unsupported,
     };
     this.#writer = new Writer({ ...system, file, newestVersion: 1, callbacks });
+    this.applyTimer = new ApplyTimer(system.clock);
     this.readers = new ReaderPool(file);
     const [gate, own] = channel();
     const handlers = Object.entries(gateHandlers(this.#writer)).map(([name, handler]) => [
@@ -47,7 +49,7 @@ export class SimWriter implements StateMachine {
   }
 
   applyBatch = (entries: readonly Entry[]) =>
-    this.#inThread(() => this.#writer.applyBatch(entries, () => {}));
+    this.applyTimer.measure(this.#inThread(() => this.#writer.applyBatch(entries, () => {})));
   format = () => this.#writer.status().format;
   lastTimestampMs = () => this.#writer.status().timestampMs;
   getWALPosition = () => this.#writer.status().position;
@@ -55,10 +57,6 @@ export class SimWriter implements StateMachine {
   flush = this.getWALPosition;
   snapshot = unsupported;
   restore = unsupported;
-
-  get busyMs(): number {
-    return Math.max(0, this.system.clock.monotonicMs() - this.#busySinceMs);
-  }
 
   digest() {
     const shards = new Array(VERIFY_LIMITS.shards).fill(crc32(stringify(contentOf(this.file))));
@@ -86,9 +84,7 @@ export class SimWriter implements StateMachine {
         return work();
       } finally {
         Executor.prototype.run = run;
-        this.#busySinceMs = timers.monotonicMs();
         if (ms > 0) await delay(timers, ms);
-        this.#busySinceMs = Number.POSITIVE_INFINITY;
       }
     });
     this.#last = result.catch(() => {});

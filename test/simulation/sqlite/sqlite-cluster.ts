@@ -74,7 +74,7 @@ export class SqliteMember extends SimNode {
         replicator,
         sender: this.#sender,
         commitTimeoutMs: 5_000,
-        applyingMs: () => writer.busyMs,
+        applyingMs: () => writer.applyTimer.applyingMs,
         withReaders: (level, read) => replicator.read(level).then(() => read(writer.readers)),
         beforeWrite: async () => {},
       },
