@@ -62,7 +62,7 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
   region_forked: { ...UNAVAILABLE, remedy: REGION_STATUS },
   region_recovering: { ...UNAVAILABLE, ...ANNOUNCED, remedy: REGION_STATUS },
   wrong_kind: { ...CRITICAL, ...ANNOUNCED, remedy: "run the same application on every node" },
-  removed: { ...CRITICAL, remedy: "stop the node, or add it again" },
+  removed: { ...CRITICAL, ...ANNOUNCED, remedy: "stop the node, or add it again" },
   not_a_member: { ...CRITICAL, ...ANNOUNCED, remedy: "add the node on the leader" },
   log_incomplete: { ...READ_ONLY, remedy: "start a primary, which sends a snapshot" },
   no_standby: { ...READ_ONLY, remedy: "start a standby, or use cluster.ha.sync_fallback" },

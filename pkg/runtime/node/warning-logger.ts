@@ -28,6 +28,7 @@ const ROUTINE_EVENTS = [
   "region_facts_unknown",
   "region_unreachable",
   "region_waits",
+  "removed",
   "replica_not_compared",
   "sign_in_refused",
   "slow_query",
