@@ -2,6 +2,7 @@
 const ALLOWED = require("./tools/allowed-imports.cjs");
 
 const tests = "\\.test\\.ts$";
+const problemTypes = "^pkg/replication/health/(problem|catalogue)\\.ts$";
 
 /** Matches a folder or a module, with alternatives in braces. */
 const patternOf = (name) =>
@@ -100,12 +101,13 @@ module.exports = {
       severity: "error",
       comment:
         "A pure core imports only base/, ports and other pure modules: no Node module, clock or socket.",
-      from: { path: "^pkg/replication/(core|[a-z-]+/core)/", pathNot: "\\.test\\.ts$" },
+      from: { path: ["^pkg/replication/(core|[a-z-]+/core)/", problemTypes], pathNot: tests },
       to: {
         pathNot: [
           "^pkg/base/",
           "^pkg/replication/(ports|quorum|progress)/",
           "/core/",
+          problemTypes,
           "^pkg/replication/(errors|driver/(effects|disk-conditions)|[a-z-]+/messages)",
         ],
       },
