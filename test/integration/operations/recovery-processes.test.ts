@@ -6,71 +6,24 @@ import path from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import {
   type Environment,
-  LocalCluster,
   loopbackAddresses,
   numberedIds,
 } from "../../../cmd/testing/launcher/index.js";
 import { corruptFile, corruptRecord } from "../../harness/corrupt-files.js";
+import { DoctoredCluster } from "../../harness/doctored-cluster.js";
 import { httpRequest } from "../../harness/http-request.js";
 import { NORNICCTL, NORNICD } from "../../harness/nornicd.js";
 import { runNode } from "../../harness/run-program.js";
-import { until } from "../../harness/until.js";
 import { repetition } from "../../support/lane-sampling.js";
-
-class Deployment extends LocalCluster {
-  readonly keys: string[] = [];
-
-  async start(...ids: readonly string[]): Promise<void> {
-    await Promise.all(ids.map((id) => this.launch(id)));
-  }
-
-  async write(count: number): Promise<void> {
-    const { url } = this.node(await until("a leader", () => this.findLeader()));
-    for (let done = 0; done < count; done += 1) {
-      const key = `key-${this.keys.length}`;
-      expect((await httpRequest(`${url}/nodes/${key}`, "PUT", {})).status).toBe(201);
-      this.keys.push(key);
-    }
-    await until("the backup is complete", async () => {
-      const { backup, commit_index } = (await httpRequest(`${url}/health`)).body.replication;
-      return backup.archived_index >= commit_index;
-    });
-  }
-
-  async lose(...ids: readonly string[]): Promise<void> {
-    await Promise.all(ids.map((id) => this.kill(id)));
-    for (const id of ids) this.wipe(id);
-  }
-
-  async doctor(id: string, ...flags: readonly string[]): Promise<string> {
-    const url = this.find(id)?.url;
-    const env = {
-      ...this.environmentOf(id),
-      NORNICDB_HTTP_ADDR: "127.0.0.1:0",
-      NORNICDB_BOLT_ENABLED: "false",
-    };
-    const args = [NORNICCTL, "doctor", "--yes", ...flags, ...(url ? ["--endpoint", url] : [])];
-    const { code, out, err } = await runNode(args, env);
-    return `exit ${code}\n${err}${out}`;
-  }
-
-  async expectComplete(): Promise<void> {
-    for (const id of this.ids()) {
-      await until(`${id} is ready`, () => this.isOk(id, "/readyz"), 60_000);
-      for (const key of this.keys)
-        expect(await this.isOk(id, `/nodes/${key}`), `${key} on ${id}`).toBe(true);
-    }
-  }
-}
 
 async function deploy(
   size: number,
   settings = (_id: string): Environment => ({}),
   mode: "raft" | "ha_standby" = "raft",
-): Promise<Deployment> {
+): Promise<DoctoredCluster> {
   const voters = numberedIds(size);
   const directory = mkdtempSync(path.join(tmpdir(), "recovery-"));
-  const cluster = new Deployment({
+  const cluster = new DoctoredCluster({
     topology:
       mode === "raft"
         ? { mode, voters, bootstrap: "once" }
