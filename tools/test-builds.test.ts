@@ -28,16 +28,17 @@ it("the modules of a copied checkout refer to the copy", async () => {
 
 it("a precompiled program behaves like its ES modules", async () => {
   const root = checkout({
-    "lib/shared.js": 'console.log("once");var list=[];export{list as items};\n',
-    "lib/late.js": 'import{items}from"./shared.js";items.push("import(x)");export{items};\n',
-    "lib/main.js": `#!/usr/bin/env node
+    "dist/lib/shared.js": 'console.log("once");var list=[];export{list as items};\n',
+    "dist/lib/late.js": 'import{items}from"./shared.js";items.push("import(x)");export{items};\n',
+    "dist/lib/main.js": `#!/usr/bin/env node
       import path,{basename as base}from"node:path";import*as all from"./shared.js";import"./shared.js";
       const late=await import(new URL("./late.js",import.meta.url).href);
       console.log(late.items===all.items,all.items,base(import.meta.url),path.posix.sep,this);`,
   });
-  expect((await runNode([path.join(ROOT, "tools/precompile/main.mjs"), root])).err).toBe("");
+  const dist = path.join(root, "dist");
+  expect((await runNode([path.join(ROOT, "tools/precompile/main.mjs"), dist])).err).toBe("");
   for (const build of [".", "precompiled"])
-    expect(await runNode([path.join(root, build, "lib/main.js")])).toEqual({
+    expect(await runNode([path.join(dist, build, "lib/main.js")])).toEqual({
       code: 0,
       err: "",
       out: "once\ntrue [ 'import(x)' ] main.js / undefined\n",
