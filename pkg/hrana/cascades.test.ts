@@ -1,5 +1,5 @@
-import Database from "better-sqlite3";
 import { expect, it } from "vitest";
+import { connect } from "../sqlite/connection.js";
 import { tokenize } from "../sqlite/sql/tokens.js";
 import { findCascade, tableWriteOf } from "./cascades.js";
 
@@ -11,7 +11,7 @@ const schemaOf = (constraint = "", key = "") => `
 
 /** Compares the prediction with what SQLite does to the child. */
 async function cascades(schema: string, sql: string): Promise<boolean> {
-  const db = new Database().exec(schema);
+  const db = connect(":memory:", "write").exec(schema);
   const query = async (text: string, params: string[]) =>
     db.prepare<unknown[], unknown[]>(text).raw().safeIntegers().all(params);
   const found = await findCascade(query, [tableWriteOf(tokenize(sql))!]);
