@@ -46,7 +46,7 @@ export class Stream {
   /** The memory of the request that set it, which identifies that request. */
   #foreignKeysRequest: Allocation | undefined;
   #hasUnwrittenFlags = false;
-  #mayHaveWritten = false;
+  #mayHaveCommitted = false;
   #unavailability: ReplicationError | undefined;
 
   constructor(context: HranaContext, client: Client, saved?: Baton) {
@@ -92,9 +92,13 @@ export class Stream {
     );
   }
 
-  /** Set if a statement has failed because this node lags or has no leader, and none has written. */
+  /**
+   * Why another node should serve the stream's first request: this one lags, has no leader, or may
+   * stop before the new transaction ends. Undefined once the stream may have committed a write.
+   */
   get unavailability(): ReplicationError | undefined {
-    return this.#mayHaveWritten ? undefined : this.#unavailability;
+    if (this.#mayHaveCommitted) return undefined;
+    return this.context.isClosing && !this.isAutocommit ? shuttingDown() : this.#unavailability;
   }
 
   save(): SavedStream {
@@ -158,7 +162,7 @@ export class Stream {
     this.#beforeStatement(tokens, call);
     const control = parseControl(sql);
     if (await this.#retries.hasCommitted(call, control)) {
-      this.#mayHaveWritten = true;
+      this.#mayHaveCommitted = true;
       if (needsResult && control === undefined) throw resultLost();
       return NO_RESULT;
     }
@@ -195,7 +199,7 @@ export class Stream {
       return undefined;
     this.checkOpen();
     this.#beforeStatement([], call);
-    this.#mayHaveWritten = true;
+    this.#mayHaveCommitted = true;
     const text = statements
       .map(({ sql }) => sql)
       .slice(0, LISTED_STATEMENTS_MAX)
@@ -250,7 +254,10 @@ export class Stream {
     const connection = this.#connection;
     const run = (): Promise<ConnectionResult> => connection.execute(sql, params, requestId);
     const flags = await this.#guardOf([statement]);
-    this.#mayHaveWritten ||= parseControl(sql) === undefined && !classify(sql).isReadOnly;
+    const kind = parseControl(sql)?.kind;
+    this.#mayHaveCommitted ||= this.isAutocommit
+      ? kind === undefined && !classify(sql).isReadOnly
+      : kind === "commit" || kind === "release";
     if (flags === undefined) return run();
     this.#hasUnwrittenFlags = !this.isAutocommit;
     return this.context.discardedPragmas.run(

@@ -163,6 +163,19 @@ it("refuses a proxy's request while the node starts, and no other", async () => 
   expect(await pipeline(url, body)).toMatchObject({ results: [{ type: "ok" }] });
 });
 
+it("returns a proxy's transaction that gets the lock only while the node stops", async () => {
+  const { db, server, url } = await serve();
+  const holder = db.connect();
+  await holder.execute("BEGIN IMMEDIATE");
+  const requests = [execute("BEGIN IMMEDIATE"), execute("INSERT INTO p VALUES (1, 'a')")];
+  const reply = pipeline(url, { requests }, { "idempotency-key": "a" });
+  await until("the request waits", async () => server.usage.streams === 1);
+  void server.close();
+  await holder.close();
+  expect(await reply).toMatchObject({ status: 503 });
+  await db.execute("INSERT INTO p VALUES (1, 'a')");
+});
+
 it("checks tokens, roles and origins, and ends the transactions of a revoked token", async () => {
   const token = (role: string) => role.padEnd(16, "x");
   const tokens = ["monitor", "read", "write"].map((role) => `${role} ${role} ${token(role)}`);
