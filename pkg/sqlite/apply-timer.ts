@@ -15,11 +15,16 @@ export class ApplyTimer {
     this.#clock = clock;
   }
 
+  /** Undefined while the writer has no batch. */
+  get currentMs(): number | undefined {
+    const [sentMs] = this.#sentMs;
+    return sentMs === undefined ? undefined : this.#clock.monotonicMs() - sentMs;
+  }
+
   /** The duration of the current batch, or of a longer one after which the node may be catching up. */
   get applyingMs(): number {
     const nowMs = this.#clock.monotonicMs();
-    const currentMs = nowMs - (this.#sentMs[0] ?? nowMs);
-    return Math.max(currentMs, nowMs < this.#recentUntilMs ? this.#recentMs : 0);
+    return Math.max(this.currentMs ?? 0, nowMs < this.#recentUntilMs ? this.#recentMs : 0);
   }
 
   measure<T>(batch: Promise<T>): Promise<T> {

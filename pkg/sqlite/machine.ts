@@ -1,4 +1,4 @@
-import { writeFileSync } from "node:fs";
+import { statSync, writeFileSync } from "node:fs";
 import { MessageChannel, type MessagePort } from "node:worker_threads";
 import { type Deferred, deferred, type Position } from "../base/index.js";
 import { STATE_MODIFIED_ACTION } from "../replication/driver/log-archive.js";
@@ -17,7 +17,7 @@ import type { ReclaimedSpace } from "../replication/ports/state-machine.js";
 import { writeAndClose } from "../runtime/files.js";
 import type { Logger } from "../runtime/index.js";
 import { nodeFileSystem } from "../runtime/node/file-system.js";
-import { systemClock } from "../runtime/node/time.js";
+import { systemClock, systemTimers } from "../runtime/node/time.js";
 import { CommandFeed } from "../state-machine/command-feed.js";
 import { packEntries } from "../state-machine/packed-entries.js";
 import { unpackResults } from "../state-machine/packed-results.js";
@@ -25,9 +25,11 @@ import type { VersionedFormat } from "../state-machine/versions.js";
 import { ApplyTimer } from "./apply-timer.js";
 import { type BlockingPort, blockingChannel, send } from "./blocking-port.js";
 import { selectColumn } from "./connection.js";
+import { EXECUTE_FIRST_LEVEL } from "./execution.js";
 import { removeDatabase, temporaryFile, toStorageError } from "./files.js";
 import { type AwaitProgram, FunctionRunner } from "./function-runner.js";
 import type { WriterSetup } from "./handlers.js";
+import { LargeBatches } from "./large-batches.js";
 import type { FromWriter, ToWriter } from "./messages.js";
 import { PeerOutcomes, type PeerOutcomesDeps } from "./peer-outcomes.js";
 import { Reader } from "./reader.js";
@@ -82,6 +84,12 @@ export class SqliteMachine implements StateMachine {
   #attaching: Promise<readonly AcknowledgedEntry[]> = Promise.resolve([]);
   #hasLoggedUnchecked = false;
   readonly #applyTimer = new ApplyTimer(systemClock);
+  readonly #largeBatches = new LargeBatches({
+    timers: systemTimers,
+    elapsedMs: () => this.#applyTimer.currentMs,
+    walBytes: () => statSync(`${this.file}-wal`).size,
+    reportProgress: () => this.#writer.calls.onProgress?.(),
+  });
   #replacing: Deferred<void> | undefined;
   #closing: Promise<void> | undefined;
 
@@ -185,6 +193,8 @@ export class SqliteMachine implements StateMachine {
     if (this.#closing !== undefined) throw closedError();
     const { calls } = this.#writer;
     calls.onProgress = reportProgress;
+    // Below this level, a logged statement may be endless.
+    if (this.#status.format.level >= EXECUTE_FIRST_LEVEL) this.#largeBatches.watch();
     const packed = packEntries(entries);
     const hasOutcomes = entries.some(({ outcome }) => outcome !== undefined);
     const outcomes = hasOutcomes ? entries.map(({ outcome }) => outcome) : undefined;
@@ -269,6 +279,7 @@ export class SqliteMachine implements StateMachine {
 
   async #close(): Promise<void> {
     this.feed.close();
+    this.#largeBatches.stop();
     this.#closeReader();
     try {
       await Promise.all([
