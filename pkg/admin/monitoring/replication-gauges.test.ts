@@ -14,7 +14,7 @@ it("a raft node publishes each member's lag in bytes only while it leads", () =>
   };
   const gauges = new ReplicationGauges({ gauge } as Metrics);
   const report = (...peers: Partial<PeerHealth>[]) =>
-    gauges.set({ mode: "raft", peers } as unknown as Health, []);
+    gauges.set({ health: { mode: "raft", peers } as unknown as Health, problems: [] }, []);
   report({ id: "n2", lagBytes: 0 }, { id: "n3", lagBytes: 4_096 }, { id: "n4", lagBytes: null });
   expect(Object.fromEntries(shown)).toEqual({ n2: 0, n3: 4_096 });
   report({ id: "n2" }, { id: "n3" });
