@@ -44,7 +44,7 @@ export function shownValue(loaded: LoadedConfig, name: SettingName): string | nu
   // In a pair, setting the default level changes the reads of libSQL clients, so it stays unset.
   if (name === "cluster.read_consistency" && loaded.config.mode !== "ha_standby")
     return loaded.config.cluster.readConsistency;
-  const value: unknown = loaded.values[name];
+  const value: unknown = loaded.values[name] ?? null;
   return value === null ? null : settingOf(name).kind.format(value);
 }
 

@@ -76,7 +76,7 @@ function checkBucket(v: Values, report: Report): void {
       report("backup.s3.addressing", "must be path: the bucket and the endpoint form no host name");
   }
   const secret = v["backup.s3.secret_access_key"] ?? v["backup.s3.secret_access_key_file"];
-  const id = v["backup.s3.access_key_id"] ?? v["backup.s3.access_key_id_file"];
+  const id = v["backup.s3.access_key_id"] ?? v["backup.s3.access_key_id_file"] ?? null;
   if ((secret === null) !== (id === null)) {
     const missing = secret === null ? "backup.s3.secret_access_key" : "backup.s3.access_key_id";
     report(missing, "is missing; set both keys, or neither to use the AWS credential chain");

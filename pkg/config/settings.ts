@@ -717,9 +717,15 @@ export const SETTINGS = {
 
 export type SettingName = keyof typeof SETTINGS;
 
+type ValueOf<Name extends SettingName> =
+  (typeof SETTINGS)[Name] extends Setting<infer T> ? T : never;
+
+/** Added after 0.5.0, so the values that a program has built for that release lack them. */
+type LaterSetting = "backup.s3.access_key_id_file";
+
 /** The parsed value of each setting. */
-export type Values = {
-  readonly [Name in SettingName]: (typeof SETTINGS)[Name] extends Setting<infer T> ? T : never;
+export type Values = { readonly [Name in Exclude<SettingName, LaterSetting>]: ValueOf<Name> } & {
+  readonly [Name in LaterSetting]?: ValueOf<Name>;
 };
 
 export const SETTING_NAMES = Object.keys(SETTINGS) as SettingName[];

@@ -33,7 +33,7 @@ const CHUNK_BYTES = 48 * 1024;
 /** Several payloads in one buffer. Payload `i` ends at offset `ends[i]`, exclusive. */
 export interface PackedPayloads {
   readonly bytes: Uint8Array;
-  readonly ends: readonly number[];
+  readonly ends: Uint32Array;
   /** The writes that request their own durability level, as pairs of payload index and level. */
   readonly wants?: readonly (readonly [number, Durability])[];
   /** The claims for the leader's write gate, by payload index; null for a write without one. */
@@ -123,7 +123,7 @@ export class PayloadPacker {
   /** Returns the batch in a buffer that the caller owns, and resets the packer. */
   take(): PackedPayloads {
     const bytes = this.#takeBytes();
-    const ends = this.#ends;
+    const ends = new Uint32Array(this.#ends);
     this.#used = 0;
     this.#ends = [];
     const [wants, claims] = [this.#wants, this.#claims];

@@ -45,7 +45,9 @@ export interface PositionResponse {
   readonly kind: "position";
   readonly call: number;
   readonly position: Position;
-  readonly grant?: Grant | undefined;
+  readonly lease?: Grant | undefined;
+  /** @deprecated Ignored: `lease` replaces it. */
+  readonly grant?: number | undefined;
 }
 
 /** Messages from the node to the client. */

@@ -116,7 +116,7 @@ export class NodeHost<State, I extends Kind, E extends Kind> {
   #toReadReply(call: number, outcome: Position | ReplicationError): FromNode {
     return outcome instanceof ReplicationError
       ? { kind: "refused", call, error: toErrorData(outcome) }
-      : { kind: "position", call, position: outcome, grant: this.#node?.readLease.grant() };
+      : { kind: "position", call, position: outcome, lease: this.#node?.readLease.grant() };
   }
 
   #requestFromClient(request: MemberRequest): Promise<string> {

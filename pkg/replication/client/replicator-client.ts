@@ -452,8 +452,8 @@ export class ReplicatorClient implements Replicator {
     if (this.#failure !== undefined || this.#phase === "closed") throw this.#refusal();
     const sentMs = this.#deps.clock.monotonicMs();
     const read = (call: number): ToNode => ({ kind: "read", call, request });
-    const { position, grant } = (await this.#request(read, request)) as PositionResponse;
-    if (grant !== undefined) this.#lease?.accept(grant, request.level, sentMs);
+    const { position, lease } = (await this.#request(read, request)) as PositionResponse;
+    if (lease !== undefined) this.#lease?.accept(lease, request.level, sentMs);
     return position;
   }
 

@@ -76,7 +76,7 @@ export function forwardedWrites(payload: PeerPayload): ForwardedWrite[] {
     before = end;
   }
   if (before !== bytes.length) throw fields.bad("ends", "a list that ends with the length of data");
-  const packed: PackedPayloads = { bytes, ends };
+  const packed: PackedPayloads = { bytes, ends: new Uint32Array(ends) };
   const writes: ForwardedWrite[] = unpackPayloads(packed).map((bytes) => ({ payload: bytes }));
   if (fields.value("wants") !== undefined) {
     for (const [at, durability] of readDurabilities(fields, writes.length)) {
