@@ -30,8 +30,9 @@ async function besideWriter<T>(work: Promise<T>) {
   });
   while (!isDone) {
     const startMs = performance.now();
-    await db.execute("UPDATE items SET n = n + 1 WHERE id = ?", [nextId()]).catch(() => {
+    await db.execute("UPDATE items SET n = n + 1 WHERE id = ?", [nextId()]).catch((error) => {
       failedWrites += 1;
+      process.stderr.write(`a write failed: ${error}\n`);
     });
     slowestMs = Math.max(slowestMs, performance.now() - startMs);
   }
