@@ -10,7 +10,7 @@ import { requires } from "../../harness/prerequisites.js";
 import { RaftCluster } from "../../harness/raft-cluster.js";
 import { installPrograms, Runbook } from "../../harness/runbooks/runbook.js";
 import { untilSucceeds } from "../../harness/until.js";
-import { repeated, scaled } from "../../support/lane-sampling.js";
+import { scaled } from "../../support/lane-sampling.js";
 import { run } from "../../support/nornicctl.js";
 
 const PAGE = "docs/operations/backup-restore.md";
@@ -18,7 +18,8 @@ const IDS = ["a", "b", "c"];
 /** The position that the page shows for the mistake. */
 const SHOWN_POSITION = "48213";
 
-const COUNT = scaled(repeated(300, 1_000), 10_000);
+/** The deletion must reach the page's `--min-deleted`. */
+const COUNT = scaled(1_000, 10_000);
 
 /** A chain of customers, each also connected to a shop that the mistake spares. */
 const LOAD = `CREATE (s:Shop {name: 'before'}) WITH s
