@@ -75,7 +75,7 @@ export interface Remedy {
   readonly command?: RemedyCommand | undefined;
 }
 
-/** One thing that is wrong with a node or its deployment. Match on `code`; the texts may change. */
+/** A problem of a node or its deployment. Match on `code`; the texts may change. */
 export interface HealthProblem {
   readonly code: ProblemCode;
   /**
