@@ -25,6 +25,10 @@ export class CallQueue {
     this.#expired = expired;
   }
 
+  get isEmpty(): boolean {
+    return this.#tail === undefined;
+  }
+
   /** @param submit - may call `hold` before it returns */
   send<Prepared, T>(
     prepared: Awaitable<Prepared>,

@@ -15,7 +15,13 @@ import type { Durability, Health, ReplicatorEvent } from "../replicator.js";
  * 1`, and so on.
  */
 export type ToNode =
-  | { readonly kind: "propose"; readonly firstCall: number; readonly packed: PackedPayloads }
+  | {
+      readonly kind: "propose";
+      readonly firstCall: number;
+      readonly packed: PackedPayloads;
+      /** Timeouts above the commit timeout, as pairs of payload index and milliseconds. */
+      readonly timeouts?: readonly (readonly [number, number])[] | undefined;
+    }
   | { readonly kind: "read"; readonly call: number; readonly request: ReadRequest }
   | { readonly kind: "order"; readonly call: number; readonly order: AdminCommand }
   | { readonly kind: "health"; readonly call: number }
@@ -39,7 +45,12 @@ export type WriteResultData =
       readonly replayed: boolean;
       readonly value: JsonValue;
     }
-  | { readonly call: number; readonly error: ErrorData };
+  | {
+      readonly call: number;
+      readonly error: ErrorData;
+      /** The state machine has rejected the write. */
+      readonly isRejection?: true;
+    };
 
 export interface PositionResponse {
   readonly kind: "position";

@@ -168,6 +168,8 @@ function toWrites(message: Extract<ToNode, { readonly kind: "propose" }>): Clien
   for (const [at, durability] of packed.wants ?? []) {
     writes[at] = { ...(writes[at] as ClientWrite), durability };
   }
+  for (const [at, timeoutMs] of message.timeouts ?? [])
+    writes[at] = { ...(writes[at] as ClientWrite), timeoutMs };
   return writes;
 }
 
@@ -190,14 +192,17 @@ export function toWriteResultData({ call, result: outcome }: ClientResult): Writ
     const details = { outcome: "applied", committed: { index, term }, hint } as const;
     return { call, error: { code, message, details } };
   }
-  return { call, error: { code, message, details: replayed ? { replayed } : {} } };
+  return {
+    call,
+    error: { code, message, details: replayed ? { replayed } : {} },
+    isRejection: true,
+  };
 }
 
 /** Converts any error to `ErrorData`. The hint is kept, but not the stack trace. */
 export function describeFailure(thrown: unknown): ErrorData {
   // Other listeners report their own errors, so one that arrives here is the cluster port's.
-  const isListening =
-    Object(thrown).code === "EADDRINUSE" || messageOf(thrown).startsWith("cannot listen");
+  const isListening = Object(thrown).code === "EADDRINUSE" || Object(thrown).syscall === "listen";
   const error = isListening ? listenError("cluster", thrown) : thrown;
   if (error instanceof ReplicationError) return toErrorData(error);
   const message = messageOf(error);

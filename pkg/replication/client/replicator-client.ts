@@ -65,6 +65,7 @@ import { durabilityRefusal } from "./durability.js";
 import { applyHealthEvent, failedHealth } from "./health-events.js";
 import { MemberCalls } from "./member-calls.js";
 import { lacksWrite, PendingWrites } from "./pending-writes.js";
+import { RequestRounds } from "./request-rounds.js";
 import { SharedBarriers } from "./shared-barriers.js";
 import { stateProblemsOf } from "./state-problems.js";
 import { WriteBatcher } from "./write-batcher.js";
@@ -111,13 +112,6 @@ const STOP_EXTRA_MS = 3_000;
 const CLOSE_LOG_MS = 1_000;
 const STOP_POLL_MS = 250;
 
-/** Maximum number of times that a rejected request can be resubmitted under one id. */
-const ROUNDS_MAX = 32;
-/**
- * Maximum length of a request id that still leaves space for the `~N` suffix added on resubmission.
- */
-const SUFFIXED_ID_LENGTH_MAX = 125;
-
 type NodeResponse = PositionResponse | Health | JsonValue;
 
 /**
@@ -136,6 +130,7 @@ export class ReplicatorClient implements Replicator {
   readonly #deps: ClientDeps;
   readonly #batcher: WriteBatcher;
   readonly #pending: PendingWrites;
+  readonly #rounds: RequestRounds;
   readonly #barriers: SharedBarriers<ReadRequest, Position>;
   readonly #consistency: WriteConsistency | undefined;
   readonly #requests = new InFlightMap<number, Deferred<NodeResponse>>();
@@ -162,6 +157,11 @@ export class ReplicatorClient implements Replicator {
     this.#batcher = new WriteBatcher(deps.timers, deps.limits, (message) =>
       this.#channel?.send(message),
     );
+    this.#rounds = new RequestRounds({
+      ...deps,
+      refusal: () => this.#refusal(),
+      propose: this.#propose.bind(this),
+    });
     this.#pending = new PendingWrites(deps.clock, deps.timers);
     this.#barriers = new SharedBarriers(deps.timers, (request) => this.#sendBarrier(request));
     this.#consistency =
@@ -172,7 +172,9 @@ export class ReplicatorClient implements Replicator {
         submit: (command, timeoutMs, options) => {
           // The node may have stopped while the write waited for admission.
           const refusal = this.#refusal();
-          return refusal ? Promise.reject(refusal) : this.#submit(command, timeoutMs, options);
+          return refusal
+            ? Promise.reject(refusal)
+            : this.#rounds.submit(command, timeoutMs, options);
         },
         request: (action, timeoutMs) => this.order(action, {}, { timeoutMs }),
       });
@@ -246,44 +248,7 @@ export class ReplicatorClient implements Replicator {
       this.#deps.limits.commitTimeoutMs + extraTimeoutMs(command.data.byteLength);
     if (this.#consistency !== undefined)
       return this.#consistency.write(command, timeoutMs, options);
-    return this.#submit(command, timeoutMs, options);
-  }
-
-  #submit(command: Command, timeoutMs: number, options: WriteOptions): Promise<Receipt> {
-    const { requestId } = command;
-    return requestId === undefined
-      ? this.#propose(command, this.#deps.createRequestId(), timeoutMs, options)
-      : this.#applyOnce(command, requestId, timeoutMs, options);
-  }
-
-  /**
-   * Applies a write at most once per request id. The idempotency cache also stores rejections, so a
-   * delayed duplicate of a rejected request has no effect. A deliberate retry after a rejection
-   * must be evaluated again, so it uses the id `id~2`, then `id~3` and so on. Every client derives
-   * the same sequence, so the write is still applied at most once.
-   */
-  async #applyOnce(
-    command: Command,
-    id: RequestId,
-    timeoutMs: number,
-    options: WriteOptions,
-  ): Promise<Receipt> {
-    const { clock } = this.#deps;
-    const deadlineMs = clock.monotonicMs() + timeoutMs;
-    for (let round = 1; ; round += 1) {
-      const leftMs = Math.max(1, deadlineMs - clock.monotonicMs());
-      const name = round === 1 ? id : (`${id}~${round}` as RequestId);
-      try {
-        return await this.#propose(command, name, leftMs, options);
-      } catch (error) {
-        const isOld = error instanceof ReplicationError && error.details.replayed === true;
-        if (!isOld || options.signal?.aborted === true) throw error;
-        if (round < ROUNDS_MAX && id.length <= SUFFIXED_ID_LENGTH_MAX) continue;
-        const hint =
-          "this request id was refused before and its cached error was returned: use a new id";
-        throw new ReplicationError(error.code, error.message, { ...error.details, hint });
-      }
-    }
+    return this.#rounds.submit(command, timeoutMs, options);
   }
 
   #propose(
@@ -297,6 +262,8 @@ export class ReplicatorClient implements Replicator {
     const timestamp = this.#timestamp();
     const claim = withTerm(given, term);
     this.#batcher.add(call, { type, data, requestId, timestamp, durability, claim });
+    if (explicitMs && timeoutMs > this.#deps.limits.commitTimeoutMs)
+      this.#batcher.extendTimeout(timeoutMs);
     return this.#pending.wait(call, timeoutMs, signal, !explicitMs);
   }
 
@@ -678,7 +645,9 @@ export class ReplicatorClient implements Replicator {
 
   #onWriteResult(result: WriteResultData): void {
     if ("error" in result) {
-      this.#pending.reject(result.call, fromErrorData(result.error));
+      const error = fromErrorData(result.error);
+      if (result.isRejection) this.#rounds.rejections.add(error);
+      this.#pending.reject(result.call, error);
       return;
     }
     const { call, index, term, durability, replayed, value } = result;

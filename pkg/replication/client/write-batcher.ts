@@ -26,6 +26,7 @@ export class WriteBatcher {
   readonly #send: (message: ToNode) => void;
   readonly #packer = new PayloadPacker();
   #firstCall = 0;
+  #timeouts: [number, number][] | undefined;
   /** Messages sent since the last response. */
   #inFlight = 0;
   #isScheduled = false;
@@ -47,6 +48,12 @@ export class WriteBatcher {
     this.#packer.add(type, data, timestamp, requestId, durability);
     if (claim !== undefined) this.#packer.claim(claim);
     this.#scheduleFlush();
+  }
+
+  /** Tells the router that the caller of the last write waits beyond the commit timeout. */
+  extendTimeout(timeoutMs: number): void {
+    this.#timeouts ??= [];
+    this.#timeouts.push([this.#packer.count - 1, timeoutMs]);
   }
 
   #scheduleFlush(): void {
@@ -73,9 +80,16 @@ export class WriteBatcher {
   flush(): void {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
+    const timeouts = this.#timeouts;
+    this.#timeouts = undefined;
     if (this.#packer.count === 0) return;
     this.#inFlight += 1;
-    this.#send({ kind: "propose", firstCall: this.#firstCall, packed: this.#packer.take() });
+    this.#send({
+      kind: "propose",
+      firstCall: this.#firstCall,
+      packed: this.#packer.take(),
+      timeouts,
+    });
   }
 
   /**

@@ -94,7 +94,7 @@ export interface NodeDeps<State, I extends Kind, E extends Kind> extends DiskMon
 /**
  * A write from this node's client. `call` is the number that matches the request to its response.
  */
-export interface ClientWrite extends Pick<Write, "payload" | "durability" | "claim"> {
+export interface ClientWrite extends Pick<Write, "payload" | "durability" | "claim" | "timeoutMs"> {
   readonly call: number;
 }
 
@@ -359,7 +359,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     const sinceMs = this.#deps.clock.monotonicMs();
     const failure = this.#failureError() ?? this.#history?.isolationError();
     let largestBytes = 0;
-    for (const { call, payload, durability, claim } of writes) {
+    for (const { call, payload, durability, claim, timeoutMs } of writes) {
       const bytes = payload.length;
       const refused = failure ?? this.#admit(bytes);
       if (refused !== undefined) {
@@ -371,7 +371,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
         this.#release(bytes, sinceMs);
       };
       largestBytes = Math.max(largestBytes, bytes);
-      accepted.push({ call, payload, durability, claim, onResult });
+      accepted.push({ call, payload, durability, claim, timeoutMs, onResult });
     }
     this.#largeEntries.onPropose(largestBytes);
     this.#flushResults();

@@ -24,6 +24,8 @@ export interface Write extends Omit<Proposal, "ticket"> {
   readonly call?: number | undefined;
   /** Checked by the leader's write gate before the write is appended. */
   readonly claim?: JsonValue | undefined;
+  /** The caller's timeout, if it exceeds the commit timeout. */
+  readonly timeoutMs?: number | undefined;
   /** True if an earlier attempt of a write with a claim may be in the log. */
   readonly isRetry?: boolean | undefined;
   /** Called once with the write's result, unless the node stops first. */

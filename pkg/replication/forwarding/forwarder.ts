@@ -40,8 +40,11 @@ export interface Link {
   readonly after: number | undefined;
 }
 
-/** The fields of a write that are sent to the leader. */
-export type ForwardedWrite = Pick<Write, "payload" | "durability" | "claim" | "isRetry">;
+/** The fields of a write that are sent to the leader, and how long to await its response. */
+export type ForwardedWrite = Pick<
+  Write,
+  "payload" | "durability" | "claim" | "isRetry" | "timeoutMs"
+>;
 
 /**
  * A write that is tracked until its last retry ends. `onResult` receives the result of each
@@ -114,23 +117,26 @@ export class Forwarder {
 
   submit(writes: readonly Write[]): void {
     const sinceMs = this.#deps.clock.monotonicMs();
-    const pending = writes.map(({ call, payload, durability, claim, onResult: onFinalResult }) => {
-      const onResult = (result: WriteResult) => this.#onAttemptResult(write, result);
-      const write: PendingWrite = {
-        call,
-        payload,
-        durability,
-        claim,
-        onResult,
-        onFinalResult,
-        sinceMs,
-        order: ++this.#lastOrder,
-        attempt: undefined,
-        isRetry: false,
-        hasWaited: false,
-      };
-      return write;
-    });
+    const pending = writes.map(
+      ({ call, payload, durability, claim, timeoutMs, onResult: onFinalResult }) => {
+        const onResult = (result: WriteResult) => this.#onAttemptResult(write, result);
+        const write: PendingWrite = {
+          call,
+          payload,
+          durability,
+          claim,
+          timeoutMs,
+          onResult,
+          onFinalResult,
+          sinceMs,
+          order: ++this.#lastOrder,
+          attempt: undefined,
+          isRetry: false,
+          hasWaited: false,
+        };
+        return write;
+      },
+    );
     const leader = this.#deps.leader();
     const isSameLeader = leader === this.#leader || this.#inFlight.size === 0;
     // A fenced write is never forwarded: this node refuses it at once unless it leads.

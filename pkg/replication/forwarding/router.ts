@@ -74,12 +74,12 @@ export class Router {
       (sum, { payload }) => sum + extraTimeoutMs(payload.byteLength),
       0,
     );
-    // A claim may carry the client's timeout. It extends the wait, but not the retries.
-    const claimedMs = writes.reduce(
-      (ms, { claim }) => Math.max(ms, Object(claim).responseMs ?? Object(claim).timeoutMs ?? 0),
+    // The caller's timeout extends the wait, but not the retries.
+    const callerMs = writes.reduce(
+      (ms, { claim, timeoutMs = 0 }) => Math.max(ms, Object(claim).responseMs ?? timeoutMs),
       0,
     );
-    const timeoutMs = Math.max(retryMs, claimedMs, graceMs?.() ?? 0) + extraMs;
+    const timeoutMs = Math.max(retryMs, callerMs, graceMs?.() ?? 0) + extraMs;
     // How long the leader takes to replicate a large write depends on links that this node cannot see.
     const slowLinkMs = extraMs > 0 ? GRACE_MS_MAX : 0;
     return call(leader, forwardMessage(writes, link), timeoutMs + slowLinkMs);

@@ -26,7 +26,8 @@ function listen(
     const onFail = (error: Error) => {
       const target = `${address.host}:${address.port}`;
       const code = codeOf(error) ?? "EINVAL";
-      reject(systemError(code, `cannot listen on ${target}: ${error.message}`, error));
+      const failure = systemError(code, `cannot listen on ${target}: ${error.message}`, error);
+      reject(Object.assign(failure, { syscall: "listen" }));
     };
     // Stays registered after listening, so that a failed accept does not crash the process.
     server.on("error", onFail);

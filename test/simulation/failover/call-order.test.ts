@@ -1,10 +1,44 @@
 import { expect, it } from "vitest";
+import { deferred } from "../../../pkg/base/index.js";
 import { DEFAULT_LIMITS } from "../../../pkg/replication/index.js";
-import { encodeOperations } from "../../../pkg/storage/index.js";
-import { startPair } from "./deployments.js";
+import { createMemoryStorage, encodeOperations } from "../../../pkg/storage/index.js";
+import { startPair, startRaft } from "./deployments.js";
 
 const put = (value: string) =>
   encodeOperations([{ op: "put_node", id: "k", properties: { value } }]);
+
+it.each([
+  ["raft", startRaft],
+  ["a pair", startPair],
+])("DR-40 CL-8 no write passes the retry of a rejected request in %s", async (_, start) => {
+  const nodes = await start();
+  const { replicator } = nodes.node("b");
+  const command = encodeOperations([{ op: "patch_node", id: "k", properties: { n: 1 } }]);
+  const patch = (requestId: string) => replicator.apply(command, { requestId });
+  for (const id of ["first", "first", "second"])
+    await expect(nodes.run(patch(id))).rejects.toMatchObject({ code: "NOT_FOUND" });
+  const writes = [
+    replicator.apply(put("")),
+    patch("first"),
+    patch("second"),
+    replicator.apply(put("")),
+  ];
+  const indexes = (await nodes.run(Promise.all(writes))).map(({ index }) => index);
+  expect(indexes).toEqual(indexes.toSorted((a, b) => a - b));
+});
+
+it("a forwarded write awaits its response for the caller's timeout", async () => {
+  const storage = createMemoryStorage();
+  const nodes = await startRaft({ storage });
+  const applyBatch = storage.applyBatch.bind(storage);
+  const slowApply = deferred();
+  storage.applyBatch = (...args) => slowApply.promise.then(() => applyBatch(...args));
+  const write = nodes.node("b").replicator.apply(put(""), { timeoutMs: 20_000 });
+  const outcome = Promise.allSettled([write]);
+  await nodes.time.advance(7_000);
+  slowApply.resolve();
+  expect(await nodes.run(outcome)).toMatchObject([{ value: { replayed: false } }]);
+});
 
 it.each([false, true])(
   "DR-40 a write that did not fit never follows the rest of its message; response lost: %s",
