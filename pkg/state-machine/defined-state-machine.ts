@@ -19,6 +19,7 @@ import { hasMoreValues } from "./capture/inspect.js";
 import { runAtOnce, runInSteps } from "./capture/steps.js";
 import { CommandFeed } from "./command-feed.js";
 import { decodeLoggedCommand } from "./decode-entry.js";
+import { Quarantine } from "./exceptions/quarantine.js";
 import { Rebuild } from "./exceptions/rebuild.js";
 import { Trials } from "./exceptions/trials.js";
 import { InitialFields } from "./initial-fields.js";
@@ -51,6 +52,7 @@ export interface DefinedStateMachineDeps extends RuntimeDeps {
 interface InterruptedBatch {
   readonly first: LogIndex | undefined;
   readonly results: readonly ApplyResult[];
+  readonly command: Entry;
   readonly error: ReplicationError;
 }
 
@@ -69,6 +71,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
    */
   readonly applyAheadMax = 4;
   readonly feed: CommandFeed;
+  readonly quarantine: Quarantine;
   readonly #barrier = new ApplyBarrier();
   readonly definition: AnyDefinition<State>;
   readonly #deps: DefinedStateMachineDeps;
@@ -124,6 +127,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     this.#deps = deps;
     this.#state = new MachineState(definition, image);
     this.#trials = new Trials(definition);
+    this.quarantine = new Quarantine(deps.clock);
     this.#fields = new InitialFields(definition, deps.logger);
     if (image !== undefined) this.#fields.onLoaded(this.#state);
     this.#saved = this.#state.position;
@@ -207,10 +211,17 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
         this.#failure = error as Error;
         throw error;
       }
-      if (error !== predicted)
+      if (error !== predicted) {
         this.#rebuild = new Rebuild(this.definition, this.#deps, command.index);
+        this.quarantine.onException(state.callOf(command)?.[0]);
+      }
       const done = [...(resumed?.results ?? []), ...results];
-      this.#interrupted = { first: batch[0]?.index, results: done, error: toAbortable(error) };
+      this.#interrupted = {
+        first: batch[0]?.index,
+        results: done,
+        command,
+        error: toAbortable(error),
+      };
       this.#deps.outcomes?.write();
       this.feed.publish(entries.slice(0, count), results);
       throw this.#interrupted.error;
@@ -239,7 +250,9 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
       this.#endRebuild();
       throw error;
     }
-    this.#trials.onRebuilt(this.#interrupted?.error.cause, rebuild.bytes);
+    const { error, command } = this.#interrupted as InterruptedBatch;
+    this.#trials.onRebuilt(error.cause, rebuild.bytes);
+    this.quarantine.onRebuilt(this.#trials.run(this.#state, command) !== undefined);
     this.#endRebuild();
     return undefined;
   }

@@ -1,5 +1,5 @@
 import { andThen } from "../base/index.js";
-import { CallQueue } from "../replication/client/call-queue.js";
+import { CallQueue, type HoldQueue } from "../replication/client/call-queue.js";
 import type { AnyReplicator } from "../replication/client/index.js";
 import { reportStateProblems } from "../replication/client/state-problems.js";
 import { ReplicationError } from "../replication/errors.js";
@@ -130,7 +130,7 @@ export class StateMachineNode<State extends object, Command, Result>
     super(deps);
     this.#machine = machine;
     this.#logger = deps.logger;
-    this.#queue = new CallQueue(deps.timers, notValidated);
+    this.#queue = new CallQueue(deps.timers, machine.definition.validate && notValidated);
     this.#watchers = new Watchers(deps.replicator, machine.feed, deps.logger);
     this.#firstVersion = firstVersion;
     this.#rollout = new RolloutGuard(() => machine.format(), deps);
@@ -156,7 +156,11 @@ export class StateMachineNode<State extends object, Command, Result>
     const encoded = definition.validate
       ? andThen(validateCommand(definition, command, context), (valid) => this.#encode(valid))
       : this.#encode(command);
-    const receipt = await this.#queue.send(encoded, options, (data) => this.#send(data, options));
+    const receipt = await this.#queue.send(encoded, options, (data, hold) =>
+      this.#machine.quarantine.isActive
+        ? this.#sendIfAdmitted(data, options, hold)
+        : this.#send(data, options),
+    );
     const { index, term, durability, replayed } = receipt;
     const result = receipt.result === "" ? undefined : JSON.parse(receipt.result as string);
     return { index, term, durability, replayed, result };
@@ -170,6 +174,13 @@ export class StateMachineNode<State extends object, Command, Result>
     }
     this.#rollout.check(command);
     return Buffer.from(JSON.stringify(command));
+  }
+
+  #sendIfAdmitted(data: Buffer, options: CommandOptions, hold: HoldQueue): Promise<Receipt> {
+    const admission = this.#machine.quarantine.admit(data);
+    if (admission instanceof ReplicationError) return Promise.reject(admission);
+    const receipt = this.#send(data, options);
+    return admission === "alone" ? receipt.finally(hold()) : receipt;
   }
 
   async #send(data: Buffer, options: CommandOptions): Promise<Receipt> {

@@ -1,4 +1,6 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { delay } from "../../../pkg/runtime/index.js";
+import { SnapshotStore } from "../../../pkg/state-machine/snapshot-store.js";
 import { repetition } from "../../support/lane-sampling.js";
 import {
   type Release,
@@ -63,6 +65,37 @@ describe.each(["standalone", "raft", "ha_standby"] as const)("in %s", (mode) => 
     expect(await cluster.read(keysOf)).toEqual(cluster.each(keys));
     expect(builds).toBe(cluster.names.length);
   });
+
+  it(
+    "SM-29 a stream of exceptions that no trial predicts fails no other command",
+    repetition(mode === "ha_standby"),
+    async () => {
+      const apply: Release["apply"] = (state, ...call) => {
+        structuredClone(state);
+        return store.apply(state, ...call);
+      };
+      const cluster = await ReleaseCluster.of(mode, { ...store, apply });
+      const { load } = SnapshotStore.prototype;
+      const slowLoad = vi.spyOn(SnapshotStore.prototype, "load");
+      slowLoad.mockImplementation(function (this: SnapshotStore) {
+        return delay(cluster.time, 500).then(() => load.call(this));
+      });
+      onTestFinished(() => slowLoad.mockRestore());
+      const writes: Promise<unknown>[] = [];
+      const codes = new Set<string>();
+      for (let at = 0; at < 60; at += 1) {
+        const node = cluster.node(cluster.names[at % cluster.names.length] as string);
+        node.apply(POISON).catch(({ code }) => codes.add(code));
+        writes.push(node.apply(set(`k${at}`)).then(() => "applied", String));
+        await cluster.time.advance(100);
+      }
+      expect(new Set(await cluster.run(Promise.all(writes)))).toEqual(new Set(["applied"]));
+      expect([...codes].sort()).toEqual(["INVALID", "OVERLOADED"]);
+      expect(slowLoad.mock.calls.length / cluster.names.length).toBeLessThan(15);
+      await cluster.time.advance(4_000);
+      await expect(cluster.apply(POISON)).rejects.toMatchObject(FAILED);
+    },
+  );
 
   it("SM-24 a leader that closes with such a command in flight stops no node", async () => {
     const cluster = await ReleaseCluster.of(mode, store);

@@ -1,0 +1,78 @@
+import { ReplicationError } from "../../replication/errors.js";
+import type { Clock } from "../../runtime/index.js";
+
+/** Rebuilds may exceed half of the time by this much, or by one rebuild if that takes longer. */
+const ALLOWANCE_MS = 2_000;
+/** Covers the wait for the abort, during which the next suspect is still queued. */
+const SUSPICION_MS = 2_000;
+const SHAPES_MAX = 1_000;
+const SHAPE_DEPTH_MAX = 4;
+/** The fields that commonly name a command. */
+const NAME_FIELDS: readonly string[] = ["op", "type", "kind"];
+
+/**
+ * SM-29: limits the rebuilds for exceptions that no trial predicts. A command is *suspect* if it has
+ * the shape of one that threw. Suspects enter the log one at a time, and are refused while such
+ * rebuilds have taken more than half of the time.
+ */
+export class Quarantine {
+  /** False while no command is suspect. */
+  isActive = false;
+  readonly #clock: Clock;
+  readonly #shapes = new Set<string>();
+  #rebuilding: { readonly shape: string; readonly sinceMs: number } | undefined;
+  /** When the node will have served for as long as it has rebuilt. */
+  #balancedAtMs = -Infinity;
+  #allowanceMs = ALLOWANCE_MS;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  onException(command: unknown): void {
+    this.#rebuilding = { shape: shapeOf(command), sinceMs: this.#clock.monotonicMs() };
+    this.isActive = true;
+  }
+
+  /** @param isPredictable - whether a trial now shows the exception */
+  onRebuilt(isPredictable: boolean): void {
+    const ended = this.#rebuilding;
+    this.#rebuilding = undefined;
+    if (ended === undefined || isPredictable) return;
+    const durationMs = this.#clock.monotonicMs() - ended.sinceMs;
+    this.#balancedAtMs = Math.max(this.#balancedAtMs, ended.sinceMs) + 2 * durationMs;
+    this.#allowanceMs = Math.max(ALLOWANCE_MS, durationMs + 1);
+    if (this.#shapes.size === SHAPES_MAX) this.#shapes.clear();
+    this.#shapes.add(ended.shape);
+  }
+
+  /** @param data - a command as JSON */
+  admit(data: Buffer): "pipelined" | "alone" | ReplicationError {
+    const excessMs = this.#balancedAtMs - this.#clock.monotonicMs();
+    if (excessMs < -SUSPICION_MS) this.#shapes.clear();
+    this.isActive = this.#shapes.size > 0 || this.#rebuilding !== undefined;
+    const shape = shapeOf(JSON.parse(data.toString()));
+    if (!this.#shapes.has(shape)) return shape === this.#rebuilding?.shape ? "alone" : "pipelined";
+    if (excessMs <= this.#allowanceMs) return "alone";
+    return new ReplicationError(
+      "OVERLOADED",
+      "the command was not sent: similar commands keep throwing, and each pauses all others",
+      {
+        retryAfterMs: Math.ceil(excessMs - this.#allowanceMs),
+        hint: "correct the exception that command_failed logs, or refuse such commands with validate or reject",
+      },
+    );
+  }
+}
+
+/** The command's name, and the names and types of its fields. */
+function shapeOf(value: unknown, depth = 0): string {
+  if (value === null) return "null";
+  if (typeof value !== "object" || depth === SHAPE_DEPTH_MAX) return typeof value;
+  if (Array.isArray(value)) return `[${shapeOf(value[0], depth + 1)}]`;
+  const fields = Object.entries(value).map(([name, field]) => {
+    const isName = depth === 0 && typeof field === "string" && NAME_FIELDS.includes(name);
+    return `${name}:${isName ? field : shapeOf(field, depth + 1)}`;
+  });
+  return `{${fields.sort()}}`;
+}
