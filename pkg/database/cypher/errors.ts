@@ -117,6 +117,15 @@ export class UndefinedVariable extends CypherError {
   }
 }
 
+export class UnexpectedInput extends CypherError {
+  readonly expected: string;
+
+  constructor(found: string, expected: string, at: number) {
+    super("SyntaxError", "UnexpectedSyntax", `${found}: expected ${expected}`, { at });
+    this.expected = expected;
+  }
+}
+
 export function positionOf(text: string, offset: number): SourcePosition {
   const before = text.slice(0, Math.min(offset, text.length)).split(/\r\n|\r|\n/);
   return { offset, line: before.length, column: (before.at(-1) ?? "").length + 1 };

@@ -35,6 +35,17 @@ export function unsupported(what: string, position?: number, hint?: string): Sql
   return new SqlError("0A000", `${what}: not supported`, { position, hint });
 }
 
+/** A syntax error that quotes the input, which may be a password. */
+export class QuotingError extends SqlError {
+  constructor(
+    readonly problem: string,
+    input: string,
+    position: number,
+  ) {
+    super("42601", `${problem} at or near "${input}"`, { position });
+  }
+}
+
 export function syntaxError(message: string, position: number): SqlError {
   return new SqlError("42601", message, { position });
 }

@@ -8,11 +8,11 @@ import {
   ReplicationError,
   type ReplicatorClient,
 } from "../../replication/index.js";
+import { isProbeRefusal } from "../../replication/stored-texts.js";
 import type { Metrics, Random, RuntimeDeps } from "../../runtime/index.js";
 import { isFeatureEnabled } from "../../storage/apply/format-level.js";
 import type { Operation, SqliteStorage } from "../../storage/index.js";
 import type { SessionClient } from "./activity.js";
-import { isProbeRefusal } from "./coordinator/command-rules.js";
 import { operationLocks } from "./coordinator/graph-footprint.js";
 import { TransactionError } from "./errors.js";
 import { TXN_LIMITS } from "./limits.js";

@@ -4,7 +4,7 @@ import { ReplicationError } from "../../replication/errors.js";
 import { type Cancel, delay } from "../../runtime/index.js";
 import type { CommandOptions } from "../../state-machine/replicated-state-machine.js";
 import type { PackedResult } from "../command.js";
-import { fromRejection } from "../errors.js";
+import { fromRejection, sqliteCodeOf } from "../errors.js";
 import type { ConnectionState } from "../execution.js";
 import {
   type BeginResponse,
@@ -82,7 +82,8 @@ export class LeaderTransaction {
       this.#request<StatementResponse>(request, options.timeoutMs || this.#timeoutMs, options),
     ).catch((error: Error) => {
       // Whether the statement ran is unknown, so the transaction must not commit.
-      if (error.message.startsWith("SQLITE_ABORT_ROLLBACK")) throw error;
+      if (sqliteCodeOf(fromRejection(error as ReplicationError)) === "SQLITE_ABORT_ROLLBACK")
+        throw error;
       throw lostTransaction(error instanceof SilentLeader ? error.silence : error.message);
     });
     if (typeof response === "string") return parse(response) as PackedResult;

@@ -1,4 +1,5 @@
 import { formatList } from "../../../../pkg/base/index.js";
+import { readFailoverCause } from "../../../../pkg/replication/stored-texts.js";
 import { timeText } from "../../output.js";
 import { object } from "../../response-fields.js";
 import { type ClusterDiagnostics, commandAt, type HistoryEvent, leaderOf } from "./diagnostics.js";
@@ -33,7 +34,7 @@ function tenuresOf({ events }: ClusterDiagnostics): readonly Tenure[] {
  */
 function leaderIn(record: HistoryEvent): readonly PreviousLeader[] {
   if (ELECTED_EVENTS.includes(record.event)) return [record];
-  const followed = /^following (.+)$/.exec(record.cause)?.[1];
+  const { followed } = readFailoverCause(record.cause);
   return followed === undefined ? [] : [{ node: followed, at: record.at, epoch: record.epoch }];
 }
 
@@ -41,8 +42,9 @@ function kindOf(
   { cause, node }: HistoryEvent,
   previous: PreviousLeader | undefined,
 ): Tenure["kind"] {
-  if (cause.startsWith("first ")) return "first";
-  if (/handed over$/.test(cause)) return "planned";
+  const { isFirstLeader, isHandover } = readFailoverCause(cause);
+  if (isFirstLeader) return "first";
+  if (isHandover) return "planned";
   return previous?.node === node ? "restart" : "failover";
 }
 
@@ -161,8 +163,8 @@ function pause({ events }: ClusterDiagnostics, began: HistoryEvent): readonly st
       READY_EVENTS.includes(event) && node === began.node && epoch === began.epoch,
   );
   if (ready === undefined) return [`${began.node} accepted no writes in that role.`];
-  const paused = /writes paused for [\d.]+ s/.exec(ready.cause)?.[0];
-  return paused === undefined ? [] : [`${paused[0]?.toUpperCase()}${paused.slice(1)}.`];
+  const paused = readFailoverCause(ready.cause).pause;
+  return paused === undefined ? [] : [`Writes paused for ${paused}.`];
 }
 
 function loss({ mode, events }: ClusterDiagnostics, began: HistoryEvent): readonly string[] {

@@ -1,3 +1,4 @@
+import { readFailoverCause } from "../../../../pkg/replication/stored-texts.js";
 import { timeText } from "../../output.js";
 import { list, show } from "../../response-fields.js";
 import {
@@ -167,10 +168,10 @@ function causeOf(
 ): { readonly cause: string; readonly next: string } {
   const isNear = ({ at }: { readonly at: number }) =>
     at >= slowest.at - MINUTE_MS && at < slowest.at + MINUTE_MS;
-  const failover = cluster.events.findLast((one) => isNear(one) && /writes paused/.test(one.cause));
+  const failover = cluster.events.findLast((one) => isNear(one) && pauseOf(one) !== undefined);
   if (failover !== undefined) {
     return {
-      cause: `the leader changed then, ${pauseOf(failover)}`,
+      cause: `the leader changed then, writes paused for ${pauseOf(failover)}`,
       next: "nornicctl explain failover",
     };
   }
@@ -185,4 +186,4 @@ function causeOf(
   return { cause, next: "compare nornicdb_event_loop_delay_seconds of the nodes in GET /metrics" };
 }
 
-const pauseOf = ({ cause }: HistoryEvent) => /writes paused for [\d.]+ s/.exec(cause)?.[0] ?? "";
+const pauseOf = ({ cause }: HistoryEvent): string | undefined => readFailoverCause(cause).pause;

@@ -1,4 +1,4 @@
-import { CypherError, syntaxError } from "../errors.js";
+import { CypherError, syntaxError, UnexpectedInput } from "../errors.js";
 import { type Token, tokenize } from "./lexer.js";
 
 /** The token stream of a query and the parser's position in it. */
@@ -92,7 +92,7 @@ export class Cursor {
       kind === "end"
         ? "Invalid input at the end of the query"
         : `Invalid input '${this.source.slice(start, end)}'`;
-    return syntaxError("UnexpectedSyntax", `${found}: expected ${expected}`, start);
+    return new UnexpectedInput(found, expected, start);
   }
 
   /**

@@ -1,5 +1,5 @@
 import { passwordOffset } from "../../../base/redact-passwords.js";
-import { CypherError, syntaxError } from "../errors.js";
+import { CypherError, syntaxError, UnexpectedInput } from "../errors.js";
 import { cypher25 } from "../out-of-scope.js";
 import { refuseAdministration, unsupportedAdministration } from "./administration.js";
 import type { CommandArguments, SchemaCommand, Statement } from "./ast.js";
@@ -21,14 +21,13 @@ export function parse(source: string): Statement {
 
 /** Removes the quoted input from a syntax error that may lie in a password. */
 function withoutPassword(error: CypherError, source: string): CypherError {
-  const { at, reason, detail } = error;
+  const { at, detail } = error;
   if (at === undefined || at < (passwordOffset(source) ?? Infinity)) return error;
   if (detail === "UnsupportedAdministrationCommand") return error;
-  const expectedAt = reason.lastIndexOf(": expected ");
   const advice =
-    expectedAt < 0
-      ? ": write a password in quotes, with a backslash before each quote or backslash in it"
-      : reason.slice(expectedAt);
+    error instanceof UnexpectedInput
+      ? `: expected ${error.expected}`
+      : ": write a password in quotes, with a backslash before each quote or backslash in it";
   return syntaxError(detail, `Invalid input${advice}`, at);
 }
 

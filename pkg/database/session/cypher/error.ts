@@ -1,7 +1,7 @@
 import type { Outcome } from "../../../replication/index.js";
 import type { FailedQuery } from "./protocol.js";
 
-/** A transaction met a rival once too often, or took too long; running it again may succeed. */
+/** A transaction conflicted too often, or timed out; running it again may succeed. */
 export type TransientCode =
   | "Neo.TransientError.Transaction.Outdated"
   | "Neo.TransientError.Transaction.DeadlockDetected"
@@ -42,6 +42,20 @@ export class QueryError extends Error {
   /** The same transaction may succeed when it is run again. */
   get isTransient(): boolean {
     return this.code.startsWith("Neo.TransientError.");
+  }
+}
+
+/** Keeps the advice to retry apart from the reason, because an earlier commit makes it wrong. */
+export class RetryableError extends QueryError {
+  readonly #reason: string;
+
+  constructor(code: TransientCode, reason: string) {
+    super(code, `${reason}; run it again`);
+    this.#reason = reason;
+  }
+
+  get reason(): string {
+    return this.#reason;
   }
 }
 

@@ -1,6 +1,6 @@
 import { messageOf } from "../../../base/message-of.js";
 import { type ErrorCode, ReplicationError } from "../../../replication/index.js";
-import { QueryError } from "./error.js";
+import { QueryError, RetryableError } from "./error.js";
 import { NOT_RETRYABLE } from "./refusals.js";
 
 /** Codes that no driver or proxy answers with a retry. */
@@ -24,7 +24,8 @@ export function afterCommit(
   committed: string,
 ): unknown {
   if (isAfterCommit(error)) return error;
-  const message = `${messageOf(error).replace(/; run it again$/, "")}. ${committed} is committed`;
+  const reason = error instanceof RetryableError ? error.reason : messageOf(error);
+  const message = `${reason}. ${committed} is committed`;
   if (error instanceof QueryError) {
     return new QueryError(
       error.isTransient ? NOT_RETRYABLE : error.code,

@@ -1,7 +1,7 @@
 import { ReplicationError } from "../../../replication/index.js";
 import { TransactionError } from "../../txn/index.js";
 import { QUERY_LIMITS } from "../limits.js";
-import { QueryError, transient } from "./error.js";
+import { QueryError, RetryableError, transient } from "./error.js";
 
 export const TERMINATED = "Neo.ClientError.Transaction.TransactionTerminated";
 /** Drivers do not retry this code. A retry would repeat the writes that were committed. */
@@ -9,8 +9,8 @@ export const NOT_RETRYABLE = "Neo.ClientError.Transaction.TransactionMarkedAsFai
 
 export function outdated(refusal: Error | undefined): QueryError {
   const why = refusal === undefined ? "" : `: ${refusal.message}`;
-  const message = `A concurrent transaction changed what this one has read${why}; run it again`;
-  return transient("Neo.TransientError.Transaction.Outdated", message);
+  const reason = `A concurrent transaction changed what this one has read${why}`;
+  return new RetryableError("Neo.TransientError.Transaction.Outdated", reason);
 }
 
 /** Maps a failure of concurrency control to Neo4j's status code. Other errors are unchanged. */
@@ -20,8 +20,8 @@ export function toQueryError(error: unknown): unknown {
   if (error.kind === "deadlock") return deadlock();
   if (error.kind === "lock_timeout") return lockTimeout();
   if (error.kind !== "lock_lost") return outdated(error.cause);
-  const message = `The transaction was rolled back: ${error.message}; run it again`;
-  return transient("Neo.TransientError.Transaction.Outdated", message);
+  const reason = `The transaction was rolled back: ${error.message}`;
+  return new RetryableError("Neo.TransientError.Transaction.Outdated", reason);
 }
 
 /** The constraint violation that was taken for a write conflict, if there is one. */
@@ -72,13 +72,13 @@ export function hasEnded(): QueryError {
 const NOT_FOUND = "Neo.ClientError.Transaction.TransactionNotFound";
 
 function deadlock(): QueryError {
-  const message = "Deadlock: two transactions wait for each other; run it again";
-  return transient("Neo.TransientError.Transaction.DeadlockDetected", message);
+  const reason = "Deadlock: two transactions wait for each other";
+  return new RetryableError("Neo.TransientError.Transaction.DeadlockDetected", reason);
 }
 
 function lockTimeout(): QueryError {
-  const message = `The transaction was rolled back after waiting ${QUERY_LIMITS.lockWaitMs / 1_000} s for a lock; run it again`;
-  return transient("Neo.TransientError.Transaction.LockAcquisitionTimeout", message);
+  const reason = `The transaction was rolled back after waiting ${QUERY_LIMITS.lockWaitMs / 1_000} s for a lock`;
+  return new RetryableError("Neo.TransientError.Transaction.LockAcquisitionTimeout", reason);
 }
 
 /** For the retry of a transaction whose earlier attempt committed. */

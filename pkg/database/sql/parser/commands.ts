@@ -1,6 +1,6 @@
 import { passwordOffset } from "../../../base/redact-passwords.js";
 import { quoteName } from "../catalog/search-path.js";
-import { SqlError, syntaxError, unsupported } from "../errors.js";
+import { QuotingError, unsupported } from "../errors.js";
 import { ISOLATION_LEVELS } from "../settings/parameters.js";
 import {
   type Command,
@@ -34,16 +34,15 @@ export function parseStatements(text: string, { isStored = false } = {}): readon
   try {
     return new CommandParser(text, { isStored }).statements();
   } catch (error) {
-    throw error instanceof SqlError ? withoutPassword(error, text) : error;
+    throw error instanceof QuotingError ? withoutPassword(error, text) : error;
   }
 }
 
 /** Removes the quoted input from a syntax error that may lie in a password. */
-function withoutPassword(error: SqlError, text: string): SqlError {
+function withoutPassword(error: QuotingError, text: string): QuotingError {
   const { position = 0 } = error.details;
-  const quoteAt = error.message.indexOf(' at or near "');
-  if (quoteAt < 0 || position <= (passwordOffset(text) ?? Infinity)) return error;
-  return syntaxError(`${error.message.slice(0, quoteAt)} at or near "******"`, position);
+  if (position <= (passwordOffset(text) ?? Infinity)) return error;
+  return new QuotingError(error.problem, "******", position);
 }
 
 class CommandParser extends DdlParser {

@@ -1,4 +1,4 @@
-import { SqlError, syntaxError, unsupported } from "../errors.js";
+import { QuotingError, SqlError, syntaxError, unsupported } from "../errors.js";
 import { decodeByteEscapes, hasUnpairedSurrogate } from "../types/encodings.js";
 
 /**
@@ -100,7 +100,7 @@ class Lexer {
     const number = this.#take(NUMBER);
     if (number === undefined) return false;
     if (this.#match(WORD) !== undefined)
-      throw syntaxError(`trailing junk after numeric literal at or near "${number}"`, start + 1);
+      throw new QuotingError("trailing junk after numeric literal", number, start + 1);
     this.#push("number", number, start);
     return true;
   }
@@ -114,7 +114,7 @@ class Lexer {
     else {
       const symbol = this.#take(PUNCTUATION) ?? this.#operator();
       if (symbol === undefined)
-        throw syntaxError(`syntax error at or near "${this.#text[start]}"`, start + 1);
+        throw new QuotingError("syntax error", this.#text.charAt(start), start + 1);
       this.#push("symbol", symbol, start);
     }
   }

@@ -1,4 +1,4 @@
-import { SqlError, syntaxError } from "../errors.js";
+import { QuotingError, SqlError, syntaxError } from "../errors.js";
 import type { Name } from "./ast.js";
 import { type Token, tokenize } from "./lexer.js";
 
@@ -106,7 +106,7 @@ export class TokenCursor {
   unexpected(): SqlError {
     const { kind, raw, position } = this.token;
     if (kind === "end") return syntaxError("syntax error at end of input", position);
-    return syntaxError(`syntax error at or near "${raw.slice(0, 100)}"`, position);
+    return new QuotingError("syntax error", raw.slice(0, 100), position);
   }
 
   isName(): boolean {

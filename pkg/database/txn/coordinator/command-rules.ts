@@ -18,11 +18,6 @@ const PROBE = encodeQueryWrites([
   { op: "touch_node", id: "probe", if: { version: Number.MAX_SAFE_INTEGER } },
 ]);
 
-/** Whether a write failed because the leader had replaced it with a probe. It can be proposed again. */
-export const isProbeRefusal = ({ code, message }: ReplicationError): boolean =>
-  code === "VERSION_MISMATCH" &&
-  /^node "probe" has version \d+, not 9007199254740991$/.test(message);
-
 /** How the leader interprets the commands of the built-in graph and tables. */
 export const STORAGE_COMMAND_RULES: CommandRules = {
   footprint,

@@ -79,8 +79,7 @@ export function becomePrimary(
 
 /**
  * Returns why this node became primary: `cause` is a metric label, and `reason` is the text for the
- * history of role changes. Keep the words "first " and "handed over" in that text: `nornicctl
- * explain` searches for them.
+ * history of role changes. That text is a format, which `stored-texts.ts` reads.
  */
 function causeOf(
   turn: Turn,
