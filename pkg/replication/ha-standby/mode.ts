@@ -308,6 +308,8 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
   override async leaving(): Promise<void> {
     this.router.close();
     await this.waitForSuccessor(() => {
+      // Closing the connection would discard the request, and the standby would await the lease.
+      if (this.#peers.isPromoting) return true;
       const state = this.host.state();
       return state.lead === null ? isLeavingInSyncSet(state) : state.lead.switchover !== null;
     });

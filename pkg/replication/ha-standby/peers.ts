@@ -80,6 +80,8 @@ export class HaPeers {
   readonly #legacy: LegacyAdapter;
   readonly #acks: DelayedAcks;
   readonly inFlight = new InFlightAppends();
+  /** True while a request to take over has neither been answered nor failed. */
+  isPromoting = false;
   /** Peers known to support the protocol extensions. */
   readonly #extendedPeers = new Set<NodeId>();
   readonly #lastHeartbeatIndex = new Map<NodeId, number>();
@@ -159,7 +161,12 @@ export class HaPeers {
     if (connection === undefined) return;
     const settled =
       body.kind === "wal_batch" ? this.inFlight.sent(to, body.epoch, body.entries) : undefined;
-    void this.#call(to, connection, message, body, settled);
+    const call = this.#call(to, connection, message, body, settled);
+    if (body.kind !== "promote") return;
+    this.isPromoting = true;
+    void call.finally(() => {
+      this.isPromoting = false;
+    });
   }
 
   /**

@@ -33,6 +33,13 @@ it.each(CASES)(
   },
 );
 
+it.each([["ha_standby", 1_128, "a stopping primary delivers its request to take over"]] as const)(
+  "DR-41 %s, seed %i: %s",
+  async (mode, seed) => {
+    expect((await runSeed(mode, seed)).violations).toEqual([]);
+  },
+);
+
 it.each([
   {
     title: "new writes that pass the queue",
