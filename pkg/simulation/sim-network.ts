@@ -35,6 +35,8 @@ interface Connection {
  * reports the remote host name as the peer's only certificate name.
  */
 export class SimNetwork {
+  /** Repeats a lost connection request after 1, 3 and 7 s, as TCP does. Otherwise it times out. */
+  resendsSyn = false;
   readonly hits: StreamHits = { connected: 0, refused: 0, timed_out: 0, reset: 0, vanished: 0 };
   readonly #time: VirtualTime;
   readonly #random: SeededRandom;
@@ -148,8 +150,12 @@ export class SimNetwork {
       const cancel = this.#time.after(options.timeoutMs, () => fail("ETIMEDOUT", "timed_out"));
       const out = this.#link(from, to);
       const delayUs = this.#random.between(out.delayMsMin * 2000, out.delayMsMax * 2000);
-      this.#time.at(this.#time.nowUs + delayUs, () => {
-        if (over || this.#link(from, to).cut || !this.#canSend(to, from)) return;
+      const arrive = (resendMs: number): void => {
+        if (over) return;
+        if (this.#link(from, to).cut || !this.#canSend(to, from)) {
+          if (this.resendsSyn) this.#time.after(resendMs, () => arrive(2 * resendMs));
+          return;
+        }
         cancel();
         const onStream = this.#listeners.get(target);
         if (!onStream || this.#link(from, to).refuse) {
@@ -161,7 +167,8 @@ export class SimNetwork {
         const [client, server] = this.#join(from, to, options.tls !== undefined);
         resolve(client);
         onStream(server);
-      });
+      };
+      this.#time.at(this.#time.nowUs + delayUs, () => arrive(1_000));
     });
   }
 

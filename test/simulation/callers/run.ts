@@ -113,5 +113,7 @@ export function runSeed(mode: Mode, seed: number, options: RunOptions = {}): Pro
   const random = seededRandom(`callers-${mode}-${seed}`);
   const layout = withTimings(chooseLayout(mode, random), random);
   const deployment = new Deployment(layout, random, options.trace);
+  // Without that, one lost packet costs a connection 5 s, which is a caller's whole timeout.
+  deployment.network.resendsSyn = true;
   return simulate(deployment, () => new Run(deployment).play(options.fault));
 }
