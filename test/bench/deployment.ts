@@ -3,7 +3,7 @@
  * pipelined writes, LEADER reads and a leader task. BENCH_ROUNDS sets the restarts per node, and
  * BENCH_CASES selects rows such as `pair, sqlite, restart` or `raft, own, upgrade`.
  * BENCH_INTERVAL_MS is the interval at which each node starts two writes and a read: by default
- * 20 ms, and 100 ms in regions.
+ * 20 ms. In regions it is 100 ms, and ten times that in the region that is not being restarted.
  */
 import { numberedIds } from "../../cmd/testing/launcher/index.js";
 import { buildReleased } from "../harness/released.js";

@@ -16,6 +16,8 @@ const group = process.env.NORNICDB_CLUSTER_REGION_ID ?? "";
  */
 const INTERVAL_MS = Number(process.env.BENCH_INTERVAL_MS ?? (group === "" ? 20 : 100));
 const WRITES_PER_INTERVAL = 2;
+/** The interval while another region is restarted. */
+const BACKGROUND_INTERVAL_MS = 10 * INTERVAL_MS;
 
 const [kind, nornicd] = process.argv.slice(2) as [keyof typeof KINDS, string];
 const load = (entry: string) =>
@@ -58,14 +60,25 @@ store.node.whileLeader(async ({ signal }) => {
   );
 });
 await store.node.ready({ timeoutMs: 120_000 });
-const requests = setInterval(() => {
+let requests: NodeJS.Timeout | undefined;
+
+function sendRequests(): void {
   for (let n = 0; n < WRITES_PER_INTERVAL; n += 1) track("write", write());
   if (acknowledgedKey !== undefined) track("read", read(acknowledgedKey));
-}, INTERVAL_MS);
+}
+
+async function setPace(intervalMs: number): Promise<null> {
+  clearInterval(requests);
+  requests = setInterval(sendRequests, intervalMs);
+  return null;
+}
+await setPace(INTERVAL_MS);
 
 const commands = {
   role: async (): Promise<string> => (await store.node.health()).role,
   content: store.content,
+  foreground: () => setPace(INTERVAL_MS),
+  background: () => setPace(BACKGROUND_INTERVAL_MS),
   async stopRequests(): Promise<History> {
     clearInterval(requests);
     await Promise.all(inFlight);

@@ -70,9 +70,11 @@ export async function rollOut(
       outcome.rounds += 1;
       // In a fixed order, each node of a pair would have just become primary when its turn comes.
       const isReversed = outcome.rounds % 2 === 0;
-      for (const [group, members] of Object.entries(plan.groups))
+      for (const [group, members] of Object.entries(plan.groups)) {
+        if (group !== "") await rollout.moveLoadTo(members);
         for (const id of isReversed ? members.toReversed() : members)
           await rollout.restart(id, group);
+      }
     }
     await rollout.check(outcome);
   } finally {
@@ -104,6 +106,12 @@ class Rollout {
       ipc: true,
     };
     await this.#cluster.launch(id, id === WITNESS ? { program: nornicd } : application);
+  }
+
+  /** The full load on two regions saturates two cores, and the pauses would measure only that. */
+  async moveLoadTo(members: readonly string[]): Promise<void> {
+    for (const id of this.#cluster.ids())
+      await this.#call(id, members.includes(id) ? "foreground" : "background");
   }
 
   async restart(id: string, group: string): Promise<void> {
