@@ -326,6 +326,21 @@ describe("links", () => {
     expect(peer.isConnected()).toBe(true);
   });
 
+  it("TR-54 does not wait for a dial that a partition has swallowed", async () => {
+    const a = sim.node("a");
+    const b = sim.node("b");
+    await sim.run(Promise.all([a.listen(echo), b.listen(echo)]));
+    sim.network.setLink("a", "b", { cut: true });
+    const peer = a.connect({ address: "b:7688" });
+    await sim.time.advance(500);
+    sim.network.setLink("a", "b", { cut: false });
+    b.connect({ address: "a:7688" });
+    await sim.time.advance(500);
+    expect(peer.isConnected()).toBe(true);
+    await sim.time.advance(5_000);
+    expect([peer.isConnected(), b.inboundConnections()]).toEqual([true, 2]);
+  });
+
   it("TR-54 keeps the backoff for other peers, and for a peer that refused the handshake", async () => {
     const a = sim.node("a", { limits: { backoffMinMs: 60_000, backoffMaxMs: 60_000 } });
     const b = sim.node("b");

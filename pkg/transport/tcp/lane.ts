@@ -12,6 +12,7 @@ import { MessageType, messageName } from "../codec/codes.js";
 import { decodeEnvelope, type Envelope } from "../codec/envelope.js";
 import { parseAddress } from "./address.js";
 import type { TransportContext } from "./context.js";
+import { Dial } from "./dial.js";
 import { dialHandshake, type LaneName, type Session } from "./handshake.js";
 import { HISTORY_REFUSED, HistoryExchange } from "./history-exchange.js";
 import { encodeForLink, isSmallEnough, Link } from "./link.js";
@@ -53,6 +54,7 @@ export class Lane {
   readonly #context: TransportContext;
   readonly #target: LaneTarget;
   #state: State = "idle";
+  #connecting: Dial | undefined;
   #link: Link | undefined;
   #histories: HistoryExchange | undefined;
   #legacy = false;
@@ -129,11 +131,13 @@ export class Lane {
   }
 
   async #connect(): Promise<Link> {
-    const { network } = this.#context.options;
+    const { network, timers } = this.#context.options;
     const { connectTimeoutMs, handshakeTimeoutMs } = this.#context.limits;
     const timeoutMs = connectTimeoutMs ?? handshakeTimeoutMs;
     const tls = this.#context.tls;
-    const stream = await network.connect(parseAddress(this.#target.address), { timeoutMs, tls });
+    const address = parseAddress(this.#target.address);
+    this.#connecting = new Dial(() => network.connect(address, { timeoutMs, tls }), timers);
+    const stream = await this.#connecting.stream;
     const link = new Link(this.#context, stream);
     this.#link = link;
     if (this.#state === "closed") link.close("closed here");
@@ -235,13 +239,14 @@ export class Lane {
   }
 
   /**
-   * TR-54: ends the backoff after a failed dial, if the node that has just connected to this one
-   * may be the peer. Other failures keep it, or two nodes that reject each other would dial in a
+   * TR-54: repeats a pending or failed dial, if the node that has just connected to this one may be
+   * the peer. Other failures keep their backoff, or two nodes that reject each other would dial in a
    * loop.
    */
   onInbound(from: NodeId): void {
-    if (this.#state !== "waiting" || this.#lastError.details.dialFailedMs === undefined) return;
     if ((this.#target.peer ?? from) !== from) return;
+    this.#connecting?.hedge();
+    if (this.#state !== "waiting" || this.#lastError.details.dialFailedMs === undefined) return;
     this.#retry?.();
     this.#redial();
   }
@@ -432,6 +437,7 @@ export class Lane {
   close(): void {
     if (this.#state === "closed") return;
     this.#state = "closed";
+    this.#connecting?.end();
     this.#retry?.();
     const error = new TransportError("DISCONNECTED", this.#text("closed here"));
     this.#link?.close("closed here");

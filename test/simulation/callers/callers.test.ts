@@ -33,12 +33,12 @@ it.each(CASES)(
   },
 );
 
-it.each([["ha_standby", 1_128, "a stopping primary delivers its request to take over"]] as const)(
-  "DR-41 %s, seed %i: %s",
-  async (mode, seed) => {
-    expect((await runSeed(mode, seed)).violations).toEqual([]);
-  },
-);
+it.each([
+  ["ha_standby", 1_128, "a stopping primary delivers its request to take over"],
+  ["raft", 180, "a follower reconnects as soon as a partition ends"],
+] as const)("DR-41 %s, seed %i: %s", async (mode, seed) => {
+  expect((await runSeed(mode, seed)).violations).toEqual([]);
+});
 
 it.each([
   {

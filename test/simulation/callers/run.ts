@@ -47,6 +47,9 @@ class Run {
       host.disk.syncDelayMs = random.pick([0, 0, 3]);
     }
     await this.#recover();
+    // The first write of a new region waits for every member's format level, even if one has stopped.
+    if (deployment.layout.mode === "multi_region")
+      await Promise.all(this.#callers.map((caller) => caller.call()));
     void this.#keepCalling();
     await this.#hold(random.between(30, BUSY_MS));
     await this.#injectFault(only);
