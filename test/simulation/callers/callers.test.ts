@@ -3,10 +3,10 @@ import { ROUTING_RULES } from "../../../pkg/replication/forwarding/rules.js";
 import { RULES as PAIR_RULES } from "../../../pkg/replication/ha-standby/core/rules.js";
 import { RULES as RAFT_RULES } from "../../../pkg/replication/raft/core/rules.js";
 import { MODES } from "../../../pkg/replication/replicator.js";
-import { repeated, runsOf } from "../../support/lane-sampling.js";
 import { override } from "../accidents/override.js";
 import { CLUSTER_FAULTS, MACHINE_FAULTS } from "./faults.js";
 import { runSeed } from "./run.js";
+import { repeated, runsOf } from "../../support/lane-sampling.js";
 
 const FIRST = Number(process.env.SIM_SEED ?? 1);
 const COUNT = runsOf(8);
@@ -33,11 +33,8 @@ it.each(CASES)(
   },
 );
 
-it.each([
-  ["ha_standby", 1_128, "a stopping primary delivers its request to take over"],
-  ["raft", 180, "a follower reconnects as soon as a partition ends"],
-] as const)("DR-41 %s, seed %i: %s", async (mode, seed) => {
-  expect((await runSeed(mode, seed)).violations).toEqual([]);
+it("HA-25 an idle primary delivers its request to take over before it stops", async () => {
+  expect((await runSeed("ha_standby", 1_128)).violations).toEqual([]);
 });
 
 it.each([

@@ -47,8 +47,8 @@ class Run {
       host.disk.syncDelayMs = random.pick([0, 0, 3]);
     }
     await this.#recover();
-    // The first write of a new region waits for every member's format level, even if one has stopped.
-    if (deployment.layout.mode === "multi_region")
+    // The first write of a new Raft group waits for the format level of a stopped member too.
+    if (["raft", "multi_region"].includes(deployment.layout.mode))
       await Promise.all(this.#callers.map((caller) => caller.call()));
     void this.#keepCalling();
     await this.#hold(random.between(30, BUSY_MS));
