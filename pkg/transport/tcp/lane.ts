@@ -239,13 +239,14 @@ export class Lane {
   }
 
   /**
-   * TR-54: repeats a pending or failed dial, if the node that has just connected to this one may be
+   * TR-54: repeats a failed dial, if the node that has just connected to this one may be
    * the peer. Other failures keep their backoff, or two nodes that reject each other would dial in a
    * loop.
    */
   onInbound(from: NodeId): void {
-    if ((this.#target.peer ?? from) !== from) return;
+    // A connection from any node suggests that this node's network has returned.
     this.#connecting?.hedge();
+    if ((this.#target.peer ?? from) !== from) return;
     if (this.#state !== "waiting" || this.#lastError.details.dialFailedMs === undefined) return;
     this.#retry?.();
     this.#redial();
