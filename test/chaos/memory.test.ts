@@ -33,8 +33,6 @@ function start(): Promise<Nornicd> {
   const environment = {
     ...QUERY_LISTENERS,
     NORNICDB_QUERY_TEMP_FILE_BYTES: String(256 * MIB),
-    // The tests saturate the node on purpose, and bound its memory, not its latency.
-    NORNICDB_CLUSTER_RAFT_COMMIT_TIMEOUT: "60s",
     ...(cgroup === undefined ? { NORNICDB_MEMORY_BYTES: String(BUDGET_BYTES) } : {}),
   };
   return startNornicd({ dataDir, environment, wrapper: cgroup?.wrapper ?? [] });
@@ -50,11 +48,7 @@ function sample(): void {
 async function sendSmallRequests(): Promise<void> {
   for (let at = 0; !isStopping; at += 1) {
     try {
-      const { status, text } = await httpRequest(
-        `${node.url}/nodes/small${at}?timeout=60s`,
-        "PUT",
-        {},
-      );
+      const { status, text } = await httpRequest(`${node.url}/nodes/small${at}`, "PUT", {});
       if (status !== 201) throw new Error(text);
       acknowledged.push(`small${at}`);
     } catch (error) {

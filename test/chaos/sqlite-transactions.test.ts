@@ -3,7 +3,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { freePorts, nodeEnvironment } from "../../cmd/testing/launcher/index.js";
 import { FAST_RECONNECT } from "../harness/embedded-cluster.js";
 import { RegionProxy } from "../harness/faults/region-proxy.js";
-import { untilSucceeds } from "../harness/until.js";
+import { untilPeersFollow } from "../harness/readiness.js";
 import { scratchDirectory } from "../support/sqlite/cluster.js";
 import { callAny, leaderOf, SqliteProcess } from "../support/sqlite/node-process.js";
 import {
@@ -70,21 +70,16 @@ const FAULTS: readonly ((cluster: Cluster) => Promise<unknown>)[] = [
     await sleep(OUTAGE_MS);
     for (const proxy of proxies) proxy.heal();
   },
-  (cluster) =>
-    untilSucceeds(
-      "the leader changes",
-      async () => (await roles(cluster)).leader.call("transferLeadership"),
-      10,
-    ),
-  (cluster) =>
-    untilSucceeds(
-      "a snapshot is installed",
-      async () => {
-        const { leader, follower } = await roles(cluster);
-        return leader.call("reseed", follower.env.NORNICDB_CLUSTER_NODE_ID);
-      },
-      10,
-    ),
+  async (cluster) => {
+    const { leader } = await roles(cluster);
+    await untilPeersFollow(() => leader.call("health"));
+    await leader.call("transferLeadership");
+  },
+  async (cluster) => {
+    const { leader, follower } = await roles(cluster);
+    await untilPeersFollow(() => leader.call("health"));
+    await leader.call("reseed", follower.env.NORNICDB_CLUSTER_NODE_ID);
+  },
 ];
 
 it.each(["raft", "ha_standby"] as const)(

@@ -11,7 +11,7 @@ import { Entries } from "../contract/entries.js";
 import { clusterEnvironments, type Environment } from "../harness/embedded-cluster.js";
 import { cutPower, loopVolume, memoryVolume } from "../harness/faults/volumes.js";
 import { requires } from "../harness/prerequisites.js";
-import { until, untilSucceeds } from "../harness/until.js";
+import { repeatUntil, until } from "../harness/until.js";
 import { scratchDirectory, sqlite } from "../support/sqlite/cluster.js";
 import { skipEndlessInsert } from "../support/sqlite/endless-insert.js";
 import { callAny, leaderOf, SqliteProcess } from "../support/sqlite/node-process.js";
@@ -198,7 +198,7 @@ it(`a new member catches up on ${MIB} MiB under writes`, async () => {
     }
   })();
   for (const node of nodes) {
-    await untilSucceeds("the log is compacted", async () => {
+    await repeatUntil("the log is compacted", async () => {
       await node.call("compact");
       return (await node.call<{ firstIndex: number }>("health")).firstIndex > 1;
     });

@@ -50,8 +50,6 @@ export async function startBudgeted(
     NORNICDB_MEMORY_BYTES: String(BUDGET_BYTES),
     // Node.js chooses this heap limit in a container of that size.
     NODE_OPTIONS: "--max-old-space-size=256",
-    // The tests saturate the node on purpose, and bound its memory, not its latency.
-    NORNICDB_CLUSTER_RAFT_COMMIT_TIMEOUT: "60s",
     NORNICDB_BACKUP_URL: `file://${directory}/backup`,
     ...options.environment,
   };

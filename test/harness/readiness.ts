@@ -53,3 +53,17 @@ export async function untilReplicating(replicator: AnyReplicator): Promise<void>
   };
   await until("the leader reaches all replicas", reachesAll, POLLS_MAX);
 }
+
+/** The fields of a leader's health that are the same in the library and in HTTP. */
+interface PeersReport {
+  readonly peers: readonly { readonly healthy: boolean; readonly role?: string | null }[];
+}
+
+/** Waits until every peer of a leader is a healthy voter or in sync, as a transfer or a reseed requires. */
+export async function untilPeersFollow(health: () => Promise<PeersReport>): Promise<void> {
+  const areFollowing = async () =>
+    (await health()).peers.every(
+      ({ healthy, role }) => healthy && (role === "follower" || role === "sync_standby"),
+    );
+  await until("all peers follow the leader", areFollowing, POLLS_MAX);
+}

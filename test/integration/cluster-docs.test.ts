@@ -2,13 +2,14 @@ import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { getJson, httpRequest } from "../harness/http-request.js";
+import { getJson, healthOf, httpRequest } from "../harness/http-request.js";
 import type { Nornicd } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
+import { untilOk, untilPeersFollow } from "../harness/readiness.js";
 import { Machines } from "../harness/runbooks/machines.js";
 import type { CodeBlock } from "../harness/runbooks/markdown.js";
 import { Runbook, type Shell } from "../harness/runbooks/runbook.js";
-import { until, untilSucceeds } from "../harness/until.js";
+import { until } from "../harness/until.js";
 import { run } from "../support/nornicctl.js";
 
 const FOUNDERS = ["n1", "n2", "n3"];
@@ -44,10 +45,7 @@ beforeAll(async () => {
   for (const id of IDS) configure(id, settings);
   configure("n5", settings.replace("cluster_id: nornicdb", "cluster_id: copy"));
   await Promise.all(FOUNDERS.map((id) => machines.start(id)));
-  await untilSucceeds(
-    "n1 leads",
-    async () => (await leader()) === machines.node("n1") || handOver(),
-  );
+  if ((await leader()) !== machines.node("n1")) await handOver();
 });
 afterAll(async () => {
   await machines.close();
@@ -69,10 +67,13 @@ function leader(): Promise<Nornicd> {
   });
 }
 
-async function handOver(): Promise<false> {
+async function handOver(): Promise<void> {
   const { url } = await leader();
-  await httpRequest(`${url}/admin/cluster/transfer-leadership`, "POST", { target: "n1" });
-  return false;
+  await untilPeersFollow(() => healthOf(url));
+  const route = `${url}/admin/cluster/transfer-leadership`;
+  const { status, text } = await httpRequest(route, "POST", { target: "n1" });
+  expect(status, text).toBe(200);
+  await untilOk(`${machines.node("n1").url}/leader`);
 }
 
 /** Waits until all given members are voters and have the graph node. */

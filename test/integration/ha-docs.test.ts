@@ -4,10 +4,12 @@ import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { getJson, httpRequest } from "../harness/http-request.js";
 import { requires } from "../harness/prerequisites.js";
+import { forcePromotion } from "../harness/promotion.js";
+import { untilOk } from "../harness/readiness.js";
 import { Machines } from "../harness/runbooks/machines.js";
 import type { CodeBlock } from "../harness/runbooks/markdown.js";
 import { Runbook } from "../harness/runbooks/runbook.js";
-import { until, untilSucceeds } from "../harness/until.js";
+import { until } from "../harness/until.js";
 import { run } from "../support/nornicctl.js";
 
 const PAGE = "docs/operations/standby.md";
@@ -132,7 +134,10 @@ async function loseWrites(): Promise<void> {
   await write("a", "lost");
   await machines.stop("a", "SIGKILL");
   await machines.start("b");
-  await untilSucceeds("b takes over", () => order("b", "promote", "--force", "--others-stopped"));
+  await forcePromotion(async (...args) => {
+    const result = await run(["--endpoint", url("b"), ...args]);
+    return { ...result, code: result.exit };
+  });
   await machines.start("a");
   file = await until("there is a file", async () => {
     const { files } = await getJson(`${url("a")}/admin/salvage`);
@@ -142,10 +147,13 @@ async function loseWrites(): Promise<void> {
 
 /** Either node may win the promotion after the primary's restart, as the page says. */
 async function restoreRoles(): Promise<void> {
-  await untilSucceeds("a is primary", async () => {
-    if ((await httpRequest(`${url("b")}/primary`)).status === 200) await order("b", "switchover");
-    return (await httpRequest(`${url("a")}/primary`)).status === 200;
+  const standby = await until("a standby is in sync", async () => {
+    for (const id of ["a", "b"])
+      if ((await httpRequest(`${url(id)}/sync`)).status === 200) return id;
+    return undefined;
   });
+  if (standby === "a") expect(await order("b", "switchover")).toBe(true);
+  await untilOk(`${url("a")}/primary`);
 }
 
 const isConversion = (step: CodeBlock) => page.titleOf(step) === "Convert a single node";

@@ -9,10 +9,11 @@ import { expect, it } from "vitest";
 import { readSources, type Source } from "./sources.js";
 
 const POLL = /(^|\.)(until|untilSucceeds|waitFor|waitUntil|eventually)$|^expect\.poll$/;
-const WRITE_CALL = /(^|\.)#?(apply|applyBatch|transaction|put|write|addUser)$|\.execute$/;
+const WRITE_CALL =
+  /(^|\.)#?(apply|applyBatch|transaction|put|write|addUser|transferLeadership)$|\.execute$/;
 const NOT_A_REQUEST = /^(Reflect|process)\.|\b(socket|stream|file|stdin)\.write$/;
 const WRITE_TEXT =
-  /^(PUT|PATCH|DELETE)$|\b(CREATE|MERGE|INSERT|UPDATE|DELETE) |^(insert into|update \w+ set|create table) /;
+  /^(PUT|PATCH|DELETE|promote|reseed|switchover|transferLeadership)$|\b(CREATE|MERGE|INSERT|UPDATE|DELETE) |^(insert into|update \w+ set|create table) /;
 
 const calleeOf = (call: ts.CallExpression) => call.expression.getText().replace(/[\s?!]/g, "");
 
@@ -85,6 +86,7 @@ it.each([
   ['function add() { return sql("INSERT INTO t VALUES (1)") } vi.waitFor(() => add())', 1],
   ["for (;;) try { await db.execute(text); break } catch {}", 1],
   ["while (!(await node.put(key).catch(() => false)));", 1],
+  ['untilSucceeds("b leads", () => ctl("switchover"))', 1],
   ['until("the INSERT is visible", () => db.query("SELECT 1")); node.apply(1)', 0],
   ["while (isRunning) await node.put(key).catch((error) => failures.push(error))", 0],
 ])("the check counts the retried writes in %s", (text, count) => {

@@ -2,7 +2,7 @@ import { describe, expect, expectTypeOf, it } from "vitest";
 import type * as api from "../../../pkg/api/index.js";
 import { NO_POSITION } from "../../../pkg/base/index.js";
 import { bundleUrl } from "../../harness/nornicd.js";
-import { untilServing } from "../../harness/readiness.js";
+import { untilPeersFollow, untilReplicating, untilServing } from "../../harness/readiness.js";
 import { put, replicators, type TestNode, WAIT } from "../../harness/replicators.js";
 
 const library: typeof api = await import(bundleUrl("index"));
@@ -60,8 +60,8 @@ describe("RaftReplicator", () => {
     await replicator.addVoter("d", cluster.address("d"));
     await expect.poll(roleOfD, WAIT).toBe("follower");
 
-    const transfer = () => replicator.transferLeadership({ target: "d" });
-    await expect.poll(transfer, WAIT).toMatchObject({ successor: "d" });
+    await untilReplicating(replicator);
+    expect(await replicator.transferLeadership({ target: "d" })).toMatchObject({ successor: "d" });
     await expect.poll(() => d.replicator.isLeader(), WAIT).toBe(true);
     await expect.poll(roleOfD, WAIT).toBe("leader");
     expect((await replicator.members()).map(({ id, address }) => [id, address])).toEqual(
@@ -100,8 +100,8 @@ describe("HaStandbyReplicator", () => {
     const { until, failed } = await a.replicator.pauseFailover(60_000);
     expect([(await b.replicator.health()).failoverPausedUntilMs, failed]).toEqual([until, []]);
     expect(await b.replicator.resumeFailover()).toEqual({ until: null, failed: [] });
-    const transfer = () => a.replicator.transferLeadership();
-    await expect.poll(transfer, WAIT).toMatchObject({ successor: "b" });
+    await untilPeersFollow(() => a.replicator.health());
+    expect(await a.replicator.transferLeadership()).toMatchObject({ successor: "b" });
     await expect.poll(() => b.replicator.isLeader(), WAIT).toBe(true);
   });
 

@@ -73,7 +73,7 @@ it("accepts large requests in every protocol and encoding", async () => {
   const body = JSON.stringify({ properties: { text } });
   const put = async (id: string, init: RequestInit) =>
     (
-      await fetch(`${node.url}/nodes/${id}?timeout=60s`, {
+      await fetch(`${node.url}/nodes/${id}`, {
         method: "PUT",
         headers: JSON_TYPE,
         ...init,

@@ -14,7 +14,7 @@ import { startNornicd } from "../../harness/nornicd.js";
 import { requires } from "../../harness/prerequisites.js";
 import { RaftCluster } from "../../harness/raft-cluster.js";
 import { untilServing, untilWritable } from "../../harness/readiness.js";
-import { untilSucceeds } from "../../harness/until.js";
+import { repeatUntil } from "../../harness/until.js";
 import { run } from "../../support/nornicctl.js";
 
 const IDS = ["n1", "n2", "n3"];
@@ -194,9 +194,11 @@ it.each([
     await nodes.stop(loser);
     await nodes.start(loser);
     if (winner === "b")
-      await expect
-        .poll(() => nodes.remote("b", "promote", "--force"), WAIT)
-        .toMatchObject({ exit: 0 });
+      await repeatUntil("b has reconnected to a", async () => {
+        const { exit, err } = await nodes.remote("b", "promote", "--force");
+        if (exit !== 0) expect(err).toMatch(/a does not answer|a is primary/);
+        return exit === 0;
+      });
     await nodes.write(loser, "later");
     await nodes.expectAll(["a", "b"], ["both", "later", kept]);
     expect(await namesIn((await nodes.items(loser))[0]?.paths[0])).toEqual(["both", lost]);
@@ -213,7 +215,7 @@ it("VF-20 a standby keeps its replaced state, and its repair waits at the bound"
   expect(await nodes.remote("a", "reseed", "b")).toMatchObject({ exit: 0 });
   await nodes.write("a", "new");
   // A reseed can also fail before it reaches the bound, and then asks to be run again.
-  await untilSucceeds("a reseed reaches the bound", async () => {
+  await repeatUntil("a reseed reaches the bound", async () => {
     expect(await nodes.remote("a", "reseed", "b")).toMatchObject({ exit: 1 });
     return (await nodes.remote("b", "status")).out.includes("NORNICDB_SET_ASIDE_MAX_BYTES");
   });

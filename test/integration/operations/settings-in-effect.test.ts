@@ -71,16 +71,9 @@ describe("NORNICDB_CLUSTER_WRITE_CONSISTENCY", () => {
   it("raft, ALL: holds on the one node that sets it, refuses without a voter, and recovers", async () => {
     const cluster = await replicators("raft", ["a", "b", "c"]);
     const [a, [b, c]] = await Promise.all([cluster.start("a", ALL), cluster.startAll(["b", "c"])]);
-    await expect
-      .poll(
-        () =>
-          b.replicator
-            .transferLeadership({ target: "b" })
-            .catch(() => {})
-            .then(() => b.replicator.isLeader()),
-        WAIT,
-      )
-      .toBe(true);
+    await untilReplicating(b.replicator);
+    if (b.replicator.leaderId() !== "b") await b.replicator.transferLeadership({ target: "b" });
+    await expect.poll(() => b.replicator.isLeader(), WAIT).toBe(true);
     await untilReplicating(a.replicator);
     await a.replicator.apply(put("first"));
 

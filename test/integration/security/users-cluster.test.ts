@@ -7,9 +7,9 @@ import { HaPair } from "../../harness/ha-pair.js";
 import { httpRequest } from "../../harness/http-request.js";
 import { type Nornicd, startNornicd } from "../../harness/nornicd.js";
 import { RaftCluster } from "../../harness/raft-cluster.js";
-import { untilWritable } from "../../harness/readiness.js";
+import { untilOk, untilWritable } from "../../harness/readiness.js";
 import { RegionsCluster } from "../../harness/regions-cluster.js";
-import { until, untilSucceeds } from "../../harness/until.js";
+import { until } from "../../harness/until.js";
 import {
   ACCEPTED,
   ALL_PROTOCOLS,
@@ -144,12 +144,13 @@ describe("a Raft cluster", { timeout: 120_000 }, () => {
       for (const name of ["ann", "gus"])
         expect(await signIn(cluster.node(id), name, PASSWORD)).toEqual(ACCEPTED);
     await start(leader);
-    await untilSucceeds("the node has its snapshot", () => ctl(next, ["reseed", leader]));
+    await untilWritable(cluster, leader);
+    await ctl(next, ["reseed", leader]);
     await until("it accepts the user", async () => {
       const { http, bolt, sql } = await signIn(cluster.node(leader), "gus", PASSWORD);
       return http === 200 && bolt === "ok" && sql === "ok";
     });
-    await untilSucceeds("the replicas are equal", () => ctl(next, ["verify"]));
+    await ctl(next, ["verify"]);
   });
 
   it("restores the users from a snapshot that the role backup has saved", async () => {
@@ -194,7 +195,8 @@ it("a pair keeps its users through a switchover", async () => {
   await untilWritable(pair, "b");
   await addUser(pair.node("b"), "ann", "read");
   expect(await signIn(pair.node("b"), "ann", PASSWORD)).toEqual(ACCEPTED);
-  await untilSucceeds("the standby takes over", () => ctl(pair.node("a"), ["switchover"]));
+  await untilOk(`${pair.node("b").url}/sync`);
+  await ctl(pair.node("a"), ["switchover"]);
   await pair.kill("a");
   expect(await signIn(pair.node("b"), "ann", PASSWORD)).toEqual(ACCEPTED);
 }, 120_000);

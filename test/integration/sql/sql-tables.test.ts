@@ -7,6 +7,7 @@ import pg from "pg";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { NORNICCTL, type Nornicd, startNornicd } from "../../harness/nornicd.js";
 import { RaftCluster } from "../../harness/raft-cluster.js";
+import { untilOk } from "../../harness/readiness.js";
 import { until, untilSucceeds } from "../../harness/until.js";
 import { pace } from "../../harness/workloads/pace.js";
 import { repeated } from "../../support/lane-sampling.js";
@@ -118,10 +119,9 @@ it("SQ-12 SQ-14 SQ-15 transfers stay atomic while leaders are killed, and surviv
 
   const { url } = cluster.node(await cluster.leader());
   const ctl = (...args: readonly string[]) => run(process.execPath, [NORNICCTL, ...args]);
-  const compared = await untilSucceeds("all members answer", async () => {
-    const { stdout } = await ctl("--endpoint", url, "verify");
-    return stdout.includes("replicas: equal") && stdout;
-  });
+  for (const id of IDS) await untilOk(`${cluster.node(id).url}/readyz`);
+  const { stdout: compared } = await ctl("--endpoint", url, "verify");
+  expect(compared).toContain("replicas: equal");
   expect(compared).toMatch(/^equal at /);
   const file = path.join(folder, "copy");
   await ctl("--endpoint", url, "snapshot", "save", file);

@@ -4,8 +4,8 @@ import { expect, it } from "vitest";
 import type { RaftReplicator } from "../../../pkg/api/index.js";
 import type { SqliteWrites, Transaction } from "../../../pkg/api/sqlite.js";
 import { clusterEnvironments, type LogLine } from "../../harness/embedded-cluster.js";
-import { untilServing } from "../../harness/readiness.js";
-import { until, untilSucceeds } from "../../harness/until.js";
+import { untilPeersFollow, untilServing } from "../../harness/readiness.js";
+import { until } from "../../harness/until.js";
 import { open, scratchDirectory, type TestDatabase } from "../../support/sqlite/cluster.js";
 import { contentOf } from "../../support/sqlite/workload.js";
 
@@ -25,10 +25,8 @@ async function roles(nodes: readonly TestDatabase[]) {
 
 async function expectEqual(nodes: readonly TestDatabase[]): Promise<void> {
   const { leader } = await roles(nodes);
-  await untilSucceeds(
-    "the replicas are equal",
-    async () => (await admin(leader).verify()).result === "equal",
-  );
+  await untilPeersFollow(() => leader.health());
+  expect(await admin(leader).verify()).toMatchObject({ result: "equal" });
   for (const db of nodes) expect(contentOf(db.path)).toEqual(contentOf(leader.path));
 }
 
@@ -75,7 +73,8 @@ it.each(["raft", "ha_standby"] as const)(
 
     const task = await new Promise<SqliteWrites>((resolve) => leader.whileLeader(resolve));
     await task.execute(INSERT);
-    await untilSucceeds("the leader changes", () => admin(leader).transferLeadership());
+    await untilPeersFollow(() => leader.health());
+    await admin(leader).transferLeadership();
     await expect(task.execute(INSERT)).rejects.toMatchObject({ code: "NOT_LEADER" });
 
     for (const [at, old] of nodes.entries()) {

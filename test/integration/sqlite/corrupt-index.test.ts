@@ -4,7 +4,7 @@ import type { RaftReplicator } from "../../../pkg/api/index.js";
 import { stoppedReplica } from "../../../pkg/sqlite/scan/stopped-replica.js";
 import { Entries } from "../../contract/entries.js";
 import { clusterEnvironments, type LogLine } from "../../harness/embedded-cluster.js";
-import { until, untilSucceeds } from "../../harness/until.js";
+import { repeatUntil, until, untilSucceeds } from "../../harness/until.js";
 import { open, type TestDatabase } from "../../support/sqlite/cluster.js";
 import { corruptIndex } from "../../support/sqlite/corrupt.js";
 import { command, Replica, sqlCommand } from "../../support/sqlite/replica.js";
@@ -67,7 +67,7 @@ it("verification repairs the index of a follower and of a leader", async () => {
     await untilSucceeds("the index is checkpointed", async () =>
       corruptIndex(db.path, "i", "needle"),
     );
-    await untilSucceeds("the replicas are equal", async () => {
+    await repeatUntil("the replicas are equal", async () => {
       const report = await ((await find(true)).replicator as RaftReplicator).verify();
       return report.result === "equal";
     });

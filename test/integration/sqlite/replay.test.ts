@@ -10,7 +10,7 @@ import {
   recordingLogger,
 } from "../../harness/embedded-cluster.js";
 import { requires } from "../../harness/prerequisites.js";
-import { untilServing } from "../../harness/readiness.js";
+import { untilPeersFollow, untilServing } from "../../harness/readiness.js";
 import { importReleased } from "../../harness/released.js";
 import { until, untilSucceeds } from "../../harness/until.js";
 import { run } from "../../support/nornicctl.js";
@@ -209,9 +209,8 @@ describe.each(["raft", "ha_standby"] as const)(
       await db.ready();
       expect(await totals(db)).toEqual(ACKNOWLEDGED);
       const admin = leader.replicator as RaftReplicator;
-      await untilSucceeds("the leader changes", () =>
-        admin.transferLeadership(db.replicator.nodeId()),
-      );
+      await untilPeersFollow(() => admin.health());
+      await admin.transferLeadership(db.replicator.nodeId());
       // A new primary refuses writes until the old one responds as its standby.
       await until("it leads", async () => db.replicator.isLeader());
       await untilServing([db]);

@@ -8,9 +8,9 @@ import type {
 } from "../../../pkg/api/sqlite.js";
 import { clusterEnvironments, type LogLine } from "../../harness/embedded-cluster.js";
 import { requires } from "../../harness/prerequisites.js";
-import { untilServing } from "../../harness/readiness.js";
+import { untilPeersFollow, untilServing } from "../../harness/readiness.js";
 import { importReleased } from "../../harness/released.js";
-import { until, untilSucceeds } from "../../harness/until.js";
+import { until } from "../../harness/until.js";
 import { open, scratchDirectory, type TestDatabase } from "../../support/sqlite/cluster.js";
 import { createAtLevel8 } from "../../support/sqlite/level-8.js";
 import { contentOf } from "../../support/sqlite/workload.js";
@@ -101,6 +101,7 @@ it.each(["raft", "ha_standby"] as const)(
     );
     const follower = nodes.find((db) => db !== leader) as TestDatabase;
     const admin = leader.replicator as RaftReplicator;
+    await untilPeersFollow(() => admin.health());
     for (const script of [SCRIPT, CONNECTION_STATE])
       await expectLikeSqlite(follower.connect(), script);
     // Neither the temporary table nor the pragmas have outlived their connection.
@@ -122,10 +123,7 @@ it.each(["raft", "ha_standby"] as const)(
         const { rows } = await tx.execute(
           "INSERT INTO r (rowid, v) VALUES (-1, random()) RETURNING v",
         );
-        await untilSucceeds(
-          "a marker passes the lock",
-          async () => (await admin.verify()).result === "equal",
-        );
+        expect(await admin.verify()).toMatchObject({ result: "equal" });
         return rows;
       },
       { ...PATIENT, requestId: "once" },
@@ -138,7 +136,7 @@ it.each(["raft", "ha_standby"] as const)(
     const lost = follower.connect();
     await lost.execute("BEGIN");
     await lost.execute("DELETE FROM n");
-    await untilSucceeds("the leader changes", () => admin.transferLeadership());
+    await admin.transferLeadership();
     for (const sql of ["DELETE FROM r", "DELETE FROM r", "COMMIT"])
       await expect(lost.execute(sql)).rejects.toMatchObject({ code: "SQLITE_ABORT_ROLLBACK" });
     await lost.execute("ROLLBACK");

@@ -8,6 +8,7 @@ import { freePorts } from "../../../cmd/testing/launcher/free-ports.js";
 import { HaPair } from "../../harness/ha-pair.js";
 import { type HttpResponse, httpRequest } from "../../harness/http-request.js";
 import { NORNICCTL } from "../../harness/nornicd.js";
+import { forcePromotion } from "../../harness/promotion.js";
 import { runNode } from "../../harness/run-program.js";
 import { until } from "../../harness/until.js";
 
@@ -107,9 +108,7 @@ beforeAll(async () => {
   await pair.kill("a");
 
   await pair.start("b", "standby");
-  await until("b is promoted", async () => {
-    return (await nornicctl("b", "promote", "--force", "--others-stopped")).code === 0;
-  });
+  await forcePromotion((...args) => nornicctl("b", ...args));
   await pair.leads("b");
 }, 180_000);
 

@@ -5,6 +5,7 @@ import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { HaPair, type PairOptions } from "../../harness/ha-pair.js";
 import { httpRequest } from "../../harness/http-request.js";
 import { NORNICCTL } from "../../harness/nornicd.js";
+import { forcePromotion } from "../../harness/promotion.js";
 import { runNode } from "../../harness/run-program.js";
 import { documentedMetrics, exposedMetrics } from "../../harness/runbooks/metrics.js";
 import { until } from "../../harness/until.js";
@@ -97,10 +98,7 @@ describe("operating a pair", () => {
     await running({ environment: { NORNICDB_CLUSTER_HA_SYNC_MODE: "sync" } });
     await pair.kill("a");
     const promote = () => nornicctl("b", "promote", "--force", "--others-stopped");
-    const out = await until("b is promoted", async () => {
-      const result = await promote();
-      return result.code === 0 && result.out;
-    });
+    const out = await forcePromotion((...args) => nornicctl("b", ...args));
     expect(out).toContain("sync_fallback");
     expect(await promote()).toMatchObject({
       code: 75,
@@ -125,9 +123,7 @@ describe("operating a pair", () => {
     for (const name of names) await cypher("a", `ALTER USER ${name} SET PASSWORD 'password1'`);
     await pair.kill("a");
     await pair.start("b", "standby");
-    await until("b is promoted", async () => {
-      return (await nornicctl("b", "promote", "--force", "--others-stopped")).code === 0;
-    });
+    await forcePromotion((...args) => nornicctl("b", ...args));
     await cypher("b", "ALTER USER app SET PASSWORD 'password2'");
     await pair.start("a", "primary");
     await pair.streams("a");
@@ -148,9 +144,7 @@ describe("operating a pair", () => {
     for (let n = 0; n < 3; n += 1) await pair.write("a", `lost${n}`);
     await pair.kill("a");
     await pair.start("b", "standby");
-    await until("the lease of the dead primary is over", async () => {
-      return (await nornicctl("b", "promote", "--force", "--others-stopped")).code === 0;
-    });
+    await forcePromotion((...args) => nornicctl("b", ...args));
     await pair.leads("b");
     await pair.start("a", "primary");
     await pair.streams("a");

@@ -5,6 +5,7 @@ import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { HaPair, type PairOptions } from "../../harness/ha-pair.js";
 import { httpRequest } from "../../harness/http-request.js";
 import { NORNICCTL, startNornicd } from "../../harness/nornicd.js";
+import { forcePromotion } from "../../harness/promotion.js";
 import { runNode } from "../../harness/run-program.js";
 import { repeatUntil, until } from "../../harness/until.js";
 import { pace } from "../../harness/workloads/pace.js";
@@ -176,11 +177,8 @@ describe("a pair of processes", () => {
     await pair.start("b", "standby");
     const careful = await nornicctl("b", "promote");
     expect(careful.code, careful.out).not.toBe(0);
-    const forced = await until("the lease of the dead primary is over", async () => {
-      const ended = await nornicctl("b", "promote", "--force", "--others-stopped");
-      return ended.code === 0 && ended;
-    });
-    expect(JSON.parse(forced.out).term).toBeGreaterThan(1);
+    const forced = await forcePromotion((...args) => nornicctl("b", ...args));
+    expect(JSON.parse(forced).term).toBeGreaterThan(1);
     await pair.leads("b");
     expect(await pair.has("b", "lost0")).toBe(false);
     await written("b", 3, "since");

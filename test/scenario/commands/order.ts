@@ -1,3 +1,4 @@
+import { repeatUntil } from "../../harness/until.js";
 import type { Command } from "../command.js";
 import type { ScenarioContext } from "../context.js";
 
@@ -5,7 +6,7 @@ export const order: Command = {
   usage:
     "order NODE add|remove|transfer|switch-over MEMBER, or order NODE step-down|promote-region, or order NODE promote [force]",
   async run(context, args) {
-    const { status, body } = await context.until(
+    const { status, body } = await repeatUntil(
       "no other membership change is in progress",
       async () => {
         const response = await send(context, args.words);
