@@ -194,9 +194,11 @@ it.each([
     await nodes.stop(loser);
     await nodes.start(loser);
     if (winner === "b")
-      await repeatUntil("b has reconnected to a", async () => {
+      await repeatUntil("b is promoted", async () => {
         const { exit, err } = await nodes.remote("b", "promote", "--force");
-        if (exit !== 0) expect(err).toMatch(/a does not answer|a is primary/);
+        // The lease of a may still be held, and both nodes may be seeking promotion by themselves.
+        if (exit !== 0)
+          expect(err).toMatch(/a does not answer|is primary|(knows|seeks|holds) epoch/);
         return exit === 0;
       });
     await nodes.write(loser, "later");
