@@ -6,7 +6,7 @@ import { runsOf } from "../support/lane-sampling.js";
 describe("the key-value example", () => {
   it.each([
     ["raft", runsOf(200)],
-    ["ha_standby", runsOf(24)],
+    ["ha_standby", runsOf(48)],
     ["standalone", runsOf(24)],
   ] as const)("passes in %s on %i seeds", async (mode, seeds) => {
     const report = await simulate({ ...example, mode, seeds });

@@ -3,10 +3,10 @@ import { ROUTING_RULES } from "../../../pkg/replication/forwarding/rules.js";
 import { RULES as PAIR_RULES } from "../../../pkg/replication/ha-standby/core/rules.js";
 import { RULES as RAFT_RULES } from "../../../pkg/replication/raft/core/rules.js";
 import { MODES } from "../../../pkg/replication/replicator.js";
+import { repeated, runsOf } from "../../support/lane-sampling.js";
 import { override } from "../accidents/override.js";
 import { CLUSTER_FAULTS, MACHINE_FAULTS } from "./faults.js";
 import { runSeed } from "./run.js";
-import { repeated, runsOf } from "../../support/lane-sampling.js";
 
 const FIRST = Number(process.env.SIM_SEED ?? 1);
 const COUNT = runsOf(8);
