@@ -85,7 +85,8 @@ describe("two processes", () => {
     });
     const urgent = { first: 1000, count: 50, inFlight: 1, priority: "urgent", timeoutMs: 30_000 };
     const beats = await a.burst(urgent as Parameters<TransportPeer["burst"]>[0]);
-    expect(beats).toMatchObject({ right: 50, wrong: 0, failed: {} });
+    expect(beats.failed, JSON.stringify(beats)).toEqual({});
+    expect(beats).toMatchObject({ right: 50, wrong: 0 });
     expect(await bulk).toMatchObject({ right: 64, wrong: 0, failed: {} });
   });
 });
