@@ -2,12 +2,16 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import path from "node:path";
 import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished } from "vitest";
 import type { Health } from "../../../pkg/api/index.js";
 import { clusterEnvironments, type Environment } from "../embedded-cluster.js";
 import { ROOT } from "../nornicd.js";
 
 const PROGRAM = path.join(ROOT, "dist/lib/own-key-value-load.js");
+/** The pace of the writes that continue until every node has compacted its log. */
+const STEP_WRITES = 50;
+const STEP_MS = 250;
 
 function startNode(env: Environment) {
   const child = spawn(process.execPath, [PROGRAM], { env, stdio: ["pipe", "pipe", "inherit"] });
@@ -45,15 +49,19 @@ export async function writeKillAndCount(writes: number, rounds: number, settings
     }
   }
   const writeMs = performance.now() - startMs;
+  // The log is kept back to the previous snapshot, so the first segment may outlast two of them.
+  let total = writes;
   for (const node of nodes) {
-    const firstIndex = async () => (await node.request<Health>({ op: "health" })).firstIndex;
-    await expect.poll(firstIndex, { timeout: 60_000 }).toBeGreaterThan(1);
+    while ((await node.request<Health>({ op: "health" })).firstIndex === 1) {
+      expect(total, "writes without a compaction").toBeLessThan(4 * writes);
+      await node.request({ op: "write", from: total, to: total + STEP_WRITES });
+      total += STEP_WRITES;
+      await sleep(STEP_MS);
+    }
   }
   await Promise.all(nodes.map((node) => node.kill()));
   const killedMs = performance.now();
-  const counts = environments.map((env) => startNode(env).request({ op: "count", to: writes }));
-  expect(await Promise.all(counts)).toEqual(
-    nodes.map(() => ({ present: writes, revision: writes })),
-  );
+  const counts = environments.map((env) => startNode(env).request({ op: "count", to: total }));
+  expect(await Promise.all(counts)).toEqual(nodes.map(() => ({ present: total, revision: total })));
   return { ...largest, writeMs, restartMs: performance.now() - killedMs };
 }
