@@ -44,7 +44,9 @@ const CANONICAL_HEAD = /^\{"Type":\d+,"Data":"/;
 const CANONICAL_TAIL = /^","Timestamp":"[^"\\]*","RequestID":"(?:[^"\\]|\\.)*"\}$/;
 /** The parts around the data of an envelope that is valid and has no escapes. */
 const PLAIN_HEAD = /^\{"Type":(0|[1-9]\d{0,2}),"Data":"/;
-const PLAIN_TAIL = /","Timestamp":"([\w:.+-]*)","RequestID":"([ !#-[\]-~]{0,128})"\}$/y;
+const PLAIN_MIDDLE = /","Timestamp":"([\w:.+-]*)","RequestID":"/y;
+const PLAIN_ID = /^[ !#-[\]-~]*$/;
+const ID_CHARS_MAX = 128;
 
 /** The text before the value of `Data`. */
 export function envelopeHead(type: number): string {
@@ -75,6 +77,7 @@ export function replaceCommand(payload: Uint8Array, { type, data }: Command): Bu
 const TIMESTAMP_KEY = Buffer.from(',"Timestamp":"');
 const COMMA = 0x2c;
 const QUOTE = 0x22;
+const CLOSING_BRACE = 0x7d;
 
 /**
  * Returns copies of the payloads with another timestamp, because the originals may be in the log
@@ -87,8 +90,8 @@ export function replaceTimestamps(
 ): { readonly payloads: readonly Uint8Array[]; readonly firstMs: number } {
   const text = Buffer.from(timestamp, "latin1");
   const size = given.reduce((sum, { length }) => sum + length + text.length, 0);
-  const pooled = Buffer.allocUnsafe(size);
-  const bytes = new Uint8Array(pooled.buffer, pooled.byteOffset, size);
+  const { buffer, byteOffset } = Buffer.allocUnsafe(size);
+  const bytes = new Uint8Array(buffer, byteOffset, size);
   let used = 0;
   let firstMs = 0;
   let tailBytes = 0;
@@ -110,7 +113,7 @@ export function replaceTimestamps(
     if (growth !== 0) bytes.copyWithin(at + end + growth, at + end, at + payload.length);
     bytes.set(text, at + start);
     used += payload.length + growth;
-    return bytes.subarray(at, used);
+    return new Uint8Array(buffer, byteOffset + at, used - at);
   });
   return { payloads, firstMs };
 }
@@ -132,12 +135,11 @@ export function envelopeFields(payload: Uint8Array): Fields | undefined {
  * an error result that is identical on every replica.
  */
 export function decodeEnvelope(payload: Uint8Array): Envelope {
-  const bytes = asBuffer(payload);
-  const isLarge = bytes.length >= LARGE_BYTES;
-  const plain = isLarge ? undefined : matchPlain(bytes);
+  const isLarge = payload.length >= LARGE_BYTES;
+  const plain = isLarge ? undefined : matchPlain(payload);
   if (plain !== undefined) return plain;
-  const large = isLarge ? splitLarge(bytes) : undefined;
-  const envelope = large?.fields ?? envelopeFields(bytes);
+  const large = isLarge ? splitLarge(asBuffer(payload)) : undefined;
+  const envelope = large?.fields ?? envelopeFields(payload);
   if (envelope === undefined) return refused("", 0, invalid("the entry is not a JSON object"));
   const timestampMs = parseTimestamp(envelope.Timestamp);
   const requestId = envelope.RequestID ?? "";
@@ -170,37 +172,48 @@ export function invalid(message: string): ReplicationError {
   return new ReplicationError("INVALID", message);
 }
 
-/** The last timestamp that was parsed. Under load, consecutive entries mostly have the same one. */
-let lastTimestamp = { text: "", ms: 0 };
-
 function parseTimestamp(text: unknown): number {
-  if (typeof text !== "string") return 0;
-  if (text !== lastTimestamp.text) {
-    const ms = Date.parse(text);
-    lastTimestamp = { text, ms: Number.isNaN(ms) ? 0 : Math.max(ms, 0) };
-  }
-  return lastTimestamp.ms;
+  const ms = typeof text === "string" ? Date.parse(text) : 0;
+  return Number.isNaN(ms) ? 0 : Math.max(ms, 0);
 }
+
+/** The parts that were last parsed. The commands of a batch repeat them. */
+let lastHead = { text: '{"Type":0,"Data":"', type: 0 };
+let lastMiddle = { text: '","Timestamp":"","RequestID":"', timestampMs: 0 };
+/** Copying a small payload here is cheaper than wrapping it in a `Buffer`. */
+const scratch = Buffer.allocUnsafeSlow(2048);
 
 /**
  * Spares the JSON parser's pass over the data, and its copy of it. The base64 decoder rejects every
  * character to which JSON gives a meaning, so the result is the same.
  * @returns undefined unless the envelope is canonical, valid and without escapes
  */
-function matchPlain(payload: Buffer): Envelope | undefined {
-  const text = payload.toString("latin1");
-  const head = PLAIN_HEAD.exec(text);
-  if (head === null) return undefined;
-  const end = text.indexOf('"', head[0].length);
-  PLAIN_TAIL.lastIndex = end;
-  const tail = PLAIN_TAIL.exec(text);
-  if (tail === null) return undefined;
-  const data = decodeBase64(text.slice(head[0].length, end));
-  if (data instanceof ReplicationError) return undefined;
-  // A substring would keep the whole payload alive in the idempotency cache.
+function matchPlain(payload: Uint8Array): Envelope | undefined {
+  const bytes = payload.length <= scratch.length ? scratch : asBuffer(payload);
+  if (bytes === scratch) scratch.set(payload);
+  const text = bytes.toString("latin1", 0, payload.length);
+  if (text.indexOf(lastHead.text) !== 0) {
+    const head = PLAIN_HEAD.exec(text);
+    if (head === null) return undefined;
+    lastHead = { text: head[0], type: Number(head[1]) };
+  }
+  const end = text.indexOf('"', lastHead.text.length);
+  if (end < 0) return undefined;
+  if (text.indexOf(lastMiddle.text, end) !== end) {
+    PLAIN_MIDDLE.lastIndex = end;
+    const middle = PLAIN_MIDDLE.exec(text);
+    if (middle === null) return undefined;
+    lastMiddle = { text: middle[0], timestampMs: parseTimestamp(middle[1]) };
+  }
+  const idStart = end + lastMiddle.text.length;
   const idEnd = text.length - 2;
-  const requestId = payload.toString("latin1", idEnd - (tail[2] as string).length, idEnd);
-  return { requestId, timestampMs: parseTimestamp(tail[1]), type: Number(head[1]), data };
+  if (idEnd < idStart || idEnd > idStart + ID_CHARS_MAX) return undefined;
+  if (payload[idEnd] !== QUOTE || payload[idEnd + 1] !== CLOSING_BRACE) return undefined;
+  // A substring would keep the whole payload alive in the idempotency cache.
+  const requestId = bytes.toString("latin1", idStart, idEnd);
+  const data = decodeBase64(text.slice(lastHead.text.length, end));
+  if (data instanceof ReplicationError || !PLAIN_ID.test(requestId)) return undefined;
+  return { requestId, timestampMs: lastMiddle.timestampMs, type: lastHead.type, data };
 }
 
 /**
@@ -236,7 +249,7 @@ function decodeBase64(text: unknown): Buffer | ReplicationError {
     return new ReplicationError("TOO_LARGE", "Data is larger than a command may be");
   }
   const data = Buffer.from(text, "base64");
-  const padding = text.endsWith("==") ? 2 : text.endsWith("=") ? 1 : 0;
+  const padding = text[text.length - 1] !== "=" ? 0 : text[text.length - 2] === "=" ? 2 : 1;
   if (text.length % 4 !== 0 || data.length !== (text.length / 4) * 3 - padding) {
     return invalid("Data must be padded base64");
   }

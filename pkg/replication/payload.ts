@@ -30,6 +30,22 @@ const RETAINED_BYTES_MAX = 2 * 1024 * 1024;
 /** Chunk size for base64, so that large data never becomes one string. Must be a multiple of 3. */
 const CHUNK_BYTES = 48 * 1024;
 
+const ENVELOPE_END = '"}';
+
+/** The text before a command's data, and between its data and its request id. */
+interface Frame {
+  readonly type: number;
+  readonly timestamp: string;
+  readonly before: string;
+  readonly middle: string;
+}
+
+function frameOf(type: number, timestamp: string): Frame {
+  const middle = `"${envelopeTail(timestamp, '""')}`.slice(0, -ENVELOPE_END.length);
+  // Unlike a concatenation, `join` returns a flat string, which is faster to copy.
+  return { type, timestamp, before: [envelopeHead(type), '"'].join(""), middle };
+}
+
 /** Several payloads in one buffer. Payload `i` ends at offset `ends[i]`, exclusive. */
 export interface PackedPayloads {
   readonly bytes: Uint8Array;
@@ -46,6 +62,7 @@ export interface PackedPayloads {
  */
 export class PayloadPacker {
   #buffer = Buffer.allocUnsafeSlow(64 * 1024);
+  #frame = frameOf(0, "");
   #used = 0;
   #ends: number[] = [];
   #wants: [number, Durability][] = [];
@@ -73,10 +90,12 @@ export class PayloadPacker {
       : requestId;
     const bytes = asBuffer(data);
     const start = this.#used;
-    const before = `${envelopeHead(type)}"`;
-    const after = `"${envelopeTail(timestamp, `"${id}"`)}`;
+    if (type !== this.#frame.type || timestamp !== this.#frame.timestamp)
+      this.#frame = frameOf(type, timestamp);
+    const { before } = this.#frame;
+    const after = this.#frame.middle + id + ENVELOPE_END;
     this.#reserve(before.length + Math.ceil(bytes.length / 3) * 4 + after.length);
-    if (bytes.length <= CHUNK_BYTES) this.#write(`${before}${bytes.toString("base64")}${after}`);
+    if (bytes.length <= CHUNK_BYTES) this.#write(before + bytes.toString("base64") + after);
     else {
       this.#write(before);
       for (let at = 0; at < bytes.length; at += CHUNK_BYTES)
@@ -141,9 +160,10 @@ export class PayloadPacker {
 /** @returns views into `packed.bytes`, one for each payload */
 export function unpackPayloads(packed: PackedPayloads): Uint8Array[] {
   const payloads: Uint8Array[] = [];
+  const { buffer, byteOffset } = packed.bytes;
   let start = 0;
   for (const end of packed.ends) {
-    payloads.push(packed.bytes.subarray(start, end));
+    payloads.push(new Uint8Array(buffer, byteOffset + start, end - start));
     start = end;
   }
   return payloads;

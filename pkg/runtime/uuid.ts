@@ -2,9 +2,11 @@ import type { RequestId } from "../base/index.js";
 import type { Random } from "./random.js";
 import type { Clock } from "./time.js";
 
-const HEX_3 = Array.from({ length: 4096 }, (_, i) => i.toString(16).padStart(3, "0"));
-/** The possible values of a UUID's variant hex digit: the bits `10` followed by any two bits. */
-const VARIANT = ["8", "9", "a", "b"] as const;
+const codesOf = (text: string): number[] => Array.from(text, (one) => one.charCodeAt(0));
+
+const HEX = codesOf("0123456789abcdef");
+/** The bits `10` that begin a UUID's fourth group. */
+const VARIANT = 0x8000;
 /** The counter within one millisecond: 12 bits of `rand_a` and 14 of `rand_b`. */
 const COUNTER_MAX = 2 ** 26 - 1;
 /**
@@ -25,7 +27,8 @@ export function createRequestIds(ports: {
 }): () => RequestId {
   const { clock, random } = ports;
   let timeMs = -1;
-  let prefix = "";
+  // An id that is concatenated from its groups would be copied once more when it is first read.
+  const codes = codesOf("00000000-0000-7000-8000-000000000000");
   let counter = 0;
   let pool = new Uint8Array(0);
   let used = 0;
@@ -34,17 +37,21 @@ export function createRequestIds(ports: {
     if (nowMs > timeMs || counter === COUNTER_MAX) {
       timeMs = Math.max(nowMs, timeMs + 1);
       counter = random.below(COUNTER_START_BOUND);
-      prefix = timePrefix(timeMs);
+      writeHex(codes, 0, 8, Math.floor(timeMs / 0x1_0000));
+      writeHex(codes, 9, 13, timeMs % 0x1_0000);
     } else counter += 1;
     if (used === pool.length) {
       pool = random.bytes(POOL_BYTES) as Uint8Array<ArrayBuffer>;
       used = 0;
     }
-    const high = hex24(pool, used);
-    const low = hex24(pool, used + 3);
-    used += 6;
-    const middle = `${VARIANT[(counter >> 12) & 3]}${HEX_3[counter & 4095]}`;
-    return `${prefix}${HEX_3[counter >> 14]}-${middle}-${high}${low}` as RequestId;
+    writeHex(codes, 15, 18, counter >> 14);
+    writeHex(codes, 19, 23, VARIANT | (counter & 0x3fff));
+    for (let at = 24; at < 36; at += 2) {
+      const byte = pool[used++] as number;
+      codes[at] = HEX[byte >> 4] as number;
+      codes[at + 1] = HEX[byte & 15] as number;
+    }
+    return String.fromCharCode.apply(null, codes) as RequestId;
   };
 }
 
@@ -62,12 +69,7 @@ export function isUuidV7Before(text: string, limitMs: number): boolean {
   return timeMs < limitMs && UUID_V7.test(text);
 }
 
-function timePrefix(timeMs: number): string {
-  const hex = timeMs.toString(16).padStart(12, "0");
-  return `${hex.slice(0, 8)}-${hex.slice(8)}-7`;
-}
-
-function hex24(bytes: Uint8Array, at: number): string {
-  const word = ((bytes[at] ?? 0) << 16) | ((bytes[at + 1] ?? 0) << 8) | (bytes[at + 2] ?? 0);
-  return `${HEX_3[word >> 12]}${HEX_3[word & 4095]}`;
+function writeHex(codes: number[], start: number, end: number, value: number): void {
+  for (let at = end - 1, rest = value; at >= start; at -= 1, rest >>>= 4)
+    codes[at] = HEX[rest & 15] as number;
 }

@@ -33,6 +33,7 @@ describe("a state machine behind a port", () => {
   test("entries arrive unchanged, whatever their kind, term and length", () => {
     const log = new Entries(41);
     const entries = [put(log, "a"), log.other("noop"), log.bytes("{}"), log.other("marker")];
+    entries.push(put(log, "b"), put(log, "c"), { ...put(log, "d"), term: 9 });
     expect(
       unpackEntries(packEntries(entries)).map((e) => ({ ...e, payload: [...e.payload] })),
     ).toEqual(entries.map((e) => ({ ...e, payload: [...e.payload] })));

@@ -1,4 +1,5 @@
 import { asBuffer } from "../../base/bytes.js";
+import type { Literal } from "./literal.js";
 
 /**
  * A fast-path scanner for canonical JSON: the exact bytes that this package's encoder produces, as
@@ -8,7 +9,10 @@ export class ByteCursor {
   readonly bytes: Buffer;
   readonly end: number;
   at: number;
-  #view: DataView | undefined;
+  /** A view of `bytes`, for reading several bytes at once. */
+  readonly view: DataView;
+  /** The getter `bytes.buffer` is a call into the runtime. */
+  readonly #memory: ArrayBufferLike;
   /** The entries of a batch repeat one timestamp, which is converted to a string once. */
   #lastDecimal = "";
   #rememberedAt = 0;
@@ -16,14 +20,15 @@ export class ByteCursor {
 
   constructor(bytes: Uint8Array, from: number, end: number) {
     this.bytes = asBuffer(bytes);
+    this.#memory = bytes.buffer;
+    this.view = new DataView(this.#memory, bytes.byteOffset, bytes.byteLength);
     this.at = from;
     this.end = end;
   }
 
-  /** A view of `bytes`, for reading several bytes at once. */
-  get view(): DataView {
-    this.#view ??= new DataView(this.bytes.buffer, this.bytes.byteOffset, this.bytes.byteLength);
-    return this.#view;
+  /** A view of the input from `start` to here. */
+  since(start: number): Buffer {
+    return Buffer.from(this.#memory, this.bytes.byteOffset + start, this.at - start);
   }
 
   peek(): number {
@@ -31,13 +36,15 @@ export class ByteCursor {
   }
 
   /** Consumes `expected` if the input continues with it. */
-  literal(expected: Uint8Array): boolean {
-    const start = this.at;
-    if (start + expected.length > this.end) return false;
-    for (let i = 0; i < expected.length; i++) {
-      if (this.bytes[start + i] !== expected[i]) return false;
+  literal(expected: Literal): boolean {
+    const { at, view } = this;
+    const end = at + expected.length;
+    if (end > this.end || view.getInt32(end - 4, true) !== expected.lastWord) return false;
+    const { words } = expected;
+    for (let i = 0; i < words.length; i++) {
+      if (view.getInt32(at + 4 * i, true) !== words[i]) return false;
     }
-    this.at = start + expected.length;
+    this.at = end;
     return true;
   }
 
@@ -47,15 +54,17 @@ export class ByteCursor {
     this.#rememberedLength = this.at - start;
   }
 
-  /** Consumes a copy of the remembered input, if one follows and has at least four bytes. */
+  /** Consumes a copy of the remembered input, if one follows and has at least eight bytes. */
   skipRepetition(): boolean {
     const { at, view } = this;
     const earlier = this.#rememberedAt;
     const length = this.#rememberedLength;
-    if (length < 4 || at + length > this.end) return false;
-    for (let next = 0; next < length; next += 4) {
-      const offset = Math.min(next, length - 4);
-      if (view.getInt32(at + offset, true) !== view.getInt32(earlier + offset, true)) return false;
+    if (length < 8 || at + length > this.end) return false;
+    // Printable ASCII is never NaN or zero as a double, so equal doubles are equal bytes.
+    for (let next = 0; next < length; next += 8) {
+      const offset = Math.min(next, length - 8);
+      if (view.getFloat64(at + offset, true) !== view.getFloat64(earlier + offset, true))
+        return false;
     }
     this.at = at + length;
     return true;
@@ -105,14 +114,21 @@ export class ByteCursor {
    * @returns the offset of the closing quote, or -1
    */
   plainString(): number {
-    const bytes = this.bytes;
-    for (let at = this.at; at < this.end; at++) {
+    const { bytes, end, view } = this;
+    const plain = PLAIN;
+    let at = this.at;
+    for (; at + 4 <= end; at += 4) {
+      const word = view.getInt32(at, true);
+      const low = plain[word & 0xff]! & plain[(word >>> 8) & 0xff]!;
+      if ((low & plain[(word >>> 16) & 0xff]! & plain[word >>> 24]!) === 0) break;
+    }
+    for (; at < end; at++) {
       const byte = bytes[at] as number;
       if (byte === 0x22) {
         this.at = at + 1;
         return at;
       }
-      if (PLAIN[byte] !== 1) return -1;
+      if (plain[byte] !== 1) return -1;
     }
     return -1;
   }
@@ -157,8 +173,4 @@ export class ByteCursor {
 export const PLAIN = new Uint8Array(256);
 for (let byte = 0x20; byte < 0x7f; byte++) {
   if (!'"\\<>&'.includes(String.fromCharCode(byte))) PLAIN[byte] = 1;
-}
-
-export function ascii(text: string): Uint8Array {
-  return new Uint8Array(Buffer.from(text, "latin1"));
 }

@@ -1,4 +1,5 @@
 import { PLAIN } from "./byte-cursor.js";
+import type { Literal } from "./literal.js";
 
 /** Characters that `JSON.stringify` escapes differently from NornicDB. */
 const SPECIAL = /[<>&\u2028\u2029\ufffd\b\f\ud800-\udfff]/;
@@ -19,13 +20,18 @@ export function quote(text: string): string {
 
 const LOOP_LENGTH_MAX = 64;
 
+const viewOf = ({ buffer, byteOffset, length }: Buffer): DataView =>
+  new DataView(buffer, byteOffset, length);
+
 /** A growable output buffer for one or more frames. */
 export class ByteWriter {
   #buffer: Buffer;
+  #view: DataView;
   #at = 0;
 
   constructor(bytes: number) {
     this.#buffer = Buffer.allocUnsafe(bytes);
+    this.#view = viewOf(this.#buffer);
   }
 
   get length(): number {
@@ -33,11 +39,14 @@ export class ByteWriter {
   }
 
   #reserve(bytes: number): void {
-    const needed = this.#at + bytes;
-    if (needed <= this.#buffer.length) return;
+    if (this.#at + bytes > this.#buffer.length) this.#grow(this.#at + bytes);
+  }
+
+  #grow(needed: number): void {
     const grown = Buffer.allocUnsafe(Math.max(needed, this.#buffer.length * 2));
     this.#buffer.copy(grown, 0, 0, this.#at);
     this.#buffer = grown;
+    this.#view = viewOf(grown);
   }
 
   skip(bytes: number): void {
@@ -67,13 +76,13 @@ export class ByteWriter {
     return true;
   }
 
-  /** Writes a short constant byte sequence, such as a pre-encoded field name. */
-  literal(source: Uint8Array): void {
-    this.#reserve(source.length);
-    const buffer = this.#buffer;
+  literal({ length, words, lastWord }: Literal): void {
+    this.#reserve(length);
+    const view = this.#view;
     const start = this.#at;
-    for (let i = 0; i < source.length; i++) buffer[start + i] = source[i] as number;
-    this.#at = start + source.length;
+    for (let i = 0; i < words.length; i++) view.setInt32(start + 4 * i, words[i] as number, true);
+    view.setInt32(start + length - 4, lastWord, true);
+    this.#at = start + length;
   }
 
   byte(value: number): void {

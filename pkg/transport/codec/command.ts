@@ -1,8 +1,9 @@
 import { envelopeHead, envelopeTail } from "../../replication/command-envelope.js";
-import { ascii, type ByteCursor } from "./byte-cursor.js";
+import type { ByteCursor } from "./byte-cursor.js";
 import { quote } from "./byte-writer.js";
 import { CodecError } from "./codec-error.js";
 import { type ExactValue, parseExact } from "./exact-json.js";
+import { literal } from "./literal.js";
 import { foldKeys, toCount, toText } from "./schema.js";
 import { canonicalTime, isCanonicalTime, ZERO_TIME } from "./timestamp.js";
 
@@ -18,13 +19,13 @@ export interface WireCommand {
   readonly requestId: string;
 }
 
-const TYPE = ascii('{"Type":');
-const DATA = ascii(',"Data":');
-const NULL = ascii("null");
-const TIMESTAMP = ascii(',"Timestamp":"');
-const REQUEST_ID = ascii(',"RequestID":"');
+const TYPE = literal('{"Type":');
+const DATA = literal(',"Data":');
+const NULL = literal("null");
+const TIMESTAMP = literal(',"Timestamp":"');
+const REQUEST_ID = literal(',"RequestID":"');
 const BASE64_TEXT = /^[A-Za-z0-9+/]*={0,2}$/;
-const ALPHABET = ascii("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/");
+const ALPHABET = Buffer.from("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/");
 
 /** Maps a byte to its base64 value, or to 64 if it is not in the standard alphabet. */
 const BASE64 = new Uint8Array(256).fill(64);

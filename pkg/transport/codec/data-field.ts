@@ -1,6 +1,5 @@
 import type { JsonValue } from "../../base/index.js";
 import type { PeerPayload } from "../../replication/ports/index.js";
-import { ascii } from "./byte-cursor.js";
 import type { ByteWriter } from "./byte-writer.js";
 import { CodecError } from "./codec-error.js";
 import { MessageType, messageName } from "./codes.js";
@@ -10,7 +9,7 @@ import { parseOpen } from "./open-json.js";
  * Binary payloads travel in a final `data` field: base64 on the wire, a Uint8Array in memory. They
  * make up most of such a frame, so they bypass the JSON parser.
  */
-const DATA = ascii(',"data":"');
+const DATA = Buffer.from(',"data":"');
 const QUOTE = 0x22;
 const CLOSE = 0x7d;
 

@@ -1,11 +1,12 @@
 import type { JsonValue } from "../../base/index.js";
 import type { PeerPayload } from "../../replication/ports/index.js";
-import { ascii, ByteCursor } from "./byte-cursor.js";
+import { ByteCursor } from "./byte-cursor.js";
 import { type ByteWriter, quote } from "./byte-writer.js";
 import { CodecError } from "./codec-error.js";
 import { MessageType } from "./codes.js";
 import { canonicalCommand, skipCanonicalCommand } from "./command.js";
 import { type ExactValue, parseExact } from "./exact-json.js";
+import { literal } from "./literal.js";
 import type { AppendEntries, LogEntry, WALBatch, WALEntry } from "./messages.js";
 import { toSafeJson } from "./open-json.js";
 import {
@@ -23,27 +24,27 @@ import {
 
 /** Typical encoded size of a log entry in bytes, excluding its command. */
 const ENTRY_FRAME_BYTES = 80;
-const NULL = ascii("null");
-const TERM = ascii('{"term":');
-const LEADER_ID = ascii(',"leader_id":');
-const LEADER_ADDR = ascii(',"leader_addr":');
-const PREV_INDEX = ascii(',"prev_log_index":');
-const PREV_TERM = ascii(',"prev_log_term":');
-const ENTRIES = ascii(',"entries":');
-const COMMIT = ascii(',"leader_commit":');
-const INDEX = ascii('{"index":');
-const ENTRY_TERM = ascii(',"term":');
-const COMMAND = ascii(',"command":');
-const KIND = ascii(',"kind":');
+const NULL = literal("null");
+const TERM = literal('{"term":');
+const LEADER_ID = literal(',"leader_id":');
+const LEADER_ADDR = literal(',"leader_addr":');
+const PREV_INDEX = literal(',"prev_log_index":');
+const PREV_TERM = literal(',"prev_log_term":');
+const ENTRIES = literal(',"entries":');
+const COMMIT = literal(',"leader_commit":');
+const INDEX = literal('{"index":');
+const ENTRY_TERM = literal(',"term":');
+const COMMAND = literal(',"command":');
+const KIND = literal(',"kind":');
 const OWN_COMMAND = "appendEntries.entries.command";
 const WAL_OWN_COMMAND = "walBatch.Command";
 const WAL_EXTRA = "walBatch.x";
-const EXTRA = ascii(',"x":');
-const POSITION = ascii('{"Position":');
-const TIMESTAMP = ascii(',"Timestamp":');
-const WAL_TERM = ascii(',"Term":');
-const WAL_KIND = ascii(',"Kind":');
-const WAL_COMMAND = ascii(',"Command":');
+const EXTRA = literal(',"x":');
+const POSITION = literal('{"Position":');
+const TIMESTAMP = literal(',"Timestamp":');
+const WAL_TERM = literal(',"Term":');
+const WAL_KIND = literal(',"Kind":');
+const WAL_COMMAND = literal(',"Command":');
 
 /**
  * Fast path that decodes an AppendEntries payload in canonical JSON, the exact form that the
@@ -118,7 +119,7 @@ function scanList<T>(
 function scanCommand(cursor: ByteCursor): Uint8Array | null | undefined {
   if (cursor.literal(NULL)) return null;
   const start = cursor.at;
-  return skipCanonicalCommand(cursor) ? cursor.bytes.subarray(start, cursor.at) : undefined;
+  return skipCanonicalCommand(cursor) ? cursor.since(start) : undefined;
 }
 
 /**
@@ -131,7 +132,7 @@ function scanOwnCommand(cursor: ByteCursor, where: string): Uint8Array | null | 
   if (cursor.literal(NULL)) return null;
   const start = cursor.at;
   if (!cursor.object()) return undefined;
-  return ownCommand(parseExact(cursor.bytes.subarray(start, cursor.at)), where);
+  return ownCommand(parseExact(cursor.since(start)), where);
 }
 
 function scanLogEntry(cursor: ByteCursor): LogEntry | undefined {

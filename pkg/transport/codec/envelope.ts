@@ -1,7 +1,7 @@
 import type { JsonValue } from "../../base/index.js";
 import type { PeerPayload } from "../../replication/ports/index.js";
 import { FRAME_HEADER_BYTES, writeFrameHeader } from "../frame/frame-parser.js";
-import { ascii, ByteCursor } from "./byte-cursor.js";
+import { ByteCursor } from "./byte-cursor.js";
 import { ByteWriter, quote } from "./byte-writer.js";
 import { CodecError } from "./codec-error.js";
 import { MessageType, messageName, NORNICDB_TYPE_MAX, TYPE_MAX } from "./codes.js";
@@ -16,6 +16,7 @@ import {
   writeWALBatch,
 } from "./entries.js";
 import { type ExactValue, parseExact } from "./exact-json.js";
+import { literal } from "./literal.js";
 import { parseOpen, toSafeJson } from "./open-json.js";
 import {
   foldKeys,
@@ -38,10 +39,10 @@ export interface Envelope {
   readonly payload?: PeerPayload | undefined;
 }
 
-const TYPE = ascii('{"t":');
-const NODE = ascii(',"n":');
-const ID = ascii(',"i":');
-const PAYLOAD = ascii(',"p":');
+const TYPE = literal('{"t":');
+const NODE = literal(',"n":');
+const ID = literal(',"i":');
+const PAYLOAD = literal(',"p":');
 const WRITER_BYTES = 512;
 
 interface Head {

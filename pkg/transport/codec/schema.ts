@@ -1,10 +1,11 @@
 import { isSafeCount, type JsonValue } from "../../base/index.js";
 import type { PeerPayload } from "../../replication/ports/index.js";
-import { ascii, ByteCursor } from "./byte-cursor.js";
+import { ByteCursor } from "./byte-cursor.js";
 import type { ByteWriter } from "./byte-writer.js";
 import { CodecError } from "./codec-error.js";
 import { MessageType, messageName } from "./codes.js";
 import { type ExactValue, parseExact } from "./exact-json.js";
+import { type Literal, literal } from "./literal.js";
 import { toSafeJson } from "./open-json.js";
 
 /**
@@ -21,7 +22,7 @@ interface Field {
    * The pre-encoded bytes that precede the field's value: `{"name":` for a message's first field,
    * and `,"name":` for the others. They are constant because the first field is never optional.
    */
-  readonly before: Uint8Array;
+  readonly before: Literal;
   readonly kind: FieldKind;
   readonly optional: boolean;
 }
@@ -30,9 +31,9 @@ const U64_MAX = 2n ** 64n - 1n;
 const I64_MIN = -(2n ** 63n);
 const I64_MAX = 2n ** 63n - 1n;
 const DECIMAL = /^(0|-?[1-9][0-9]{0,18})$/;
-const EXTRA = ascii(',"x":');
-const TRUE = ascii("true");
-const FALSE = ascii("false");
+const EXTRA = literal(',"x":');
+const TRUE = literal("true");
+const FALSE = literal("false");
 /**
  * Matches a JSON object of simple strings, small integers and log positions. `JSON.parse` reads such
  * an object losslessly, so the slower exact parser is not needed.
@@ -46,7 +47,7 @@ function schema(type: number, text: string): readonly [number, readonly Field[]]
     const [written = "", kind = ""] = item.split(":");
     const name = written.replace("?", "");
     const where = `${messageName(type)}.${name}`;
-    const before = ascii(`${at === 0 ? "{" : ","}"${name}":`);
+    const before = literal(`${at === 0 ? "{" : ","}"${name}":`);
     return { name, where, before, kind: kind as FieldKind, optional: name !== written };
   });
   return [type, fields];
@@ -246,7 +247,7 @@ export function writeExtra(writer: ByteWriter, extra: PeerPayload | undefined): 
  */
 export function writeCount(
   writer: ByteWriter,
-  before: Uint8Array,
+  before: Literal,
   value: unknown,
   where: string,
 ): void {
