@@ -38,7 +38,7 @@ describe("regions of simulated raft clusters", () => {
   });
 });
 
-const KINDS = [16, 40, 47, 121, 126];
+const KINDS = [16, 18, 40, 47, 121, 126];
 const WANTED = [
   "crash",
   "restart",

@@ -41,6 +41,23 @@ describe("raft core: replication", () => {
     expect(cluster.takeResponses("n1")).toEqual([]);
   });
 
+  it("RA-24 sends a heartbeat for a new commit index only if no append has carried it", () => {
+    const cluster = threeNodes();
+    cluster.elect("n1");
+    const leader = cluster.node("n1");
+    do cluster.tick(["n1"], 1);
+    while (leader.state.lead?.heartbeatElapsed !== 0);
+    cluster.propose("n1", 7);
+    cluster.deliver();
+    const { round, hard } = leader.state;
+    cluster.propose("n1", 8);
+    cluster.tick(["n1"], 1);
+    expect(leader.state.round).toBe(round);
+    expect(cluster.node("n3").state.hard.commit).toBe(hard.commit);
+    cluster.tick(["n1"], 1);
+    expect(cluster.node("n3").state.hard.commit).toBe(hard.commit + 1);
+  });
+
   it("RA-12 reports an overwritten entry as indeterminate, never as successful (FC-012)", () => {
     const cluster = threeNodes();
     cluster.elect("n1");

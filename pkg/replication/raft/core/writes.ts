@@ -1,6 +1,6 @@
 import { setDiskConditions } from "../../core/applying.js";
 import { logWrites } from "../../core/log.js";
-import { note, refuse } from "../../core/turn.js";
+import { leadershipOf, note, refuse, setLead } from "../../core/turn.js";
 import { afterDiskCheck, diskFullReason } from "../../driver/disk-conditions.js";
 import { advanceCommit } from "./commit.js";
 import type { RaftEffect, RaftInput } from "./effects.js";
@@ -22,6 +22,9 @@ export function onPropose(turn: Turn, { proposals }: Of<"propose">): void {
   }
   logWrites(turn, proposals);
   replicateAll(turn);
+  // An append carries the commit index, so followers that all get one need no heartbeat for it.
+  const appends = turn.effects.filter(({ kind }) => kind === "send_entries").length;
+  if (appends === leadershipOf(turn).peers.size) setLead(turn, { sentCommit: turn.s.hard.commit });
   advanceCommit(turn);
 }
 
