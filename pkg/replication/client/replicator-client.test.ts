@@ -60,6 +60,28 @@ describe("replicator client in a cluster", () => {
     expect(await client.read()).toEqual({ index: 7, term: 2 });
   });
 
+  it("writes that wait behind the retry of a rejected id count toward the limit", async () => {
+    let deliver: (message: FromNode) => void = () => {};
+    const client = new ReplicatorClient({
+      ...depsOn(new VirtualTime().clock()),
+      limits: { ...DEFAULT_LIMITS, pendingProposalsMax: 3 },
+      open: (toClient) => {
+        deliver = toClient;
+        return { send: () => {}, close: async () => {} };
+      },
+    });
+    void client.start();
+    deliver({ kind: "started", health: { nodeId: "n1" } as Health });
+    const write = (requestId: string) =>
+      client.apply({ type: 128, data: new Uint8Array(1) }, { requestId });
+    const rejected = write("a");
+    const error = { code: "CONFLICT", message: "no", details: {} } as const;
+    deliver({ kind: "answers", answers: [{ call: 1, error, isRejection: true }] });
+    await expect(rejected).rejects.toMatchObject({ code: "CONFLICT" });
+    for (const id of ["a", "b", "c"]) void write(id);
+    await expect(write("d")).rejects.toThrow("3 writes are already waiting");
+  });
+
   it("requests wait for a starting node, up to their timeout", async () => {
     const time = new VirtualTime();
     const clock = time.clock();

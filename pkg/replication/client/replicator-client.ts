@@ -311,7 +311,7 @@ export class ReplicatorClient implements Replicator {
       return new ReplicationError("SHUTTING_DOWN", "the node is stopping");
     }
     if (this.#phase === "closed") return new ReplicationError("CLOSED", "the node was shut down");
-    const waiting = this.#pending.size + (this.#consistency?.size ?? 0);
+    const waiting = this.#pending.size + this.#rounds.queued + (this.#consistency?.size ?? 0);
     if (waiting >= this.#deps.limits.pendingProposalsMax) {
       return new ReplicationError("OVERLOADED", `${waiting} writes are already waiting`, {
         retryAfterMs: this.#deps.limits.applyRetryMs,

@@ -47,6 +47,10 @@ export class RequestRounds {
     this.#queue = new CallQueue(deps.timers);
   }
 
+  get queued(): number {
+    return this.#queue.size;
+  }
+
   submit(command: Command, timeoutMs: number, options: WriteOptions): Promise<Receipt> {
     const { clock, createRequestId, propose, refusal } = this.#deps;
     const { requestId } = command;
