@@ -245,7 +245,7 @@ export interface Health {
   /**
    * Everything that this node finds wrong, causes first. `state`, `reason` and `healthy` derive from
    * it. While there is a leader, only that node examines the other members, the regions and the
-   * backup. Absent only in the report of a node that runs 0.5.0 or earlier.
+   * backup. It can be absent from another node's report during an upgrade.
    */
   readonly problems?: readonly HealthProblem[] | undefined;
   /**
