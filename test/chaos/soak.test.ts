@@ -38,6 +38,17 @@ async function injectFault(cluster: ChaosCluster, random: SeededRandom): Promise
   else await node.start();
 }
 
+/** As in a deployment, each node stops when the previous one is ready. The first one stays up. */
+async function restartInTurn(cluster: ChaosCluster): Promise<void> {
+  for (const node of cluster.nodes.slice(1)) {
+    await node.kill("SIGTERM");
+    await node.start();
+    await expect
+      .poll(async () => (await fetch(`${node.server?.url}/readyz`)).status, { timeout: 60_000 })
+      .toBe(200);
+  }
+}
+
 /** The highest value of any node, in each third of the run. */
 const peaks = Object.entries(RESOURCES).map(([name, read]) => ({ name, read, thirds: [0, 0, 0] }));
 
@@ -62,7 +73,7 @@ async function soak(cluster: ChaosCluster, clients: SoakClients): Promise<number
       thirds[third] = Math.max(thirds[third] as number, ...cluster.nodes.map(read));
     }
     if (sample % SAMPLES_PER_FAULT !== 0) continue;
-    await injectFault(cluster, random);
+    await (faults % 3 === 2 ? restartInTurn(cluster) : injectFault(cluster, random));
     faults += 1;
     if (faults % 10 === 0) console.log(`${faults} faults, ${clients.writes} writes`);
   }
