@@ -13,7 +13,7 @@ import { Outcome, type Plan, rollOut, WITNESS } from "./deployment/rollout.js";
 import { etcdPauseMs } from "./failover.js";
 import { selectCases } from "./support/builds.js";
 import { NORNICD } from "./support/processes.js";
-import { median } from "./support/report.js";
+import { type Figures, median, saveResults } from "./support/report.js";
 
 const ROUNDS = Number(process.env.BENCH_ROUNDS ?? 10);
 /** The bound on each role's median pause, relative to etcd's pause after SIGKILL. */
@@ -81,12 +81,16 @@ export async function run(): Promise<void> {
       ? "not installed, so pauses are not checked"
       : `pause ${Math.round(etcdMs)} ms`;
   process.stdout.write(`etcd, SIGKILL: ${etcd}\n`);
+  const figures: Figures[] = [{ name: "etcd, SIGKILL", leader: etcdMs }];
   const missed: string[] = [];
   for (const { name, plan, isUpgrade } of cases) {
     const outcome = await measure(plan, isUpgrade);
     process.stdout.write(`${name}\n  ${describe(outcome)}\n`);
+    const pauses = [...outcome.pausesMs].map(([role, all]) => [role, median(all)]);
+    figures.push({ name, ...Object.fromEntries(pauses), failed: outcome.failures.length });
     if (!meetsTargets(outcome, isUpgrade, PAUSE_SHARE_MAX * (etcdMs ?? Infinity)))
       missed.push(name);
   }
+  saveResults("deployment", figures);
   if (missed.length > 0) throw new Error(`these cases missed their targets: ${missed.join("; ")}`);
 }

@@ -12,7 +12,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePorts } from "../../cmd/testing/launcher/index.js";
 import type { Load, Outcome } from "./support/exception-member.js";
-import { median } from "./support/report.js";
+import { type Figures, median, saveResults } from "./support/report.js";
 
 const SIZES = (process.env.BENCH_RECORDS ?? "10000,100000,300000").split(",").map(Number);
 const SECONDS = Number(process.env.BENCH_SECONDS ?? 60);
@@ -43,6 +43,7 @@ async function measure(load: Load): Promise<Outcome> {
 }
 
 export async function run(): Promise<void> {
+  const figures: Figures[] = [];
   for (const records of SIZES) {
     const { pausesMs, slowestMs, writes, problems } = await measure({ records, seconds: SECONDS });
     const [first, typical, slowest] = [pausesMs[0] ?? 0, median(pausesMs), slowestMs].map(
@@ -53,5 +54,7 @@ export async function run(): Promise<void> {
     );
     if (problems.length > 0)
       throw new Error(`${problems.length} problems, such as: ${problems[0]}`);
+    figures.push({ name: String(records), first, typical, slowest });
   }
+  saveResults("exceptions", figures);
 }

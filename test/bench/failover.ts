@@ -14,7 +14,7 @@ import { buildReleased } from "../harness/released.js";
 import { PREVIOUS_RELEASE } from "../harness/released-files.js";
 import { startEtcd } from "./support/etcd-cluster.js";
 import { benchCluster, waitFor } from "./support/processes.js";
-import { median } from "./support/report.js";
+import { type Figures, median, saveResults } from "./support/report.js";
 
 const ROUNDS = Number(process.env.BENCH_ROUNDS ?? 7);
 const CASES = new RegExp(process.env.BENCH_CASES ?? "");
@@ -190,6 +190,7 @@ export async function etcdPauseMs(): Promise<number | undefined> {
 }
 
 export async function run(): Promise<void> {
+  const figures: Figures[] = [];
   for (const signal of SIGNALS) {
     const rows = Object.entries(SYSTEMS)
       .map(([system, start]) => ({ name: `${system}, ${signal}`, start, rounds: [] as Round[] }))
@@ -199,5 +200,13 @@ export async function run(): Promise<void> {
     }
     for (const { name, rounds } of rows)
       process.stdout.write(`${name}: ${rounds.length > 0 ? describe(rounds) : "not installed"}\n`);
+    for (const { name, rounds } of rows)
+      figures.push({
+        name,
+        pauseMs: median(rounds.map(({ pauseMs }) => pauseMs)),
+        failedWrites: rounds.flatMap(({ errors }) => errors).length,
+        failedReads: rounds.flatMap(({ readErrors }) => readErrors).length,
+      });
   }
+  saveResults("failover", figures);
 }

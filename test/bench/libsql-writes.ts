@@ -14,6 +14,7 @@ import {
   spawnServer,
 } from "../../cmd/testing/launcher/index.js";
 import { cpuSeconds, NORNICD, waitFor } from "./support/processes.js";
+import { type Figures, saveResults } from "./support/report.js";
 
 const VOTERS = ["a", "b", "c"];
 const SELECTED = new RegExp(process.env.BENCH_CASES ?? "");
@@ -46,7 +47,8 @@ async function measure(nodes: readonly Node[], work: () => Promise<unknown>): Pr
   return nodes.map((node, at) => node.cpuSeconds() - (before[at] as number));
 }
 
-async function batches(nodes: readonly Node[], client: Client): Promise<void> {
+async function batches(nodes: readonly Node[], client: Client): Promise<Figures[]> {
+  const figures: Figures[] = [];
   const insert = "INSERT INTO t VALUES (1)";
   const numbers = Array.from({ length: 300 }, (_, n) => n);
   await client.execute("CREATE TABLE t (v)");
@@ -77,7 +79,9 @@ async function batches(nodes: readonly Node[], client: Client): Promise<void> {
     }
     const ratio = (seconds.batch / seconds.execute).toFixed(2);
     console.log(`${inFlight} in flight: a batch of one insert costs ${ratio} times that insert`);
+    figures.push({ name: `batch, ${inFlight}`, ratio: Number(ratio) });
   }
+  return figures;
 }
 
 function rebuildPlain(file: string): number {
@@ -92,7 +96,7 @@ function rebuildPlain(file: string): number {
   return (user + system) / 1e6;
 }
 
-async function rebuild(nodes: readonly Node[], client: Client, plain: number): Promise<void> {
+async function rebuild(nodes: readonly Node[], client: Client, plain: number): Promise<Figures> {
   await measure(nodes, () => client.batch(FILL));
   const seconds = await measure(nodes, () => client.migrate(REBUILD));
   const counts = "SELECT (SELECT count(at) FROM posts), (SELECT count(*) FROM tags)";
@@ -101,6 +105,7 @@ async function rebuild(nodes: readonly Node[], client: Client, plain: number): P
   console.log(
     `rebuild of ${ROWS} rows: better-sqlite3 ${plain.toFixed(1)} CPU s; the nodes ${ratios} times that`,
   );
+  return { name: "rebuild", ratio: Math.max(...seconds) / plain };
 }
 
 export async function run(): Promise<void> {
@@ -130,8 +135,9 @@ export async function run(): Promise<void> {
     await Promise.all(nodes.map(({ server }) => server.ready));
     for (const { passes } of nodes) await waitFor("readiness", () => passes("/health"));
     const { client } = nodes[(await nodes[0]?.passes("/leader")) ? 1 : 0] as Node;
-    if (SELECTED.test("batch")) await batches(nodes, client);
-    if (plain !== false) await rebuild(nodes, client, plain);
+    const figures = SELECTED.test("batch") ? await batches(nodes, client) : [];
+    if (plain !== false) figures.push(await rebuild(nodes, client, plain));
+    saveResults("libsql-writes", figures);
   } finally {
     await Promise.all(nodes.map(({ server }) => server.kill("SIGKILL")));
     rmSync(home, { recursive: true, force: true, maxRetries: 5 });

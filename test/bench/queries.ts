@@ -22,8 +22,9 @@ import { PREVIOUS_RELEASE } from "../harness/released-files.js";
 import { PEOPLE_MIN, relationshipCount } from "./support/query-dataset.js";
 import { type EngineSpec, findPeer, PEER_PACKAGES, type Peer } from "./support/query-engines.js";
 import type { Job, Measurement } from "./support/query-process.js";
-import { type EngineResult, problemsOf, resultTable } from "./support/query-report.js";
+import { type EngineResult, figuresOf, problemsOf, resultTable } from "./support/query-report.js";
 import { STATEMENTS } from "./support/query-statements.js";
+import { saveResults } from "./support/report.js";
 
 const CURRENT = "this build";
 /** They share one store. */
@@ -154,6 +155,10 @@ export async function run(): Promise<void> {
       ...results.flatMap((result) => problemsOf(result, results[0] ?? result)),
     ]);
     verify(results);
+    saveResults(
+      `queries-${PEOPLE}`,
+      results.flatMap((result) => figuresOf(result, statements)),
+    );
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }

@@ -10,7 +10,7 @@ import { PREVIOUS_RELEASE } from "../harness/released-files.js";
 import { Cluster } from "./reads/cluster.js";
 import { type Load, POINT, RANGE, type Rate, runLoad } from "./reads/load.js";
 import { selectCases } from "./support/builds.js";
-import { median } from "./support/report.js";
+import { type Figures, median, saveResults } from "./support/report.js";
 
 const ROUNDS = Number(process.env.BENCH_ROUNDS ?? 7);
 const ms = 1_000 * Number(process.env.BENCH_SECONDS ?? 0.5);
@@ -18,7 +18,8 @@ const IDLE_MS = 10_000;
 
 /** The current build and the baseline. */
 type Clusters = readonly [Cluster, Cluster];
-type Case = (clusters: Clusters) => Promise<string>;
+type Result = { readonly text: string; readonly own?: number; readonly other?: number };
+type Case = (clusters: Clusters) => Promise<Result>;
 
 /** Returns the median of each subject. Every second round reverses their order. */
 async function alternate<Subject>(
@@ -36,8 +37,9 @@ function compare(
   [own = NaN, other = NaN]: readonly number[],
   unit: string,
   name = "the baseline",
-): string {
-  return `${own.toFixed(1)} ${unit}, ${(own / other).toFixed(2)} of ${name} (${other.toFixed(1)})`;
+): Result {
+  const text = `${own.toFixed(1)} ${unit}, ${(own / other).toFixed(2)} of ${name} (${other.toFixed(1)})`;
+  return { text, own, other };
 }
 
 /** @param count - the reads of the warm-up, because V8 optimizes by counts of calls */
@@ -99,7 +101,9 @@ const restart: Case = async (clusters) => {
 /** One round, because only the first burst finds a node without sync threads. */
 const burst: Case = async ([current]) => {
   const { elections, failedWrites, slowestMs } = await (await current.find("leader")).call("burst");
-  return `${elections} elections, ${failedWrites} failed writes, slowest ${Math.round(slowestMs)} ms`;
+  return {
+    text: `${elections} elections, ${failedWrites} failed writes, slowest ${Math.round(slowestMs)} ms`,
+  };
 };
 
 /** In this order, because a load changes the footprint, and a burst the leader. */
@@ -121,6 +125,7 @@ export async function run(): Promise<void> {
   const { BENCH_BASELINE } = process.env;
   if (!BENCH_BASELINE) await buildReleased(PREVIOUS_RELEASE, process.cwd());
   const baseline = path.resolve(BENCH_BASELINE || `dist/released/${PREVIOUS_RELEASE}`);
+  const figures: Figures[] = [];
   const sections = { library: {}, hrana: { NORNICDB_HRANA_ADDR: "127.0.0.1:0" } };
   for (const [section, settings] of Object.entries(sections)) {
     const selected = names.filter((name) => name.startsWith(section));
@@ -131,10 +136,14 @@ export async function run(): Promise<void> {
         clusters[0].start(process.cwd(), settings),
         clusters[1].start(baseline, settings),
       ]);
-      for (const name of selected)
-        process.stdout.write(`${name}: ${await CASES[name]?.(clusters)}\n`);
+      for (const name of selected) {
+        const result = await (CASES[name] as Case)(clusters);
+        process.stdout.write(`${name}: ${result.text}\n`);
+        figures.push({ name, ...result });
+      }
     } finally {
       for (const cluster of clusters) await cluster.destroy();
     }
   }
+  saveResults("reads", figures);
 }

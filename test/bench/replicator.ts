@@ -4,11 +4,18 @@
  */
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
+import { selectCases } from "./support/builds.js";
 import { replicatorSubjects, spawnMember, startMembers } from "./support/members.js";
 import { printTable, saveResults } from "./support/report.js";
 import { compareInRounds, type Deployment } from "./support/rounds.js";
 
-const WIDTHS = [1, 64, 1024];
+const SMALL = [{ width: 1 }, { width: 64 }, { width: 1024 }];
+const ALL = [...SMALL, { width: 16, bytes: 65_536 }];
+const CASES = {
+  StateMachine: { kind: "StateMachine", file: "replicator", loads: ALL },
+  defineStateMachine: { kind: "defineStateMachine", file: "replicator-defined", loads: ALL },
+  graph: { kind: "graph", file: "replicator-graph", loads: SMALL },
+};
 const MEMBERS = 3;
 const PEER = "hashicorp/raft";
 
@@ -30,12 +37,17 @@ async function startPeer(folder: string): Promise<Deployment | undefined> {
 }
 
 export async function run(): Promise<void> {
-  const ours = replicatorSubjects(MEMBERS, PEER, (members) => ({
-    NORNICDB_CLUSTER_MODE: "raft",
-    NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "true",
-    NORNICDB_CLUSTER_RAFT_PEERS: members,
-  }));
-  const rows = await compareInRounds([{ name: PEER, start: startPeer }, ...ours], WIDTHS);
-  printTable("Three Raft processes with a map in memory", rows);
-  saveResults("replicator", rows);
+  for (const { kind, file, loads } of selectCases(CASES)) {
+    const ours = replicatorSubjects(kind, MEMBERS, PEER, (members) => ({
+      NORNICDB_CLUSTER_MODE: "raft",
+      NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "true",
+      NORNICDB_CLUSTER_RAFT_PEERS: members,
+    }));
+    const rows = await compareInRounds(
+      [{ name: PEER, start: startPeer, isNative: true }, ...ours],
+      loads,
+    );
+    printTable(`Three Raft processes: ${kind}`, rows);
+    saveResults(file, rows);
+  }
 }

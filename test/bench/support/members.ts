@@ -13,13 +13,15 @@ import type { Deployment, Subject } from "./rounds.js";
 const VALUE_BYTES = 256;
 const LEADER_POLLS_MAX = 150;
 const MEMBER = fileURLToPath(new URL("./replicator-member.js", import.meta.url));
-const PLAIN = "StateMachine";
-const DEFINED = "defineStateMachine";
 
 interface Member {
   readonly child: ChildProcess;
   /** Only the leader writes. */
-  load(width: number, seconds: number): Promise<{ writes: number; p50: number; p99: number }>;
+  load(
+    width: number,
+    seconds: number,
+    bytes: number,
+  ): Promise<{ writes: number; p50: number; p99: number }>;
 }
 
 type StartMember = (directory: string, address: string, all: readonly string[]) => Member;
@@ -33,8 +35,8 @@ export function spawnMember(
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
   return {
     child,
-    async load(width, seconds) {
-      child.stdin.write(`${width} ${seconds} ${VALUE_BYTES}\n`);
+    async load(width, seconds, bytes) {
+      child.stdin.write(`${width} ${seconds} ${bytes}\n`);
       const { done, value } = await lines.next();
       if (done) throw new Error(`${program} ${args.join(" ")} exited`);
       return JSON.parse(value);
@@ -42,12 +44,18 @@ export function spawnMember(
   };
 }
 
-async function measure(members: readonly Member[], width: number): Promise<Measured> {
+async function measure(
+  members: readonly Member[],
+  width: number,
+  bytes: number,
+): Promise<Measured> {
   const used = (): number => members.reduce((sum, { child }) => sum + cpuSeconds(child), 0);
   for (let poll = 0; poll < LEADER_POLLS_MAX; poll += 1) {
     const before = used();
     const startMs = performance.now();
-    const responses = await Promise.all(members.map((member) => member.load(width, SECONDS)));
+    const responses = await Promise.all(
+      members.map((member) => member.load(width, SECONDS, bytes)),
+    );
     const seconds = (performance.now() - startMs) / 1000;
     const leader = responses.find(({ writes }) => writes > 0);
     if (leader !== undefined) {
@@ -72,7 +80,7 @@ export async function startMembers(
   const all = (await freePorts(size)).map((port) => `127.0.0.1:${port}`);
   const members = all.map((address) => start(mkdtempSync(join(folder, "node-")), address, all));
   return {
-    measure: (width) => measure(members, width),
+    measure: (width, bytes = VALUE_BYTES) => measure(members, width, bytes),
     stop() {
       for (const { child } of members) child.kill("SIGKILL");
     },
@@ -80,16 +88,17 @@ export async function startMembers(
 }
 
 /**
- * Both kinds of state machine, in this checkout and in the one that BENCH_BASELINE names.
- * @param peer - the subject with which the plain state machine is compared
+ * One kind of state, in this checkout and in the one that BENCH_BASELINE names.
+ * @param peer - the subject with which it is compared
  * @param settingsOf - returns the settings of the mode, given all members as `id:address,…`
  */
 export function replicatorSubjects(
+  kind: string,
   size: number,
   peer: string,
   settingsOf: (members: string, isFirst: boolean) => NodeJS.ProcessEnv,
 ): Subject[] {
-  const startOf = (checkout: string, kind: "plain" | "defined") => (folder: string) =>
+  const startOf = (checkout: string) => (folder: string) =>
     startMembers(size, folder, (directory, address, all) =>
       spawnMember(process.execPath, [MEMBER, checkout, kind], {
         NORNICDB_DATA_DIR: directory,
@@ -99,15 +108,9 @@ export function replicatorSubjects(
         ...settingsOf(all.map((member, at) => `n${at}:${member}`).join(), address === all[0]),
       }),
     );
-  const subjects = [
-    { name: PLAIN, start: startOf(".", "plain"), base: peer },
-    { name: DEFINED, start: startOf(".", "defined"), base: PLAIN },
-  ];
+  const current = { name: kind, start: startOf("."), base: peer };
   const baseline = process.env.BENCH_BASELINE;
-  if (!baseline) return subjects;
-  return [
-    ...subjects,
-    { name: `baseline ${PLAIN}`, start: startOf(baseline, "plain"), base: PLAIN },
-    { name: `baseline ${DEFINED}`, start: startOf(baseline, "defined"), base: DEFINED },
-  ];
+  return baseline
+    ? [current, { name: "baseline", start: startOf(baseline), base: kind }]
+    : [current];
 }

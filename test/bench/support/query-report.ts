@@ -1,5 +1,6 @@
 import type { Measurement } from "./query-process.js";
 import { GROUPS, type Statement } from "./query-statements.js";
+import type { Figures } from "./report.js";
 
 export interface EngineResult {
   readonly engine: string;
@@ -44,6 +45,27 @@ function line(name: string, cells: readonly string[]): string {
 
 function geometricMean(values: readonly number[]): number {
   return Math.exp(values.reduce((sum, value) => sum + Math.log(value), 0) / values.length);
+}
+
+/** The geometric means of each group, and the totals such as the size on disk. */
+export function figuresOf(
+  { engine, measurements }: EngineResult,
+  statements: readonly Statement[],
+): Figures[] {
+  const groups = GROUPS.map((group) => {
+    const own = statements
+      .filter((one) => one.group === group)
+      .map(({ name }) => measurements.get(name));
+    const mean = (field: "firstMs" | "value") =>
+      geometricMean(own.map((one) => one?.[field] ?? Number.NaN));
+    return { name: group, firstMs: mean("firstMs"), value: mean("value") };
+  });
+  const totals = [...measurements.values()].filter(({ firstMs }) => firstMs === undefined);
+  return [...groups, ...totals].map(({ name, firstMs, value }) => ({
+    name: `${engine}, ${name}`,
+    firstMs,
+    value,
+  }));
 }
 
 /** Returns the lines of the table. The first engine is the reference for the results. */

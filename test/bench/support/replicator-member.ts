@@ -1,14 +1,16 @@
 /**
- * One member of a cluster or pair, with a map in memory. Arguments: a built checkout, and `plain` or `defined`.
+ * One member of a cluster or pair. Arguments: a built checkout, and a key of `KINDS`.
  * As in replicator-peer.go, each input line "WIDTH SECONDS SIZE" gets one line of JSON.
  */
 import { resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { pathToFileURL } from "node:url";
 import type * as Library from "../../../pkg/api/index.js";
+import type * as Storage from "../../../pkg/api/storage.js";
 import { percentile } from "./report.js";
 
-const KEYS = 100_000;
+/** Large values have fewer keys, so that the state has the same size. */
+const STATE_BYTES = 100_000 * 256;
 const KEY_BYTES = 8;
 
 interface Member {
@@ -17,9 +19,8 @@ interface Member {
 }
 
 const [checkout = ".", kind] = process.argv.slice(2);
-const library: typeof Library = await import(
-  pathToFileURL(resolve(checkout, "dist/lib/index.js")).href
-);
+const load = (file: string) => import(pathToFileURL(resolve(checkout, "dist/lib", file)).href);
+const library: typeof Library = await load("index.js");
 const { config } = library.loadConfig({ env: process.env });
 
 /** Like the peer, it takes no snapshots, keeps no digest and ignores request ids. */
@@ -67,23 +68,41 @@ async function openDefined(): Promise<Member> {
   };
 }
 
+async function openGraph(): Promise<Member> {
+  const { openSqliteStorage, encodeOperations }: typeof Storage = await load("storage.js");
+  const storage = await openSqliteStorage({
+    path: resolve(config.dataDir, "graph.db"),
+    threads: "worker",
+  });
+  const replicator = library.createReplicator(config, storage);
+  await replicator.start();
+  return {
+    replicator,
+    put: (id, value) =>
+      replicator.apply(encodeOperations([{ op: "put_node", id, properties: { value } }])),
+  };
+}
+
+const KINDS = { StateMachine: openPlain, defineStateMachine: openDefined, graph: openGraph };
+
 /** A primary without a standby in sync would acknowledge writes alone. */
 async function isReplicating({ replicator }: Member): Promise<boolean> {
   const { isLeader, mode, peers } = await replicator.health();
   return isLeader && (mode !== "ha_standby" || peers.some(({ role }) => role === "sync_standby"));
 }
 
-const member = await (kind === "defined" ? openDefined() : openPlain());
+const member = await KINDS[kind as keyof typeof KINDS]();
 let sent = 0;
 for await (const line of createInterface({ input: process.stdin })) {
   const [width = 0, seconds = 0, size = 0] = line.split(" ").map(Number);
   const endMs = performance.now() + seconds * 1000;
   const value = "v".repeat(size - KEY_BYTES);
+  const keys = Math.floor(STATE_BYTES / size);
   const times: number[] = [];
   const write = async (): Promise<void> => {
     for (let fromMs = performance.now(); fromMs < endMs; fromMs = performance.now()) {
       sent += 1;
-      await member.put(String(sent % KEYS).padStart(KEY_BYTES, "0"), value);
+      await member.put(String(sent % keys).padStart(KEY_BYTES, "0"), value);
       times.push(performance.now() - fromMs);
     }
   };

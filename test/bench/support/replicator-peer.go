@@ -61,7 +61,7 @@ func main() {
 			go func() {
 				defer group.Done()
 				for from := time.Now(); from.Before(end); from = time.Now() {
-					if err := node.Apply([]byte(fmt.Sprintf("%08d%s", atomic.AddInt64(&sent, 1)%100000, padding)), 0).Error(); err != nil {
+					if err := node.Apply([]byte(fmt.Sprintf("%08d%s", atomic.AddInt64(&sent, 1)%int64(100000*256/size), padding)), 0).Error(); err != nil {
 						panic(err)
 					}
 					lock.Lock()

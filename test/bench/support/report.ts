@@ -83,6 +83,11 @@ export function printTable(
   process.stdout.write(`\n${lines.join("\n")}\n`);
 }
 
+const SAVED_VARIABLES = ["BENCH_ROUNDS", "BENCH_SECONDS", "BENCH_PEOPLE", "BENCH_MB"];
+
+const rounded = (_: string, value: unknown): unknown =>
+  typeof value === "number" && !Number.isInteger(value) ? Number(value.toPrecision(5)) : value;
+
 function currentCommit(): string {
   try {
     return execFileSync("git", ["rev-parse", "HEAD"], { encoding: "utf8" }).trim();
@@ -91,12 +96,17 @@ function currentCommit(): string {
   }
 }
 
+/** A saved row: its name, and the figures that its benchmark defines. */
+export type Figures = { readonly name: string } & Readonly<
+  Record<string, string | number | undefined>
+>;
+
 /**
  * Writes `NAME.json` with the rows, the commit, the Node version, the machine and the date into
  * `bench-results`, or the folder that the environment variable `BENCH_RESULTS` names.
  * @returns the path written
  */
-export function saveResults(name: string, rows: readonly Row[]): string {
+export function saveResults(name: string, rows: readonly (Row | Figures)[]): string {
   const folder = process.env.BENCH_RESULTS ?? "bench-results";
   mkdirSync(folder, { recursive: true });
   const path = join(folder, `${name}.json`);
@@ -107,8 +117,9 @@ export function saveResults(name: string, rows: readonly Row[]): string {
     cpus: cpus().length,
     cpuModel: cpus()[0]?.model ?? "unknown",
     date: new Date().toISOString(),
+    variables: Object.fromEntries(SAVED_VARIABLES.map((key) => [key, process.env[key]])),
     rows,
   };
-  writeFileSync(path, `${JSON.stringify(result, null, 2)}\n`);
+  writeFileSync(path, `${JSON.stringify(result, rounded, 2)}\n`);
   return path;
 }

@@ -1,21 +1,18 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type Measured, SECONDS, withRatios } from "./closed-loop.js";
+import { interleave, type Measured, SECONDS, withRatios } from "./closed-loop.js";
 import type { Row } from "./report.js";
 
-const ROUNDS = Number(process.env.BENCH_ROUNDS ?? 3);
-const CASES = new RegExp(process.env.BENCH_CASES ?? "");
 /** The JIT compiler optimizes by call counts, so the warm-up counts writes and not seconds. */
 const WARM_UP = [
-  { width: 256, writes: 30_000 },
-  { width: 1, writes: 5_000 },
+  { width: 256, writes: 50_000 },
+  { width: 1, writes: 10_000 },
 ];
-const WARM_UP_STEP_SECONDS_MAX = 30;
 
 export interface Deployment {
-  /** Measures with `width` writes in flight. */
-  measure(width: number): Promise<Measured>;
+  /** Measures with `width` writes in flight, by default of 256 bytes. */
+  measure(width: number, bytes?: number): Promise<Measured>;
   stop(): void | Promise<void>;
 }
 
@@ -23,62 +20,55 @@ export interface Subject {
   readonly name: string;
   /** The subject to which this one's throughput is relative. */
   readonly base?: string;
+  /** A program that is compiled ahead of time needs only the first step of the warm-up. */
+  readonly isNative?: boolean;
   /** @returns undefined if the subject is not installed */
   start(folder: string): Promise<Deployment | undefined>;
 }
 
-async function warmUp(deployment: Deployment): Promise<void> {
-  for (const { width, writes } of WARM_UP) {
-    let done = 0;
-    for (let spent = 0; done < writes && spent < WARM_UP_STEP_SECONDS_MAX; spent += SECONDS)
+export interface Load {
+  readonly width: number;
+  readonly bytes?: number;
+}
+
+async function warmUp(deployment: Deployment, isNative = false): Promise<void> {
+  for (const { width, writes } of isNative ? WARM_UP.slice(0, 1) : WARM_UP) {
+    for (let done = 0; done < writes; )
       done += (await deployment.measure(width)).opsPerSecond * SECONDS;
   }
 }
 
-/** Only one deployment exists at a time: an idle one would save snapshots during another's turn. */
-async function runRound(subject: Subject, widths: readonly number[]): Promise<Measured[]> {
-  const folder = mkdtempSync(join(process.env.BENCH_DIR ?? tmpdir(), "nornic-bench-"));
-  let deployment: Deployment | undefined;
-  try {
-    deployment = await subject.start(folder);
-    if (deployment === undefined) return [];
-    await warmUp(deployment);
-    const measured: Measured[] = [];
-    for (const width of widths) measured.push(await deployment.measure(width));
-    return measured;
-  } finally {
-    await deployment?.stop();
-    rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
-  }
-}
-
-/** Runs the subjects that match BENCH_CASES in alternating rounds, and returns their medians. */
+/** Starts all subjects, runs each load on them in alternating rounds, and returns the medians. */
 export async function compareInRounds(
   subjects: readonly Subject[],
-  widths: readonly number[],
+  loads: readonly Load[],
 ): Promise<Row[]> {
-  const runs = new Map<Subject, Measured[][]>();
-  for (const subject of subjects) if (CASES.test(subject.name)) runs.set(subject, []);
-  for (let round = 0; round < ROUNDS; round += 1) {
-    for (const [subject, rounds] of runs) {
-      const measured = await runRound(subject, widths);
-      if (measured.length > 0) rounds.push(measured);
-      else {
-        runs.delete(subject);
-        process.stderr.write(
-          `${subject.name} is skipped: test/bench/README.md or docs/benchmarks.md names the packages that it needs\n`,
-        );
-      }
+  const folder = mkdtempSync(join(process.env.BENCH_DIR ?? tmpdir(), "nornic-bench-"));
+  const running: (Subject & Deployment)[] = [];
+  const rows: Row[] = [];
+  try {
+    for (const subject of subjects) {
+      const deployment = await subject.start(folder);
+      if (deployment !== undefined) running.push({ ...subject, ...deployment });
+      else process.stderr.write(`${subject.name} is not installed: see test/bench/README.md\n`);
     }
+    await Promise.all(running.map((one) => warmUp(one, one.isNative)));
+    for (const { width, bytes } of loads) {
+      const cases = running.map(({ name, measure }) => ({
+        name,
+        run: () => measure(width, bytes),
+      }));
+      const medians = await interleave(cases);
+      const load = `${width} in flight${bytes ? `, ${bytes / 1024} KB` : ""}`;
+      for (const row of withRatios(
+        medians,
+        (row) => subjects.find(({ name }) => name === row.name)?.base,
+      ))
+        rows.push({ ...row, name: `${row.name}, ${load}` });
+    }
+    return rows;
+  } finally {
+    for (const { stop } of running) await stop();
+    rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
   }
-  return widths.flatMap((width, at) => {
-    const medians = [...runs].map(([{ name }, rounds]) => {
-      const sorted = rounds
-        .map((one) => one[at] as Measured)
-        .sort((a, b) => a.opsPerSecond - b.opsPerSecond);
-      return { name, ...(sorted[sorted.length >> 1] as Measured) };
-    });
-    const rows = withRatios(medians, (row) => subjects.find(({ name }) => name === row.name)?.base);
-    return rows.map((row) => ({ ...row, name: `${row.name}, ${width} in flight` }));
-  });
 }
