@@ -30,9 +30,21 @@ export class CachedLinks {
   }
 
   read(node: Key, type: number, into: Links): void {
-    const page = into.next === undefined ? this.#pageOf(node) : undefined;
+    const isFirst = into.next === undefined;
+    const page = isFirst ? this.#pageOf(node) : undefined;
     if (page === undefined) this.#source.read(node, type, into);
     else page.read(node & this.view.mask, type, into);
+    if (!isFirst && into.next === undefined) this.#cacheHub(node);
+  }
+
+  /** Caches a node whose page is too large, after a statement has read a long list of it to the end. */
+  #cacheHub(node: Key): void {
+    const { view } = this;
+    const [number, size] = [(node * view.scale) | 0, view.mask + 1];
+    if (!view.mayBuildPart(number)) return;
+    const page = view.pages[number] ?? LinkPage.partial(view.validFrom(number), size);
+    const bytes = page.fill(node & view.mask, () => this.#source.page(node, 1)?.links);
+    this.#cache.put(this.#table, number, page, bytes + (page.bytes === 0 ? 12 * size : 0));
   }
 
   between(node: Key, type: number, end: Key): readonly Key[] {
@@ -62,7 +74,7 @@ export class CachedLinks {
     const { view } = this;
     const number = (node * view.scale) | 0;
     const page = view.pages[number];
-    if (page?.isValidAt(node & view.mask, view.sequence)) {
+    if (page?.isValidAt(node & view.mask, view.sequence) && page.has(node & view.mask)) {
       page.usedAt = this.#cache.clock;
       return page;
     }
@@ -80,6 +92,8 @@ export class CachedLinks {
     const validFrom = view.isCurrent(number) ? view.validFrom(number) : view.sequence;
     const page = new LinkPage(validFrom, found.offsets, found.links);
     const bytes = 12 * size + linkBytes(found.links);
+    const partial = view.isCurrent(number) ? view.pages[number] : undefined;
+    if (partial !== undefined) this.#cache.drop(partial);
     if (!view.admit(number, page, bytes)) view.buffer(number, page, bytes);
     return page;
   }

@@ -7,6 +7,7 @@ import {
   type KeyPage,
 } from "../keyed-graph.js";
 import { estimateBytes, fromStored, storedName, type Value } from "../values/index.js";
+import { ColumnDirectory } from "./column-directory.js";
 import { LARGE_RECORD_BYTES } from "./large-records.js";
 import { PageView } from "./page-view.js";
 import type { PropertyReader } from "./property-reader.js";
@@ -107,6 +108,8 @@ export class CachedRecords<E extends Entity> implements EntityTable<E> {
   /** The columns that the snapshot's statements use. */
   #wanted: number[] = [];
   #recent: (Loaded<E> | undefined)[] | undefined;
+  #directories: (ColumnDirectory | undefined)[] = [];
+  #undirectedKeys = 0;
   #loads = 0;
 
   constructor(cache: ReadCache, table: RecordTable, source: RecordSource<E>) {
@@ -158,6 +161,7 @@ export class CachedRecords<E extends Entity> implements EntityTable<E> {
     const { clock } = this.#cache;
     let number = -1;
     let cells: Column | undefined;
+    const directory = this.#directoryOf(column, count);
     for (let at = 0; at < count; at += 1) {
       const key = keys[at] as Key | null;
       if (key === null) {
@@ -168,9 +172,15 @@ export class CachedRecords<E extends Entity> implements EntityTable<E> {
         number = (key * scale) | 0;
         const page = pages[number];
         cells = page !== undefined && page.changedAt <= sequence ? page.columns[column] : undefined;
+        if (cells !== undefined) directory?.add(number, cells);
         cells ??= this.view.buffered(number)?.columns[column];
         if (page !== undefined) page.usedAt = clock;
         if (cells !== undefined) cells.usedAt = clock;
+        const next = directory?.read(keys, at, count, into) ?? at;
+        if (next > at) {
+          at = next - 1;
+          continue;
+        }
       }
       let cell: Cell = cells?.shared ?? cells?.get(key & mask);
       if (cell === undefined) {
@@ -181,6 +191,19 @@ export class CachedRecords<E extends Entity> implements EntityTable<E> {
       into[at] = cell;
     }
     return true;
+  }
+
+  /** A directory costs a step for each page, so a snapshot gets one after reading as many keys. */
+  #directoryOf(column: number, count: number): ColumnDirectory | undefined {
+    const { pages, mask } = this.view;
+    const { clock } = this.#cache;
+    if (this.#directories[column]?.clock !== clock) {
+      this.#undirectedKeys += count;
+      if (this.#undirectedKeys < Math.max(mask, pages.length)) return undefined;
+      this.#undirectedKeys = 0;
+      this.#directories[column] = new ColumnDirectory(clock, mask + 1, pages.length);
+    }
+    return this.#directories[column];
   }
 
   loads(): number {
@@ -231,6 +254,8 @@ export class CachedRecords<E extends Entity> implements EntityTable<E> {
   close(): void {
     this.view.close();
     this.#wanted = [];
+    this.#directories = [];
+    this.#undirectedKeys = 0;
     // `largeRecords` may still refer to the array.
     this.#recent?.fill(undefined);
     this.#recent = undefined;

@@ -28,11 +28,34 @@ export class LinkPage extends Page {
   readonly #base: LinkArrays;
   /** All relationships of the nodes that have changed since the page was built. */
   #patched: (LinkArrays | undefined)[] | undefined;
+  /** In a partial page, the nodes for which `fill` has been called. */
+  #offered: Set<number> | undefined;
 
   constructor(validFrom: number, offsets: Int32Array, base: LinkArrays) {
     super(offsets.length - 1, validFrom);
     this.#offsets = offsets;
     this.#base = base;
+  }
+
+  /** A page for nodes that have too many relationships to be read together. `fill` adds them singly. */
+  static partial(validFrom: number, size: number): LinkPage {
+    const page = new LinkPage(validFrom, new Int32Array(size + 1), linkArrays(0, 0));
+    page.#offered = new Set();
+    return page;
+  }
+
+  has(offset: number): boolean {
+    return this.#offered === undefined || this.#patched?.[offset] !== undefined;
+  }
+
+  /** Adds a node to a partial page, and tries that only once. @returns the bytes allocated */
+  fill(offset: number, read: () => LinkArrays | undefined): number {
+    if (this.#offered === undefined || this.#offered.has(offset)) return 0;
+    this.#offered.add(offset);
+    const links = read();
+    this.#patched ??= new Array(this.size).fill(undefined);
+    this.#patched[offset] = links;
+    return links === undefined ? 0 : linkBytes(links);
   }
 
   read(offset: number, type: number, into: Links): void {
@@ -79,6 +102,7 @@ export class LinkPage extends Page {
    * @returns the change of the page's size in bytes
    */
   patch(offset: number, sequence: number, edge: Key, type: number, end: Key): number {
+    if (!this.has(offset)) return this.stamp(offset, sequence);
     const patched = this.#patched?.[offset];
     const old = patched ?? this.#base;
     const from = patched === undefined ? (this.#offsets[offset] as number) : 0;

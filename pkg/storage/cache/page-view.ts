@@ -69,6 +69,12 @@ export class PageView<P extends Page> {
     misses[number] = -1_000_000;
   }
 
+  /** Whether a part of a page that was given up may be built now. If so, it counts as a build. */
+  mayBuildPart(number: number): boolean {
+    const isGivenUp = this.isCurrent(number) && (this.#table.misses[number] ?? 0) < 0;
+    return isGivenUp && !this.#cache.isFull && this.#builds++ < this.#cache.tuning.buildsMax;
+  }
+
   /** Offers the cache a page or a column that was just built. @returns whether it is cached */
   admit(number: number, page: P, bytes: number, column?: number): boolean {
     return this.isCurrent(number) && this.#cache.admit(this.#table, number, page, bytes, column);

@@ -122,7 +122,14 @@ function byKey({ keyed }: GraphSource) {
     return found.sort((a, b) => (a[0]! < b[0]! ? -1 : 1));
   };
   const labelled = scan("A");
-  const nodes = scan(undefined).map((key) => ({
+  const all = scan(undefined);
+  const mixed = [...all, null, ...all.toReversed()];
+  for (const column of [nodeColumn, keyed.nodes.labelColumn]) {
+    const values = [];
+    if (column.getAll(mixed, mixed.length, values))
+      expect(values).toEqual(mixed.map((key) => key && column.get(key)));
+  }
+  const nodes = all.map((key) => ({
     id: keyed.nodes.id(key),
     labels: keyed.labels(key),
     isA: labelled.includes(key),
@@ -179,7 +186,9 @@ describe("the read cache", () => {
 
   it("the test above notices if an older snapshot is given newer content", async () => {
     vi.spyOn(Page.prototype, "isValidAt").mockReturnValue(true);
-    await expect(readBesideWrites(2 ** 24, 300)).rejects.toThrow(/step \d+|to (include|contain)/);
+    await expect(readBesideWrites(2 ** 24, 300)).rejects.toThrow(
+      /step \d+|to (include|contain|deeply equal)/,
+    );
   });
 
   const chain = (count: number): Operation[] => [
@@ -219,6 +228,47 @@ describe("the read cache", () => {
     );
     check();
     expect(reads.map(({ mock }) => mock.calls.length)).toEqual([1, 0, 0, 0]);
+  });
+
+  it("RC-1 a bulk read of integers ignores the changes that a newer snapshot has patched in", async () => {
+    const { snapshots, apply } = await openStore(2 ** 24, { pageSize: 4, missesToCache: 1 });
+    await apply(...chain(20));
+    const older = snapshots.open().source;
+    const expected = byKey(older);
+    await apply({ op: "put_node", id: "n9", labels: ["B"], properties: { p: -1 } });
+    const newer = snapshots.open().source;
+    expect(byKey(newer)).toEqual(byId(newer));
+    expect(byKey(older)).toEqual(expected);
+  });
+
+  it("RC-1 the hubs of a page with too many relationships are cached singly, and patched", async () => {
+    const tuning = { pageSize: 16, missesToCache: 1, pageLinksMax: 100 };
+    const { snapshots, budget, apply } = await openStore(2 ** 24, tuning);
+    const link = (from: string, at: number): Operation => ({
+      op: "put_edge",
+      id: `${from}-${at}`,
+      from,
+      to: `n${at % 70}`,
+      type: "U",
+    });
+    const star = (from: string, length: number) =>
+      Array.from({ length }, (_, at) => link(from, at));
+    await apply(...chain(70), ...star("n1", 110), ...star("n2", 3));
+    const older = snapshots.open().source;
+    expect(byKey(older)).toEqual(byId(older));
+    await apply(link("n0", 500), link("n1", 500), link("n2", 500), { op: "delete_edge", id: "e9" });
+    const newer = snapshots.open().source;
+    const [reads, builds] = [
+      vi.spyOn(KeyedLinks.prototype, "read"),
+      vi.spyOn(KeyedLinks.prototype, "page"),
+    ];
+    expect(byKey(newer)).toEqual(byId(newer));
+    const stored = reads.mock.calls.map(([node]) => newer.keyed.nodes.id(node));
+    expect(["n0", "n1", "n2"].filter((id) => stored.includes(id))).toEqual(["n1", "n2"]);
+    expect(builds).not.toHaveBeenCalled();
+    expect(byKey(older)).toEqual(byId(older));
+    snapshots.release();
+    expect(budget.reserve(2 ** 24) && !budget.reserve(1)).toBe(true);
   });
 
   it("RC-3 a restore and a repair empty it", async () => {

@@ -3,7 +3,7 @@ import { estimateBytes, type Value } from "../values/index.js";
 import { Page } from "./page.js";
 
 const COLUMN_BYTES = 256;
-const NULL_INTEGER = -(2 ** 31);
+export const NULL_INTEGER = -(2 ** 31);
 /** V8 stores a string without these characters in one byte per character. */
 const BEYOND_LATIN1 = /[\u0100-\uffff]/;
 
@@ -32,6 +32,11 @@ export class Column {
   /** NaN stands for null. */
   #numbers: Float64Array | undefined;
   #cells: Cell[] | undefined;
+
+  /** Defined while all values are 32-bit integers or null. */
+  get integers(): Int32Array | undefined {
+    return this.#integers;
+  }
 
   get(offset: number): Cell {
     const integers = this.#integers;

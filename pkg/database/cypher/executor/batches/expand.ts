@@ -91,7 +91,7 @@ class Expansion {
       if (!this.#isActive && !producer.start(input, at)) continue;
       let position = output.size;
       this.#isActive = !producer.fill(output, limit);
-      while (position < output.size) parents[position++] = at;
+      if (this.#carried.length > 0) while (position < output.size) parents[position++] = at;
       if (this.#isActive) break;
     }
     for (const slot of this.#carried)
