@@ -110,12 +110,12 @@ const burst: Case = async ([current]) => {
 const CASES: Readonly<Record<string, Case>> = {
   "library: idle memory": idleMemory,
   "library: restart": restart,
-  "library: follower, 1 in flight": throughput(1, 10_000, onFollower),
+  "library: follower, 1 in flight": throughput(1, 20_000, onFollower),
   "library: follower, 64 in flight": throughput(64, 30_000, onFollower),
   "library: leader beside a writer": besideWriter,
   "library: burst of 200 hashes": burst,
   "hrana: idle memory": idleMemory,
-  "hrana: points, 16 WebSocket callers": throughput(16, 10_000, overWebSocket(POINT)),
+  "hrana: points, 16 WebSocket callers": throughput(16, 20_000, overWebSocket(POINT)),
   "hrana: ranges, 16 WebSocket callers": throughput(16, 3_000, overWebSocket(RANGE)),
   "hrana: leader beside a writer": besideWriter,
 };

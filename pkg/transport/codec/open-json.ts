@@ -3,7 +3,8 @@ import type { JsonValue } from "../../base/index.js";
 import { CodecError } from "./codec-error.js";
 import { DEPTH_MAX, type ExactValue, parseExact } from "./exact-json.js";
 
-const SAFE_DIGITS_MAX = 15;
+/** An integer with this many digits is safe unless it begins with 9. */
+const SAFE_DIGITS_MAX = 16;
 const SURROGATE_ESCAPE = /\\u[dD][89a-fA-F]/;
 
 /**
@@ -56,6 +57,7 @@ function isPlain(bytes: Buffer): boolean {
     if (byte >= 0x30 && byte <= 0x39) {
       digits += 1;
       if (digits > SAFE_DIGITS_MAX) return false;
+      if (digits === SAFE_DIGITS_MAX && bytes[at + 1 - digits] === 0x39) return false;
       continue;
     }
     digits = 0;
