@@ -1,4 +1,5 @@
-import type { RequestListener, Server } from "node:http";
+import type { RequestListener, Server, ServerResponse } from "node:http";
+import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
 import { once } from "../../base/once.js";
@@ -302,14 +303,23 @@ function handleUnmatched(
   sendProblem(context, request, reply, error, false);
 }
 
+/** Node's HTTP server attaches the response that is due to its socket. */
+type HttpSocket = Socket & { readonly _httpMessage?: ServerResponse | null };
+
 /** Responds to errors from Node's HTTP parser: bad syntax, oversized headers and timeouts. */
 function handleClientError(
   context: AdminContext,
   error: NodeJS.ErrnoException,
   socket: Duplex,
 ): void {
+  const { bytesRead, _httpMessage: pending } = socket as HttpSocket;
+  const isTimeout = error.code === "ERR_HTTP_REQUEST_TIMEOUT";
+  // A client would take the error for the response to its earlier request, or to its first one.
   if (error.code === "ECONNRESET" || !socket.writable) socket.destroy();
-  else endWithProblem(context, socket, toClientError(error.code));
+  else if (pending?.req.complete) pending.shouldKeepAlive = false;
+  else if (!isTimeout || bytesRead > 0) endWithProblem(context, socket, toClientError(error.code));
+  // After a timeout the parser still works, and would execute the rest of the request.
+  if (isTimeout) socket.destroy();
 }
 
 function toClientError(code: string | undefined): ReplicationError {

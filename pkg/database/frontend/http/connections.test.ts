@@ -3,7 +3,7 @@ import { request } from "node:https";
 import { connect, type Socket } from "node:net";
 import { connect as connectTls, type TLSSocket } from "node:tls";
 import { generate } from "selfsigned";
-import { afterEach, expect, it } from "vitest";
+import { afterEach, expect, it, vi } from "vitest";
 import { WebSocket } from "ws";
 import { createTestService, type DirectReplicator } from "../../../../test/support/service.js";
 import type { HttpServer } from "../../../admin/http/listener.js";
@@ -137,6 +137,43 @@ it("incomplete headers or bodies time out with a response and a disconnect", asy
     expect(response).toMatch(/^HTTP\/1.1 408 /);
     expect(response).toContain('"code":"INVALID"');
   }
+});
+
+const PUT =
+  "PUT /nodes/a HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\ncontent-length: 2\r\n\r\n{}";
+
+// A pool would take a 408 on its unused connection for the response to its next request.
+it.each([
+  [0, /^$/],
+  [10, /^HTTP\/1.1 408 /],
+  [PUT.length - 1, /^HTTP\/1.1 408 /],
+])(
+  "a write that timed out after %i bytes is not applied when the rest arrives",
+  async (sent, response) => {
+    await serve({ limits: { headersTimeoutMs: 200, requestTimeoutMs: 200 } });
+    const apply = vi.spyOn(replicator, "apply");
+    const socket = connect({ port, host: "127.0.0.1", allowHalfOpen: true }).on("error", () => {});
+    let text = "";
+    socket.on("data", (chunk) => {
+      text += chunk;
+    });
+    socket.write(PUT.slice(0, sent));
+    await once(socket, "end");
+    await new Promise((resolve) => socket.write(PUT.slice(sent), resolve));
+    const other = await open();
+    other.write(PUT.replace("/a", "/b"));
+    await once(other, "data");
+    for (const one of [socket, other]) one.destroy();
+    expect(apply).toHaveBeenCalledOnce();
+    expect(text).toMatch(response);
+  },
+);
+
+it("a write that invalid bytes follow gets its own response", async () => {
+  await serve({});
+  const socket = await open();
+  socket.write(`${PUT}}`);
+  expect(await rest(socket)).toMatch(/^HTTP\/1.1 20[01] /);
 });
 
 it("disconnects a stalled listener at eventBytesMax without affecting others", async () => {
