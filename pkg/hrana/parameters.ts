@@ -1,6 +1,7 @@
 /** Hrana binds by SQLite's parameter numbers and full names. better-sqlite3 exposes neither. */
 
 import { invalid, SqliteError } from "../sqlite/errors.js";
+import { StatementCache } from "../sqlite/sql/statement-cache.js";
 import { type Token, tokenize } from "../sqlite/sql/tokens.js";
 import type { SqlParams, SqlValue } from "../sqlite/values.js";
 import type { SqlText, Statement } from "./requests.js";
@@ -58,20 +59,35 @@ export function resolveSql(sql: SqlText): string {
   throw invalid(`sql_id ${sql} is not stored: send store_sql first`);
 }
 
+interface Parsed {
+  readonly tokens: readonly Token[];
+  readonly parameters: Parameters;
+}
+
+/** Tokens take many times the memory of their text, so only short statements are cached. */
+const CACHED_SIZE_MAX = 300;
+const recentStatements = new StatementCache<Parsed>();
+
+function parse(sql: string): Parsed {
+  const tokens = tokenize(sql);
+  const parsed = { tokens, parameters: parametersOf(sql, tokens) };
+  const size = sql.length + parsed.parameters.names.length;
+  return size <= CACHED_SIZE_MAX ? recentStatements.add(sql, parsed) : parsed;
+}
+
 export function bindStatement(statement: Statement): BoundStatement {
   const text = resolveSql(statement.sql);
-  const tokens = tokenize(text);
-  const [sql, params] = bindArguments(text, tokens, statement);
-  return { sql, params, tokens, wantsRows: statement.wantsRows };
+  const parsed = recentStatements.get(text) ?? parse(text);
+  const [sql, params] = bindArguments(text, parsed, statement);
+  return { sql, params, tokens: parsed.tokens, wantsRows: statement.wantsRows };
 }
 
 /** Returns the statement and its arguments in a form that better-sqlite3 binds. */
 function bindArguments(
   sql: string,
-  tokens: readonly Token[],
+  { tokens, parameters }: Parsed,
   statement: Statement,
 ): readonly [string, SqlParams] {
-  const parameters = parametersOf(sql, tokens);
   const { names, indexes, uses } = parameters;
   const values = valuesOf(parameters, statement, tokens[0]?.word === "explain");
   if (indexes.size === 0) return [sql, values];

@@ -2,6 +2,9 @@ import type { Writable } from "node:stream";
 import type { WebSocket } from "ws";
 import type { HranaContext } from "./context.js";
 
+/** A longer wait would leave the client idle. */
+const GATHERED_MESSAGES_MAX = 12;
+
 /** Small messages that leave in one system call. */
 interface Group {
   readonly messages: Buffer[];
@@ -51,7 +54,11 @@ export class SocketSender {
   async #writeGroup(group: Group): Promise<void> {
     const { timers, limits } = this.#context;
     const socket = this.#socket;
-    await new Promise<void>((resolve) => timers.soon(resolve));
+    // Requests are read one per turn of the event loop, so wait while each turn adds a response.
+    for (let seen = 0; seen < group.messages.length && seen < GATHERED_MESSAGES_MAX; ) {
+      seen = group.messages.length;
+      await new Promise<void>((resolve) => timers.soon(resolve));
+    }
     if (this.#group === group) this.#group = undefined;
     if (socket.readyState === socket.OPEN) {
       const last = group.messages.at(-1);

@@ -89,7 +89,9 @@ export class PointReader {
     const { begin, schemaVersion, end } = this.#control;
     begin.run();
     try {
-      return schemaVersion.get() === version ? reader.read(info, params, session, room) : undefined;
+      return schemaVersion.get() === version
+        ? reader.read(info, params, session, room, version)
+        : undefined;
     } finally {
       if (connection.inTransaction) end.run();
     }

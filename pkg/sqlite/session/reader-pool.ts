@@ -20,6 +20,7 @@ const SMALL_CACHE_KIB = 128;
 export class PooledReader implements BorrowedReader {
   readonly connection: Connection;
   readonly #statements = new StatementCache<Statement>();
+  readonly #described = new WeakMap<Statement, { version: number; result: PackedResult }>();
   #session: Session = { lastInsertRowid: 0n, changes: 0 };
   #cacheKib = FULL_CACHE_KIB;
 
@@ -41,12 +42,26 @@ export class PooledReader implements BorrowedReader {
     return this.#attempt(() => readMetadata(this.connection.exec("BEGIN")));
   }
 
-  read(info: StatementInfo, params: SqlParams, session: Session, room?: ResultRoom): PackedResult {
+  /** @param version - of the schema, if the caller has fixed it. The columns are then looked up once. */
+  read(
+    info: StatementInfo,
+    params: SqlParams,
+    session: Session,
+    room?: ResultRoom,
+    version?: number,
+  ): PackedResult {
     this.#session = session;
     return this.#attempt(() => {
       const statement = this.#statements.get(info.sql) ?? this.#prepare(info);
       const rows = readRows(statement.raw(), params, resultCheck(room));
-      return describeStatement(statement, rows);
+      if (version === undefined) return describeStatement(statement, rows);
+      let known = this.#described.get(statement);
+      if (known?.version !== version) {
+        known = { version, result: describeStatement(statement) };
+        this.#described.set(statement, known);
+      }
+      const [changes, rowid, names, , types] = known.result;
+      return [changes, rowid, names, rows, types] as PackedResult;
     });
   }
 

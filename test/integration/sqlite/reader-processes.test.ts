@@ -63,7 +63,9 @@ it("runs point reads in this thread, until the schema changes or a result is lar
   onTestFinished(() => void oracle.close());
   const isLocal = async (sql: string, ...params: SqlParam[]): Promise<boolean> => {
     const result = readers.acquire(() => false).read(classify(sql), params, SESSION);
-    expect((await result)[3]).toEqual(oracle.prepare(sql).raw().safeIntegers().all(params));
+    const expected = oracle.prepare(sql).raw().safeIntegers();
+    expect((await result)[3]).toEqual(expected.all(params));
+    expect((await result)[2]).toEqual(expected.columns().map(({ name }) => name));
     return !(result instanceof Promise);
   };
   // Two executions suffice, unless the process is descheduled and takes one of them for slow.
@@ -74,6 +76,8 @@ it("runs point reads in this thread, until the schema changes or a result is lar
   const byId = "SELECT * FROM t WHERE id = ?";
   const byName = "SELECT * FROM t WHERE name = ? LIMIT ?";
   await Promise.all([1, 1, 1].map((id) => isLocal(byId, id)));
+  expect(await becomesLocal(byId, 1)).toBe(true);
+  execute("ALTER TABLE t ADD added");
   expect(await becomesLocal(byId, 1)).toBe(true);
   expect(await becomesLocal(byName, "a", 1)).toBe(true);
   expect(await becomesLocal("SELECT id FROM t WHERE v = ? AND kind = ?", "x", "k")).toBe(false);
