@@ -29,7 +29,12 @@ export const systemTimers: Timers = {
     const arm = (ms: number) =>
       setTimeout(onTimer, Math.min(Math.max(Math.ceil(ms), 0), NODE_DELAY_MS_MAX));
     let handle = arm(delayMs);
-    return () => clearTimeout(handle);
+    return () => {
+      // Node deletes the list of a delay with its last referenced timer, and each request would
+      // create it again. In Deno the handle is a number.
+      handle.unref?.();
+      clearTimeout(handle);
+    };
   },
   soon(run: () => void): Cancel {
     const handle = setImmediate(run);

@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import type { JsonValue, LogIndex, NodeId, Position } from "../../../base/index.js";
+import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import { type Cancel, delay, noMetrics } from "../../../runtime/index.js";
 import type { LogState } from "../../core/state.js";
 import {
@@ -362,7 +363,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
     request: CoreRequest<I>,
     callback: (result: T | Refusal) => void,
   ): void {
-    this.input({ ...request, ticket: this.host.tickets.issue(callback) } as I);
+    this.input({ ...STABLE_SHAPE, ...request, ticket: this.host.tickets.issue(callback) } as I);
   }
 
   /** Starts the tick timer and the background work that involves peers. */
