@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import path from "node:path";
 import Database from "better-sqlite3";
@@ -104,6 +104,8 @@ it(
       if (table === "client") socket.terminate();
       else await server.kill("SIGKILL");
       await until("the query has ended", async () => !(await runs()));
+      // An exiting process has no command line, but is the first child until it is reaped.
+      if (table === "client") await until("it is reaped", () => !existsSync(`/proc/${pid}`));
     }
   },
 );
