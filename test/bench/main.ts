@@ -25,6 +25,7 @@ const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>>
   sqlite: () => import("./sqlite.js"),
   reads: () => import("./reads.js"),
   "libsql-writes": () => import("./libsql-writes.js"),
+  page: () => import("./page.js"),
   users: () => import("./users.js"),
 };
 

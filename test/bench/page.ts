@@ -1,0 +1,25 @@
+/** Writes the tables and the chart of the manual's benchmark page from the saved results. */
+import { readFileSync, writeFileSync } from "node:fs";
+import { ratioChart } from "./page/chart.js";
+import { savedIn } from "./page/saved.js";
+import { BLOCKS, writeRatios } from "./page/tables.js";
+
+const PAGE = "docs/benchmarks.md";
+const BLOCK = /(?<=<!-- results: (\w+) -->\n).*?(?=<!-- end -->)/gs;
+
+/** @returns the text of each file, by its path in the checkout */
+export function generatedFiles(results = "test/bench/results"): Record<string, string> {
+  const read = savedIn(results);
+  const page = readFileSync(PAGE, "utf8").replace(BLOCK, (_, name: string) => {
+    const block = BLOCKS[name];
+    if (block === undefined) throw new Error(`${PAGE} names the unknown block "${name}"`);
+    return `\n${block(read)}\n\n`;
+  });
+  const title = "Writes per second, relative to a peer (logarithmic scale)";
+  return { [PAGE]: page, "docs/benchmarks.svg": ratioChart(title, writeRatios(read)) };
+}
+
+export async function run(): Promise<void> {
+  for (const [file, text] of Object.entries(generatedFiles(process.env.BENCH_RESULTS)))
+    writeFileSync(file, text);
+}
