@@ -16,7 +16,7 @@ export function generatedFiles(results = "test/bench/results"): Record<string, s
     return `\n${block(read)}\n\n`;
   });
   const title = "Writes per second, relative to a peer (logarithmic scale)";
-  return { [PAGE]: page, "docs/benchmarks.svg": ratioChart(title, writeRatios(read)) };
+  return { [PAGE]: page, "docs/images/benchmarks.svg": ratioChart(title, writeRatios(read)) };
 }
 
 export async function run(): Promise<void> {
