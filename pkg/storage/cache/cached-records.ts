@@ -109,7 +109,7 @@ export class CachedRecords<E extends Entity> implements EntityTable<E> {
   #wanted: number[] = [];
   #recent: (Loaded<E> | undefined)[] | undefined;
   #directories: (ColumnDirectory | undefined)[] = [];
-  #undirectedKeys = 0;
+  #keysWithoutDirectory = 0;
   #loads = 0;
 
   constructor(cache: ReadCache, table: RecordTable, source: RecordSource<E>) {
@@ -198,9 +198,9 @@ export class CachedRecords<E extends Entity> implements EntityTable<E> {
     const { pages, mask } = this.view;
     const { clock } = this.#cache;
     if (this.#directories[column]?.clock !== clock) {
-      this.#undirectedKeys += count;
-      if (this.#undirectedKeys < Math.max(mask, pages.length)) return undefined;
-      this.#undirectedKeys = 0;
+      this.#keysWithoutDirectory += count;
+      if (this.#keysWithoutDirectory < Math.max(mask, pages.length)) return undefined;
+      this.#keysWithoutDirectory = 0;
       this.#directories[column] = new ColumnDirectory(clock, mask + 1, pages.length);
     }
     return this.#directories[column];
@@ -255,7 +255,7 @@ export class CachedRecords<E extends Entity> implements EntityTable<E> {
     this.view.close();
     this.#wanted = [];
     this.#directories = [];
-    this.#undirectedKeys = 0;
+    this.#keysWithoutDirectory = 0;
     // `largeRecords` may still refer to the array.
     this.#recent?.fill(undefined);
     this.#recent = undefined;
