@@ -1,6 +1,6 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -117,41 +117,50 @@ describe("a hung disk", requires("namespaces", "ext4"), () => {
 });
 
 describe("a failed fsync", requires("strace"), () => {
-  it("stops the process with a clear message and loses nothing acknowledged (FC-035)", async () => {
-    const dataDir = mkdtempSync(path.join(tmpdir(), "nornic-sync-"));
-    const first = await startNornicd({ dataDir });
-    await first.kill("SIGTERM");
-    const server = await startNornicd({
-      dataDir,
-      wrapper: [
-        "strace",
-        "-f",
-        "-qq",
-        "-o",
-        "/dev/null",
-        "-e",
-        "trace=fdatasync",
-        "-e",
-        "inject=fdatasync:error=EIO:when=60+",
-      ],
-    });
-    try {
-      const writers = new PairWriters(1);
-      const writing = writers.run(server.url, 16);
-      const exit = await server.exited;
-      await writing;
-      expect(exit.code).toBe(70);
-      expect(server.log()).toMatch(/node_failed.*EIO/);
-      expect(writers.acknowledged.length).toBeGreaterThan(0);
-      const again = await startNornicd({ dataDir });
-      expect((await checkPairs(again.url, writers.acknowledged)).missing).toEqual([]);
-      expect((await checkPairs(again.url, writers.unknown)).half).toBe(0);
-      await verifyDigest(again.url);
-      await again.kill("SIGTERM");
-    } finally {
-      rmSync(dataDir, { recursive: true, force: true });
-    }
-  });
+  it.each([
+    { of: "log", file: /\.log$/, failing: 20 },
+    { of: "state", file: /graph\.db$/, suffix: "-wal", failing: 1 },
+  ])(
+    "of the $of stops the process with its cause and loses nothing acknowledged (FC-035)",
+    async ({ of, file, suffix = "", failing }) => {
+      const dataDir = mkdtempSync(path.join(tmpdir(), "nornic-sync-"));
+      const first = await startNornicd({ dataDir });
+      await first.kill("SIGTERM");
+      const names = readdirSync(dataDir, { recursive: true, encoding: "utf8" });
+      const paths = names.filter((name) => file.test(name)).map((name) => path.join(dataDir, name));
+      const server = await startNornicd({
+        dataDir,
+        wrapper: [
+          "strace",
+          "-f",
+          "-qq",
+          "-o",
+          "/dev/null",
+          "-e",
+          "trace=fdatasync",
+          "-e",
+          `inject=fdatasync:error=EIO:when=${failing}+`,
+          ...paths.map((found) => `--trace-path=${found}${suffix}`),
+        ],
+      });
+      try {
+        const writers = new PairWriters(1);
+        const writing = writers.run(server.url, 16);
+        const exit = await server.exited;
+        await writing;
+        expect(exit.code).toBe(70);
+        expect(server.log()).toMatch(new RegExp(`node_failed.*a sync of the ${of} failed: EIO`));
+        expect(writers.acknowledged.length).toBeGreaterThan(0);
+        const again = await startNornicd({ dataDir });
+        expect((await checkPairs(again.url, writers.acknowledged)).missing).toEqual([]);
+        expect((await checkPairs(again.url, writers.unknown)).half).toBe(0);
+        await verifyDigest(again.url);
+        await again.kill("SIGTERM");
+      } finally {
+        rmSync(dataDir, { recursive: true, force: true });
+      }
+    },
+  );
 });
 
 describe("a hung fsync", requires("strace"), () => {

@@ -548,9 +548,8 @@ export class SqliteWriter<Rules extends StateRules> {
     } catch (error) {
       this.#checkFiles();
       // A failed fsync is never retried: the kernel may have marked the lost pages clean.
-      const failed = new StateMachineError("STORAGE_FAILED", "a sync of the state failed", {
-        cause: error,
-      });
+      const message = `a sync of the state failed: ${messageOf(error)}`;
+      const failed = new StateMachineError("STORAGE_FAILED", message, { cause: error });
       this.#failure = failed;
       throw failed;
     } finally {
