@@ -114,6 +114,21 @@ describe.each([false, true])("with compaction %s", (compacts) => {
   );
 
   it.each(["witness", "etcd"] as const)(
+    "HA-48 a standby that stopped together with its primary replaces it, with arbiter %s",
+    (arbiter) =>
+      play({ ...pair, arbiter, syncMode: "async" }, async (deployment, checker, [a, b]) => {
+        // The last write is still in flight, so the primary cannot hand over at once.
+        await deployment.write(20);
+        await deployment.stop("shutdown");
+        await empty(checker, [a]);
+        await deployment.start();
+        await checker.requireRecovery();
+        expect(b.isLeader).toBe(true);
+        expect((await a.content()).size).toBe(22);
+      }),
+  );
+
+  it.each(["witness", "etcd"] as const)(
     "an out-of-sync standby is not promoted beside an emptied primary, with arbiter %s",
     (arbiter) =>
       play({ ...pair, arbiter, syncMode: "semi_sync" }, async (deployment, checker, [a, b]) => {

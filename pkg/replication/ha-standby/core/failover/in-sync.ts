@@ -113,8 +113,10 @@ function mayDrop(turn: Turn, id: NodeId): boolean {
   if (contact === undefined) return true;
   const { ticks, syncMode, arbiter, policy, limits } = options;
   const { peer, silent, missing } = contact;
+  // HA-48: if all nodes stop, no write needs the removal, and either disk can restart the pair.
+  const allStop = s.phase === "stopping" && !othersRemain(turn, id);
   const lost =
-    turn.rules.isLostAtOnce(peer.stopping) ||
+    turn.rules.isLostAtOnce(peer.stopping && !allStop) ||
     peer.overdueSince !== null ||
     missing >= ticks.lostTicks ||
     (!peer.aligned && silent >= ticks.contactTicks);
