@@ -26,6 +26,8 @@ export async function loseLeaders(options: {
   for (let round = 1; round <= rounds; round += 1) {
     const leader = await cluster.leader();
     const term = await cluster.term([leader]);
+    // Otherwise the pause would include the clients' start, or the history check that blocked them.
+    await clients.ackAfterTerm(term - 1);
     const next = clients.ackAfterTerm(term);
     clients.longestGapMs = 0;
     const startMs = performance.now();
