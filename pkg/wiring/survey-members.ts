@@ -76,7 +76,7 @@ async function reportOf(seed: Seed, connection: PeerConnection): Promise<MemberR
   const found = await surveySeed(seed, call);
   if ("error" in found) {
     await connection.close();
-    return { seed, error: refusal ?? found.error, isRefusal: refusal !== undefined };
+    return { ...found, error: refusal ?? found.error, isRefusal: refusal !== undefined };
   }
   const log = await call(LOG_HISTORY_ACTION);
   if (log === null || log instanceof ReplicationError) return found;

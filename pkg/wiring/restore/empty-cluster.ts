@@ -7,6 +7,7 @@ import type { Config } from "../../config/index.js";
 import { directoriesIn, FILES, walDirectory } from "../../data-dir/layout.js";
 import { removeFile } from "../../data-dir/move-files.js";
 import { ReplicationError } from "../../replication/errors.js";
+import type { Transport } from "../../replication/ports/index.js";
 import { founderOf } from "../../replication/raft/membership/survey.js";
 import { replaceFile } from "../../runtime/files.js";
 import { delay, type FileSystem, type Logger } from "../../runtime/index.js";
@@ -21,14 +22,15 @@ import {
   type MemberResponse,
   surveyMembers,
 } from "../survey-members.js";
+import { listenAsFounder, waitsToRestore } from "./founder-listener.js";
 import type { ReplicationOptions } from "./stage-replication.js";
 
 const ROUND_MS = 500;
 /** A member blocks a host that presents a wrong secret more often. */
 const REFUSED_ROUND_MS = 5_000;
 const WAIT_MS_MAX = 300_000;
-/** How long a node waits for a peer with a lower id, which does not listen if it is the founder. */
-const FOUNDER_WAIT_MS = 3_000;
+/** How long a node waits to learn whether a peer with a lower id bootstraps. */
+const FOUNDER_WAIT_MS = 30_000;
 
 /** The membership with which a restored Raft node starts. */
 type Founding = Pick<ReplicationOptions, "voterAddress" | "learners">;
@@ -36,11 +38,16 @@ type Founding = Pick<ReplicationOptions, "voterAddress" | "learners">;
 type Decision =
   | { readonly kind: "restore" | "join" }
   /** `defer`: a peer that does not respond may be the founder, and be waiting for this node. */
-  | { readonly kind: "wait" | "defer"; readonly reason: string };
+  | {
+      readonly kind: "wait" | "defer";
+      readonly reason: string;
+      /** No response so far keeps this node from restoring a Raft cluster. */
+      readonly mayFound: boolean;
+    };
 
 /**
- * Only the founder of an empty cluster restores, when every peer is empty too. It does not listen
- * meanwhile, so the others cannot bootstrap without it.
+ * Only the founder of an empty cluster restores, when every peer is empty too. It serves no
+ * request meanwhile, so the others cannot bootstrap without it.
  * @returns undefined if this node does not restore
  * @throws ReplicationError `NO_LEADER` if the state of the peers stays unknown
  */
@@ -58,25 +65,33 @@ export async function awaitFounding(
   const startMs = clock.monotonicMs();
   const hasBackup = once(() => mayHoldWrites(config));
   let reason = "";
-  while (clock.monotonicMs() < startMs + WAIT_MS_MAX) {
-    const reports = await surveyMembers(system, config, nodeId ?? "restoring", seeds);
-    const decision = decide(config, reports);
-    if (!("reason" in decision)) {
-      if (fileSystem.exists(marker) && !(await hasBackup())) await removeFile(fileSystem, marker);
-      return decision.kind === "restore" ? foundingOf(config, reports) : undefined;
+  let listener: Transport | undefined;
+  try {
+    while (clock.monotonicMs() < startMs + WAIT_MS_MAX) {
+      const reports = await surveyMembers(system, config, nodeId ?? "restoring", seeds);
+      const decision = decide(config, reports);
+      if (!("reason" in decision)) {
+        if (fileSystem.exists(marker) && !(await hasBackup())) await removeFile(fileSystem, marker);
+        return decision.kind === "restore" ? foundingOf(config, reports) : undefined;
+      }
+      if (decision.kind === "defer" && !(await hasBackup())) return undefined;
+      const isLate = clock.monotonicMs() >= startMs + FOUNDER_WAIT_MS;
+      if (decision.kind === "defer" && (isLate || !decision.mayFound)) {
+        await fileSystem.makeDirectory(cluster.dataDir);
+        await replaceFile(fileSystem, marker, []);
+        return undefined;
+      }
+      if (decision.mayFound && (await hasBackup()))
+        listener ??= await listenAsFounder(config, system);
+      const text = "This node is empty, and restores the backup if all its peers are";
+      if (decision.reason !== reason)
+        logger.log("info", "cluster_awaited", text, { reason: decision.reason });
+      reason = decision.reason;
+      const isRefused = reports.some((one) => "error" in one && one.isRefusal);
+      await delay(system.timers, isRefused ? REFUSED_ROUND_MS : ROUND_MS);
     }
-    if (decision.kind === "defer" && !(await hasBackup())) return undefined;
-    if (decision.kind === "defer" && clock.monotonicMs() >= startMs + FOUNDER_WAIT_MS) {
-      await fileSystem.makeDirectory(cluster.dataDir);
-      await replaceFile(fileSystem, marker, []);
-      return undefined;
-    }
-    const text = "This node is empty, and restores the backup if all its peers are";
-    if (decision.reason !== reason)
-      logger.log("info", "cluster_awaited", text, { reason: decision.reason });
-    reason = decision.reason;
-    const isRefused = reports.some((one) => "error" in one && one.isRefusal);
-    await delay(system.timers, isRefused ? REFUSED_ROUND_MS : ROUND_MS);
+  } finally {
+    await listener?.close();
   }
   const message = `the node is empty and does not start, because its peers may have newer data than the backup: ${reason}`;
   throw new ReplicationError("NO_LEADER", message, { hint: "start all nodes together" });
@@ -102,13 +117,13 @@ function decide(config: Config, reports: readonly MemberReport[]): Decision {
   if (members.some((one) => isSource(one, self)) || founderOf(self, members) !== self)
     return { kind: "join" };
   const failures = reports.filter((one) => "error" in one);
-  const reason = [...failures.map(({ error }) => error), ...obstaclesOf(config, responses)].join(
-    "; ",
-  );
+  const obstacles = obstaclesOf(config, responses);
+  const reason = [...failures.map(({ error }) => error), ...obstacles].join("; ");
   if (reason === "") return { kind: "restore" };
-  const isPreceded =
-    config.mode === "raft" && failures.some(({ seed }) => (seed.id ?? self) < self);
-  return { kind: isPreceded ? "defer" : "wait", reason };
+  if (config.mode !== "raft") return { kind: "wait", reason, mayFound: false };
+  const lower = failures.filter(({ seed }) => (seed.id ?? self) < self);
+  const mayFound = obstacles.length === 0 && !lower.some(waitsToRestore);
+  return { kind: lower.length > 0 ? "defer" : "wait", reason, mayFound };
 }
 
 /** Whether this node gets its data, or its membership, through that peer. */

@@ -1,5 +1,6 @@
 import { cpSync, renameSync, rmSync } from "node:fs";
 import path from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it, onTestFinished } from "vitest";
 import { defineStateMachine, type Mode } from "../../../pkg/api/index.js";
 import { findFiles } from "../../../pkg/data-dir/node-files.js";
@@ -260,14 +261,45 @@ it("NC-57 names a wrong cluster secret, and does not take the refusing peers for
   );
 });
 
+const JOINS = { NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "false" };
+
+async function emptiedCluster(driver: Driver = defined): Promise<[Cluster, ...Three]> {
+  const cluster = await deploy("raft", driver, { NORNICDB_BACKUP_RESTORE_IF_EMPTY: "true" });
+  await loseDisks(cluster.members);
+  for (const { lines } of cluster.members) lines.length = 0;
+  return [cluster, ...(cluster.members as Three)];
+}
+
 it.each(repeated<Driver[]>([defined], [defined, graph]))(
-  "BK-20 the only member that bootstraps restores, although its id is not the lowest: $name",
+  "BK-20 the only member that bootstraps restores, although a lower id starts after it: $name",
   async (driver) => {
-    const cluster = await deploy("raft", driver, { NORNICDB_BACKUP_RESTORE_IF_EMPTY: "true" });
-    const [a, b, c] = cluster.members as Three;
-    await loseDisks(cluster.members);
+    const [cluster, a, b, c] = await emptiedCluster(driver);
+    await Promise.all([
+      b.start(),
+      ...[a, c].map((node) => sleep(8_000).then(() => node.start(JOINS))),
+    ]);
+    expect(b.logged("backup_restoring")).toHaveLength(1);
+    await expectComplete(cluster);
+  },
+);
+
+it("BK-20 a member does not wait for a lower id that waits to restore", async () => {
+  const [cluster, a, b, c] = await emptiedCluster();
+  const founder = a.start();
+  await expect.poll(() => a.logged("cluster_awaited")).not.toEqual([]);
+  await b.start();
+  expect(b.logged("cluster_awaited").join()).not.toContain("restores the backup");
+  await Promise.all([c.start(), founder]);
+  expect(cluster.members.map((node) => node.logged("backup_restoring").length)).toEqual([1, 0, 0]);
+  await expectComplete(cluster);
+});
+
+it.each(repeated<Driver[]>([defined], [defined, graph]))(
+  "BK-20 a founder that has stopped waiting for a lower id restores at its next start: $name",
+  async (driver) => {
+    const [cluster, a, b, c] = await emptiedCluster(driver);
     await b.start();
-    for (const node of [a, c]) await node.start({ NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "false" });
+    for (const node of [a, c]) await node.start(JOINS);
     await expect.poll(async () => (await b.handle.health()).reason).toContain("restart it");
     await b.stop();
     await expectComplete(cluster);

@@ -24,6 +24,8 @@ export interface SeedResponse {
 export interface SeedFailure {
   readonly seed: Seed;
   readonly error: string;
+  /** The setting that the seed names as the cause. */
+  readonly field?: string | undefined;
   readonly isWrongKind?: true;
 }
 
@@ -33,7 +35,8 @@ export async function surveySeed(
   call: (action: string) => Promise<AdminResult>,
 ): Promise<SeedResponse | SeedFailure> {
   const described = await call("describe");
-  if (described instanceof ReplicationError) return { seed, error: described.message };
+  if (described instanceof ReplicationError)
+    return { seed, error: described.message, field: described.details.field };
   const health = described as unknown as Health | null;
   if (!Array.isArray(health?.peers)) return { seed, error: `${seed.address} is not a member` };
   if (health.leaderId !== null || health.mode === "ha_standby") return { seed, health };
