@@ -40,6 +40,9 @@ it(
       for (let at = 0; at < WRITES; at += 1)
         await cluster.request(id, "/nodes/total/increment", "POST", { property: "n", by: 1 });
       await expect.poll(() => cluster.log(id)).toContain("region_past_retention");
+      // Discards the messages in flight, which could deliver every dropped change after the heal.
+      expect(await cluster.kill(id, "SIGTERM")).toBe(0);
+      await cluster.start(id);
     }
     cluster.heal();
     await cluster.converged();
