@@ -1,5 +1,4 @@
 import type { LogIndex, RegionId } from "../../base/index.js";
-import type { Clock } from "../../runtime/index.js";
 import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import { problem } from "../health/catalogue.js";
@@ -36,7 +35,6 @@ export interface LeadershipDeps extends RegionAccessDeps {
   hasLease(): boolean;
   readonly links: RegionLinks;
   readonly streamer: Pick<RegionStreamer, "input" | "request">;
-  readonly clock: Clock;
   readonly setAside: SetAside;
   readonly metrics: RegionMetrics;
   readonly verifyIntervalMs: number;

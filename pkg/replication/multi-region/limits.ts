@@ -37,6 +37,11 @@ export const REGION_STREAM_LIMITS = {
   followMsMax: 3_000,
   /** The pages of entities that one periodic round compares with each region. */
   verifyPages: 20,
+  /** A page ends at this many keys, or after this time on a busy store. */
+  verifyPageKeys: 256,
+  verifyPageMsMax: 1_000,
+  /** The keys of a page that the store reads between two batches of writes. */
+  verifySliceKeys: 16,
   /** A comparison stops after this many differences. */
   differencesMax: 1_000,
   /** How long the examination of a difference waits for the other region to catch up. */

@@ -1,5 +1,5 @@
 import type { JsonValue, RegionId } from "../../base/index.js";
-import { delay, type Random, type Timers } from "../../runtime/index.js";
+import { type Clock, delay, type Random, type Timers } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
 import { diagnosisText } from "../health/problem.js";
 import type { RegionInfo, RegionLog, RegionQuery, RegionResults } from "../ports/index.js";
@@ -8,12 +8,14 @@ import type { HistoryReport } from "./history/report.js";
 import { GivenUpError, type RegionLinks } from "./links.js";
 import type { RegionOperation } from "./operations.js";
 import type { OperationOutcome, Propose } from "./region-proposals.js";
+import { readSummaries } from "./verify/summaries.js";
 import type { PeerQuery } from "./wire/index.js";
 
 export interface RegionAccessDeps {
   readonly self: RegionId;
   readonly regions: RegionLog;
   readonly links: Pick<RegionLinks, "query">;
+  readonly clock: Clock;
   readonly timers: Timers;
   readonly random: Random;
   lostState(): string | undefined;
@@ -60,6 +62,12 @@ export class RegionAccess {
   }
 
   async local<Query extends RegionQuery>(query: Query): Promise<RegionResults[Query["kind"]]> {
+    if (query.kind !== "summaries") return this.#inspect(query);
+    const page = await readSummaries((slice) => this.#inspect(slice), this.#deps.clock, query);
+    return page as RegionResults[Query["kind"]];
+  }
+
+  async #inspect<Query extends RegionQuery>(query: Query): Promise<RegionResults[Query["kind"]]> {
     this.#assertLeading();
     const result = await this.#deps.regions.inspect?.(query);
     if (result !== undefined) return result as RegionResults[Query["kind"]];

@@ -44,6 +44,7 @@ export { ForwardingStateMachine } from "./forwarding-state-machine.js";
 export { LogError } from "./log-error.js";
 export type { HardState, LogOutline, LogStore } from "./log-store.js";
 export { MessageType } from "./message-type.js";
+export { summaryPage, sumOfHashes } from "./region-digests.js";
 export {
   type CopiedState,
   type EntityText,

@@ -41,7 +41,12 @@ export interface EntityDetail extends EntitySummary {
 /** A bounded read of a region's applied state, for verifying, copying or merging it. */
 export type RegionQuery =
   /** @param unless - the summaries are omitted if all are intact and have this digest */
-  | { readonly kind: "summaries"; readonly range: KeyRange; readonly unless: number | null }
+  | {
+      readonly kind: "summaries";
+      readonly range: KeyRange;
+      readonly unless: number | null;
+      readonly keysMax?: number;
+    }
   | { readonly kind: "details"; readonly keys: readonly string[] }
   /** Reads the unverified rows that a repair is about to replace. */
   | { readonly kind: "rows"; readonly keys: readonly string[] }

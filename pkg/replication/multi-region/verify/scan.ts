@@ -1,4 +1,4 @@
-import type { RegionId } from "../../../base/index.js";
+import { compareUtf8, type RegionId } from "../../../base/index.js";
 import { type EntitySummary, KEY_RANGES, type KeyRange } from "../../ports/index.js";
 import { REGION_STREAM_LIMITS } from "../limits.js";
 import type { RegionAccess } from "../region-access.js";
@@ -54,8 +54,9 @@ async function comparePage(
   const own = await access.local({ kind: "summaries", range: wanted, unless: null });
   const range = { after: wanted.after, upTo: own.upTo };
   const other = await access.remote(region, { kind: "summaries", range, unless: own.digest });
-  if (other.upTo !== own.upTo) return comparePage(access, region, { ...range, upTo: other.upTo });
-  const here = byKey(own.entities);
+  // The other page may end earlier. Requesting it again would not end while keys are inserted.
+  const { upTo } = other;
+  const here = byKey(own.entities?.filter(({ key }) => compareUtf8(key, upTo) <= 0));
   const there = other.entities === null ? here : byKey(other.entities);
   const ownHave = new Map(own.have);
   const otherHave = new Map(other.have);
@@ -67,9 +68,9 @@ async function comparePage(
     );
     return [key, outcome] as const;
   });
-  return { upTo: own.upTo, outcomes };
+  return { upTo, outcomes };
 }
 
-function byKey(entities: readonly EntitySummary[] | null): ReadonlyMap<string, EntitySummary> {
-  return new Map(entities?.map((entity) => [entity.key, entity]));
+function byKey(entities: readonly EntitySummary[] = []): ReadonlyMap<string, EntitySummary> {
+  return new Map(entities.map((entity) => [entity.key, entity]));
 }

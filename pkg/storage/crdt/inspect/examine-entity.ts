@@ -1,5 +1,5 @@
 import type { JsonValue } from "../../../base/index.js";
-import type { EntityDetail } from "../../../replication/ports/index.js";
+import { type EntityDetail, sumOfHashes } from "../../../replication/ports/index.js";
 import { canonicalText, contentHash, labelsText } from "../../canonical.js";
 import { WriteSet } from "../../graph/write-set.js";
 import { isCorruption } from "../../integrity/corruption.js";
@@ -30,10 +30,6 @@ export function examineEntity(session: Session, key: string): EntityDetail {
   ];
   const dots = texts.flatMap(writesOf).map(([origin, seq]) => [origin, seq] as const);
   return { key, hash: sumOfHashes(fields), dots, isIntact, text, fields };
-}
-
-export function sumOfHashes(hashes: readonly number[]): number {
-  return hashes.reduce((sum, hash) => (sum + hash) % 2 ** 48, 0);
 }
 
 /** Whether the rows of the entity that exist match their hashes. */

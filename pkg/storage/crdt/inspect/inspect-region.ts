@@ -6,6 +6,7 @@ import {
   type RegionQuery,
   type RegionResult,
   type RegionResults,
+  summaryPage,
 } from "../../../replication/ports/index.js";
 import { contentHash } from "../../canonical.js";
 import type { Session } from "../apply/materialize.js";
@@ -18,7 +19,7 @@ import { forkMarksOf, historyOf } from "../history/timelines.js";
 import { REGION_LIMITS } from "../limits.js";
 import { covers, vectorPairs } from "../merge/version-vector.js";
 import type { RegionFile } from "../store/region-file.js";
-import { examineEntity, sumOfHashes } from "./examine-entity.js";
+import { examineEntity } from "./examine-entity.js";
 import type { Pins } from "./pins.js";
 
 type Query<Kind extends RegionQuery["kind"]> = Extract<RegionQuery, { readonly kind: Kind }>;
@@ -71,17 +72,11 @@ export function inspectRegion(query: RegionQuery, deps: InspectDeps): RegionResu
 }
 
 function summaries(
-  { range, unless }: Query<"summaries">,
+  { range, unless, keysMax }: Query<"summaries">,
   { region, session, file }: InspectDeps,
 ): RegionResults["summaries"] {
-  const { upTo, items } = page(range, file, (key) => examineEntity(session, key));
-  const areIntact = items.every(({ isIntact }) => isIntact);
-  const digest = areIntact ? sumOfHashes(items.map(({ hash }) => hash)) : null;
-  const entities =
-    digest !== null && digest === unless
-      ? null
-      : items.map(({ key, hash, dots, isIntact }) => ({ key, hash, dots, isIntact }));
-  return { have: vectorPairs(region.meta.have), upTo, digest, entities };
+  const { upTo, items } = page(range, file, (key) => examineEntity(session, key), keysMax);
+  return { have: vectorPairs(region.meta.have), upTo, ...summaryPage(items, unless) };
 }
 
 /** Each entity that a change wrote holds its version, or one that the change had not seen. */
@@ -153,9 +148,10 @@ function page<Item extends Sized>(
   range: KeyRange,
   { store }: RegionFile,
   read: (key: string) => Item,
+  keysMax: number = inspectKeysMax,
 ): { readonly upTo: string; readonly items: readonly Item[] } {
-  const keys = store.entityKeys(range, inspectKeysMax + 1);
-  const items = bounded(keys, read);
+  const keys = store.entityKeys(range, keysMax + 1);
+  const items = bounded(keys.slice(0, keysMax), read);
   const upTo = items.length === keys.length ? range.upTo : (keys[items.length - 1] as string);
   return { upTo, items };
 }
