@@ -1,115 +1,106 @@
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { randomUUID } from "node:crypto";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "undici";
-import { describe, expect, it } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
 import { RegionsCluster } from "../harness/regions-cluster.js";
-import { until } from "../harness/until.js";
 import { sendWrite } from "./support/http-calls.js";
 import { percentile } from "./support/leader-kills.js";
 
-const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 9);
+const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 45);
 const ROUND_MS = Number(process.env.CHAOS_ROUND_MS ?? 5_000);
-const PER_SECOND = 200;
+/** For each cluster. Seven servers share the machine, and must not saturate two cores. */
+const PER_SECOND = 50;
+const WARM_UP = { ms: 30_000, perSecond: 150 };
 const LINK_MS = 2_500;
-const TICK_MS = 2;
 /** The maximum latency, as a ratio to that of a region without remote regions. */
 const LATENCY_RATIO_MAX = 1.1;
 
+type Pair<T> = { readonly alone: T; readonly linked: T };
+
+/** Starts region `eu` of a deployment, and connects to its leader. */
+async function start(nodes: Record<string, number>) {
+  const folder = mkdtempSync(path.join(tmpdir(), "regions-latency-"));
+  const environment = { NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "1s" };
+  const cluster = await RegionsCluster.make(folder, { nodes, environment });
+  onTestFinished(async () => {
+    await cluster.close();
+    rmSync(folder, { recursive: true });
+  });
+  await Promise.all(cluster.members("eu").map((id) => cluster.start(id)));
+  const leader = await cluster.leader("eu");
+  const pool = new Pool(cluster.node(leader).url, { connections: 64, pipelining: 1 });
+  onTestFinished(() => pool.destroy());
+  return { cluster, leader, pool };
+}
+
 /**
- * Runs a steady load.
- * @returns the latencies of the acknowledged writes, in milliseconds
+ * Sends each write to both clusters, so that a stall of the machine affects both alike.
+ * @returns the latencies in milliseconds
  */
-async function load(pool: Pool, prefix: string): Promise<number[]> {
-  const latencies: number[] = [];
-  const open = new Set<Promise<void>>();
-  const startMs = performance.now();
-  let started = 0;
-  const one = async (id: string) => {
+async function load(pools: Pair<Pool>, ms: number, perSecond: number): Promise<Pair<number[]>> {
+  const latencies: Pair<number[]> = { alone: [], linked: [] };
+  const failures: unknown[] = [];
+  const body = { properties: { value: "v".repeat(256) } };
+  const write = async (side: keyof Pair<Pool>, id: string) => {
     const beginMs = performance.now();
-    const body = { properties: { value: "v".repeat(256) } };
-    const reply = await sendWrite(pool, { method: "PUT", id, requestId: id, body });
-    if (reply.kind !== "done") throw new Error(`${id}: ${JSON.stringify(reply)}`);
-    latencies.push(performance.now() - beginMs);
+    const reply = await sendWrite(pools[side], { method: "PUT", id, requestId: id, body });
+    if (reply.kind === "done") latencies[side].push(performance.now() - beginMs);
+    else failures.push(reply);
   };
-  for (let nowMs = startMs; nowMs < startMs + ROUND_MS; nowMs = performance.now()) {
-    const due = Math.floor(((nowMs - startMs) * PER_SECOND) / 1000);
-    for (; started < due; started += 1) {
-      const running = one(`${prefix}-${started}`);
-      open.add(running);
-      void running.finally(() => open.delete(running)).catch(() => {});
-    }
-    await sleep(TICK_MS);
+  const writes: Promise<void>[] = [];
+  const order: (keyof Pair<Pool>)[] = ["alone", "linked"];
+  const startMs = performance.now();
+  for (let dueMs = 0; dueMs < ms; dueMs += 1_000 / perSecond) {
+    await sleep(Math.max(0, startMs + dueMs - performance.now()));
+    const id = randomUUID();
+    writes.push(...order.reverse().map((side) => write(side, id)));
   }
-  await Promise.all(open);
+  await Promise.all(writes);
+  expect(failures).toEqual([]);
   return latencies;
 }
 
-/** Waits until the cross-region backlog is empty. */
-async function waitForEmptyBacklog(cluster: RegionsCluster): Promise<void> {
-  await until("all is told", async () => {
-    const { lag_entries } = await cluster.regionOf(await cluster.leader("eu"), "us");
-    return lag_entries === 0;
-  });
+/** @returns the ratio of the p99 latencies in the median round */
+async function measure(name: string, pools: Pair<Pool>): Promise<number> {
+  const rounds: Pair<number[]>[] = [];
+  while (rounds.length < ROUNDS) rounds.push(await load(pools, ROUND_MS, PER_SECOND));
+  const median = (of: (round: Pair<number[]>) => number) => percentile(rounds.map(of), 50);
+  const ms = (side: keyof Pair<Pool>, share: number) =>
+    median((round) => percentile(round[side], share)).toFixed(1);
+  const ratio = median(({ alone, linked }) => percentile(linked, 99) / percentile(alone, 99));
+  console.log(
+    `${name}: p50 ${ms("linked", 50)} ms, p99 ${ms("linked", 99)} ms; no other region: ` +
+      `p50 ${ms("alone", 50)} ms, p99 ${ms("alone", 99)} ms; p99 ratio ${ratio.toFixed(2)}`,
+  );
+  return ratio;
 }
 
-const median = (values: readonly number[]) => percentile(values, 50);
+it(`a region writes as fast as without a remote region, at ${LINK_MS} ms latency each way and during a partition`, async () => {
+  const [alone, linked] = await Promise.all([start({ eu: 3 }), start({ eu: 3, us: 1 })]);
+  const { cluster, leader } = linked;
+  // A follower's redirect would bypass the proxies, so each region knows only the other's leader.
+  const remote = { NORNICDB_CLUSTER_REMOTE_REGIONS: `eu:${cluster.proxyAddress(leader)}` };
+  await cluster.start("us1", undefined, remote);
+  for (const region of cluster.regions()) await cluster.streams(region);
+  const pools = { alone: alone.pool, linked: linked.pool };
+  const lagMs = async () =>
+    (1_000 * (await cluster.regionOf(leader, "us")).lag_entries) / PER_SECOND;
+  await load(pools, WARM_UP.ms, WARM_UP.perSecond);
 
-describe("a region with a degraded cross-region link", () => {
-  it(`writes as fast as without a remote region, at ${LINK_MS} ms latency each way and during a partition`, async () => {
-    const folder = mkdtempSync(path.join(tmpdir(), "regions-latency-"));
-    const homes = ["alone", "linked"].map((name) => path.join(folder, name));
-    for (const home of homes) mkdirSync(home);
-    const [alone, linked] = (await Promise.all(
-      homes.map((home, at) =>
-        RegionsCluster.make(home, { nodes: at === 0 ? { eu: 3 } : { eu: 3, us: 3 } }),
-      ),
-    )) as [RegionsCluster, RegionsCluster];
-    const pools: Pool[] = [];
-    try {
-      await Promise.all([alone.startAll(), linked.startAll()]);
-      const poolOf = async (cluster: RegionsCluster) => {
-        const { url } = cluster.node(await cluster.leader("eu"));
-        const pool = new Pool(url, { connections: 64, pipelining: 1 });
-        pools.push(pool);
-        return pool;
-      };
-      const cases = [
-        { name: "no other region", pool: await poolOf(alone), enter: () => {} },
-        {
-          name: `${LINK_MS} ms each way`,
-          pool: await poolOf(linked),
-          enter: () => linked.delay(LINK_MS),
-        },
-        { name: "cut off", pool: await poolOf(linked), enter: () => linked.cut() },
-      ].map((one) => ({ ...one, p50: [] as number[], p99: [] as number[] }));
-      for (let round = 0; round <= ROUNDS; round += 1) {
-        for (const { name, pool, enter, p50, p99 } of cases) {
-          enter();
-          const latencies = await load(pool, `${name.replaceAll(" ", "-")}-${round}`);
-          // The first round is a warm-up.
-          if (round === 0) continue;
-          p50.push(percentile(latencies, 50));
-          p99.push(percentile(latencies, 99));
-        }
-        // Drains the backlog now, so that it does not disturb the next measurement.
-        linked.delay(0);
-        linked.heal();
-        await waitForEmptyBacklog(linked);
-      }
-      const text = cases.map(
-        ({ name, p50, p99 }) =>
-          `${name}: p50 ${median(p50).toFixed(2)} ms, p99 ${median(p99).toFixed(2)} ms`,
-      );
-      console.log(`${PER_SECOND} writes/s, the middle of ${ROUNDS} rounds. ${text.join("; ")}`);
-      const [none, ...bad] = cases.map(({ p99 }) => median(p99));
-      for (const p99 of bad) expect(p99 / (none ?? 0)).toBeLessThanOrEqual(LATENCY_RATIO_MAX);
-      await linked.converged();
-    } finally {
-      await Promise.all(pools.map((pool) => pool.destroy()));
-      await Promise.all([alone.close(), linked.close()]);
-      rmSync(folder, { recursive: true });
-    }
-  });
+  cluster.delay(LINK_MS);
+  expect
+    .soft(await measure(`${LINK_MS} ms each way`, pools))
+    .toBeLessThanOrEqual(LATENCY_RATIO_MAX);
+  expect(await lagMs()).toBeGreaterThan(LINK_MS);
+
+  cluster.cut();
+  expect.soft(await measure("partitioned", pools)).toBeLessThanOrEqual(LATENCY_RATIO_MAX);
+  expect(await lagMs()).toBeGreaterThanOrEqual(ROUNDS * ROUND_MS);
+
+  cluster.delay(0);
+  cluster.heal();
+  await cluster.converged();
 });

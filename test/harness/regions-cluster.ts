@@ -83,6 +83,11 @@ export class RegionsCluster extends LocalCluster {
     return this.launch(id, { topology: this.#topology(id, others), environment });
   }
 
+  /** The address through which other regions reach a node. */
+  proxyAddress(id: string): string {
+    return (this.#proxies.get(id) as RegionProxy).address;
+  }
+
   /** Starts the regions, all by default, and waits until each leader is streaming to the others. */
   async startAll(regions: readonly string[] = this.regions()): Promise<void> {
     const ids = regions.flatMap((region) => this.members(region));
@@ -221,7 +226,7 @@ export class RegionsCluster extends LocalCluster {
     const regions = Object.entries(membersByRegion(this.#options)).filter(
       ([region, members]) => members.includes(id) || others.includes(region),
     );
-    const remoteAddress = (peer: string) => (this.#proxies.get(peer) as RegionProxy).address;
+    const remoteAddress = (peer: string) => this.proxyAddress(peer);
     return { mode: "multi_region", regions: Object.fromEntries(regions), remoteAddress };
   }
 
