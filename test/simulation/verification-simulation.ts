@@ -54,6 +54,8 @@ export class VerificationSimulation {
   #referenceIndex = 0;
   #lossPercent: number;
   leader = "n1" as NodeId;
+  /** A successor is known at once, but leads only when it has applied the entry of its term. */
+  #leadsFromMs = 0;
 
   private constructor(options: SimulationOptions) {
     this.#options = options;
@@ -115,7 +117,8 @@ export class VerificationSimulation {
     return {
       self: id,
       members: () => ({ voters: [...this.nodes.keys()], learners: [], joint: false }),
-      leads: () => this.leader === id && !this.node(id).isDown,
+      leads: () =>
+        this.leader === id && !this.node(id).isDown && this.time.monotonicMs() >= this.#leadsFromMs,
       leader: () => this.leader,
       applied: () => toLogIndex(this.node(id).applied),
       append: ({ payload }) => void this.#append("marker", payload),
@@ -143,6 +146,7 @@ export class VerificationSimulation {
       handOver: () => {
         const others = [...this.nodes.values()].filter((one) => one.id !== id && !one.isDown);
         this.leader = this.random.pick(others).id;
+        this.#leadsFromMs = this.time.monotonicMs() + 250;
       },
       verifyAtLeader: (leader) => this.node(leader).verification.verify(),
       fail: (error) => {

@@ -206,8 +206,7 @@ export class Verification {
    * @throws ReplicationError `NO_LEADER` | `NOT_LEADER` | `SHUTTING_DOWN` | …: nothing was compared
    */
   async verify(): Promise<JsonValue> {
-    while (this.#running !== undefined) await this.#running.promise;
-    return this.#exclusively(async () => {
+    return this.#runCommand(async () => {
       const rounds: RoundReport[] = [];
       for (let left = VERIFY_LIMITS.commandRoundsMax; left > 0; left -= 1) {
         const report = await this.#publish(() => this.#rounds.full());
@@ -229,8 +228,7 @@ export class Verification {
    * @throws ReplicationError if the replica's data is unchanged
    */
   async reseed(node: NodeId): Promise<JsonValue> {
-    while (this.#running !== undefined) await this.#running.promise;
-    return this.#exclusively(async () => {
+    return this.#runCommand(async () => {
       const report = await this.#publish(() =>
         this.#rounds.sample(this.#round, this.#deps.sampleRatio),
       );
@@ -244,19 +242,7 @@ export class Verification {
    * @param isSuccessor - prevents endless transfers while new writes keep diverging
    */
   async keep(source: NodeId, isSuccessor: boolean): Promise<KeepReplicaResult> {
-    const { clock, timers } = this.#deps;
-    const host = this.#host;
-    const untilMs = clock.monotonicMs() + LEADER_WAIT_MS_MAX;
-    // A new leader is known to its predecessor before it accepts entries.
-    while (
-      host.leader() === host.self &&
-      !host.leads() &&
-      !this.#closed &&
-      clock.monotonicMs() < untilMs
-    )
-      await delay(timers, LEADER_POLL_MS);
-    while (this.#running !== undefined) await this.#running.promise;
-    return this.#exclusively(async () => {
+    return this.#runCommand(async () => {
       const aligned = await this.#rounds.alignWith(source);
       const kept = this.#nameOf(source);
       const replaced = aligned.replaced.map((id) => this.#nameOf(id));
@@ -313,6 +299,23 @@ export class Verification {
       this.#requestBackoffMs = Math.min(2 * this.#requestBackoffMs, intervalMs);
     };
     this.#host.verifyAtLeader(leader).then(backOff, backOff);
+  }
+
+  /** Runs an operator's command after the current round. */
+  async #runCommand<T>(body: () => Promise<T>): Promise<T> {
+    const { clock, timers } = this.#deps;
+    const host = this.#host;
+    const untilMs = clock.monotonicMs() + LEADER_WAIT_MS_MAX;
+    // A new leader is known to its predecessor before it accepts entries.
+    while (
+      host.leader() === host.self &&
+      !host.leads() &&
+      !this.#closed &&
+      clock.monotonicMs() < untilMs
+    )
+      await delay(timers, LEADER_POLL_MS);
+    while (this.#running !== undefined) await this.#running.promise;
+    return this.#exclusively(body);
   }
 
   async #exclusively<T>(body: () => Promise<T>): Promise<T> {
