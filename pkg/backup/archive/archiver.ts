@@ -24,7 +24,7 @@ type Phase =
   | { readonly name: "archiving"; readonly timeline: OpenTimeline };
 
 /** Attempts of one round to open a timeline, if other instances do so at the same time. */
-const ATTEMPTS_MAX = 5;
+const ATTEMPTS_MAX = 10;
 
 /** Copies the log of a node to the backup while the node leads. */
 export class Archiver {
@@ -277,8 +277,8 @@ export class Archiver {
       }
       if (isHolder()) return;
       if (wasReserved) continue;
-      // Instances that have fenced each other must not try again at the same time.
-      const attemptMs = Math.min(clock.monotonicMs() - beganMs, BACKUP_LIMITS.heartbeatMs);
+      // Instances that have fenced each other collide again unless their pauses differ by an attempt.
+      const attemptMs = Math.min(clock.monotonicMs() - beganMs, BACKUP_LIMITS.retryMsMax);
       await delay(timers, (attempt * attemptMs * (random.bytes(1)[0] as number)) / 128);
     }
   }

@@ -158,6 +158,20 @@ it.each([1, 2, 3, 4])("BK-22 of two successors at once, one accepts writes (%i)"
   await expectNoLoss();
 });
 
+it.each([2, 3, 5, 25, 43])("BK-24 two successors settle on a slow store (%i)", async (seed) => {
+  const { platform, time, accepts, expectNoLoss } = await open(CURRENT, seed);
+  const successors = [platform.add(), platform.add()];
+  for (const one of platform.instances) one.latencyMs = 2_000;
+  await platform.run(Promise.all(successors.map((one) => one.deploy())));
+  await time.advance(200_000);
+  expect(successors.flatMap(({ events }) => events)).not.toContain("backup_failed");
+  const results: boolean[] = [];
+  for (const one of platform.instances) results.push(await accepts(one));
+  expect(results.sort()).toEqual([false, false, true]);
+  await time.advance(30_000);
+  await expectNoLoss();
+});
+
 it("BK-23 BK-27 a takeover from an owner whose key was refused for hours is reported by both", async () => {
   const { platform, time, owner, deploy, accepts } = await open();
   await time.advance(2_000);
