@@ -12,7 +12,7 @@ import { TimelineReservation } from "./reservation.js";
 import { Rounds } from "./rounds.js";
 import { SnapshotSource } from "./snapshot-source.js";
 import type { SourceStatus, WritePermit } from "./source.js";
-import { TimelineBroken } from "./timeline-writer.js";
+import { TimelineBroken, type TimelineWriter } from "./timeline-writer.js";
 import { permitOf, type RoundFailure } from "./write-permit.js";
 
 type Phase =
@@ -38,6 +38,8 @@ export class Archiver {
   #ownership: Ownership | undefined;
   /** The newest timeline that this node has owned. */
   #lastTimeline: OpenTimeline | undefined;
+  /** The timeline that this node has lost, while it may lack acknowledged writes. */
+  #displaced: TimelineWriter | undefined;
   /** The node's status in the last round, and the monotonic time since which it has not written. */
   #seen: { readonly status: SourceStatus; readonly idleSinceMs: number } | undefined;
   /** The last term of leadership whose entries have been archived or left to the next leader. */
@@ -113,6 +115,17 @@ export class Archiver {
     }
     this.#report(this.#permit());
     this.#rounds.announce(this.#failure === undefined);
+    // The round has reported its failure, and the next one tries again.
+    if (this.#failure?.refusal) await this.#completeDisplaced().catch(() => {});
+  }
+
+  /** BK-21: uploads the writes that the node acknowledged between its last upload and its refusal. */
+  async #completeDisplaced(): Promise<void> {
+    const writer = this.#displaced;
+    if (writer === undefined) return;
+    const { appliedIndex, isDrained } = await this.#deps.source.status();
+    if (appliedIndex > writer.archived.index) await writer.archive(true);
+    if (isDrained) this.#displaced = undefined;
   }
 
   async #onFailure(error: unknown): Promise<void> {
@@ -250,7 +263,9 @@ export class Archiver {
     const { name, completeAtMs } = timeline.writer;
     this.#completeAtMs = completeAtMs;
     const standing = await ownership.check(name.id, ends ? 0 : this.#ownerCheckMs());
-    if (standing === "displaced") this.#enter({ name: "opening" });
+    if (standing !== "displaced") return standing;
+    this.#enter({ name: "opening" });
+    if (this.#handover) this.#displaced = timeline.writer;
     return standing;
   }
 
@@ -325,6 +340,7 @@ export class Archiver {
       previous: this.#lastTimeline,
     };
     this.#lastTimeline = new OpenTimeline({ ...this.#deps, ...shared, ownership }, created);
+    this.#displaced = undefined;
     this.#enter({ name: "archiving", timeline: this.#lastTimeline });
     this.#reportAcceptance();
   }
