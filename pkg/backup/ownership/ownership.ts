@@ -159,7 +159,14 @@ export class Ownership {
     const latest = latestWriter(catalog);
     if (latest === undefined || catalog.handovers.includes(handoverName(latest.id, "released")))
       return;
-    if (BACKUP_RULES.isOtherInstance(latest.identity, own, id))
+    // An instance of version 0.5.0 that found no data has no restore to identify it, only its request.
+    const lastOwn = catalog.timelines.findLast(({ identity }) => identity?.claimant === id);
+    const isEmptySuccessor =
+      own.last === 0 &&
+      lastOwn !== undefined &&
+      lastOwn.id < latest.id &&
+      catalog.handovers.includes(handoverName(lastOwn.id, "requested"));
+    if (isEmptySuccessor || BACKUP_RULES.isOtherInstance(latest.identity, own, id))
       await this.refuseReplaced(latest.id, true);
   }
 

@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import { BACKUP_RULES } from "../../../pkg/backup/index.js";
+import { BACKUP_RULES, Repository } from "../../../pkg/backup/index.js";
 import { HANDOVER_RULES } from "../../../pkg/backup/ownership/core/rules.js";
 import { requires } from "../../harness/prerequisites.js";
 import { partsOf, runsOf } from "../../support/lane-sampling.js";
@@ -192,6 +192,20 @@ it("BK-21 an owner that returns before the activation keeps its writes", async (
   await expectNoLoss();
 });
 
+it("BK-21 an owner that returns after the activation uploads all its writes", async () => {
+  const { platform, time, owner, deploy, accepts } = await open();
+  owner.cutOff(20_000);
+  expect(await accepts(await deploy())).toBe(true);
+  owner.latencyMs = 100;
+  // A refused poll for the request leaves it to the round to find the successor.
+  owner.cutOff(60_000, /handover/);
+  while (await accepts(owner)) await time.advance(20);
+  await time.advance(5_000);
+  const repository = new Repository(platform.bucket.connect(), undefined, platform.random);
+  const [own] = (await repository.catalog()).timelines;
+  expect(own?.segments.at(-1)?.index).toBe(owner.node.entries.length);
+});
+
 it("BK-17 a write is refused if the activation fails, and the node is then unready", async () => {
   const { time, deploy, accepts, expectNoLoss } = await open();
   const successor = await deploy();
@@ -209,9 +223,39 @@ describe("with instances of 689cf09", requires("history"), () => {
     released = loadReleased();
   });
 
+  /** Two instances of 689cf09 fork the history between them, which no later version can prevent. */
+  const RELEASED_FORKS = [204, 209];
+
   it.each(chunksOf(runsOf(240)))("BK-21 no write is lost, from $from", ({ seeds }) =>
-    expectSafe(seeds, [CURRENT, released]),
+    expectSafe(
+      seeds.filter((seed) => !RELEASED_FORKS.includes(seed)),
+      [CURRENT, released],
+    ),
   );
+
+  it.each(RELEASED_FORKS)("the fork of seed %i is between two of them", async (seed) => {
+    const { violations, lines } = await simulateRedeployments(seed, [CURRENT, released]);
+    expect(violations).not.toEqual([]);
+    const from = lines.findIndex((line) => / old\d+ starts/.test(line));
+    expect(lines.slice(from).filter((line) => / i\d+ (PUT|acknowledges)/.test(line))).toEqual([]);
+  });
+
+  it("BK-21 an owner keeps its writes when the timeline of one arrives late", () =>
+    expectSafe([172], [CURRENT, released]));
+
+  it("BK-21 an empty owner does not restart beside its successor", async () => {
+    const platform = new Platform(1, true);
+    const [owner, successor] = [platform.add(), platform.add(released)];
+    await platform.run(owner.deploy());
+    await platform.run(owner.stop());
+    await platform.run(successor.deploy());
+    successor.trap = { pattern: /^PUT .*log/, fault: "fail", stallMs: 0 };
+    expect(await platform.run(platform.offerWrite(successor))).toBe(true);
+    await platform.run(owner.start());
+    expect(await platform.run(platform.offerWrite(owner))).toBe(false);
+    await platform.time.advance(10_000);
+    expect(await platform.checkBackup()).toEqual(["w1"]);
+  });
 
   it("BK-23 the backup is handed over in both directions, also from a reservation", async () => {
     const { time, owner, deploy, accepts, expectNoLoss } = await open(released);
