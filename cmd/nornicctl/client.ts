@@ -7,6 +7,7 @@ import {
   type RoutedAction,
   routesOf,
 } from "../../pkg/replication/admin/commands.js";
+import { isTransientCode } from "../../pkg/replication/errors.js";
 import { connectionReason } from "../../pkg/runtime/node/system-error.js";
 import { EXIT } from "../exit-codes.js";
 import { Failure, usageError } from "./failure.js";
@@ -24,18 +25,6 @@ const ENDPOINTS_MAX = 64;
 const RESPONSE_BYTES_MAX = 64 * 1024 * 1024;
 
 const CA_FILE = "NORNICDB_CA_FILE";
-
-/** Transient errors: a retry of the same command may succeed. */
-const RETRY_CODES: readonly unknown[] = [
-  "OVERLOADED",
-  "SHUTTING_DOWN",
-  "NOT_LEADER",
-  "NO_LEADER",
-  "NO_QUORUM",
-  "NO_STANDBY",
-  "LAGGING",
-  "KEY_BLOCKED",
-];
 
 export type Json = { readonly [name: string]: unknown };
 
@@ -307,7 +296,7 @@ function problemFailure(at: string, path: string, status: number, body: Json | u
   if (typeof code !== "string") {
     return notNornicd(at, status === 404 ? `response to ${path}` : `status ${status}`);
   }
-  const isRetryable = RETRY_CODES.includes(code) || retryAfterMs !== undefined;
+  const isRetryable = isTransientCode(code) || retryAfterMs !== undefined;
   const { http } = Object(leader) as { readonly http?: unknown };
   const next =
     typeof http === "string"

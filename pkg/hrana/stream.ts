@@ -1,6 +1,6 @@
 import { mayWrite } from "../admin/auth/principal.js";
 import type { Client } from "../admin/listeners/access.js";
-import { ReplicationError } from "../replication/errors.js";
+import { mayOtherNodeServe, ReplicationError } from "../replication/errors.js";
 import { invalid, sqliteCodeOf } from "../sqlite/errors.js";
 import type { Control } from "../sqlite/session/control.js";
 import { parseControl } from "../sqlite/session/control.js";
@@ -214,7 +214,7 @@ export class Stream {
   }
 
   readonly #fail = (error: unknown): never => {
-    if (error instanceof ReplicationError && /^(LAGGING|NO_LEADER)$/.test(error.code))
+    if (error instanceof ReplicationError && mayOtherNodeServe(error.code))
       this.#unavailability = error;
     throw error;
   };

@@ -31,6 +31,24 @@ export const ERROR_CODES = [
 
 export type ErrorCode = (typeof ERROR_CODES)[number];
 
+/** The node cannot reach a leader, is behind it, or is restarting. */
+const UNAVAILABLE = ["NOT_LEADER", "NO_LEADER", "NO_QUORUM", "LAGGING", "SHUTTING_DOWN"] as const;
+const OF_NODE: readonly ErrorCode[] = [...UNAVAILABLE, "CLOSED", "STORAGE_FAILED"];
+const TRANSIENT: readonly ErrorCode[] = [...UNAVAILABLE, "NO_STANDBY", "OVERLOADED", "KEY_BLOCKED"];
+
+/**
+ * Whether another node may serve a request that failed with this code. `NO_STANDBY` is excluded,
+ * because both nodes of a pair send their writes to the same primary.
+ */
+export function mayOtherNodeServe(code: string): boolean {
+  return OF_NODE.includes(code as ErrorCode);
+}
+
+/** Whether a request that failed with this code may succeed later at the same address. */
+export function isTransientCode(code: string): boolean {
+  return TRANSIENT.includes(code as ErrorCode);
+}
+
 /**
  * Whether the failed write took effect. `applied`: its result cannot be returned, or a statement
  * failed after its commit. `partial`: a statement failed after some of its batches were committed.

@@ -3,7 +3,7 @@ import {
   ACTIVATE_BACKUP_ACTION,
   STATE_MODIFIED_ACTION,
 } from "../replication/driver/log-archive.js";
-import { type ErrorCode, ReplicationError } from "../replication/errors.js";
+import { type ErrorCode, isTransientCode, ReplicationError } from "../replication/errors.js";
 import type { Logger } from "../runtime/index.js";
 import { type Clock, delay, type Timers } from "../runtime/time.js";
 import { settleVersion } from "../state-machine/versions.js";
@@ -17,16 +17,10 @@ import { appliedMigrations, readMetadata } from "./metadata.js";
 import type { Sender } from "./sender.js";
 import { editedMigration, migrationChecksum } from "./sql/migration-script.js";
 
-const RETRIED: readonly ErrorCode[] = [
-  "NO_LEADER",
-  "NOT_LEADER",
-  "NO_QUORUM",
-  "NO_STANDBY",
-  "LAGGING",
-  "OVERLOADED",
-  "READ_ONLY",
-  "COMMIT_UNKNOWN",
-];
+function isRetried(code: ErrorCode): boolean {
+  if (code === "SHUTTING_DOWN") return false;
+  return isTransientCode(code) || code === "READ_ONLY" || code === "COMMIT_UNKNOWN";
+}
 
 export interface SetupDeps {
   readonly replicator: AnyReplicator;
@@ -87,7 +81,7 @@ export class Setup {
         await this.#declare();
         return await this.#activateBackup();
       } catch (error) {
-        if (!(error instanceof ReplicationError && RETRIED.includes(error.code))) throw error;
+        if (!(error instanceof ReplicationError && isRetried(error.code))) throw error;
         this.reason = error.message;
         // A standalone node refuses writes until it has taken its backup over.
         const lacksBackup =

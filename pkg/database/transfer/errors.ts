@@ -1,3 +1,5 @@
+import { isTransientCode } from "../../replication/errors.js";
+
 /** Why an import or export failed. Errors of the node keep the node's code. */
 export class TransferError extends Error {
   override readonly name: string = "TransferError";
@@ -33,22 +35,12 @@ export class DatabaseError extends TransferError {
   }
 }
 
-const TRANSIENT_CODES: ReadonlySet<string> = new Set([
-  "OVERLOADED",
-  "SHUTTING_DOWN",
-  "NOT_LEADER",
-  "NO_LEADER",
-  "NO_QUORUM",
-  "NO_STANDBY",
-  "LAGGING",
-  "KEY_BLOCKED",
-  "READ_ONLY",
-  "Neo.ClientError.Cluster.NotALeader",
-]);
+const NOT_WRITABLE: readonly string[] = ["READ_ONLY", "Neo.ClientError.Cluster.NotALeader"];
 
 /** @param code - an error code of the node, or a Neo4j status code */
 export function databaseError(code: string, message: string, outcome: unknown, hint = "") {
-  const isTransient = TRANSIENT_CODES.has(code) || code.startsWith("Neo.TransientError.");
+  const isTransient =
+    isTransientCode(code) || NOT_WRITABLE.includes(code) || code.startsWith("Neo.TransientError.");
   const mayHaveWritten = outcome !== undefined && outcome !== "not_applied";
   const kind = mayHaveWritten ? "unknown" : isTransient ? "transient" : "refused";
   return new DatabaseError(kind, code, message, hint);

@@ -3,7 +3,7 @@ import { messageOf } from "../../../base/message-of.js";
 import { envelopeFields } from "../../command-envelope.js";
 import type { AdminCommand } from "../../driver/mode.js";
 import type { WriteResult } from "../../driver/tickets.js";
-import { ReplicationError } from "../../errors.js";
+import { isTransientCode, ReplicationError } from "../../errors.js";
 import type { ForwardedWrite } from "../../forwarding/index.js";
 import type { VersionGuards } from "../../ports/index.js";
 import { Replay } from "./replay.js";
@@ -127,7 +127,7 @@ export class SalvageCommands {
     }
     if (responses.length < payloads.length) throw incompleteReplay("a response is missing");
     for (const response of responses) {
-      if ("refused" in response && TRANSIENT_CODES.has(response.refused.code)) {
+      if ("refused" in response && isTransient(response.refused.code)) {
         throw incompleteReplay(response.refused.message);
       }
     }
@@ -150,16 +150,9 @@ function integer(args: Args, field: string, min: number, max: number): number | 
 }
 
 /** Transient errors: they do not depend on the write, so the replay can be retried. */
-const TRANSIENT_CODES: ReadonlySet<string> = new Set([
-  "NOT_LEADER",
-  "NO_LEADER",
-  "NO_STANDBY",
-  "NO_QUORUM",
-  "READ_ONLY",
-  "OVERLOADED",
-  "SHUTTING_DOWN",
-  "COMMIT_UNKNOWN",
-]);
+function isTransient(code: string): boolean {
+  return isTransientCode(code) || code === "READ_ONLY" || code === "COMMIT_UNKNOWN";
+}
 
 function incompleteReplay(reason: string): ReplicationError {
   return new ReplicationError("COMMIT_UNKNOWN", `not all writes were replayed: ${reason}`, {
