@@ -150,6 +150,28 @@ describe("in a cluster", () => {
   });
   afterAll(() => cluster.close());
 
+  it("a managed transaction without a database is retried after the node in the URL dies", async () => {
+    const leader = await cluster.leader();
+    await until("the leader knows the addresses of all members", async () => {
+      const probe = await driverOf(cluster.node(leader));
+      const { records } = await probe.executeQuery("SHOW DATABASE neo4j");
+      return records.length === ids.length;
+    });
+    const driver = await driverOf(cluster.node(leader));
+    // The first session fetches the routing table; only later ones adopt a database name from BEGIN.
+    const before = await count(driver);
+    const session = driver.session();
+    const { summary } = await session.executeWrite(async (tx) => {
+      const result = await tx.run("CREATE (:Thing)");
+      if (cluster.running().includes(leader)) await cluster.kill(leader);
+      return result;
+    });
+    expect(summary.database.name).toBe("neo4j");
+    expect(await count(driver)).toBe(before + 1);
+    await cluster.start(leader, ids);
+    await until("the node has rejoined", () => cluster.isOk(leader, "/readyz"));
+  });
+
   it("BO-28 an open transaction stays atomic when its leader dies, and drivers find the new leader (FC-149)", async () => {
     const leader = await cluster.leader();
     const driver = await driverOf(cluster.node(await cluster.follower()));

@@ -291,6 +291,7 @@ export class BoltProtocol {
     ]);
     // Return a database name only if the driver sent one. Otherwise the driver does not cache the
     // routing table, asks its seed address for every session, and fails if that server is down.
+    // BEGIN and RUN omit the name too: a session would adopt it, and have no routing table for it.
     if (target.get("db")) table.set("db", database);
     this.success(new Map([["rt", table]]));
   }
@@ -306,13 +307,7 @@ export class BoltProtocol {
     this.#inTransaction = true;
     this.#lastResult = -1;
     this.#resultWasReset = false;
-    this.success(this.#database(extra));
-  }
-
-  /** From Bolt 5.8 on, a client that selected no database is told its home database. */
-  #database(extra: ValueMap | null): Map<string, Value> {
-    const reportsDatabase = extra !== null && isAtLeast(this.#version, 5, 8) && !extra.get("db");
-    return new Map<string, Value>(reportsDatabase ? [["db", "neo4j"]] : []);
+    this.success();
   }
 
   async #run(request: BoltRequest): Promise<void> {
@@ -330,7 +325,7 @@ export class BoltProtocol {
     this.#lastResult = this.#inTransaction ? this.#lastResult + 1 : 0;
     this.#results.set(this.#lastResult, { result, availableMs, rows: 0 });
     this.#resultWasReset = false;
-    const fields = this.#database(extra);
+    const fields = new Map<string, Value>();
     fields.set("fields", result.columns);
     fields.set("t_first", Math.round(availableMs - startMs));
     if (this.#inTransaction) fields.set("qid", this.#lastResult);
