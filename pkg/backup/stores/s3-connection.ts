@@ -4,7 +4,14 @@ import { BackupError } from "../errors.js";
 import type { S3Access } from "./s3-access.js";
 import { s3Agent } from "./s3-agent.js";
 import { RotatingKey } from "./s3-credentials.js";
-import { hintFor, isCorrectable, isDenied, isTransient, reasonOf, statusOf } from "./s3-errors.js";
+import {
+  hintFor,
+  isClockSkewed,
+  isTransient,
+  reasonOf,
+  refusesCredentials,
+  statusOf,
+} from "./s3-errors.js";
 import type * as Sdk from "./s3-sdk.js";
 
 export interface S3Deps {
@@ -42,7 +49,8 @@ export class S3Connection {
   readonly #url: string;
   readonly #access: S3Access;
   readonly #deps: S3Deps;
-  readonly #client: Sdk.S3Client;
+  readonly #settings: Sdk.S3ClientConfig & { readonly ignoreCache: boolean };
+  #client: Sdk.S3Client;
   readonly #key: RotatingKey | undefined;
   /** Attempts, and the delays between them. */
   readonly #inFlight = new Set<AbortController>();
@@ -62,7 +70,7 @@ export class S3Connection {
         ? new RotatingKey({ accessKeyId, secretAccessKey }, access)
         : undefined;
     this.#key = key;
-    this.#client = new deps.sdk.S3Client({
+    this.#settings = {
       endpoint,
       region,
       // The SDK caches credentials until they expire.
@@ -79,7 +87,10 @@ export class S3Connection {
       defaultsMode: "standard",
       useFipsEndpoint: false,
       useDualstackEndpoint: false,
-    });
+      // By default, the SDK reads the shared credentials and configuration files once per process.
+      ignoreCache: true,
+    };
+    this.#client = new deps.sdk.S3Client(this.#settings);
   }
 
   /**
@@ -102,7 +113,7 @@ export class S3Connection {
           );
         } catch (error) {
           this.#hasResponded ||= statusOf(error) !== undefined;
-          const mayRetry = isTransient(error) || (attempt === 0 && isCorrectable(error));
+          const mayRetry = isTransient(error) || (attempt === 0 && isClockSkewed(error));
           const isFast = !(isPatient && this.#hasResponded);
           if (!mayRetry || isExpired || this.#isClosed || (isFast && attempt >= FAST_RETRIES))
             throw this.#unavailable(error);
@@ -122,7 +133,7 @@ export class S3Connection {
 
   async #withEitherKey<T>(timeoutMs: number, send: Send<T>): Promise<T> {
     const key = this.#key;
-    if (key === undefined) return this.#attempt(timeoutMs, send);
+    if (key === undefined) return this.#withCredentialChain(timeoutMs, send);
     for (let isFirst = true; ; isFirst = false) {
       const pair = key.reload();
       try {
@@ -130,9 +141,29 @@ export class S3Connection {
         key.onAccepted(pair);
         return result;
       } catch (error) {
-        if (!(isDenied(error) && key.onRefused(pair) && isFirst)) throw error;
+        if (!(refusesCredentials(error) && key.onRefused(pair) && isFirst)) throw error;
       }
     }
+  }
+
+  /**
+   * Repeats a refused attempt once, with a new client that resolves the AWS credential chain again.
+   * A client keeps credentials until their stated expiry, and those from a file state none.
+   */
+  async #withCredentialChain<T>(timeoutMs: number, send: Send<T>): Promise<T> {
+    const client = this.#client;
+    try {
+      return await this.#attempt(timeoutMs, send);
+    } catch (error) {
+      if (!refusesCredentials(error)) throw error;
+    }
+    if (client === this.#client) {
+      // The clients share their connections, so other requests continue.
+      const { requestHandler, systemClockOffset } = client.config;
+      const settings = { ...this.#settings, requestHandler, systemClockOffset };
+      this.#client = new this.#deps.sdk.S3Client(settings);
+    }
+    return this.#attempt(timeoutMs, send);
   }
 
   async #pause(delayMs: number): Promise<void> {

@@ -28,7 +28,7 @@ export function statusOf(error: unknown): number | undefined {
 
 export const codeOf = (error: unknown): string => (Object(error) as SdkError).Code ?? "";
 
-export const isDenied = (error: unknown): boolean => [401, 403].includes(statusOf(error) ?? 0);
+const isDenied = (error: unknown): boolean => [401, 403].includes(statusOf(error) ?? 0);
 
 const lacksCredentials = (error: unknown): boolean =>
   (Object(error) as SdkError).name === "CredentialsProviderError";
@@ -44,10 +44,13 @@ export function isTransient(error: unknown): boolean {
   return status === 408 || status === 429 || TRANSIENT_CODES.test(codeOf(error));
 }
 
-/** The SDK adjusts its clock or renews its credentials, so that one more attempt may succeed. */
-export function isCorrectable(error: unknown): boolean {
-  return ["RequestTimeTooSkewed", "ExpiredToken"].includes(codeOf(error));
-}
+/** S3 refuses an expired or malformed session token with status 400. */
+export const refusesCredentials = (error: unknown): boolean =>
+  isDenied(error) ||
+  ["ExpiredToken", "InvalidToken", "TokenRefreshRequired"].includes(codeOf(error));
+
+/** After this error the SDK adjusts its clock, so that one more attempt may succeed. */
+export const isClockSkewed = (error: unknown): boolean => codeOf(error) === "RequestTimeTooSkewed";
 
 /** The server's status, code and message, or the cause of a network error. */
 export function reasonOf(error: unknown): string {
@@ -71,7 +74,8 @@ export function hintFor(error: unknown, region: string): string {
     return `the bucket is in region ${actual}: set NORNICDB_BACKUP_S3_REGION=${actual}, and NORNICDB_BACKUP_S3_ENDPOINT to that region's`;
   if (code === "RequestTimeTooSkewed") return "synchronize this machine's clock";
   if (code === "NoSuchBucket") return "create the bucket, or correct the URL";
-  if (code === "ExpiredToken") return "renew the temporary credentials";
+  if (code === "ExpiredToken")
+    return "renew the temporary credentials; those in environment variables need a restart";
   if (code.startsWith("KMS.")) return "check NORNICDB_BACKUP_S3_KMS_KEY_ID and that key's policy";
   if (lacksCredentials(error))
     return "set NORNICDB_BACKUP_S3_ACCESS_KEY_ID and the secret access key, or provide AWS credentials";

@@ -1,9 +1,11 @@
 import { once } from "node:events";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import { seededRandom, VirtualTime } from "../../../test/support/index.js";
 import { openStore } from "./open-store.js";
 import type { S3Access } from "./s3-access.js";
@@ -100,6 +102,45 @@ it.each([
     message: expect.stringContaining(`status ${status}, ${code}: the server's text`),
     hint: expect.stringContaining(hint),
   });
+});
+
+const asProfile = (token: string) =>
+  `[default]\naws_access_key_id=a\naws_secret_access_key=s\naws_session_token=${token}\n`;
+const asProcess = (token: string) =>
+  `[default]\ncredential_process=echo '${JSON.stringify({ Version: 1, AccessKeyId: "a", SecretAccessKey: "s", SessionToken: token })}'\n`;
+
+it.each([
+  [400, "ExpiredToken", "credentials", asProfile],
+  [403, "InvalidAccessKeyId", "credentials", asProfile],
+  [400, "InvalidToken", "config", asProfile],
+  [400, "ExpiredToken", "config", asProcess],
+])("after %i %s, reads the AWS %s file again", async (status, code, file, contentOf) => {
+  const folder = mkdtempSync(`${tmpdir()}/aws-`);
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  for (const name of Object.keys(process.env))
+    if (name.startsWith("AWS_")) vi.stubEnv(name, undefined);
+  vi.stubEnv("AWS_EC2_METADATA_DISABLED", "true");
+  vi.stubEnv("AWS_SHARED_CREDENTIALS_FILE", `${folder}/credentials`);
+  vi.stubEnv("AWS_CONFIG_FILE", `${folder}/config`);
+  let valid = "first";
+  const renew = () => writeFileSync(`${folder}/${file}`, contentOf(valid));
+  renew();
+  const { store } = await open(
+    ({ headers }, reply) =>
+      headers["x-amz-security-token"] === valid
+        ? reply.writeHead(200, { etag: "e" }).end()
+        : reply.writeHead(status).end(errorOf(code)),
+    { accessKeyId: null, secretAccessKey: null },
+  );
+  const upload = () => store.put("a", bodyOf(1));
+  await upload();
+  valid = "renewed in time";
+  renew();
+  await Promise.all([upload(), upload()]);
+  valid = "renewed late";
+  await expect(upload()).rejects.toThrow(code);
+  renew();
+  await upload();
 });
 
 it("requests server-side encryption, and waits minutes for an upload to complete", async () => {
