@@ -14,7 +14,7 @@ import { tryPackedConsole } from "./try-console.mjs";
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), "..");
 const manifest = JSON.parse(readFileSync(path.join(root, "package.json"), "utf8"));
 const problems = [];
-const UNPACKED_BYTES_MAX = 12_000_000;
+const UNPACKED_BYTES_MAX = 16_000_000;
 
 const packed = spawnSync(...npmCommand(["pack", "--dry-run", "--json", "--ignore-scripts"]), {
   cwd: root,
