@@ -23,6 +23,7 @@ import { Quarantine } from "./exceptions/quarantine.js";
 import { Rebuild } from "./exceptions/rebuild.js";
 import { Trials } from "./exceptions/trials.js";
 import { InitialFields } from "./initial-fields.js";
+import { InitialState } from "./initial-state.js";
 import { MACHINE_LIMITS } from "./limits.js";
 import { type MachineImage, MachineState } from "./machine-state.js";
 import { decodeImage, encodeImage, toStream, totalBytes } from "./snapshot-codec.js";
@@ -109,6 +110,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
    * waiting for the snapshot do not count as stalled.
    */
   #reportProgress = () => {};
+  readonly #initial: InitialState<State>;
   readonly #fields: InitialFields<State>;
   readonly #trials: Trials<State>;
   #interrupted: InterruptedBatch | undefined;
@@ -125,7 +127,8 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
   ) {
     this.definition = definition;
     this.#deps = deps;
-    this.#state = new MachineState(definition, image);
+    this.#initial = new InitialState(definition);
+    this.#state = new MachineState(definition, image ?? this.#initial);
     this.#trials = new Trials(definition);
     this.quarantine = new Quarantine(deps.clock);
     this.#fields = new InitialFields(definition, deps.logger);
@@ -158,9 +161,11 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
 
   /** The mistakes in the definition that do not stop the node. */
   problems(): readonly HealthProblem[] {
-    const { timestampMs = -Infinity, reason } = this.#state.lastAborted ?? {};
+    const { timestampMs = -Infinity, index } = this.#state.lastAborted ?? {};
     const isRecent = this.#deps.clock.wallMs() - timestampMs < ABORT_REPORTED_MS;
-    const aborted = isRecent && `a command failed and changed nothing: ${reason}`;
+    const aborted =
+      isRecent &&
+      `the command of entry ${index} threw and changed nothing; the log event command_failed has the exception`;
     return [
       ...problemIf("snapshot_incomplete", this.#snapshotDefect),
       ...problemIf("state_field_missing", this.#fields.defect),
@@ -212,7 +217,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
         throw error;
       }
       if (error !== predicted) {
-        this.#rebuild = new Rebuild(this.definition, this.#deps, command.index);
+        this.#rebuild = new Rebuild(this.definition, this.#initial, this.#deps, command.index);
         this.quarantine.onException(state.callOf(command)?.[0]);
       }
       const done = [...(resumed?.results ?? []), ...results];

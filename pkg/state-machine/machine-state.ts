@@ -14,6 +14,7 @@ import { malformedCommand, resultUnavailable } from "./check-results.js";
 import { type DecodedEntry, decodeEntry } from "./decode-entry.js";
 import { deduplicate, type RetryRules } from "./deduplicate.js";
 import { type CommandContext, reject } from "./definition.js";
+import type { InitialState } from "./initial-state.js";
 import { MACHINE_LIMITS } from "./limits.js";
 import {
   type CachedRequest,
@@ -80,7 +81,7 @@ export class MachineState<State extends object> {
   /** The fields of `initial()` that commands had removed when the snapshot was taken. */
   readonly removedFields: readonly string[];
   /** The last aborted command since the snapshot. */
-  lastAborted: { readonly timestampMs: number; readonly reason: string } | undefined;
+  lastAborted: { readonly timestampMs: number; readonly index: LogIndex } | undefined;
   readonly #definition: AnyDefinition<State>;
   readonly #requests: RequestCache;
   #application: ApplicationState<State>;
@@ -95,10 +96,10 @@ export class MachineState<State extends object> {
   #markedHash: number;
 
   /**
-   * @param image - undefined for the initial state
    * @throws ReplicationError `STORAGE_FAILED` if the definition is too old for the snapshot
    */
-  constructor(definition: AnyDefinition<State>, image: MachineImage | undefined) {
+  constructor(definition: AnyDefinition<State>, source: MachineImage | InitialState<State>) {
+    const image = "body" in source ? source : undefined;
     const [, headerBytes, state] = image?.body ?? [];
     const header: Partial<Header> = headerBytes ? readHeader(headerBytes) : { isEmpty: true };
     const { level = FIRST_FORMAT.level, version = FIRST_VERSION, isEmpty = false } = header;
@@ -116,9 +117,10 @@ export class MachineState<State extends object> {
     this.#definition = definition;
     this.removedFields = header.removedFields ?? [];
     this.#position = image?.position ?? NO_POSITION;
-    this.#application = state
-      ? ApplicationState.deserialize(atVersion(definition, version), state)
-      : ApplicationState.initial(atVersion(definition, version));
+    this.#application =
+      "body" in source
+        ? ApplicationState.deserialize(atVersion(definition, version), state as Uint8Array)
+        : source.create();
     this.#requests = header.requests
       ? RequestCache.fromImage(header.requests, this.#position.index)
       : new RequestCache();
@@ -199,9 +201,9 @@ export class MachineState<State extends object> {
     throw new StateMachineError("STORAGE_DAMAGED", message);
   }
 
-  #rejectAborted({ data, timestampMs }: DecodedEntry): Outcome {
+  #rejectAborted(index: LogIndex, { data, timestampMs }: DecodedEntry): Outcome {
     if (this.#format.level < ABORT_LEVEL) return NOT_A_COMMAND;
-    this.lastAborted = { timestampMs, reason: data.toString() };
+    this.lastAborted = { timestampMs, index };
     return { kind: OutcomeKind.rejected, text: `INVALID:the command was not applied: ${data}` };
   }
 
@@ -246,7 +248,7 @@ export class MachineState<State extends object> {
     const parsed = parseCommand(command);
     const outcome =
       (command.type === ABORTED_COMMAND
-        ? this.#rejectAborted(command)
+        ? this.#rejectAborted(index, command)
         : rejectUnknown(parsed, this.#format)) ??
       this.application.apply(parsed, {
         index,

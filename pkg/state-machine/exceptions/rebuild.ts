@@ -2,6 +2,7 @@ import { type Deferred, deferred, type LogIndex, toLogIndex } from "../../base/i
 import type { OutcomeLog } from "../../replication/outcomes/outcome-log.js";
 import type { Entry } from "../../replication/ports/index.js";
 import type { AnyDefinition } from "../application-state.js";
+import type { InitialState } from "../initial-state.js";
 import { MachineState } from "../machine-state.js";
 import { totalBytes } from "../snapshot-codec.js";
 import type { SnapshotStore } from "../snapshot-store.js";
@@ -19,12 +20,19 @@ export class Rebuild<State extends object> {
   /** The size of what has been read. */
   bytes = 0;
   readonly #definition: AnyDefinition<State>;
+  readonly #initial: InitialState<State>;
   readonly #deps: RebuildDeps;
   readonly #thrownAt: LogIndex;
   #state: MachineState<State> | undefined;
 
-  constructor(definition: AnyDefinition<State>, deps: RebuildDeps, thrownAt: LogIndex) {
+  constructor(
+    definition: AnyDefinition<State>,
+    initial: InitialState<State>,
+    deps: RebuildDeps,
+    thrownAt: LogIndex,
+  ) {
     this.#definition = definition;
+    this.#initial = initial;
     this.#deps = deps;
     this.#thrownAt = thrownAt;
   }
@@ -41,7 +49,7 @@ export class Rebuild<State extends object> {
     if (this.#state === undefined) {
       const image = await store.load();
       this.bytes = totalBytes(image?.body ?? []);
-      this.#state = new MachineState(this.#definition, image);
+      this.#state = new MachineState(this.#definition, image ?? this.#initial);
     } else if (entries.length === 0) {
       throw contractError(
         `apply() threw at entry ${this.#thrownAt}, and the state cannot be rebuilt: the log after entry ${this.#state.position.index} is unreadable`,

@@ -34,7 +34,7 @@ describe.each(["standalone", "raft", "ha_standby"] as const)("in %s", (mode) => 
     expect((await cluster.run(watch.next())).value).toMatchObject({ command: set("after") });
     expect(await cluster.health("a")).toMatchObject({
       healthy: true,
-      reason: expect.stringContaining("toLowerCase"),
+      reason: expect.stringMatching(/^the command of entry \d+ threw(?!.*toLowerCase)/),
     });
     expect(cluster.events("error")).toContain("command_failed");
     for (const how of ["kill", "close"] as const) {
@@ -45,15 +45,10 @@ describe.each(["standalone", "raft", "ha_standby"] as const)("in %s", (mode) => 
   });
 
   it("SM-27 a burst of exceptions costs one rebuild, and no other call", async () => {
-    let builds = 0;
-    const initial = (): Store => {
-      builds += 1;
-      return store.initial();
-    };
-    const cluster = await ReleaseCluster.of(mode, { ...store, initial });
+    const cluster = await ReleaseCluster.of(mode, store);
     const node = cluster.node(cluster.names.at(-1) as string);
     const keys = Array.from({ length: 40 }, (_, at) => `k${at}`);
-    builds = 0;
+    const loads = vi.spyOn(SnapshotStore.prototype, "load");
     await cluster.run(
       Promise.all(
         keys.flatMap((key) => [
@@ -63,7 +58,7 @@ describe.each(["standalone", "raft", "ha_standby"] as const)("in %s", (mode) => 
       ),
     );
     expect(await cluster.read(keysOf)).toEqual(cluster.each(keys));
-    expect(builds).toBe(cluster.names.length);
+    expect(loads).toHaveBeenCalledTimes(cluster.names.length);
   });
 
   it(
