@@ -4,16 +4,18 @@ import type {
   FastifyRequest,
   FastifySchema,
   FastifyServerOptions,
+  onSendHookHandler,
 } from "fastify";
 import { type Awaitable, andThen } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
-import type { Principal, Role } from "../auth/principal.js";
+import { includesRole, type Principal, type Role } from "../auth/principal.js";
 import type { Download } from "../memory/output-memory.js";
+import { redactJson } from "../monitoring/redaction.js";
 import { originOf } from "./audit.js";
 import { admitBody } from "./body-memory.js";
 import type { AdminContext } from "./context.js";
 import { type Dialect, setDialect } from "./dialect.js";
-import { orRevocation, setPrincipal, throwIfRevoked } from "./principal.js";
+import { orRevocation, principalOf, setPrincipal, throwIfRevoked } from "./principal.js";
 import { checkEncoding, checkQuery, type Query } from "./query-string.js";
 import { sendProblem } from "./response.js";
 import { withDownloadMemory } from "./response-memory.js";
@@ -96,6 +98,7 @@ export function addRoute(app: FastifyInstance, context: AdminContext, route: Rou
     method: route.method,
     url: route.url,
     ...(app.hasDecorator("swagger") ? { schema: toSchema(route) } : {}),
+    ...(isDiagnostic(route) && { onSend: redactForMonitors(context) }),
     onRequest: (request, reply, done) => {
       if (route.dialect !== undefined) setDialect(request, route.dialect);
       try {
@@ -131,6 +134,21 @@ export function addRoute(app: FastifyInstance, context: AdminContext, route: Rou
       }
     },
   });
+}
+
+const isDiagnostic = ({ role, method }: Route): boolean =>
+  method === "GET" && (role === "open" || role === "monitor");
+
+/** Redacts a JSON response, unless the caller may read data. */
+function redactForMonitors({ service }: AdminContext): onSendHookHandler {
+  return (request, reply, payload, done) => {
+    const role = principalOf(request)?.role ?? "none";
+    const mayRead =
+      !service.authenticator.required || (role !== "none" && includesRole(role, "read"));
+    const isJson =
+      typeof payload === "string" && String(reply.getHeader("content-type")).includes("json");
+    done(null, mayRead || !isJson ? payload : redactJson(payload));
+  };
 }
 
 /** @returns a promise only while a password is being verified, or a large body waits for memory */

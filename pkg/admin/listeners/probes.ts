@@ -11,6 +11,7 @@ import {
   type CheckResult,
   toCheckName,
 } from "../monitoring/health-checks.js";
+import { redactText } from "../monitoring/redaction.js";
 
 export interface ProbedNode {
   checks(names: readonly CheckName[]): Promise<readonly CheckResult[]>;
@@ -61,15 +62,20 @@ export async function probe(
 ): Promise<ProbeResult | undefined> {
   const names = checksOf(path, query);
   if (names !== undefined)
-    return report(await node.checks(names), query, isClosing && path === "/readyz");
+    return report((await node.checks(names)).map(redacted), query, isClosing && path === "/readyz");
   const matches = ROLE_PROBES.get(path);
   if (node.health === undefined || (matches === undefined && path !== "/startupz"))
     return undefined;
   const health = await node.health();
   const { role, state, reason, lagEntries } = health;
   if (matches === undefined)
-    return result(state !== "starting" && state !== "failed", { state, reason });
+    return result(state !== "starting" && state !== "failed", redacted({ state, reason }));
   return result(matches(health, query) && !isClosing, { role, state, lag_entries: lagEntries });
+}
+
+/** Probes need no credentials, so their reasons quote no data. */
+function redacted<T extends Pick<CheckResult, "reason">>(status: T): T {
+  return { ...status, reason: status.reason && redactText(status.reason) };
 }
 
 function checksOf(path: string, { exclude = [] }: Query): readonly CheckName[] | undefined {

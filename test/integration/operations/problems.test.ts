@@ -163,8 +163,43 @@ it("a command that threw is a warning on a follower too", async () => {
   const open: Driver["open"] = (library, ...rest) => library.openStateMachine(definition, ...rest);
   const { leader, follower } = await deploy("raft", SINGLE_THREAD, { ...defined, open });
   await expect(leader.put("poison", "1")).rejects.toThrow();
-  await expectEverywhere(follower, "command_failed", /a bug in the application/, [0, 0]);
+  await expectEverywhere(follower, "command_failed", /the command of entry \d+ threw/, [0, 0]);
 });
+
+it.each(["abort", "stop"] as const)(
+  "with onException %s, no diagnostic route reveals an exception to a caller that may not read data",
+  async (onException) => {
+    const definition = defineStateMachine({
+      onException,
+      initial: () => new Map<string, string>(),
+      apply(_state, { value }: { value: string }): void {
+        throw new Error(`cannot deliver to ${value}`);
+      },
+    });
+    const open: Driver["open"] = (library, ...rest) =>
+      library.openStateMachine(definition, ...rest);
+    const cluster = await deploy("standalone", { isUnstarted: true }, { ...defined, open });
+    const tokens = cluster.newPath();
+    writeFileSync(tokens, "monitor m token-of-a-monitor\nread r token-of-a-reader");
+    const node = cluster.newNode({
+      NORNICDB_ADMIN_ADDR: "127.0.0.1:0",
+      NORNICDB_AUTH_TOKENS_FILE: tokens,
+    });
+    await node.start();
+    await node.handle.ready();
+    await expect(node.put("a", "Elm Street")).rejects.toThrow("Elm Street");
+    const get = async (route: string, token = "token-of-a-monitor") =>
+      (await fetch(urlOf(node) + route, { headers: { authorization: `Bearer ${token}` } })).text();
+
+    expect(await (await fetch(`${urlOf(node)}/health`)).text()).toMatch(/^(?!.*Elm).*entry \d/);
+    const routes = Object.keys(JSON.parse(await get("/openapi.json")).paths);
+    expect(routes).toContain("/admin/history");
+    for (const route of [...routes, "/readyz?verbose=true"])
+      expect(await get(route), route).not.toMatch(/Elm|problems\.test/);
+    if (onException === "stop")
+      expect(await get("/admin/history", "token-of-a-reader")).toContain("Elm Street");
+  },
+);
 
 it("without a logger, each warning that needs action is emitted once", async () => {
   const emit = vi.spyOn(process, "emitWarning").mockReturnValue();
