@@ -5,8 +5,10 @@ import {
   type LoadedConfig,
   renderProblems,
 } from "../../pkg/config/index.js";
+import type { HealthProblem } from "../../pkg/replication/health/problem.js";
 import type { Logger, Timers } from "../../pkg/runtime/index.js";
 import {
+  afterReload,
   changedFiles,
   pollSecretFiles,
   type SecretDigests,
@@ -33,13 +35,17 @@ export class ConfigReloader {
   #last: LoadedConfig;
   #files: SecretDigests;
   #watcher: SecretWatcher | undefined;
-  #running: Promise<void> = Promise.resolve();
+  #running: Promise<boolean> = Promise.resolve(true);
 
   constructor(deps: ConfigReloaderDeps) {
     this.#deps = deps;
     this.#last = deps.started;
     this.#files = deps.digests;
     this.#watch(deps.digests);
+  }
+
+  problems(): readonly HealthProblem[] {
+    return this.#watcher?.problems() ?? [];
   }
 
   close(): void {
@@ -53,21 +59,21 @@ export class ConfigReloader {
 
   #watch(digests: SecretDigests): void {
     this.#watcher?.close();
-    const deps = { timers: this.#deps.timers, digests };
+    const deps = { timers: this.#deps.timers, logger: this.#deps.logger, digests };
     this.#watcher = pollSecretFiles(this.#inEffect(this.#last), deps, () => this.reload());
   }
 
-  /** Reloads are serialized. Never rejects. */
-  reload(): Promise<void> {
+  /** Returns whether the reload succeeded; it never rejects. Reloads are serialized. */
+  reload(): Promise<boolean> {
     this.#running = this.#running.then(() => this.#reload());
     return this.#running;
   }
 
-  async #reload(): Promise<void> {
+  async #reload(): Promise<boolean> {
     const { load, started, logger, apply } = this.#deps;
     try {
       const now = load();
-      const files = secretDigests(this.#inEffect(now));
+      const files = afterReload(this.#files, secretDigests(this.#inEffect(now)));
       await apply(now.config);
       const { live, needsRestart } = changedSettings({ started, last: this.#last }, now);
       const renewed = changedFiles(this.#files, files);
@@ -79,14 +85,16 @@ export class ConfigReloader {
       const changed = [...new Set([...live, ...renewed])].sort();
       const text = changed.length === 0 ? "Nothing has changed" : `Changed: ${changed.join(", ")}`;
       logger.log("info", "reloaded", text);
-      if (needsRestart.length === 0) return;
+      if (needsRestart.length === 0) return true;
       const later = `Restart the node to apply: ${needsRestart.join(", ")}`;
       logger.log("warn", "restart_needed", later);
+      return true;
     } catch (error) {
       const reason =
         error instanceof ConfigError ? renderProblems(error.problems) : describeError(error);
       const kept = "Nothing was reloaded; the previous settings stay in effect";
       logger.log("error", "reload_failed", `${kept}: ${reason}`);
+      return false;
     }
   }
 }

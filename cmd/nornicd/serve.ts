@@ -61,6 +61,7 @@ export async function serve(load: () => LoadedConfig, open = start): Promise<nev
       setLevel(next.log.level);
     },
   });
+  server.reportProblems?.(() => reloader.problems());
   process.on("SIGHUP", () => void reloader.reload());
   logServing(server, config, logger);
   // Print the readiness line last, so that the startup log is complete when a launcher reads it.

@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { HTTP_LIMITS } from "../../pkg/admin/http/limits.js";
 import { PROBLEMS } from "../../pkg/admin/http/problem.js";
+import { problemsBody } from "../../pkg/admin/http/routes/health-body.js";
 import { Access } from "../../pkg/admin/listeners/access.js";
 import { authenticationOf } from "../../pkg/admin/listeners/authentication.js";
 import { clientTlsOf } from "../../pkg/admin/listeners/client-tls.js";
@@ -12,6 +13,7 @@ import { closeAllInOrder, once } from "../../pkg/base/index.js";
 import { messageOf } from "../../pkg/base/message-of.js";
 import { type Config, formatHostPort } from "../../pkg/config/index.js";
 import type { RunningServer } from "../../pkg/database/server/index.js";
+import type { ProblemSource } from "../../pkg/replication/client/state-problems.js";
 import { ReplicationError } from "../../pkg/replication/errors.js";
 import { explainAddressError } from "../../pkg/replication/listen-error.js";
 import type { Logger } from "../../pkg/runtime/index.js";
@@ -53,7 +55,7 @@ export async function startWitness(config: Config, logger: Logger): Promise<Runn
       { ...deps, ...originPolicyOf(config), nodeId: witness.nodeId, authentication },
       "http",
     );
-    const pages = { witness, metricsText, access };
+    const pages: Pages = { witness, metricsText, access, problems: () => [] };
     const port = config.http.enabled
       ? new HttpPort(
           { ...deps, limits: LIMITS, tls: clientTlsOf(config) },
@@ -85,6 +87,9 @@ export async function startWitness(config: Config, logger: Logger): Promise<Runn
         port?.reloadTls(tls);
         gauges.readCertificates(next);
       },
+      reportProblems: (source) => {
+        pages.problems = source;
+      },
       close: once(close),
     };
   } catch (error) {
@@ -97,6 +102,7 @@ interface Pages {
   readonly witness: RunningWitness;
   readonly metricsText: () => Promise<string>;
   readonly access: Access;
+  problems: ProblemSource;
 }
 
 interface Page {
@@ -120,7 +126,7 @@ async function serve(
 
 /** As on a database node, metrics require credentials if authentication is configured. */
 async function pageOf(
-  { witness, metricsText, access }: Pages,
+  { witness, metricsText, access, problems }: Pages,
   request: IncomingMessage,
 ): Promise<Page> {
   const { path, query } = parseTarget(request.url);
@@ -136,7 +142,11 @@ async function pageOf(
     return { status: 200, body: await metricsText(), type: "text/plain; version=0.0.4" };
   }
   if (path === "/health") {
-    const own = { node_id: witness.nodeId, clusters: witness.clusters() };
+    const own = {
+      node_id: witness.nodeId,
+      clusters: witness.clusters(),
+      problems: problemsBody(problems()),
+    };
     return { status: 200, body: { status: "ok", witness: own } };
   }
   const page = (await probe(WITNESS, path, query, false)) ?? notFound;

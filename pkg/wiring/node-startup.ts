@@ -4,6 +4,7 @@ import type { Config } from "../config/index.js";
 import { loadOrCreateIdentity, type StoredIdentity } from "../data-dir/identity.js";
 import { PENDING_RESTORE } from "../data-dir/layout.js";
 import { describeFailure } from "../replication/client/node-host.js";
+import { reportStateProblems } from "../replication/client/state-problems.js";
 import type { FromNode, NodeChannel, OpenChannel, ReplicatorClient } from "../replication/index.js";
 import type { StateMachine } from "../replication/ports/index.js";
 import type { Logger } from "../runtime/index.js";
@@ -90,6 +91,7 @@ export class NodeStartup {
       if (config.mode !== "standalone") await replicator.renew(toPeerCredentials(config));
       apply?.();
     });
+    reportStateProblems(replicator, this.#watcher.problems);
   }
 
   /** The channel's `close` waits for the listener, and reports its error. */

@@ -110,6 +110,7 @@ async function open(options: Arguments, afterClose: readonly (() => void)[]): Pr
   const watcher = watchSecretFiles(config, { logger, timers: systemTimers, digests }, () =>
     server.reload(config),
   );
+  server.reportProblems?.(watcher.problems);
   const close = () => closeAllInOrder([() => watcher.close(), () => server.close(), ...afterClose]);
   return new Graph({ ...server, conversions, close, logger, timers: systemTimers });
 }

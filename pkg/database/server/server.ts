@@ -9,6 +9,10 @@ import type { Monitoring } from "../../admin/monitoring/monitoring.js";
 import { closeAllInOrder, type NodeId, once } from "../../base/index.js";
 import { type Config, formatHostPort } from "../../config/index.js";
 import { STORED_GRAPH } from "../../data-dir/stored-kinds.js";
+import {
+  type ProblemSource,
+  reportStateProblems,
+} from "../../replication/client/state-problems.js";
 import { type Logger, noMetrics } from "../../runtime/index.js";
 import { setProcessMemoryPlan } from "../../runtime/node/process-memory.js";
 import { systemRandom } from "../../runtime/node/random.js";
@@ -43,6 +47,8 @@ export interface RunningServer {
    * @throws if any of them is invalid; nothing has changed then
    */
   reload(config: Config): Promise<void>;
+  /** Adds a source of problems to health. Absent if the node watches its secret files itself. */
+  reportProblems?(source: ProblemSource): void;
   /** Closes the listeners, then replication, then storage. Idempotent. */
   close(): Promise<void>;
 }
@@ -115,6 +121,7 @@ export async function startServer(
           for (const one of [http, admin, bolt, sql]) one?.reloadTls(renewed);
         components.monitor?.gauges.readCertificates(next);
       },
+      reportProblems: (source) => reportStateProblems(replicator, source),
       close,
     };
   } catch (error) {

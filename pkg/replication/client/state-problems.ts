@@ -1,16 +1,17 @@
 import type { HealthProblem } from "../health/problem.js";
 
-/** Kept beside the replicator, because a method would become part of its public interface. */
-const sources = new WeakMap<object, () => readonly HealthProblem[]>();
+export type ProblemSource = () => readonly HealthProblem[];
 
-/** Adds the problems of a state in this thread to each health report of its replicator. */
-export function reportStateProblems(
-  replicator: object,
-  source: () => readonly HealthProblem[],
-): void {
-  sources.set(replicator, source);
+/** Kept beside the replicator, because a method would become part of its public interface. */
+const sources = new WeakMap<object, readonly ProblemSource[]>();
+
+/** Adds the problems of a component in this thread to each health report of its replicator. */
+export function reportStateProblems(replicator: object, source: ProblemSource): void {
+  sources.set(replicator, [...(sources.get(replicator) ?? []), source]);
 }
 
+/** Lists each problem once, although two listeners may report the same file. */
 export function stateProblemsOf(replicator: object): readonly HealthProblem[] {
-  return sources.get(replicator)?.() ?? [];
+  const found = sources.get(replicator)?.flatMap((source) => source()) ?? [];
+  return [...new Map(found.map((one) => [one.message, one])).values()];
 }

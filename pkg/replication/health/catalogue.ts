@@ -103,6 +103,10 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
     remedy: "if this persists, stop the node and run nornicctl doctor, which checks its files",
   },
   backup_failing: { ...ERROR, remedy: "check the backup's volume or bucket, and its credentials" },
+  secret_not_loaded: {
+    ...ERROR,
+    remedy: "provide a valid file that the node's user can read; see reload_failed in the log",
+  },
   region_conflict: { ...ERROR, remedy: REGION_STATUS },
   region_refused: { ...ERROR, ...ANNOUNCED, remedy: REGION_STATUS },
   region_differs: { ...ERROR, remedy: "run nornicctl verify" },

@@ -34,6 +34,7 @@ export type ProblemCode =
   | "queries_stuck"
   | "unclassified"
   | "backup_failing"
+  | "secret_not_loaded"
   | "region_conflict"
   | "region_refused"
   | "region_differs"
@@ -80,7 +81,8 @@ export interface HealthProblem {
   readonly code: ProblemCode;
   /**
    * - `critical`: this node is not healthy.
-   * - `error`: the node serves, but its data is not backed up or conflicts with a peer's.
+   * - `error`: the node serves, but its data is not backed up or conflicts with a peer's, or it
+   *   uses outdated credentials.
    * - `degraded`: the deployment survives fewer failures than it is configured to.
    * - `unknown`: something could not be examined.
    * - `warning`: a risk, or a state that may be intended.

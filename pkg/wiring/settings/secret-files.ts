@@ -2,19 +2,27 @@ import { createHash } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
 import { messageOf } from "../../base/message-of.js";
 import type { Config, SettingName } from "../../config/index.js";
+import { problem } from "../../replication/health/catalogue.js";
+import type { HealthProblem } from "../../replication/health/problem.js";
 import type { Cancel, Logger, Timers } from "../../runtime/index.js";
 
 const POLL_MS = 1_000;
 
-/** The hashes of the certificate and secret files, by setting. */
+const MISSING = "missing";
+const UNREADABLE = "unreadable";
+
+/** The hash of each certificate and secret file, or `MISSING` or `UNREADABLE`, by setting. */
 export type SecretDigests = ReadonlyMap<SettingName, string>;
 
 export interface SecretWatcher {
+  /** One problem for each file whose contents on disk are not those in effect. */
+  readonly problems: () => readonly HealthProblem[];
   close(): void;
 }
 
 interface WatcherDeps {
   readonly timers: Timers;
+  readonly logger: Logger;
   /** The contents that are in effect. The default is the current ones. */
   readonly digests?: SecretDigests | undefined;
 }
@@ -40,43 +48,70 @@ export function secretDigests(config: Config): SecretDigests {
       // A pipe can be read only once.
       if (path && statSync(path).isFile())
         digests.set(name, createHash("sha256").update(readFileSync(path)).digest("hex"));
-    } catch {
-      // The file is unused in this mode, is being replaced, or was removed after the start.
+    } catch (error) {
+      digests.set(name, (error as NodeJS.ErrnoException).code === "ENOENT" ? MISSING : UNREADABLE);
     }
   }
   return digests;
 }
 
+const isRead = (digest: string | undefined): boolean => digest !== MISSING && digest !== UNREADABLE;
+
 export function changedFiles(before: SecretDigests, after: SecretDigests): SettingName[] {
   return [...after.keys()].filter((name) => before.get(name) !== after.get(name));
+}
+
+/** The contents in effect after a successful reload: a file that was not read keeps its old ones. */
+export function afterReload(before: SecretDigests, onDisk: SecretDigests): SecretDigests {
+  return new Map(
+    [...onDisk].map(([name, digest]) => [name, (!isRead(digest) && before.get(name)) || digest]),
+  );
+}
+
+/** Health needs no credentials, so the cause omits the reload's error, which may quote the file. */
+function notLoaded(name: SettingName, digest: string | undefined): HealthProblem {
+  const state = isRead(digest) ? "has changed, but the reload failed" : `is ${digest}`;
+  const cause = `the file of ${name} ${state}, so its previous contents stay in effect`;
+  // Some deployments remove a file after the start.
+  return problem("secret_not_loaded", cause, digest === MISSING ? { severity: "warning" } : {});
 }
 
 /**
  * Calls `onChange` when files have changed and then stayed the same for one poll, so that a
  * certificate and its key are read together. File events would miss Kubernetes' swap of a symbolic
  * link, and network file systems.
+ * @param onChange - returns whether the new contents are in effect
  */
 export function pollSecretFiles(
   config: Config,
-  { timers, digests = secretDigests(config) }: WatcherDeps,
-  onChange: (changed: readonly SettingName[]) => Promise<void>,
+  { timers, logger, digests = secretDigests(config) }: WatcherDeps,
+  onChange: (changed: readonly SettingName[]) => Promise<boolean>,
 ): SecretWatcher {
+  let inEffect = digests;
   let handled = digests;
   let previous = digests;
   let cancel: Cancel | undefined;
   let isClosed = false;
+  const handle = async (current: SecretDigests): Promise<void> => {
+    const changed = changedFiles(handled, current);
+    for (const name of changed)
+      if (current.get(name) === UNREADABLE)
+        logger.log("error", "reload_failed", `Not reloaded: ${notLoaded(name, UNREADABLE).cause}`);
+    const readable = changed.filter((name) => isRead(current.get(name)));
+    if (readable.length > 0 && (await onChange(readable)))
+      inEffect = afterReload(inEffect, current);
+    handled = current;
+  };
   const poll = async (): Promise<void> => {
     const current = secretDigests(config);
-    const changed = changedFiles(handled, current);
-    if (changed.length > 0 && changedFiles(previous, current).length === 0) {
-      handled = current;
-      await onChange(changed);
-    }
+    if (changedFiles(previous, current).length === 0) await handle(current);
     previous = current;
     if (!isClosed) cancel = timers.after(POLL_MS, poll);
   };
   if (digests.size > 0) cancel = timers.after(POLL_MS, poll);
   return {
+    problems: () =>
+      changedFiles(inEffect, handled).map((name) => notLoaded(name, handled.get(name))),
     close() {
       isClosed = true;
       cancel?.();
@@ -87,16 +122,18 @@ export function pollSecretFiles(
 /** Calls `reload` after each change, and logs the result. If it throws, it must change nothing. */
 export function watchSecretFiles(
   config: Config,
-  deps: WatcherDeps & { readonly logger: Logger },
+  deps: WatcherDeps,
   reload: () => void | Promise<void>,
 ): SecretWatcher {
   return pollSecretFiles(config, deps, async (changed) => {
     try {
       await reload();
       deps.logger.log("info", "reloaded", `Changed: ${changed.join(", ")}`);
+      return true;
     } catch (error) {
       const text = `The previous contents of ${changed.join(", ")} stay in effect: ${messageOf(error)}`;
       deps.logger.log("error", "reload_failed", text);
+      return false;
     }
   });
 }

@@ -10,6 +10,7 @@ import type { Config } from "../../config/index.js";
 import type { HranaNode } from "../../hrana/context.js";
 import { limitsWithin } from "../../hrana/limits.js";
 import { HranaServer } from "../../hrana/server.js";
+import { reportStateProblems } from "../../replication/client/state-problems.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { explainAddressError } from "../../replication/listen-error.js";
 import type { Address, Metrics } from "../../runtime/index.js";
@@ -109,6 +110,7 @@ export class ServingNode extends SqliteNode {
     this.#watcher = watchSecretFiles(config, { ...this.#deps, logger, digests }, () =>
       server.reload(authenticationOf(config), clientTlsOf(config)),
     );
+    reportStateProblems(this.#deps.replicator, this.#watcher.problems);
     logger.log("info", "hrana_listening", "The listener for libSQL clients is open", {
       url,
     });

@@ -1,4 +1,4 @@
-import { writeFileSync } from "node:fs";
+import { rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { connect } from "node:tls";
 import { expect } from "vitest";
 import { issueCertificate, makeAuthority } from "../../harness/certificates.js";
@@ -56,17 +56,31 @@ export const secrets: readonly Guarantee[] = [
       const signIn = (token: string) =>
         node.admin("member", "list", "--ca-file", ca, "--token", token);
 
+      const notLoaded = async () =>
+        (await node.replicator.health()).problems
+          ?.filter(({ code }) => code === "secret_not_loaded")
+          .map(({ severity, cause }) => `${severity}: ${cause}`);
+
       writeFileSync(cert, second.certificate);
       writeFileSync(tokens, "admin ann second-token-of-ann");
       await expect.poll(() => node.logged("reload_failed")).toHaveLength(1);
       expect(await names()).toEqual(["first", "first"]);
       await signIn("first-token-of-ann");
+      expect(await notLoaded()).toContainEqual(
+        expect.stringMatching(/^error: .* auth_tokens_file has changed/),
+      );
 
       writeFileSync(key, second.key);
       await expect.poll(() => node.logged("reloaded")).toHaveLength(1);
       expect(await names()).toEqual(["second", "second"]);
       await signIn("second-token-of-ann");
       await expect(signIn("first-token-of-ann")).rejects.toThrow("UNAUTHENTICATED");
+      expect(await notLoaded()).toEqual([]);
+
+      // Unlike a file's mode, a loop of links also stops root.
+      rmSync(tokens);
+      symlinkSync(tokens, tokens);
+      await expect.poll(notLoaded).toEqual([expect.stringMatching(/^error: .* is unreadable/)]);
     },
   },
 ];

@@ -75,7 +75,7 @@ describe("nornicd --witness", () => {
     const health = await httpRequest(`${url}/health`);
     expect(health.body).toEqual({
       status: "ok",
-      witness: { node_id: "witness", clusters: expect.any(Number) },
+      witness: { node_id: "witness", clusters: expect.any(Number), problems: [] },
     });
     for (const page of ["livez", "readyz"])
       expect((await httpRequest(`${url}/${page}`)).status).toBe(200);

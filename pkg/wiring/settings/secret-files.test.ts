@@ -1,0 +1,55 @@
+import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { expect, it, onTestFinished, vi } from "vitest";
+import { VirtualTime } from "../../../test/support/index.js";
+import { loadConfig } from "../../config/index.js";
+import { watchSecretFiles } from "./secret-files.js";
+
+function watch(reload = () => {}) {
+  const folder = mkdtempSync(`${tmpdir()}/secret-files-`);
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const files = { tokens: `${folder}/tokens`, secret: `${folder}/secret` };
+  for (const file of Object.values(files)) writeFileSync(file, "first");
+  const { config } = loadConfig();
+  const cluster = {
+    ...config.cluster,
+    secretFile: files.secret,
+    previousSecretFile: `${folder}/unused`,
+  };
+  const timers = new VirtualTime();
+  const log = vi.fn();
+  const watcher = watchSecretFiles(
+    { ...config, cluster, authTokensFile: files.tokens },
+    { timers, logger: { log } },
+    reload,
+  );
+  const problems = async () => {
+    await timers.advance(3_000);
+    return watcher.problems().map(({ severity, cause }) => `${severity}: ${cause.split(",")[0]}`);
+  };
+  return { ...files, problems, events: () => log.mock.calls.map(([, event]) => event) };
+}
+
+it("reports a file until it is readable again, although another file reloads", async () => {
+  const { tokens, secret, problems, events } = watch();
+  expect(await problems()).toEqual([]);
+  rmSync(tokens);
+  expect(await problems()).toEqual(["warning: the file of auth_tokens_file is missing"]);
+  symlinkSync(tokens, tokens);
+  writeFileSync(secret, "second");
+  expect(await problems()).toEqual(["error: the file of auth_tokens_file is unreadable"]);
+  rmSync(tokens);
+  writeFileSync(tokens, "second");
+  expect(await problems()).toEqual([]);
+  expect(events()).toEqual(["reload_failed", "reloaded", "reloaded"]);
+});
+
+it("reports a failed reload until the file has the contents that are in effect", async () => {
+  const { tokens, problems } = watch(() => {
+    throw new Error("invalid");
+  });
+  writeFileSync(tokens, "second");
+  expect(await problems()).toEqual(["error: the file of auth_tokens_file has changed"]);
+  writeFileSync(tokens, "first");
+  expect(await problems()).toEqual([]);
+});
