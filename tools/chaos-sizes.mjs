@@ -34,7 +34,6 @@ export const SHORT_CHAOS = {
   recovery: { ROUNDS: 1, only: "raft" },
   redeployment: { ROUNDS: 2 },
   regions: { CUT_MS: 30_000, WHOLE_MS: 10_000 },
-  "regions-latency": { ROUND_MS: 2_000 },
   "regions-verification": { MINUTES: 0.25 },
   rot: { ROUNDS: 2, only: "repairs a follower" },
   runaway: { only: "delay no short statement" },

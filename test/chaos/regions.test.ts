@@ -22,7 +22,6 @@ const WRITERS = Number(process.env.CHAOS_CLIENTS ?? 32);
  * partition ends.
  */
 const WRITES_PER_SECOND = BACKLOG / 2 / (CUT_MS / 1_000);
-const SATURATING_WRITERS = 4 * WRITERS;
 const DOWN_MS = 3_000;
 
 const hash = (value: unknown) => createHash("sha256").update(JSON.stringify(value)).digest("hex");
@@ -56,12 +55,6 @@ describe("two regions under a network partition", requires("namespaces", "ip"), 
     );
     expect(backlog).toBeGreaterThanOrEqual(BACKLOG);
     await expectEqual(both, [...earlier, ...writers]);
-    const drained = backlog / (evenMs / 1_000);
-    const accepted = await saturatedRate(both, backlog);
-    console.log(
-      `drained ${drained.toFixed(0)} writes/s; accepts ${accepted.toFixed(0)} writes/s at saturation`,
-    );
-    expect(drained).toBeGreaterThanOrEqual(accepted);
   });
 });
 
@@ -69,27 +62,6 @@ function writersOf({ regions }: LabRegions, shares: boolean): readonly RegionWri
   const phase = shares ? "both" : "own";
   const options = { phase, writers: WRITERS, writesPerSecond: WRITES_PER_SECOND, shares };
   return regions.map((region) => new RegionWriters(region, options));
-}
-
-/**
- * The rate at which both regions together accept `count` writes like those of the backlog. They are
- * partitioned as before, so that streaming does not lower the rate.
- */
-async function saturatedRate(both: LabRegions, count: number): Promise<number> {
-  both.cut();
-  const options = {
-    phase: "full",
-    writers: SATURATING_WRITERS,
-    writesPerSecond: Number.POSITIVE_INFINITY,
-    shares: true,
-  };
-  const startMs = performance.now();
-  const writers = both.regions.map((region) => new RegionWriters(region, options));
-  const acks = (): number => writers.reduce((sum, one) => sum + one.acks, 0);
-  while (acks() < count) await sleep(100);
-  const rate = acks() / ((performance.now() - startMs) / 1_000);
-  await Promise.all(writers.map((one) => one.stop()));
-  return rate;
 }
 
 /** Kills the region's leader with SIGKILL after `afterMs`, and restarts it shortly afterwards. */

@@ -4,7 +4,10 @@ import { type ProcessOptions, type Server, spawnServer } from "../../cmd/testing
 
 export type { Exit } from "../../cmd/testing/launcher/index.js";
 
-export const ROOT = path.resolve(path.dirname(fileURLToPath(import.meta.url)), "../..");
+/** The checkout. Benchmarks run a compiled copy of this file, in `dist/bench`. */
+export const ROOT = path
+  .resolve(path.dirname(fileURLToPath(import.meta.url)), "../..")
+  .replace(/[\\/]dist[\\/]bench$/, "");
 /** The folder of the build under test, relative to its checkout. See `precompiled.ts`. */
 export const BUILD = process.env.TEST_PRECOMPILED === "1" ? "dist/precompiled" : "dist";
 

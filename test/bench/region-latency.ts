@@ -1,16 +1,18 @@
+/** Compares write latency with and without a remote region, whose link is slow and then cut. */
+
+import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "undici";
-import { expect, it, onTestFinished } from "vitest";
+import { sendWrite } from "../chaos/support/http-calls.js";
+import { percentile } from "../chaos/support/leader-kills.js";
 import { RegionsCluster } from "../harness/regions-cluster.js";
-import { sendWrite } from "./support/http-calls.js";
-import { percentile } from "./support/leader-kills.js";
 
-const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 45);
-const ROUND_MS = Number(process.env.CHAOS_ROUND_MS ?? 5_000);
+const ROUNDS = Number(process.env.BENCH_ROUNDS ?? 45);
+const ROUND_MS = Number(process.env.BENCH_ROUND_MS ?? 5_000);
 /** For each cluster. Seven servers share the machine, and must not saturate two cores. */
 const PER_SECOND = 50;
 const WARM_UP = { ms: 30_000, perSecond: 150 };
@@ -23,17 +25,16 @@ type Pair<T> = { readonly alone: T; readonly linked: T };
 /** Starts region `eu` of a deployment, and connects to its leader. */
 async function start(nodes: Record<string, number>) {
   const folder = mkdtempSync(path.join(tmpdir(), "regions-latency-"));
-  const environment = { NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "1s" };
-  const cluster = await RegionsCluster.make(folder, { nodes, environment });
-  onTestFinished(async () => {
-    await cluster.close();
-    rmSync(folder, { recursive: true });
-  });
+  const cluster = await RegionsCluster.make(folder, { nodes });
   await Promise.all(cluster.members("eu").map((id) => cluster.start(id)));
   const leader = await cluster.leader("eu");
   const pool = new Pool(cluster.node(leader).url, { connections: 64, pipelining: 1 });
-  onTestFinished(() => pool.destroy());
-  return { cluster, leader, pool };
+  const close = async (): Promise<void> => {
+    await pool.destroy();
+    await cluster.close();
+    rmSync(folder, { recursive: true });
+  };
+  return { cluster, leader, pool, [Symbol.asyncDispose]: close };
 }
 
 /**
@@ -59,7 +60,7 @@ async function load(pools: Pair<Pool>, ms: number, perSecond: number): Promise<P
     writes.push(...order.reverse().map((side) => write(side, id)));
   }
   await Promise.all(writes);
-  expect(failures).toEqual([]);
+  assert.deepEqual(failures, []);
   return latencies;
 }
 
@@ -78,8 +79,9 @@ async function measure(name: string, pools: Pair<Pool>): Promise<number> {
   return ratio;
 }
 
-it(`a region writes as fast as without a remote region, at ${LINK_MS} ms latency each way and during a partition`, async () => {
-  const [alone, linked] = await Promise.all([start({ eu: 3 }), start({ eu: 3, us: 1 })]);
+export async function run(): Promise<void> {
+  await using alone = await start({ eu: 3 });
+  await using linked = await start({ eu: 3, us: 1 });
   const { cluster, leader } = linked;
   // A follower's redirect would bypass the proxies, so each region knows only the other's leader.
   const remote = { NORNICDB_CLUSTER_REMOTE_REGIONS: `eu:${cluster.proxyAddress(leader)}` };
@@ -91,16 +93,18 @@ it(`a region writes as fast as without a remote region, at ${LINK_MS} ms latency
   await load(pools, WARM_UP.ms, WARM_UP.perSecond);
 
   cluster.delay(LINK_MS);
-  expect
-    .soft(await measure(`${LINK_MS} ms each way`, pools))
-    .toBeLessThanOrEqual(LATENCY_RATIO_MAX);
-  expect(await lagMs()).toBeGreaterThan(LINK_MS);
+  const delayed = await measure(`${LINK_MS} ms each way`, pools);
+  assert((await lagMs()) > LINK_MS, "the link was not delayed");
 
   cluster.cut();
-  expect.soft(await measure("partitioned", pools)).toBeLessThanOrEqual(LATENCY_RATIO_MAX);
-  expect(await lagMs()).toBeGreaterThanOrEqual(ROUNDS * ROUND_MS);
+  const partitioned = await measure("partitioned", pools);
+  assert((await lagMs()) >= ROUNDS * ROUND_MS, "the link was not cut");
 
   cluster.delay(0);
   cluster.heal();
   await cluster.converged();
-});
+  assert(
+    Math.max(delayed, partitioned) <= LATENCY_RATIO_MAX,
+    `a p99 ratio exceeds ${LATENCY_RATIO_MAX}`,
+  );
+}
