@@ -5,6 +5,7 @@ export default defineConfig({
   test: {
     name: "chaos",
     include: ["test/chaos/**/*.test.ts"],
+    setupFiles: ["test/harness/print-logs.ts"],
     reporters: ["default", "./tools/summary-reporter.mjs"],
     env: { TEST_SCALE: "full" },
     testTimeout: 3_600_000,

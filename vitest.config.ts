@@ -10,7 +10,7 @@ const isPlainRun = process.argv.includes("run") && !process.argv.includes("--cov
 const plugins = isPlainRun ? [await nativeSources(import.meta.dirname)] : [];
 
 const COMMON: ProjectConfig = {
-  setupFiles: ["test/harness/file-setup.ts"],
+  setupFiles: ["test/harness/file-setup.ts", "test/harness/print-logs.ts"],
   // These detect hangs only: on a loaded machine a test can take many times longer than usual.
   testTimeout: 300_000,
   hookTimeout: 300_000,

@@ -106,6 +106,7 @@ it.each(["raft", "ha_standby"] as const)(
     });
     const pair = {
       ...FAST_RECONNECT,
+      NORNICDB_CLUSTER_HA_HEARTBEAT_MS: "200",
       NORNICDB_CLUSTER_HA_SYNC_MODE: "sync",
       NORNICDB_CLUSTER_HA_FAILOVER_TIMEOUT: "3s",
       NORNICDB_CLUSTER_HA_LEASE_TTL: "2500ms",

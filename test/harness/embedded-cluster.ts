@@ -8,14 +8,15 @@ import {
   nodeEnvironment,
 } from "../../cmd/testing/launcher/index.js";
 import type { LogFields, Logger } from "../../pkg/api/index.js";
+import { logTail } from "./node-logs.js";
 
 export type EmbeddedMode = "standalone" | "ha_standby" | "raft";
 export type { Environment };
 
 const NODE_IDS = { standalone: ["a"], ha_standby: ["a", "b"], raft: ["a", "b", "c"] } as const;
 
+/** Shortens the delay between dials. Failure detection keeps its defaults, which tolerate load. */
 export const FAST_RECONNECT = {
-  NORNICDB_CLUSTER_HA_HEARTBEAT_MS: "200",
   NORNICDB_CLUSTER_HA_RECONNECT_INTERVAL: "50ms",
   NORNICDB_CLUSTER_HA_MAX_RECONNECT_BACKOFF: "200ms",
 };
@@ -45,9 +46,13 @@ export interface LogLine extends LogFields {
   readonly message: string;
 }
 
-export function recordingLogger(lines: LogLine[]): Logger {
+export function recordingLogger(lines: LogLine[], name = "a node in this process"): Logger {
+  const append = logTail(name);
   const logger: Logger = {
-    log: (_level, event, message, fields) => void lines.push({ ...fields, event, message }),
+    log: (level, event, message, fields) => {
+      lines.push({ ...fields, event, message });
+      if (level !== "debug") append([new Date(), event, message, fields ?? ""]);
+    },
     child: () => logger,
   };
   return logger;

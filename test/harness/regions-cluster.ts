@@ -17,13 +17,7 @@ import { until } from "./until.js";
 const SKEWED_CLOCK = new URL("./faults/skewed-clock.mjs", import.meta.url);
 const PAGE = 1_000;
 
-/** The shortest timeouts that are stable on a loaded machine with two cores. */
-const TIMING = {
-  NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "400ms",
-  NORNICDB_CLUSTER_RAFT_HEARTBEAT_TIMEOUT: "60ms",
-  NORNICDB_CLUSTER_RAFT_LEADER_LEASE_TIMEOUT: "200ms",
-  NORNICDB_CLUSTER_CROSS_REGION_BATCH_TIMEOUT: "20ms",
-};
+const TIMING = { NORNICDB_CLUSTER_CROSS_REGION_BATCH_TIMEOUT: "20ms" };
 
 export interface RegionsOptions {
   /** The number of nodes in each region. */

@@ -61,7 +61,7 @@ export async function replicators<M extends Mode>(mode: M, ids: readonly string[
     };
     const store = await openStore(id);
     const lines: LogLine[] = [];
-    const logger = recordingLogger(lines);
+    const logger = recordingLogger(lines, id);
     const replicator = createReplicator(loadConfig({ env }).config, store, { logger });
     opened.push(replicator);
     await replicator.start();

@@ -1,7 +1,7 @@
 import path from "node:path";
 import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
 import type { RunningServer } from "../../pkg/database/server/index.js";
-import type { LogFields, Logger, LogLevel } from "../../pkg/runtime/index.js";
+import { type LogLine, recordingLogger } from "../harness/embedded-cluster.js";
 import type { Links } from "./links.js";
 import { program, THREAD_SETTINGS } from "./program.js";
 
@@ -17,12 +17,6 @@ const FAST: Readonly<Record<string, string>> = {
   NORNICDB_CLUSTER_HA_RECONNECT_INTERVAL: "50ms",
   NORNICDB_CLUSTER_HA_MAX_RECONNECT_BACKOFF: "200ms",
 };
-
-export interface LogLine {
-  readonly level: LogLevel;
-  readonly event: string;
-  readonly message: string;
-}
 
 /** An in-process server with its own sockets. */
 export class Member {
@@ -83,7 +77,7 @@ export class Member {
       },
     });
     const start = config.witness ? program.startWitness : program.startServer;
-    this.#server = await start(config, collectInto(this.lines));
+    this.#server = await start(config, recordingLogger(this.lines, this.id));
   }
 
   async stop(): Promise<void> {
@@ -91,13 +85,4 @@ export class Member {
     this.#server = undefined;
     await server?.close();
   }
-}
-
-function collectInto(lines: LogLine[]): Logger {
-  const logger: Logger = {
-    log: (level: LogLevel, event: string, message: string, _fields?: LogFields) =>
-      void lines.push({ level, event, message }),
-    child: () => logger,
-  };
-  return logger;
 }

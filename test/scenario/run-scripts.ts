@@ -6,6 +6,7 @@ import { Arguments } from "./arguments.js";
 import { COMMANDS } from "./commands/index.js";
 import { ScenarioContext } from "./context.js";
 import { IS_SINGLE_THREADED } from "./program.js";
+import { resolveRole } from "./roles.js";
 import {
   parseScript,
   renderScript,
@@ -85,7 +86,7 @@ async function runSteps(
     if (command === undefined) {
       throw new Error(`unknown command "${name}"; available: ${[...COMMANDS.keys()].join(", ")}`);
     }
-    const args = new Arguments(step.command.slice(name.length));
+    const args = new Arguments(await resolveRole(context, step.command.slice(name.length)));
     const output = await command.run(context, args).catch((error: unknown) => {
       const reason = error instanceof Error ? error.message : String(error);
       throw new Error(`${step.command}: ${reason} (usage: ${command.usage})`, { cause: error });
