@@ -28,6 +28,7 @@ it.each([
 });
 
 it("omits the keys of differing records", () => {
-  const report = (key: string) => JSON.stringify({ differences: [{ key, kind: "missing" }] });
+  const report = (key: string) =>
+    JSON.stringify({ mismatches: [{ key, command: key, version: 1 }] });
   expect(redactJson(report(DATA))).toBe(report("…"));
 });

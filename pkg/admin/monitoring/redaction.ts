@@ -14,14 +14,16 @@ const QUOTED_DATA: readonly (readonly [RegExp, string])[] = [
   [/"(?:[^"\\]|\\.){0,4096}"(?= is corrupt )/g, '"…"'],
 ];
 
+/** The fields in which a verification report names a record and the commands that wrote it. */
+const RECORD_FIELDS = new Set(["key", "command", "rightCommand"]);
+
 export function redactText(text: string): string {
   return QUOTED_DATA.reduce((rest, [pattern, mask]) => rest.replace(pattern, mask), text);
 }
 
-/** Redacts every string, and the keys of the records that a verification report lists. */
 export function redactJson(json: string): string {
   return JSON.stringify(JSON.parse(json), (name, value: unknown) => {
     if (typeof value !== "string") return value;
-    return name === "key" ? "…" : redactText(value);
+    return RECORD_FIELDS.has(name) ? "…" : redactText(value);
   });
 }
