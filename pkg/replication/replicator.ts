@@ -1,6 +1,7 @@
 import type { JsonValue, LogIndex, NodeId, Position, Term } from "../base/index.js";
 import type { Command } from "./command.js";
 import type { HealthProblem } from "./health/problem.js";
+import type { WriteRouting } from "./write-routing.js";
 
 export const MODES = ["standalone", "ha_standby", "raft", "multi_region"] as const;
 export type Mode = (typeof MODES)[number];
@@ -47,6 +48,8 @@ export interface WriteOptions extends ApplyOptions {
   readonly term?: number | undefined;
   /** @deprecated Internal: the transaction layer's locks and read set, which the leader checks. It is not logged. */
   readonly claim?: JsonValue | undefined;
+  /** @deprecated Internal: how replication orders and admits the write. It is not logged. */
+  readonly routing?: WriteRouting | undefined;
 }
 
 export const READ_LEVELS = ["ONE", "LEADER", "QUORUM", "LOCAL_ONE", "LOCAL_QUORUM", "ALL"] as const;

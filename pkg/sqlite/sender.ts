@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import { COMMAND_DATA_BYTES_MAX } from "../replication/command-envelope.js";
 import { ReplicationError } from "../replication/errors.js";
 import type { Replicator } from "../replication/index.js";
+import type { WriteRouting } from "../replication/write-routing.js";
 import { KEY_REUSED } from "../state-machine/idempotency-cache.js";
 import type { CommandOptions } from "../state-machine/replicated-state-machine.js";
 import { type CommandBody, commandChecksum, encodeCommand, SQLITE_COMMAND } from "./command.js";
@@ -11,6 +12,10 @@ import type { WriteClaim } from "./gate/protocol.js";
 import { SQLITE_LIMITS } from "./limits.js";
 import type { WriteReceipt } from "./types.js";
 import { parse } from "./values.js";
+
+function routingOf({ transaction }: WriteClaim): WriteRouting {
+  return { ordering: transaction === undefined ? "session" : "write lock" };
+}
 
 /** Replicates commands and decodes their results. */
 export class Sender {
@@ -51,9 +56,10 @@ export class Sender {
     const timeoutMs = claim?.keepalive === undefined ? given.timeoutMs : undefined;
     if (claim === undefined) this.#pipelined += 1;
     const number = this.#pipelined;
+    const routing = claim === undefined ? given.routing : routingOf(claim);
     const options =
       timeoutMs || claim
-        ? { ...given, claim: { ...claim, ...(timeoutMs ? { timeoutMs } : {}) } }
+        ? { ...given, routing, claim: { ...claim, ...(timeoutMs ? { timeoutMs } : {}) } }
         : given;
     for (let retries = 0; ; retries += 1) {
       try {

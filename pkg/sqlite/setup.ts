@@ -148,11 +148,7 @@ export class Setup {
     const { replicator, sender } = this.#deps;
     const timeoutMs = body[0] === "migrate" ? SQLITE_LIMITS.migrationTimeoutMs : undefined;
     const isSetup = replicator.mode() === "standalone" && ["migrate", "declare"].includes(body[0]);
-    const after = await sender.send(
-      sender.encode(body),
-      { timeoutMs },
-      isSetup ? { isSetup } : undefined,
-    );
+    const after = await sender.send(sender.encode(body), { timeoutMs, routing: { isSetup } });
     await replicator.read("ONE", { after });
   }
 

@@ -24,7 +24,7 @@ import type { ChangesOptions, FindQuery, QueryOptions } from "./graph-types.js";
 export type Checked<Options> = Omit<Options, "after"> & { readonly after?: Bookmark | undefined };
 
 const { after, level, signal } = READ_RULES;
-const { claim: _claim, ...COMMIT_RULES } = WRITE_RULES;
+const { claim: _claim, routing: _routing, ...COMMIT_RULES } = WRITE_RULES;
 
 /** A flag whose absence permits writes that the caller meant to prevent. */
 const safeguard = (resembles: RegExp): OptionRule => ({ ...strict(BOOLEAN), resembles });

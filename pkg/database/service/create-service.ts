@@ -14,6 +14,7 @@ import {
   type Receipt,
   ReplicationError,
 } from "../../replication/index.js";
+import { UNDER_ENTITY_LOCKS } from "../../replication/write-routing.js";
 import type { Random } from "../../runtime/index.js";
 import { KEY_REUSED } from "../../state-machine/idempotency-cache.js";
 import { CLAIM_MARKER } from "../../storage/apply/claim-marker.js";
@@ -343,7 +344,9 @@ class NodeService extends NodeAdminService implements Service {
     let passTurn: (() => void) | undefined;
     const apply = (): Promise<Receipt> => {
       passTurn?.();
-      return this.#deps.replicator.apply(command, { timeoutMs, durability, signal, term, claim });
+      const routing = typeof claim === "object" ? UNDER_ENTITY_LOCKS : undefined;
+      const write = { timeoutMs, durability, signal, term, claim, routing };
+      return this.#deps.replicator.apply(command, write);
     };
     try {
       if (bytes < this.limits.largeCommandBytes) return await apply();

@@ -8,6 +8,7 @@ import type { PackedPayloads } from "../payload.js";
 import type { PeerCredentials } from "../peer-credentials.js";
 import type { ConflictEvent } from "../ports/conflict-events.js";
 import type { Durability, Health, ReplicatorEvent } from "../replicator.js";
+import type { WriteRouting } from "../write-routing.js";
 
 /**
  * Messages from the client to the node. The client numbers its calls, and each response echoes that
@@ -19,6 +20,8 @@ export type ToNode =
       readonly kind: "propose";
       readonly firstCall: number;
       readonly packed: PackedPayloads;
+      /** Pairs of payload index and routing, for the writes that have one. */
+      readonly routings?: readonly (readonly [number, WriteRouting])[] | undefined;
       /** Timeouts above the commit timeout, as pairs of payload index and milliseconds. */
       readonly timeouts?: readonly (readonly [number, number])[] | undefined;
     }

@@ -156,20 +156,25 @@ export class NodeHost<State, I extends Kind, E extends Kind> {
   }
 }
 
+type Unpacked = { -readonly [Field in keyof ClientWrite]: ClientWrite[Field] };
+
 function toWrites(message: Extract<ToNode, { readonly kind: "propose" }>): ClientWrite[] {
   const { firstCall, packed } = message;
   const writes = unpackPayloads(packed).map(
-    (payload, offset): ClientWrite => ({
+    (payload, offset): Unpacked => ({
       call: firstCall + offset,
       payload,
+      durability: undefined,
+      routing: undefined,
       claim: packed.claims?.[offset] ?? undefined,
+      timeoutMs: undefined,
     }),
   );
-  for (const [at, durability] of packed.wants ?? []) {
-    writes[at] = { ...(writes[at] as ClientWrite), durability };
-  }
+  for (const [at, durability] of packed.wants ?? [])
+    (writes[at] as Unpacked).durability = durability;
+  for (const [at, routing] of message.routings ?? []) (writes[at] as Unpacked).routing = routing;
   for (const [at, timeoutMs] of message.timeouts ?? [])
-    writes[at] = { ...(writes[at] as ClientWrite), timeoutMs };
+    (writes[at] as Unpacked).timeoutMs = timeoutMs;
   return writes;
 }
 

@@ -25,7 +25,6 @@ import { extraTimeoutMs } from "../driver/large-entries.js";
 import type { AdminCommand } from "../driver/mode.js";
 import { CALL_MEMBERS, type MemberReply } from "../driver/peers/member-requests.js";
 import { ReadLease } from "../driver/read-lease.js";
-import { withTerm } from "../driver/term-fence.js";
 import type { ReadRequest } from "../driver/waiting-reads.js";
 import { type ErrorData, fromErrorData, ReplicationError } from "../errors.js";
 import { withProblems } from "../health/verdict.js";
@@ -255,15 +254,21 @@ export class ReplicatorClient implements Replicator {
     { type, data }: Command,
     requestId: RequestId,
     timeoutMs: number,
-    { durability, signal, term, claim: given, timeoutMs: explicitMs }: WriteOptions,
+    { durability, signal, term, routing, claim, timeoutMs: explicitMs }: WriteOptions,
   ): Promise<Receipt> {
     const call = this.#nextCall;
     this.#nextCall += 1;
-    const timestamp = this.#timestamp();
-    const claim = withTerm(given, term);
-    this.#batcher.add(call, { type, data, requestId, timestamp, durability, claim });
-    if (explicitMs && timeoutMs > this.#deps.limits.commitTimeoutMs)
-      this.#batcher.extendTimeout(timeoutMs);
+    this.#batcher.add(call, {
+      type,
+      data,
+      requestId,
+      timestamp: this.#timestamp(),
+      durability,
+      routing: term === undefined ? routing : { ...STABLE_SHAPE, ...routing, term },
+      claim,
+      timeoutMs:
+        explicitMs && timeoutMs > this.#deps.limits.commitTimeoutMs ? timeoutMs : undefined,
+    });
     return this.#pending.wait(call, timeoutMs, signal, !explicitMs);
   }
 

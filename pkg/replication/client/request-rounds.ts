@@ -1,4 +1,4 @@
-import type { JsonValue, RequestId } from "../../base/index.js";
+import type { RequestId } from "../../base/index.js";
 import type { Clock, Timers } from "../../runtime/index.js";
 import type { Command } from "../command.js";
 import { ReplicationError } from "../errors.js";
@@ -55,7 +55,7 @@ export class RequestRounds {
     const { clock, createRequestId, propose, refusal } = this.#deps;
     const { requestId } = command;
     const id = requestId ?? createRequestId();
-    const isDirect = this.#rejected.size === 0 || this.#mayPass(id, options.claim);
+    const isDirect = this.#rejected.size === 0 || this.#mayPass(id, options);
     if (isDirect && requestId === undefined) return propose(command, id, timeoutMs, options);
     const deadlineMs = clock.monotonicMs() + timeoutMs;
     if (isDirect) return this.#apply(command, id, deadlineMs, options);
@@ -65,8 +65,8 @@ export class RequestRounds {
     });
   }
 
-  #mayPass(id: RequestId, claim: JsonValue | undefined): boolean {
-    return (this.#queue.isEmpty && !this.#rejected.has(id)) || belongsToSession(claim);
+  #mayPass(id: RequestId, { routing }: WriteOptions): boolean {
+    return (this.#queue.isEmpty && !this.#rejected.has(id)) || routing?.ordering !== undefined;
   }
 
   async #apply(
@@ -106,9 +106,4 @@ export class RequestRounds {
     if (this.#rejected.size > REJECTED_IDS_MAX)
       this.#rejected.delete(this.#rejected.keys().next().value as RequestId);
   }
-}
-
-/** A session sends one write at a time, and the queued writes may be waiting for its locks. */
-function belongsToSession(claim: JsonValue | undefined): boolean {
-  return typeof claim === "object" && Object.keys(claim ?? {}).some((key) => key !== "timeoutMs");
 }

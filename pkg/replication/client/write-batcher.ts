@@ -1,17 +1,18 @@
-import type { JsonValue, RequestId } from "../../base/index.js";
+import type { RequestId } from "../../base/index.js";
 import type { Cancel, Timers } from "../../runtime/index.js";
 import type { Command } from "../command.js";
+import type { Write } from "../driver/tickets.js";
 import type { ReplicationLimits } from "../limits.js";
 import { PayloadPacker } from "../payload.js";
-import type { Durability } from "../replicator.js";
+import type { WriteRouting } from "../write-routing.js";
 import type { ToNode } from "./channel.js";
 
-/** A command with all the fields of its log entry. */
-export interface Write extends Command {
+/** A write before its command is encoded as a payload. */
+interface UnencodedWrite
+  extends Command,
+    Pick<Write, "durability" | "routing" | "claim" | "timeoutMs"> {
   readonly requestId: RequestId;
   readonly timestamp: string;
-  readonly durability: Durability | undefined;
-  readonly claim?: JsonValue | undefined;
 }
 
 /**
@@ -26,6 +27,7 @@ export class WriteBatcher {
   readonly #send: (message: ToNode) => void;
   readonly #packer = new PayloadPacker();
   #firstCall = 0;
+  #routings: [number, WriteRouting][] | undefined;
   #timeouts: [number, number][] | undefined;
   /** Messages sent since the last response. */
   #inFlight = 0;
@@ -43,17 +45,21 @@ export class WriteBatcher {
    * @param call - the request number, which matches the write to its response. The writes of one
    * batch must have consecutive numbers.
    */
-  add(call: number, { type, data, timestamp, requestId, durability, claim }: Write): void {
-    if (this.#packer.count === 0) this.#firstCall = call;
+  add(call: number, write: UnencodedWrite): void {
+    const { type, data, timestamp, requestId, durability, routing, claim, timeoutMs } = write;
+    const at = this.#packer.count;
+    if (at === 0) this.#firstCall = call;
     this.#packer.add(type, data, timestamp, requestId, durability);
     if (claim !== undefined) this.#packer.claim(claim);
+    if (routing !== undefined) {
+      this.#routings ??= [];
+      this.#routings.push([at, routing]);
+    }
+    if (timeoutMs !== undefined) {
+      this.#timeouts ??= [];
+      this.#timeouts.push([at, timeoutMs]);
+    }
     this.#scheduleFlush();
-  }
-
-  /** Tells the router that the caller of the last write waits beyond the commit timeout. */
-  extendTimeout(timeoutMs: number): void {
-    this.#timeouts ??= [];
-    this.#timeouts.push([this.#packer.count - 1, timeoutMs]);
   }
 
   #scheduleFlush(): void {
@@ -80,6 +86,8 @@ export class WriteBatcher {
   flush(): void {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
+    const routings = this.#routings;
+    this.#routings = undefined;
     const timeouts = this.#timeouts;
     this.#timeouts = undefined;
     if (this.#packer.count === 0) return;
@@ -88,6 +96,7 @@ export class WriteBatcher {
       kind: "propose",
       firstCall: this.#firstCall,
       packed: this.#packer.take(),
+      routings,
       timeouts,
     });
   }

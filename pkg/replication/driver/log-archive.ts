@@ -3,7 +3,6 @@ import { ReplicationError } from "../errors.js";
 import type { BackupHealth } from "../replicator.js";
 import type { CoreView } from "./effects.js";
 import type { LogHold } from "./log-retention.js";
-import type { Write } from "./tickets.js";
 
 /** What a node provides to its continuous backup, besides the log and the state machine. */
 export interface ArchiveHost {
@@ -18,11 +17,6 @@ export const STATE_MODIFIED_ACTION = "state modified";
 
 /** The admin action that makes the entries of a program's setup count as acknowledged writes. */
 export const ACTIVATE_BACKUP_ACTION = "activate backup";
-
-/** Whether a write is part of the setup that a program repeats at each start. */
-export function isSetupWrite({ claim }: Pick<Write, "claim">): boolean {
-  return Object(claim).isSetup === true;
-}
 
 /** Undefined if the node may acknowledge writes. */
 export function refusalOf(archive: LogArchive | undefined): ReplicationError | undefined {

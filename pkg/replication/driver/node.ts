@@ -39,7 +39,6 @@ import { LatencyHistory } from "./latency-history.js";
 import {
   ACTIVATE_BACKUP_ACTION,
   type ArchiveHost,
-  isSetupWrite,
   type LogArchive,
   refusalOf,
   STATE_MODIFIED_ACTION,
@@ -94,7 +93,7 @@ export interface NodeDeps<State, I extends Kind, E extends Kind> extends DiskMon
 /**
  * A write from this node's client. `call` is the number that matches the request to its response.
  */
-export interface ClientWrite extends Pick<Write, "payload" | "durability" | "claim" | "timeoutMs"> {
+export interface ClientWrite extends Omit<Write, "kind" | "isRetry" | "onResult"> {
   readonly call: number;
 }
 
@@ -359,7 +358,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     const sinceMs = this.#deps.clock.monotonicMs();
     const failure = this.#failureError() ?? this.#history?.isolationError();
     let largestBytes = 0;
-    for (const { call, payload, durability, claim, timeoutMs } of writes) {
+    for (const { call, payload, durability, routing, claim, timeoutMs } of writes) {
       const bytes = payload.length;
       const refused = failure ?? this.#admit(bytes);
       if (refused !== undefined) {
@@ -371,7 +370,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
         this.#release(bytes, sinceMs);
       };
       largestBytes = Math.max(largestBytes, bytes);
-      accepted.push({ call, payload, durability, claim, timeoutMs, onResult });
+      accepted.push({ call, payload, durability, routing, claim, timeoutMs, onResult });
     }
     this.#largeEntries.onPropose(largestBytes);
     this.#flushResults();
@@ -520,7 +519,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
    * and internal ones.
    */
   #append(offered: readonly Write[]): void {
-    if (this.#archive?.holdsWrites && !offered.every(isSetupWrite)) {
+    if (this.#archive?.holdsWrites && !offered.every(({ routing }) => routing?.isSetup)) {
       this.#archive.activate(() => this.#append(offered));
       return;
     }

@@ -4,6 +4,7 @@ import type { PendingBatch } from "../core/state.js";
 import type { ReplicationError } from "../errors.js";
 import type { ApplyResult, Entry } from "../ports/index.js";
 import type { Durability } from "../replicator.js";
+import type { WriteRouting } from "../write-routing.js";
 import type { Proposal } from "./effects.js";
 
 export interface Refusal {
@@ -22,7 +23,8 @@ export type WriteResult = Applied | Refusal;
 export interface Write extends Omit<Proposal, "ticket"> {
   /** The id of the client's call, for a write from this node's own client. */
   readonly call?: number | undefined;
-  /** Checked by the leader's write gate before the write is appended. */
+  readonly routing?: WriteRouting | undefined;
+  /** Opaque to replication. The leader's write gate checks it before the write is appended. */
   readonly claim?: JsonValue | undefined;
   /** The caller's timeout, if it exceeds the commit timeout. */
   readonly timeoutMs?: number | undefined;

@@ -10,6 +10,7 @@ import {
 } from "../ports/index.js";
 import { DURABILITIES, type Durability } from "../replicator.js";
 import { badField, PayloadFields } from "../wire/index.js";
+import { UNDER_ENTITY_LOCKS } from "../write-routing.js";
 import type { ForwardedWrite, Link } from "./forwarder.js";
 
 /** Maximum number of writes in one forwarded message. */
@@ -93,7 +94,9 @@ function readClaims(fields: PayloadFields, writes: ForwardedWrite[]): void {
     if (!isSafeCount(at) || at >= writes.length || typeof isRetry !== "boolean") {
       throw fields.bad("claims", "triples of a write index, a claim and a flag");
     }
-    writes[at] = { ...(writes[at] as ForwardedWrite), claim, isRetry };
+    // The wire has no ordering class. The leader needs only this one, which a lease implies.
+    const routing = Object(claim).lease === undefined ? undefined : UNDER_ENTITY_LOCKS;
+    writes[at] = { ...(writes[at] as ForwardedWrite), routing, claim, isRetry };
   }
 }
 

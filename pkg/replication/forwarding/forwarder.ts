@@ -1,4 +1,4 @@
-import type { NodeId } from "../../base/index.js";
+import { invariant, type NodeId } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
 import { GRACE_MS_MAX } from "../driver/large-entries.js";
 import { isFenced } from "../driver/term-fence.js";
@@ -41,10 +41,7 @@ export interface Link {
 }
 
 /** The fields of a write that are sent to the leader, and how long to await its response. */
-export type ForwardedWrite = Pick<
-  Write,
-  "payload" | "durability" | "claim" | "isRetry" | "timeoutMs"
->;
+export type ForwardedWrite = Omit<Write, "kind" | "call" | "onResult">;
 
 /**
  * A write that is tracked until its last retry ends. `onResult` receives the result of each
@@ -75,6 +72,17 @@ interface Attempt {
   deposedMs: number | undefined;
 }
 
+/** A queue is never empty, and is bounded by the node's limit of pending writes. */
+type State =
+  /** No write waits, and new ones are sent at once. */
+  | { readonly kind: "streaming"; readonly queue: readonly [] }
+  /** Writes queue until the attempts in flight have ended, because those may need a retry too. */
+  | { readonly kind: "draining"; readonly queue: PendingWrite[] }
+  /** Writes queue until a leader is known and the backoff has passed. */
+  | { readonly kind: "waiting"; readonly queue: PendingWrite[] };
+
+const STREAMING: State = { kind: "streaming", queue: [] };
+
 /** Errors that concern routing, not the write itself, and are therefore retried. */
 const ROUTING_ERRORS: ReadonlySet<string> = new Set(["NOT_LEADER", "NO_LEADER"]);
 
@@ -90,17 +98,15 @@ const DEPOSED_MS = 100;
  * DR-40: routes this node's writes to the leader in call order, and retries them across leader
  * changes. The request id makes a write take effect once, even if it is appended several times.
  *
- * While *streaming*, no write waits, and new ones are sent at once. Each message names its
- * predecessor, so the leader refuses all that follow a lost or refused one. The first write that needs
- * a retry begins *draining*: new writes queue behind it until the attempts in flight have ended. The
- * queue is then *waiting* for a leader, is resent in call order, and streaming resumes.
+ * Each message names its predecessor, so the leader refuses all that follow a lost or refused one.
+ * The first write that needs a retry ends streaming, which resumes when the queue has been resent in
+ * call order.
  */
 export class Forwarder {
   readonly #deps: ForwarderDeps;
   readonly #inFlight = new Set<Attempt>();
   readonly #backoff = new Backoff();
-  /** Bounded by the node's limit of pending writes. */
-  #queue: PendingWrite[] = [];
+  #state = STREAMING;
   #lastOrder = 0;
   /** The order of the latest call that has a result. */
   #appliedOrder = 0;
@@ -118,12 +124,13 @@ export class Forwarder {
   submit(writes: readonly Write[]): void {
     const sinceMs = this.#deps.clock.monotonicMs();
     const pending = writes.map(
-      ({ call, payload, durability, claim, timeoutMs, onResult: onFinalResult }) => {
+      ({ call, payload, durability, routing, claim, timeoutMs, onResult: onFinalResult }) => {
         const onResult = (result: WriteResult) => this.#onAttemptResult(write, result);
         const write: PendingWrite = {
           call,
           payload,
           durability,
+          routing,
           claim,
           timeoutMs,
           onResult,
@@ -141,9 +148,15 @@ export class Forwarder {
     const isSameLeader = leader === this.#leader || this.#inFlight.size === 0;
     // A fenced write is never forwarded: this node refuses it at once unless it leads.
     const routed = leader === this.#deps.self ? pending : this.#withoutFenced(pending);
-    if (leader !== null && isSameLeader && ROUTING_RULES.maySendNew(this.#queue.length))
+    if (leader !== null && isSameLeader && ROUTING_RULES.maySendNew(this.#state.queue.length))
       this.#send(leader, routed);
-    else for (const write of routed) this.#queue.push(write);
+    else for (const write of routed) this.#enqueue(write);
+  }
+
+  #enqueue(write: PendingWrite): void {
+    invariant(write.attempt === undefined, "a queued write must not be in flight");
+    if (this.#state.kind === "streaming") this.#state = { kind: "draining", queue: [write] };
+    else this.#state.queue.push(write);
   }
 
   #withoutFenced(writes: PendingWrite[]): PendingWrite[] {
@@ -162,25 +175,28 @@ export class Forwarder {
       write.onFinalResult(result);
     } else if (this.#shouldRetry(write, result.refused)) {
       write.hasWaited = true;
-      this.#queue.push(write);
+      this.#enqueue(write);
     } else refuse(write, result.refused);
   }
 
   /** Retries the writes that wait for a leader. Called on every tick and on leader change. */
   retry(): void {
-    if (this.#queue.length === 0 && this.#inFlight.size === 0) return;
+    if (this.#state.kind === "streaming" && this.#inFlight.size === 0) return;
     const { self, clock, noLeader, append } = this.#deps;
     const leader = this.#deps.leader();
     if (leader !== null) this.#abandonAttempts(leader);
-    if (this.#queue.length === 0) return;
-    if (leader !== self && this.#queue.some(isFenced) && !this.#deps.isPaused?.()) {
+    if (this.#state.kind === "streaming") return;
+    const { queue } = this.#state;
+    if (leader !== self && queue.some(isFenced) && !this.#deps.isPaused?.()) {
       // Appending can change the leader, so the others wait for the next tick.
       append(this.#take(isFenced));
       return;
     }
     if (leader === null || leader !== this.#leader)
-      for (const write of this.#queue) write.hasWaited = true;
-    if (leader === null || this.#isDraining(leader)) {
+      for (const write of queue) write.hasWaited = true;
+    const isDraining = leader !== null && this.#mustDrain(leader, queue);
+    this.#state = { kind: isDraining ? "draining" : "waiting", queue };
+    if (leader === null || isDraining) {
       const late = this.#take((write) => this.#hasTimedOut(write));
       if (late.length === 0) return;
       const error =
@@ -190,16 +206,20 @@ export class Forwarder {
       this.#resend(leader);
   }
 
+  /** Removes the matching writes from the queue. */
   #take(matches: (write: PendingWrite) => boolean): PendingWrite[] {
     const taken: PendingWrite[] = [];
-    for (const write of this.#queue.splice(0)) (matches(write) ? taken : this.#queue).push(write);
+    if (this.#state.kind === "streaming") return taken;
+    const { queue } = this.#state;
+    for (const write of queue.splice(0)) (matches(write) ? taken : queue).push(write);
+    if (queue.length === 0) this.#state = STREAMING;
     return taken;
   }
 
   /** This node's own refusals arrive at once, so as the leader it need not await earlier writes. */
-  #isDraining(leader: NodeId): boolean {
+  #mustDrain(leader: NodeId, queue: readonly PendingWrite[]): boolean {
     if (leader !== this.#deps.self) return this.#inFlight.size > 0;
-    const first = this.#queue.reduce((min, { order }) => Math.min(min, order), Infinity);
+    const first = queue.reduce((min, { order }) => Math.min(min, order), Infinity);
     return [...this.#inFlight].some(({ writes }) =>
       writes.some(({ order, attempt }) => order > first && attempt !== undefined),
     );
@@ -207,18 +227,19 @@ export class Forwarder {
 
   /** An older leader accepts a message after refusing its predecessor, which must then fail. */
   #resend(leader: NodeId): void {
+    invariant(this.#state.kind === "waiting", "the attempts in flight must have been drained");
+    invariant(this.#messagesInFlight === 0, "a resent message must have no predecessor");
     const overtaken = this.#take(
-      // The commit of a graph transaction, which holds a lease, is ordered by its locks.
-      ({ isRetry, order, claim }) =>
+      ({ isRetry, order, routing }) =>
         !isRetry &&
-        Object(claim).lease === undefined &&
+        routing?.ordering !== "entity locks" &&
         ROUTING_RULES.isOvertaken(order, this.#appliedOrder),
     );
     for (const write of overtaken)
       refuse(write, unordered("the leader refused it, and then applied a later write"));
     this.#send(
       leader,
-      this.#queue.splice(0).sort((a, b) => a.order - b.order),
+      this.#take(() => true).sort((a, b) => a.order - b.order),
     );
   }
 
@@ -238,13 +259,14 @@ export class Forwarder {
       this.#messagesInFlight -= 1;
       const refused = toLeaderCallError(attempt.leader, new Error("it is no longer the leader"));
       for (const write of attempt.writes) write.onResult({ refused });
+      invariant(attempt.unanswered === 0, "each write of an attempt must get one result");
     }
   }
 
   /** Refuses the writes that still wait for a leader. */
   close(): void {
     const error = new ReplicationError("SHUTTING_DOWN", "this node is stopping");
-    for (const write of this.#queue.splice(0)) refuse(write, error);
+    for (const write of this.#take(() => true)) refuse(write, error);
   }
 
   #shouldRetry(write: PendingWrite, error: ReplicationError): boolean {
@@ -298,9 +320,10 @@ export class Forwarder {
     }
     if (!this.#inFlight.delete(attempt)) return;
     this.#messagesInFlight -= 1;
+    invariant(this.#messagesInFlight >= 0, "a message must end once");
     for (const [at, write] of writes.entries()) {
       write.attempt = undefined;
-      if (results === "out of order") this.#queue.push(write);
+      if (results === "out of order") this.#enqueue(write);
       else write.onResult(fromLeader(results[at]));
     }
   }

@@ -45,7 +45,7 @@ export class RemoteWrites {
     return new Promise((resolve) => {
       const results = new Array<WriteResult>(writes.length);
       let missing = writes.length;
-      const owned = writes.map(({ payload, durability, claim, isRetry }, at) => {
+      const owned = writes.map(({ payload, durability, routing, claim, isRetry }, at) => {
         const onResult = (result: WriteResult) => {
           if (chain && "refused" in result && breaksChain(result.refused)) chain.isBroken = true;
           results[at] = result;
@@ -53,7 +53,7 @@ export class RemoteWrites {
           missing -= 1;
           if (missing === 0) resolve(results);
         };
-        return { payload, durability, claim, isRetry, onResult };
+        return { payload, durability, routing, claim, isRetry, onResult };
       });
       if (this.#count <= REMOTE_WRITES_MAX) return this.#append(owned);
       const refused = new ReplicationError("OVERLOADED", "too many forwarded writes are waiting", {

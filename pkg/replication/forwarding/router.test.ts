@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { settle, VirtualTime } from "../../../test/support/index.js";
-import { type JsonValue, NO_POSITION, type NodeId, toLogIndex } from "../../base/index.js";
+import { NO_POSITION, type NodeId, toLogIndex } from "../../base/index.js";
 import type { Write } from "../driver/tickets.js";
 import { type ErrorCode, ReplicationError } from "../errors.js";
 import type { PeerMessage } from "../ports/index.js";
@@ -44,11 +44,11 @@ function open(script: Record<number, ErrorCode | "hold">, deliver = (sent: PeerM
     append: () => expect.unreachable(),
     sendCommand: () => expect.unreachable(),
   });
-  const write = (id: number, claim?: JsonValue): void => {
+  const write = (id: number, routing?: Write["routing"]): void => {
     const onResult: Write["onResult"] = (result) => {
       outcomes[id] = "refused" in result ? result.refused.code : "ok";
     };
-    router.submit([{ payload: Uint8Array.of(id), claim, onResult }]);
+    router.submit([{ payload: Uint8Array.of(id), routing, onResult }]);
   };
   const tick = async (ms = 10): Promise<void> => {
     await settle();
@@ -90,7 +90,7 @@ it("DR-40 a write fails if a leader without sequence numbers has let a later one
 it("DR-41 reads and the lock holder's commit pass queued writes, which still expire", async () => {
   const { router, outcomes, write, tick } = open({ 1: "hold", 2: "NO_LEADER" });
   await tick();
-  write(4, { transaction: "t" });
+  write(4, { ordering: "write lock" });
   expect(await router.reads.here()).toEqual(NO_POSITION);
   await tick();
   expect(outcomes).toEqual({ 4: "ok" });

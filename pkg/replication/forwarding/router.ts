@@ -45,7 +45,7 @@ export class Router {
     let from = 0;
     for (let at = 0; at < writes.length; at += 1) {
       const write = writes[at] as Write;
-      if (typeof write.claim !== "object" || !holdsWriteLock(write)) continue;
+      if (write.routing?.ordering !== "write lock") continue;
       this.#writes.submit(writes.slice(from, at));
       this.#commits ??= new Forwarder({
         ...this.#deps,
@@ -75,10 +75,7 @@ export class Router {
       0,
     );
     // The caller's timeout extends the wait, but not the retries.
-    const callerMs = writes.reduce(
-      (ms, { claim, timeoutMs = 0 }) => Math.max(ms, Object(claim).responseMs ?? timeoutMs),
-      0,
-    );
+    const callerMs = writes.reduce((ms, { timeoutMs = 0 }) => Math.max(ms, timeoutMs), 0);
     const timeoutMs = Math.max(retryMs, callerMs, graceMs?.() ?? 0) + extraMs;
     // How long the leader takes to replicate a large write depends on links that this node cannot see.
     const slowLinkMs = extraMs > 0 ? GRACE_MS_MAX : 0;
@@ -98,8 +95,4 @@ export class Router {
     this.#writes.close();
     this.#leaderReads.close();
   }
-}
-
-function holdsWriteLock({ claim }: Write): boolean {
-  return Object(Array.isArray(claim) ? claim[1] : claim).transaction !== undefined;
 }

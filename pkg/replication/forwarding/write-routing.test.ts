@@ -2,13 +2,15 @@ import { describe, expect, it } from "vitest";
 import { LEADER_WAIT_MS, RETRY_MS, RouterFixture } from "../../../test/support/router-fixture.js";
 import { GRACE_MS_MAX } from "../driver/large-entries.js";
 import { ReplicationError } from "../errors.js";
+import type { WriteRouting } from "../write-routing.js";
 
 const MIB = 1024 * 1024;
 
-const fenced = (id: number) => ({ id, claim: [7, null] });
-const graphCommit = (id: number) => ({ id, claim: { lease: 1 } });
-const sqliteCommit = (id: number) => ({ id, claim: { transaction: "t" } });
-const fencedSqliteCommit = (id: number) => ({ id, claim: [7, { transaction: "t" }] });
+const withRouting = (routing: WriteRouting) => (id: number) => ({ id, routing });
+const fenced = withRouting({ term: 7 });
+const graphCommit = withRouting({ ordering: "entity locks" });
+const sqliteCommit = withRouting({ ordering: "write lock" });
+const fencedSqliteCommit = withRouting({ term: 7, ordering: "write lock" });
 
 describe("call order", () => {
   it("DR-40 streams messages, each naming its unanswered predecessor", async () => {

@@ -35,6 +35,7 @@ export const WRITE_RULES: OptionRules<WriteOptions> = {
   },
   term: { ...strict(COUNT), resembles: /^fenc/ },
   claim: INTERNAL,
+  routing: INTERNAL,
 };
 
 export const READ_RULES: OptionRules<StateReadOptions> = {

@@ -65,10 +65,6 @@ export type WriteClaim = {
   readonly transaction?: string;
   /** The id in the keepalives of a caller that waits without a timeout of its own. */
   readonly keepalive?: string;
-  /** How long that caller's node waits for the leader's response. */
-  readonly responseMs?: number;
-  /** Marks a step of the setup of a standalone node, which does not activate its backup. */
-  readonly isSetup?: true;
 };
 
 /** The `verdict` of a refusal for which a connection reports `SQLITE_BUSY`. */

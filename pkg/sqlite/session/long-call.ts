@@ -77,7 +77,7 @@ export function sendLongWrite<T>(
   given: WriteClaim,
 ): Promise<WriteReceipt & { readonly result: T }> {
   if (write.options.timeoutMs) return deps.sender.send(data, write.options, given);
-  const claim = { keepalive: write.id, responseMs: SQLITE_LIMITS.statementMsMax, ...given };
+  const claim = { keepalive: write.id, ...given };
   // The leader cannot confirm a large write while it is still in transit.
   const extraMs = write.extraMs + (extraTimeoutMs(data.length) > 0 ? GRACE_MS_MAX : 0);
   return whileLeaderWorks(deps, { ...write, extraMs }, (options) =>

@@ -52,9 +52,9 @@ export class BlockedWrites {
   admit(writes: readonly Write[]): readonly Write[] {
     if (!this.#isOutage) return writes;
     let isBehindRefusal = false;
-    return writes.filter(({ payload, claim, onResult }) => {
+    return writes.filter(({ payload, routing, onResult }) => {
       // A transaction waits for the earlier write's lock instead, within its own lock timeout.
-      if (typeof claim === "object") return true;
+      if (routing?.ordering === "entity locks" || routing?.term !== undefined) return true;
       const key = this.#keys.blocking(payload);
       if (key === undefined && !isBehindRefusal) return true;
       // DR-40: the blocked write may be retried, so the router must resend the later ones after it.
