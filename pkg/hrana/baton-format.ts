@@ -10,17 +10,28 @@ import { streamExpired } from "./responses.js";
 
 /** Version 0.5.0 replaces the stream of such a baton with a new one, and refuses any other. */
 const IDLE = "idle";
-const COUNTERS = ["last_insert_rowid", "changes"];
+export const COUNTERS = ["last_insert_rowid", "changes"];
 
-/** `carried`: the pragma ended its request, so the client means it for later requests. */
-export type ForeignKeysUse = "set" | "carried";
+export interface SavedForeignKeys {
+  /** Present once the stream has set the pragma. Version 0.6.0 flags only the client of `carried`. */
+  readonly foreignKeys?: "set" | "carried" | undefined;
+  /**
+   * Present once the stream has turned foreign keys off. `stream`: it has not flagged its client,
+   * so its `ON` leaves the flag, which another process may have set.
+   */
+  readonly offScope?: "stream" | "client" | undefined;
+}
 
-export interface SavedStream {
-  readonly connection?: SavedConnection;
-  readonly transaction?: { readonly savepoint?: string | undefined } | undefined;
-  readonly foreignKeys?: ForeignKeysUse | undefined;
+export interface SavedCounters {
   /** The functions whose values are unknown, because a baton of version 0.5.0 lacks them. */
   readonly lostCounters: readonly string[];
+  /** The functions whose values no statement has set. Absent in a baton of version 0.6.0. */
+  readonly unsetCounters?: readonly string[];
+}
+
+export interface SavedStream extends SavedForeignKeys, SavedCounters {
+  readonly connection?: SavedConnection;
+  readonly transaction?: { readonly savepoint?: string | undefined } | undefined;
 }
 
 export interface Baton extends SavedStream {
@@ -50,7 +61,9 @@ function parseState(state: string): Baton | undefined {
       isSafeCount(changes) &&
       String(BigInt.asIntN(64, BigInt(lastInsertRowid))) === lastInsertRowid &&
       toggled.every((flag) => typeof flag === "string" && isFlag(flag)) &&
-      baton.lostCounters.every((name) => COUNTERS.includes(name));
+      [...baton.lostCounters, ...(baton.unsetCounters ?? [])].every((name) =>
+        COUNTERS.includes(name),
+      );
     return isValid ? baton : undefined;
   } catch {
     return undefined;

@@ -72,6 +72,10 @@ export async function findCascade(
   return undefined;
 }
 
+export async function isReferenced(query: SchemaQuery, table: string): Promise<boolean> {
+  return (await query(REFERENCES, [await storedName(query, table)])).length > 0;
+}
+
 /** A token's name is in lower case, but SQLite ignores the case only of ASCII letters. */
 async function storedName(query: SchemaQuery, table: string): Promise<string> {
   if (/^[ -~]*$/.test(table)) return table;

@@ -99,9 +99,11 @@ async function runPipeline(
     if (request === CLOSED) {
       isKeptOpen = isStatementAndClose(fields) && outlivesClose(stream, wasInTransaction);
       // Clients ignore the result of `close`, so the request before it reports the failure.
-      await (isKeptOpen ? keepOpen(stream) : stream.close()).catch((error: unknown) => {
-        if (at > 0) results[at - 1] = failure(pragmaNotRecorded(error));
-      });
+      await (isKeptOpen ? stream.foreignKeys.keepOpen() : stream.close()).catch(
+        (error: unknown) => {
+          if (at > 0) results[at - 1] = failure(pragmaNotRecorded(error));
+        },
+      );
     }
     results.push(
       typeof request === "string"
@@ -116,20 +118,9 @@ function outlivesClose(stream: Stream, wasInTransaction: boolean): boolean {
   if (stream.isClosed) return false;
   const { transaction } = stream.save();
   return (
-    stream.carriesForeignKeysOff ||
+    stream.foreignKeys.areOff ||
     (transaction !== undefined && (wasInTransaction || transaction.savepoint !== undefined))
   );
-}
-
-/** The stream keeps its pragma. The flags only guard against a client that ignores `base_url`. */
-async function keepOpen({
-  context,
-  client,
-  carriesForeignKeysOff,
-  isAutocommit,
-}: Stream): Promise<void> {
-  if (carriesForeignKeysOff && isAutocommit)
-    await context.discardedPragmas.keepOff(client).catch(() => {});
 }
 
 function pragmaNotRecorded(cause: unknown): ReplicationError {

@@ -1,15 +1,18 @@
 import { messageOf } from "../base/message-of.js";
 import { ReplicationError } from "../replication/errors.js";
+import type { ConnectionState } from "../sqlite/execution.js";
 import type { Control } from "../sqlite/session/control.js";
 import type { ListenerConnection } from "../sqlite/session/types.js";
+import type { Token } from "../sqlite/sql/tokens.js";
 import type { HranaNode } from "./context.js";
 import type { Allocation } from "./memory.js";
 import type { Call } from "./request-ids.js";
+import { readsCounter, type StreamCounters } from "./stream-counters.js";
 
 /**
- * A proxy repeats a request whose node has died, and that request may have committed a transaction.
- * Running it again would apply it twice, and so would a client that retries after a rollback error.
- * This class therefore looks up the commit's request id first, for one stream.
+ * Skips the transactions of one stream that an earlier attempt of the request has committed, and
+ * restores the state in which they left the connection. A proxy repeats a request whose node has
+ * died, so the commit's request id is looked up before a transaction runs or is reported as lost.
  */
 export class RetriedTransactions {
   /** The savepoint that began the transaction, if one did. */
@@ -18,15 +21,25 @@ export class RetriedTransactions {
   isInDoubt = false;
   readonly #source: HranaNode["source"] | undefined;
   readonly #connection: ListenerConnection;
+  readonly #counters: StreamCounters;
   #lookupFailure: Error | undefined;
   #begun: Pick<Call, "memory" | "path"> | undefined;
   /** The request whose statements are skipped, up to the end of its committed transaction. */
   #skipped: Allocation | undefined;
+  /** The state after that transaction. Version 0.6.0 stored none. */
+  #committedState: ConnectionState | undefined;
+  /** The request that has rolled back a transaction since its last autocommit write. */
+  #rolledBack: Allocation | undefined;
 
   /** @param source - undefined for a client that cannot write */
-  constructor(source: HranaNode["source"] | undefined, connection: ListenerConnection) {
+  constructor(
+    source: HranaNode["source"] | undefined,
+    connection: ListenerConnection,
+    counters: StreamCounters,
+  ) {
     this.#source = source;
     this.#connection = connection;
+    this.#counters = counters;
   }
 
   requestIdOf(call: Call, control: Control | undefined): string | undefined {
@@ -43,12 +56,23 @@ export class RetriedTransactions {
       (control?.kind === "release" && control.name === this.outerSavepoint);
     this.#skipped = ends ? undefined : call.memory;
     if (ends && !this.#connection.isAutocommit) await this.#connection.execute("ROLLBACK");
+    if (ends && this.#committedState === undefined) this.#counters.reset();
     return true;
+  }
+
+  /**
+   * Call before a write outside a transaction. Resets the counters of a rolled back transaction,
+   * because they may differ in each attempt, and a repeated command must be identical.
+   */
+  beforeAutocommit({ memory }: Call, tokens: readonly Token[]): void {
+    if (this.#rolledBack === memory && !readsCounter(tokens)) this.#counters.reset();
+    this.#rolledBack = undefined;
   }
 
   async #lookUp(call: Call, control: Control | undefined): Promise<boolean> {
     const { ids, memory, path = "" } = call;
     if (this.isInDoubt) return this.#resolveDoubt(call, control);
+    if (control?.kind === "rollback" && ids !== undefined) this.#rolledBack = memory;
     if (
       !this.#connection.isAutocommit ||
       (control?.kind !== "begin" && control?.kind !== "savepoint")
@@ -77,7 +101,16 @@ export class RetriedTransactions {
   async #isApplied(call: Call): Promise<boolean> {
     if (this.#source === undefined) return false;
     const connection = this.#source.connect({ write: { requestId: this.#commitId(call) } });
-    return connection.begin("immediate").finally(() => connection.close());
+    try {
+      if (!(await connection.begin("immediate"))) return false;
+      // The transaction has committed, even if its state cannot be read.
+      const first = await connection.commit(null).catch(() => undefined);
+      this.#committedState = (first?.result ?? undefined) as ConnectionState | undefined;
+      this.#connection.restore({ ...this.#connection.save(), ...this.#committedState });
+      return true;
+    } finally {
+      await connection.close();
+    }
   }
 
   #commitId({ ids, memory }: Call): string | undefined {

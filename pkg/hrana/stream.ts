@@ -2,7 +2,6 @@ import { mayWrite } from "../admin/auth/principal.js";
 import type { Client } from "../admin/listeners/access.js";
 import { mayOtherNodeServe, ReplicationError } from "../replication/errors.js";
 import { invalid, sqliteCodeOf } from "../sqlite/errors.js";
-import type { Control } from "../sqlite/session/control.js";
 import { parseControl } from "../sqlite/session/control.js";
 import type {
   BatchResult,
@@ -11,15 +10,15 @@ import type {
   ListenerConnection,
 } from "../sqlite/session/types.js";
 import { classify } from "../sqlite/sql/classify.js";
-import type { Token } from "../sqlite/sql/tokens.js";
-import type { Baton, ForeignKeysUse, SavedStream } from "./baton-format.js";
+import type { Baton, SavedStream } from "./baton-format.js";
 import type { HranaContext } from "./context.js";
-import type { Allocation } from "./memory.js";
 import type { Activity } from "./open-streams.js";
 import type { BoundStatement } from "./parameters.js";
 import type { Call } from "./request-ids.js";
 import { shuttingDown, streamExpired } from "./responses.js";
 import { RetriedTransactions, resultLost } from "./retried-transactions.js";
+import { StreamCounters } from "./stream-counters.js";
+import { StreamForeignKeys } from "./stream-foreign-keys.js";
 
 /** How many statements of a batch an operator sees. */
 const LISTED_STATEMENTS_MAX = 10;
@@ -36,16 +35,13 @@ export class Stream {
   readonly client: Client;
   /** It replaces a stream that a node has lost, with any stored SQL. */
   readonly isLost: boolean;
+  readonly foreignKeys: StreamForeignKeys;
   onExpired: (() => void) | undefined;
   readonly #connection: ListenerConnection;
   readonly #retries: RetriedTransactions;
   readonly #activity: Activity;
-  readonly #lostCounters: Set<string>;
-  #phase: "new" | "used" | "closed" | "expired";
-  #foreignKeys: ForeignKeysUse | undefined;
-  /** The memory of the request that set it, which identifies that request. */
-  #foreignKeysRequest: Allocation | undefined;
-  #hasUnwrittenFlags = false;
+  readonly #counters: StreamCounters;
+  #phase: "open" | "closed" | "expired" = "open";
   #mayHaveCommitted = false;
   #unavailability: ReplicationError | undefined;
 
@@ -63,33 +59,29 @@ export class Stream {
     this.#connection = context.source.connect({ isReadOnly });
     if (saved?.connection)
       this.#connection.restore(saved.connection, saved.transaction ? streamExpired() : undefined);
+    this.#counters = new StreamCounters(this.#connection, saved);
     this.#retries = new RetriedTransactions(
       isReadOnly ? undefined : context.source,
       this.#connection,
+      this.#counters,
     );
     this.#retries.isInDoubt = !this.isAutocommit;
     this.#retries.outerSavepoint = saved?.transaction?.savepoint;
-    this.#lostCounters = new Set(saved?.lostCounters);
-    this.#foreignKeys = saved?.foreignKeys;
-    this.#phase = saved === undefined ? "new" : "used";
+    this.foreignKeys = new StreamForeignKeys(
+      context.discardedPragmas,
+      client,
+      this.#connection,
+      saved,
+    );
     this.#activity = context.streams.add(this);
   }
 
   get isClosed(): boolean {
-    return this.#phase === "closed" || this.#phase === "expired";
+    return this.#phase !== "open";
   }
 
   get isAutocommit(): boolean {
     return this.#connection.isAutocommit;
-  }
-
-  /** Whether the client expects `foreign_keys = OFF` to hold for its next request. */
-  get carriesForeignKeysOff(): boolean {
-    return (
-      this.#foreignKeys === "carried" &&
-      mayWrite(this.client.principal) &&
-      this.#hasForeignKeysOff()
-    );
   }
 
   /**
@@ -105,18 +97,14 @@ export class Stream {
     return {
       connection: this.#connection.save(),
       transaction: this.isAutocommit ? undefined : { savepoint: this.#retries.outerSavepoint },
-      foreignKeys: this.#foreignKeys,
-      lostCounters: [...this.#lostCounters],
+      ...this.foreignKeys.save(),
+      ...this.#counters.save(),
     };
   }
 
   /** Ends the stream for its client. Rejects if the other nodes could not learn of a discarded pragma. */
   async close(): Promise<void> {
-    const discardsPragma = !this.isClosed && this.carriesForeignKeysOff;
-    await Promise.all([
-      this.release(),
-      discardsPragma && this.context.discardedPragmas.turnOff(this.client),
-    ]);
+    if (!this.isClosed) await Promise.all([this.release(), this.foreignKeys.close()]);
   }
 
   /** Rolls back an open transaction. A baton can still continue the stream. Idempotent. */
@@ -141,7 +129,7 @@ export class Stream {
   }
 
   describe(sql: string): Promise<Description> {
-    return this.#connection.describe(sql);
+    return this.#connection.describe(sql).catch(this.#fail);
   }
 
   /** The error of a statement whose stored SQL was lost with the stream. */
@@ -159,22 +147,23 @@ export class Stream {
     this.checkOpen();
     // Migration tools send the comments between their statements.
     if (tokens.every(({ word }) => word === ";")) return NO_RESULT;
-    this.#beforeStatement(tokens, call);
     const control = parseControl(sql);
-    if (await this.#retries.hasCommitted(call, control)) {
+    if (await this.#retries.hasCommitted(call, control).catch(this.#fail)) {
       this.#mayHaveCommitted = true;
+      this.#counters.record(tokens);
       if (needsResult && control === undefined) throw resultLost();
       return NO_RESULT;
     }
+    this.#counters.check(tokens);
     try {
       const result = await this.context.streams.observe(this.#activity, sql, () =>
-        this.#runGuarded(statement, this.#retries.requestIdOf(call, control)),
+        this.#runGuarded(statement, call),
       );
-      if (result.changes > 0) this.#lostCounters.delete("changes");
-      if (result.lastInsertRowid !== 0n) this.#lostCounters.delete("last_insert_rowid");
-      if (control !== undefined && this.isAutocommit) await this.#afterControl(control, call);
+      this.#counters.record(tokens);
+      if (control !== undefined && this.isAutocommit) await this.foreignKeys.afterControl(control);
       return result;
     } catch (error) {
+      if (sqliteCodeOf(error)?.startsWith("SQLITE_CONSTRAINT")) this.#counters.record(tokens);
       if (sqliteCodeOf(error) === "SQLITE_READONLY")
         this.context.access.authorize(this.client, "write");
       return this.#fail(error);
@@ -191,22 +180,24 @@ export class Stream {
   ): Promise<BatchResult | undefined> {
     this.checkOpen();
     const isReadOnly = !mayWrite(this.client.principal) || this.#connection.save().isQueryOnly;
+    const tokenized = statements.map(({ tokens }) => tokens);
     if (
       isReadOnly ||
-      this.#lostCounters.size > 0 ||
-      (await this.#guardOf(statements)?.catch(this.#fail))
+      !this.#counters.allows(tokenized) ||
+      (await this.foreignKeys.guardOf(tokenized)?.catch(this.#fail))
     )
       return undefined;
     this.checkOpen();
-    this.#beforeStatement([], call);
-    this.#mayHaveCommitted = true;
     const text = statements
       .map(({ sql }) => sql)
       .slice(0, LISTED_STATEMENTS_MAX)
       .join("; ");
     const outcome = await this.context.streams.observe(this.#activity, text, () =>
-      this.#connection.batch(statements, call.ids?.ofWrite(call.path)),
+      this.#commit(() => this.#connection.batch(statements, call.ids?.ofWrite(call.path))).catch(
+        this.#fail,
+      ),
     );
+    for (const tokens of tokenized.slice(0, outcome.results.length)) this.#counters.record(tokens);
     // The results of one command are limited together, and those of single statements one by one.
     return outcome.error instanceof ReplicationError && outcome.error.code === "TOO_LARGE"
       ? undefined
@@ -219,79 +210,33 @@ export class Stream {
     throw error;
   };
 
-  #beforeStatement(tokens: readonly Token[], { memory }: Call): void {
-    for (const name of this.#lostCounters) if (calls(tokens, name)) throw streamExpired();
-    if (
-      this.#phase === "new" &&
-      tokens[0]?.word === "select" &&
-      calls(tokens, "last_insert_rowid")
-    ) {
-      throw invalid(
-        "last_insert_rowid() has no value on a new stream: use the lastInsertRowid of the insert's result, or RETURNING",
-      );
+  /** Runs a write that commits, and records that it may have unless it was certainly not applied. */
+  async #commit<T>(write: () => Promise<T>): Promise<T> {
+    const hadCommitted = this.#mayHaveCommitted;
+    this.#mayHaveCommitted = true;
+    try {
+      return await write();
+    } catch (error) {
+      if (error instanceof ReplicationError && error.outcome === "not_applied")
+        this.#mayHaveCommitted = hadCommitted;
+      throw error;
     }
-    this.#phase = "used";
-    if (tokens[0]?.word !== "pragma" && memory === this.#foreignKeysRequest)
-      this.#foreignKeys = "set";
-  }
-
-  #guardOf(
-    statements: readonly BoundStatement[],
-  ): Promise<ReadonlyMap<string, number> | undefined> | undefined {
-    if (this.#foreignKeys !== undefined || !mayWrite(this.client.principal)) return undefined;
-    return this.context.discardedPragmas.guardOf(
-      this.client,
-      this.#connection,
-      statements.map(({ tokens }) => tokens),
-    );
   }
 
   async #runGuarded(
-    statement: BoundStatement,
-    requestId: string | undefined,
+    { sql, params, tokens }: BoundStatement,
+    call: Call,
   ): Promise<ConnectionResult> {
-    const { sql, params, tokens } = statement;
-    const connection = this.#connection;
-    const run = (): Promise<ConnectionResult> => connection.execute(sql, params, requestId);
-    const flags = await this.#guardOf([statement]);
-    const kind = parseControl(sql)?.kind;
-    this.#mayHaveCommitted ||= this.isAutocommit
-      ? kind === undefined && !classify(sql).isReadOnly
-      : kind === "commit" || kind === "release";
-    if (flags === undefined) return run();
-    this.#hasUnwrittenFlags = !this.isAutocommit;
-    return this.context.discardedPragmas.run(
-      { client: this.client, connection, flags },
-      tokens,
-      run,
-    );
+    const control = parseControl(sql);
+    const requestId = this.#retries.requestIdOf(call, control);
+    const flags = await this.foreignKeys.guardOf([tokens]);
+    const commits = this.isAutocommit
+      ? control === undefined && !classify(sql).isReadOnly
+      : control?.kind === "commit" || control?.kind === "release";
+    if (commits && this.isAutocommit) this.#retries.beforeAutocommit(call, tokens);
+    const execute = (): Promise<ConnectionResult> =>
+      this.#connection.execute(sql, params, requestId);
+    const run = commits ? () => this.#commit(execute) : execute;
+    return flags === undefined ? run() : this.foreignKeys.runGuarded(flags, tokens, run);
   }
-
-  async #afterControl(control: Control, { memory }: Call): Promise<void> {
-    const { discardedPragmas } = this.context;
-    // A transaction that has committed must not be reported as failed.
-    if (this.#hasUnwrittenFlags) await discardedPragmas.flush().catch(() => {});
-    this.#hasUnwrittenFlags = false;
-    if (
-      control.kind !== "pragma" ||
-      control.pragma.name !== "foreign_keys" ||
-      control.pragma.argument === undefined
-    )
-      return;
-    this.#foreignKeys = "carried";
-    this.#foreignKeysRequest = memory;
-    if (!this.#hasForeignKeysOff()) await discardedPragmas.turnOn(this.client);
-  }
-
-  #hasForeignKeysOff(): boolean {
-    return this.#connection.save().toggled.includes("foreign_keys");
-  }
-}
-
-/** The empty parentheses tell the function from a table with a list of columns. */
-function calls(tokens: readonly Token[], called: string): boolean {
-  return tokens.some(
-    ({ name }, at) =>
-      name === called && tokens[at + 1]?.word === "(" && tokens[at + 2]?.word === ")",
-  );
 }

@@ -130,6 +130,7 @@ export class ReplicatedConnection implements ListenerConnection {
 
   restore(saved: SavedConnection, failure?: Error): void {
     this.#session = { changes: saved.changes, lastInsertRowid: BigInt(saved.lastInsertRowid) };
+    this.#pragmas.toggled.clear();
     for (const flag of saved.toggled) this.#pragmas.toggled.add(flag);
     this.#pragmas.isQueryOnly = saved.isQueryOnly;
     this.#pragmas.set("busy_timeout", String(saved.busyMs));
@@ -264,7 +265,7 @@ export class ReplicatedConnection implements ListenerConnection {
     if (control.kind === "pragma") return this.#pragma(control.pragma);
     if (control.kind === "begin") await this.#begin(control.mode);
     else if ("name" in control) await this.#savepoint(control.kind, control.name, requestId);
-    else if (control.kind === "commit") await this.#commit(undefined, requestId);
+    else if (control.kind === "commit") await this.#commitStatement(requestId);
     else if (this.#open === undefined && !this.#hasFailedCommit)
       throw misuse("cannot rollback - no transaction is active");
     else this.#end();
@@ -313,6 +314,12 @@ export class ReplicatedConnection implements ListenerConnection {
     }
   }
 
+  /** Stores the connection's state under the request id, so that a retry can continue with it. */
+  #commitStatement(requestId: string | undefined): Promise<Committed> {
+    this.#pragmas.toggled.delete("defer_foreign_keys");
+    return this.#commit(requestId === undefined ? undefined : this.#state(), requestId);
+  }
+
   async #commit(result: unknown, requestId?: string): Promise<Committed> {
     const open = this.#open;
     if (open === undefined) throw misuse("cannot commit - no transaction is active");
@@ -339,7 +346,7 @@ export class ReplicatedConnection implements ListenerConnection {
     const at = kind === "savepoint" ? savepoints.length : savepoints.lastIndexOf(name);
     if (at < 0) throw misuse(`no such savepoint: ${name}`);
     if (kind === "release" && at === 0 && mode === "savepoint")
-      await this.#commit(undefined, requestId);
+      await this.#commitStatement(requestId);
     else await leader?.execute("control", `${kind.toUpperCase()} s${at}`);
     savepoints.length = at;
     if (kind !== "release") savepoints.push(name);

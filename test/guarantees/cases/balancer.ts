@@ -89,10 +89,10 @@ const cases: readonly Omit<Guarantee, "setup">[] = [
         expect((await send(node, baton, "COMMIT")).outcomes).toEqual(["ok"]);
         await batches.batch([insert("f"), insert("g")]);
         await scripts.executeMultiple(
-          `${insert("h")}; BEGIN; ${insert("i")}; COMMIT; SAVEPOINT s; ${insert("j")}; RELEASE s`,
+          `${insert("h")}; BEGIN; ${insert("i")}; COMMIT; SAVEPOINT s; ${insert("j")}; RELEASE s; ${insert("n")}`,
         );
       }
-      for (const key of "efghij") cluster.model[key] = "1";
+      for (const key of "efghijn") cluster.model[key] = "1";
     },
   },
   {
@@ -126,6 +126,12 @@ const cases: readonly Omit<Guarantee, "setup">[] = [
       await cluster.start();
       for (const sql of ["DROP TABLE p", "ALTER TABLE n RENAME TO p", "PRAGMA foreign_keys=ON"])
         await client.execute(sql);
+      await client.executeMultiple(`PRAGMA foreign_keys=OFF;
+        CREATE TABLE n (id INTEGER PRIMARY KEY); INSERT INTO n SELECT id FROM p`);
+      await client.migrate([]);
+      await client.executeMultiple(
+        "DROP TABLE p; ALTER TABLE n RENAME TO p; PRAGMA foreign_keys=ON",
+      );
       expect(await children()).toEqual([{ p: 1 }]);
       for (const _ of cluster.members) await client.execute("DELETE FROM p");
       expect(await children()).toEqual([]);
