@@ -91,6 +91,8 @@ export interface HaHeartbeatResponse {
   readonly syncOverdue?: true;
   /** The sender is shutting down. Releases up to 0.5.0 ignore this, and wait for a timeout. */
   readonly stopping?: true;
+  /** How long the sender's state machine has kept work waiting. Omitted if 0, and up to 0.6.0. */
+  readonly applyDelayMs?: number;
 }
 
 /**

@@ -3,7 +3,7 @@ import type { Acknowledgeable } from "../core/state.js";
 import type { Core } from "../driver/effects.js";
 import type { LogHold } from "../driver/log-retention.js";
 import type { AdminCommand, AdminTask, ModeHealth, SettleAdminCommand } from "../driver/mode.js";
-import { PeerMode } from "../driver/peers/peer-mode.js";
+import { type HandoverCause, PeerMode } from "../driver/peers/peer-mode.js";
 import { ReplicationError } from "../errors.js";
 import { READ_HERE } from "../forwarding/index.js";
 import type { TimelineCause } from "../history/index.js";
@@ -168,7 +168,7 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
         this.#peers.send(
           effect.to,
           effect.body.kind === "heartbeat_response"
-            ? this.#withStoredPromise(effect.body)
+            ? this.withApplyDelay(this.#withStoredPromise(effect.body))
             : effect.body,
         );
         return;
@@ -322,11 +322,12 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
     await this.#lease.close();
   }
 
-  /** In `sync`, a write waits for the slow disk whichever node is primary. */
-  protected override successors(): readonly NodeId[] {
+  protected override successors(cause: HandoverCause): readonly NodeId[] {
     const { lead, paused } = this.host.state();
     const { autoFailover, syncMode } = this.#deps.settings;
-    return autoFailover && !paused && syncMode !== "sync" ? (lead?.inSync ?? []) : [];
+    // In `sync`, a write waits for the slow disk whichever node is primary.
+    if (cause === "slow_disk" && syncMode === "sync") return [];
+    return autoFailover && !paused ? (lead?.inSync ?? []) : [];
   }
 
   protected override verifiedMembers() {

@@ -57,6 +57,10 @@ export class CatchUp {
     this.#position = position;
   }
 
+  get position(): ReplicaPosition | undefined {
+    return this.#position;
+  }
+
   /**
    * The index that this node must apply to be ready: the leader's commit index at first contact.
    * Null until a leader has made contact.

@@ -7,6 +7,7 @@
  */
 
 export { CatchUp, type ReplicaPosition } from "./catch-up.js";
+export { CommitTimes } from "./commit-times.js";
 export { lagBytes } from "./lag-bytes.js";
 export {
   appended,

@@ -145,6 +145,8 @@ export interface HeartbeatResponse {
   readonly diskFull?: true;
   /** The sender is shutting down, so it will not campaign. */
   readonly stopping?: true;
+  /** How long the sender's state machine has kept work waiting. Omitted if 0, and up to 0.6.0. */
+  readonly applyDelayMs?: number;
   /**
    * The sender refuses votes for `ms` in any case, and for `electionMs` unless the leader's host
    * refuses connections. Releases up to 0.5.0 confirm neither.

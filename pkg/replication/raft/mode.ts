@@ -8,9 +8,8 @@ import { sendEntries } from "../driver/peers/send-entries.js";
 import type { ReplicationError } from "../errors.js";
 import { READ_HERE, Router } from "../forwarding/index.js";
 import type { PeerConnection } from "../ports/index.js";
-import { lagBytes } from "../progress/index.js";
+import { CommitTimes, lagBytes } from "../progress/index.js";
 import { RaftAdminCommands, toId } from "./admin-commands.js";
-import { CommitTimes } from "./commit-times.js";
 import type { RaftEffect, RaftInput } from "./core/effects.js";
 import { type ConfigEntry, isJoint, type Membership, memberIds } from "./core/membership.js";
 import type { RaftState } from "./core/state.js";
@@ -177,7 +176,7 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
         this.#peers.send(
           effect.to,
           effect.body.kind === "heartbeat_response"
-            ? this.#withStoredPromise(effect.body)
+            ? this.withApplyDelay(this.#withStoredPromise(effect.body))
             : effect.body,
         );
         return;

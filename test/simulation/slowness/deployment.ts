@@ -10,6 +10,7 @@ import { drainMicrotasks } from "../../harness/microtasks.js";
 import { type SeededRandom, SimNetwork, VirtualTime } from "../../support/index.js";
 import { SimNode } from "../../support/sim-node.js";
 import { openRegionStore, type Store } from "../accidents/stores.js";
+import { ApplicationThread } from "../support/application-thread.js";
 import { withoutSyncs } from "../support/without-syncs.js";
 import { configOf, type Layout } from "./layout.js";
 
@@ -36,6 +37,8 @@ export class Member extends SimNode {
   regionStore: Store | undefined;
   storage!: Storage;
   replicator!: ReplicatorClient;
+  /** Exists if the layout has threads. */
+  thread!: ApplicationThread;
   isSuspended = false;
   /** True from a planned stop until the node is ready again. Its application makes no calls. */
   isRestarting = false;
@@ -57,9 +60,12 @@ export class Member extends SimNode {
 
   async start(): Promise<void> {
     const { layout, time, random, trace, listeners } = this.#deployment;
-    this.spawn({ clock: time.clock({ ratePpm: random.between(-20_000, 20_000) }) });
+    const clock = time.clock({ ratePpm: random.between(-20_000, 20_000) });
+    this.spawn({ clock });
     this.storage = (this.regionStore?.storage as Storage) ?? new MemoryStorage(REMEMBERED_REQUESTS);
-    const machine = this.regionStore ? withoutSyncs(this.storage, LEVEL_NEWEST) : this.storage;
+    const store = this.regionStore ? withoutSyncs(this.storage, LEVEL_NEWEST) : this.storage;
+    if (layout.hasThreads) this.thread = new ApplicationThread(store, clock);
+    const machine = this.thread ?? store;
     this.replicator = this.open(configOf(layout, this.group, this.name), machine, {
       log: (_level, event, message, fields) => {
         trace?.(`${this.name} ${event}: ${message} ${JSON.stringify(fields ?? {})}`);

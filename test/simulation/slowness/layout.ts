@@ -11,6 +11,8 @@ export interface Layout {
   readonly groups: readonly (readonly string[])[];
   readonly arbiter?: "witness" | "peer";
   readonly syncMode?: "async" | "semi_sync" | "sync";
+  /** Whether each state machine runs in an `ApplicationThread`. */
+  readonly hasThreads?: boolean;
   /** The settings of each node whose timings are not the defaults. */
   readonly timings?: Readonly<Record<string, Readonly<Record<string, string>>>>;
 }

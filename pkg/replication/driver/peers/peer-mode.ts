@@ -3,6 +3,7 @@ import type { JsonValue, LogIndex, NodeId, Position } from "../../../base/index.
 import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import { type Cancel, delay, noMetrics } from "../../../runtime/index.js";
 import type { LogState } from "../../core/state.js";
+import type { Candidate } from "../../core/takeover.js";
 import {
   CLUSTER_DIAGNOSTICS_ACTION,
   DIAGNOSTICS_ACTION,
@@ -50,6 +51,7 @@ import type { CoreRequest, Refusal, Write } from "../tickets.js";
 import { COORDINATE_ACTION } from "../write-gate.js";
 import { AdminRouter } from "./admin-router.js";
 import { callAdminCommand, callLeaderCommand, handleAdminCommand } from "./admin-rpc.js";
+import { ApplyDelay } from "./apply-delay.js";
 import { CALL_MEMBERS, callMembers, MEMBER_REQUEST, type MemberCall } from "./member-requests.js";
 import { type PeerDeps, type PeerTiming, VERIFY_INTERVAL_MS } from "./peer-deps.js";
 import type { PromiseFile } from "./promise-file.js";
@@ -64,6 +66,8 @@ const FRONT_ENDS = "front ends";
 const FRONT_ENDS_TIMEOUT_MS = 1_000;
 /** How long the first write of a new deployment waits for a silent member or region. */
 const FIRST_WRITE_WAIT_MS = 2_000;
+/** The apply delay at which a leader that has not begun to serve hands over. */
+const TAKEOVER_DELAY_MS_MAX = 1_000;
 /** These admin commands read or replace all data. */
 const LONG_COMMANDS: ReadonlySet<string> = new Set([
   "verify",
@@ -80,7 +84,14 @@ export interface PeerModeDeps extends PeerDeps {
   readonly promises: PromiseFile;
 }
 
-type PeerState = LogState & { readonly lead: { readonly readyIndex: LogIndex } | null };
+export type HandoverCause = "slow_disk" | "apply_delay";
+
+type PeerState = LogState & {
+  readonly lead: {
+    readonly readyIndex: LogIndex;
+    readonly peers: ReadonlyMap<NodeId, Candidate>;
+  } | null;
+};
 type TickInput =
   | { readonly kind: "tick" }
   | { readonly kind: "stalled"; readonly missedTicks: number };
@@ -93,6 +104,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
   readonly #deps: PeerModeDeps;
   readonly #ticks: TickClock;
   readonly #slowLeader: SlowLeader;
+  readonly #applyDelay: ApplyDelay;
   readonly #catchUp = new CatchUp();
   /** The addresses at which this node serves clients, as its application last gave them. */
   #frontEnds: AdminCommand["args"] = {};
@@ -122,6 +134,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
     this.#deps = deps;
     this.#ticks = new TickClock({ clock, ...timing });
     this.#slowMs = clock.monotonicMs();
+    this.#applyDelay = new ApplyDelay(deps.stateMachine);
     this.failovers = FailoverLog.open(deps);
     this.admin = new AdminRouter({
       self: deps.own.id,
@@ -135,7 +148,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
     this.#slowLeader = new SlowLeader({
       clock,
       logger: deps.logger,
-      successors: () => (this.host.view().isLeader ? this.successors() : []),
+      successors: () => (this.host.view().isLeader ? this.successors("slow_disk") : []),
       nameOf: (id) => this.nameOf(id),
       requestReport: (from) => this.admin.at(from, { action: SYNC_LATENCY_ACTION, args: {} }),
       handOver: (to) =>
@@ -191,7 +204,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
   protected abstract cannotDial(leader: NodeId): boolean;
   protected abstract otherMembers(): readonly NodeId[];
   /** The members to which this leader may hand over on its own initiative. */
-  protected abstract successors(): readonly NodeId[];
+  protected abstract successors(cause: HandoverCause): readonly NodeId[];
   /** The name by which operators know a member. */
   protected abstract nameOf(id: NodeId): NodeId;
   /** @throws ReplicationError if the argument `field` of an admin command names no node */
@@ -224,6 +237,30 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
 
   #observe(): void {
     this.#catchUp.observe(this.position(), this.#deps.clock.monotonicMs());
+  }
+
+  protected withApplyDelay<Response extends object>(response: Response): Response {
+    const applyDelayMs = this.#applyDelay.ms;
+    return applyDelayMs === 0 ? response : { ...response, applyDelayMs };
+  }
+
+  /**
+   * DR-24: updates the apply delay, and hands over if it keeps a new leader from serving. Elections
+   * compare only logs, and an application can block just after it was chosen.
+   */
+  #checkApplyDelay(nowMs: number): void {
+    const { position } = this.#catchUp;
+    if (position !== undefined) this.#applyDelay.update(position, nowMs);
+    if (this.#applyDelay.ms < TAKEOVER_DELAY_MS_MAX) return;
+    const { lead, answered, now } = this.host.state();
+    if (lead === null || answered >= lead.readyIndex) return;
+    const { timing, settings } = this.#deps;
+    const isPrompt = (id: NodeId): boolean => {
+      const peer = lead.peers.get(id);
+      if (peer?.applyDelayMs !== 0 || peer.stopping) return false;
+      return (now - peer.lastContactAt) * timing.tickMs <= 2 * settings.heartbeatMs;
+    };
+    if (this.successors("apply_delay").some(isPrompt)) this.stepDown();
   }
 
   override health(): ModeHealth {
@@ -392,6 +429,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
         this.verification.tick();
         this.sharedSettings.tick(nowMs);
         this.#slowLeader.tick(nowMs);
+        this.#checkApplyDelay(nowMs);
         this.upgrade.tick(this.host.view().isLeader, nowMs);
       }
       if (this.#closing === undefined) this.#scheduleTick();

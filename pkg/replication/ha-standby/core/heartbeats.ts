@@ -58,6 +58,7 @@ export function onHeartbeatResponse(turn: Turn, from: NodeId, response: HaHeartb
   setPeer(turn, from, {
     applied: response.applied,
     stopping: response.stopping === true,
+    applyDelayMs: response.applyDelayMs ?? 0,
     full: response.diskFull === true,
     overdueSince: response.syncOverdue === true ? (peer.overdueSince ?? s.now) : null,
     promisedAt: response.leasePromise ? Math.max(peer.promisedAt, response.at) : peer.promisedAt,

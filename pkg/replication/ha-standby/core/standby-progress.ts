@@ -15,5 +15,6 @@ export function newStandbyProgress(now: number, disk: string | null): StandbyPro
     full: false,
     overdueSince: null,
     stopping: false,
+    applyDelayMs: null,
   };
 }

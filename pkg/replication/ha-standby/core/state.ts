@@ -1,5 +1,6 @@
 import type { LogIndex, NodeId, Position, Term } from "../../../base/index.js";
 import { type Durability, EMPTY_LOG_STATE, type LogState } from "../../core/state.js";
+import type { Candidate } from "../../core/takeover.js";
 import type { Diagnosis } from "../../health/problem.js";
 import type { LeaseRecord } from "../../ports/index.js";
 import type { Progress } from "../../progress/index.js";
@@ -16,7 +17,7 @@ export interface DeferredAck {
 }
 
 /** The primary's record of one standby. */
-export interface StandbyProgress {
+export interface StandbyProgress extends Candidate {
   readonly progress: Progress;
   readonly disk: string | null;
   /**

@@ -148,6 +148,7 @@ function heartbeatResponse(body: HaHeartbeatResponse, sender: HaSender): PeerPay
       ...full,
       ...overdue,
       ...(body.stopping && { stopping: true }),
+      ...(body.applyDelayMs !== undefined && { apply_delay_ms: body.applyDelayMs }),
     },
   };
 }
@@ -291,6 +292,7 @@ function toHeartbeatResponse(payload: PeerPayload, authenticated: NodeId | null)
     ...(x.value("full") !== undefined && x.flag("full") ? { diskFull: true as const } : {}),
     ...(x.value("overdue") !== undefined && x.flag("overdue") && { syncOverdue: true as const }),
     ...(x.value("stopping") !== undefined && x.flag("stopping") && { stopping: true as const }),
+    ...(x.value("apply_delay_ms") !== undefined && { applyDelayMs: x.count("apply_delay_ms") }),
   };
 }
 

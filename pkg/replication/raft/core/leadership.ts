@@ -144,6 +144,7 @@ export function onHeartbeatResponse(turn: Turn, from: NodeId, response: Heartbea
     round: Math.max(peer.round, response.round),
     grant: grantAfter(turn, peer, response),
     stopping: response.stopping === true,
+    applyDelayMs: response.applyDelayMs ?? 0,
     progress,
   });
   if (progress.match > peer.progress.match) advanceCommit(turn);

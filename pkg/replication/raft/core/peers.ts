@@ -26,6 +26,7 @@ export function syncPeers(turn: Turn): void {
       round: 0,
       grant: NO_GRANT,
       stopping: false,
+      applyDelayMs: null,
       lost: false,
       full: false,
       cutOff: false,

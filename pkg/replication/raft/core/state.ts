@@ -1,5 +1,6 @@
 import type { LogIndex, NodeId, Position, Term } from "../../../base/index.js";
 import { EMPTY_LOG_STATE, type LogState } from "../../core/state.js";
+import type { Candidate } from "../../core/takeover.js";
 import type { Progress } from "../../progress/index.js";
 import type { RaftMessage, VoteRefusal } from "../messages.js";
 import type { ConfigEntry } from "./membership.js";
@@ -23,7 +24,7 @@ export interface Grant {
 }
 
 /** The leader's state for one other member. */
-export interface Peer {
+export interface Peer extends Candidate {
   readonly progress: Progress;
   /**
    * The disk id in the peer's last response. It identifies the peer's data directory and changes

@@ -1,4 +1,5 @@
 import type { NodeId } from "../../../base/index.js";
+import { takeoverDelayMs } from "../../core/takeover.js";
 import { leadershipOf, note, refuse, send, setLead } from "../../core/turn.js";
 import { diskPressureReason } from "../../driver/disk-conditions.js";
 import type { RaftInput } from "./effects.js";
@@ -66,25 +67,28 @@ function isEligibleSuccessor(turn: Turn, id: NodeId): boolean {
 
 /**
  * Returns the active voter best suited to become leader, if any. Prefers a connected voter, then
- * free disk space, then the highest match index.
+ * free disk space, then one that needs no snapshot, then the shortest apply delay, then the
+ * highest match index.
  */
 function bestSuccessor(turn: Turn): NodeId | undefined {
   let best: readonly [NodeId, Peer] | undefined;
   for (const candidate of leadershipOf(turn).peers) {
     if (
       isEligibleSuccessor(turn, candidate[0]) &&
-      (best === undefined || isBetter(candidate[1], best[1]))
+      (best === undefined || isBetter(turn, candidate[1], best[1]))
     )
       best = candidate;
   }
   return best?.[0];
 }
 
-function isBetter(candidate: Peer, other: Peer): boolean {
+function isBetter({ s, options }: Turn, candidate: Peer, other: Peer): boolean {
   if (candidate.cutOff !== other.cutOff) return other.cutOff;
-  return candidate.full === other.full
-    ? candidate.progress.match > other.progress.match
-    : !candidate.full;
+  if (candidate.full !== other.full) return other.full;
+  const delayOf = (peer: Peer): number =>
+    peer.progress.phase === "snapshot" ? Infinity : takeoverDelayMs(peer, s.now, options);
+  if (delayOf(candidate) !== delayOf(other)) return delayOf(candidate) < delayOf(other);
+  return candidate.progress.match > other.progress.match;
 }
 
 /**

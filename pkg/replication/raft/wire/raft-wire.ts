@@ -73,6 +73,7 @@ export function toPeerMessage(body: RaftMessage, sender: WireSender): PeerMessag
         disk,
         ...(body.diskFull === true ? { full: true } : {}),
         ...(body.stopping && { stopping: true }),
+        ...(body.applyDelayMs !== undefined && { apply_delay_ms: body.applyDelayMs }),
         ...(promise && { promise_ms: promise.ms, election_ms: promise.electionMs }),
       };
       return response({
@@ -322,6 +323,7 @@ function toResponse(from: NodeId, payload: PeerPayload): AppendResponse | Heartb
       disk,
       ...(x.value("full") !== undefined && x.flag("full") ? { diskFull: true as const } : {}),
       ...(x.value("stopping") !== undefined && x.flag("stopping") && { stopping: true as const }),
+      ...(x.value("apply_delay_ms") !== undefined && { applyDelayMs: x.count("apply_delay_ms") }),
       ...(x.value("promise_ms") !== undefined && {
         promise: { ms: x.count("promise_ms"), electionMs: x.count("election_ms") },
       }),

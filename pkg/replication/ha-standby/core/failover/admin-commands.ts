@@ -1,4 +1,5 @@
 import { formatList, type NodeId, type Term } from "../../../../base/index.js";
+import { takeoverDelayMs } from "../../../core/takeover.js";
 import { leadershipOf, note, refuse, send, setLead } from "../../../core/turn.js";
 import { diskPressureReason } from "../../../driver/disk-conditions.js";
 import { lastPosition } from "../../../progress/index.js";
@@ -163,14 +164,21 @@ function blockingStandbys(turn: Turn): readonly NodeId[] {
   );
 }
 
+/** Prefers free disk space, then the shortest apply delay, then the most entries. */
 function bestStandby(turn: Turn): NodeId | null {
-  const ids = definitelyInSync(turn).filter((id) => {
-    const peer = turn.s.lead?.peers.get(id);
-    return peer?.aligned === true && !peer.stopping;
+  const { s, options } = turn;
+  const candidates = definitelyInSync(turn).flatMap((id) => {
+    const peer = s.lead?.peers.get(id);
+    if (peer?.aligned !== true || peer.stopping) return [];
+    return [{ id, peer, delayMs: takeoverDelayMs(peer, s.now, options) }];
   });
-  const match = (id: NodeId) => turn.s.lead?.peers.get(id)?.progress.match ?? 0;
-  const isFull = (id: NodeId) => Number(turn.s.lead?.peers.get(id)?.full === true);
-  return ids.sort((a, b) => isFull(a) - isFull(b) || match(b) - match(a))[0] ?? null;
+  candidates.sort(
+    (a, b) =>
+      Number(a.peer.full) - Number(b.peer.full) ||
+      a.delayMs - b.delayMs ||
+      b.peer.progress.match - a.peer.progress.match,
+  );
+  return candidates[0]?.id ?? null;
 }
 
 /**
