@@ -54,8 +54,11 @@ export function abandonCall(step: GateStep, error: ReplicationError): void {
   failCall(step, writer, isSlow ? new ReplicationError(code, message, { hint }) : error);
 }
 
-export function failCall(step: GateStep, call: WriterPhase, error: Error): void {
-  if (call.name === "idle" || call.name === "abandoned") return;
+export function failCall(
+  step: GateStep,
+  call: Extract<WriterPhase, { readonly name: "executing" | "serving" }>,
+  error: Error,
+): void {
   discard(step);
   if (call.name === "serving")
     step.effects.push({ kind: "respond", ticket: call.ticket, response: error });
