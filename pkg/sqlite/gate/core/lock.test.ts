@@ -1,0 +1,171 @@
+import { describe, expect, it } from "vitest";
+import {
+  APPLIED,
+  command,
+  executing,
+  inFlight,
+  locked,
+  marker,
+} from "../../../../test/support/sqlite/stepped-gate.js";
+import type { NodeId } from "../../../base/index.js";
+import { FULL_SUFFIX } from "../../../replication/verification/wire.js";
+import { SQLITE_LIMITS } from "../../limits.js";
+
+const { idleMs, silentMs } = SQLITE_LIMITS;
+const COMMIT = command("commit", { transaction: "tx", waitMs: 100 });
+
+describe("the write lock", () => {
+  it("alternates between transactions and groups", () => {
+    const gate = locked();
+    gate.begin("next");
+    gate.admit("a");
+    expect(gate.request("rollback", "tx")).toEqual(["discard", "tx: null", "execute a"]);
+    gate.admit("b");
+    gate.executed();
+    expect(gate.apply(APPLIED)).toEqual(["a: applied", "begin next"]);
+  });
+
+  it.each([
+    ["is released by the holder's commit", false, ["execute a"]],
+    ["is kept after a commit that leaves the transaction open", true, []],
+  ])("%s", (_, isLocked, effects) => {
+    const gate = locked();
+    expect(gate.admit("a", COMMIT)).toEqual(["execute commit"]);
+    gate.executed({ isLocked });
+    expect(gate.apply()).toEqual(effects);
+  });
+
+  it("admits only the holder's statements, one at a time", () => {
+    const gate = locked();
+    expect(gate.statement("other")).toEqual(["other: CONFLICT"]);
+    expect(gate.statement("tx")).toEqual(["statement tx"]);
+    expect(gate.statement("tx")).toEqual(["tx: CONFLICT"]);
+  });
+
+  it("WG-4 delays a periodic comparison, but not a full one or a sync", () => {
+    const full = marker({ id: `1${FULL_SUFFIX}`, action: "compare" });
+    const sync = marker({
+      id: "1",
+      action: "sync",
+      node: "n2" as NodeId,
+      source: "n1" as NodeId,
+    });
+    expect(locked().admit(marker())).toEqual([]);
+    expect(locked().admit(full)).toEqual(["append marker"]);
+    expect(locked().admit(sync)).toEqual(["append marker"]);
+  });
+
+  it("has a limited number of waiters", () => {
+    const gate = locked();
+    for (let at = 0; at < SQLITE_LIMITS.waitingCallsMax; at += 1) gate.begin(`tx${at}`);
+    expect(gate.begin("last")).toEqual(["last: OVERLOADED"]);
+  });
+
+  it("has one timer, and only while it is held or awaited", () => {
+    const gate = executing("a");
+    expect(gate.timers).toEqual([]);
+    gate.begin("tx");
+    expect(gate.timers).toEqual(["lock"]);
+    expect(locked().timers).toEqual(["lock"]);
+  });
+});
+
+describe("a rollback", () => {
+  it("of a waiter ends its wait, and leaves the lock with the holder", () => {
+    const gate = locked();
+    gate.begin("other");
+    expect(gate.request("rollback", "other")).toEqual(["other: CONFLICT", "other: null"]);
+  });
+
+  it("does not discard a transaction whose commit is queued", () => {
+    const gate = locked();
+    gate.lastIndex += 1;
+    gate.admit(COMMIT);
+    expect(gate.request("rollback", "tx")).toEqual(["tx: null"]);
+  });
+
+  it("during a statement passes the lock on when that statement ends", () => {
+    const gate = locked();
+    gate.statement("tx");
+    gate.begin("next");
+    gate.request("rollback", "tx");
+    expect(gate.served()).toEqual(["tx: ok", "begin next"]);
+  });
+});
+
+describe("the holder", () => {
+  it("may be idle for long if no write waits", () => {
+    const gate = locked();
+    expect(gate.after(idleMs - 1, "lock")).toEqual([]);
+    expect(gate.status()).toMatchObject({ holder: { idleMs: idleMs - 1 } });
+    expect(gate.after(1, "lock")).toEqual(["discard"]);
+    expect(gate.status()).toMatchObject({ holder: null, expirations: 1 });
+  });
+
+  it("is not idle while its statement runs", () => {
+    const gate = locked();
+    gate.statement("tx");
+    expect(gate.after(idleMs, "lock")).toEqual([]);
+    expect(gate.status()).toMatchObject({ holder: { idleMs: 0 } });
+  });
+
+  it("yields to a write if its node is silent", () => {
+    const gate = locked();
+    gate.admit("a");
+    expect(gate.after(silentMs, "lock")).toEqual(["discard", "execute a"]);
+  });
+
+  it("WG-5 yields later if its node sends keepalives, but before the write times out", () => {
+    const gate = locked();
+    gate.admit("a");
+    gate.nowMs = silentMs;
+    expect(gate.request("keepalive", "tx")).toEqual(["tx: true"]);
+    expect(gate.after(0, "lock")).toEqual([]);
+    expect(gate.after(1_000, "lock")).toEqual(["discard", "execute a"]);
+  });
+
+  it("yields even if the waiter has left before the next check", () => {
+    const gate = locked();
+    gate.begin("other");
+    gate.request("rollback", "other");
+    expect(gate.after(silentMs, "lock")).toEqual(["discard"]);
+  });
+});
+
+describe("the wait for the lock", () => {
+  it("times out for transactions and writes, but not for a commit", () => {
+    const gate = locked();
+    gate.statement("tx");
+    gate.begin("other", { waitMs: 100 });
+    gate.admit(command("a", { waitMs: 100 }), COMMIT);
+    expect(gate.after(99, "lock")).toEqual([]);
+    expect(gate.after(1, "lock")).toEqual(["other: OVERLOADED", "a: OVERLOADED"]);
+  });
+
+  it("WG-5 counts from the grant for a caller without a timeout", () => {
+    const gate = inFlight("slow");
+    gate.begin("tx");
+    gate.admit(command("a", { waitMs: 100 }), command("b", { waitMs: 100, keepalive: "b" }));
+    expect(gate.after(500, "lock")).toEqual([]);
+    gate.apply(APPLIED);
+    expect(gate.after(99, "lock")).toEqual(["a: OVERLOADED"]);
+    expect(gate.after(1, "lock")).toEqual(["b: OVERLOADED"]);
+  });
+});
+
+describe("a keepalive", () => {
+  it("confirms a waiter, but not an unknown id", () => {
+    const gate = locked();
+    gate.begin("other");
+    expect(gate.request("keepalive", "other")).toEqual(["other: true"]);
+    expect(gate.request("keepalive", "unknown")).toEqual(["unknown: false"]);
+  });
+
+  it("WG-6 confirms a write in flight only while the node is ready", () => {
+    const gate = executing(command("a", { keepalive: "a" }));
+    gate.executed({ payloads: [Buffer.of(1), Buffer.of(2)], parts: 1 });
+    expect(gate.request("keepalive", "a")).toEqual(["a: true"]);
+    gate.view.state = "read_only";
+    expect(gate.request("keepalive", "a")).toEqual(["a: false"]);
+  });
+});
