@@ -137,9 +137,10 @@ export class NodeClient {
     // A boxed boolean can be sent, and is valid in no argument.
     const toPlaceholder = (signal: unknown): unknown => {
       if (!(signal instanceof AbortSignal)) return undefined;
+      const earlier = this.#subscriptions.get(id) ?? [];
       const abort = (): void =>
-        this.#worker.postMessage({ kind: "abort", id } satisfies ToNodeThread);
-      this.#subscriptions.set(id, [...(this.#subscriptions.get(id) ?? []), onAbort(signal, abort)]);
+        this.#worker.postMessage({ kind: "abort", id, at: earlier.length } satisfies ToNodeThread);
+      this.#subscriptions.set(id, [...earlier, onAbort(signal, abort)]);
       return Object(signal.aborted);
     };
     try {

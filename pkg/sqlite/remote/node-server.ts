@@ -18,7 +18,7 @@ export class NodeServer {
   readonly #database: SqliteHandle;
   readonly #post: (message: FromNodeThread) => void;
   readonly #objects = new Map<number, object>();
-  readonly #controllers = new Map<number, AbortController>();
+  readonly #controllers = new Map<number, readonly AbortController[]>();
   #published = "";
   #nodeId: string | undefined;
 
@@ -58,7 +58,7 @@ export class NodeServer {
   onMessage(message: ToNodeThread): void {
     if (message.kind === "call") void this.#respond(message);
     else if (message.kind === "watch") void this.#watch(message.id, message.port);
-    else if (message.kind === "abort") this.#controllers.get(message.id)?.abort();
+    else if (message.kind === "abort") this.#controllers.get(message.id)?.[message.at]?.abort();
     else {
       this.#objects.delete(message.id);
       this.#controllers.delete(message.id);
@@ -79,8 +79,8 @@ export class NodeServer {
     if (target === undefined) throw closedError();
     const toSignal = (placeholder: unknown): AbortSignal | undefined => {
       if (!(placeholder instanceof Boolean)) return undefined;
-      const controller = this.#controllers.get(id) ?? new AbortController();
-      this.#controllers.set(id, controller);
+      const controller = new AbortController();
+      this.#controllers.set(id, [...(this.#controllers.get(id) ?? []), controller]);
       if (placeholder.valueOf()) controller.abort();
       return controller.signal;
     };

@@ -40,7 +40,9 @@ export interface Call {
 
 export type ToNodeThread =
   | Call
-  | { readonly kind: "abort" | "release"; readonly id: number }
+  /** Aborts one of a call's signals, which are numbered in the order of `mapSignals`. */
+  | { readonly kind: "abort"; readonly id: number; readonly at: number }
+  | { readonly kind: "release"; readonly id: number }
   /** Starts a `watch` stream, and serves the queries of its `read` on the port. */
   | { readonly kind: "watch"; readonly id: number; readonly port: BlockingPort };
 

@@ -2,6 +2,7 @@ import { onAbort } from "../../base/on-abort.js";
 import type { Cancel } from "../../runtime/index.js";
 import type { WatchEvent, WatchOptions } from "../../state-machine/watchers.js";
 import { type BlockingPort, send } from "../blocking-port.js";
+import { invalid } from "../errors.js";
 import type { Transaction } from "../transactions.js";
 import type { SqliteChange } from "../types.js";
 import { checkParams, type SqlParams } from "../values.js";
@@ -81,13 +82,17 @@ export class RemoteWatch<View> implements AsyncIterableIterator<Event<View>> {
 }
 
 function readThrough<View>(port: BlockingPort, read: (state: State) => View): View {
+  let hasReturned = false;
   const query = <R>(sql: string, params?: SqlParams): R[] => {
+    if (hasReturned)
+      throw invalid("the read function of watch() must be synchronous: query before it returns");
     send(port, [sql, checkParams(params)]);
     return awaitResponse(port);
   };
   try {
     return read({ query });
   } finally {
+    hasReturned = true;
     send(port, null);
   }
 }
