@@ -1,0 +1,190 @@
+import type { Worker } from "node:worker_threads";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { settle } from "../../../test/support/index.js";
+import { RaftReplicator } from "../../replication/client/index.js";
+import { ReplicationError } from "../../replication/errors.js";
+import { silentLogger } from "../../runtime/index.js";
+import { blockingChannel } from "../blocking-port.js";
+import { SqliteError } from "../errors.js";
+import { closedError } from "../thread.js";
+import { awaitResponse, NodeClient } from "./node-client.js";
+import { NodeServer } from "./node-server.js";
+import { DATABASE, type FromNodeThread, type ToNodeThread, unwrap } from "./protocol.js";
+import { RemoteDatabase } from "./remote-database.js";
+import { remoteReplicator } from "./remote-replicator.js";
+
+const THREAD_FAILED = new ReplicationError("STORAGE_FAILED", "the node's thread failed");
+const echo = (value: unknown) => value;
+const hang = () => new Promise(() => {});
+
+/** A client and a server in one thread. The server's database and replicator have these methods. */
+function open(methods: object = {}) {
+  const posted: FromNodeThread[] = [];
+  const worker = {
+    ref: vi.fn(),
+    unref: vi.fn(),
+    postMessage: (message: ToNodeThread) => server.onMessage(structuredClone(message)),
+  };
+  const client = new NodeClient(worker as unknown as Worker);
+  const replicator = {
+    ...methods,
+    onEvent: vi.fn(),
+    isLeader: vi.fn(() => false),
+    leaderId: () => null,
+    leaderAddr: () => null,
+    adminUrl: () => null,
+  };
+  const server = new NodeServer({ ...methods, replicator } as never, (message) => {
+    posted.push(message);
+    client.onMessage(structuredClone(message));
+  });
+  /** The result or the error of a call, or "pending". */
+  const call = (method: string, ...args: unknown[]) =>
+    Promise.race([
+      client.call(DATABASE, method, ...args).catch(echo),
+      settle().then(() => "pending"),
+    ]);
+  return { client, server, worker, replicator, posted, call };
+}
+
+describe("values", () => {
+  it("keep their types in both directions", async () => {
+    const { call } = open({ echo });
+    for (const value of [null, "text", [1n, Buffer.of(1)], { signal: 1, read: null }])
+      expect(await call("echo", value)).toStrictEqual(value);
+  });
+
+  it.each([
+    new ReplicationError("NO_LEADER", "no leader is known", { retryAfterMs: 100 }),
+    new SqliteError("SQLITE_CONSTRAINT", "UNIQUE constraint failed"),
+  ])("a $name keeps its class", async (error) => {
+    const received = await open({ fail: () => Promise.reject(error) }).call("fail");
+    expect(received).toBeInstanceOf(error.constructor);
+    expect(received).toMatchObject({ code: error.code, message: error.message });
+  });
+
+  it("the replicator sends inherited options, but no methods", async () => {
+    class Options {
+      get timeoutMs(): number {
+        return 5;
+      }
+    }
+    const replicator = remoteReplicator(open({ read: echo }).client, "raft", async () => {});
+    expect(replicator.constructor).toBe(RaftReplicator);
+    expect(await replicator.read("ONE")).toBe("ONE");
+    for (const options of [new Options(), { __proto__: null, timeoutMs: 5 }])
+      expect(await replicator.read(options)).toEqual({ timeoutMs: 5 });
+  });
+
+  it("a view of shared memory is never written back", () => {
+    const value = new BigInt64Array(new SharedArrayBuffer(8));
+    // Writes to the elements cannot be observed, so this property stands for them.
+    Object.defineProperty(value, "cell", { enumerable: true, set: () => expect.unreachable() });
+    expect(unwrap({ value })).toBe(value);
+  });
+});
+
+describe("the database handle", () => {
+  function openHandle(methods: object, queries?: object): RemoteDatabase {
+    const { client, replicator } = open(methods);
+    return new RemoteDatabase({ client, replicator, queries, logger: silentLogger } as never);
+  }
+
+  it.each([undefined, { timeoutMs: 5 }])("ready(%j) passes on exactly that", async (options) => {
+    const ready = vi.fn();
+    await openHandle({ ready }).ready(options);
+    expect(ready).toHaveBeenLastCalledWith(options);
+  });
+
+  it("sends a query to the node only if it cannot read the file itself", async () => {
+    const node = { query: () => "node" };
+    expect(await openHandle(node).query("SELECT 1")).toBe("node");
+    expect(await openHandle(node, { query: () => "local" }).query("SELECT 1")).toBe("local");
+  });
+
+  it("sends a transaction function by its name", async () => {
+    expect(await openHandle({ transaction: echo }).transaction("add", 1)).toBe("add");
+  });
+
+  it("ends a watch that the node has ended", async () => {
+    const handle = openHandle({ watch: () => [].values() });
+    expect(await handle.watch().next()).toEqual({ done: true, value: undefined });
+  });
+});
+
+describe("objects in the node's thread", () => {
+  const connect = ({ read }: { read: { signal: AbortSignal } }) => ({
+    isAborted: () => read.signal.aborted,
+  });
+
+  it("follow their signal until they are released", async () => {
+    const { client } = open({ connect });
+    const controller = new AbortController();
+    const create = () =>
+      client.create(DATABASE, "connect", { read: { signal: controller.signal } });
+    const { id } = create();
+    expect(await client.call(id, "isAborted")).toBe(false);
+    controller.abort();
+    expect(await client.call(id, "isAborted")).toBe(true);
+    expect(await client.call(create().id, "isAborted")).toBe(true);
+    client.release(id);
+    await expect(client.call(id, "isAborted")).rejects.toMatchObject({ code: "CLOSED" });
+  });
+
+  it.each([
+    ["CLOSED", async () => ({ done: true })],
+    ["STORAGE_FAILED", () => Promise.reject(THREAD_FAILED)],
+  ])("a watch that ends before its read reports %s", async (code, next) => {
+    const [own, port] = blockingChannel();
+    onTestFinished(() => own.port.close());
+    open({ watch: () => ({ next }) }).server.onMessage({ kind: "watch", id: 1, port });
+    await settle();
+    expect(own.received[0]).toBe(1);
+    expect(() => awaitResponse(own)).toThrow(expect.objectContaining({ code }));
+  });
+});
+
+describe("notifications", () => {
+  it("an event follows the status that it has changed, and an equal status is not sent", () => {
+    const { client, replicator, posted } = open();
+    const seen: boolean[] = [];
+    client.listeners.add(() => seen.push(client.status.isLeader));
+    replicator.isLeader.mockReturnValue(true);
+    for (const _ of [1, 2]) replicator.onEvent.mock.lastCall?.[0]({ kind: "leader" });
+    expect(seen).toEqual([true, true]);
+    expect(posted.map(({ kind }) => kind)).toEqual(["status", "status", "event", "event"]);
+  });
+
+  it("a recall reaches the reader", () => {
+    const { client } = open();
+    client.onRecall = vi.fn();
+    client.onMessage({ kind: "recall" });
+    expect(client.onRecall).toHaveBeenCalledOnce();
+  });
+});
+
+describe("the end of the node's thread", () => {
+  it.each([
+    ["CLOSED", closedError()],
+    ["COMMIT_UNKNOWN", THREAD_FAILED],
+  ])("fails a pending call with %s, and later ones with the cause", async (code, cause) => {
+    const { client, call } = open({ hang });
+    const pending = call("hang");
+    client.end(cause);
+    expect(await pending).toMatchObject({ code });
+    expect(await call("hang")).toBe(cause);
+    expect(() => client.callBlocking(DATABASE, "hang")).toThrow(cause.message);
+  });
+
+  it("a stopped node keeps the process alive only during a call, or while it exits", async () => {
+    const { client, worker, call } = open({ hang });
+    client.onStopped();
+    expect(worker.unref).toHaveBeenCalledOnce();
+    await call("hang");
+    expect(worker.ref).toHaveBeenCalledOnce();
+    client.onStopped();
+    client.end(closedError());
+    client.onStopped();
+    expect(worker.unref).toHaveBeenCalledOnce();
+  });
+});
