@@ -29,9 +29,16 @@ export interface SavedCounters {
   readonly unsetCounters?: readonly string[];
 }
 
+export interface SavedTransaction {
+  /** The savepoint that began the transaction, if one did. */
+  readonly savepoint?: string | undefined;
+  /** The inner savepoints from the first that has the same name. Absent in a baton of version 0.6.0. */
+  readonly shadowing?: readonly string[];
+}
+
 export interface SavedStream extends SavedForeignKeys, SavedCounters {
   readonly connection?: SavedConnection;
-  readonly transaction?: { readonly savepoint?: string | undefined } | undefined;
+  readonly transaction?: SavedTransaction | undefined;
 }
 
 export interface Baton extends SavedStream {
@@ -59,6 +66,7 @@ function parseState(state: string): Baton | undefined {
     const { changes, lastInsertRowid, toggled } = baton.connection;
     const isValid =
       isSafeCount(changes) &&
+      Array.isArray(baton.transaction?.shadowing ?? []) &&
       String(BigInt.asIntN(64, BigInt(lastInsertRowid))) === lastInsertRowid &&
       toggled.every((flag) => typeof flag === "string" && isFlag(flag)) &&
       [...baton.lostCounters, ...(baton.unsetCounters ?? [])].every((name) =>

@@ -6,6 +6,7 @@ import type { ListenerConnection } from "../sqlite/session/types.js";
 import type { Token } from "../sqlite/sql/tokens.js";
 import type { HranaNode } from "./context.js";
 import type { Allocation } from "./memory.js";
+import { OuterSavepoint } from "./outer-savepoint.js";
 import type { Call } from "./request-ids.js";
 import { readsCounter, type StreamCounters } from "./stream-counters.js";
 
@@ -15,8 +16,7 @@ import { readsCounter, type StreamCounters } from "./stream-counters.js";
  * died, so the commit's request id is looked up before a transaction runs or is reported as lost.
  */
 export class RetriedTransactions {
-  /** The savepoint that began the transaction, if one did. */
-  outerSavepoint: string | undefined;
+  outerSavepoint: OuterSavepoint = new OuterSavepoint();
   /** The transaction was open on a lost stream, and has not been looked up. */
   isInDoubt = false;
   readonly #source: HranaNode["source"] | undefined;
@@ -49,11 +49,9 @@ export class RetriedTransactions {
 
   /** Call before each statement. @returns true if an earlier attempt has committed it */
   async hasCommitted(call: Call, control: Control | undefined): Promise<boolean> {
+    const releasesOuter = this.outerSavepoint.track(control);
     if (this.#skipped !== call.memory && !(await this.#lookUp(call, control))) return false;
-    const ends =
-      control?.kind === "commit" ||
-      control?.kind === "rollback" ||
-      (control?.kind === "release" && control.name === this.outerSavepoint);
+    const ends = control?.kind === "commit" || control?.kind === "rollback" || releasesOuter;
     this.#skipped = ends ? undefined : call.memory;
     if (ends && !this.#connection.isAutocommit) await this.#connection.execute("ROLLBACK");
     if (ends && this.#committedState === undefined) this.#counters.reset();
@@ -79,7 +77,7 @@ export class RetriedTransactions {
     )
       return false;
     this.#begun = { memory, path };
-    this.outerSavepoint = "name" in control ? control.name : undefined;
+    this.outerSavepoint = new OuterSavepoint("name" in control ? { savepoint: control.name } : {});
     return ids?.mayCommit === true && ids.mayWrite && this.#isApplied(call);
   }
 

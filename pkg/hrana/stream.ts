@@ -13,6 +13,7 @@ import { classify } from "../sqlite/sql/classify.js";
 import type { Baton, SavedStream } from "./baton-format.js";
 import type { HranaContext } from "./context.js";
 import type { Activity } from "./open-streams.js";
+import { OuterSavepoint } from "./outer-savepoint.js";
 import type { BoundStatement } from "./parameters.js";
 import type { Call } from "./request-ids.js";
 import { shuttingDown, streamExpired } from "./responses.js";
@@ -66,7 +67,7 @@ export class Stream {
       this.#counters,
     );
     this.#retries.isInDoubt = !this.isAutocommit;
-    this.#retries.outerSavepoint = saved?.transaction?.savepoint;
+    this.#retries.outerSavepoint = new OuterSavepoint(saved?.transaction);
     this.foreignKeys = new StreamForeignKeys(
       context.discardedPragmas,
       client,
@@ -96,7 +97,7 @@ export class Stream {
   save(): SavedStream {
     return {
       connection: this.#connection.save(),
-      transaction: this.isAutocommit ? undefined : { savepoint: this.#retries.outerSavepoint },
+      transaction: this.isAutocommit ? undefined : this.#retries.outerSavepoint.save(),
       ...this.foreignKeys.save(),
       ...this.#counters.save(),
     };

@@ -37,6 +37,10 @@ describe("a request that is repeated with its Idempotency-Key", () => {
     ["BEGIN; 1; ROLLBACK; BEGIN; 2; COMMIT", "2"],
     ["BEGIN; SAVEPOINT a; 1; RELEASE a; 2; COMMIT", "12"],
     ["SAVEPOINT a; SAVEPOINT b; 1; RELEASE b; 2; RELEASE a", "12"],
+    ["SAVEPOINT a; SAVEPOINT a; 1; RELEASE a; 2; RELEASE a", "12"],
+    ["SAVEPOINT a; SAVEPOINT a; 1; ROLLBACK TO a; RELEASE a; 2; RELEASE a", "2"],
+    ["SAVEPOINT a; SAVEPOINT a; SAVEPOINT b; RELEASE b; RELEASE a; 1; RELEASE a", "1"],
+    ["SAVEPOINT a; SAVEPOINT b; SAVEPOINT a; RELEASE b; 1; RELEASE a", "1"],
     ["SAVEPOINT a; 1; ROLLBACK TO a; 2; RELEASE a", "2"],
   ])("applies %s once, and runs the query after it", async (script, expected) => {
     const key = randomUUID();
@@ -71,6 +75,7 @@ describe("a request that is repeated with its Idempotency-Key", () => {
 describe("a request that is repeated with its baton", () => {
   it.each([
     ["BEGIN; 1", "2; COMMIT; 3"],
+    ["SAVEPOINT a; SAVEPOINT a; 1", "RELEASE a; 2; RELEASE a; 3"],
     ["SAVEPOINT a; 1", "2; RELEASE a; BEGIN; 3; COMMIT"],
   ])("after %s, applies %s once", async (first, second) => {
     const baton = await openStream(first);
