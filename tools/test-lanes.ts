@@ -11,14 +11,14 @@ export const PROJECT_FILES = {
   simulation: ["test/simulation/**/*.test.ts", "test/support/**/*.test.ts"],
   scenario: ["test/scenario/*.test.ts"],
   compat: ["test/compat/*.test.ts"],
-  guarantees: ["test/guarantees/*.test.ts"],
-  integration: ["test/integration/**/*.test.ts"],
+  guarantees: ["test/guarantees/*.test.ts", "test/integration/routes/*.test.ts"],
+  integration: ["test/integration/**/*.test.ts", "!test/integration/routes/*.test.ts"],
 };
 
 /** The same division, for a known path. */
 const UNIT = /^(?!test\/)|^test\/(contract|compat\/formats)\//;
 const SIMULATION = /^test\/(simulation|support)\//;
-const INTEGRATION = /^test\/integration\//;
+const INTEGRATION = /^test\/integration\/(?!routes\/)/;
 
 /** The most CPU seconds of a quick file. Tests of servers get less, because they also wait. */
 const QUICK_SECONDS = 2;

@@ -10,7 +10,7 @@ import { importReleased } from "../harness/released.js";
 import { PREVIOUS_RELEASE } from "../harness/released-files.js";
 import { graphContent } from "../support/graph-content.js";
 import { type SeededRandom, seededRandom } from "../support/index.js";
-import { partsOf, scaled } from "../support/lane-sampling.js";
+import { AT_FULL_SCALE, partsOf, scaled } from "../support/lane-sampling.js";
 
 const SEEDS = Number(process.env.SIM_COUNT ?? scaled(10, 500));
 const CPU_RATIO_MAX = 1.5;
@@ -155,8 +155,10 @@ it.each(partsOf(Number(process.env.SIM_SEED ?? 1), SEEDS, Math.ceil(SEEDS / 50))
   300_000,
 );
 
-it(`no import takes more than ${CPU_RATIO_MAX} times the CPU time`, async ({ skip }) => {
-  skip(scaled(true, false), "it needs TEST_SCALE=full");
+it(`no import takes more than ${CPU_RATIO_MAX} times the CPU time`, {
+  ...AT_FULL_SCALE,
+  timeout: 600_000,
+}, async () => {
   const people = (count: number, year: number) =>
     `id,name,price,year\n${Array.from({ length: count }, (_, id) => `${id},n${id},${id}.5,${year}\n`).join("")}`;
   const links = (step: number) =>
@@ -183,4 +185,4 @@ it(`no import takes more than ${CPU_RATIO_MAX} times the CPU time`, async ({ ski
     process.stdout.write(`${name}: ${ratio.toFixed(2)} times the CPU time\n`);
     expect.soft(ratio, name).toBeLessThan(CPU_RATIO_MAX);
   }
-}, 600_000);
+});

@@ -3,7 +3,6 @@
  * The handle of a node with `hrana.addr` runs those that use threads.
  */
 
-import { repeated } from "../support/lane-sampling.js";
 import { balancer, WITH_HRANA } from "./cases/balancer.js";
 import { GUARANTEES } from "./cases/index.js";
 import { hrana } from "./drivers/hrana.js";
@@ -19,7 +18,7 @@ const NEEDS_HANDLE = /with a term|aborted write|bookmark|one caller/;
 const ALL = Object.entries(GUARANTEES).flatMap(([topic, all]) =>
   all.map((one) => ({ topic, one })),
 );
-const atRelease = (cell: Cell): Cell => ({ ...cell, isInCi: repeated(false, cell.isInCi) });
+const atRelease = (cell: Cell): Cell => ({ ...cell, isInCi: false });
 
 testGuarantees(hrana, [
   ...ALL.flatMap(({ topic, one }) => {

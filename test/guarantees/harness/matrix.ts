@@ -1,7 +1,7 @@
 import { afterAll, describe, it } from "vitest";
 import { MODES, type Mode } from "../../../pkg/replication/replicator.js";
 import { requires } from "../../harness/prerequisites.js";
-import { scaled } from "../../support/lane-sampling.js";
+import { repeated } from "../../support/lane-sampling.js";
 import { GUARANTEES } from "../cases/index.js";
 import type { Driver } from "../drivers/driver.js";
 import { DRIVERS } from "../drivers/index.js";
@@ -51,7 +51,7 @@ export const CELLS: readonly Cell[] = DRIVERS.flatMap((driver) =>
 
 export function isSelected({ path, isInCi }: Cell): boolean {
   const pattern = process.env.GUARANTEES;
-  return pattern === undefined ? scaled(isInCi, true) : new RegExp(pattern).test(path);
+  return pattern === undefined ? repeated(isInCi, true) : new RegExp(pattern).test(path);
 }
 
 /** Defines a test for each cell of a driver. Those that are not selected count as skipped. */
@@ -65,7 +65,10 @@ export function testGuarantees(driver: Driver, all: readonly Cell[] = CELLS): vo
   }
 }
 
-const NOT_SELECTED = { skip: true, meta: { skipReason: "needs TEST_SCALE=full or GUARANTEES" } };
+const NOT_SELECTED = {
+  skip: true,
+  meta: { skipReason: "a further guarantee cell: needs TEST_SCALE=release or GUARANTEES" },
+};
 
 function testOnOneCluster(cells: readonly Cell[], setup: Setup): void {
   const prerequisites = setup.volumeMib === undefined ? {} : requires("namespaces");

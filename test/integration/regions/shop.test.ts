@@ -6,7 +6,7 @@ import { ROOT } from "../../harness/nornicd.js";
 import { type Json, RegionsCluster } from "../../harness/regions-cluster.js";
 import { runNode } from "../../harness/run-program.js";
 import { until } from "../../harness/until.js";
-import { scaled } from "../../support/lane-sampling.js";
+import { AT_FULL_SCALE } from "../../support/lane-sampling.js";
 
 interface Sale {
   readonly user: string;
@@ -116,8 +116,8 @@ it("MR-56 examples/shop stays exact through three partitions", { timeout: 240_00
 
 it("MR-70 examples/shop stays exact in three regions past retention, with a kill during the merge", {
   timeout: 240_000,
-}, async ({ skip }) => {
-  skip(scaled(true, false), "it runs with TEST_SCALE=full");
+  ...AT_FULL_SCALE,
+}, async () => {
   const { cluster, sales, trade, price } = await openShop(
     { eu: 1, us: 1, ap: 1 },
     { NORNICDB_CLUSTER_CROSS_REGION_KEPT_CHANGES: "5" },

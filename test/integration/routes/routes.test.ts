@@ -5,7 +5,7 @@ import type { LocalCluster } from "../../../cmd/testing/launcher/index.js";
 import { PROXY_NAMES, type RunningProxy, startProxy } from "../../harness/peers/proxies.js";
 import { requires } from "../../harness/prerequisites.js";
 import { until } from "../../harness/until.js";
-import { AT_FULL_SCALE, scaled } from "../../support/lane-sampling.js";
+import { repeated, repetition } from "../../support/lane-sampling.js";
 import { boltFeatures } from "./bolt-features.js";
 import { cliFeatures } from "./cli-features.js";
 import { httpFeatures } from "./http-features.js";
@@ -52,11 +52,11 @@ const ALL = [...OVER_HTTP, boltFeatures, sqlFeatures, ownWrites];
 describe("a Raft cluster", { timeout: 120_000 }, () => {
   const { cluster, nodes, direct } = useCluster({ mode: "raft", voters: IDS }, IDS);
 
-  describe.each(scaled(["follower"], ["follower", "leader"]))("through a %s", (role) =>
+  describe.each(repeated(["follower"], ["follower", "leader"]))("through a %s", (role) =>
     features(() => direct(role), ALL),
   );
 
-  for (const name of scaled(PROXY_NAMES.slice(0, 1), PROXY_NAMES)) {
+  for (const name of repeated(PROXY_NAMES.slice(0, 1), PROXY_NAMES)) {
     describe(`through ${name}`, requires(name), () => {
       let proxy: RunningProxy;
       beforeAll(async () => {
@@ -70,7 +70,7 @@ describe("a Raft cluster", { timeout: 120_000 }, () => {
   }
 
   // A transfer can time out on a loaded machine, so CI leaves it to the simulations.
-  it("a follower passes a leadership transfer to the leader", AT_FULL_SCALE, async () => {
+  it("a follower passes a leadership transfer to the leader", repetition(), async () => {
     const route = await direct("follower");
     const id = IDS.find((one) => cluster().node(one).url === route.url) as string;
     await clientsOf(route).ctl(["transfer-leader", id]);
@@ -101,10 +101,10 @@ describe("a Raft cluster", { timeout: 120_000 }, () => {
 
 describe("through a standby", { timeout: 120_000 }, () => {
   const { direct } = useCluster({ mode: "ha_standby", members: PAIR }, PAIR);
-  features(() => direct("standby"), scaled([ownWrites], ALL));
+  features(() => direct("standby"), repeated([ownWrites], ALL));
 });
 
-describe("further deployments", AT_FULL_SCALE, () => {
+describe("further deployments", repetition(), () => {
   describe("a Raft cluster under a large statement", { timeout: 300_000 }, () => {
     const { nodes } = useCluster({ mode: "raft", voters: IDS }, IDS);
 

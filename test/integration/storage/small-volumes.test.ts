@@ -15,7 +15,7 @@ import type { TestNode } from "../../guarantees/harness/node.js";
 import { restoredNode } from "../../guarantees/harness/steps.js";
 import { memoryVolume } from "../../harness/faults/volumes.js";
 import { requires } from "../../harness/prerequisites.js";
-import { repeated, scaled } from "../../support/lane-sampling.js";
+import { AT_FULL_SCALE, repeated, scaled } from "../../support/lane-sampling.js";
 
 const MIB = 2 ** 20;
 const VOLUME_MIB = 160;
@@ -25,7 +25,7 @@ const STORE_SHARE = 0.7;
 const WRITERS = 4;
 const NAMES_SPACE = /needs \d+ MiB of free disk space, and \d+ MiB are free/;
 const SLOW = { timeout: 120_000 };
-const AT_FULL_SCALE = { skip: true, meta: { skipReason: "needs TEST_SCALE=full" } };
+
 const OPTIONS = { ...requires("namespaces"), timeout: 600_000 };
 
 const largeValue = (): string => randomBytes(3 * 2 ** 17).toString("base64");
@@ -214,7 +214,7 @@ describe.each([sqlite, graph] as Driver[])("$name on disks that are 70 % full", 
     "DR-30 SX-20 %s: maintenance succeeds under writes, or names the space that it needs",
     {
       ...OPTIONS,
-      ...scaled(AT_FULL_SCALE, {}),
+      ...AT_FULL_SCALE,
     },
     async (mode) => {
       const cluster = await open(driver, mode, VOLUME_MIB);
