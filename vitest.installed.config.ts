@@ -4,6 +4,7 @@ import { defineConfig } from "vitest/config";
 export default defineConfig({
   test: {
     include: ["test/installed/*.test.ts", "test/integration/tutorial-docs.test.ts"],
+    reporters: ["default", "./tools/summary-reporter.mjs"],
     testTimeout: 600_000,
     hookTimeout: 120_000,
     fileParallelism: false,

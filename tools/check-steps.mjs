@@ -9,6 +9,7 @@ import { SHORT_CHAOS } from "./chaos-sizes.mjs";
  * @property {string} name
  * @property {string} command - the arguments of npm
  * @property {string[]} [flags] - for vitest, if the command runs it
+ * @property {string} [filterReason] - why the tests that its flag `-t` omits are skipped
  * @property {Record<string, string>} [environment]
  * @property {boolean} [isBackground] - does not depend on real time, so it can use the CPU time
  *   that other steps leave idle
@@ -16,6 +17,9 @@ import { SHORT_CHAOS } from "./chaos-sizes.mjs";
  * @property {boolean} [isDivisible] - runs many files, of which a shard or a change selects a part
  * @property {boolean} [isAlwaysAffected] - runs whole after any change
  */
+
+/** The version of Node.js in `release-check`. CI runs on the oldest supported one. */
+export const RELEASE_NODE = "24";
 
 /** Tests of real servers spend about a third of their time waiting for timeouts. */
 const MORE_WORKERS = `--maxWorkers=${Math.ceil(1.5 * availableParallelism())}`;
@@ -99,6 +103,7 @@ function chaosSteps(root, sizes) {
       name: `chaos/${name}`,
       command: "run chaos",
       flags: [`test/chaos/${name}.test.ts`, ...(only ? ["-t", only] : [])],
+      filterReason: "a further chaos case: needs release-check --full",
       environment: Object.fromEntries(variables),
       isExclusive: true,
     };

@@ -1,5 +1,5 @@
 // Runs named steps, and continues after a failure. Ends with the result and the time of each step,
-// the failed tests, and the line `N passed, N failed, N skipped`.
+// the skipped tests by reason, the failed tests, and the line `N passed, N failed, N skipped`.
 import { spawn, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
@@ -17,6 +17,7 @@ import path from "node:path";
 import { fileURLToPath } from "node:url";
 import { npmCommand } from "./programs.mjs";
 import { selectSteps } from "./select-steps.mjs";
+import { formatSkips, NO_REASON, NOT_SELECTED, readSkips } from "./skipped-tests.mjs";
 import { recordTimes } from "./test-times.mjs";
 
 const SUMMARY_REPORTER = fileURLToPath(new URL("./summary-reporter.mjs", import.meta.url));
@@ -30,12 +31,23 @@ const readJson = (file) => (existsSync(file) ? JSON.parse(readFileSync(file, "ut
 const secondsSince = (startMs) => Math.round((performance.now() - startMs) / 1000);
 
 /**
+ * Where the steps run.
+ * @typedef {object} Workspace
+ * @property {string} cwd
+ * @property {NodeJS.ProcessEnv} env
+ * @property {(hasPassed: boolean) => void} [close]
+ */
+
+/**
  * @param {import("./check-steps.mjs").Step[]} all
  * @param {string[]} args - see `selectSteps`
- * @param {{ root: string, results: string }} folders - the checkout, and where results are kept
+ * @param {object} places
+ * @param {string} places.root - the checkout
+ * @param {string} places.results - where results are kept
+ * @param {() => Workspace} [places.openWorkspace] - by default, the steps run in the checkout
  * @returns {Promise<number>} the exit code
  */
-export async function check(all, args, { root, results }) {
+export async function check(all, args, { root, results, openWorkspace }) {
   let options;
   try {
     options = selectSteps(all, args, root);
@@ -49,7 +61,9 @@ export async function check(all, args, { root, results }) {
     return 0;
   }
   const startMs = performance.now();
-  const run = { root, results, revision: revisionOf(root), resumes: options.resume };
+  const revision = revisionOf(root);
+  const workspace = openWorkspace?.() ?? { cwd: root, env: process.env };
+  const run = { workspace, results, revision, resumes: options.resume };
   const foreground = steps.filter((step) => !step.isBackground || steps.length === 1);
   const background = steps.filter((step) => !foreground.includes(step));
   const outcomes = new Map();
@@ -64,14 +78,17 @@ export async function check(all, args, { root, results }) {
   const times = steps.map(({ name }) => path.join(results, name, "times.tsv"));
   if (options.record) recordTimes(root, times);
   print(`\nFinished after ${secondsSince(startMs)} s. The time of each file is in ${results}.`);
+  workspace.close?.([...outcomes.values()].every(({ failed }) => failed === 0));
   return summarize(steps.map((step) => outcomes.get(step)));
 }
 
 function summarize(outcomes) {
   for (const { summary } of outcomes) print(summary);
+  const skips = outcomes.flatMap((outcome) => outcome.skips);
+  for (const line of formatSkips(skips)) print(line);
   for (const { failures } of outcomes) for (const name of failures) print(`FAILED ${name}`);
   const sum = (key) => outcomes.reduce((total, outcome) => total + outcome[key], 0);
-  print(`${sum("passed")} passed, ${sum("failed")} failed, ${sum("skipped")} skipped`);
+  print(`${sum("passed")} passed, ${sum("failed")} failed, ${skips.length} skipped`);
   return sum("failed") === 0 ? 0 : 1;
 }
 
@@ -88,7 +105,7 @@ function revisionOf(root) {
     .digest("hex");
 }
 
-async function outcomeOf(step, { root, results, revision, resumes }) {
+async function outcomeOf(step, { workspace, results, revision, resumes }) {
   const folder = path.join(results, step.name);
   const record = path.join(folder, "outcome.json");
   const earlier = resumes && revision !== undefined ? readJson(record) : undefined;
@@ -98,14 +115,15 @@ async function outcomeOf(step, { root, results, revision, resumes }) {
     return { ...earlier, summary: `${earlier.summary}, in an earlier run` };
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });
-  const outcome = await runStep(step, root, folder);
+  const outcome = await runStep(step, workspace, folder);
   writeFileSync(record, JSON.stringify({ ...outcome, revision, selection }));
   print(`== ${outcome.summary}`);
   return outcome;
 }
 
 /** A foreground step streams its output. That of a background step is printed when it ends. */
-async function runStep({ name, command, flags, environment, isBackground }, root, folder) {
+async function runStep(step, { cwd, env: inherited }, folder) {
+  const { name, command, flags, environment, isBackground, filterReason = NOT_SELECTED } = step;
   const startMs = performance.now();
   const label = isBackground ? `${name} (in the background)` : name;
   print(`== ${label}: npm ${command}${flags?.length ? ` -- ${flags.join(" ")}` : ""}`);
@@ -116,8 +134,13 @@ async function runStep({ name, command, flags, environment, isBackground }, root
   ]);
   const output = path.join(folder, "output.txt");
   const out = isBackground ? openSync(output, "w") : "inherit";
-  const env = { ...process.env, ...environment, TEST_TIMES: path.join(folder, "times.tsv") };
-  const child = spawn(program, args, { cwd: root, env, stdio: ["ignore", out, out] });
+  const env = {
+    ...inherited,
+    ...environment,
+    TEST_TIMES: path.join(folder, "times.tsv"),
+    TEST_SKIPS: path.join(folder, "skips.jsonl"),
+  };
+  const child = spawn(program, args, { cwd, env, stdio: ["ignore", out, out] });
   if (isBackground) {
     closeSync(out);
     const low = Math.max(os.getPriority(), os.constants.priority.PRIORITY_BELOW_NORMAL);
@@ -129,13 +152,19 @@ async function runStep({ name, command, flags, environment, isBackground }, root
   // vitest succeeds if a pattern selects no test, as it would after a test is renamed.
   const isEmpty = flags?.includes("-t") && status === 0 && tests?.numPassedTests === 0;
   if (isEmpty) print(`${name}: its pattern selects no test that can run here`);
-  const counts = countTests(tests, isEmpty ? 1 : status);
+  const skips = readSkips(env.TEST_SKIPS).map((skip) =>
+    skip.reason === NOT_SELECTED ? { ...skip, reason: filterReason } : skip,
+  );
+  const unexplained = skips
+    .filter(({ reason }) => reason === NO_REASON)
+    .map(({ file, title }) => `${file}: ${title}: ${NO_REASON}`);
+  const counts = countTests(tests, isEmpty || unexplained.length > 0 ? 1 : status);
   const summary = `${label}: ${counts.failed === 0 ? "ok" : "failed"} after ${secondsSince(startMs)} s`;
-  return { ...counts, summary, failures: failedTests(tests, root) };
+  return { ...counts, summary, skips, failures: [...failedTests(tests, cwd), ...unexplained] };
 }
 
 /** Names each failed test, and each file that failed to load, with the first line of its error. */
-export function failedTests(report, root) {
+function failedTests(report, root) {
   const firstLine = (text = "") => text.split("\n", 1)[0];
   return (report?.testResults ?? []).flatMap(({ name, status, message, assertionResults }) => {
     const file = path.relative(root, name);
@@ -146,11 +175,10 @@ export function failedTests(report, root) {
 }
 
 /** @param report - vitest's JSON report, if the step wrote one @param status - the step's exit code */
-export function countTests(report, status) {
+function countTests(report, status) {
   return {
     passed: report?.numPassedTests ?? 0,
     // A step can fail without a failed test, for example on a load error or a type error.
     failed: Math.max(report?.numFailedTests ?? 0, status === 0 ? 0 : 1),
-    skipped: (report?.numPendingTests ?? 0) + (report?.numTodoTests ?? 0),
   };
 }

@@ -1,9 +1,11 @@
 import { execFileSync } from "node:child_process";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { expect, it, vi } from "vitest";
 import { testDirectory } from "../test/harness/access.js";
 import { requires } from "../test/harness/prerequisites.js";
+import { toolScript } from "./programs.mjs";
+import { copyCheckout } from "./temporary-checkout.mjs";
 import { recordedTimes } from "./test-times.mjs";
 import { ROOT } from "./tidy/sources.js";
 
@@ -34,7 +36,7 @@ function checkout() {
     write.mockRestore();
     return { code, out, ran: readFileSync(log, "utf8").match(/\w+/g)?.sort() ?? [] };
   };
-  return { root, run };
+  return { root, run, git };
 }
 
 it(
@@ -46,7 +48,7 @@ it(
       code: 1,
       ran: ["fail", "pass"],
       out: expect.stringMatching(
-        /first: failed after \d+ s\ngroup.* ok after \d+ s\n0 passed, 1 failed, 0 skipped\n$/,
+        /first: failed after \d+ s\ngroup.* ok after \d+ s\nSkipped tests: 0\n0 passed, 1 failed, 0 skipped\n$/,
       ),
     });
     expect(await run("--resume")).toMatchObject({ code: 1, ran: ["fail"] });
@@ -61,6 +63,60 @@ it("steps are listed, and an unknown step is rejected", requires("git"), async (
   expect(await run("--list")).toEqual({ code: 0, ran: [], out: "first\ngroup/second\n" });
   expect(await run("first", "third")).toMatchObject({ code: 64, ran: [] });
   expect(error).toHaveBeenCalledWith(expect.stringContaining("Unknown step third"));
+});
+
+it("a check ends with the skips of all steps by reason, and fails on one without a reason", async () => {
+  const cwd = testDirectory();
+  const scripts = { test: `node "${toolScript(ROOT, "vitest")}" run --globals > /dev/null 2>&1` };
+  const declared = `describe("a", { skip: true, meta: { skipReason: "needs x" } }, () => it("1", () => {}));`;
+  const files = {
+    "package.json": JSON.stringify({ scripts }),
+    "one.test.js": `${declared} it("b", () => { throw new Error("wrong"); });
+      it("c", ({ skip }) => skip("needs x"));
+      describe("d", () => { beforeAll(() => { throw 1; }); it("1", () => {}); });`,
+    "two.test.js": `${declared} it("omitted", () => {});
+      describe("e", () => { it("1", () => {}); it("2", { skip: true }, () => {}); });`,
+  };
+  for (const [name, text] of Object.entries(files)) writeFileSync(path.join(cwd, name), text);
+  const command = "test --silent";
+  const steps = [
+    { name: "one", command, flags: ["one.test"] },
+    { name: "two", command, flags: ["two.test", "-t", "^e [12]"], filterReason: "too long" },
+  ];
+  const root = testDirectory();
+  const close = vi.fn();
+  const openWorkspace = () => ({ cwd, env: process.env, close });
+  const write = vi.spyOn(process.stdout, "write").mockReturnValue(true);
+  expect(await check(steps, [], { root, results: root, openWorkspace })).toBe(1);
+  expect(close.mock.calls).toEqual([[false]]);
+  expect(write.mock.calls.join("").replace(/.*(?=Skipped tests)/s, "")).toBe(`Skipped tests: 6
+  needs x (3)
+    one.test.js (2)
+    two.test.js (1)
+  a hook failed (1)
+    one.test.js (1)
+  too long (1)
+    two.test.js (1)
+  skipped without a reason (1)
+    two.test.js (1)
+FAILED one.test.js: b: Error: wrong
+FAILED two.test.js: e > 2: skipped without a reason
+1 passed, 2 failed, 6 skipped
+`);
+});
+
+it("a copy of a checkout has its uncommitted changes, and no ignored file", requires("git"), () => {
+  const { root, git } = checkout();
+  for (const name of [".gitignore", "edited", "deleted", "ignored"])
+    writeFileSync(path.join(root, name), "ignored");
+  git("add", ".");
+  git("commit", "--message=Add files");
+  for (const name of ["edited", "new"]) writeFileSync(path.join(root, name), "changed");
+  rmSync(path.join(root, "deleted"));
+  const copy = testDirectory();
+  copyCheckout(root, copy);
+  expect(readdirSync(copy).sort()).toEqual([".git", ".gitignore", "edited", "new", "package.json"]);
+  expect(readFileSync(path.join(copy, "edited"), "utf8")).toBe("changed");
 });
 
 it("the recorded times name only files that exist", () => {

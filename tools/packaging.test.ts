@@ -136,22 +136,6 @@ it("reports links and hints whose target is not packaged", async () => {
   ]);
 });
 
-it("counts passed, failed and skipped tests of a vitest run", async () => {
-  write({
-    "a.test.js": `it("a", () => {}); it("b", () => { throw 1; }); it("c", { skip: true }, () => {});
-      it("d", (context) => context.skip()); describe("e", { skip: true }, () => { it("f", () => {}); });`,
-  });
-  const vitest = (await tool("programs")).toolScript(ROOT, "vitest");
-  const args = [vitest, "run", "--globals", "--reporter=json"];
-  const { stdout, status } = spawnSync(process.execPath, args, { cwd: folder, encoding: "utf8" });
-  const { countTests, failedTests } = await tool("check");
-  expect(countTests(JSON.parse(stdout), status)).toEqual({ passed: 1, failed: 1, skipped: 3 });
-  expect(failedTests(JSON.parse(stdout), folder)).toEqual([
-    expect.stringMatching(/a\.test\.js: b: /),
-  ]);
-  expect(countTests(undefined, 1)).toEqual({ passed: 0, failed: 1, skipped: 0 });
-});
-
 describe("a test with a missing prerequisite", () => {
   async function run(required: string) {
     const prerequisites = JSON.stringify(path.join(ROOT, "test/harness/prerequisites.ts"));
@@ -162,7 +146,7 @@ describe("a test with a missing prerequisite", () => {
     });
     const vitest = (await tool("programs")).toolScript(ROOT, "vitest");
     const reporter = `--reporter=${path.join(ROOT, "tools/summary-reporter.mjs")}`;
-    const env = { ...process.env, TCK_DIR: folder, TEST_REQUIRE: required };
+    const env = { ...process.env, TCK_DIR: folder, TEST_REQUIRE: required, TEST_SKIPS: "" };
     const args = [vitest, "run", "--globals", "--reporter=dot", reporter];
     return spawnSync(process.execPath, args, { cwd: folder, env, encoding: "utf8" });
   }

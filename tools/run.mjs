@@ -12,10 +12,11 @@ import {
 import path from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { check } from "./check.mjs";
-import { CHECK_STEPS, releaseSteps } from "./check-steps.mjs";
+import { CHECK_STEPS, RELEASE_NODE, releaseSteps } from "./check-steps.mjs";
 import { npmCommand, run as runCaptured, toolScript } from "./programs.mjs";
 import { keepPublicDeclarations } from "./public-declarations.mjs";
 import { SQLITE_FOLDER, sqliteCommands } from "./sqlite-binary.mjs";
+import { temporaryCheckout } from "./temporary-checkout.mjs";
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), "..");
 const at = (...parts) => path.join(root, ...parts);
@@ -159,7 +160,9 @@ const COMMANDS = {
     const isFull = args.includes("--full");
     const rest = args.filter((arg) => arg !== "--full");
     // Separate results, so that `--full --resume` does not count a short run.
-    return runSteps(releaseSteps(root, isFull), rest, `dist/release-check${isFull ? "-full" : ""}`);
+    const results = `dist/release-check${isFull ? "-full" : ""}`;
+    const openWorkspace = () => temporaryCheckout(root, RELEASE_NODE);
+    return runSteps(releaseSteps(root, isFull), rest, results, openWorkspace);
   },
   api: async () => {
     buildTypes();
@@ -190,8 +193,8 @@ const COMMANDS = {
   chaos: async (args) => vitest("--config", "vitest.chaos.config.ts", ...args),
 };
 
-async function runSteps(steps, args, results) {
-  process.exitCode = await check(steps, args, { root, results: at(results) });
+async function runSteps(steps, args, results, openWorkspace) {
+  process.exitCode = await check(steps, args, { root, results: at(results), openWorkspace });
 }
 
 async function runBench(args) {
@@ -244,9 +247,11 @@ if (name === "prepare") {
   if (!isPacking && existsSync(at(SQLITE_FOLDER))) installSqlite();
   // `prepare` also runs in an installation without dev dependencies, where nothing can be built.
   if (!existsSync(at("node_modules/esbuild"))) process.exit(0);
-} else {
+  await build();
+} else if (name !== "release-check") {
+  // The release check installs and builds a copy instead.
   install();
   installSqlite();
+  await build();
 }
-await build();
 await command(args);

@@ -1,17 +1,23 @@
 // A vitest reporter that ends a run with the slowest files and the skipped tests, by reason.
-// It writes the time of every file to `TEST_TIMES`, if that is set.
+// It writes the time of every file to `TEST_TIMES` and the skips to `TEST_SKIPS`, if those are set.
 import path from "node:path";
+import { appendSkips, formatSkips, NO_REASON, NOT_SELECTED } from "./skipped-tests.mjs";
 import { writeTimes } from "./test-times.mjs";
 
 const SLOWEST_FILES = 10;
 
-/** A reason comes from `context.skip(reason)`, or from `requires` on the test or a suite around it. */
+/** Returns the test, the suites around it from the inside out, and its file. */
+const scopesOf = (task) => (task.type === "module" ? [task] : [task, ...scopesOf(task.parent)]);
+
+/** A test declares a reason with `context.skip(reason)`, or in its options or those of a suite. */
 function skipReasonOf(test) {
-  let reason = test.result().note;
-  for (let task = test; reason === undefined && task.type !== "module"; task = task.parent) {
-    reason = task.meta().skipReason;
-  }
-  return reason;
+  const scopes = scopesOf(test);
+  const declared = test.result().note ?? scopes.map((one) => one.meta().skipReason).find(Boolean);
+  if (declared) return declared;
+  const names = scopes.slice(0, -1).map(({ name }) => name);
+  if (test.project.globalConfig.testNamePattern?.test(names.reverse().join(" ")) === false)
+    return NOT_SELECTED;
+  return scopes.slice(1).some((suite) => suite.errors().length > 0) ? "a hook failed" : NO_REASON;
 }
 
 /** Slowest first. The CPU time comes from test/harness/file-setup.ts. */
@@ -30,25 +36,12 @@ function slowestFiles(times) {
   return ["Slowest files, elapsed and CPU time:", ...times.slice(0, SLOWEST_FILES).map(line)];
 }
 
-function skippedTests(files) {
-  const byReason = new Map();
-  let count = 0;
-  for (const { name, module } of files) {
-    for (const test of module.children.allTests("skipped")) {
-      const reason = skipReasonOf(test) ?? "filtered out by name, or a hook failed";
-      const counts = byReason.get(reason) ?? new Map();
-      byReason.set(reason, counts.set(name, (counts.get(name) ?? 0) + 1));
-      count += 1;
-    }
-  }
-  return [
-    `Skipped tests: ${count}`,
-    ...[...byReason].flatMap(([reason, counts]) => [
-      `  ${reason}`,
-      ...[...counts].map(([name, tests]) => `    ${name} (${tests})`),
-    ]),
-  ];
-}
+const skipsIn = ({ name, module }) =>
+  [...module.children.allTests("skipped")].map((test) => ({
+    file: name,
+    title: test.fullName,
+    reason: skipReasonOf(test),
+  }));
 
 // biome-ignore lint/style/noDefaultExport: vitest loads the default export of a reporter
 export default class SummaryReporter {
@@ -57,7 +50,9 @@ export default class SummaryReporter {
     const files = modules.map((module) => ({ name: path.relative(".", module.moduleId), module }));
     const times = timesOf(files);
     if (process.env.TEST_TIMES) writeTimes(process.env.TEST_TIMES, times);
+    const skips = files.flatMap(skipsIn);
+    if (process.env.TEST_SKIPS) appendSkips(process.env.TEST_SKIPS, skips);
     const timing = files.length > 1 ? [...slowestFiles(times), ""] : [];
-    process.stdout.write(`${[...timing, ...skippedTests(files)].join("\n")}\n`);
+    process.stdout.write(`${[...timing, ...formatSkips(skips)].join("\n")}\n`);
   }
 }

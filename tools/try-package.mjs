@@ -19,6 +19,7 @@ import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
+import { environmentOf, RUNNING, versionsIn } from "./node-versions.mjs";
 import { run, toolScript } from "./programs.mjs";
 import { tryConsole } from "./try-console.mjs";
 import { MODES, tryFrontEnd } from "./try-front-end.mjs";
@@ -27,7 +28,6 @@ import { tryReadme, tryReadmeOnThreeNodes } from "./try-readme.mjs";
 
 const SOURCES = ["file", "git", "clone"];
 const FRAMEWORKS = ["jest@30", "next@16", "react@19", "react-dom@19", "pm2@7"];
-const RUNNING = process.versions.node.split(".")[0];
 /** Warnings and errors that an installation must not print. */
 const INSTALL_PROBLEMS = /EBADENGINE|ERESOLVE|npm (error|ERR!)/;
 
@@ -119,37 +119,6 @@ function packedFile(root, folder) {
   const args = ["pack", "--json", "--ignore-scripts", "--pack-destination", folder];
   const { stdout } = run("npm", args, { cwd: root });
   return path.join(folder, Object.values(JSON.parse(stdout))[0].filename);
-}
-
-/** Installs a package from the registry, once. @returns its directory */
-function fetchTool(name, version, scratch) {
-  const folder = path.join(scratch, `${name}-${version}`);
-  if (!existsSync(folder)) {
-    mkdirSync(folder);
-    run("npm", ["install", "--no-audit", "--no-fund", "--prefix", folder, `${name}@${version}`]);
-  }
-  return path.join(folder, "node_modules", name);
-}
-
-/** Selects a version of Node with its headers and, from Node 22, npm 12. */
-function environmentOf(version, scratch) {
-  const own = path.resolve(process.execPath, "../..");
-  const name = `node-${process.platform === "win32" ? "win" : process.platform}-${process.arch}`;
-  const isOwn = version === RUNNING && existsSync(path.join(own, "include/node/node.h"));
-  const node = isOwn ? own : fetchTool(name, version, scratch);
-  const npm = Number.parseInt(version, 10) >= 22 ? "12" : "11";
-  const folders = [path.join(fetchTool("npm", npm, scratch), "../.bin"), path.join(node, "bin")];
-  return {
-    ...process.env,
-    PATH: [...folders, process.env.PATH].join(path.delimiter),
-    npm_config_nodedir: node,
-  };
-}
-
-function versionsIn(inFolder) {
-  const output = (program, ...args) => run(program, args, inFolder).stdout.trim();
-  const sqlite = output("node", "-p", 'require("better-sqlite3/package.json").version');
-  return `node ${output("node", "-v")}, npm ${output("npm", "-v")}, better-sqlite3 ${sqlite}`;
 }
 
 /**
