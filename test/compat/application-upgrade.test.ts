@@ -16,6 +16,7 @@ import { until } from "../harness/until.js";
 import { repeated } from "../support/lane-sampling.js";
 import { set, store } from "../support/release-cluster.js";
 import { scratchDirectory, sqlite } from "../support/sqlite/cluster.js";
+import { LOWER_LEVEL_RELEASE } from "./mixed-cluster.js";
 
 const WAIT = { timeout: 60_000, interval: 50 };
 
@@ -65,7 +66,10 @@ async function openSqlite(build: Build, env: Environment): Promise<Node> {
 const statusOf = (node: Node | undefined) =>
   node?.replicator.order("upgrade status", { brief: true });
 
-const UPGRADED = repeated([PREVIOUS_RELEASE], [...releasesFrom("37652fb")]);
+const UPGRADED = repeated(
+  [...new Set([LOWER_LEVEL_RELEASE, PREVIOUS_RELEASE])],
+  [...releasesFrom("37652fb")],
+);
 
 describe.each(UPGRADED)("an application of %s", requires("history"), (release) => {
   const level = RELEASE_LEVELS[release];
@@ -109,6 +113,11 @@ describe.each(UPGRADED)("an application of %s", requires("history"), (release) =
         rounds: [{ result: "equal" }],
       });
 
+      if (level === LEVEL_NEWEST) {
+        expect(await replicator.finishUpgrade()).toMatchObject({ level, raised: false });
+        await deploy(2, release);
+        return;
+      }
       await expect(replicator.finishUpgrade()).rejects.toThrow("runs an older version");
       await deploy(0, "current");
       expect(await replicator.finishUpgrade()).toMatchObject({ level: LEVEL_NEWEST, raised: true });
@@ -136,13 +145,17 @@ describe.each(UPGRADED)("an application of %s", requires("history"), (release) =
   });
 
   it.each([1, 2])(
-    "SA-11 refuses a new store of version %i, and leaves it intact",
+    "SA-11 opens a new store of version %i only if it knows its level, and leaves it intact",
     async (version) => {
       const env = { NORNICDB_DATA_DIR: scratchDirectory() };
       const node = await openDefined("current", env, version);
       await node.add("a");
       await node.close();
-      await expect(openDefined(release, env, version)).rejects.toThrow(refusal);
+      if (level === LEVEL_NEWEST) {
+        const released = await openDefined(release, env, version);
+        expect(await released.keys()).toEqual(["a"]);
+        await released.close();
+      } else await expect(openDefined(release, env, version)).rejects.toThrow(refusal);
       expect(await (await openDefined("current", env, version)).keys()).toEqual(["a"]);
     },
   );

@@ -12,10 +12,10 @@ import { NORNICD } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
 import { RegionsCluster } from "../harness/regions-cluster.js";
 import { buildReleased } from "../harness/released.js";
-import { PREVIOUS_RELEASE, RELEASE_LEVELS } from "../harness/released-files.js";
+import { RELEASE_LEVELS, releasesFrom } from "../harness/released-files.js";
 import { until } from "../harness/until.js";
 import { repeated } from "../support/lane-sampling.js";
-import { PLACEMENT } from "./mixed-cluster.js";
+import { LOWER_LEVEL_RELEASE, PLACEMENT } from "./mixed-cluster.js";
 
 const PATIENT = { timeout: 60_000, interval: 100 };
 const TOPOLOGIES: readonly Topology[] = [
@@ -23,7 +23,7 @@ const TOPOLOGIES: readonly Topology[] = [
   { mode: "raft", voters: ["a", "b"] },
   { mode: "ha_standby", members: ["a", "b"] },
 ];
-const STARTS = [PREVIOUS_RELEASE, "37652fb" as const].flatMap((release) =>
+const STARTS = repeated([LOWER_LEVEL_RELEASE], releasesFrom("37652fb")).flatMap((release) =>
   TOPOLOGIES.flatMap((topology) => ["b", "a"].map((older) => ({ release, topology, older }))),
 );
 

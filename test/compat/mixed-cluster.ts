@@ -1,12 +1,18 @@
 /** Clusters in which a release and this version run side by side. */
 
 import { expect } from "vitest";
+import { LEVEL_NEWEST } from "../../pkg/replication/ports/format-level.js";
 import { httpRequest } from "../harness/http-request.js";
 import type { RaftCluster } from "../harness/raft-cluster.js";
 import { buildReleased } from "../harness/released.js";
-import { RELEASE_LEVELS, type Release } from "../harness/released-files.js";
+import { RELEASE_LEVELS, RELEASES, type Release } from "../harness/released-files.js";
 import { until } from "../harness/until.js";
 import { repeated } from "../support/lane-sampling.js";
+
+/** The newest release from which an upgrade raises the format level. It may be the previous one. */
+export const LOWER_LEVEL_RELEASE = RELEASES.findLast(
+  (release) => RELEASE_LEVELS[release] < LEVEL_NEWEST,
+) as Release;
 
 /** Formats and messages do not depend on the thread placement, and one thread starts faster. */
 export const PLACEMENT: Readonly<Record<string, string>> = repeated<Record<string, string>>(

@@ -79,7 +79,7 @@ async function transferConcurrently(
 }
 
 /** 12f5ee3 has no transaction coordinator, so its clusters rely on version checks. */
-const MIXED = [PREVIOUS_RELEASE, "12f5ee3"] as const;
+const MIXED = [PREVIOUS_RELEASE, "689cf09", "12f5ee3"] as const;
 
 describe.each(MIXED)("a cluster with a member on %s", requires("history"), (release) => {
   beforeAll(async () => {

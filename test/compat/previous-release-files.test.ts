@@ -92,15 +92,7 @@ interface Difference {
 }
 
 /** Each has a line in the upgrade notes. Empty this list after a release. */
-const INTENDED: Readonly<Record<string, (difference: Difference) => boolean>> = {
-  "the advice for a field that fits no stored type suits the field": ({ old, now }) => {
-    const withoutAdvice = ({ error, ...rest }: Outcome) => ({
-      ...rest,
-      error: error.replace(/(the types that .*? stores \(.*?\)): .*/g, "$1"),
-    });
-    return isDeepStrictEqual(withoutAdvice(old), withoutAdvice(now));
-  },
-};
+const INTENDED: Readonly<Record<string, (difference: Difference) => boolean>> = {};
 
 async function clear(): Promise<void> {
   for (const graph of [previous, current]) await graph.query("MATCH (n) DETACH DELETE n");

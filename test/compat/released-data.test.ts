@@ -161,3 +161,32 @@ describe.each(releasesFrom("689cf09"))("SQLite transactions of %s are intact", (
     await expectLists(await restore(unpack("transactions-backup")));
   });
 });
+
+describe.each(releasesFrom("5328f304"))("the log of %s", (release) => {
+  const unpack = (name: string) => unpackReleased(release, name, newDirectory());
+
+  describe.each([
+    ["in a data directory", async (name: string) => unpack(name)],
+    ["after a restore", (name: string) => restore(unpack(`${name}-backup`))],
+  ])("%s", (_, directoryOf) => {
+    it("keeps a command aborted, although it no longer throws", async () => {
+      const definition = {
+        initial: () => ({ sum: 0 }),
+        apply: (state: { sum: number }, { n }: { n: number }) => (state.sum += n),
+      };
+      // The log has the commands 1, 2, 100 and 4, and the abort of the third.
+      const node = await openStateMachine(definition, { dataDir: await directoryOf("aborted") });
+      onTestFinished(() => node.close());
+      expect(await node.read(({ sum }) => sum)).toBe(7);
+      expect(await node.apply({ n: 100 })).toMatchObject({ result: 107 });
+    });
+
+    it("keeps the rowids of a table without a key across a VACUUM", async () => {
+      const db = await open({ dataDir: await directoryOf("rowids") });
+      expect(await db.query("SELECT rowid, word FROM words")).toEqual([
+        { rowid: 2, word: "b" },
+        { rowid: 4, word: "d" },
+      ]);
+    });
+  });
+});

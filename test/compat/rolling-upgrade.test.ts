@@ -12,16 +12,16 @@ import { PREVIOUS_RELEASE } from "../harness/released-files.js";
 import { runNode } from "../harness/run-program.js";
 import { CounterWorkload } from "../harness/workloads/counter-workload.js";
 import { replicasConverge, writeEveryKind } from "../harness/workloads/upgrade-workload.js";
-import { repetition } from "../support/lane-sampling.js";
+import { PLACEMENT } from "./mixed-cluster.js";
 
 const IDS = ["n1", "n2", "n3"];
 
-it.for(["12f5ee3", PREVIOUS_RELEASE] as const)(
+it.for([PREVIOUS_RELEASE, "689cf09", "12f5ee3"] as const)(
   "UP-1 a rolling upgrade from %s applies every acknowledged write exactly once",
-  { ...requires("history"), ...repetition() },
+  requires("history"),
   async (release) => {
     const folder = mkdtempSync(path.join(tmpdir(), "rolling-upgrade-"));
-    const cluster = await RaftCluster.make(folder, IDS);
+    const cluster = await RaftCluster.make(folder, IDS, PLACEMENT);
     onTestFinished(async () => {
       await cluster.close();
       rmSync(folder, { recursive: true, force: true });

@@ -5,8 +5,9 @@ import { expect, it, onTestFinished } from "vitest";
 import { requires } from "../harness/prerequisites.js";
 import { RegionsCluster } from "../harness/regions-cluster.js";
 import { buildReleased } from "../harness/released.js";
-import { PREVIOUS_RELEASE } from "../harness/released-files.js";
+import { PREVIOUS_RELEASE, releasesFrom } from "../harness/released-files.js";
 import { until } from "../harness/until.js";
+import { repeated } from "../support/lane-sampling.js";
 import { PLACEMENT } from "./mixed-cluster.js";
 
 const IDS = ["eu1", "us1"];
@@ -23,12 +24,12 @@ async function makeRegions(): Promise<RegionsCluster> {
   return cluster;
 }
 
-it(
-  "MR-73 this version and the previous release merge each other's state",
+it.for(repeated([PREVIOUS_RELEASE], releasesFrom("689cf09")))(
+  "MR-73 this version and %s merge each other's state",
   requires("history"),
-  async () => {
+  async (release) => {
     const cluster = await makeRegions();
-    cluster.programs.set("us1", await buildReleased(PREVIOUS_RELEASE));
+    cluster.programs.set("us1", await buildReleased(release));
     await cluster.startAll();
     for (const id of ["deleted", "total", "untouched"]) await cluster.put("eu1", id, { n: 0 });
     await cluster.converged();

@@ -18,11 +18,16 @@ import { httpRequest } from "../harness/http-request.js";
 import { NORNICCTL, NORNICD } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
 import { buildReleased } from "../harness/released.js";
-import { PREVIOUS_RELEASE, RELEASE_LEVELS, releasesFrom } from "../harness/released-files.js";
+import {
+  PREVIOUS_RELEASE,
+  RELEASE_LEVELS,
+  type Release,
+  releasesFrom,
+} from "../harness/released-files.js";
 import { runNode } from "../harness/run-program.js";
 import { until } from "../harness/until.js";
 import { repeated } from "../support/lane-sampling.js";
-import { PLACEMENT } from "./mixed-cluster.js";
+import { LOWER_LEVEL_RELEASE, PLACEMENT } from "./mixed-cluster.js";
 
 const PATIENT = { timeout: 120_000, interval: 100 };
 const WRITE_PAUSE_MS = repeated(200, 50);
@@ -43,8 +48,16 @@ const SHAPES: readonly Shape[] = [
   },
 ];
 
-const UPGRADES = repeated([PREVIOUS_RELEASE], [...releasesFrom("20ce6cc")]).flatMap((release) =>
-  SHAPES.map((shape) => ({ ...shape, release })),
+/** CI also raises the level of regions. application-upgrade.test.ts does so in one Raft group. */
+const isInCi = (release: Release, { topology }: Shape): boolean =>
+  release === PREVIOUS_RELEASE ||
+  (release === LOWER_LEVEL_RELEASE && topology.mode === "multi_region");
+
+const UPGRADES = releasesFrom("20ce6cc").flatMap((release) =>
+  SHAPES.filter((shape) => repeated(isInCi(release, shape), true)).map((shape) => ({
+    ...shape,
+    release,
+  })),
 );
 
 /** The errors that a client may get while a node restarts. */

@@ -5,7 +5,14 @@ import { gunzipSync } from "node:zlib";
 import { ROOT } from "./nornicd.js";
 
 /** Commits whose stores and interfaces every later version supports. */
-export const RELEASES = ["cd62eb7", "12f5ee3", "20ce6cc", "37652fb", "689cf09"] as const;
+export const RELEASES = [
+  "cd62eb7",
+  "12f5ee3",
+  "20ce6cc",
+  "37652fb",
+  "689cf09",
+  "5328f304",
+] as const;
 export type Release = (typeof RELEASES)[number];
 
 /** The release of mixed clusters, downgrades, differential tests and benchmarks. */
@@ -18,6 +25,7 @@ export const RELEASE_LEVELS: Readonly<Record<Release, number>> = {
   "20ce6cc": 7,
   "37652fb": 8,
   "689cf09": 9,
+  "5328f304": 10,
 };
 export const PREVIOUS_LEVEL = RELEASE_LEVELS[PREVIOUS_RELEASE];
 

@@ -18,6 +18,7 @@ const REPLICATED_MODE = inTurn(/\b(raft|ha_standby|multi_region)\b/);
 /** By the path of the file below `test`, without its suffix. */
 export const REPETITIONS: Readonly<Record<string, readonly Variants[]>> = {
   "compat/mixed-transactions": [first(/member on \w+/)],
+  "compat/rolling-upgrade": [first(/from \w+/)],
   "integration/backup/commands": [PLACEMENT],
   "integration/cypher/cypher-batches": [SEED],
   "integration/cypher/vector-replicas": [first(/\b(raft|ha_standby)\b/)],
