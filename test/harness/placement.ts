@@ -15,7 +15,7 @@ const PROCEDURES = [
   /^console\//,
   /^frontend\/proxies/,
   /^library\/(admin-listener|state-kinds|stopped-nodes)/,
-  /^operations\/(doctor|mode-change|owner|rejoin)/,
+  /^operations\/(doctor|mode-change|owner|recovery-processes|rejoin|running-remedies)/,
   /^raft\/raft-(join|operations|recover)/,
   /^regions\/(multi-region-operations|region-revert)/,
   /^security\/users/,

@@ -40,29 +40,35 @@ async function deploy(
   return cluster;
 }
 
-describe("recovery with real processes", repetition(), () => {
-  it("recovers four voters from two, on the survivor with the newer log", async () => {
-    const cluster = await deploy(4);
-    await cluster.kill("n4", "SIGTERM");
-    await cluster.write(5);
-    await cluster.lose("n1", "n2");
-    expect(await cluster.doctor("n4", "--lost", "n1,n2")).toMatch(/^exit 2\n.*n3 has a newer log/s);
-    await cluster.kill("n3", "SIGTERM");
-    expect(await cluster.doctor("n3", "--lost", "n1,n2")).toMatch(/^exit 2\n.*n4: start it/s);
-    await cluster.start("n4");
-    expect(await cluster.doctor("n3", "--lost", "n1,n2")).toMatch(
-      /^exit 0\n.*step 1 +nornicctl recover/s,
-    );
-    await cluster.start("n3");
-    await cluster.write(1);
-    const health = async () =>
-      (await httpRequest(`${cluster.node("n4").url}/health`)).body.replication.reason;
-    await expect.poll(health).toContain("removed");
-    expect(await cluster.doctor("n4")).toMatch(/^exit 0\n.*rejoin --yes/s);
-    await cluster.kill("n4", "SIGTERM");
-    await cluster.start("n1", "n2", "n4");
-    await cluster.expectComplete();
-  });
+describe("recovery with real processes", () => {
+  it(
+    "recovers four voters from two, on the survivor with the newer log",
+    repetition(),
+    async () => {
+      const cluster = await deploy(4);
+      await cluster.kill("n4", "SIGTERM");
+      await cluster.write(5);
+      await cluster.lose("n1", "n2");
+      expect(await cluster.doctor("n4", "--lost", "n1,n2")).toMatch(
+        /^exit 2\n.*n3 has a newer log/s,
+      );
+      await cluster.kill("n3", "SIGTERM");
+      expect(await cluster.doctor("n3", "--lost", "n1,n2")).toMatch(/^exit 2\n.*n4: start it/s);
+      await cluster.start("n4");
+      expect(await cluster.doctor("n3", "--lost", "n1,n2")).toMatch(
+        /^exit 0\n.*step 1 +nornicctl recover/s,
+      );
+      await cluster.start("n3");
+      await cluster.write(1);
+      const health = async () =>
+        (await httpRequest(`${cluster.node("n4").url}/health`)).body.replication.reason;
+      await expect.poll(health).toContain("removed");
+      expect(await cluster.doctor("n4")).toMatch(/^exit 0\n.*rejoin --yes/s);
+      await cluster.kill("n4", "SIGTERM");
+      await cluster.start("n1", "n2", "n4");
+      await cluster.expectComplete();
+    },
+  );
 
   it("repairs a store, copies the leader, and rebuilds a lagging survivor", async () => {
     const cluster = await deploy(3);
@@ -85,27 +91,31 @@ describe("recovery with real processes", repetition(), () => {
     await cluster.expectComplete();
   });
 
-  it("continues a snapshot file with the log, and recovers without the backup on request", async () => {
-    const cluster = await deploy(1);
-    const ctl = async (...args: string[]) =>
-      expect(await runNode([NORNICCTL, ...args], cluster.environmentOf("n1"))).toMatchObject({
-        code: 0,
-      });
-    const file = `${cluster.folder("n1")}.snapshot`;
-    await ctl("snapshot", "save", file, "--endpoint", cluster.node("n1").url);
-    await cluster.write(5);
-    const { body } = await httpRequest(`${cluster.node("n1").url}/health`);
-    await cluster.kill("n1", "SIGTERM");
-    rmSync(path.join(file, "../backup"), { recursive: true });
-    await ctl("recover", "--yes", "--keep", "n1");
-    corruptFile(path.join(cluster.folder("n1"), "graph.db"));
-    await ctl("rebuild", file, `log:${body.replication.commit_index}`);
-    await ctl("recover", "--yes");
-    await cluster.start("n1");
-    await cluster.expectComplete();
-  });
+  it(
+    "continues a snapshot file with the log, and recovers without the backup on request",
+    repetition(),
+    async () => {
+      const cluster = await deploy(1);
+      const ctl = async (...args: string[]) =>
+        expect(await runNode([NORNICCTL, ...args], cluster.environmentOf("n1"))).toMatchObject({
+          code: 0,
+        });
+      const file = `${cluster.folder("n1")}.snapshot`;
+      await ctl("snapshot", "save", file, "--endpoint", cluster.node("n1").url);
+      await cluster.write(5);
+      const { body } = await httpRequest(`${cluster.node("n1").url}/health`);
+      await cluster.kill("n1", "SIGTERM");
+      rmSync(path.join(file, "../backup"), { recursive: true });
+      await ctl("recover", "--yes", "--keep", "n1");
+      corruptFile(path.join(cluster.folder("n1"), "graph.db"));
+      await ctl("rebuild", file, `log:${body.replication.commit_index}`);
+      await ctl("recover", "--yes");
+      await cluster.start("n1");
+      await cluster.expectComplete();
+    },
+  );
 
-  it("rebuilds a lagging standby from the backup, and promotes it", async () => {
+  it("rebuilds a lagging standby from the backup, and promotes it", repetition(), async () => {
     const cluster = await deploy(
       2,
       () => ({ NORNICDB_CLUSTER_HA_SYNC_MODE: "async" }),
@@ -121,7 +131,7 @@ describe("recovery with real processes", repetition(), () => {
     await cluster.expectComplete();
   });
 
-  it("restores at start on the only member that bootstraps", async () => {
+  it("restores at start on the only member that bootstraps", repetition(), async () => {
     const cluster = await deploy(3, (id) => ({
       NORNICDB_BACKUP_RESTORE_IF_EMPTY: "true",
       NORNICDB_CLUSTER_RAFT_BOOTSTRAP: id === "n2" ? "once" : "false",

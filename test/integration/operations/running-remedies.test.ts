@@ -100,10 +100,10 @@ async function resolve(
   );
 }
 
-describe("remedies with real processes", repetition(), () => {
+describe("remedies with real processes", () => {
   const ADMIN = { NORNICDB_ADMIN_ADDR: "127.0.0.1:0" };
 
-  it("promote", async () => {
+  it("promote", repetition(), async () => {
     const cluster = await deploy(
       { mode: "ha_standby", members: ["a", "b"], witness: "w" },
       ["w", "a", "b"],
@@ -136,7 +136,7 @@ describe("remedies with real processes", repetition(), () => {
     await has(cluster, "b", "left");
   });
 
-  it("backup replace", async () => {
+  it("backup replace", repetition(), async () => {
     const cluster = await deploy({ mode: "standalone" }, ["a"]);
     await cluster.write(1);
     await cluster.lose("a");
@@ -146,7 +146,7 @@ describe("remedies with real processes", repetition(), () => {
     await cluster.write(1);
   });
 
-  it("skip-entry", async () => {
+  it("skip-entry", repetition(), async () => {
     const cluster = await deploy({ mode: "standalone" }, ["a"], ADMIN, APPLICATION);
     expect(await call(cluster, "a", "kept-")).toBe("ok");
     expect(await call(cluster, "a", "poison")).not.toBe("ok");
@@ -156,7 +156,7 @@ describe("remedies with real processes", repetition(), () => {
     expect(await call(cluster, "a", "read")).toBe("kept-a");
   });
 
-  it("verify --keep and member remove", async () => {
+  it("verify --keep and member remove", repetition(), async () => {
     const voters = ["a", "b", "c"];
     const cluster = await deploy({ mode: "raft", voters }, voters, ADMIN, APPLICATION);
     const leader = await until("a leader", () => cluster.findLeader());
@@ -173,7 +173,7 @@ describe("remedies with real processes", repetition(), () => {
     ).toHaveLength(2);
   });
 
-  it("region give-up, readmit, repair and rejoin", async () => {
+  it("region give-up, readmit, repair and rejoin", repetition(), async () => {
     const cluster = await deploy({ mode: "multi_region", regions: { eu: ["e"], us: ["u"] } }, [
       "e",
       "u",
