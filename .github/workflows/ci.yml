@@ -5,24 +5,30 @@ on:
     branches: [main]
   pull_request:
   workflow_dispatch:
+    inputs:
+      release:
+        description: Run the release check, on Node.js 24
+        type: boolean
+        default: false
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.ref }}-${{ inputs.release }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
   check:
     runs-on: ubuntu-latest
-    timeout-minutes: 45
+    timeout-minutes: ${{ inputs.release && 240 || 60 }}
     strategy:
       fail-fast: false
       matrix:
         shard: [1, 2, 3, 4]
     # .ci/run installs Debian packages, and its tests create namespaces and mount file systems.
     container:
+      # The oldest supported version. The release check installs its own.
       image: node:20-bookworm
       # The tests keep their data on tmpfs only if it has 6 GiB free.
       options: --init --privileged --shm-size=8g
@@ -38,14 +44,17 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       - uses: actions/cache@v4
+        if: ${{ !inputs.release }}
         with:
           path: |
             ~/.cache/nornic-replication
             dist/released
           key: builds-${{ hashFiles('package-lock.json', 'test/harness/released*.ts') }}-${{ matrix.shard }}
-      - run: .ci/run --shard ${{ matrix.shard }}/${{ strategy.job-total }}
+      - run: .ci/run ${{ inputs.release && '--release' || '' }} --shard ${{ matrix.shard }}/${{ strategy.job-total }}
       - uses: actions/upload-artifact@v4
         if: failure()
         with:
           name: results-${{ matrix.shard }}
-          path: dist/check
+          path: |
+            dist/check
+            dist/release-check
