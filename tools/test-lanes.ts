@@ -10,7 +10,7 @@ export const PROJECT_FILES = {
   ],
   simulation: ["test/simulation/**/*.test.ts", "test/support/**/*.test.ts"],
   scenario: ["test/scenario/*.test.ts"],
-  compat: ["test/compat/*.test.ts"],
+  compat: ["test/{compat,types}/*.test.ts"],
   guarantees: ["test/guarantees/*.test.ts", "test/integration/routes/*.test.ts"],
   integration: ["test/integration/**/*.test.ts", "!test/integration/routes/*.test.ts"],
 };

@@ -1,5 +1,4 @@
-import { expect, expectTypeOf, it } from "vitest";
-import type { openStateMachine } from "../wiring/open-state-machine.js";
+import { expect, it } from "vitest";
 import { type ApplyContext, defineStateMachine, reject, withChecks } from "./definition.js";
 
 const context: ApplyContext = {
@@ -28,27 +27,12 @@ const counters = defineStateMachine({
   restore: (pairs) => ({ counts: new Map(pairs) }),
 });
 
-it("dispatches a command by its op, and types each result", () => {
+it("dispatches a command by its op", () => {
   const state = counters.initial();
   counters.apply(state, { op: "set", key: "a", count: 2 }, context);
   expect(defineStateMachine(counters).apply(state, { op: "get", key: "a" }, context)).toBe(2);
   for (const command of [null, { op: "toString" }])
     expect(() => counters.apply(state, command as never, context)).toThrow("unknown op");
-  const use = async (open: typeof openStateMachine) => {
-    const node = await open(counters, {});
-    // @ts-expect-error: the key is missing
-    await node.apply({ op: "get" });
-    return {
-      set: (await node.apply({ op: "set", key: "a", count: 1 })).result,
-      get: (await node.apply({ op: "get", key: "a" })).result,
-      keys: (await node.apply({ op: "keys" })).result,
-    };
-  };
-  expectTypeOf(use).returns.resolves.toEqualTypeOf<{
-    set: { version: number };
-    get: number;
-    keys: string[];
-  }>();
 });
 
 it.each([

@@ -108,7 +108,6 @@ describe("calls", () => {
 
   it("fails only the call whose arguments cannot be cloned", async () => {
     const lease = await pinned(openPool());
-    // @ts-expect-error The compiler checks the arguments.
     const calls = [lease.call("append", () => {}), lease.call("append", "a")];
     expect(await Promise.allSettled(calls)).toMatchObject([
       { reason: { name: "DataCloneError" } },
@@ -206,7 +205,7 @@ describe("long calls", () => {
     const pool = openPool({ monitorMs: 1, occupiedMs: 2, longCallMs: 5, workersMax: 2 });
     await pinned(pool);
     const rows = Array.from({ length: 200_000 }, (_, at) => ({ at }));
-    // @ts-expect-error The method ignores its arguments.
+    // The method ignores its arguments.
     expect(await pool.lease("first").call("locate", rows)).toHaveProperty("thread");
   });
 

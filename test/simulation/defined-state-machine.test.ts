@@ -1,4 +1,4 @@
-import { describe, expect, expectTypeOf, it } from "vitest";
+import { describe, expect, it } from "vitest";
 import { keyValue } from "../../examples/key-value/key-value.js";
 import { loadConfig } from "../../pkg/config/index.js";
 import { defineStateMachine, type StateMachineDefinition } from "../../pkg/state-machine/index.js";
@@ -72,7 +72,6 @@ describe("commands", () => {
     const host = new Host();
     let node = await host.open(keyValue);
     const first = await host.run(node.apply(put("a"), { requestId: "r" }));
-    expectTypeOf(first.result).toEqualTypeOf<{ revision: number }>();
     await host.applyAll(node, puts(10));
     host.crash();
     node = await host.open(keyValue);

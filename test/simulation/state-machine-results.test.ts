@@ -1,4 +1,4 @@
-import { expect, expectTypeOf, it } from "vitest";
+import { expect, it } from "vitest";
 import { NO_POSITION } from "../../pkg/base/index.js";
 import { type CommandsHandle, defineStateMachine } from "../../pkg/state-machine/index.js";
 import { MachineState } from "../../pkg/state-machine/machine-state.js";
@@ -28,15 +28,13 @@ it.each(["standalone", "raft", "ha_standby"] as const)(
   },
 );
 
-it("the op of a watch event selects the type of its result", async () => {
+it("a watch event has the op and the result of its command", async () => {
   const cluster = await MachineCluster.start(machine, "standalone");
   const node = cluster.leader.node as CommandsHandle<{ total: number }, typeof machine.commands>;
   const next = node.watch().next();
   await cluster.run(node.apply({ op: "add", n: 2 }));
-  const { done, value: event } = await next;
+  const { value: event } = await next;
   expect(event).toMatchObject({ op: "add", result: 2 });
-  if (!done && event.kind === "command" && event.op === "add")
-    expectTypeOf(event.result).toEqualTypeOf<number>();
 });
 
 it("the snapshot of another runtime is refused with its remedy", () => {

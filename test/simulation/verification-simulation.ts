@@ -149,6 +149,7 @@ export class VerificationSimulation {
         this.#leadsFromMs = this.time.monotonicMs() + 250;
       },
       verifyAtLeader: (leader) => this.node(leader).verification.verify(),
+      keepAtLeader: (leader, source) => this.node(leader).verification.keep(source, true),
       fail: (error) => {
         throw error;
       },

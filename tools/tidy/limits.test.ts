@@ -63,6 +63,12 @@ describe("injected dependencies", () => {
     );
     expect(hits.map(({ path }) => path)).toEqual([]);
   });
+
+  it("no test file asserts a type, which would go unchecked: that belongs in test/types", () => {
+    const assertion = /\b(expectTypeOf|assertType)[(<]|^\s*\/[/*] *@ts-expect-error/m;
+    const hits = code.filter(({ path, text }) => path.endsWith(".test.ts") && assertion.test(text));
+    expect(hits.map(({ path }) => path)).toEqual([]);
+  });
 });
 
 describe("names", () => {

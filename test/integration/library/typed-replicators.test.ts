@@ -1,4 +1,4 @@
-import { describe, expect, expectTypeOf, it } from "vitest";
+import { describe, expect, it } from "vitest";
 import type * as api from "../../../pkg/api/index.js";
 import { NO_POSITION } from "../../../pkg/base/index.js";
 import { bundleUrl } from "../../harness/nornicd.js";
@@ -11,16 +11,11 @@ const nameOf = async ({ store }: Pick<TestNode<api.Mode>, "store">, id: string) 
   (await store.getNode(id, NO_POSITION))?.properties.name;
 
 describe("StandaloneReplicator", () => {
-  it("narrows by kind and by instanceof, and keeps order()", async () => {
-    const [a] = await (await replicators("standalone", ["a"])).startAll(["a"]);
-    const any = ((): ReturnType<typeof api.createReplicator> => a.replicator)();
-    expectTypeOf(any).toExtend<api.Replicator>();
-    expectTypeOf(any).not.toHaveProperty("addVoter");
-    if (any.kind === "raft") expectTypeOf(any).toEqualTypeOf<api.RaftReplicator>();
-    if (any instanceof library.HaStandbyReplicator) expectTypeOf(any).toHaveProperty("promote");
-    expect(any).toBeInstanceOf(library.StandaloneReplicator);
-    expect(any.mode()).toBe("standalone");
-    expect(await any.order("compact", {})).toMatchObject({ first_index: 1 });
+  it("is an instance of its class, and keeps order()", async () => {
+    const [{ replicator }] = await (await replicators("standalone", ["a"])).startAll(["a"]);
+    expect(replicator).toBeInstanceOf(library.StandaloneReplicator);
+    expect(replicator.mode()).toBe("standalone");
+    expect(await replicator.order("compact", {})).toMatchObject({ first_index: 1 });
   });
 
   it("takes a snapshot that restores, compacts, and reports the format level", async () => {
