@@ -22,7 +22,7 @@ const CI_MODES: Readonly<Record<string, readonly [Mode, ...Mode[]]>> = {
   graph: ["multi_region"],
   replicator: ["ha_standby"],
   defined: ["ha_standby", "standalone"],
-  hrana: ["ha_standby"],
+  hrana: ["ha_standby", "raft"],
   sqlite: ["raft"],
   own: ["raft", "standalone"],
   ledger: ["raft"],
