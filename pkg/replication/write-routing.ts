@@ -16,6 +16,11 @@ export interface WriteRouting {
   readonly ordering?: Ordering | undefined;
   /** The write is part of the setup that a program repeats at each start, and activates no backup. */
   readonly isSetup?: boolean | undefined;
+  /**
+   * The caller did not choose the timeout, which allows for a long execution. The write therefore
+   * waits for a leader only as long as one without a timeout.
+   */
+  readonly isDefaultTimeout?: boolean | undefined;
 }
 
 export const UNDER_ENTITY_LOCKS: WriteRouting = { ordering: "entity locks" };

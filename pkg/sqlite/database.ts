@@ -1,4 +1,5 @@
 import { type Deferred, deferred, invariant } from "../base/index.js";
+import { startCountdown } from "../replication/client/countdown.js";
 import type { AnyReplicator } from "../replication/client/index.js";
 import { lacksWrite } from "../replication/client/pending-writes.js";
 import { reportStateProblems } from "../replication/client/state-problems.js";
@@ -317,7 +318,7 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
   async #afterBarrier<T>(options: QueryOptions, read: () => T | Promise<T>): Promise<T> {
     const { machine } = this.#deps;
     if (this.#waiting !== undefined || !this.#isLocal(options) || machine.replacing)
-      await this.#afterSetup(options, () => this.replicator.read(options));
+      await this.#afterSetup(options, (left) => this.replicator.read(left));
     while (machine.replacing !== undefined) await machine.replacing;
     return read();
   }
@@ -346,7 +347,7 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
     options: CommandOptions,
   ): Promise<WriteReceipt & { readonly result: T }> {
     const data = this.#sender.encode(body);
-    return this.#afterSetup(options, () => this.#sender.send<T>(data, options));
+    return this.#afterSetup(options, (left) => this.#sender.send<T>(data, left));
   }
 
   async #runSetup(prepared: Promise<void>): Promise<void> {
@@ -363,17 +364,18 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
     for (const resume of waiting) resume();
   }
 
-  #afterSetup<T>(options: ApplyOptions, call: () => Promise<T>): Promise<T> {
+  #afterSetup<O extends ApplyOptions, T>(options: O, call: (left: O) => Promise<T>): Promise<T> {
     const waiting = this.#waiting;
-    if (waiting === undefined) return call();
+    if (waiting === undefined) return call(options);
     if (this.#setupError !== undefined) return Promise.reject(this.#setupError);
     if (waiting.size >= SQLITE_LIMITS.waitingCallsMax) return Promise.reject(this.#notReady());
+    const left = startCountdown(options, this.#deps.clock);
     return new Promise((resolve, reject) => {
       const resume = (): void => {
         cancel();
         waiting.delete(resume);
         options.signal?.removeEventListener("abort", resume);
-        if (this.#waiting === undefined) resolve(call());
+        if (this.#waiting === undefined) resolve(call(left?.() ?? options));
         else reject(this.#setupError ?? this.#notReady());
       };
       const { timers, commitTimeoutMs } = this.#deps;

@@ -13,8 +13,11 @@ import { SQLITE_LIMITS } from "./limits.js";
 import type { WriteReceipt } from "./types.js";
 import { parse } from "./values.js";
 
-function routingOf({ transaction }: WriteClaim): WriteRouting {
-  return { ordering: transaction === undefined ? "session" : "write lock" };
+function routingOf({ transaction, keepalive }: WriteClaim): WriteRouting {
+  return {
+    ordering: transaction === undefined ? "session" : "write lock",
+    isDefaultTimeout: keepalive !== undefined,
+  };
 }
 
 /** Replicates commands and decodes their results. */

@@ -148,7 +148,10 @@ export class Setup {
     const { replicator, sender } = this.#deps;
     const timeoutMs = body[0] === "migrate" ? SQLITE_LIMITS.migrationTimeoutMs : undefined;
     const isSetup = replicator.mode() === "standalone" && ["migrate", "declare"].includes(body[0]);
-    const after = await sender.send(sender.encode(body), { timeoutMs, routing: { isSetup } });
+    const after = await sender.send(sender.encode(body), {
+      timeoutMs,
+      routing: { isSetup, isDefaultTimeout: true },
+    });
     await replicator.read("ONE", { after });
   }
 

@@ -1,5 +1,6 @@
 import { andThen } from "../base/index.js";
 import { CallQueue, type HoldQueue } from "../replication/client/call-queue.js";
+import { startCountdown } from "../replication/client/countdown.js";
 import type { AnyReplicator } from "../replication/client/index.js";
 import { reportStateProblems } from "../replication/client/state-problems.js";
 import { ReplicationError } from "../replication/errors.js";
@@ -14,6 +15,7 @@ import type { Leadership } from "./leader-tasks.js";
 import { JSON_COMMAND } from "./machine-state.js";
 import { BaseNode, type Fence, type NodeHandle, type NodeHandleDeps } from "./node-handle.js";
 import { RolloutGuard, type RolloutGuardDeps } from "./rollout-guard.js";
+import { awaitSharedStep } from "./shared-step.js";
 import { validateCommand } from "./validate-command.js";
 import type { FirstVersion } from "./versions.js";
 import { type WatchEvent, Watchers, type WatchOptions } from "./watchers.js";
@@ -119,6 +121,7 @@ export class StateMachineNode<State extends object, Command, Result>
   readonly #firstVersion: FirstVersion;
   readonly #rollout: RolloutGuard;
   readonly #logger: Logger;
+  readonly #time: Pick<RolloutGuardDeps, "clock" | "timers">;
   readonly #queue: CallQueue;
   readonly #watchers: Watchers;
 
@@ -130,6 +133,7 @@ export class StateMachineNode<State extends object, Command, Result>
     super(deps);
     this.#machine = machine;
     this.#logger = deps.logger;
+    this.#time = deps;
     this.#queue = new CallQueue(deps.timers, machine.definition.validate && notValidated);
     this.#watchers = new Watchers(deps.replicator, machine.feed, deps.logger);
     this.#firstVersion = firstVersion;
@@ -143,23 +147,24 @@ export class StateMachineNode<State extends object, Command, Result>
 
   async apply(input: Command, given?: CommandOptions): Promise<CommandReceipt<Result>> {
     const options = WRITE_OPTIONS.check(given, this.#logger);
+    const left = startCountdown(options, this.#time.clock);
     let command: unknown = input;
     if (this.#firstVersion.isPending || this.#rollout.isPending) {
       // The caller may change the object once the call has returned.
       if (findNonJson(input, "command", true) === undefined)
         command = JSON.parse(JSON.stringify(input));
-      if (this.#firstVersion.isPending) await this.#firstVersion.settle(options.timeoutMs);
-      if (this.#rollout.isPending) await this.#rollout.settle(options.timeoutMs);
+      for (const step of [this.#firstVersion, this.#rollout])
+        if (step.isPending) await awaitSharedStep(step, left?.().timeoutMs, this.#time.timers);
     }
     const { definition } = this.#machine;
     const context = { version: this.version, logger: this.#logger };
     const encoded = definition.validate
       ? andThen(validateCommand(definition, command, context), (valid) => this.#encode(valid))
       : this.#encode(command);
-    const receipt = await this.#queue.send(encoded, options, (data, hold) =>
+    const receipt = await this.#queue.send(encoded, left?.() ?? options, (data, hold) =>
       this.#machine.quarantine.isActive
-        ? this.#sendIfAdmitted(data, options, hold)
-        : this.#send(data, options),
+        ? this.#sendIfAdmitted(data, left?.() ?? options, hold)
+        : this.#send(data, left?.() ?? options),
     );
     const { index, term, durability, replayed } = receipt;
     const result = receipt.result === "" ? undefined : JSON.parse(receipt.result as string);
@@ -193,8 +198,12 @@ export class StateMachineNode<State extends object, Command, Result>
   }
 
   async read<T>(query: (state: Readonly<State>) => T, given?: StateReadOptions): Promise<T> {
-    const options = READ_OPTIONS.check(given, this.#logger);
-    if (this.#firstVersion.isPending) await this.#firstVersion.settle(options.timeoutMs);
+    let options = READ_OPTIONS.check(given, this.#logger);
+    if (this.#firstVersion.isPending) {
+      const left = startCountdown(options, this.#time.clock);
+      await awaitSharedStep(this.#firstVersion, options.timeoutMs, this.#time.timers);
+      options = left?.() ?? options;
+    }
     await this.replicator.read(options);
     while (this.#machine.rebuilding) await this.#machine.rebuilding;
     return query(this.#machine.state);

@@ -33,8 +33,8 @@ export class RolloutGuard {
   }
 
   /** @throws ReplicationError `NO_LEADER` */
-  settle(timeoutMs: number | undefined): Promise<void> {
-    this.#polling ??= this.#poll(timeoutMs);
+  settle(): Promise<void> {
+    this.#polling ??= this.#poll();
     return this.#polling;
   }
 
@@ -55,10 +55,10 @@ export class RolloutGuard {
     return version < newestVersion && !this.#reported.has(version);
   }
 
-  async #poll(timeoutMs: number | undefined): Promise<void> {
+  async #poll(): Promise<void> {
     const { replicator, logger } = this.#deps;
     try {
-      await replicator.waitForLeader(timeoutMs || undefined);
+      await replicator.waitForLeader();
       // Every member may have been upgraded, or this node may lag behind the version in force.
       await settleVersion(replicator, this.#deps, POLL).catch(() => {});
       const status = await replicator.order("upgrade status", {}, POLL).catch(() => null);

@@ -84,7 +84,7 @@ export async function settleVersion(
       if (!(error instanceof ReplicationError) || FINAL_CODES.includes(error.code)) throw error;
       // The leader runs a release without versions.
       if (error.code === "CONFLICT") return;
-      if (signal?.aborted === true || clock.monotonicMs() + RETRY_MS >= deadlineMs) {
+      if (signal?.aborted === true || clock.monotonicMs() >= deadlineMs) {
         const message = `the request was not sent, because the state machine's version is not negotiated yet: ${error.message}`;
         throw new ReplicationError("NO_LEADER", message, { retryAfterMs: RETRY_MS });
       }
@@ -120,8 +120,8 @@ export class FirstVersion {
   }
 
   /** Concurrent requests share the first one's negotiation. */
-  settle(timeoutMs: number | undefined): Promise<void> {
-    this.#settling ??= this.#settle(timeoutMs);
+  settle(): Promise<void> {
+    this.#settling ??= this.#settle();
     return this.#settling;
   }
 
@@ -142,9 +142,9 @@ export class FirstVersion {
     if (!this.#format().commands?.includes(op)) throw error;
   }
 
-  async #settle(timeoutMs: number | undefined): Promise<void> {
+  async #settle(): Promise<void> {
     try {
-      await this.#negotiate(timeoutMs);
+      await this.#negotiate(undefined);
       this.#isSettled = true;
     } finally {
       this.#settling = undefined;

@@ -12,8 +12,8 @@ import { type Cell, cellsOf, testGuarantees } from "./harness/matrix.js";
 
 /** These topics concern the handle's options and methods, or tools for a stopped node. */
 const NOT_FOR_CLIENTS = ["options", "lifecycle", "stall", "offline", "redeployment", "secrets"];
-/** Hrana has no terms, signals or bookmarks, and does not order the requests of different streams. */
-const NEEDS_HANDLE = /with a term|aborted write|bookmark|one caller/;
+/** Hrana has no terms, signals, timeouts, stacks or bookmarks, and does not order different streams. */
+const NEEDS_HANDLE = /with a term|aborted write|its timeout|the stack|bookmark|one caller/;
 
 const ALL = Object.entries(GUARANTEES).flatMap(([topic, all]) =>
   all.map((one) => ({ topic, one })),

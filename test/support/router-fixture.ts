@@ -75,13 +75,27 @@ export class RouterFixture {
   }
 
   /** Submits one batch. A write is an id, or an id with further fields. */
-  write(...writes: (number | (Partial<Write> & { id: number; bytes?: number }))[]): void {
+  write(
+    ...writes: (number | (Partial<Write> & { id: number; bytes?: number; timeoutMs?: number }))[]
+  ): void {
     this.router.submit(
       writes.map((write) => {
-        const { id, bytes = 1, ...fields } = typeof write === "number" ? { id: write } : write;
+        const {
+          id,
+          bytes = 1,
+          timeoutMs,
+          ...fields
+        } = typeof write === "number" ? { id: write } : write;
         const onResult = (result: WriteResult) =>
           this.outcomes.push(`${id} ${"refused" in result ? result.refused.code : "ok"}`);
-        return { payload: new Uint8Array(bytes).fill(id), onResult, ...fields };
+        const deadlineMs = timeoutMs && this.#time.monotonicMs() + timeoutMs;
+        return {
+          call: id,
+          deadlineMs,
+          payload: new Uint8Array(bytes).fill(id),
+          onResult,
+          ...fields,
+        };
       }),
     );
   }

@@ -7,6 +7,7 @@ import { byteBudget, type JsonValue, NO_POSITION, type Position } from "../../ba
 import type { AdminAction } from "../../replication/admin/commands.js";
 import { parseBookmark, toBookmark } from "../../replication/bookmark.js";
 import { CallQueue, type HoldQueue } from "../../replication/client/call-queue.js";
+import { startCountdown } from "../../replication/client/countdown.js";
 import {
   type Command,
   READ_LEVELS,
@@ -144,7 +145,8 @@ class NodeService extends NodeAdminService implements Service {
           term: options.term,
           isQuery: true,
         }),
-      requireLevel: (signal) => this.#levels.require("users", "stored users", signal),
+      requireLevel: (signal) =>
+        this.#levels.require("users", "stored users", { signal, timeoutMs: options.timeoutMs }),
       allows: (feature) => this.#levels.allows(feature),
       replicate: (command, given) =>
         this.#measureWrite(() => this.#replicate(command, given, undefined)),
@@ -175,12 +177,12 @@ class NodeService extends NodeAdminService implements Service {
     return this.#levels.allows(feature);
   }
 
-  settleLevel(signal?: AbortSignal): Promise<void> {
-    return this.#levels.settle(signal);
+  settleLevel(signal?: AbortSignal, timeoutMs?: number): Promise<void> {
+    return this.#levels.settle({ signal, timeoutMs });
   }
 
   requireTables(signal?: AbortSignal): Promise<void> {
-    return this.#levels.require("tables", "SQL tables", signal);
+    return this.#levels.require("tables", "SQL tables", { signal });
   }
 
   getNode(id: string, options?: ReadOptions) {
@@ -270,6 +272,8 @@ class NodeService extends NodeAdminService implements Service {
   }
 
   async #apply(operations: unknown, options: WriteOptions): Promise<Receipt> {
+    this.#checkTimeout(options.timeoutMs);
+    const left = startCountdown(options, this.#deps.clock);
     const plain = normalizeOperations(operations);
     const { operations: valid, level } = inspectOperations(plain);
     const requestId = toRequestId(options.requestId);
@@ -281,9 +285,9 @@ class NodeService extends NodeAdminService implements Service {
       : this.#prepare(plain, { operations: valid, level }, requestId, options);
     const receipt = await (options.isOrdered && !options.signal?.aborted
       ? this.#calls.send(prepared, options, (command, hold) =>
-          this.#submit(valid, command, options, hold),
+          this.#submit(valid, command, left?.() ?? options, hold),
         )
-      : this.#submit(valid, await prepared, options));
+      : this.#submit(valid, await prepared, left?.() ?? options));
     const mayBeBatch = options.omitsResults && requestId === undefined;
     if (receipt.replayed && !options.isQuery && !mayBeBatch)
       checkSameRequest(valid, receipt.result);
@@ -296,7 +300,7 @@ class NodeService extends NodeAdminService implements Service {
     requestId: Command["requestId"],
     options: WriteOptions,
   ): Promise<GraphCommand> {
-    if (level > LEVEL_FIRST) await this.#levels.check(plain, level, options.signal);
+    if (level > LEVEL_FIRST) await this.#levels.check(plain, level, options);
     const { storage, timers } = this.#deps;
     await checkChangeSize(valid, storage, timers, () => this.allows("changesBound"));
     if (this.memory !== undefined && valid.length > 1)
@@ -336,7 +340,8 @@ class NodeService extends NodeAdminService implements Service {
     claim: JsonValue | undefined,
     hold?: HoldQueue,
   ): Promise<Receipt> {
-    const { timeoutMs, durability, signal, term } = options;
+    const { durability, signal, term } = options;
+    let { timeoutMs } = options;
     this.#checkTimeout(timeoutMs);
     const bytes = command.listBytes ?? command.data.byteLength;
     this.admission.enter(bytes);
@@ -351,7 +356,9 @@ class NodeService extends NodeAdminService implements Service {
     try {
       if (bytes < this.limits.largeCommandBytes) return await apply();
       passTurn = hold?.();
+      const left = startCountdown(options, this.#deps.clock);
       release = await this.#admitLarge(bytes, options);
+      timeoutMs = left?.().timeoutMs;
       return await (this.memory?.commit(bytes, apply) ?? apply());
     } finally {
       passTurn?.();

@@ -2,6 +2,7 @@ import { sendAdminCommand } from "../../replication/admin/send.js";
 import type { ReplicatorClient } from "../../replication/client/replicator-client.js";
 import { ReplicationError } from "../../replication/index.js";
 import { RAISE_VERSION_ACTION } from "../../replication/ports/index.js";
+import type { ApplyOptions } from "../../replication/replicator.js";
 import { type Clock, delay, type Timers } from "../../runtime/index.js";
 import {
   FEATURE_LEVELS,
@@ -13,10 +14,10 @@ import { validateOperations } from "../../storage/graph/validate.js";
 import type { LevelFeature } from "../../storage/index.js";
 import type { ServiceStorage } from "./service-storage.js";
 
-/** How long a write looks for the leader that chooses a new cluster's format level. */
+/** By default, how long a write looks for the leader that chooses a new cluster's format level. */
 const SETTLE_MS_MAX = 5_000;
 const RETRY_MS = 100;
-const RETRIED: readonly string[] = ["NO_LEADER", "NOT_LEADER", "COMMIT_UNKNOWN"];
+const RETRIED: readonly string[] = ["NO_LEADER", "NOT_LEADER", "NO_QUORUM", "COMMIT_UNKNOWN"];
 
 interface FormatLevelsDeps {
   readonly storage: Pick<ServiceStorage, "format">;
@@ -44,8 +45,8 @@ export class FormatLevels {
    * Validates operations against the current format level.
    * @throws ReplicationError `INVALID` for an operation that needs a higher level
    */
-  async check(operations: unknown, required: number, signal?: AbortSignal): Promise<void> {
-    const level = await this.#awaitLevel(required, signal);
+  async check(operations: unknown, required: number, wait?: ApplyOptions): Promise<void> {
+    const level = await this.#awaitLevel(required, wait);
     try {
       validateOperations(operations, level);
     } catch (error) {
@@ -63,9 +64,9 @@ export class FormatLevels {
    * @param what - the feature's name in the error message
    * @throws ReplicationError `INVALID`
    */
-  async require(feature: LevelFeature, what: string, signal?: AbortSignal): Promise<void> {
+  async require(feature: LevelFeature, what: string, wait?: ApplyOptions): Promise<void> {
     const required = FEATURE_LEVELS[feature];
-    const level = await this.#awaitLevel(required, signal);
+    const level = await this.#awaitLevel(required, wait);
     if (level >= required) return;
     const message = `${what} need format level ${required}, and the data has level ${level}: a member may still run an older version`;
     throw new ReplicationError("INVALID", message, {
@@ -78,17 +79,17 @@ export class FormatLevels {
    * UP-4: has the leader of a new cluster choose its level, and waits until this node has applied
    * it. Call before preparing a write whose form depends on the level.
    */
-  async settle(signal?: AbortSignal): Promise<void> {
+  async settle(wait?: ApplyOptions): Promise<void> {
     const { storage, replicator } = this.#deps;
     if (this.#isSettled || replicator.mode() === "standalone") return;
     const mayBeNew = (await storage.format?.())?.level === LEVEL_FIRST;
-    if (mayBeNew) await this.#negotiate(signal);
+    if (mayBeNew) await this.#negotiate(wait);
     this.#isSettled = true;
   }
 
-  async #negotiate(signal: AbortSignal | undefined): Promise<void> {
+  async #negotiate({ signal, timeoutMs }: ApplyOptions = {}): Promise<void> {
     const { replicator, clock, timers } = this.#deps;
-    const deadlineMs = clock.monotonicMs() + SETTLE_MS_MAX;
+    const deadlineMs = clock.monotonicMs() + (timeoutMs || SETTLE_MS_MAX);
     for (;;) {
       try {
         await replicator.order(RAISE_VERSION_ACTION, {}, { signal }).catch((error: unknown) => {
@@ -108,8 +109,8 @@ export class FormatLevels {
     }
   }
 
-  async #awaitLevel(required: number, signal: AbortSignal | undefined): Promise<number> {
-    if (this.#reached < required) await this.settle(signal);
+  async #awaitLevel(required: number, wait: ApplyOptions | undefined): Promise<number> {
+    if (this.#reached < required) await this.settle(wait);
     return this.#currentLevel(required);
   }
 

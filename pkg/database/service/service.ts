@@ -130,7 +130,7 @@ export interface Service extends AdminService {
   watchUsers(): void;
 
   /** In a new cluster, has the leader choose the format level, and waits for it. */
-  settleLevel(signal?: AbortSignal): Promise<void>;
+  settleLevel(signal?: AbortSignal, timeoutMs?: number): Promise<void>;
   /** Whether the current format level allows the feature. */
   allows(feature: LevelFeature): Promise<boolean>;
   /**

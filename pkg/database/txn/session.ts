@@ -148,7 +148,17 @@ export class Session {
   async #newOwner(onLost: (() => void) | undefined): Promise<LockOwner> {
     const { lease, number, id, clock, timers } = this.#deps;
     const service = await this.#deps.lockService();
-    return new LockOwner({ service, lease, session: number, label: id, clock, timers, onLost });
+    const { timeoutMs } = this.#options;
+    return new LockOwner({
+      service,
+      lease,
+      session: number,
+      label: id,
+      clock,
+      timers,
+      timeoutMs,
+      onLost,
+    });
   }
 
   /**

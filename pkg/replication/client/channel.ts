@@ -22,7 +22,7 @@ export type ToNode =
       readonly packed: PackedPayloads;
       /** Pairs of payload index and routing, for the writes that have one. */
       readonly routings?: readonly (readonly [number, WriteRouting])[] | undefined;
-      /** Timeouts above the commit timeout, as pairs of payload index and milliseconds. */
+      /** The time left of explicit timeouts, as pairs of payload index and milliseconds. */
       readonly timeouts?: readonly (readonly [number, number])[] | undefined;
     }
   | { readonly kind: "read"; readonly call: number; readonly request: ReadRequest }

@@ -5,12 +5,13 @@ import type { Cancel, Clock, Timers } from "../../runtime/index.js";
 import { GRACE_MS_MAX } from "../driver/large-entries.js";
 import { ReplicationError } from "../errors.js";
 import type { Receipt } from "../replicator.js";
+import { rejectWithCallerStack } from "./caller-stack.js";
 
 interface Waiter {
   readonly call: number;
-  readonly resolve: (receipt: Receipt) => void;
-  readonly reject: (error: ReplicationError) => void;
-  readonly deadlineMs: number;
+  readonly resolve: (receipt: Receipt | Promise<never>) => void;
+  /** Infinite once the node has been told that it has passed. */
+  deadlineMs: number;
   readonly timeoutMs: number;
   /** Whether the timeout is the default one, which the grace period extends. */
   readonly isDefault: boolean;
@@ -26,17 +27,22 @@ const SWEEP_INTERVAL_MS = 50;
  */
 const STALL_MS = 1_000;
 
+/** Has the node refuse those of the calls that it has not sent, and resolves afterwards. */
+type Expire = (calls: readonly number[]) => Promise<unknown>;
+
 /** The promises of in-flight writes. Each settles on a response, at its deadline, or on close. */
 export class PendingWrites {
   readonly #clock: Clock;
   readonly #timers: Timers;
+  readonly #expire: Expire | undefined;
   readonly #waiters = new SequenceMap<Waiter>();
   #graceUntilMs = 0;
   #sweep: Cancel | undefined;
   /** The highest log position of an acknowledged write. */
   lastAcknowledged: Position = NO_POSITION;
 
-  constructor(clock: Clock, timers: Timers) {
+  constructor(clock: Clock, timers: Timers, expire?: Expire) {
+    this.#expire = expire;
     this.#clock = clock;
     this.#timers = timers;
   }
@@ -51,12 +57,11 @@ export class PendingWrites {
   }
 
   wait(call: number, timeoutMs: number, signal?: AbortSignal, isDefault = false): Promise<Receipt> {
-    return new Promise((resolve, reject) => {
+    return new Promise((resolve) => {
       const deadlineMs = this.#clock.monotonicMs() + timeoutMs;
       const waiter: Waiter = {
         call,
         resolve,
-        reject,
         timeoutMs,
         isDefault,
         deadlineMs,
@@ -80,7 +85,7 @@ export class PendingWrites {
   }
 
   reject(call: number, error: ReplicationError): void {
-    this.#take(call)?.reject(error);
+    this.#take(call)?.resolve(rejectWithCallerStack(error));
   }
 
   /** Rejects every pending write with `COMMIT_UNKNOWN`. */
@@ -104,14 +109,28 @@ export class PendingWrites {
       const nowMs = this.#clock.monotonicMs();
       if (nowMs - sinceMs > STALL_MS)
         this.#graceUntilMs = Math.max(this.#graceUntilMs, nowMs + STALL_MS);
+      const late: Waiter[] = [];
       for (const waiter of this.#waiters.values()) {
         if (waiter.deadlineMs > nowMs) continue;
         const graceEndMs = Math.min(this.#graceUntilMs, waiter.deadlineMs + GRACE_MS_MAX);
         if (waiter.isDefault && graceEndMs > nowMs) continue;
-        this.reject(waiter.call, unknown(`no answer within ${waiter.timeoutMs / 1_000} s`));
+        waiter.deadlineMs = Infinity;
+        if (waiter.isDefault) this.#timeOut(waiter);
+        else late.push(waiter);
       }
+      if (late.length > 0) void this.#expireAtNode(late);
       if (this.#waiters.size > 0) this.#sweepSoon();
     });
+  }
+
+  /** CL-2: the outcome is unknown unless the node refuses the write now. */
+  async #expireAtNode(late: readonly Waiter[]): Promise<void> {
+    await this.#expire?.(late.map(({ call }) => call)).catch(() => {});
+    for (const waiter of late) this.#timeOut(waiter);
+  }
+
+  #timeOut({ call, timeoutMs }: Waiter): void {
+    this.reject(call, unknown(`no answer within ${Math.round(timeoutMs) / 1_000} s`));
   }
 }
 

@@ -164,6 +164,48 @@ describe("replicator client in a cluster", () => {
     expect(await Promise.all(stopped.outcomes)).toEqual(Array(3).fill("COMMIT_UNKNOWN"));
   });
 
+  it.each([
+    ["refuses it", "NO_LEADER"],
+    ["is silent", "COMMIT_UNKNOWN"],
+  ])("CL-2 reports a late write to the node once, which %s: %s", async (_, code) => {
+    const { time, client, sent, deliver } = await busy();
+    const write = client.apply({ type: 7, data: new Uint8Array() }, 50).catch((error) => error);
+    await time.advance(200);
+    expect(sent.slice(2)).toMatchObject([
+      { timeouts: [[1, 45]] },
+      { order: { args: { calls: [4] } } },
+    ]);
+    if (code === "NO_LEADER")
+      deliver({
+        kind: "answers",
+        answers: [{ call: 4, error: { code, message: "", details: {} } }],
+      });
+    await time.advance(150);
+    expect(await write).toMatchObject({ code });
+  });
+
+  it.each([
+    ["NO_QUORUM", "waits", 2],
+    ["NO_QUORUM", "aborts", 1],
+    ["NO_QUORUM", "stops the node", 1],
+    ["OVERLOADED", "waits", 1],
+  ] as const)("DR-44 after %s, a reader that %s sends %i barriers", async (code, action, count) => {
+    const { time, client, sent, deliver } = await busy();
+    const controller = new AbortController();
+    async function showPage(): Promise<void> {
+      await client.read("LEADER", { timeoutMs: 1_000, signal: controller.signal });
+    }
+    const read = showPage().catch((error) => error);
+    await time.advance(1);
+    deliver({ kind: "refused", call: 4, error: { code, message: "", details: {} } });
+    await time.advance(1);
+    if (action === "aborts") controller.abort();
+    if (action === "stops the node") void client.shutdown();
+    await time.advance(1_000);
+    expect(sent.filter(({ kind }) => kind === "read")).toHaveLength(count);
+    expect(await read).toMatchObject({ code, stack: expect.stringContaining("showPage") });
+  });
+
   it("CL-5 on node failure, an unsent write is reported as not applied", async () => {
     const { time, sent, outcomes, deliver } = await busy();
     const error = { code: "STORAGE_FAILED", message: "the disk is gone", details: {} } as const;

@@ -21,6 +21,7 @@ import {
   type Timers,
 } from "../../runtime/index.js";
 import type { Command } from "../command.js";
+import { EXPIRE_ACTION } from "../driver/expiry.js";
 import { extraTimeoutMs } from "../driver/large-entries.js";
 import type { AdminCommand } from "../driver/mode.js";
 import { CALL_MEMBERS, type MemberReply } from "../driver/peers/member-requests.js";
@@ -52,6 +53,7 @@ import type {
   ReplicatorEvent,
   WriteOptions,
 } from "../replicator.js";
+import { withCallerStack } from "./caller-stack.js";
 import type {
   FromNode,
   NodeChannel,
@@ -64,6 +66,7 @@ import { durabilityRefusal } from "./durability.js";
 import { applyHealthEvent, failedHealth } from "./health-events.js";
 import { MemberCalls } from "./member-calls.js";
 import { lacksWrite, PendingWrites } from "./pending-writes.js";
+import { retryUntilDeadline } from "./read-retries.js";
 import { RequestRounds } from "./request-rounds.js";
 import { SharedBarriers } from "./shared-barriers.js";
 import { stateProblemsOf } from "./state-problems.js";
@@ -110,6 +113,8 @@ const STOP_EXTRA_MS = 3_000;
  */
 const CLOSE_LOG_MS = 1_000;
 const STOP_POLL_MS = 250;
+/** How long after a write's deadline the node may take to report that it was not sent. */
+const EXPIRY_REPORT_MS = 250;
 
 type NodeResponse = PositionResponse | Health | JsonValue;
 
@@ -153,7 +158,7 @@ export class ReplicatorClient implements Replicator {
   constructor(deps: ClientDeps) {
     this.#deps = deps;
     this.logger = deps.logger ?? silentLogger;
-    this.#batcher = new WriteBatcher(deps.timers, deps.limits, (message) =>
+    this.#batcher = new WriteBatcher(deps.clock, deps.timers, deps.limits, (message) =>
       this.#channel?.send(message),
     );
     this.#rounds = new RequestRounds({
@@ -161,7 +166,9 @@ export class ReplicatorClient implements Replicator {
       refusal: () => this.#refusal(),
       propose: this.#propose.bind(this),
     });
-    this.#pending = new PendingWrites(deps.clock, deps.timers);
+    this.#pending = new PendingWrites(deps.clock, deps.timers, (calls) =>
+      this.order(EXPIRE_ACTION, { calls }, { timeoutMs: EXPIRY_REPORT_MS }),
+    );
     this.#barriers = new SharedBarriers(deps.timers, (request) => this.#sendBarrier(request));
     this.#consistency =
       deps.writePolicy &&
@@ -216,7 +223,7 @@ export class ReplicatorClient implements Replicator {
     return this.#started.promise;
   }
 
-  apply(command: Command, given?: WriteOptions): Promise<Receipt> {
+  apply(command: Command, given?: WriteOptions | number): Promise<Receipt> {
     try {
       const options = WRITE_OPTIONS.check(given, this.logger);
       return this.#apply(withRequestId(command, options.requestId, this.logger), options);
@@ -266,15 +273,14 @@ export class ReplicatorClient implements Replicator {
       durability,
       routing: term === undefined ? routing : { ...STABLE_SHAPE, ...routing, term },
       claim,
-      timeoutMs:
-        explicitMs && timeoutMs > this.#deps.limits.commitTimeoutMs ? timeoutMs : undefined,
+      deadlineMs: explicitMs ? this.#deps.clock.monotonicMs() + timeoutMs : undefined,
     });
     return this.#pending.wait(call, timeoutMs, signal, !explicitMs);
   }
 
   async applyBatch(
     commands: readonly Command[],
-    given?: WriteOptions,
+    given?: WriteOptions | number,
   ): Promise<readonly PromiseSettledResult<Receipt>[]> {
     const options = WRITE_OPTIONS.check(given, this.logger);
     if (options.requestId !== undefined && commands.some(({ requestId }) => !requestId)) {
@@ -385,7 +391,12 @@ export class ReplicatorClient implements Replicator {
     const waitsFor = this.#deps.mode === "standalone" ? 0 : after;
     const request = { level, after: waitsFor, maxLagEntries, timeoutMs, key };
     const name = `${level} ${waitsFor} ${maxLagEntries} ${timeoutMs} ${key ?? ""}`;
-    const reached = await this.#barriers.join(name, request, options.signal);
+    let reached: Position;
+    try {
+      reached = await this.#barriers.join(name, request, options.signal);
+    } catch (error) {
+      reached = await this.#retryBarrier(error, request, nowMs, options);
+    }
     if (options.after !== undefined) checkTimeline(this.#timelines, options.after, reached.index);
     // The leader acknowledges a forwarded write before this node has applied it.
     if (options.seesOwnWrites && lacksWrite(reached, seen)) {
@@ -401,6 +412,30 @@ export class ReplicatorClient implements Replicator {
         hint: "the bookmark may be from another cluster or from before a restore",
       },
     );
+  }
+
+  /** Continues a read whose barrier has failed, if its caller has set a timeout. */
+  async #retryBarrier(
+    first: unknown,
+    request: ReadRequest,
+    sinceMs: number,
+    { timeoutMs, signal }: ApplyOptions,
+  ): Promise<Position> {
+    try {
+      if (!timeoutMs || !(first instanceof ReplicationError)) throw first;
+      const read = {
+        deadlineMs: sinceMs + timeoutMs,
+        sendBarrier: (leftMs: number) => {
+          const next = { ...request, timeoutMs: leftMs };
+          return this.#barriers.join(JSON.stringify(next), next, signal);
+        },
+        isAbandoned: () => this.#phase !== "open" || signal?.aborted === true,
+        hasLeader: () => this.leaderId() !== null,
+      };
+      return await retryUntilDeadline(this.#deps, read, first);
+    } catch (error) {
+      throw error instanceof ReplicationError ? withCallerStack(error) : error;
+    }
   }
 
   async #awaitOwnWrite(write: Position, options: ReadOptions): Promise<Position> {
@@ -684,7 +719,8 @@ export class ReplicatorClient implements Replicator {
     this.#failure ??= fromErrorData(error);
     const failure = this.#failure;
     this.#health &&= failedHealth(this.#health, failure.message);
-    for (const call of this.#batcher.discard()) this.#pending.reject(call, failure);
+    for (const call of this.#batcher.discard())
+      this.#pending.reject(call, withCallerStack(failure));
     this.#pending.abandon(`the node failed: ${failure.message}`, failure);
     this.#consistency?.abandon();
     for (const response of this.#requests.values()) response.reject(failure);

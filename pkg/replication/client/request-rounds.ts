@@ -81,7 +81,7 @@ export class RequestRounds {
     const release = rejectedRounds > 0 ? hold?.() : undefined;
     try {
       for (let round = 1; ; round += 1) {
-        const leftMs = Math.max(1, deadlineMs - clock.monotonicMs());
+        const leftMs = Math.max(0, deadlineMs - clock.monotonicMs());
         const name = round === 1 ? id : (`${id}~${round}` as RequestId);
         try {
           if (round > rejectedRounds) release?.();

@@ -17,7 +17,7 @@ function open(limits = TWO_IN_FLIGHT) {
     if (message.kind !== "propose") return;
     sent.push(Array.from(message.packed.ends, (_, at) => message.firstCall + at));
   };
-  const writes = new WriteBatcher(time, limits, onMessage);
+  const writes = new WriteBatcher(time, time, limits, onMessage);
   let call = 0;
   const write = async (count = 1, data = new Uint8Array()) => {
     for (let left = count; left > 0; left -= 1) {

@@ -1,5 +1,5 @@
 import type { RequestId } from "../../base/index.js";
-import type { Cancel, Timers } from "../../runtime/index.js";
+import type { Cancel, Clock, Timers } from "../../runtime/index.js";
 import type { Command } from "../command.js";
 import type { Write } from "../driver/tickets.js";
 import type { ReplicationLimits } from "../limits.js";
@@ -10,7 +10,7 @@ import type { ToNode } from "./channel.js";
 /** A write before its command is encoded as a payload. */
 interface UnencodedWrite
   extends Command,
-    Pick<Write, "durability" | "routing" | "claim" | "timeoutMs"> {
+    Pick<Write, "durability" | "routing" | "claim" | "deadlineMs"> {
   readonly requestId: RequestId;
   readonly timestamp: string;
 }
@@ -22,19 +22,26 @@ interface UnencodedWrite
  * time or size limit.
  */
 export class WriteBatcher {
+  readonly #clock: Clock;
   readonly #timers: Timers;
   readonly #limits: ReplicationLimits;
   readonly #send: (message: ToNode) => void;
   readonly #packer = new PayloadPacker();
   #firstCall = 0;
   #routings: [number, WriteRouting][] | undefined;
-  #timeouts: [number, number][] | undefined;
+  #deadlines: [number, number][] | undefined;
   /** Messages sent since the last response. */
   #inFlight = 0;
   #isScheduled = false;
   #cancelTimer: Cancel | undefined;
 
-  constructor(timers: Timers, limits: ReplicationLimits, send: (message: ToNode) => void) {
+  constructor(
+    clock: Clock,
+    timers: Timers,
+    limits: ReplicationLimits,
+    send: (message: ToNode) => void,
+  ) {
+    this.#clock = clock;
     this.#timers = timers;
     this.#limits = limits;
     this.#send = send;
@@ -46,7 +53,7 @@ export class WriteBatcher {
    * batch must have consecutive numbers.
    */
   add(call: number, write: UnencodedWrite): void {
-    const { type, data, timestamp, requestId, durability, routing, claim, timeoutMs } = write;
+    const { type, data, timestamp, requestId, durability, routing, claim, deadlineMs } = write;
     const at = this.#packer.count;
     if (at === 0) this.#firstCall = call;
     this.#packer.add(type, data, timestamp, requestId, durability);
@@ -55,9 +62,9 @@ export class WriteBatcher {
       this.#routings ??= [];
       this.#routings.push([at, routing]);
     }
-    if (timeoutMs !== undefined) {
-      this.#timeouts ??= [];
-      this.#timeouts.push([at, timeoutMs]);
+    if (deadlineMs !== undefined) {
+      this.#deadlines ??= [];
+      this.#deadlines.push([at, deadlineMs]);
     }
     this.#scheduleFlush();
   }
@@ -88,8 +95,10 @@ export class WriteBatcher {
     this.#cancelTimer = undefined;
     const routings = this.#routings;
     this.#routings = undefined;
-    const timeouts = this.#timeouts;
-    this.#timeouts = undefined;
+    const timeouts = this.#deadlines?.map(
+      ([at, deadlineMs]) => [at, Math.max(0, deadlineMs - this.#clock.monotonicMs())] as const,
+    );
+    this.#deadlines = undefined;
     if (this.#packer.count === 0) return;
     this.#inFlight += 1;
     this.#send({

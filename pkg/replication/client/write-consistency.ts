@@ -154,7 +154,7 @@ export class WriteConsistency {
 
   async #replicate(command: Command, deadlineMs: number, options: WriteOptions): Promise<Receipt> {
     const { clock, policy, submit } = this.#deps;
-    const leftMs = () => Math.max(1, deadlineMs - clock.monotonicMs());
+    const leftMs = () => Math.max(0, deadlineMs - clock.monotonicMs());
     const minimum =
       policy.durability === "region" && !this.#hasRegions ? "quorum" : policy.durability;
     const durability = stronger(options.durability, minimum);

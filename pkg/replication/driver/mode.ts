@@ -220,6 +220,9 @@ export abstract class Mode<State, I, E> {
     return undefined;
   }
 
+  /** Refuses the writes of these calls that wait for an attempt. */
+  expire(_calls: ReadonlySet<number>): void {}
+
   /** Called for each protocol event, after it is logged. */
   onEvent(_event: string, _reason: string): void {}
 

@@ -33,6 +33,7 @@ import { DiskMonitor, type DiskMonitorDeps } from "./disk-monitor.js";
 import { Driver, type TicketResult } from "./driver.js";
 import { type CoreView, lagOf } from "./effects.js";
 import { info } from "./events.js";
+import { EXPIRE_ACTION, expiredUnsent } from "./expiry.js";
 import { HistoryKeeper } from "./history-keeper.js";
 import { LargeEntries } from "./large-entries.js";
 import { LatencyHistory } from "./latency-history.js";
@@ -93,8 +94,10 @@ export interface NodeDeps<State, I extends Kind, E extends Kind> extends DiskMon
 /**
  * A write from this node's client. `call` is the number that matches the request to its response.
  */
-export interface ClientWrite extends Omit<Write, "kind" | "isRetry" | "onResult"> {
+export interface ClientWrite extends Omit<Write, "kind" | "deadlineMs" | "isRetry" | "onResult"> {
   readonly call: number;
+  /** The time left until its deadline, because the client's clock has another origin. */
+  readonly timeoutMs?: number | undefined;
 }
 
 export interface ClientResult {
@@ -360,7 +363,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     let largestBytes = 0;
     for (const { call, payload, durability, routing, claim, timeoutMs } of writes) {
       const bytes = payload.length;
-      const refused = failure ?? this.#admit(bytes);
+      const refused = failure ?? (timeoutMs === 0 ? this.#expiredError() : this.#admit(bytes));
       if (refused !== undefined) {
         this.#respond(call, { refused });
         continue;
@@ -370,11 +373,22 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
         this.#release(bytes, sinceMs);
       };
       largestBytes = Math.max(largestBytes, bytes);
-      accepted.push({ call, payload, durability, routing, claim, timeoutMs, onResult });
+      const deadlineMs = timeoutMs === undefined ? undefined : sinceMs + timeoutMs;
+      accepted.push({ call, payload, durability, routing, claim, deadlineMs, onResult });
     }
     this.#largeEntries.onPropose(largestBytes);
     this.#flushResults();
     if (accepted.length > 0) this.#deps.mode.propose(accepted);
+  }
+
+  #expiredError(): ReplicationError {
+    return expiredUnsent(this.#leaderOf(this.#driver.view()) === null ? "NO_LEADER" : "OVERLOADED");
+  }
+
+  #expire(call: number, { calls }: AdminCommand["args"]): void {
+    this.#deps.mode.expire(new Set(Array.isArray(calls) ? calls : []));
+    this.#flushResults();
+    this.#deps.listener.onAdminResult(call, null);
   }
 
   /** DR-16: returns the calls that wait only for the apply of these committed entries, if any. */
@@ -414,6 +428,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       void this.#space.reclaim().then((result) => this.#deps.listener.onAdminResult(call, result));
     else if (command.action === STATE_MODIFIED_ACTION) this.#onStateModified(call);
     else if (command.action === ACTIVATE_BACKUP_ACTION) this.#activateBackup(call);
+    else if (command.action === EXPIRE_ACTION) this.#expire(call, command.args);
     else if (command.action === HISTORY_ACTION) this.#reportHistory(call);
     else if (command.action === COORDINATE_ACTION) void this.#coordinate(call, command.args);
     else

@@ -26,8 +26,8 @@ export interface Write extends Omit<Proposal, "ticket"> {
   readonly routing?: WriteRouting | undefined;
   /** Opaque to replication. The leader's write gate checks it before the write is appended. */
   readonly claim?: JsonValue | undefined;
-  /** The caller's timeout, if it exceeds the commit timeout. */
-  readonly timeoutMs?: number | undefined;
+  /** When the caller's timeout ends, on this thread's monotonic clock. Undefined for the default. */
+  readonly deadlineMs?: number | undefined;
   /** True if an earlier attempt of a write with a claim may be in the log. */
   readonly isRetry?: boolean | undefined;
   /** Called once with the write's result, unless the node stops first. */

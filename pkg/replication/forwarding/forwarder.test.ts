@@ -71,9 +71,10 @@ describe("forwarded writes", () => {
     expect(await outcomeOf("SHUTTING_DOWN", "NOT_LEADER", "TOO_LARGE")).toBe("TOO_LARGE");
   });
 
-  it("RB-7 retries KEY_BLOCKED after an indeterminate attempt", async () => {
-    expect(await outcomeOf("KEY_BLOCKED")).toBe("KEY_BLOCKED");
+  it("RB-7 retries KEY_BLOCKED until the write times out", async () => {
+    expect(await outcomeOf("KEY_BLOCKED", "TOO_LARGE")).toBe("TOO_LARGE");
     const blocked = new Array<ErrorCode>(20).fill("KEY_BLOCKED");
+    expect(await outcomeOf(...blocked)).toBe("KEY_BLOCKED");
     expect(await outcomeOf("COMMIT_UNKNOWN", ...blocked)).toBe("COMMIT_UNKNOWN");
   });
 });

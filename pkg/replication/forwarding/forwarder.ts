@@ -1,5 +1,6 @@
 import { invariant, type NodeId } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
+import { expiredUnsent } from "../driver/expiry.js";
 import { GRACE_MS_MAX } from "../driver/large-entries.js";
 import { isFenced } from "../driver/term-fence.js";
 import type { Write, WriteResult } from "../driver/tickets.js";
@@ -10,7 +11,7 @@ import { ROUTING_RULES } from "./rules.js";
 
 export interface ForwarderDeps {
   readonly clock: Clock;
-  /** How long a write waits for a leader before it is refused, in milliseconds. */
+  /** How long a write with the default timeout waits for a leader, in milliseconds. */
   readonly leaderWaitMs: number;
   /** How long a write with an unknown outcome is retried under its request id, in milliseconds. */
   readonly retryMs: number;
@@ -49,7 +50,11 @@ export type ForwardedWrite = Omit<Write, "kind" | "call" | "onResult">;
  */
 interface PendingWrite extends Write {
   readonly onFinalResult: Write["onResult"];
-  readonly sinceMs: number;
+  /**
+   * From when `leaderWaitMs` and `retryMs` count: the call or, for a write with its caller's deadline,
+   * the first attempt that may have been logged.
+   */
+  sinceMs: number;
   /** Its place in call order. */
   readonly order: number;
   /** Set while the write is in flight. */
@@ -61,6 +66,10 @@ interface PendingWrite extends Write {
   isRetry: boolean;
   /** The write has waited for a leader. */
   hasWaited: boolean;
+  /** Why its last attempt failed. */
+  refusal: ReplicationError | undefined;
+  /** When it was first refused for lack of a standby. */
+  noStandbyMs: number | undefined;
 }
 
 /** Writes that were sent together to `leader`, which may be this node. */
@@ -83,8 +92,16 @@ type State =
 
 const STREAMING: State = { kind: "streaming", queue: [] };
 
-/** Errors that concern routing, not the write itself, and are therefore retried. */
-const ROUTING_ERRORS: ReadonlySet<string> = new Set(["NOT_LEADER", "NO_LEADER"]);
+/**
+ * Errors that do not concern the write itself, and are therefore retried. A key is blocked only until
+ * an earlier write of it is committed or truncated.
+ */
+const RETRIED_ERRORS: ReadonlySet<string> = new Set([
+  "NOT_LEADER",
+  "NO_LEADER",
+  "KEY_BLOCKED",
+  "COMMIT_UNKNOWN",
+]);
 
 /** A backlog is resent in messages of about this size, because a frame is limited. */
 const MESSAGE_BYTES = 8 * 1024 * 1024;
@@ -124,7 +141,7 @@ export class Forwarder {
   submit(writes: readonly Write[]): void {
     const sinceMs = this.#deps.clock.monotonicMs();
     const pending = writes.map(
-      ({ call, payload, durability, routing, claim, timeoutMs, onResult: onFinalResult }) => {
+      ({ call, payload, durability, routing, claim, deadlineMs, onResult: onFinalResult }) => {
         const onResult = (result: WriteResult) => this.#onAttemptResult(write, result);
         const write: PendingWrite = {
           call,
@@ -132,7 +149,7 @@ export class Forwarder {
           durability,
           routing,
           claim,
-          timeoutMs,
+          deadlineMs,
           onResult,
           onFinalResult,
           sinceMs,
@@ -140,6 +157,8 @@ export class Forwarder {
           attempt: undefined,
           isRetry: false,
           hasWaited: false,
+          refusal: undefined,
+          noStandbyMs: undefined,
         };
         return write;
       },
@@ -175,6 +194,7 @@ export class Forwarder {
       write.onFinalResult(result);
     } else if (this.#shouldRetry(write, result.refused)) {
       write.hasWaited = true;
+      write.refusal = result.refused;
       this.#enqueue(write);
     } else refuse(write, result.refused);
   }
@@ -182,7 +202,7 @@ export class Forwarder {
   /** Retries the writes that wait for a leader. Called on every tick and on leader change. */
   retry(): void {
     if (this.#state.kind === "streaming" && this.#inFlight.size === 0) return;
-    const { self, clock, noLeader, append } = this.#deps;
+    const { self, clock, append } = this.#deps;
     const leader = this.#deps.leader();
     if (leader !== null) this.#abandonAttempts(leader);
     if (this.#state.kind === "streaming") return;
@@ -196,14 +216,37 @@ export class Forwarder {
       for (const write of queue) write.hasWaited = true;
     const isDraining = leader !== null && this.#mustDrain(leader, queue);
     this.#state = { kind: isDraining ? "draining" : "waiting", queue };
-    if (leader === null || isDraining) {
-      const late = this.#take((write) => this.#hasTimedOut(write));
-      if (late.length === 0) return;
-      const error =
-        leader === null ? noLeader() : unordered("an earlier write has no response yet");
-      for (const write of late) refuse(write, error);
-    } else if (leader === self || this.#backoff.take(leader, clock.monotonicMs()))
-      this.#resend(leader);
+    const canSend = leader !== null && !isDraining;
+    const nowMs = clock.monotonicMs();
+    // The client may have extended a default timeout, so such a write gets one more attempt.
+    this.#refuseLate(
+      (write) => (!canSend || ownDeadline(write) !== undefined) && this.#hasTimedOut(write, nowMs),
+    );
+    const [first] = queue;
+    if (!canSend || first === undefined) return;
+    if ((leader === self && !awaitsReplicas(first)) || this.#backoff.take(leader, nowMs))
+      this.#resend(leader, nowMs);
+  }
+
+  /** Refuses the queued writes of these calls, whose deadline has passed on the client's clock. */
+  expire(calls: ReadonlySet<number>): void {
+    this.#refuseLate(({ call }) => call !== undefined && calls.has(call));
+  }
+
+  /** Refuses the matching writes of the queue, each with the cause of its wait. */
+  #refuseLate(isLate: (write: PendingWrite) => boolean): void {
+    const { kind } = this.#state;
+    const late = this.#take(isLate);
+    if (late.length === 0) return;
+    const noLeader = this.#deps.leader() === null ? this.#deps.noLeader() : undefined;
+    const unsent =
+      kind === "draining"
+        ? unordered("an earlier write has no response yet")
+        : expiredUnsent("NO_LEADER");
+    for (const write of late) {
+      const { refusal = unsent } = write;
+      refuse(write, refusal.code === "KEY_BLOCKED" ? refusal : (noLeader ?? refusal));
+    }
   }
 
   /** Removes the matching writes from the queue. */
@@ -226,7 +269,7 @@ export class Forwarder {
   }
 
   /** An older leader accepts a message after refusing its predecessor, which must then fail. */
-  #resend(leader: NodeId): void {
+  #resend(leader: NodeId, nowMs: number): void {
     invariant(this.#state.kind === "waiting", "the attempts in flight must have been drained");
     invariant(this.#messagesInFlight === 0, "a resent message must have no predecessor");
     const overtaken = this.#take(
@@ -237,10 +280,10 @@ export class Forwarder {
     );
     for (const write of overtaken)
       refuse(write, unordered("the leader refused it, and then applied a later write"));
-    this.#send(
-      leader,
-      this.#take(() => true).sort((a, b) => a.order - b.order),
-    );
+    const writes = this.#take(() => true).sort((a, b) => a.order - b.order);
+    for (const write of writes)
+      if (!write.isRetry && ownDeadline(write) !== undefined) write.sinceMs = nowMs;
+    this.#send(leader, writes);
   }
 
   /**
@@ -271,24 +314,42 @@ export class Forwarder {
 
   #shouldRetry(write: PendingWrite, error: ReplicationError): boolean {
     if (error.details.committed !== undefined) return false;
-    if (isFenced(write) && !(error.code === "NO_LEADER" && this.#deps.isPaused?.())) return false;
-    const unknown = error.code === "COMMIT_UNKNOWN";
-    if (unknown) write.isRetry = true;
-    // `KEY_BLOCKED` means that an uncommitted write holds the key. That may be this write's own
-    // earlier attempt, so retry until that attempt is committed or truncated.
-    const blockedByItself = write.isRetry && error.code === "KEY_BLOCKED";
-    // A new primary serves a moment before its standby is in sync.
-    const isEarly = write.hasWaited && error.code === "NO_STANDBY";
-    if (!unknown && !blockedByItself && !isEarly && !ROUTING_ERRORS.has(error.code)) return false;
-    return !this.#hasTimedOut(write);
+    if (isFenced(write) && !(error.code === "NO_LEADER" && this.#holdsFenced())) return false;
+    if (error.code === "COMMIT_UNKNOWN") write.isRetry = true;
+    const nowMs = this.#deps.clock.monotonicMs();
+    const isTemporary =
+      error.code === "NO_STANDBY"
+        ? this.#awaitsStandby(write, nowMs)
+        : RETRIED_ERRORS.has(error.code);
+    return isTemporary && !this.#hasTimedOut(write, nowMs);
   }
 
-  #hasTimedOut(write: PendingWrite): boolean {
-    const { clock, leaderWaitMs, retryMs } = this.#deps;
-    const elapsedMs = clock.monotonicMs() - write.sinceMs;
-    if (!write.isRetry) return elapsedMs >= leaderWaitMs;
-    const isDelayed = (this.#deps.graceMs?.() ?? 0) > 0;
-    return elapsedMs >= retryMs + (isDelayed ? GRACE_MS_MAX : 0);
+  /** A fenced write waits only for the end of a pause, or behind the write of a blocked key. */
+  #holdsFenced(): boolean {
+    return this.#deps.isPaused?.() || this.#state.queue[0]?.refusal?.code === "KEY_BLOCKED";
+  }
+
+  /**
+   * Whether a write waits for a standby. One that requests a standby itself does not wait until its
+   * deadline, because it would hold up the writes that need none; nor does a SQLite commit, which the
+   * refusal has rolled back.
+   */
+  #awaitsStandby(write: PendingWrite, nowMs: number): boolean {
+    const mayWait = !needsStandby(write) && write.routing?.ordering !== "write lock";
+    if (mayWait && ownDeadline(write) !== undefined) return true;
+    write.noStandbyMs ??= nowMs;
+    // A new primary serves a moment before its standby is in sync.
+    return write.hasWaited && nowMs - write.noStandbyMs < this.#deps.leaderWaitMs;
+  }
+
+  /** No deadline extends the retries of an unknown outcome, because request ids expire. */
+  #hasTimedOut(write: PendingWrite, nowMs: number): boolean {
+    const { leaderWaitMs, retryMs, graceMs } = this.#deps;
+    const deadlineMs = ownDeadline(write);
+    if (!write.isRetry)
+      return nowMs >= ROUTING_RULES.waitsUntilMs(deadlineMs, write.sinceMs + leaderWaitMs);
+    const extraMs = (graceMs?.() ?? 0) > 0 ? GRACE_MS_MAX : 0;
+    return nowMs >= Math.min(deadlineMs ?? Infinity, write.sinceMs + retryMs + extraMs);
   }
 
   #send(leader: NodeId, writes: readonly PendingWrite[]): void {
@@ -337,13 +398,27 @@ function messageEnd(writes: readonly ForwardedWrite[], start: number): number {
   let bytes = 0;
   let mayBeRefused = false;
   for (let end = start; end < writes.length; end += 1) {
-    const { payload, durability } = writes[end] as ForwardedWrite;
-    const needsStandby = durability === "received" || durability === "persisted";
-    if (bytes >= MESSAGE_BYTES || (mayBeRefused && !needsStandby)) return end;
-    mayBeRefused = needsStandby;
-    bytes += payload.length;
+    const write = writes[end] as ForwardedWrite;
+    const isRefusable = needsStandby(write);
+    if (bytes >= MESSAGE_BYTES || (mayBeRefused && !isRefusable)) return end;
+    mayBeRefused = isRefusable;
+    bytes += write.payload.length;
   }
   return writes.length;
+}
+
+function needsStandby({ durability }: ForwardedWrite): boolean {
+  return durability === "received" || durability === "persisted";
+}
+
+/** The deadline that the caller has chosen, if any. */
+function ownDeadline({ deadlineMs, routing }: PendingWrite): number | undefined {
+  return routing?.isDefaultTimeout ? undefined : deadlineMs;
+}
+
+/** Whether the leader refused the write for an outage, which lasts much longer than a handover. */
+function awaitsReplicas({ refusal }: PendingWrite): boolean {
+  return refusal?.code === "KEY_BLOCKED" || refusal?.code === "NO_STANDBY";
 }
 
 function unordered(cause: string): ReplicationError {

@@ -69,14 +69,15 @@ export class Router {
   }
 
   #call(leader: NodeId, writes: readonly ForwardedWrite[], link?: Link): Promise<PeerMessage> {
-    const { call, retryMs, graceMs } = this.#deps;
+    const { call, clock, retryMs, graceMs } = this.#deps;
     const extraMs = writes.reduce(
       (sum, { payload }) => sum + extraTimeoutMs(payload.byteLength),
       0,
     );
-    // The caller's timeout extends the wait, but not the retries.
-    const callerMs = writes.reduce((ms, { timeoutMs = 0 }) => Math.max(ms, timeoutMs), 0);
-    const timeoutMs = Math.max(retryMs, callerMs, graceMs?.() ?? 0) + extraMs;
+    let callerMs = 0;
+    for (const { deadlineMs } of writes)
+      if (deadlineMs !== undefined) callerMs = Math.max(callerMs, deadlineMs - clock.monotonicMs());
+    const timeoutMs = Math.max(retryMs, Math.ceil(callerMs), graceMs?.() ?? 0) + extraMs;
     // How long the leader takes to replicate a large write depends on links that this node cannot see.
     const slowLinkMs = extraMs > 0 ? GRACE_MS_MAX : 0;
     return call(leader, forwardMessage(writes, link), timeoutMs + slowLinkMs);
@@ -87,6 +88,12 @@ export class Router {
     this.#commits?.retry();
     this.#writes.retry();
     this.#leaderReads.retry();
+  }
+
+  /** Refuses the writes of these calls that wait for an attempt. */
+  expire(calls: ReadonlySet<number>): void {
+    this.#commits?.expire(calls);
+    this.#writes.expire(calls);
   }
 
   /** Refuses the requests that still wait for a leader. */

@@ -20,6 +20,10 @@ export const ROUTING_RULES = {
   /** DR-40: a refused write is not retried once a later write has been applied. */
   isOvertaken: (order: number, appliedOrder: number): boolean => order < appliedOrder,
 
+  /** DR-44: a write waits for a leader until its deadline, or without one for the default time. */
+  waitsUntilMs: (deadlineMs: number | undefined, defaultMs: number): number =>
+    deadlineMs ?? defaultMs,
+
   /** DR-41: a read that failed for lack of a leader is retried. */
   retriesRead: (code: ErrorCode): boolean =>
     code === "NOT_LEADER" || code === "NO_LEADER" || code === "NO_QUORUM",

@@ -183,7 +183,7 @@ describe("retries", () => {
   it.each([
     ["COMMIT_UNKNOWN", "KEY_BLOCKED", []],
     ["COMMIT_UNKNOWN", "READ_ONLY", ["1 COMMIT_UNKNOWN"]],
-    ["NOT_LEADER", "KEY_BLOCKED", ["1 KEY_BLOCKED"]],
+    ["NOT_LEADER", "KEY_BLOCKED", []],
     ["NOT_LEADER", "NO_STANDBY", []],
   ] as const)("after %s and %s, the final outcomes are %j", async (first, second, outcomes) => {
     const node = new RouterFixture("a");

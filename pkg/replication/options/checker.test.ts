@@ -22,6 +22,8 @@ it("returns proper options without copying them", () => {
 it.each([
   ["write", null, {}],
   ["write", { requestId: 7, signal: null, colour: undefined }, { requestId: "7" }],
+  ["write", 5000, { timeoutMs: 5000 }],
+  ["read", 5000, { timeoutMs: 5000 }],
   ["write", { timeoutMs: "500", term: 2n }, { timeoutMs: 500, term: 2 }],
   ["write", { timeoutMs: Infinity }, { timeoutMs: 2 ** 31 - 1 }],
   ["read", { after: "" }, {}],
@@ -42,7 +44,7 @@ it.each([
   ["write", { team: "a" }, {}, "use requestId, timeoutMs, signal, durability, term"],
   ["write", { requestId: "a", reqId: "b" }, { requestId: "a" }, "reqId is ignored"],
   ["write", { requestedById: 1 }, {}, "requestedById is ignored"],
-  ["write", 5000, {}, "must be an object"],
+  ["write", -1, {}, "must be an object"],
 ])("a %s warns once about %o", (call, given, options, text) => {
   expect(checkTwice(call, given)).toEqual({ options, warnings: [expect.stringContaining(text)] });
 });

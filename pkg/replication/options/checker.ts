@@ -81,6 +81,9 @@ export class OptionChecker<Options extends object> {
   #withoutOptions(given: unknown, logger: Logger): Options {
     const level = this.#rules.get("level")?.parse(given);
     if (level !== undefined) return { level } as Options;
+    const timeoutMs =
+      typeof given === "number" ? this.#rules.get("timeoutMs")?.parse(given) : undefined;
+    if (timeoutMs !== undefined) return { timeoutMs } as Options;
     const problem = `must be an object with some of ${this.#publicNames.join(", ")}`;
     const mayBeRequestId = typeof given === "string" && this.#rules.has("requestId");
     if (mayBeRequestId) throw this.#toError("options", problem);

@@ -87,6 +87,8 @@ async function recoverInterruptedInstall(
 }
 
 const TICK_MS_MAX = 50;
+/** The wait for a leader ends before the default timeout, so that the outcome is known. */
+const LEADER_WAIT_SHARE = 0.95;
 /**
  * Timer ticks per heartbeat interval. Kept low because timer wake-ups are most of an idle node's
  * CPU cost.
@@ -111,7 +113,7 @@ function toTiming(settings: RaftSettings): RaftTiming {
     electionMs: electionTimeoutMs,
     stallMs: Math.max(5 * tickMs, Math.floor(leaderLeaseMs / 2)),
     callTimeoutMs: Math.max(1_000, 2 * electionTimeoutMs),
-    leaderWaitMs: 4 * electionTimeoutMs,
+    leaderWaitMs: Math.min(4 * electionTimeoutMs, Math.ceil(LEADER_WAIT_SHARE * retryMs)),
     retryMs,
     outageMs: HEARTBEATS_MISSED * heartbeatMs,
     handOverMs: 2 * electionTimeoutMs,

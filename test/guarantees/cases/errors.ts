@@ -23,6 +23,39 @@ export const errors: readonly Guarantee[] = [
     },
   },
   {
+    title: "the stack of a refusal names the caller",
+    setup: THREADED,
+    async run(cluster) {
+      const { driver, follower } = cluster;
+      await cluster.put(follower, "traced", "1");
+      async function signUp(): Promise<void> {
+        await driver.insert(follower.handle, "traced", "2");
+      }
+      expect(await signUp().catch(({ stack }) => stack)).toContain("signUp");
+    },
+  },
+  {
+    title: "DR-44 without a leader, a call waits until its timeout, and is not applied after it",
+    setup: SINGLE_THREAD,
+    modes: REPLICATED_MODES,
+    async run(cluster) {
+      const { follower } = cluster;
+      await follower.stop();
+      follower.network.cut();
+      await follower.start();
+      const patient = Promise.all([
+        cluster.put(follower, "patient", "1", { timeoutMs: 60_000 }),
+        follower.read({ level: "LEADER", timeoutMs: 60_000 }),
+      ]);
+      for (const options of [{}, { timeoutMs: 50 }]) {
+        const write = follower.put("expired", "1", options);
+        await expect(write).rejects.toMatchObject({ outcome: "not_applied" });
+      }
+      follower.network.heal();
+      await patient;
+    },
+  },
+  {
     title: "an oversized write is not applied",
     setup: THREADED,
     run: ({ follower }) => expectRefusal(follower.put("large", "x".repeat(25 << 20)), "TOO_LARGE"),

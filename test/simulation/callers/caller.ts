@@ -9,10 +9,12 @@ export interface Outcome<Value> {
   readonly isOnStoppingNode: boolean;
 }
 
-/** A write, and a read that began at the same time. Both have the default timeout. */
+/** A write, and a read that began at the same time. */
 export interface Call {
   readonly id: string;
   readonly startMs: number;
+  /** Undefined for the default timeout. */
+  readonly timeoutMs: number | undefined;
   /** The write of this group that was acknowledged last before the call, through any node. */
   readonly previous: string | undefined;
   write?: Outcome<Receipt>;
@@ -39,22 +41,22 @@ export class Caller {
     return ![...this.#pending.values()].includes(this.member.system);
   }
 
-  async call(): Promise<void> {
+  async call(timeoutMs?: number): Promise<void> {
     const { name, group, replicator, storage, isRunning, system } = this.member;
     if (this.member.isRestarting || !isRunning) return;
     const { time, random } = this.#deployment;
     const id = `${name}-${this.calls.length}`;
     const previous = this.#acknowledged.get(group);
-    const call: Call = { id, startMs: time.monotonicMs(), previous };
+    const call: Call = { id, startMs: time.monotonicMs(), timeoutMs, previous };
     const write = async (): Promise<void> => {
       // A write that is applied twice fails its own precondition.
       const command = encodeOperations([{ op: "put_node", id, if: { exists: false } }]);
-      call.write = await this.#outcomeOf(call, "write", replicator.apply(command));
+      call.write = await this.#outcomeOf(call, "write", replicator.apply(command, { timeoutMs }));
       if (call.write.error === undefined) this.#acknowledged.set(group, id);
     };
     const read = async (): Promise<void> => {
       const seesPrevious = replicator
-        .read(random.pick(["LEADER", "QUORUM"] as const))
+        .read(random.pick(["LEADER", "QUORUM"] as const), { timeoutMs })
         .then(async (at) => !previous || (await storage.getNode(previous, at)) !== undefined);
       call.read = await this.#outcomeOf(call, "read", seesPrevious);
     };

@@ -24,7 +24,7 @@ const CASES = MODES.flatMap((mode) => {
 });
 
 it.each(CASES)(
-  "DR-40 DR-41 $mode keeps its promises to callers: $fault",
+  "DR-40 DR-41 DR-44 $mode keeps its promises to callers: $fault",
   async ({ mode, fault }) => {
     for (let seed = FIRST; seed < FIRST + COUNT; seed += 1) {
       const command = `npm run slowness -- --callers --trace --seed ${seed} --fault "${fault}" ${mode}`;
@@ -34,11 +34,11 @@ it.each(CASES)(
 );
 
 it("HA-25 an idle primary delivers its request to take over before it stops", async () => {
-  expect((await runSeed("ha_standby", 1_128)).violations).toEqual([]);
+  expect((await runSeed("ha_standby", 1_128, { fault: "rolling restart" })).violations).toEqual([]);
 });
 
 it("TR-54 a node that was cut off reconnects to its leader once another member reaches it", async () => {
-  expect((await runSeed("raft", 1_503)).violations).toEqual([]);
+  expect((await runSeed("raft", 1_503, { fault: "silence" })).violations).toEqual([]);
 });
 
 it.each([
@@ -65,6 +65,14 @@ it.each([
     invariant: "read availability",
     first: 3,
     plant: () => override(ROUTING_RULES, { retriesRead: () => false }),
+  },
+  {
+    title: "writes that ignore their deadline",
+    mode: "raft",
+    fault: "silence beyond the default timeout",
+    invariant: "deadline",
+    first: 1,
+    plant: () => override(ROUTING_RULES, { waitsUntilMs: (_deadlineMs, defaultMs) => defaultMs }),
   },
   {
     title: "a successor that does not delay its tasks",

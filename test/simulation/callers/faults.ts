@@ -56,6 +56,18 @@ async function restartInTurn({ deployment, hold }: Target): Promise<void> {
   }
 }
 
+async function silence(
+  { deployment: { network, random }, host, peers, hold }: Target,
+  durationsMs: readonly number[],
+): Promise<void> {
+  for (const peer of peers) {
+    network.setLink(host.name, peer, { cut: true });
+    network.setLink(peer, host.name, { cut: true });
+  }
+  await hold(random.pick(durationsMs));
+  network.setAll({ cut: false });
+}
+
 export const CLUSTER_FAULTS: Faults = {
   [ROLLING_RESTART]: restartInTurn,
   resets: async ({ deployment: { network, random }, host, peers, hold }) => {
@@ -63,14 +75,8 @@ export const CLUSTER_FAULTS: Faults = {
     await hold(random.pick([0, 100, 100, 600]));
     heal();
   },
-  silence: async ({ deployment: { network, random }, host, peers, hold }) => {
-    for (const peer of peers) {
-      network.setLink(host.name, peer, { cut: true });
-      network.setLink(peer, host.name, { cut: true });
-    }
-    await hold(random.pick([400, 2_000, 4_000]));
-    network.setAll({ cut: false });
-  },
+  silence: (target) => silence(target, [400, 2_000, 4_000]),
+  "silence beyond the default timeout": (target) => silence(target, [8_000]),
   "round trips of 300 ms": async ({ deployment: { network }, hold }) => {
     network.setAll({ delayMsMin: 145, delayMsMax: 155 });
     await hold(2_500);

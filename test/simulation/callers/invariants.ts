@@ -9,20 +9,24 @@ const PLANNED_PAUSE_MS_MAX = 1_000;
 const TIMEOUT_MS = 5_000;
 /** Clock drift, and the time by which a node reports the cause before the caller's timeout. */
 const TOLERANCE_MS = 250;
+/** A node's clock runs up to 2 % fast. */
+const CLOCK_RATE_MAX = 1.021;
 const OUTAGE_ERRORS = /^(NO_LEADER|NOT_LEADER|NO_STANDBY|NO_QUORUM|LAGGING|COMMIT_UNKNOWN)$/;
 
 export async function checkCaller(deployment: Deployment, caller: Caller): Promise<void> {
   for (const call of caller.calls) {
     if (deployment.faults[0]?.title === ROLLING_RESTART) checkPlannedStop(deployment, call);
     else checkErrors(deployment, call);
-    checkReadAvailability(deployment, call);
+    if (call.timeoutMs === undefined) checkReadAvailability(deployment, call);
+    else checkDeadline(deployment, call, call.timeoutMs);
     checkDurability(deployment, call);
   }
   await checkEffects(deployment, caller);
 }
 
 /** A planned stop fails no request through another node, and none waits for a timeout. */
-function checkPlannedStop(deployment: Deployment, { id, write, read }: Call): void {
+function checkPlannedStop(deployment: Deployment, { id, write, read, timeoutMs }: Call): void {
+  if (timeoutMs !== undefined && timeoutMs < PLANNED_PAUSE_MS_MAX) return;
   for (const outcome of [write, read]) {
     if (outcome === undefined || outcome.isOnStoppingNode) continue;
     if (outcome.error || outcome.elapsedMs >= PLANNED_PAUSE_MS_MAX)
@@ -49,6 +53,23 @@ function checkReadAvailability(deployment: Deployment, { id, write, read }: Call
   if (read.elapsedMs >= TIMEOUT_MS - TOLERANCE_MS && write.elapsedMs > TIMEOUT_MS / 2) return;
   const times = `the write took ${write.elapsedMs.toFixed(0)} ms, the read ${read.elapsedMs.toFixed(0)} ms`;
   deployment.violate("read availability", `${id}: ${times}: ${read.error}`);
+}
+
+/**
+ * No call with an explicit timeout fails before it for lack of a leader. A write with an uncertain
+ * attempt may end once it has been resent for the default timeout.
+ */
+function checkDeadline(deployment: Deployment, { id, write, read }: Call, timeoutMs: number): void {
+  for (const outcome of [write, read]) {
+    if (outcome?.error === undefined || outcome.isOnStoppingNode) continue;
+    const { error, elapsedMs } = outcome;
+    const dueMs = error.outcome === "unknown" ? Math.min(timeoutMs, TIMEOUT_MS) : timeoutMs;
+    if (elapsedMs * CLOCK_RATE_MAX < dueMs)
+      deployment.violate(
+        "deadline",
+        `${id} took ${elapsedMs.toFixed(0)} of ${timeoutMs} ms: ${error}`,
+      );
+  }
 }
 
 /** A receipt states the mode's durability. Only `semi_sync` may fall back, and `async` exceed it. */

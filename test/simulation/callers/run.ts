@@ -11,6 +11,8 @@ import { TaskChecker } from "./leader-tasks.js";
 /** Calls are frequent only this long after each change, which keeps a seed cheap. */
 const BUSY_MS = 150;
 const RECOVERY_MS = 20_000;
+/** The timeouts of successive calls. */
+const TIMEOUTS_MS = [undefined, 15_000, undefined, 300, undefined, 6_000, undefined];
 const RAFT_TIMINGS = [{}, { RAFT_ELECTION_TIMEOUT: "1500ms" }, { RAFT_HEARTBEAT_TIMEOUT: "50ms" }];
 const PAIR_TIMINGS = [{}, { HA_FAILOVER_TIMEOUT: "2s" }, { HA_HEARTBEAT_MS: "200" }];
 
@@ -90,9 +92,12 @@ class Run {
   async #keepCalling(): Promise<void> {
     const { random, time } = this.#deployment;
     const busiest = random.pick(this.#callers);
+    let count = 0;
     while (this.#isCalling) {
       if (time.monotonicMs() < this.#busyUntilMs || random.chance(1, 8))
-        void (random.chance(1, 2) ? busiest : random.pick(this.#callers)).call();
+        void (random.chance(1, 2) ? busiest : random.pick(this.#callers)).call(
+          TIMEOUTS_MS[count++ % TIMEOUTS_MS.length],
+        );
       await this.#deployment.sleep(random.between(1, 25));
     }
   }

@@ -51,21 +51,23 @@ describe("keys with an uncommitted write", () => {
     },
   );
 
-  it("RB-7 a write outage refuses a second write of the same key, but not of another key", async () => {
+  it("RB-7 a write outage keeps a second write of the same key out of the log, but not another key", async () => {
     const script = new Script();
     const { leader } = await script.start();
     script.cutOff(leader);
     const first = script.write(leader, "a");
     await script.time.advance(150);
     expect(stateOf(leader)?.role).toBe("leader");
-    const second = await script.ended(script.write(leader, "a"));
-    expect(second).toMatchObject({ code: "KEY_BLOCKED", outcome: "not_applied" });
+    const logged = stateOf(leader)?.log.last as number;
     const other = script.write(leader, "b");
+    const second = script.write(leader, "a");
+    await script.time.advance(10);
+    expect(stateOf(leader)?.log.last).toBe(logged + 1);
     const ofA = read(leader, "LEADER", "n:a");
     await script.elections(1);
     expect(ofA.done).toBe(false);
     script.heal();
-    for (const write of [first, other]) {
+    for (const write of [first, other, second]) {
       expect(await script.ended(write)).not.toBeInstanceOf(ReplicationError);
     }
     // The blocking entry never reached a majority, so the read is retried on the next leader.

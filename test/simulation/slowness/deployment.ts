@@ -21,6 +21,7 @@ export type Invariant =
   | "linearizability"
   | "call order"
   | "read availability"
+  | "deadline"
   | "leader tasks"
   | "planned stop"
   | "error";

@@ -98,7 +98,7 @@ export async function openQueries(parts: OpenQueriesParts): Promise<Queries> {
       return receipt;
     },
     beginUsers: (actor, options) => service.beginUsers(actor, options),
-    settleLevel: (signal) => service.settleLevel(signal),
+    settleLevel: (signal, timeoutMs) => service.settleLevel(signal, timeoutMs),
     allowsNewer: () => service.allows("note"),
     allowsIntents: isMultiRegion
       ? async () => isFeatureEnabled("writeIntents", (await storage.format?.())?.level ?? 0)

@@ -465,7 +465,7 @@ export class OpenTransaction implements QueryTransaction {
   /** The first write of a new cluster must run on a snapshot that has the chosen format level. */
   async #settleLevel(): Promise<void> {
     if (await this.#deps.transactions.isClusterWide()) return;
-    await this.#deps.settleLevel(this.#own.options.signal);
+    await this.#deps.settleLevel(this.#own.options.signal, this.#own.options.timeoutMs);
     if (await this.#isClusterWide()) await this.#barrier("LEADER");
   }
 

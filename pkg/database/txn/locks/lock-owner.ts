@@ -21,6 +21,8 @@ export interface LockOwnerDeps {
   readonly label: string;
   readonly clock: Clock;
   readonly timers: Timers;
+  /** The session's own timeout, which extends the wait for a leader. */
+  readonly timeoutMs?: number | undefined;
   /** Set for the owner of a session's own locks, whose client must be disconnected if they are lost. */
   readonly onLost?: (() => void) | undefined;
 }
@@ -93,6 +95,7 @@ export class LockOwner implements LeaseHolder {
   /** Repeats the request while no leader responds, unless earlier locks depend on that leader. */
   async #acquire(locks: LockSet, { timeoutMs: _, ...options }: AcquireOptions): Promise<Acquired> {
     const { service, session, label, clock } = this.#deps;
+    const leaderWaitMs = Math.max(TXN_LIMITS.leaderWaitMs, this.#deps.timeoutMs ?? 0);
     let leaderlessSinceMs: number | undefined;
     for (;;) {
       if (this.#isLost) throw new TransactionError("lock_lost");
@@ -107,7 +110,7 @@ export class LockOwner implements LeaseHolder {
       const response = await this.#interruptibly(service.request(request, UNLIMITED_MS));
       if (response instanceof ReplicationError && response.code === "NO_LEADER") {
         leaderlessSinceMs ??= clock.monotonicMs();
-        if (clock.monotonicMs() - leaderlessSinceMs > TXN_LIMITS.leaderWaitMs) throw response;
+        if (clock.monotonicMs() - leaderlessSinceMs > leaderWaitMs) throw response;
         await this.#pause(LEADER_POLL_MS);
       } else if (response instanceof ReplicationError) {
         if (response.code !== "COMMIT_UNKNOWN") throw response;

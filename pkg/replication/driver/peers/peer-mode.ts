@@ -377,6 +377,10 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
     this.router.submit(writes);
   }
 
+  override expire(calls: ReadonlySet<number>): void {
+    this.router.expire(calls);
+  }
+
   /**
    * FC-060: sends the core the elapsed ticks, or reports an event loop stall. Runs before every
    * other input, so that the core never relies on an expired lease.

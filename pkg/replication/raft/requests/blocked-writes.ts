@@ -17,7 +17,8 @@ export interface BlockedWritesDeps {
 
 /**
  * RB-7: while the leader cannot reach a quorum (a write outage), refuses writes to keys that
- * already have an uncommitted write, instead of queueing them.
+ * already have an uncommitted write, instead of logging them. The router retries them, and reports the
+ * refusal if the outage outlasts the call.
  */
 export class BlockedWrites {
   readonly #deps: BlockedWritesDeps;
@@ -51,18 +52,18 @@ export class BlockedWrites {
    */
   admit(writes: readonly Write[]): readonly Write[] {
     if (!this.#isOutage) return writes;
-    let isBehindRefusal = false;
+    let behind: ReplicationError | undefined;
     return writes.filter(({ payload, routing, onResult }) => {
-      // A transaction waits for the earlier write's lock instead, within its own lock timeout.
-      if (routing?.ordering === "entity locks" || routing?.term !== undefined) return true;
-      const key = this.#keys.blocking(payload);
-      if (key === undefined && !isBehindRefusal) return true;
-      // DR-40: the blocked write may be retried, so the router must resend the later ones after it.
-      isBehindRefusal = true;
-      const text = "an earlier write is waiting for a majority of the voters";
-      onResult({
-        refused: key === undefined ? new ReplicationError("NO_LEADER", text) : this.#blocked(key),
-      });
+      // A transaction waits for the earlier write's lock instead, and a fenced write in the log.
+      const isExempt = routing?.ordering === "entity locks" || routing?.term !== undefined;
+      const key = isExempt ? undefined : this.#keys.blocking(payload);
+      if (key === undefined && behind === undefined) return true;
+      // DR-40: the blocked write is retried, so the router must resend the later ones after it.
+      behind ??= new ReplicationError(
+        "NO_LEADER",
+        "an earlier write is waiting for a majority of the voters",
+      );
+      onResult({ refused: key === undefined ? behind : this.#blocked(key) });
       return false;
     });
   }
