@@ -2,6 +2,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Query } from "../admin/http/query-string.js";
 import { ResponseStream } from "../admin/http/response-stream.js";
 import { parseTarget, probe } from "../admin/listeners/probes.js";
+import { receiveBody } from "../admin/listeners/receive-body.js";
 import { VERSION } from "../base/version.js";
 import { ReplicationError } from "../replication/errors.js";
 import { tokenize } from "../sqlite/sql/tokens.js";
@@ -187,26 +188,13 @@ function onAbandoned(response: ServerResponse, abandon: () => void): void {
   else response.once("close", abandon).once("finish", () => response.off("close", abandon));
 }
 
-async function readBody(
-  request: IncomingMessage,
-  bytesMax: number,
-  memory: Allocation,
-): Promise<Buffer> {
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  try {
-    for await (const chunk of request.iterator({ destroyOnReturn: false })) {
-      bytes += chunk.length;
-      if (bytes > bytesMax) {
-        const hint = "nothing was executed; send smaller batches";
-        throw new ReplicationError("TOO_LARGE", `the request exceeds ${bytesMax} bytes`, { hint });
-      }
-      memory.reserve(chunk.length * DECODED_FACTOR);
-      chunks.push(chunk);
+function readBody(request: IncomingMessage, bytesMax: number, memory: Allocation): Promise<Buffer> {
+  const admit = (bytes: number): void => {
+    if (bytes > bytesMax) {
+      const hint = "nothing was executed; send smaller batches";
+      throw new ReplicationError("TOO_LARGE", `the request exceeds ${bytesMax} bytes`, { hint });
     }
-    return Buffer.concat(chunks);
-  } finally {
-    // Discards the rest of a refused body. Many clients read no response until they have sent it.
-    request.resume();
-  }
+    memory.reserve(bytes * DECODED_FACTOR - memory.bytes);
+  };
+  return new Promise((resolve, reject) => receiveBody(request, admit, resolve, reject));
 }

@@ -56,7 +56,7 @@ export class HranaServer {
     };
     this.#endpoints = new HttpEndpoints(this.#context);
     this.#port = new HttpPort(
-      { ...deps, limits },
+      { ...deps, limits, encodeError },
       (request, response) => void this.#endpoints.serve(request, response),
     );
     this.#upgrader = new WebSocketServer({

@@ -2,18 +2,12 @@
 
 import type { IncomingMessage } from "node:http";
 import type { FastifyReply, FastifyRequest } from "fastify";
-import { closingQuote } from "../../base/bytes.js";
 import type { Awaitable } from "../../base/index.js";
+import { jsonSize } from "../memory/json-size.js";
 import { MEMORY_LIMITS } from "../memory/limits.js";
-import { executionBytes, type RequestSize } from "../memory/request-memory.js";
+import { executionBytes } from "../memory/request-memory.js";
 import { Reservation } from "../memory/reservation.js";
 import type { AdminContext } from "./context.js";
-
-const QUOTE = 0x22;
-const COMMA = 0x2c;
-const COLON = 0x3a;
-const OPEN_BRACKET = 0x5b;
-const OPEN_BRACE = 0x7b;
 
 const RESERVATIONS = new WeakMap<FastifyRequest, Reservation>();
 
@@ -84,19 +78,6 @@ function meterChunks(body: IncomingMessage, reservation: Reservation, bytesMax: 
 export function admitExecution(request: FastifyRequest, body: Buffer): Awaitable<void> {
   if (body.length <= MEMORY_LIMITS.smallBytes) return;
   return RESERVATIONS.get(request)?.execute(executionBytes(jsonSize(body)));
-}
-
-/** Counts the values of a JSON text without building them. */
-function jsonSize(json: Buffer): RequestSize {
-  let containers = 0;
-  let items = 0;
-  for (let at = 0; at < json.length; at += 1) {
-    const byte = json[at];
-    if (byte === QUOTE) at = closingQuote(json, at);
-    else if (byte === COMMA || byte === COLON) items += 1;
-    else if (byte === OPEN_BRACE || byte === OPEN_BRACKET) containers += 1;
-  }
-  return { bytes: json.length, containers, items };
 }
 
 /** Frees the body of a request whose response has been built, so that a slow reader holds only that. */

@@ -16,6 +16,8 @@ export const HTTP_LIMITS = {
   conditionsMax: 16,
   /** Maximum concurrent connections. Further ones are closed immediately. */
   connectionsMax: 10_000,
+  /** Maximum pipelined requests of all connections. The connection with the most is closed. */
+  pipelinedRequestsMax: 4096,
   /** Timeout for receiving the request headers. */
   headersTimeoutMs: 10_000,
   /** Timeout for receiving the whole request. */

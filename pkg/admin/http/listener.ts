@@ -1,30 +1,28 @@
-import type { RequestListener, Server, ServerResponse } from "node:http";
-import type { Socket } from "node:net";
-import type { Duplex } from "node:stream";
+import type { RequestListener, Server } from "node:http";
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
 import { once } from "../../base/once.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { Address, Timers } from "../../runtime/index.js";
-import { invalid } from "../invalid-field.js";
 import { Access } from "../listeners/access.js";
 import type { ClientTls } from "../listeners/client-tls.js";
 import { HttpPort } from "../listeners/http-port.js";
+import { receiveBody } from "../listeners/receive-body.js";
 import { admitExecution } from "./body-memory.js";
 import { ConnectionSignals } from "./connection-signals.js";
 import { ConsoleFiles } from "./console-files.js";
 import type { AdminContext } from "./context.js";
-import { addCorsHeaders, addPreflightHeaders } from "./cors.js";
+import { addCorsHeaders } from "./cors.js";
 import { dialectOf } from "./dialect.js";
 import { readJsonBody } from "./json-body.js";
 import { HTTP_LIMITS, type HttpLimits } from "./limits.js";
 import { isBrowserNavigation, type OriginPolicy } from "./origin-guard.js";
 import { PathTable } from "./path-table.js";
 import { declarePrincipal } from "./principal.js";
-import { HttpError } from "./problem.js";
-import { endWithProblem, sendJson, sendProblem } from "./response.js";
+import { sendJson, sendProblem } from "./response.js";
 import { meterResponses } from "./response-memory.js";
 import { type HttpApi, NO_SCHEMAS } from "./route.js";
 import { EventSockets } from "./routes/events.js";
+import { handleUnmatched } from "./unmatched.js";
 
 export interface ListenerDeps
   extends OriginPolicy,
@@ -53,8 +51,6 @@ export interface HttpServer {
   close(): Promise<void>;
 }
 
-/** The error code for a plaintext HTTP request on a TLS port. */
-const NOT_ENCRYPTED = "ERR_SSL_HTTP_REQUEST";
 /** Parsing a body of this size blocks the event loop long enough to delay other requests. */
 const LARGE_BODY_BYTES = 1024 * 1024;
 
@@ -105,7 +101,6 @@ class FastifyHttpServer implements HttpServer {
     );
     this.#app = fastify({
       logger: false,
-      bodyLimit: limits.bodyBytesMax,
       return503OnClosing: false,
       exposeHeadRoutes: true,
       schemaController: NO_SCHEMAS,
@@ -115,12 +110,8 @@ class FastifyHttpServer implements HttpServer {
       },
       frameworkErrors: (error, request, reply) =>
         sendProblem(this.#context, request, reply as FastifyReply, error, false),
-      clientErrorHandler: (error, socket) =>
-        handleClientError(
-          this.#context,
-          error,
-          String(error.code) === NOT_ENCRYPTED ? this.#port.sockets.underlying(socket) : socket,
-        ),
+      // The port handles these errors.
+      clientErrorHandler: () => {},
       serverFactory: (handler) => {
         listener = handler;
         return this.#port.server as Server;
@@ -142,10 +133,19 @@ class FastifyHttpServer implements HttpServer {
       ...(api.jsonTypes ?? []),
       /^application\/[\w.-]+\+json(;|$)/i,
     ]) {
-      app.addContentTypeParser(type, { parseAs: "buffer" }, (request, body, done) => {
-        const read = () => readBody(context, request, body as Buffer, done);
-        if (body.length < LARGE_BODY_BYTES) scheduler.batch(read);
-        else scheduler.runExclusive(read);
+      app.addContentTypeParser(type, (request, _payload, done) => {
+        const announced = Number(request.raw.headers["content-length"] ?? 0);
+        const { bodyBytesMax } = context.limits;
+        const checkSize = (bytes: number): void => {
+          if (bytes > bodyBytesMax) throw bodyTooLarge();
+        };
+        const onBody = (body: Buffer): void => {
+          const read = (): void => readBody(context, request, body, done);
+          if (body.length < LARGE_BODY_BYTES) scheduler.batch(read);
+          else scheduler.runExclusive(read);
+        };
+        if (announced > bodyBytesMax) done(bodyTooLarge());
+        else receiveBody(request.raw, checkSize, onBody, done);
       });
     }
     declarePrincipal(app);
@@ -153,13 +153,14 @@ class FastifyHttpServer implements HttpServer {
     app.addHook("onRequest", (request, reply, done) => {
       if (context.access.guard.hasOrigins) addCorsHeaders(context.access.guard, reply);
       const rejection = context.access.guard.check(request.raw.headers);
-      if (rejection === undefined) done();
-      else sendProblem(context, request, reply, rejection, false);
+      if (rejection !== undefined) sendProblem(context, request, reply, rejection, false);
+      // Fastify would parse the body before its not-found handler, without sign-in or admission.
+      else if (request.is404) handleUnmatched(context, request, reply);
+      else done();
     });
     app.setErrorHandler((error, request, reply) =>
       sendProblem(context, request, reply, error, false),
     );
-    app.setNotFoundHandler((request, reply) => handleUnmatched(context, request, reply));
     api.addRoutes(app, context);
     this.#addRootRoutes(api);
     context.paths.add("GET", "/openapi.json");
@@ -183,6 +184,10 @@ class FastifyHttpServer implements HttpServer {
       return reply;
     });
     if (files === undefined) return;
+    // The address of Neo4j Browser. A relative target keeps the path prefix of a proxy.
+    this.#app.get("/browser", (request, reply) =>
+      reply.redirect(request.url.startsWith("/browser/") ? "../" : "./"),
+    );
     this.#app.get<{ Params: { file: string } }>("/console/:file", async (request, reply) => {
       const { file } = request.params;
       // The page's relative URLs resolve only from `/`.
@@ -221,6 +226,10 @@ class FastifyHttpServer implements HttpServer {
     }
     await this.#app.close();
   }
+}
+
+function bodyTooLarge(): ReplicationError {
+  return new ReplicationError("TOO_LARGE", "the body is too large");
 }
 
 /** Calls `done` synchronously, unless the body is compressed or waits for memory. */
@@ -274,71 +283,5 @@ class BodyScheduler {
   runExclusive(read: () => void): void {
     const next = () => new Promise<void>((go) => this.#timers.soon(go));
     this.#last = this.#last.then(read).then(next, next);
-  }
-}
-
-/** Handles requests that match no route: 405, 404 and `OPTIONS`. */
-function handleUnmatched(
-  context: AdminContext,
-  request: FastifyRequest,
-  reply: FastifyReply,
-): void {
-  const path = (request.raw.url ?? "/").split("?", 1)[0]!;
-  const isRoot = path === "/" || path === "*";
-  const methods = isRoot ? ["GET", "HEAD", "OPTIONS"] : context.paths.methodsOf(path);
-  const allow = methods.join(", ");
-  if (request.method === "OPTIONS" && methods.length > 0) {
-    addPreflightHeaders(context.access.guard, reply, allow);
-    reply.code(204).header("allow", allow).send();
-    return;
-  }
-  const allowedHint = `use ${methods.filter((one) => one !== "HEAD" && one !== "OPTIONS").join(", ")}`;
-  const what = `${request.method} ${path.slice(0, 200)}`;
-  const error =
-    methods.length > 0 && !isRoot
-      ? new HttpError(405, "NOT_FOUND", `${what}: method not allowed`, { hint: allowedHint }, allow)
-      : new ReplicationError("NOT_FOUND", `${what}: no such route`, {
-          hint: "GET /openapi.json lists all routes",
-        });
-  sendProblem(context, request, reply, error, false);
-}
-
-/** Node's HTTP server attaches the response that is due to its socket. */
-type HttpSocket = Socket & { readonly _httpMessage?: ServerResponse | null };
-
-/** Responds to errors from Node's HTTP parser: bad syntax, oversized headers and timeouts. */
-function handleClientError(
-  context: AdminContext,
-  error: NodeJS.ErrnoException,
-  socket: Duplex,
-): void {
-  const { bytesRead, _httpMessage: pending } = socket as HttpSocket;
-  const isTimeout = error.code === "ERR_HTTP_REQUEST_TIMEOUT";
-  // A client would take the error for the response to its earlier request, or to its first one.
-  if (error.code === "ECONNRESET" || !socket.writable) socket.destroy();
-  else if (pending?.req.complete) pending.shouldKeepAlive = false;
-  else if (!isTimeout || bytesRead > 0) endWithProblem(context, socket, toClientError(error.code));
-  // After a timeout the parser still works, and would execute the rest of the request.
-  if (isTimeout) socket.destroy();
-}
-
-function toClientError(code: string | undefined): ReplicationError {
-  switch (code) {
-    case "HPE_HEADER_OVERFLOW":
-      return new HttpError(431, "TOO_LARGE", "the headers are too large");
-    case "ERR_HTTP_REQUEST_TIMEOUT":
-      return new HttpError(408, "INVALID", "the request did not arrive in time");
-    case NOT_ENCRYPTED:
-      return new ReplicationError("INVALID", "this port requires TLS", {
-        hint: "use an https:// URL",
-      });
-    case "HPE_INVALID_URL":
-      return invalid(
-        "path",
-        "contains characters that are not allowed in a URL",
-        "percent-encode the path and the query as UTF-8",
-      );
-    default:
-      return new ReplicationError("INVALID", "the request is not valid HTTP");
   }
 }

@@ -147,8 +147,6 @@ function fromFramework(error: unknown): ReplicationError | undefined {
   const { code, statusCode } = error as { code?: unknown; statusCode?: unknown };
   if (typeof code !== "string" || !code.startsWith("FST_ERR_")) return undefined;
   switch (code) {
-    case "FST_ERR_CTP_BODY_TOO_LARGE":
-      return new ReplicationError("TOO_LARGE", "the body is too large");
     case "FST_ERR_CTP_INVALID_MEDIA_TYPE":
       return new HttpError(415, "INVALID", "Content-Type: must be application/json", {
         field: "content-type",
@@ -158,14 +156,6 @@ function fromFramework(error: unknown): ReplicationError | undefined {
       return invalid("body", "must not be empty");
     case "FST_ERR_BAD_URL":
       return invalid("path", "invalid percent-encoding", "percent-encode the path as UTF-8");
-    case "FST_ERR_CTP_INVALID_CONTENT_LENGTH":
-      return new ReplicationError(
-        "INVALID",
-        "Content-Length: does not match the length of the body",
-        {
-          field: "content-length",
-        },
-      );
   }
   const client = typeof statusCode === "number" && statusCode >= 400 && statusCode < 500;
   return client ? new ReplicationError("INVALID", "the request is malformed") : undefined;

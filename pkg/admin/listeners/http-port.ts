@@ -1,10 +1,13 @@
 import { createServer, type RequestListener, type Server, type ServerOptions } from "node:http";
 import { createServer as createTlsServer, type Server as TlsServer } from "node:https";
+import type { Socket } from "node:net";
 import type { Address, Cancel, Logger, Timers } from "../../runtime/index.js";
 import type { HttpLimits } from "../http/limits.js";
 import { OpenSockets } from "../http/open-sockets.js";
 import { bind } from "./bind.js";
+import { type EncodeError, handleClientError, NOT_ENCRYPTED } from "./client-errors.js";
 import { type ClientTls, tlsOptions } from "./client-tls.js";
+import { limitPipelining } from "./pipelining.js";
 
 const DRAIN_STEP_MS = 20;
 
@@ -12,6 +15,7 @@ interface HttpPortDeps {
   readonly address: Address;
   readonly limits: HttpLimits;
   readonly tls?: ClientTls | undefined;
+  readonly encodeError?: EncodeError;
   readonly timers: Timers;
   readonly logger: Logger;
 }
@@ -22,8 +26,9 @@ export class HttpPort {
   readonly sockets: OpenSockets;
   readonly #deps: HttpPortDeps;
 
-  constructor(deps: HttpPortDeps, listener: RequestListener) {
+  constructor(deps: HttpPortDeps, serve: RequestListener) {
     const { limits, tls } = deps;
+    const listener = limitPipelining(limits.pipelinedRequestsMax, serve);
     const options: ServerOptions = {
       headersTimeout: limits.headersTimeoutMs,
       requestTimeout: limits.requestTimeoutMs,
@@ -40,6 +45,10 @@ export class HttpPort {
     this.server = server;
     this.sockets = new OpenSockets(server);
     this.#deps = deps;
+    server.on("clientError", (error: NodeJS.ErrnoException, socket: Socket) => {
+      const writable = error.code === NOT_ENCRYPTED ? this.sockets.underlying(socket) : socket;
+      handleClientError(error, writable, deps.encodeError);
+    });
   }
 
   /** @throws the operating system's error, such as `EADDRINUSE` */

@@ -1,10 +1,11 @@
+import { ByteCollector } from "../../../base/byte-collector.js";
+
 /** Stands in for a message that exceeded the size limit and was dropped. */
 export const TOO_LARGE = Symbol("too large");
 
 /** Reassembles Bolt messages from chunks, which may be split across reads at any byte. */
 export class Dechunker {
-  #parts: Buffer[] = [];
-  #size = 0;
+  readonly #parts = new ByteCollector();
   #chunkRemaining = 0;
   /** The high byte of a chunk header whose low byte has not arrived yet. */
   #headerHighByte: number | undefined;
@@ -12,7 +13,7 @@ export class Dechunker {
 
   /** The bytes held of the incomplete message. */
   get size(): number {
-    return this.#isTooLarge ? 0 : this.#size;
+    return this.#parts.size;
   }
 
   /**
@@ -40,27 +41,20 @@ export class Dechunker {
       }
       this.#chunkRemaining = this.#headerHighByte * 256 + byte;
       this.#headerHighByte = undefined;
-      if (this.#chunkRemaining === 0 && (this.#size > 0 || this.#isTooLarge))
+      if (this.#chunkRemaining === 0 && (this.#parts.size > 0 || this.#isTooLarge))
         onMessage(this.#take());
     }
   }
 
   #append(part: Buffer, messageBytesMax: number): void {
     if (this.#isTooLarge) return;
-    this.#size += part.length;
-    this.#isTooLarge = this.#size > messageBytesMax;
-    if (this.#isTooLarge) this.#parts = [];
+    this.#isTooLarge = this.#parts.size + part.length > messageBytesMax;
+    if (this.#isTooLarge) this.#parts.clear();
     else this.#parts.push(part);
   }
 
   #take(): Buffer | typeof TOO_LARGE {
-    const message = this.#isTooLarge
-      ? TOO_LARGE
-      : this.#parts.length === 1
-        ? (this.#parts[0] as Buffer)
-        : Buffer.concat(this.#parts);
-    this.#parts = [];
-    this.#size = 0;
+    const message = this.#isTooLarge ? TOO_LARGE : this.#parts.take();
     this.#isTooLarge = false;
     return message;
   }

@@ -300,6 +300,16 @@ describe("bad requests", () => {
     expect((await httpRequest("GET", "/livez")).status).toBe(200);
   });
 
+  it("names the route for a common first attempt, whatever the body", async () => {
+    await serve();
+    for (const type of ["application/json", "text/plain", "no type"]) {
+      expect(await httpRequest("POST", "/edges/", "{", { "content-type": type })).toMatchObject({
+        status: 405,
+        body: { hint: "choose an id, and use PUT /edges/{id}" },
+      });
+    }
+  });
+
   it("a body over the limit is 413 (FC-164)", async () => {
     await serve({ http: { bodyBytesMax: 1000 } });
     const response = await httpRequest("PUT", "/nodes/a", { properties: { x: "y".repeat(2000) } });
