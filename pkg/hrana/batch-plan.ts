@@ -2,7 +2,7 @@
 
 import { parseControl } from "../sqlite/session/control.js";
 import { classify } from "../sqlite/sql/classify.js";
-import { type BoundStatement, bindStatement } from "./parameters.js";
+import { type BoundStatement, bindStatements } from "./parameters.js";
 import type { Condition, Step } from "./requests.js";
 import type { StepOutcome } from "./responses.js";
 
@@ -57,7 +57,7 @@ export function wholeTransactionAt(
       onFailure?.type === "not" &&
       isOk(onFailure.operand, end);
     if (!commits || !rollsBack) return undefined;
-    const statements = steps.slice(first + 1, end).map(({ statement }) => bindStatement(statement));
+    const statements = bindStatements(steps.slice(first + 1, end).map(({ statement }) => statement));
     const writes = statements.filter(({ sql }) => !parseControl(sql) && !classify(sql).isReadOnly);
     return {
       statements,

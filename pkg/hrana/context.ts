@@ -1,5 +1,6 @@
 import type { Access } from "../admin/listeners/access.js";
 import type { ProbedNode } from "../admin/listeners/probes.js";
+import type { BudgetQueue } from "../admin/memory/budget-queue.js";
 import type { MemberCalls } from "../replication/client/member-calls.js";
 import type { Clock, Random, Timers } from "../runtime/index.js";
 import type { ConnectionOptions, ListenerConnection } from "../sqlite/session/types.js";
@@ -26,6 +27,8 @@ export interface HranaContext extends MemoryPool, HranaNode {
   readonly discardedPragmas: DiscardedPragmas;
   readonly streams: OpenStreams;
   readonly readBatches: Semaphore;
+  /** The memory of the large statements that are running, up to `parsedBytesMax`. */
+  readonly parsing: BudgetQueue;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly random: Random;

@@ -9,6 +9,8 @@ export const HRANA_LIMITS = {
   memoryBytesMax: 256 * MIB,
   /** One request with its encoded response. Beyond it: `TOO_LARGE`. */
   responseBytesMax: 128 * MIB,
+  /** What the running statements expand to. Others wait; one beyond it gets `TOO_LARGE`. */
+  parsedBytesMax: 2_048 * MIB,
   /** Open streams of all clients. Beyond it: `OVERLOADED`. */
   streamsMax: 4_096,
   /** An HTTP stream, or any stream in a transaction, is closed after this long without a request. */
@@ -26,15 +28,18 @@ export const HRANA_LIMITS = {
   socketUnsentBytesMax: MIB,
   /** What a WebSocket may buffer before it has authenticated. */
   helloBytesMax: MIB,
+  /** The JSON values in a message that is parsed before authentication. */
+  helloValuesMax: 1_000,
   /** A client must read this much of a response within `streamStallMs`. */
   chunkBytes: 256 * 1024,
 };
 
 export type HranaLimits = Readonly<typeof HRANA_LIMITS>;
 
-/** The limits within a memory budget. Building a response takes several times its size. */
-export function limitsWithin(budgetBytes: number): Partial<HranaLimits> {
+/** The limits within a heap and a memory budget. Building a response takes several times its size. */
+export function limitsWithin(heapBytes: number, budgetBytes = Infinity): Partial<HranaLimits> {
   return {
+    parsedBytesMax: Math.floor(Math.min(HRANA_LIMITS.parsedBytesMax, heapBytes / 2, budgetBytes / 4)),
     memoryBytesMax: Math.min(HRANA_LIMITS.memoryBytesMax, Math.floor(budgetBytes / 8)),
     responseBytesMax: Math.min(HRANA_LIMITS.responseBytesMax, Math.floor(budgetBytes * (3 / 64))),
   };

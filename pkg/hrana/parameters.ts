@@ -1,5 +1,6 @@
 /** Hrana binds by SQLite's parameter numbers and full names. better-sqlite3 exposes neither. */
 
+import { ReplicationError } from "../replication/errors.js";
 import { invalid, SqliteError } from "../sqlite/errors.js";
 import { StatementCache } from "../sqlite/sql/statement-cache.js";
 import { type Token, tokenize } from "../sqlite/sql/tokens.js";
@@ -7,7 +8,9 @@ import type { SqlParams, SqlValue } from "../sqlite/values.js";
 import type { SqlText, Statement } from "./requests.js";
 
 /** `SQLITE_MAX_VARIABLE_NUMBER` */
-const PARAMETERS_MAX = 32_766;
+export const PARAMETERS_MAX = 32_766;
+/** What the repeated uses of arguments may add to a statement that is rewritten to use only `?`. */
+const REPEATED_BYTES_MAX = 16 * 1024 * 1024;
 const PREFIXES = [":", "@", "$", "?"];
 
 interface Parameters {
@@ -75,10 +78,22 @@ function parse(sql: string): Parsed {
   return size <= CACHED_SIZE_MAX ? recentStatements.add(sql, parsed) : parsed;
 }
 
-export function bindStatement(statement: Statement): BoundStatement {
+/** Binds the statements of a batch, of which those with the same text share their tokens. */
+export function bindStatements(statements: readonly Statement[]): BoundStatement[] {
+  const batch: Batch = { texts: new Map(), repeatedBytes: 0 };
+  return statements.map((statement) => bindStatement(statement, batch));
+}
+
+interface Batch {
+  readonly texts?: Map<string, Parsed>;
+  repeatedBytes: number;
+}
+
+export function bindStatement(statement: Statement, batch: Batch = { repeatedBytes: 0 }): BoundStatement {
   const text = resolveSql(statement.sql);
-  const parsed = recentStatements.get(text) ?? parse(text);
-  const [sql, params] = bindArguments(text, parsed, statement);
+  const parsed = batch.texts?.get(text) ?? recentStatements.get(text) ?? parse(text);
+  batch.texts?.set(text, parsed);
+  const [sql, params] = bindArguments(text, parsed, statement, batch);
   return { sql, params, tokens: parsed.tokens, wantsRows: statement.wantsRows };
 }
 
@@ -87,6 +102,7 @@ function bindArguments(
   sql: string,
   { tokens, parameters }: Parsed,
   statement: Statement,
+  batch: Batch,
 ): readonly [string, SqlParams] {
   const { names, indexes, uses } = parameters;
   const values = valuesOf(parameters, statement, tokens[0]?.word === "explain");
@@ -95,10 +111,19 @@ function bindArguments(
   if (named.size === names.length && !named.has(undefined)) return [sql, Object.fromEntries(named)];
   // Only as a last resort, because the text of an expression is also the name of its column.
   const pieces = uses.map(({ start }, at) => sql.slice(uses[at - 1]?.end ?? 0, start));
-  return [
-    [...pieces, sql.slice(uses.at(-1)?.end)].join("?"),
-    uses.map(({ index }) => values[index]),
-  ];
+  const repeated = uses.map(({ index }) => values[index]);
+  batch.repeatedBytes += sizeOf(repeated) - sizeOf(values);
+  if (batch.repeatedBytes > REPEATED_BYTES_MAX) {
+    const message = `the statement was not executed: its repeated arguments exceed ${REPEATED_BYTES_MAX} bytes`;
+    throw new ReplicationError("TOO_LARGE", message, { hint: "give every parameter its own name" });
+  }
+  return [[...pieces, sql.slice(uses.at(-1)?.end)].join("?"), repeated];
+}
+
+function sizeOf(values: readonly (SqlValue | undefined)[]): number {
+  const lengthOf = (value: unknown): number =>
+    typeof value === "string" || Buffer.isBuffer(value) ? value.length : 0;
+  return values.reduce<number>((sum, value) => sum + 8 + lengthOf(value), 0);
 }
 
 function valuesOf(

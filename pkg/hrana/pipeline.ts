@@ -2,6 +2,7 @@
 
 import { messageOf } from "../base/message-of.js";
 import { ReplicationError } from "../replication/errors.js";
+import { admitSql, endsTurn, nextTurn } from "./admission.js";
 import { type Batons, closeStream, type HttpStream } from "./batons.js";
 import type { Allocation } from "./memory.js";
 import { type Call, partOf, RequestIds } from "./request-ids.js";
@@ -44,15 +45,11 @@ export async function runHttpCall(
     }
     if (endpoint === "cursor") {
       const steps = decodeBatch(body.batch, lookup);
-      const entries = await openCursor(
-        stream,
-        steps,
-        callOf(stream, given, [{ type: "batch", steps }]),
-      );
+      const entries = await runCall(stream, given, [{ type: "batch", steps }], (call) => openCursor(stream, steps, call));
       return [`{${header()}}`, ...entries, ""].join("\n");
     }
     const request = decodeRequest({ ...body, type: endpoint }, lookup);
-    return await respond(stream, request, callOf(stream, given, [request])).finally(() =>
+    return await runCall(stream, given, [request], (call) => respond(stream, request, call)).finally(() =>
       stream.close(),
     );
   } catch (error) {
@@ -61,41 +58,49 @@ export async function runHttpCall(
   }
 }
 
-function callOf(
-  { client }: Stream,
+function runCall<T>(
+  { client, context }: Stream,
   { key, bytes, memory }: HttpCall,
   requests: readonly StreamRequest[],
-): Call {
-  return {
-    memory,
-    ids: key ? new RequestIds(client.principal.name, key, bytes, requests) : undefined,
-  };
+  run: (call: Call) => Promise<T>,
+): Promise<T> {
+  const ids = key ? new RequestIds(client.principal.name, key, bytes, requests) : undefined;
+  return admitSql(context, requests, () => run({ memory, ids }));
 }
 
-async function runPipeline(
-  { stream, storedSql }: HttpStream,
-  given: HttpCall,
-): Promise<{ readonly results: readonly string[]; readonly isKeptOpen: boolean }> {
+interface PipelineResults {
+  readonly results: readonly string[];
+  readonly isKeptOpen: boolean;
+}
+
+function runPipeline({ stream, storedSql }: HttpStream, given: HttpCall): Promise<PipelineResults> {
   const lookup = storedSql.lookupFor(given.memory);
   const fields = asList(given.body.requests, "requests");
   // Everything is decoded first, so that an HTTP error means that no statement has run.
   const requests = fields.map((one) =>
     one.type === "close" ? CLOSED : (storedSql.handle(one) ?? decodeRequest(one, lookup)),
   );
-  const call = callOf(
-    stream,
-    given,
-    requests.filter((one) => typeof one !== "string"),
-  );
+  const unanswered = requests.filter((one) => typeof one !== "string");
+  return runCall(stream, given, unanswered, (call) => runRequests(stream, fields, requests, call));
+}
+
+/** @param requests - the decoded `fields`; a string is the response to one that needs no SQL */
+async function runRequests(
+  stream: Stream,
+  fields: readonly Fields[],
+  requests: readonly (StreamRequest | string)[],
+  call: Call,
+): Promise<PipelineResults> {
   const wasInTransaction = !stream.isAutocommit;
   const failure = (thrown: unknown): string => {
     const error = encodeError(thrown);
-    given.memory.add(error.length);
+    call.memory.add(error.length);
     return `{"type":"error","error":${error}}`;
   };
   const results: string[] = [];
   let isKeptOpen = false;
   for (const [at, request] of requests.entries()) {
+    if (endsTurn(at)) await nextTurn(stream.context);
     if (request === CLOSED) {
       isKeptOpen = isStatementAndClose(fields) && outlivesClose(stream, wasInTransaction);
       // Clients ignore the result of `close`, so the request before it reports the failure.

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { once } from "../base/once.js";
 import { verbOf } from "../sqlite/sql/classify.js";
-import { splitStatements, tokenize } from "../sqlite/sql/tokens.js";
+import { scanStatements, scanTokens } from "../sqlite/sql/tokens.js";
 import type { Allocation } from "./memory.js";
 import type { SqlText, StreamRequest } from "./requests.js";
 
@@ -42,7 +42,7 @@ export class RequestIds {
     this.#verbs = once(() =>
       requests
         .flatMap(textsOf)
-        .flatMap((sql) => splitStatements(tokenize(String(sql))).map(verbOf)),
+        .flatMap((sql) => Array.from(scanStatements(scanTokens(String(sql))), verbOf)),
     );
   }
 
@@ -68,7 +68,7 @@ export class RequestIds {
   }
 }
 
-function textsOf(request: StreamRequest): SqlText[] {
+export function textsOf(request: StreamRequest): SqlText[] {
   if (request.type === "batch") return request.steps.map(({ statement }) => statement.sql);
   if (request.type === "execute") return [request.statement.sql];
   return request.type === "sequence" ? [request.sql] : [];

@@ -5,7 +5,8 @@ import type { AuthenticationPolicy } from "../admin/auth/authentication.js";
 import { Access, type AccessDeps } from "../admin/listeners/access.js";
 import type { ClientTls } from "../admin/listeners/client-tls.js";
 import { HttpPort } from "../admin/listeners/http-port.js";
-import { deferred } from "../base/index.js";
+import { BudgetQueue } from "../admin/memory/budget-queue.js";
+import { byteBudget, deferred } from "../base/index.js";
 import type { Address, Random } from "../runtime/index.js";
 import { invalid } from "../sqlite/errors.js";
 import type { ResultRoom } from "../sqlite/session/result-room.js";
@@ -50,6 +51,7 @@ export class HranaServer {
       discardedPragmas: new DiscardedPragmas(new BufferedFlags(deps.flagStore, deps.clock)),
       streams: this.streams,
       readBatches: new Semaphore(limits.readBatchesMax),
+      parsing: new BudgetQueue(byteBudget(limits.parsedBytesMax), deps.timers),
       usedBytes: 0,
       isClosing: false,
       keepsTransactions: true,

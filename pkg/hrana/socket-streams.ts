@@ -1,6 +1,7 @@
 import type { Client } from "../admin/listeners/access.js";
 import type { Cancel } from "../runtime/index.js";
 import { invalid } from "../sqlite/errors.js";
+import { admitSql } from "./admission.js";
 import type { HranaContext } from "./context.js";
 import { Allocation } from "./memory.js";
 import { asInteger, decodeBatch, decodeRequest, type Fields } from "./requests.js";
@@ -71,7 +72,7 @@ export class SocketStreams {
     if (response !== undefined) return Promise.resolve(response);
     const request = decodeRequest(fields, this.#storedSql.lookupFor(memory));
     return this.#enqueue(this.#idleSlot(streamId()), (stream) =>
-      respond(stream, request, { memory }),
+      admitSql(this.#context, [request], () => respond(stream, request, { memory })),
     );
   }
 
@@ -135,7 +136,7 @@ export class SocketStreams {
     if (this.#cursors.has(id)) throw invalid(`cursor ${id} is already open`);
     const steps = decodeBatch(batch, this.#storedSql.lookupFor(request));
     const memory = new Allocation(this.#context);
-    const entries = this.#enqueue(slot, (stream) => openCursor(stream, steps, { memory }));
+    const entries = this.#enqueue(slot, (stream) => admitSql(this.#context, [{ type: "batch", steps }], () => openCursor(stream, steps, { memory })));
     slot.cursorId = id;
     this.#cursors.set(id, { slot, entries, memory });
     return entries;

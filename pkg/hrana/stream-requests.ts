@@ -4,6 +4,7 @@ import { messageOf } from "../base/message-of.js";
 import type { ConnectionResult } from "../sqlite/session/types.js";
 import { statementsOf, verbOf } from "../sqlite/sql/classify.js";
 import { textOf, tokenize } from "../sqlite/sql/tokens.js";
+import { endsTurn, nextTurn } from "./admission.js";
 import { holds, type WholeTransaction, wholeTransactionAt } from "./batch-plan.js";
 import type { HranaContext } from "./context.js";
 import type { Allocation } from "./memory.js";
@@ -60,9 +61,13 @@ export async function openCursor(
 }
 
 async function runScript(stream: Stream, script: string, call: Call): Promise<void> {
-  for (const [at, tokens] of statementsOf(script).entries()) {
-    const statement = { sql: textOf(script, tokens), params: [], tokens, wantsRows: false };
-    await stream.execute(statement, partOf(call, at), false);
+  let at = 0;
+  for (const tokens of statementsOf(script)) {
+    if (endsTurn(at)) await nextTurn(stream.context);
+    // A slice would keep the whole script alive in the caches of statements.
+    const sql = structuredClone(textOf(script, tokens));
+    await stream.execute({ sql, params: [], tokens, wantsRows: false }, partOf(call, at), false);
+    at += 1;
   }
 }
 
@@ -76,6 +81,7 @@ async function runBatch(
     condition === undefined || holds(condition, outcomes, stream.isAutocommit);
   const runSteps = async (count: number): Promise<void> => {
     for (const step of steps.slice(outcomes.length, outcomes.length + count)) {
+      if (endsTurn(outcomes.length)) await nextTurn(stream.context);
       const part = partOf(call, outcomes.length);
       outcomes.push(runs(step) ? await settle(execute(stream, step.statement, part), call) : {});
     }

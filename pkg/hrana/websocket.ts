@@ -6,9 +6,11 @@ import { messageOf } from "../base/message-of.js";
 import { type ErrorCode, ReplicationError } from "../replication/errors.js";
 import type { Cancel } from "../runtime/index.js";
 import { invalid } from "../sqlite/errors.js";
+import { jsonSize } from "../admin/memory/json-size.js";
+import { admitMessage } from "./admission.js";
 import type { HranaContext } from "./context.js";
 import { Allocation, DECODED_FACTOR } from "./memory.js";
-import { asFields, asInteger, asString, type Fields, isAbsent, parseMessage } from "./requests.js";
+import { asFields, asInteger, asString, type Fields, isAbsent } from "./requests.js";
 import { encodeError, shuttingDown } from "./responses.js";
 import { SocketSender } from "./socket-sender.js";
 import { SocketStreams } from "./socket-streams.js";
@@ -110,7 +112,8 @@ export class SocketSession {
       try {
         if (this.#isEnded) return;
         if (isBinary) throw invalid("messages must be text frames with JSON");
-        const message = parseMessage(data);
+        if (this.#signedIn === undefined) this.#checkHello(data);
+        const message = admitMessage(this.#context, data, memory);
         if (message.type === "hello") await this.#hello(message);
         else sent = this.#request(message, memory);
       } catch (error) {
@@ -128,6 +131,13 @@ export class SocketSession {
     if (this.#pending >= socketRequestsMax || this.#pendingBytes >= bodyBytesMax)
       this.#socket.pause();
     else if (this.#socket.isPaused) this.#socket.resume();
+  }
+
+  #checkHello(data: Buffer): void {
+    const { helloValuesMax } = this.#context.limits;
+    const { containers, items } = jsonSize(data);
+    if (containers + items > helloValuesMax)
+      throw new ReplicationError("TOO_LARGE", `hello has more than ${helloValuesMax} values`);
   }
 
   async #hello({ jwt }: Fields): Promise<void> {

@@ -22,6 +22,8 @@ export const SQLITE_LIMITS = {
   /** Entries in each cache of statements. The oldest is evicted. */
   cachedStatementsMax: 500,
   cachedSqlCharsMax: 20_000,
+  /** Their total length. A compiled statement can take 40 times the memory of its text. */
+  cacheCharsMax: 500_000,
   /** How long a logged function call blocks the event loop for one statement. */
   functionWaitMs: 100,
   /** How long `openSqlite` waits for a leader before it continues in the background. */

@@ -12,7 +12,7 @@ const NEUTRAL = ["select", "values", "savepoint", "release", "rollback"];
 export function onlyDeletes({ type, data }: Envelope): boolean {
   const command = decodeCommand(Number(type), data);
   if (command === undefined) return false;
-  const verbs = loggedStatements(command).flatMap(([sql]) => statementsOf(sql).map(verbOf));
+  const verbs = loggedStatements(command).flatMap(([sql]) => Array.from(statementsOf(sql), verbOf));
   const writes = verbs.filter((verb) => !NEUTRAL.includes(verb));
   return writes.length > 0 && writes.every((verb) => DELETES.includes(verb));
 }

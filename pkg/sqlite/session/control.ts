@@ -1,5 +1,5 @@
 import { SqliteError } from "../errors.js";
-import { type Pragma, pragmaOf, statementsOf } from "../sql/classify.js";
+import { firstWordOf, type Pragma, pragmaOf, statementsOf } from "../sql/classify.js";
 import { isConnectionPragma } from "../sql/fixed-pragmas.js";
 import { StatementCache } from "../sql/statement-cache.js";
 import type { Token } from "../sql/tokens.js";
@@ -18,8 +18,10 @@ const cache = new StatementCache<Control | undefined>();
 /** @returns undefined for any other statement */
 export function parseControl(sql: string): Control | undefined {
   if (cache.has(sql)) return cache.get(sql);
-  const [tokens, ...others] = statementsOf(sql);
-  return cache.add(sql, tokens === undefined || others.length > 0 ? undefined : parse(tokens));
+  const verb = firstWordOf(sql);
+  if (verb !== "pragma" && !VERBS.includes(verb)) return cache.add(sql, undefined);
+  const [tokens, second] = statementsOf(sql);
+  return cache.add(sql, tokens === undefined || second !== undefined ? undefined : parse(tokens));
 }
 
 function parse(tokens: readonly Token[]): Control | undefined {

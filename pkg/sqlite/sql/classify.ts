@@ -18,9 +18,9 @@ import { StatementCache } from "./statement-cache.js";
 import {
   closingParenthesis,
   leadingWords,
-  splitStatements,
+  scanStatements,
+  scanTokens,
   type Token,
-  tokenize,
 } from "./tokens.js";
 
 export interface StatementInfo {
@@ -61,15 +61,19 @@ const SELECT = ["select", "values", "explain"];
 export const REPLICATED_PRAGMAS = ["user_version", "application_id", "defer_foreign_keys"];
 
 const cache = new StatementCache<StatementInfo>();
+/** A statement is classified several times in a row, and may be too long for the cache. */
+let latest: { readonly sql: string; readonly info: StatementInfo } | undefined;
 
 /** @throws ReplicationError `INVALID` for a statement that can run neither as read nor as write */
 export function classify(sql: string): StatementInfo {
   const cached = cache.get(sql);
   if (cached !== undefined) return cached;
-  const [tokens, ...others] = statementsOf(sql);
+  if (latest !== undefined && latest.sql === sql) return latest.info;
+  const [tokens, second] = statementsOf(sql);
   if (tokens === undefined) throw invalid("the SQL contains no statement");
   const info = describe(wellFormed(sql), tokens);
-  if (others.length > 0) throw invalid("the SQL contains more than one statement: use batch()");
+  if (second !== undefined) throw invalid("the SQL contains more than one statement: use batch()");
+  latest = { sql, info };
   return cache.add(sql, info);
 }
 
@@ -95,10 +99,20 @@ export function needsUpgrade(feature: string): Error {
   );
 }
 
-export function statementsOf(sql: string): Token[][] {
+export function statementsOf(sql: string): Generator<Token[], void> {
+  return scanStatements(tokensOf(sql));
+}
+
+/** The first word of the first statement, for which the rest is not read. */
+export function firstWordOf(sql: string): string {
+  for (const { word } of tokensOf(sql)) if (word !== ";") return word;
+  return "";
+}
+
+function tokensOf(sql: string): Iterable<Token> {
   if (typeof sql !== "string") throw invalid("the SQL must be a string");
   if (sql.includes("\0")) throw invalid("the SQL contains a NUL character: use a parameter");
-  return splitStatements(tokenize(sql));
+  return scanTokens(sql);
 }
 
 function describe(sql: string, tokens: readonly Token[]): StatementInfo {

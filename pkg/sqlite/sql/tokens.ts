@@ -1,5 +1,7 @@
 /** A lexer with SQLite's rules for quotes and comments. better-sqlite3 exposes no authorizer. */
 
+import { type BulkData, bulkDataAfter } from "./literal-lists.js";
+
 export interface Token {
   /** An unquoted word in lower case, or a punctuation character. Empty for a quoted token. */
   readonly word: string;
@@ -12,15 +14,28 @@ export interface Token {
 
 const WORD = /[:@#]?[\w$\u0080-\uffff]+/y;
 const CLOSING: Readonly<Record<string, string>> = { "'": "'", '"': '"', "`": "`", "[": "]" };
+/** A shorter text is not searched for bulk data. */
+const BULK_CHARS_MIN = 4_096;
 
+/** Returns the tokens of a text, except those of its bulk data. */
 export function tokenize(sql: string): Token[] {
-  const tokens: Token[] = [];
-  for (let start = skipSpace(sql, 0); start < sql.length; ) {
-    const token = tokenAt(sql, start);
-    tokens.push(token);
-    start = skipSpace(sql, token.end);
+  return [...scanTokens(sql)];
+}
+
+/** Like `tokenize`, one token at a time. */
+export function* scanTokens(sql: string, onOmitted?: (data: BulkData) => void): Generator<Token, void> {
+  let bulk: BulkData | undefined;
+  for (let at = skipSpace(sql, 0); at < sql.length; at = skipSpace(sql, at)) {
+    const token = tokenAt(sql, at);
+    yield token;
+    at = token.end;
+    if (token.word !== "," || sql.length < BULK_CHARS_MIN) continue;
+    bulk ??= bulkDataAfter(sql, at);
+    if (at !== bulk?.start) continue;
+    onOmitted?.(bulk);
+    at = bulk.end;
+    bulk = undefined;
   }
-  return tokens;
 }
 
 function after(sql: string, text: string, from: number): number {
@@ -49,22 +64,32 @@ function tokenAt(sql: string, start: number): Token {
   }
   let end = after(sql, quote, start + 1);
   while (quote !== "]" && sql[end] === quote) end = after(sql, quote, end + 1);
-  const name = sql.slice(start + 1, end - 1).replaceAll(quote + quote, quote);
+  const inner = sql.slice(start + 1, end - 1);
+  // `replaceAll` would build a rope, with two nodes for each quote.
+  const name = inner.includes(quote) ? inner.split(quote + quote).join(quote) : inner;
   return { word: "", name: name.toLowerCase(), isString: quote === "'", start, end };
 }
 
 /** Splits at semicolons, except in the body of a trigger. Empty statements are dropped. */
-export function splitStatements(tokens: readonly Token[]): Token[][] {
-  const statements: Token[][] = [[]];
+export function splitStatements(tokens: Iterable<Token>): Token[][] {
+  return [...scanStatements(tokens)];
+}
+
+/** Like `splitStatements`, one statement at a time. */
+export function* scanStatements(tokens: Iterable<Token>): Generator<Token[], void> {
+  let current: Token[] = [];
   for (const token of tokens) {
-    const current = statements.at(-1) as Token[];
     if (token.word !== ";" || isInTrigger(current)) current.push(token);
-    else statements.push([]);
+    else if (current.length > 0) {
+      yield current;
+      current = [];
+    }
   }
-  return statements.filter((statement) => statement.length > 0);
+  if (current.length > 0) yield current;
 }
 
 function isInTrigger(tokens: readonly Token[]): boolean {
+  if (tokens[0]?.word !== "create") return false;
   if (!/^create (temp |temporary )?trigger /.test(leadingWords(tokens))) return false;
   return tokens.at(-1)?.word !== "end" || tokens.at(-2)?.word !== ";";
 }

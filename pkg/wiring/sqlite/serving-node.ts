@@ -8,6 +8,7 @@ import { runChecks } from "../../admin/monitoring/health-checks.js";
 import { formatHostPort, isLoopback } from "../../config/address.js";
 import type { Config } from "../../config/index.js";
 import type { HranaNode } from "../../hrana/context.js";
+import { heapLimitBytes } from "../../runtime/node/thread-limits.js";
 import { limitsWithin } from "../../hrana/limits.js";
 import { HranaServer } from "../../hrana/server.js";
 import { reportStateProblems } from "../../replication/client/state-problems.js";
@@ -93,7 +94,7 @@ export class ServingNode extends SqliteNode {
       ...originPolicyOf(config),
       ...this.#nodeOf(readers),
       slowQueryMs: config.query.slowThresholdMs,
-      limits: plan && limitsWithin(plan.budgetBytes),
+      limits: limitsWithin(heapLimitBytes(), plan?.budgetBytes),
       makeRoom: this.#monitor?.makeRoom,
       address,
       authentication,
