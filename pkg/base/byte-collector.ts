@@ -25,9 +25,9 @@ export class ByteCollector {
     this.#settledBytes = this.size;
   }
 
-  /** Removes and returns all bytes. */
-  take(): Buffer {
-    const parts = this.#parts;
+  /** Removes and returns all bytes, preceded by `prefix`. */
+  take(prefix?: Buffer): Buffer {
+    const parts = prefix?.length ? [prefix, ...this.#parts] : this.#parts;
     this.clear();
     return parts.length === 1 ? (parts[0] as Buffer) : Buffer.concat(parts);
   }

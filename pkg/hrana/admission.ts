@@ -45,7 +45,9 @@ export function admitSql<T>(
   const { parsedBytesMax, chunkBytes } = context.limits;
   const bytes = sqlBytes(requests, parsedBytesMax);
   if (bytes > parsedBytesMax)
-    return Promise.reject(tooLarge(`its SQL needs more than ${parsedBytesMax} bytes of memory to compile`));
+    return Promise.reject(
+      tooLarge(`its SQL needs more than ${parsedBytesMax} bytes of memory to compile`),
+    );
   return bytes <= chunkBytes ? run() : runReserved(context, bytes, run);
 }
 
@@ -56,7 +58,8 @@ async function runReserved<T>(
 ): Promise<T> {
   // It overtakes if it fits, because its transaction may hold the lock that the others wait for.
   const release =
-    parsing.tryAcquire(bytes) ?? (await parsing.acquire(bytes, { timeoutMs: MEMORY_LIMITS.waitMs }));
+    parsing.tryAcquire(bytes) ??
+    (await parsing.acquire(bytes, { timeoutMs: MEMORY_LIMITS.waitMs }));
   if (release === undefined) {
     const message = "the request was not executed: other large statements hold the node's memory";
     throw new ReplicationError("OVERLOADED", message, { hint: "retry shortly" });

@@ -57,7 +57,9 @@ export function wholeTransactionAt(
       onFailure?.type === "not" &&
       isOk(onFailure.operand, end);
     if (!commits || !rollsBack) return undefined;
-    const statements = bindStatements(steps.slice(first + 1, end).map(({ statement }) => statement));
+    const statements = bindStatements(
+      steps.slice(first + 1, end).map(({ statement }) => statement),
+    );
     const writes = statements.filter(({ sql }) => !parseControl(sql) && !classify(sql).isReadOnly);
     return {
       statements,

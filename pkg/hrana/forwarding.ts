@@ -4,8 +4,8 @@
  */
 
 import type { Principal } from "../admin/auth/principal.js";
-import { type Batons, closeStream, type HttpStream } from "./batons.js";
 import { admitMessage } from "./admission.js";
+import { type Batons, closeStream, type HttpStream } from "./batons.js";
 import type { HranaContext } from "./context.js";
 import { Allocation, DECODED_FACTOR } from "./memory.js";
 import { type HttpCall, runHttpCall } from "./pipeline.js";
@@ -92,7 +92,14 @@ export class Forwarding {
     });
     try {
       memory.reserve(requestBytes);
-      const call = { endpoint, resumption, key, bytes, body: admitMessage(this.#context, bytes, memory), memory };
+      const call = {
+        endpoint,
+        resumption,
+        key,
+        bytes,
+        body: admitMessage(this.#context, bytes, memory),
+        memory,
+      };
       const held = this.#batons.redeem(key, user);
       if (held === undefined) return null;
       this.#running.set(key, held);

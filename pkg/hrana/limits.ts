@@ -39,7 +39,9 @@ export type HranaLimits = Readonly<typeof HRANA_LIMITS>;
 /** The limits within a heap and a memory budget. Building a response takes several times its size. */
 export function limitsWithin(heapBytes: number, budgetBytes = Infinity): Partial<HranaLimits> {
   return {
-    parsedBytesMax: Math.floor(Math.min(HRANA_LIMITS.parsedBytesMax, heapBytes / 2, budgetBytes / 4)),
+    parsedBytesMax: Math.floor(
+      Math.min(HRANA_LIMITS.parsedBytesMax, heapBytes / 2, budgetBytes / 4),
+    ),
     memoryBytesMax: Math.min(HRANA_LIMITS.memoryBytesMax, Math.floor(budgetBytes / 8)),
     responseBytesMax: Math.min(HRANA_LIMITS.responseBytesMax, Math.floor(budgetBytes * (3 / 64))),
   };

@@ -89,7 +89,10 @@ interface Batch {
   repeatedBytes: number;
 }
 
-export function bindStatement(statement: Statement, batch: Batch = { repeatedBytes: 0 }): BoundStatement {
+export function bindStatement(
+  statement: Statement,
+  batch: Batch = { repeatedBytes: 0 },
+): BoundStatement {
   const text = resolveSql(statement.sql);
   const parsed = batch.texts?.get(text) ?? recentStatements.get(text) ?? parse(text);
   batch.texts?.set(text, parsed);

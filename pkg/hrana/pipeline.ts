@@ -45,13 +45,15 @@ export async function runHttpCall(
     }
     if (endpoint === "cursor") {
       const steps = decodeBatch(body.batch, lookup);
-      const entries = await runCall(stream, given, [{ type: "batch", steps }], (call) => openCursor(stream, steps, call));
+      const entries = await runCall(stream, given, [{ type: "batch", steps }], (call) =>
+        openCursor(stream, steps, call),
+      );
       return [`{${header()}}`, ...entries, ""].join("\n");
     }
     const request = decodeRequest({ ...body, type: endpoint }, lookup);
-    return await runCall(stream, given, [request], (call) => respond(stream, request, call)).finally(() =>
-      stream.close(),
-    );
+    return await runCall(stream, given, [request], (call) =>
+      respond(stream, request, call),
+    ).finally(() => stream.close());
   } catch (error) {
     closeStream(held);
     throw error;

@@ -136,7 +136,11 @@ export class SocketStreams {
     if (this.#cursors.has(id)) throw invalid(`cursor ${id} is already open`);
     const steps = decodeBatch(batch, this.#storedSql.lookupFor(request));
     const memory = new Allocation(this.#context);
-    const entries = this.#enqueue(slot, (stream) => admitSql(this.#context, [{ type: "batch", steps }], () => openCursor(stream, steps, { memory })));
+    const entries = this.#enqueue(slot, (stream) =>
+      admitSql(this.#context, [{ type: "batch", steps }], () =>
+        openCursor(stream, steps, { memory }),
+      ),
+    );
     slot.cursorId = id;
     this.#cursors.set(id, { slot, entries, memory });
     return entries;

@@ -26,7 +26,8 @@ interface TextSize {
   parameterBytes: number;
 }
 
-const totalOf = (size: TextSize): number => size.tokenBytes + size.runningBytes + size.parameterBytes;
+const totalOf = (size: TextSize): number =>
+  size.tokenBytes + size.runningBytes + size.parameterBytes;
 
 /** @param bytesMax - the estimate ends as soon as it exceeds this */
 export function sqlBytes(requests: readonly StreamRequest[], bytesMax: number): number {

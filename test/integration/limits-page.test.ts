@@ -144,6 +144,11 @@ const SECTIONS: Readonly<Record<string, readonly Row[]>> = {
       count(bolt.openResultsMax),
       "`Neo.ClientError.Request.Invalid`",
     ],
+    [
+      "pipelined HTTP requests per listener",
+      count(http.pipelinedRequestsMax),
+      "the connection with the most is closed",
+    ],
     ["HTTP connections", count(http.connectionsMax), "the new one is closed"],
     ["Bolt connections", count(bolt.connectionsMax), "the new one is closed"],
     ["SQL connections", count(postgres.connectionsMax), "`53300`"],

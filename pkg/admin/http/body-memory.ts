@@ -3,13 +3,21 @@
 import type { IncomingMessage } from "node:http";
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type { Awaitable } from "../../base/index.js";
+import { ReplicationError } from "../../replication/errors.js";
 import { jsonSize } from "../memory/json-size.js";
 import { MEMORY_LIMITS } from "../memory/limits.js";
-import { executionBytes } from "../memory/request-memory.js";
+import {
+  executionBytes,
+  isLargeRequest,
+  type RequestMemory,
+  reserveHeap,
+} from "../memory/request-memory.js";
 import { Reservation } from "../memory/reservation.js";
 import type { AdminContext } from "./context.js";
 
 const RESERVATIONS = new WeakMap<FastifyRequest, Reservation>();
+/** The replies to the requests that may turn out to be large. Fastify gives a parser none. */
+const REPLIES = new WeakMap<FastifyRequest, FastifyReply>();
 
 /**
  * Reserves memory for a large body before it is read.
@@ -25,15 +33,22 @@ export function admitBody(
   const { headers } = request.raw;
   const isChunked = headers["transfer-encoding"] !== undefined;
   if (!isChunked && headers["content-length"] === undefined) return;
-  const isCompressed = memory !== undefined && headers["content-encoding"] !== undefined;
+  const hasCoding = headers["content-encoding"] !== undefined;
+  const isCompressed = memory !== undefined && hasCoding;
   const bytes = isChunked || isCompressed ? bodyBytesMax : Number(headers["content-length"]);
+  if (hasCoding || bytes > MEMORY_LIMITS.smallContainers) REPLIES.set(request, reply);
   if (bytes <= largeBodyBytes || bytes > bodyBytesMax) return;
   if (memory === undefined) return reserveInFlight(context, request, reply, bytes);
-  const reservation = new Reservation(memory);
-  RESERVATIONS.set(request, reservation);
-  reply.raw.once("close", () => reservation.release());
+  const reservation = openReservation(memory, reply);
   if (isChunked && !isCompressed) return meterChunks(request.raw, reservation, bodyBytesMax);
   return reservation.receive(bytes, bytes, MEMORY_LIMITS.waitMs);
+}
+
+function openReservation(memory: RequestMemory, reply: FastifyReply): Reservation {
+  const reservation = new Reservation(memory);
+  RESERVATIONS.set(reply.request, reservation);
+  reply.raw.once("close", () => reservation.release());
+  return reservation;
 }
 
 /**
@@ -73,11 +88,31 @@ function meterChunks(body: IncomingMessage, reservation: Reservation, bytesMax: 
 
 /**
  * Reserves the memory for parsing and executing a large body, until the response has been sent.
- * @throws ReplicationError `TOO_LARGE` or `OVERLOADED`, as a rejection
+ * @throws ReplicationError `TOO_LARGE` or `OVERLOADED`, also as a rejection
  */
-export function admitExecution(request: FastifyRequest, body: Buffer): Awaitable<void> {
-  if (body.length <= MEMORY_LIMITS.smallBytes) return;
-  return RESERVATIONS.get(request)?.execute(executionBytes(jsonSize(body)));
+export function admitExecution(
+  { service: { memory } }: AdminContext,
+  request: FastifyRequest,
+  body: Buffer,
+): Awaitable<void> {
+  if (!isLargeRequest(body, jsonSize)) return;
+  const reply = REPLIES.get(request);
+  const { socket } = request.raw;
+  // A reservation for a closed connection would never be released.
+  if (reply === undefined || socket.destroyed)
+    throw new ReplicationError("INVALID", "the connection closed before the request was executed");
+  const size = jsonSize(body);
+  if (memory !== undefined)
+    return (RESERVATIONS.get(request) ?? openReservation(memory, reply)).execute(
+      executionBytes(size),
+    );
+  const release = reserveHeap(size);
+  // The response to a pipelined request emits no event when its connection closes.
+  socket.setMaxListeners(0).once("close", release);
+  reply.raw.once("close", () => {
+    socket.off("close", release);
+    release();
+  });
 }
 
 /** Frees the body of a request whose response has been built, so that a slow reader holds only that. */

@@ -234,7 +234,7 @@ function bodyTooLarge(): ReplicationError {
 
 /** Calls `done` synchronously, unless the body is compressed or waits for memory. */
 function readBody(
-  { limits }: AdminContext,
+  context: AdminContext,
   request: FastifyRequest,
   bytes: Buffer,
   done: (error: Error | null, body?: unknown) => void,
@@ -243,9 +243,9 @@ function readBody(
     const body = readJsonBody(
       request.raw.headers,
       bytes,
-      limits,
+      context.limits,
       dialectOf(request)?.parseBody,
-      (plain) => admitExecution(request, plain),
+      (plain) => admitExecution(context, request, plain),
     );
     if (body instanceof Promise) body.then((read) => done(null, read), done);
     else done(null, body);

@@ -1,6 +1,8 @@
 export const MEMORY_LIMITS = {
   /** A request or response of at most this size never waits for memory. */
   smallBytes: 64 * 1024,
+  /** A smaller request counts as large if it has more lists and maps than this. */
+  smallContainers: 4_096,
   /** A transfer of at most this size does not queue behind larger ones. */
   mediumBytes: 1024 * 1024,
   /** How long a request waits for memory before it gets `OVERLOADED`. */

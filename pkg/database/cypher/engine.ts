@@ -41,6 +41,8 @@ export interface EngineOptions {
   readonly procedures?: Iterable<Procedure>;
   /** Optimizer rules that are not applied. No result depends on them. */
   readonly disabledRules?: Iterable<RuleName>;
+  /** Limits the tokens of a statement, and the characters of the cached ones. Unlimited by default. */
+  readonly tokensMax?: number;
 }
 
 /**
@@ -52,6 +54,8 @@ export class CypherEngine {
   readonly #disabledRules: ReadonlySet<RuleName>;
   /** The cache of prepared queries by query text, least recently used first. */
   readonly #prepared = new Map<string, PreparedQuery>();
+  #cachedChars = 0;
+  readonly #tokensMax: number;
 
   constructor(options: EngineOptions = {}) {
     const procedures = new Map<string, Procedure>();
@@ -59,6 +63,7 @@ export class CypherEngine {
       procedures.set(one.name.toLowerCase(), one);
     this.#binder = createBinder(procedures, BUILT_IN_FUNCTIONS);
     this.#disabledRules = new Set(options.disabledRules);
+    this.#tokensMax = options.tokensMax ?? Infinity;
   }
 
   /**
@@ -72,15 +77,28 @@ export class CypherEngine {
       this.#prepared.set(text, known);
       return known;
     }
-    const prepared = new PreparedQuery(text, parse(text), this.#binder, this.#disabledRules);
+    this.#evictFor(text);
+    const prepared = new PreparedQuery(
+      text,
+      parse(text, this.#tokensMax),
+      this.#binder,
+      this.#disabledRules,
+    );
     // The text of a user command may hold a password, which must not stay in memory.
     if (prepared.userCommand !== undefined) return prepared;
     this.#prepared.set(text, prepared);
-    const oldest = this.#prepared.keys().next().value;
-    if (this.#prepared.size > CYPHER_LIMITS.preparedQueriesMax && oldest !== undefined) {
-      this.#prepared.delete(oldest);
-    }
+    this.#cachedChars += text.length;
     return prepared;
+  }
+
+  /** Evicts before parsing, so that the trees of two large statements never fill the heap together. */
+  #evictFor(text: string): void {
+    for (const oldest of this.#prepared.keys()) {
+      const fits = this.#cachedChars + text.length <= this.#tokensMax;
+      if (fits && this.#prepared.size < CYPHER_LIMITS.preparedQueriesMax) return;
+      this.#prepared.delete(oldest);
+      this.#cachedChars -= oldest.length;
+    }
   }
 }
 

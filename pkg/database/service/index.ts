@@ -30,9 +30,12 @@ export type { ScramChallenge } from "../../admin/auth/scram.js";
 export { SERVICE_LIMITS } from "../../admin/limits.js";
 export { MEMORY_LIMITS } from "../../admin/memory/limits.js";
 export {
+  checkWorkerHeap,
   executionBytes,
+  isLargeRequest,
   type RequestMemory,
   type RequestSize,
+  reserveHeap,
 } from "../../admin/memory/request-memory.js";
 export { Reservation } from "../../admin/memory/reservation.js";
 export { latestBookmark, parseBookmark, toBookmark } from "../../replication/bookmark.js";

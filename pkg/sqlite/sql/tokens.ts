@@ -23,7 +23,10 @@ export function tokenize(sql: string): Token[] {
 }
 
 /** Like `tokenize`, one token at a time. */
-export function* scanTokens(sql: string, onOmitted?: (data: BulkData) => void): Generator<Token, void> {
+export function* scanTokens(
+  sql: string,
+  onOmitted?: (data: BulkData) => void,
+): Generator<Token, void> {
   let bulk: BulkData | undefined;
   for (let at = skipSpace(sql, 0); at < sql.length; at = skipSpace(sql, at)) {
     const token = tokenAt(sql, at);

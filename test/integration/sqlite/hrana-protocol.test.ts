@@ -10,6 +10,7 @@ import { systemRandom } from "../../../pkg/runtime/node/random.js";
 import { systemClock, systemTimers } from "../../../pkg/runtime/node/time.js";
 import { type LogLine, recordingLogger } from "../../harness/embedded-cluster.js";
 import { until } from "../../harness/until.js";
+import { exchange, httpHead } from "../../support/dense-input.js";
 import { open, scratchDirectory } from "../../support/sqlite/cluster.js";
 import { execute, pipeline, rawSocket } from "../../support/sqlite/hrana.js";
 
@@ -63,6 +64,32 @@ async function serve(more: Partial<HranaServerDeps> = {}) {
     until("the clients hold nothing", async () => server.usage.bytes + server.usage.streams === 0);
   return { db, server, url: `http://127.0.0.1:${port}`, connect, fire, lines, released };
 }
+
+describe("the port", () => {
+  const targetOf = (url: string) =>
+    ({ port: Number(new URL(url).port), sender: "nobody" }) as const;
+
+  it("reports the result of a write that invalid bytes follow", async () => {
+    const target = targetOf((await serve()).url);
+    const body = JSON.stringify(execute("INSERT INTO p (v) VALUES ('a')"));
+    const head = httpHead(target, "POST /v1/execute", { "content-length": body.length });
+    expect(await exchange(target, [`${head}${body}?\r\n`])).toMatch(
+      /^HTTP.1.1 200.*"affected_row_count":1/s,
+    );
+    expect(await exchange(target, ["?\r\n"])).toMatch(
+      /^HTTP.1.1 400.*"message":"the request is not valid HTTP"/s,
+    );
+  });
+
+  it("closes a connection with too many pipelined requests, and serves the next", async () => {
+    const target = targetOf((await serve({ limits: { pipelinedRequestsMax: 3 } })).url);
+    const last = httpHead(target, "GET /version", { connection: "close" });
+    const send = (count: number) =>
+      exchange(target, [httpHead(target, "GET /v2").repeat(count) + last]);
+    expect(await send(4)).not.toContain("nornic-replication");
+    for (const count of [3, 3]) expect(await send(count)).toContain("nornic-replication");
+  });
+});
 
 function clientOf(url: string, authToken = ""): Client {
   const client = createClient({ url, intMode: "bigint", ...(authToken && { authToken }) });

@@ -143,7 +143,7 @@ export async function openSqlFixture(
     return written;
   };
 
-  const parse = (text: string) => unwrap(host.parse(text));
+  const parse = (text: string) => unwrap(host.parse(text)).map((one) => ({ ...one, text }));
 
   /** Runs the statements and returns the rows of the last one as strings. */
   const run = (text: string, ...given: readonly (string | null)[]): readonly TextRow[] => {

@@ -7,8 +7,11 @@ export class Cursor {
   #position = 0;
   readonly #failed = new Set<string>();
 
-  constructor(readonly source: string) {
-    this.#tokens = tokenize(source);
+  constructor(
+    readonly source: string,
+    tokensMax?: number,
+  ) {
+    this.#tokens = tokenize(source, tokensMax);
   }
 
   protected get token(): Token {

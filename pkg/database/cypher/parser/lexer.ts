@@ -1,4 +1,5 @@
-import { syntaxError } from "../errors.js";
+import { StringBuilder } from "../../../base/string-builder.js";
+import { runtimeError, syntaxError } from "../errors.js";
 
 export type TokenKind =
   | "word" // identifier or keyword
@@ -37,20 +38,26 @@ function matchAt(pattern: RegExp, text: string, at: number): RegExpExecArray | n
 
 /**
  * Splits a query into tokens, terminated by an `end` token.
- * @throws CypherError `SyntaxError` at a character that cannot start a token
+ * @throws CypherError `SyntaxError` at a character that cannot start a token, and `MemoryLimit`
+ * beyond `tokensMax`
  */
-export function tokenize(text: string): Token[] {
+export function tokenize(text: string, tokensMax = Infinity): Token[] {
   const tokens: Token[] = [];
   let at = 0;
   for (;;) {
     at += matchAt(SPACE, text, at)?.[0].length ?? 0;
     if (at >= text.length) break;
     const token = readToken(text, at);
-    tokens.push(token);
+    if (tokens.push(token) > tokensMax) throw tooManyTokens(tokensMax);
     at = token.end;
   }
   tokens.push({ kind: "end", text: "", upper: "", start: text.length, end: text.length });
   return tokens;
+}
+
+function tooManyTokens(tokensMax: number): Error {
+  const message = `The query was not executed, because the node's memory allows it only ${tokensMax} tokens: pass the data as parameters, or raise NORNICDB_MEMORY_BYTES and --max-old-space-size`;
+  return runtimeError("ArgumentError", "MemoryLimit", message);
 }
 
 function readToken(text: string, at: number): Token {
@@ -130,8 +137,9 @@ const ESCAPES: Readonly<Record<string, string>> = {
 
 function readString(text: string, start: number): Token {
   const quote = text.charAt(start);
-  let value = "";
+  const parts = new StringBuilder();
   let at = start + 1;
+  let plainFrom = at;
   for (;;) {
     const character = text.charAt(at);
     if (character === "") {
@@ -139,14 +147,15 @@ function readString(text: string, start: number): Token {
     }
     if (character === quote) break;
     if (character !== "\\") {
-      value += character;
       at += 1;
       continue;
     }
     const escaped = readEscape(text, at);
-    value += escaped.value;
+    parts.add(text.slice(plainFrom, at) + escaped.value);
     at += escaped.length;
+    plainFrom = at;
   }
+  const value = parts.build() + text.slice(plainFrom, at);
   return { kind: "string", text: value, upper: value, start, end: at + 1 };
 }
 

@@ -9,9 +9,9 @@ import { UserParser } from "./user-parser.js";
  * Parses one statement, with an optional trailing semicolon.
  * @throws CypherError `SyntaxError`, with its position
  */
-export function parse(source: string): Statement {
+export function parse(source: string, tokensMax?: number): Statement {
   try {
-    return new StatementParser(source).statement();
+    return new StatementParser(source, tokensMax).statement();
   } catch (error) {
     if (error instanceof CypherError) throw withoutPassword(error, source).locate(source);
     if (error instanceof RangeError) throw tooDeep();

@@ -2,11 +2,17 @@ import type { Duplex } from "node:stream";
 import { isError } from "../../../base/built-ins.js";
 import { BoundedQueue, type Deferred, deferred, InvariantViolation } from "../../../base/index.js";
 import type { RuntimeDeps } from "../../../runtime/index.js";
-import type { ReplicationError, RequestMemory } from "../../service/index.js";
+import {
+  isLargeRequest,
+  type ReplicationError,
+  type RequestMemory,
+  reserveHeap,
+} from "../../service/index.js";
 import { toFailure } from "../../session/index.js";
 import { Dechunker, TOO_LARGE } from "./dechunker.js";
-import { BoltError } from "./failures.js";
+import { BoltError, invalidRequest } from "./failures.js";
 import { admitMessage, MessageMemory } from "./message-memory.js";
+import { messageSize } from "./message-size.js";
 import { BoltProtocol, type BoltProtocolDeps } from "./protocol.js";
 import { isReset, readRequest } from "./requests.js";
 import {
@@ -234,14 +240,19 @@ export class BoltConnection {
     const reservation = message === TOO_LARGE ? undefined : this.#memory?.dequeue(message);
     if (message !== TOO_LARGE && isReset(message)) return this.#reset(protocol);
     if (this.#pendingResets > 0) return protocol.ignored();
+    let release: (() => void) | undefined;
     try {
       if (message === TOO_LARGE) throw tooLarge(this.#deps.limits.messageBytesMax);
+      if (!protocol.isAuthenticated) checkValues(message, this.#deps.limits.preAuthValuesMax);
       if (reservation !== undefined) {
         if (this.#hasFailed) return protocol.ignored();
         // A RESET must be seen while this message waits or runs.
         this.#resume();
         await admitMessage(reservation, message);
         if (this.#isClosed || this.#pendingResets > 0) return protocol.ignored();
+      } else if (this.#memory === undefined && isLargeRequest(message, messageSize)) {
+        if (this.#hasFailed) return protocol.ignored();
+        release = reserveHeap(messageSize(message));
       }
       const request = readRequest(message);
       if (request.name === "GOODBYE") return this.stop();
@@ -253,6 +264,8 @@ export class BoltConnection {
       await protocol.handle(request);
     } catch (error) {
       this.#fail(error, protocol);
+    } finally {
+      release?.();
     }
   }
 
@@ -301,6 +314,7 @@ export class BoltConnection {
     if (this.#isClosed || this.#stream.writableEnded) return;
     const writer = this.#protocol?.writer;
     this.#stream.end(writer === undefined || writer.length === 0 ? undefined : writer.take());
+    while (this.#queue.length > 0) this.#queue.shift();
     this.#stream.resume();
     this.#deps.timers.after(LINGER_MS, () => this.stop());
   }
@@ -342,6 +356,11 @@ const ABORTED = /\.Transaction(Terminated|NotFound)$/;
 
 /** Time the client gets to read the final response before the socket is destroyed. */
 const LINGER_MS = 1_000;
+
+function checkValues(message: Buffer, valuesMax: number): void {
+  if (messageSize(message).items > valuesMax)
+    throw invalidRequest(`a message before authentication has more than ${valuesMax} values`);
+}
 
 function tooLarge(bytes: number): BoltError {
   return new BoltError(

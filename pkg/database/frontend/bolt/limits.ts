@@ -13,6 +13,8 @@ export const BOLT_LIMITS = {
   /** Maximum message size in bytes after authentication. `preAuthBytesMax` applies before it. */
   messageBytesMax: 33_554_432,
   preAuthBytesMax: 65_536,
+  /** Maximum number of values in a message before authentication. */
+  preAuthValuesMax: 1_000,
   /** Maximum WebSocket frame size. A message may span many frames. */
   frameBytesMax: 1_048_576,
   /** Maximum number of queued pipelined messages. `waitingBytesMax` limits their total size. */

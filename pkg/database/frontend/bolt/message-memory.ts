@@ -1,6 +1,6 @@
 import {
   executionBytes,
-  MEMORY_LIMITS,
+  isLargeRequest,
   type RequestMemory,
   Reservation,
 } from "../../service/index.js";
@@ -44,7 +44,7 @@ export class MessageMemory {
   /** @param message - undefined if it was dropped */
   onComplete(message: Buffer | undefined): void {
     if (message === undefined) this.#arriving.release();
-    if (message === undefined || message.length <= MEMORY_LIMITS.smallBytes) return;
+    if (message === undefined || !isLargeRequest(message, messageSize)) return;
     this.#queued.set(message, this.#arriving);
     this.#arriving = new Reservation(this.#memory);
   }

@@ -4,7 +4,7 @@ import type { RequestSize } from "../../service/index.js";
 const SCALAR_BYTES = [0, 8, 0, 0, 0, 0, 0, 0, 1, 2, 4, 8];
 
 /** Counts the values of a PackStream message without decoding them. It may be malformed. */
-export function messageSize(message: Buffer): RequestSize {
+export function messageSize(message: Buffer): Required<RequestSize> {
   let containers = 0;
   let items = 0;
   for (let at = 0; at < message.length; items += 1) {
@@ -21,7 +21,9 @@ export function messageSize(message: Buffer): RequestSize {
       // Bytes, strings, lists and maps, with a size of 1, 2 or 4 bytes.
       const width = Math.min(1 << (marker & 3), 4);
       if (marker >= 0xd4) containers += 1;
-      else if (at + width <= message.length) at += message.readUIntBE(at, width);
+      // A byte array becomes an object as large as a map.
+      if (marker < 0xd0) containers += 1;
+      if (marker < 0xd4 && at + width <= message.length) at += message.readUIntBE(at, width);
       at += width;
     }
   }

@@ -303,9 +303,9 @@ describe("bad requests", () => {
   it("names the route for a common first attempt, whatever the body", async () => {
     await serve();
     for (const type of ["application/json", "text/plain", "no type"]) {
-      expect(await httpRequest("POST", "/edges/", "{", { "content-type": type })).toMatchObject({
+      expect(await httpRequest("POST", "/nodes/", "{", { "content-type": type })).toMatchObject({
         status: 405,
-        body: { hint: "choose an id, and use PUT /edges/{id}" },
+        body: { hint: "choose an id, and use PUT /nodes/{id}" },
       });
     }
   });

@@ -21,7 +21,7 @@ import type { TerminateReason } from "../../txn/index.js";
 import type { AuthenticatedClient, Effect, StartupInfo } from "./effects.js";
 import { type Frame, FrameDecoder } from "./frames.js";
 import type { PostgresLimits } from "./limits.js";
-import { MessageMemory } from "./message-memory.js";
+import { checkValues, MessageMemory } from "./message-memory.js";
 import { errorResponse } from "./messages.js";
 import { runProtocol } from "./protocol.js";
 
@@ -199,6 +199,7 @@ export class PostgresConnection {
       case "read-buffered":
         return this.#frames.take(false, effect.bytesMax);
       case "admit":
+        checkValues(effect.content, this.#deps.memory);
         return this.#memory?.admit(effect.content, effect.isSql);
       case "copy-progress":
         return this.#memory?.onCopyProgress(effect.bytes, this.#deps.limits.waitingBytesMax);

@@ -1,3 +1,4 @@
+import { ByteCollector } from "../../../base/byte-collector.js";
 import { protocolViolation } from "./failures.js";
 
 export interface Frame {
@@ -6,9 +7,13 @@ export interface Frame {
   readonly content: Buffer;
 }
 
+const EMPTY = Buffer.alloc(0);
+
 /** Reassembles length-prefixed messages from a byte stream. */
 export class FrameDecoder {
-  #parts: Buffer[] = [];
+  /** The contiguous start of the buffered bytes, and those that have arrived since. */
+  #first: Buffer = EMPTY;
+  readonly #rest = new ByteCollector();
   #size = 0;
 
   /** Number of buffered bytes. */
@@ -22,7 +27,8 @@ export class FrameDecoder {
   }
 
   push(bytes: Buffer): void {
-    this.#parts.push(bytes);
+    if (this.#size === 0) this.#first = bytes;
+    else this.#rest.push(bytes);
     this.#size += bytes.length;
   }
 
@@ -40,19 +46,15 @@ export class FrameDecoder {
     const size = head - 4 + length;
     if (this.#size < size) return undefined;
     const all = this.#contiguous(size);
-    this.#parts[0] = all.subarray(size);
+    this.#first = all.length === size ? EMPTY : all.subarray(size);
     this.#size -= size;
-    if (all.length === size) this.#parts.shift();
     const type = isFirst ? "" : String.fromCharCode(all[0] as number);
     return { type, content: all.subarray(head, size) };
   }
 
   /** A large message is concatenated only once. */
   #contiguous(bytes: number): Buffer {
-    const [first] = this.#parts;
-    if (first !== undefined && first.length >= bytes) return first;
-    const all = Buffer.concat(this.#parts);
-    this.#parts = [all];
-    return all;
+    if (this.#first.length < bytes) this.#first = this.#rest.take(this.#first);
+    return this.#first;
   }
 }

@@ -1,4 +1,5 @@
 import {
+  checkWorkerHeap,
   executionBytes,
   MEMORY_LIMITS,
   type RequestMemory,
@@ -8,6 +9,9 @@ import {
 /** The syntax tree of a value in SQL text, or a row or field of COPY data or of an array. */
 const SQL_VALUE_BYTES = 1_000;
 const DATA_VALUE_BYTES = 200;
+/** The least that a worker needs for a parsed value, and in addition for a row, array or object. */
+const VALUE_BYTES_MIN = 150;
+const CONTAINER_BYTES_MIN = 200;
 
 /** The memory of one connection's large messages, on a node with a memory budget. */
 export class MessageMemory {
@@ -58,6 +62,23 @@ export class MessageMemory {
     this.#copyBytes = 0;
     this.#copyBytesMax = undefined;
   }
+}
+
+/**
+ * Rejects a message whose rows, arrays or JSON no worker could parse. The types of its strings are not
+ * known yet, but prose and binary data have too few separators to be rejected.
+ * @throws ReplicationError `TOO_LARGE`
+ */
+export function checkValues(content: Buffer, memory: RequestMemory | undefined): void {
+  let containers = 0;
+  for (let at = 0; at < content.length; at += 1) {
+    const byte = content[at];
+    if (byte === 0x5b || byte === 0x7b || byte === 0x0a) containers += 1;
+  }
+  checkWorkerHeap(
+    VALUE_BYTES_MIN * separatorsIn(content) + CONTAINER_BYTES_MIN * containers,
+    memory?.plan,
+  );
 }
 
 /** Counts commas, tabs and line feeds, also inside of strings. */

@@ -1,4 +1,5 @@
 import { isError } from "../../../base/built-ins.js";
+import { ByteCollector } from "../../../base/byte-collector.js";
 import { MEMORY_LIMITS } from "../../service/index.js";
 import type {
   SqlAction,
@@ -622,13 +623,12 @@ class PostgresProtocol {
   /** Receives the data of `COPY … FROM STDIN`. */
   *#receiveCopyData(): Routine<Buffer> {
     yield* send(copyIn());
-    const parts: Buffer[] = [];
-    let size = 0;
+    const parts = new ByteCollector();
     for (;;) {
       const { type, content } = yield* this.#read();
       if (type === "c") {
-        const data = Buffer.concat(parts.splice(0));
-        if (size > MEMORY_LIMITS.smallBytes)
+        const data = parts.take();
+        if (data.length > MEMORY_LIMITS.smallBytes)
           yield* perform({ kind: "admit", content: data, isSql: false });
         return data;
       }
@@ -641,9 +641,8 @@ class PostgresProtocol {
       if (type !== "d")
         throw protocolViolation(`unexpected message type "${type}" during COPY from stdin`);
       parts.push(Buffer.from(content));
-      size += content.length;
-      yield* perform({ kind: "copy-progress", bytes: size });
-      if (size > this.#limits.waitingBytesMax)
+      yield* perform({ kind: "copy-progress", bytes: parts.size });
+      if (parts.size > this.#limits.waitingBytesMax)
         throw new SqlError(
           "54000",
           `COPY data exceeds the limit of ${this.#limits.waitingBytesMax} bytes`,

@@ -14,6 +14,7 @@ import {
   type Procedure,
   runtimeLimitError,
 } from "../../cypher/index.js";
+import { TOKENS_MAX } from "../token-limit.js";
 import { surveyConstraint } from "./constraint-builds.js";
 import { HostedTransaction, type HostedTransactionDeps } from "./hosted-transaction.js";
 import { LOCK_PROCEDURES } from "./lock-procedures.js";
@@ -71,7 +72,7 @@ export class LocalHost implements QueryHost {
     this.#parts = parts;
     this.#deps = {
       ...parts,
-      engine: new CypherEngine({ procedures }),
+      engine: new CypherEngine({ procedures, tokensMax: TOKENS_MAX }),
       checkpoint: parts.checkpoint ?? (() => {}),
     };
   }

@@ -53,6 +53,8 @@ export class PlanCache {
   commands(text: string): readonly Command[] {
     const known = this.#last?.text === text ? this.#last.commands : this.#commands.get(text);
     if (known !== undefined) return known;
+    // Frees the previous tree before the next is built.
+    this.#last = undefined;
     const commands = parseCommands(text);
     this.#commands.set(text, commands);
     this.#last = { text, commands };

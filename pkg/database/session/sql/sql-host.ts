@@ -73,9 +73,12 @@ export class SqlHost {
     this.#snapshots = new Snapshots(parts, this.#catalogs);
   }
 
-  /** Classifies the statements of a query string, without consulting the catalog. */
-  parse(text: string): SqlAnswer<readonly SqlStatement[]> {
-    return answer(() => toStatements(this.#plans.commands(text), text));
+  /**
+   * Classifies the statements of a query string, without consulting the catalog. The caller adds
+   * `text`, of which a message between threads would hold a copy for each statement.
+   */
+  parse(text: string): SqlAnswer<readonly Omit<SqlStatement, "text">[]> {
+    return answer(() => toStatements(this.#plans.commands(text), ""));
   }
 
   /** Adds the parameter types and result columns. */

@@ -136,9 +136,10 @@ export class SqlSession {
       // A worker has a larger stack for deeply nested expressions.
       if (!(error instanceof RangeError)) throw error;
     }
-    return this.#use(async () =>
-      remember(unwrap(await threads.pick(this.#session.cancelFlag).call("parse", text))),
-    );
+    return this.#use(async () => {
+      const statements = unwrap(await threads.pick(this.#session.cancelFlag).call("parse", text));
+      return remember(statements.map((one) => ({ ...one, text })));
+    });
   }
 
   /** Resolves a statement's parameter types and result columns. */

@@ -1,4 +1,5 @@
 import { type Command, isDdl, parseStatements, type WriteCommand } from "../../sql/index.js";
+import { TOKENS_MAX } from "../token-limit.js";
 import { SQL_LIMITS } from "./limits.js";
 import type { SqlAction, SqlStatement } from "./protocol.js";
 
@@ -8,7 +9,7 @@ export const isDml = (command: Command): command is WriteCommand =>
 const OTHER_WRITES: readonly Command["kind"][] = ["call", "notify", "copy-in"];
 
 export const parseCommands = (text: string): readonly Command[] =>
-  parseStatements(text).map(({ command }) => command);
+  parseStatements(text, { tokensMax: TOKENS_MAX }).map(({ command }) => command);
 
 /** Classifies the commands of a query string, without consulting the catalog. */
 export const toStatements = (commands: readonly Command[], text: string): readonly SqlStatement[] =>
@@ -35,6 +36,8 @@ function actionOf(command: Command): SqlAction {
 /** A cache of values derived from a query string. The oldest entry is evicted first. */
 export class StatementCache<T> {
   readonly #entries = new Map<string, T>();
+  /** The total length of the keys, which bounds the tokens of all cached syntax trees. */
+  #chars = 0;
 
   get(key: string): T | undefined {
     return this.#entries.get(key);
@@ -43,12 +46,17 @@ export class StatementCache<T> {
   /** Long query strings are not cached: they are rarely repeated. */
   set(key: string, value: T): void {
     if (key.length > SQL_LIMITS.cachedCharsMax) return;
-    if (this.#entries.size >= SQL_LIMITS.statementsKept)
-      this.#entries.delete(this.#entries.keys().next().value as string);
+    if (!this.#entries.has(key)) this.#chars += key.length;
     this.#entries.set(key, value);
+    for (const oldest of this.#entries.keys()) {
+      if (this.#entries.size <= SQL_LIMITS.statementsKept && this.#chars <= TOKENS_MAX) return;
+      this.#entries.delete(oldest);
+      this.#chars -= oldest.length;
+    }
   }
 
   clear(): void {
     this.#entries.clear();
+    this.#chars = 0;
   }
 }

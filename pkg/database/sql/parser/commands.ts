@@ -30,9 +30,12 @@ const UNSUPPORTED_STATEMENTS = new Set(
  * Parses a query string of statements separated by semicolons.
  * @throws SqlError `42601` for a syntax error, `0A000` for an unsupported feature
  */
-export function parseStatements(text: string, { isStored = false } = {}): readonly Statement[] {
+export function parseStatements(
+  text: string,
+  { isStored = false, tokensMax = Infinity } = {},
+): readonly Statement[] {
   try {
-    return new CommandParser(text, { isStored }).statements();
+    return new CommandParser(text, { isStored, tokensMax }).statements();
   } catch (error) {
     throw error instanceof QuotingError ? withoutPassword(error, text) : error;
   }

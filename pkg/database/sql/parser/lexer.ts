@@ -1,3 +1,4 @@
+import { StringBuilder } from "../../../base/string-builder.js";
 import { QuotingError, SqlError, syntaxError, unsupported } from "../errors.js";
 import { decodeByteEscapes, hasUnpairedSurrogate } from "../types/encodings.js";
 
@@ -21,13 +22,21 @@ const WORD = /[\p{L}_][\p{L}\p{N}_$]*/uy;
 const NUMBER = /(?:\d+(?:\.(?!\.)\d*)?|\.\d+)(?:[eE][+-]?\d+)?/y;
 const PARAMETER = /\$(\d+)/y;
 const DOLLARS = /\$(?:[\p{L}_][\p{L}\p{N}_]*)?\$/uy;
-const OPERATOR = /[+\-*/<>=~!@#%^&|`?]+/y;
+/** PostgreSQL's operators have at most 63 characters. The bound keeps a run of signs linear. */
+const OPERATOR = /(?:(?!--|\/\*)[+\-*/<>=~!@#%^&|`?]){1,64}/y;
+const PLAIN = /[^'"\\]+/y;
 const BYTE_ESCAPES = /(?:x[0-9a-fA-F]{1,2}|[0-7]{1,3})(?:\\(?:x[0-9a-fA-F]{1,2}|[0-7]{1,3}))*/y;
 const PUNCTUATION = /::|:=|\.\.|[()[\],;.:]/y;
 
-/** @throws SqlError `42601` for a lexical error */
-export function tokenize(text: string): readonly Token[] {
-  return new Lexer(text).read();
+/** @throws SqlError `42601` for a lexical error, and `54000` beyond `tokensMax` */
+export function tokenize(text: string, tokensMax = Infinity): readonly Token[] {
+  return new Lexer(text).read(tokensMax);
+}
+
+function tooManyTokens(tokensMax: number): SqlError {
+  const message = `the query was not executed, because the node's memory allows it only ${tokensMax} tokens`;
+  const hint = "split it, use COPY, or raise NORNICDB_MEMORY_BYTES and --max-old-space-size";
+  return new SqlError("54000", message, { hint });
 }
 
 class Lexer {
@@ -39,11 +48,12 @@ class Lexer {
     this.#text = text;
   }
 
-  read(): readonly Token[] {
+  read(tokensMax: number): readonly Token[] {
     for (;;) {
       this.#skipSpace();
       if (this.#at >= this.#text.length) break;
       this.#next();
+      if (this.#tokens.length > tokensMax) throw tooManyTokens(tokensMax);
     }
     this.#push("end", "", this.#at);
     return this.#tokens;
@@ -141,7 +151,7 @@ class Lexer {
    */
   #quoted(quote: string, hasEscapes: boolean): string {
     const start = this.#at;
-    let content = "";
+    const content = new StringBuilder();
     this.#at += 1;
     for (;;) {
       const character = this.#text[this.#at];
@@ -151,14 +161,14 @@ class Lexer {
       }
       this.#at += 1;
       if (character === quote && this.#text[this.#at] === quote) {
-        content += quote;
+        content.add(quote);
         this.#at += 1;
       } else if (character === quote) {
         const more = quote === "'" ? this.#match(/\s*\n\s*(?=')/y) : undefined;
-        if (more === undefined) return this.#checked(content, quote, start);
+        if (more === undefined) return this.#checked(content.build(), quote, start);
         this.#at += more.length + 1;
-      } else if (character === "\\" && hasEscapes) content += this.#escape();
-      else content += character;
+      } else if (character === "\\" && hasEscapes) content.add(this.#escape());
+      else content.add(character + (this.#take(PLAIN) ?? ""));
     }
   }
 
@@ -203,9 +213,8 @@ class Lexer {
   #operator(): string | undefined {
     const match = this.#match(OPERATOR);
     if (match === undefined) return undefined;
-    let operator = match.split(/--|\/\*/)[0] as string;
-    while (operator.length > 1 && /[+-]$/.test(operator) && !/[~!@#%^&|`?]/.test(operator))
-      operator = operator.slice(0, -1);
+    const mayEndInSign = /[~!@#%^&|`?]/.test(match);
+    const operator = mayEndInSign ? match : match.replace(/(?<=.)[+-]+$/, "");
     this.#at += operator.length;
     return operator;
   }

@@ -37,9 +37,9 @@ export class TokenCursor {
   /** The text, if it is a stored expression or query. */
   protected readonly storedSource: string | undefined;
 
-  constructor(text: string, { isStored = false } = {}) {
+  constructor(text: string, { isStored = false, tokensMax = Infinity } = {}) {
     this.storedSource = isStored ? text : undefined;
-    this.#tokens = tokenize(text);
+    this.#tokens = tokenize(text, tokensMax);
     this.#text = text;
   }
 

@@ -11,6 +11,7 @@ import { GraphSnapshots } from "../../../../storage/sqlite/graph/graph-snapshots
 import { CypherEngine } from "../../../cypher/index.js";
 import { INLINE_LIMITS } from "../../inline/limits.js";
 import { fits } from "../../inline/size.js";
+import { TOKENS_MAX } from "../../token-limit.js";
 import {
   HostedTransaction,
   type HostedTransactionDeps,
@@ -84,7 +85,7 @@ export class InlineEngine {
 
   constructor(path: string, clock: Clock, readCache: ByteBudget, results?: ByteBudget) {
     this.#writes = {
-      engine: new CypherEngine(),
+      engine: new CypherEngine({ tokensMax: TOKENS_MAX }),
       snapshots: new GraphSnapshots(path),
       memory: { ...MEMORY, results },
       clock,
