@@ -71,7 +71,7 @@ describe("commands", () => {
   it("SM-1 applies a request once, across a snapshot and a crash", async () => {
     const host = new Host();
     let node = await host.open(keyValue);
-    const first = await host.run(node.apply(put("a"), { requestId: "r" }));
+    await host.run(node.apply(put("a"), { requestId: "r" }));
     await host.applyAll(node, puts(10));
     host.crash();
     node = await host.open(keyValue);
