@@ -36,7 +36,7 @@ import type { SqliteMachine } from "./machine.js";
 import { ReaderPermit, type ReadPass } from "./remote/reader-permit.js";
 import { Sender } from "./sender.js";
 import { ReplicatedConnection } from "./session/connection.js";
-import type { ConnectionDeps } from "./session/deps.js";
+import type { ConnectionDeps, WithReaders } from "./session/deps.js";
 import { runTransaction, TRANSACTION_OPTIONS } from "./session/interactive.js";
 import type { Readers } from "./session/readers.js";
 import type {
@@ -246,26 +246,21 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
     return this.#write(["flags", changes], {});
   }
 
-  /**
-   * A connection whose queries run on `readers`. One that a snapshot interrupts runs again.
-   * @param beforeRead - a barrier in addition to that of the read level
-   */
-  protected connectWith(
-    readers: Readers,
-    options: ConnectionOptions = {},
-    beforeRead?: () => Promise<void>,
-  ): ListenerConnection {
+  /** Runs queries on `readers` after their barrier. One that a snapshot interrupts runs again. */
+  protected readsOn(readers: Readers): WithReaders {
     const { machine } = this.#deps;
-    const withReaders: ConnectionDeps["withReaders"] = async (level, read) => {
-      await beforeRead?.();
-      return this.#afterBarrier(level, () => {
+    const withReaders: WithReaders = (level, read) =>
+      this.#afterBarrier(level, () => {
         if (machine.feed.isClosed) throw closedError();
         return read(readers).catch((error: unknown) => {
           if (machine.replacing === undefined) throw error;
           return withReaders(level, read);
         });
       });
-    };
+    return withReaders;
+  }
+
+  protected connectWith(withReaders: WithReaders, options: ConnectionOptions): ListenerConnection {
     return new ReplicatedConnection({ ...this.#connectionDeps, withReaders }, options);
   }
 

@@ -34,12 +34,15 @@ export class ReadProfile {
   }
 }
 
-export function isSmallResult([, , , rows = []]: PackedResult): boolean {
+export function isSmallResult(
+  [, , , rows = []]: PackedResult,
+  bytesMax: number = SQLITE_LIMITS.smallResultBytes,
+): boolean {
   let bytes = 0;
   for (const row of rows) {
     for (const value of row)
       bytes += 8 + (typeof value === "string" || Buffer.isBuffer(value) ? value.length : 0);
-    if (bytes > SQLITE_LIMITS.smallResultBytes) return false;
+    if (bytes > bytesMax) return false;
   }
   return true;
 }

@@ -4,6 +4,12 @@ import type { Random, RuntimeDeps } from "../../runtime/index.js";
 import type { Sender } from "../sender.js";
 import type { Readers } from "./readers.js";
 
+/** Calls `read` with readers of a file that is set up and recent enough. */
+export type WithReaders = <T>(
+  options: StateReadOptions,
+  read: (readers: Readers) => Promise<T>,
+) => Promise<T>;
+
 /** What a connection needs of its node. */
 export interface ConnectionDeps extends Pick<RuntimeDeps, "clock" | "timers"> {
   readonly replicator: Pick<AnyReplicator, "order" | "onEvent">;
@@ -12,8 +18,7 @@ export interface ConnectionDeps extends Pick<RuntimeDeps, "clock" | "timers"> {
   readonly commitTimeoutMs: number;
   /** How long the current batch of entries, or a recent one, has taken; see `ApplyTimer`. */
   applyingMs(): number;
-  /** Calls `read` once this node's file is set up and recent enough. */
-  withReaders<T>(options: StateReadOptions, read: (readers: Readers) => Promise<T>): Promise<T>;
+  readonly withReaders: WithReaders;
   /** Waits for the setup. Rejects if the cluster's format level has no connections. */
   beforeWrite(options: ApplyOptions): Promise<void>;
 }

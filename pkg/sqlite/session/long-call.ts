@@ -87,7 +87,11 @@ export function sendLongWrite<T>(
 
 /** A follower repeats a long statement after its commit, and the client's next read waits for that. */
 export async function whileApplying<T>(
-  { clock, commitTimeoutMs, applyingMs }: ConnectionDeps,
+  {
+    clock,
+    commitTimeoutMs,
+    applyingMs,
+  }: Pick<ConnectionDeps, "clock" | "commitTimeoutMs" | "applyingMs">,
   mayWait: () => boolean,
   read: () => Promise<T>,
 ): Promise<T> {

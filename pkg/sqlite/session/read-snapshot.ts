@@ -2,12 +2,11 @@ import { createHash } from "node:crypto";
 import type { Position } from "../../base/index.js";
 import type { PackedResult } from "../command.js";
 import { SQLITE_LIMITS } from "../limits.js";
-import type { Metadata } from "../metadata.js";
 import type { StatementInfo } from "../sql/classify.js";
 import { type SqlParams, stringify } from "../values.js";
 import type { Session } from "../writer/executor.js";
 import type { LeaderTransaction } from "./leader-transaction.js";
-import type { BorrowedReader, Readers } from "./readers.js";
+import type { BorrowedReader, Pinned, Readers } from "./readers.js";
 
 interface PastRead {
   readonly sql: string;
@@ -24,7 +23,7 @@ export class ReadSnapshot {
   /** Undefined if the reads cannot be repeated on the leader. */
   #reads: PastRead[] | undefined;
 
-  private constructor(pool: Readers, reader: BorrowedReader, pinned: Metadata, mayWrite: boolean) {
+  private constructor(pool: Readers, reader: BorrowedReader, pinned: Pinned, mayWrite: boolean) {
     this.position = pinned.position;
     this.#pool = pool;
     this.#reader = reader;

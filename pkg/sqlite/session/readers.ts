@@ -7,10 +7,13 @@ import type { StatementInfo } from "../sql/classify.js";
 import type { SqlParams } from "../values.js";
 import type { Session } from "../writer/executor.js";
 
+/** The state that a read transaction sees. */
+export type Pinned = Pick<Metadata, "position" | "commandIndex">;
+
 /** A read-only SQLite connection, which one statement or one transaction borrows. */
 export interface BorrowedReader {
   /** Begins a read transaction. */
-  pin(): Awaitable<Metadata>;
+  pin(): Awaitable<Pinned>;
   read(info: StatementInfo, params: SqlParams, session: Session): Awaitable<PackedResult>;
   describe(info: StatementInfo): Awaitable<PackedResult>;
 }

@@ -21,7 +21,7 @@ import { SqliteNode, type SqliteNodeDeps } from "../../sqlite/database.js";
 import { ReaderProcesses } from "../../sqlite/reader-process/reader-processes.js";
 import { type SecretWatcher, secretDigests, watchSecretFiles } from "../settings/secret-files.js";
 import { ReplicatedFlags } from "./flag-store.js";
-import { standbyBarrier } from "./standby-reads.js";
+import { listenerReads } from "./listener-reads.js";
 
 /** The rest of the memory budget is for the processes that run queries. */
 const OWN_SHARE = 5 / 8;
@@ -119,9 +119,8 @@ export class ServingNode extends SqliteNode {
 
   #nodeOf(readers: ReaderProcesses): HranaNode {
     const { replicator, machine, timers } = this.#deps;
-    const { mode, cluster } = this.#config;
-    const barrier = mode === "ha_standby" ? standbyBarrier(replicator) : undefined;
-    const beforeRead = cluster.isReadConsistencySet ? undefined : barrier;
+    const { mode } = this.#config;
+    const reads = listenerReads(this.#deps, this.#config, readers, this.readsOn(readers));
     const sources = {
       replicator,
       timers,
@@ -130,7 +129,7 @@ export class ServingNode extends SqliteNode {
       workers: { stuckReason: () => this.pendingSetup() ?? null },
     };
     return {
-      source: { connect: (options) => this.connectWith(readers, options, beforeRead) },
+      source: { connect: (options) => this.connectWith(reads, options) },
       probed: { health: () => replicator.health(), checks: (names) => runChecks(names, sources) },
       isStarting: () => this.#isStarting,
       flagStore: new ReplicatedFlags(this.#deps, (changes) => this.writeClientFlags(changes)),
