@@ -1,14 +1,13 @@
 /** Runs one HTTP request on its stream, on the node that has the stream. */
 
-import { messageOf } from "../base/message-of.js";
-import { ReplicationError } from "../replication/errors.js";
 import { admitSql, endsTurn, nextTurn } from "./admission.js";
 import { type Batons, closeStream, type HttpStream } from "./batons.js";
+import { discardedStateError, discardedStateOf } from "./discarded-state.js";
 import type { Allocation } from "./memory.js";
 import { type Call, partOf, RequestIds } from "./request-ids.js";
 import type { StreamRequest } from "./requests.js";
 import { asList, decodeBatch, decodeRequest, type Fields } from "./requests.js";
-import { encodeError } from "./responses.js";
+import { encodeError, pragmaNotRecorded } from "./responses.js";
 import { isStatementAndClose, type Resumption, responseHeader } from "./resumption.js";
 import type { Stream } from "./stream.js";
 import { openCursor, respond } from "./stream-requests.js";
@@ -52,7 +51,7 @@ export async function runHttpCall(
     }
     const request = decodeRequest({ ...body, type: endpoint }, lookup);
     return await runCall(stream, given, [request], (call) =>
-      respond(stream, request, call),
+      respondOnce(stream, request, call),
     ).finally(() => stream.close());
   } catch (error) {
     closeStream(held);
@@ -99,6 +98,11 @@ async function runRequests(
     call.memory.add(error.length);
     return `{"type":"error","error":${error}}`;
   };
+  const refusal = refusalOf(stream, fields, requests);
+  const run = (request: StreamRequest, at: number): Promise<string> =>
+    refusal && request.type !== "get_autocommit"
+      ? Promise.reject(refusal)
+      : respond(stream, request, partOf(call, at));
   const results: string[] = [];
   let isKeptOpen = false;
   for (const [at, request] of requests.entries()) {
@@ -115,10 +119,32 @@ async function runRequests(
     results.push(
       typeof request === "string"
         ? success(request)
-        : await respond(stream, request, partOf(call, at)).then(success, failure),
+        : await run(request, at).then(success, failure),
     );
   }
   return { results, isKeptOpen };
+}
+
+/** The error for a pipeline whose only effect its own `close` discards. */
+function refusalOf(
+  stream: Stream,
+  fields: readonly Fields[],
+  requests: readonly (StreamRequest | string)[],
+): Error | undefined {
+  const end = requests.indexOf(CLOSED);
+  if (end < 0 || !stream.isAutocommit) return undefined;
+  const state = discardedStateOf(requests.slice(0, end).filter((one) => typeof one !== "string"));
+  if (state === undefined) return undefined;
+  const isKept =
+    isStatementAndClose(fields) && (state.kind === "savepoint" || stream.foreignKeys.areOff);
+  return isKept ? undefined : discardedStateError(state);
+}
+
+/** Runs a request of Hrana 1, whose stream ends with it. */
+async function respondOnce(stream: Stream, request: StreamRequest, call: Call): Promise<string> {
+  const state = discardedStateOf([request]);
+  if (state !== undefined) throw discardedStateError(state);
+  return respond(stream, request, call);
 }
 
 function outlivesClose(stream: Stream, wasInTransaction: boolean): boolean {
@@ -128,9 +154,4 @@ function outlivesClose(stream: Stream, wasInTransaction: boolean): boolean {
     stream.foreignKeys.areOff ||
     (transaction !== undefined && (wasInTransaction || transaction.savepoint !== undefined))
   );
-}
-
-function pragmaNotRecorded(cause: unknown): ReplicationError {
-  const message = `the request has run, but its PRAGMA foreign_keys = OFF may not hold on other nodes: ${messageOf(cause)}`;
-  return new ReplicationError("COMMIT_UNKNOWN", message, { hint: "send the pragma again" });
 }

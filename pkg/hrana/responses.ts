@@ -109,3 +109,8 @@ export function starting(): ReplicationError {
   const hint = "nothing was executed; retry, or connect to another node";
   return new ReplicationError("NO_LEADER", "this node is starting", { hint });
 }
+
+export function pragmaNotRecorded(cause: unknown): ReplicationError {
+  const message = `the request has run, but its PRAGMA foreign_keys = OFF may not hold on other nodes: ${messageOf(cause)}`;
+  return new ReplicationError("COMMIT_UNKNOWN", message, { hint: "send the pragma again" });
+}

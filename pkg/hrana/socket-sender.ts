@@ -4,6 +4,8 @@ import type { HranaContext } from "./context.js";
 
 /** A longer wait would leave the client idle. */
 const GATHERED_MESSAGES_MAX = 12;
+/** A client that does not answer a ping within this time is not waited for until it does. */
+const PONG_WAIT_MS = 5_000;
 
 /** Small messages that leave in one system call. */
 interface Group {
@@ -20,6 +22,10 @@ export class SocketSender {
   #group: Group | undefined;
   #tail: Promise<void> = Promise.resolve();
   #unsentBytes = 0;
+  #pings = 0;
+  /** The waiting round trips, by the number of their ping. */
+  readonly #roundTrips = new Map<number, () => void>();
+  #answersPings = true;
 
   /** @param stream - the connection under `socket` */
   constructor(context: HranaContext, socket: WebSocket, stream: Writable) {
@@ -49,6 +55,37 @@ export class SocketSender {
 
   async writable(): Promise<void> {
     while (this.#unsentBytes > this.#context.limits.socketUnsentBytesMax) await this.#tail;
+  }
+
+  /** Resolves when the messages that the client has sent so far have been dispatched. */
+  async roundTrip(): Promise<void> {
+    const { timers } = this.#context;
+    const socket = this.#socket;
+    if (!this.#answersPings || socket.readyState !== socket.OPEN) return;
+    if (this.#pings === 0) {
+      socket.on("pong", (data) => this.#onPong(Number(String(data))));
+      socket.once("close", () => this.#onPong(Infinity));
+    }
+    this.#pings += 1;
+    const ping = this.#pings;
+    const cancel = timers.after(PONG_WAIT_MS, () => {
+      this.#onPong(ping);
+      this.#answersPings = false;
+    });
+    socket.ping(String(ping));
+    await new Promise<void>((resolve) => this.#roundTrips.set(ping, resolve));
+    cancel();
+    await new Promise<void>((resolve) => timers.soon(resolve));
+  }
+
+  /** A client may answer only the last of several pings. */
+  #onPong(answered: number): void {
+    this.#answersPings = true;
+    for (const [ping, resolve] of this.#roundTrips) {
+      if (!(ping <= answered)) break;
+      this.#roundTrips.delete(ping);
+      resolve();
+    }
   }
 
   async #writeGroup(group: Group): Promise<void> {

@@ -2,9 +2,19 @@ import type { Client } from "../admin/listeners/access.js";
 import type { Cancel } from "../runtime/index.js";
 import { invalid } from "../sqlite/errors.js";
 import { admitSql } from "./admission.js";
+import { wholeTransactionAt } from "./batch-plan.js";
 import type { HranaContext } from "./context.js";
+import { discardedStateError, discardedStateOf } from "./discarded-state.js";
 import { Allocation } from "./memory.js";
-import { asInteger, decodeBatch, decodeRequest, type Fields } from "./requests.js";
+import {
+  asInteger,
+  decodeBatch,
+  decodeRequest,
+  type Fields,
+  type StreamRequest,
+} from "./requests.js";
+import { pragmaNotRecorded } from "./responses.js";
+import type { SocketSender } from "./socket-sender.js";
 import { StoredSql } from "./stored-sql.js";
 import { Stream } from "./stream.js";
 import { openCursor, respond } from "./stream-requests.js";
@@ -16,6 +26,10 @@ interface Slot {
   readonly stream: Promise<Stream>;
   /** Settles after the last queued request. */
   tail: Promise<unknown>;
+  /** The requests with statements that it has received. */
+  requests: number;
+  /** Its `close_stream` has been received. */
+  isClosing: boolean;
   cancelExpiry?: Cancel;
   cursorId?: number | undefined;
 }
@@ -30,7 +44,7 @@ interface Cursor {
 export class SocketStreams {
   readonly #context: HranaContext;
   readonly #client: Client;
-  readonly #writable: () => Promise<void>;
+  readonly #sender: SocketSender;
   readonly #slots = new Map<number, Slot>();
   readonly #cursors = new Map<number, Cursor>();
   /** Includes the streams whose `close_stream` is still queued. */
@@ -38,11 +52,10 @@ export class SocketStreams {
   readonly #storedSql: StoredSql;
   readonly #ids: Allocation;
 
-  /** @param writable - resolves when the client has read enough for another request to run */
-  constructor(context: HranaContext, client: Client, writable: () => Promise<void>) {
+  constructor(context: HranaContext, client: Client, sender: SocketSender) {
     this.#context = context;
     this.#client = client;
-    this.#writable = writable;
+    this.#sender = sender;
     this.#storedSql = new StoredSql(context);
     this.#ids = new Allocation(context);
   }
@@ -71,9 +84,13 @@ export class SocketStreams {
     const response = this.#storedSql.handle(fields);
     if (response !== undefined) return Promise.resolve(response);
     const request = decodeRequest(fields, this.#storedSql.lookupFor(memory));
-    return this.#enqueue(this.#idleSlot(streamId()), (stream) =>
-      admitSql(this.#context, [request], () => respond(stream, request, { memory })),
-    );
+    const slot = this.#idleSlot(streamId());
+    if (request.type !== "describe" && request.type !== "get_autocommit") slot.requests += 1;
+    const run = (stream: Stream): Promise<string> =>
+      slot.requests === 1
+        ? this.#respondFirst(slot, stream, request, memory)
+        : respond(stream, request, { memory });
+    return this.#enqueue(slot, (stream) => admitSql(this.#context, [request], () => run(stream)));
   }
 
   close(): void {
@@ -82,6 +99,32 @@ export class SocketStreams {
     for (const id of this.#cursors.keys()) void this.#closeCursor(id);
     this.#storedSql.clear();
     this.#ids.release();
+  }
+
+  /** Runs the first request of a stream, which a client may have closed without awaiting it. */
+  async #respondFirst(
+    slot: Slot,
+    stream: Stream,
+    request: StreamRequest,
+    memory: Allocation,
+  ): Promise<string> {
+    const state = discardedStateOf([request]);
+    // `transaction()` sends BEGIN in one batch with its first statement, and needs no round trip.
+    const continues = request.type === "batch" && state?.kind === "begin" && !state.isEmpty;
+    if (state && !continues && (isBatchCall(request) || (await this.#closesAfterFirst(slot))))
+      throw discardedStateError(state);
+    return respond(stream, request, { memory }).finally(async () => {
+      // The client's next stream may be on another node, which must then have its flags.
+      if (stream.foreignKeys.areOff && stream.isAutocommit && (await this.#closesAfterFirst(slot)))
+        await stream.foreignKeys
+          .close()
+          .catch((error: unknown) => Promise.reject(pragmaNotRecorded(error)));
+    });
+  }
+
+  async #closesAfterFirst(slot: Slot): Promise<boolean> {
+    if (!slot.isClosing) await this.#sender.roundTrip();
+    return slot.isClosing && slot.requests === 1;
   }
 
   #idleSlot(id: number): Slot {
@@ -93,15 +136,17 @@ export class SocketStreams {
 
   #enqueue<T>(slot: Slot, run: (stream: Stream) => Promise<T>): Promise<T> {
     const { timers, limits } = this.#context;
-    const result = slot.tail.then(this.#writable).then(async () => {
-      const stream = await slot.stream;
-      slot.cancelExpiry?.();
-      return run(stream).finally(() => {
-        // An abandoned transaction would keep the WAL file growing.
-        if (stream.isAutocommit || stream.isClosed) return;
-        slot.cancelExpiry = timers.after(limits.streamIdleMs, () => stream.expire());
+    const result = slot.tail
+      .then(() => this.#sender.writable())
+      .then(async () => {
+        const stream = await slot.stream;
+        slot.cancelExpiry?.();
+        return run(stream).finally(() => {
+          // An abandoned transaction would keep the WAL file growing.
+          if (stream.isAutocommit || stream.isClosed) return;
+          slot.cancelExpiry = timers.after(limits.streamIdleMs, () => stream.expire());
+        });
       });
-    });
     slot.tail = result.then(ignore, ignore);
     return result;
   }
@@ -110,7 +155,7 @@ export class SocketStreams {
     if (this.#slots.has(id)) throw invalid(`stream ${id} is already open`);
     this.#ids.reserve(ID_BYTES);
     const stream = this.#connect();
-    this.#slots.set(id, { stream, tail: Promise.resolve() });
+    this.#slots.set(id, { stream, tail: Promise.resolve(), requests: 0, isClosing: false });
     return stream;
   }
 
@@ -123,6 +168,7 @@ export class SocketStreams {
   async #closeStream(id: number): Promise<void> {
     const slot = this.#slots.get(id);
     if (slot === undefined) return;
+    slot.isClosing = true;
     this.#slots.delete(id);
     this.#ids.release(ID_BYTES);
     if (slot.cursorId !== undefined) void this.#closeCursor(slot.cursorId);
@@ -142,6 +188,7 @@ export class SocketStreams {
       ),
     );
     slot.cursorId = id;
+    slot.requests += 1;
     this.#cursors.set(id, { slot, entries, memory });
     return entries;
   }
@@ -174,6 +221,11 @@ export class SocketStreams {
       return `{"type":"fetch_cursor","entries":[${page.join()}],"done":${isDone}}`;
     });
   }
+}
+
+/** Whether it is the request of `batch()` or `migrate()`, which close only after the response. */
+function isBatchCall(request: StreamRequest): boolean {
+  return request.type === "batch" && [0, 1].some((at) => wholeTransactionAt(request.steps, at));
 }
 
 function ignore(): void {}

@@ -21,6 +21,7 @@ export class StreamForeignKeys {
   #isSet: boolean;
   #offScope: SavedForeignKeys["offScope"];
   #hasUnwrittenFlags = false;
+  #isClosed = false;
 
   constructor(
     pragmas: DiscardedPragmas,
@@ -48,9 +49,10 @@ export class StreamForeignKeys {
     return { foreignKeys: this.#isSet ? "carried" : undefined, offScope: this.#offScope };
   }
 
-  /** Flags the client if its stream closes with foreign keys off. */
+  /** Flags the client if its stream closes with foreign keys off. Idempotent. */
   async close(): Promise<void> {
-    if (!this.areOff) return;
+    if (!this.areOff || this.#isClosed) return;
+    this.#isClosed = true;
     const isLegacy = this.#connection.save().toggled.includes("legacy_alter_table");
     await this.#pragmas.turnOff(this.#client, [...this.#copied], isLegacy);
   }

@@ -148,7 +148,7 @@ export class SocketSession {
       const client = await this.#context.access.signIn(this.#upgrade, credentials);
       if (this.#isEnded) return;
       if (this.#signedIn === undefined) {
-        const streams = new SocketStreams(this.#context, client, () => this.#sender.writable());
+        const streams = new SocketStreams(this.#context, client, this.#sender);
         this.#signedIn = { client, streams };
         this.#cancelRevocation = client.grant.onRevoked((error) => this.#fail(error));
       } else if (this.#signedIn.client.principal !== client.principal) {

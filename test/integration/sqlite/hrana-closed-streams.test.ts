@@ -4,9 +4,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { type Client, createClient } from "@libsql/client";
+import Libsql from "libsql";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { recordingLogger } from "../../harness/embedded-cluster.js";
 import { scratchDirectory, sqlite, type TestDatabase } from "../../support/sqlite/cluster.js";
+import { execute, pipeline, rawSocket } from "../../support/sqlite/hrana.js";
 import { roundRobin } from "../../support/sqlite/round-robin.js";
 
 const OFF = "PRAGMA foreign_keys = OFF";
@@ -118,6 +120,48 @@ describe.each(["http", "ws"])("over %s", (scheme) => {
     }
   });
 
+  it("refuses a call whose only effect is a transaction or a pragma", async () => {
+    const { remote } = await prepare(scheme);
+    const pragmas = [
+      LEGACY,
+      "pragma main.recursive_triggers(1)",
+      "PRAGMA query_only = 'yes'",
+      "PRAGMA ignore_check_constraints = 1",
+    ];
+    for (const sql of ["BEGIN", "/* a */ begin immediate;", "SAVEPOINT s", ...pragmas]) {
+      await expect(remote.execute(sql)).rejects.toThrow("closes its stream");
+      await expect(
+        remote.executeMultiple(`${OFF}; PRAGMA cache_size = -2000; ${sql}`),
+      ).rejects.toThrow("closes its stream");
+    }
+    await expect(remote.batch([LEGACY])).rejects.toThrow("closes its stream");
+    await expect(remote.migrate([LEGACY])).rejects.toThrow("closes its stream");
+    await expect(
+      remote.executeMultiple(`BEGIN; SAVEPOINT s; ${INSERT}; RELEASE s`),
+    ).rejects.toThrow("closes its stream");
+  });
+
+  it("accepts hints, defaults, and state that the call itself uses", async () => {
+    const { remote, local } = await prepare(scheme);
+    for (const client of [remote, local]) {
+      for (const pragma of [
+        "busy_timeout = 9",
+        "journal_mode = WAL",
+        "legacy_alter_table = OFF",
+        "query_only",
+        "defer_foreign_keys = ON",
+      ])
+        await client.execute(`PRAGMA ${pragma}`);
+      await client.batch([]);
+      await client.executeMultiple(`${LEGACY}; PRAGMA legacy_alter_table = 0`);
+      await client.batch(["PRAGMA recursive_triggers = ON", INSERT]);
+      const tx = await client.transaction("write");
+      await tx.executeMultiple(INSERT);
+      await tx.commit();
+    }
+    expect(await contentOf(remote)).toEqual(await contentOf(local));
+  });
+
   it("refuses a counter that the stream has not set", async () => {
     const { remote, local } = await prepare(scheme);
     for (const sql of [
@@ -144,6 +188,45 @@ describe.each(["http", "ws"])("over %s", (scheme) => {
     }
     expect(await contentOf(remote)).toEqual(await contentOf(local));
   });
+});
+
+it("refuses a BEGIN whose close is still in transit, and one of Hrana 1", async () => {
+  const url = String(db.hranaUrl);
+  const { socket, request } = await rawSocket(url);
+  const pong = socket.pong.bind(socket);
+  socket.pong = (...args) => {
+    void request({ type: "close_stream" });
+    pong(...args);
+  };
+  expect(await request(execute("BEGIN"))).toMatchObject({ code: "INVALID" });
+  const body = JSON.stringify(execute("BEGIN"));
+  expect((await fetch(`${url}/v1/execute`, { method: "POST", body })).status).toBe(400);
+});
+
+it("lets a close end a transaction that has returned rows", async () => {
+  const requests = [execute("BEGIN"), execute("SELECT 1"), { type: "close" }];
+  const { results } = await pipeline(String(db.hranaUrl), { requests });
+  expect(results).toMatchObject(requests.map(() => ({ type: "ok" })));
+});
+
+it.each(["exec", "run"])("ends the guard after a rebuild with libsql's %s", async (method) => {
+  const { remote, local } = await prepare("http");
+  const driver = new Libsql(String(db.hranaUrl));
+  for (const sql of [
+    OFF,
+    "BEGIN",
+    ...COPY.split(";"),
+    "DROP TABLE p",
+    "ALTER TABLE n RENAME TO p",
+    "COMMIT",
+    ON,
+  ]) {
+    if (method === "exec") driver.exec(sql);
+    else driver.prepare(sql).run();
+    await local.execute(sql);
+  }
+  expect(await contentOf(remote)).toEqual(await contentOf(local));
+  await remote.execute("DELETE FROM p");
 });
 
 it.each([
