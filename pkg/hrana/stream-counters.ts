@@ -89,6 +89,6 @@ function alwaysSets(tokens: readonly Token[], counter: string): boolean {
 function unsetCounter(name: string): Error {
   const field = name === "changes" ? "rowsAffected" : "lastInsertRowid";
   return invalid(
-    `the statement was not run: ${name}() has no value, because no write on this stream has set it. Use the ${field} of the write's result or RETURNING, or send both statements in one batch()`,
+    `the statement was not run: ${name}() has no value on a new stream until a write sets it. Use the ${field} of the write's result or RETURNING, or send both statements in one batch()`,
   );
 }
