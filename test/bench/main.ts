@@ -8,6 +8,7 @@ const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>>
   deployment: () => import("./deployment.js"),
   "ha-memory": () => import("./ha-memory.js"),
   regions: () => import("./regions.js"),
+  "region-backlog": () => import("./region-backlog.js"),
   "region-cpu": () => import("./region-cpu.js"),
   "region-drain": () => import("./region-drain.js"),
   "region-latency": () => import("./region-latency.js"),

@@ -4,8 +4,8 @@ export const REGION_STREAM_LIMITS = {
   messageChanges: 500,
   messageCharsMax: 1_048_576,
   /**
-   * Maximum number of unacknowledged messages to one region, and of uncommitted Raft proposals that
-   * carry changes received from one region.
+   * Maximum number of unacknowledged messages to one region, and of messages from one region
+   * that wait to be applied.
    */
   window: 8,
   /**
@@ -13,6 +13,12 @@ export const REGION_STREAM_LIMITS = {
    * s each way) plus a remote commit.
    */
   callMsMax: 10_000,
+  /** A received message that is not fully proposed after this time is returned to its sender. */
+  queuedMsMax: 5_000,
+  /** The approximate number of entities in one log entry of received changes. */
+  batchWeight: 512,
+  /** For this long after a local request, only one such batch is in the log and not yet applied. */
+  localRequestMs: 1_000,
   backoffMs: 100,
   backoffMsMax: 500,
   /** See `RegionCoreOptions.relayTicks`. */

@@ -34,6 +34,7 @@ import { RegionMetrics } from "./metrics.js";
 import { allRegions, type MultiRegionDeps } from "./mode-deps.js";
 import { REGION_EVENTS, type RegionEvent } from "./notes.js";
 import { Promotions } from "./promotions.js";
+import { ReceivePacer } from "./receive-pacer.js";
 import { hasChanges, RegionFormats } from "./region-formats.js";
 import { type Propose, regionProposer } from "./region-proposals.js";
 import { RegionStreamer } from "./region-streamer.js";
@@ -55,6 +56,7 @@ export class MultiRegionMode extends RaftMode {
   readonly #links: RegionLinks;
   readonly #formats: RegionFormats;
   readonly #streamer: RegionStreamer;
+  readonly #pacer: ReceivePacer;
   readonly #waits: RegionWaits;
   readonly #poller: RegionInfoPoller;
   readonly #alarms: ClockAlarms;
@@ -91,11 +93,8 @@ export class MultiRegionMode extends RaftMode {
     this.#metrics = new RegionMetrics(metrics);
     const note = this.#note.bind(this);
     this.#alarms = new ClockAlarms({ clock, note });
-    const propose = regionProposer({
-      clock,
-      encode: deps.encode,
-      append: (write) => this.host.append([write]),
-    });
+    this.#pacer = this.#openPacer();
+    const propose = this.#openProposer();
     this.#propose = propose;
     this.#bootstrap = new RegionBootstrap({
       settings,
@@ -134,6 +133,25 @@ export class MultiRegionMode extends RaftMode {
     });
     this.#conflicts = new ConflictReporter({ ...deps, emit: (event) => this.host.emit(event) });
     this.#adminCommands = this.#openAdminCommands();
+  }
+
+  #openPacer(): ReceivePacer {
+    return new ReceivePacer({
+      clock: this.#deps.clock,
+      propose: (operation, done) => this.#receive(operation, done),
+      isApplying: () => this.host.applied().index < this.host.state().hard.commit,
+      followerDelaysMs: () => this.successorDelaysMs(),
+      unappliedEntries: () => this.host.state().log.last - this.host.applied().index,
+    });
+  }
+
+  #openProposer(): Propose {
+    const { clock, encode } = this.#deps;
+    const propose = regionProposer({ clock, encode, append: (write) => this.host.append([write]) });
+    return (operation, done) => {
+      this.#pacer.beforeOperation(operation);
+      propose(operation, done);
+    };
   }
 
   #openRequestHandler(): RequestHandler {
@@ -182,7 +200,10 @@ export class MultiRegionMode extends RaftMode {
       send: async (region, message) =>
         this.#leadership?.gate.send(region, message) ?? { kind: "failed" },
       retarget: (region, leader) => this.#links.retarget(region, leader),
-      propose: (operation, done) => this.#receive(operation, done),
+      propose: (operation, done) =>
+        operation.op === "receive"
+          ? this.#pacer.submit(operation, done)
+          : this.#receive(operation, done),
       release: (request, reached) => this.#waits.released(request, reached),
       // Skip clock drift events here: they are logged separately, with a rate limit.
       note: (event, region, reason) => {
@@ -214,8 +235,10 @@ export class MultiRegionMode extends RaftMode {
 
   #endLeadership(): void {
     const ended = this.#leadership;
+    if (ended === undefined) return;
     this.#leadership = undefined;
-    ended?.end();
+    this.#pacer.cancel();
+    ended.end();
   }
 
   #admitByHistory(writes: readonly Write[]): void {
@@ -252,6 +275,7 @@ export class MultiRegionMode extends RaftMode {
   }
 
   protected override admit(writes: readonly Write[]): void {
+    this.#pacer.onLocalRequest();
     this.#bootstrap.pass(writes, this.#leads());
   }
 
@@ -277,6 +301,7 @@ export class MultiRegionMode extends RaftMode {
   }
 
   override read(level: ReadLevel, key: string | undefined, settle: SettleRead): void {
+    this.#pacer.onLocalRequest();
     const isLocal = level === "ONE" || level === "LOCAL_ONE";
     const refusal = isLocal && this.isLocallyReadable() ? undefined : this.#historyRefusal();
     if (refusal === undefined) super.read(level, key, settle);
@@ -410,6 +435,7 @@ export class MultiRegionMode extends RaftMode {
     this.#bootstrap.follow({ leads, serves: leads && host.view().isLeader });
     this.#followRole();
     this.#leadership?.advance();
+    this.#pacer.advance();
     const ticks = this.#ticks.advance();
     for (let tick = 0; tick < Number(ticks); tick += 1) this.#streamer.input({ kind: "tick" });
     if (ticks !== 0) this.#waits.tick();

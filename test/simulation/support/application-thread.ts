@@ -10,6 +10,7 @@ import { delay, type Timers } from "../../../pkg/runtime/index.js";
 /** Runs a state machine as if in a thread of its own, where applying takes time and calls queue. */
 export class ApplicationThread extends ForwardingStateMachine {
   msPerKiB = 0;
+  busyMs = 0;
   readonly #timers: Timers;
   #busy: Promise<unknown> = Promise.resolve();
 
@@ -20,6 +21,7 @@ export class ApplicationThread extends ForwardingStateMachine {
 
   /** Occupies the thread, as a long query does. */
   block(ms: number): void {
+    this.busyMs += ms;
     this.#busy = this.#busy.then(() => delay(this.#timers, ms));
   }
 

@@ -252,15 +252,21 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
     const { position } = this.#catchUp;
     if (position !== undefined) this.#applyDelay.update(position, nowMs);
     if (this.#applyDelay.ms < TAKEOVER_DELAY_MS_MAX) return;
-    const { lead, answered, now } = this.host.state();
+    const { lead, answered } = this.host.state();
     if (lead === null || answered >= lead.readyIndex) return;
+    if (this.successorDelaysMs().includes(0)) this.stepDown();
+  }
+
+  /** The apply delays of the possible successors that are in contact with this leader. */
+  protected successorDelaysMs(): readonly number[] {
+    const { lead, now } = this.host.state();
     const { timing, settings } = this.#deps;
-    const isPrompt = (id: NodeId): boolean => {
-      const peer = lead.peers.get(id);
-      if (peer?.applyDelayMs !== 0 || peer.stopping) return false;
-      return (now - peer.lastContactAt) * timing.tickMs <= 2 * settings.heartbeatMs;
-    };
-    if (this.successors("apply_delay").some(isPrompt)) this.stepDown();
+    return this.successors("apply_delay").flatMap((id) => {
+      const peer = lead?.peers.get(id);
+      if (peer === undefined || peer.stopping) return [];
+      const isSilent = (now - peer.lastContactAt) * timing.tickMs > 2 * settings.heartbeatMs;
+      return isSilent ? [] : (peer.applyDelayMs ?? []);
+    });
   }
 
   override health(): ModeHealth {

@@ -93,8 +93,9 @@ export function onProposed(turn: Turn, ticket: number, outcome: Proposed): void 
   const [from, receiver] = found;
   const proposal = receiver.proposals.find((candidate) => candidate.ticket === ticket) as Proposal;
   const proposals = receiver.proposals.filter((candidate) => candidate !== proposal);
-  const isPlain = outcome.ok && outcome.stopped === null;
-  const planned = isPlain ? receiver.planned : EMPTY_VECTOR;
+  // The sender resumes from the vector in the response, which the view may not show yet.
+  const reached = outcome.ok ? outcome.have : EMPTY_VECTOR;
+  const planned = outcome.ok && outcome.stopped === null ? receiver.planned : reached;
   setReceiver(turn, from, {
     proposals,
     planned,
