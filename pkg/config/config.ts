@@ -58,6 +58,8 @@ export interface ClusterConfig {
    * (consistency level `ONE`); null means unlimited.
    */
   readonly maxLagEntries: number | null;
+  /** Maximum age of the data that those reads return; null means unlimited. */
+  readonly maxStalenessMs?: number | null;
   readonly verifyIntervalMs: number;
   readonly verifySampleRatio: number;
   /**
@@ -355,6 +357,7 @@ export function buildConfig(v: Values, derived: Derived): Config {
       previousSecretFile: v["cluster.previous_secret_file"],
       insecure: v["cluster.insecure"],
       maxLagEntries: v["cluster.max_lag"],
+      maxStalenessMs: v["cluster.max_staleness"],
       applyTimeoutMs: v["cluster.apply_timeout"],
       verifyIntervalMs: v["cluster.verify_interval"],
       verifySampleRatio: v["cluster.verify_sample_ratio"],

@@ -398,6 +398,11 @@ export const SETTINGS = {
       defaultNote: "(no limit)",
     },
   ),
+  "cluster.max_staleness": optional(
+    duration({ minMs: 200, maxMs: DAY }),
+    "Maximum age of the data that a node returns at ONE. Beyond it, such reads and /read-only fail, also during a partition.",
+    { defaultNote: "(no limit)" },
+  ),
   "cluster.verify_interval": setting(
     duration({ minMs: 1_000, maxMs: DAY }),
     "30s",

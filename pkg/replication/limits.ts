@@ -64,6 +64,8 @@ export interface ReplicationLimits {
   readonly applyRetryMs: number;
   /** Maximum time without state machine progress, in milliseconds. 0 disables the limit. */
   readonly applyTimeoutMs: number;
+  /** Maximum age of the data that a local read returns, in milliseconds. 0 disables the limit. */
+  readonly stalenessMsMax?: number;
   /** Default timeout of a write, in milliseconds. */
   readonly commitTimeoutMs: number;
   /** How long shutdown waits for in-flight writes, in milliseconds. */
@@ -93,6 +95,7 @@ export const DEFAULT_LIMITS: ReplicationLimits = {
   scrubIntervalMs: 900_000,
   applyRetryMs: 500,
   applyTimeoutMs: 0,
+  stalenessMsMax: 0,
   commitTimeoutMs: 5_000,
   drainTimeoutMs: 5_000,
 };

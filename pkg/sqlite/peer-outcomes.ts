@@ -41,7 +41,11 @@ export class PeerOutcomes {
     this.#deps = deps;
     replicator.memberCalls.serve(TOPIC, async ({ keys, last }: OutcomesRequest) => {
       if (replicator.isLeader() && applied().index < last.index)
-        await replicator.read("ONE", { after: last, timeoutMs: SQLITE_LIMITS.outcomeRequestMs });
+        await replicator.read("ONE", {
+          after: last,
+          maxLagEntries: Number.MAX_SAFE_INTEGER,
+          timeoutMs: SQLITE_LIMITS.outcomeRequestMs,
+        });
       return files.lookUp(keys);
     });
     replicator.onEvent((event) => {

@@ -47,7 +47,11 @@ export function serveReclaim(
     const beforeBytes = await measure(fileBytes);
     const { timeoutMs } = ADMIN_COMMANDS["reclaim space"];
     const { index, term } = await node.execute("VACUUM", [], { timeoutMs });
-    await replicator.read("ONE", { after: { index, term }, timeoutMs });
+    await replicator.read("ONE", {
+      after: { index, term },
+      maxLagEntries: Number.MAX_SAFE_INTEGER,
+      timeoutMs,
+    });
     return { beforeBytes, afterBytes: await measure(fileBytes) };
   };
 }

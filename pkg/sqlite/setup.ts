@@ -152,7 +152,7 @@ export class Setup {
       timeoutMs,
       routing: { isSetup, isDefaultTimeout: true },
     });
-    await replicator.read("ONE", { after });
+    await replicator.read("ONE", { after, maxLagEntries: Number.MAX_SAFE_INTEGER });
   }
 
   async #read<T>(read: (connection: Connection) => T): Promise<T> {

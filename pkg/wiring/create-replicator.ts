@@ -82,6 +82,7 @@ export function createReplicatorOn(
     ...DEFAULT_LIMITS,
     ...(checked && APPLY_BATCH_LIMITS),
     applyTimeoutMs: config.cluster.applyTimeoutMs ?? (checked ? APPLY_TIMEOUT_MS : 0),
+    stalenessMsMax: config.cluster.maxStalenessMs ?? 0,
     trailingEntries: config.logKeeping.trailingEntries,
     compactionThresholdEntries: config.logKeeping.snapshotThresholdEntries,
     bulkLogBytesMax: needsTrailingEntries(config, options.limits) ? 0 : (kind.bulkLogBytesMax ?? 0),

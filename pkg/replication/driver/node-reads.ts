@@ -23,6 +23,22 @@ export interface NodeReadsDeps {
   respond(call: number, outcome: Position | ReplicationError): void;
 }
 
+/** DR-25: the refusal of a local read whose data may be older than `cluster.max_staleness`. */
+export class StaleDataError extends ReplicationError {}
+
+/** After a start or a pause of the process, the leader confirms the data within this time. */
+const STALE_WAIT_MS = 500;
+const STALE_RETRY_MS = 100;
+/** Further reads of stale data fail at once. */
+const STALE_READS_MAX = 1_000;
+
+interface StaleRead {
+  readonly call: number;
+  readonly request: ReadRequest;
+  readonly retries: number;
+  readonly dueMs: number;
+}
+
 /** Tracks each read from its arrival until this node has applied the log up to the read index. */
 export class NodeReads {
   readonly #deps: NodeReadsDeps;
@@ -32,6 +48,7 @@ export class NodeReads {
    */
   #unsettledCount = 0;
   readonly #waiting: WaitingReads;
+  readonly #stale: StaleRead[] = [];
 
   constructor(deps: NodeReadsDeps) {
     this.#deps = deps;
@@ -53,14 +70,27 @@ export class NodeReads {
     return this.#unsettledCount > 0 || this.#waiting.size > 0;
   }
 
-  #begin(call: number, request: ReadRequest): void {
+  #begin(call: number, request: ReadRequest, retries: number = 0): void {
     const failure = this.#lagError(request);
     if (failure !== undefined) {
       this.#deps.respond(call, failure);
       return;
     }
     this.#unsettledCount += 1;
-    this.#deps.requestPosition(request, (outcome) => this.#settled(call, request, outcome));
+    this.#deps.requestPosition(request, (outcome) => {
+      this.#unsettledCount -= 1;
+      if (outcome instanceof StaleDataError) this.#onStale(call, request, retries + 1, outcome);
+      else this.#settled(call, request, outcome);
+    });
+  }
+
+  #onStale(call: number, request: ReadRequest, retries: number, error: StaleDataError): void {
+    const { applied, clock, respond } = this.#deps;
+    const hasTime = retries * STALE_RETRY_MS <= Math.min(STALE_WAIT_MS, request.timeoutMs / 2);
+    // A read that accepts any lag, such as an internal wait for one entry, also accepts any age.
+    if (request.maxLagEntries === Number.MAX_SAFE_INTEGER) this.#settled(call, request, applied());
+    else if (!hasTime || this.#stale.length >= STALE_READS_MAX) respond(call, error);
+    else this.#stale.push({ call, request, retries, dueMs: clock.monotonicMs() + STALE_RETRY_MS });
   }
 
   #lagError({ level, maxLagEntries }: ReadRequest): ReplicationError | undefined {
@@ -75,7 +105,6 @@ export class NodeReads {
   /** Continues a read once the replication mode has determined its read index. */
   #settled(call: number, request: ReadRequest, outcome: Position | ReplicationError): void {
     const { respond, applied, clock } = this.#deps;
-    this.#unsettledCount -= 1;
     if (outcome instanceof ReplicationError) {
       respond(call, outcome);
       return;
@@ -95,6 +124,10 @@ export class NodeReads {
    * message or timer tick) that the replication protocol handles.
    */
   release(): void {
+    while (this.#stale[0] !== undefined && this.#stale[0].dueMs <= this.#deps.clock.monotonicMs()) {
+      const { call, request, retries } = this.#stale.shift() as StaleRead;
+      this.#begin(call, request, retries);
+    }
     const applied = this.#deps.applied();
     for (const call of this.#waiting.reached(applied.index)) this.#deps.respond(call, applied);
   }

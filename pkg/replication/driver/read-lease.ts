@@ -6,7 +6,7 @@ import type { CoreView } from "./effects.js";
  * Duration of a grant. It also bounds how long a loop of reads can run without yielding to the
  * event loop.
  */
-const GRANT_MS = 20;
+export const GRANT_MS = 20;
 
 /** A grant that is not renewed is revoked after this many state transitions, each of which it slows. */
 const CHECKS_MAX = 1_000;

@@ -303,13 +303,13 @@ export class MultiRegionMode extends RaftMode {
   override read(level: ReadLevel, key: string | undefined, settle: SettleRead): void {
     this.#pacer.onLocalRequest();
     const isLocal = level === "ONE" || level === "LOCAL_ONE";
-    const refusal = isLocal && this.isLocallyReadable() ? undefined : this.#historyRefusal();
+    const refusal = isLocal && !this.#isCopying() ? undefined : this.#historyRefusal();
     if (refusal === undefined) super.read(level, key, settle);
     else settle(refusal);
   }
 
   override isLocallyReadable(): boolean {
-    return !this.#isCopying();
+    return !this.#isCopying() && super.isLocallyReadable();
   }
 
   override isReadable(durationMs: number): boolean {

@@ -41,6 +41,7 @@ export function peerDepsOf(deps: OpenModeDeps, log: LogStore) {
     directory,
     dataDirectory,
     reserveBytes,
+    stalenessMsMax: deps.limits.stalenessMsMax,
     sharedSettings,
   };
   return { ...system, ...ofNode, log, stateMachine, setAside, evidence, level, logger, metrics };

@@ -65,7 +65,8 @@ export async function openInThisThread(
         definition,
         logger,
         readLevel: config.cluster.readConsistency,
-        hasLagLimit: config.cluster.maxLagEntries !== null,
+        hasLagLimit:
+          config.cluster.maxLagEntries !== null || Boolean(config.cluster.maxStalenessMs),
         commitTimeoutMs: config.logKeeping.commitTimeoutMs,
       };
       const node = await createNode(deps, config, options.metrics);

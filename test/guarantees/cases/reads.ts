@@ -1,4 +1,5 @@
 import { expect } from "vitest";
+import { repeated } from "../../support/lane-sampling.js";
 import type { Written } from "../drivers/driver.js";
 import { type Guarantee, REPLICATED_MODES, SINGLE_THREAD, THREADED } from "../harness/guarantee.js";
 import { expectRefusal } from "../harness/steps.js";
@@ -75,6 +76,22 @@ export const reads: readonly Guarantee[] = [
       const waiting = follower.read({ level: "ONE", after: write.response, timeoutMs: 60_000 });
       follower.network.heal();
       expect(await waiting).toEqual(cluster.model);
+    },
+  },
+  {
+    title: "DR-25 a node without contact serves no data that may be older than max_staleness",
+    setup: { settings: { ...THREADED.settings, NORNICDB_CLUSTER_MAX_STALENESS: "1s" } },
+    modes: repeated(["ha_standby"], REPLICATED_MODES),
+    async run(cluster) {
+      const { leader, follower, members, model } = cluster;
+      const read = () => follower.read({ level: "ONE" });
+      await cluster.put(leader);
+      await expect.poll(read).toEqual(model);
+      await cluster.stopWitness();
+      for (const node of members) if (node !== follower && node !== leader) await node.stop();
+      await leader.stop();
+      await expect.poll(() => follower.httpStatus("/read-only")).toBe(503);
+      await expectRefusal(read(), "LAGGING");
     },
   },
 ];

@@ -17,9 +17,9 @@ async function stop(member: Member): Promise<void> {
 
 // A region hands over as Raft does, and its store makes a run several times as expensive.
 describe.each(repeated(LAYOUTS.slice(0, 2), LAYOUTS))("$mode", (layout) => {
-  /** Each follower is the slow one in turn, because ties are broken by their order. */
+  /** The slow follower alternates with the seed, because ties are broken by their order. */
   async function run(script: (on: Scenario, slow: Member, idle: Member) => Promise<void>) {
-    for (let seed = 0; seed < Math.max(2, runsOf(2)); seed += 1) {
+    for (let seed = 0; seed < runsOf(16); seed += 1) {
       await runScenario(layout, seed >> 1, (on) =>
         script(on, on.followers[seed % 2] as Member, on.followers[1 - (seed % 2)] as Member),
       );

@@ -26,6 +26,8 @@ export interface PeerDeps<Settings extends PeerSettings = PeerSettings> extends 
   readonly diskId: string;
   readonly settings: Settings;
   readonly sharedSettings?: SettingValues | undefined;
+  /** See `ReplicationLimits`. */
+  readonly stalenessMsMax?: number | undefined;
   /** The replication directory. */
   readonly directory: string;
   readonly log: LogStore;

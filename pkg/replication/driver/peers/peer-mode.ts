@@ -47,6 +47,7 @@ import {
   type SettleAdminCommand,
   type SettleRead,
 } from "../mode.js";
+import { GRANT_MS } from "../read-lease.js";
 import type { CoreRequest, Refusal, Write } from "../tickets.js";
 import { COORDINATE_ACTION } from "../write-gate.js";
 import { AdminRouter } from "./admin-router.js";
@@ -57,6 +58,7 @@ import { type PeerDeps, type PeerTiming, VERIFY_INTERVAL_MS } from "./peer-deps.
 import type { PromiseFile } from "./promise-file.js";
 import { SHARED_SETTINGS_ACTION, SharedSettings } from "./shared-settings.js";
 import { SlowLeader, SYNC_LATENCY_ACTION } from "./slow-leader.js";
+import { StalenessBound } from "./staleness-bound.js";
 import { TickClock } from "./tick-clock.js";
 
 /** Interval of periodic housekeeping, such as expiring peer requests, in milliseconds. */
@@ -105,6 +107,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
   readonly #ticks: TickClock;
   readonly #slowLeader: SlowLeader;
   readonly #applyDelay: ApplyDelay;
+  readonly #staleness: StalenessBound | undefined;
   readonly #catchUp = new CatchUp();
   /** The addresses at which this node serves clients, as its application last gave them. */
   #frontEnds: AdminCommand["args"] = {};
@@ -135,6 +138,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
     this.#ticks = new TickClock({ clock, ...timing });
     this.#slowMs = clock.monotonicMs();
     this.#applyDelay = new ApplyDelay(deps.stateMachine);
+    this.#staleness = this.#openStalenessBound();
     this.failovers = FailoverLog.open(deps);
     this.admin = new AdminRouter({
       self: deps.own.id,
@@ -180,6 +184,17 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
       others: (command) => this.admin.atOthers(command),
       neighbours: (timeoutMs) => this.linkedFormats(timeoutMs),
       append: (write) => this.append([write]),
+    });
+  }
+
+  #openStalenessBound(): StalenessBound | undefined {
+    const { clock, stalenessMsMax } = this.#deps;
+    if (!stalenessMsMax) return undefined;
+    return new StalenessBound({
+      clock,
+      boundMs: stalenessMsMax,
+      applied: () => this.host.applied().index,
+      confirm: (settle) => this.router.reads.begin("LEADER", undefined, settle),
     });
   }
 
@@ -299,7 +314,13 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
   #catchingUp(): string | null {
     this.#observe();
     const reason = this.#catchUp.reason(this.#deps.clock.monotonicMs());
-    return reason ?? this.#forwardingFailure() ?? this.verification.quarantine()?.message ?? null;
+    return (
+      reason ??
+      this.#forwardingFailure() ??
+      this.verification.quarantine()?.message ??
+      this.#staleness?.cause() ??
+      null
+    );
   }
 
   #checkForwarding(nowMs: number): void {
@@ -376,7 +397,14 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
   }
 
   override read(level: ReadLevel, key: string | undefined, settle: SettleRead): void {
-    this.router.reads.begin(level, key, settle);
+    const isLocal = level === "ONE" || level === "LOCAL_ONE";
+    const refusal = isLocal ? this.#staleness?.refusal() : undefined;
+    if (refusal === undefined) this.router.reads.begin(level, key, settle);
+    else settle(refusal);
+  }
+
+  override isLocallyReadable(): boolean {
+    return this.#staleness?.holds(GRANT_MS) ?? true;
   }
 
   override propose(writes: readonly Write[]): void {
@@ -430,6 +458,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
       const nowMs = clock.monotonicMs();
       this.initialLevel.advance();
       this.onTick(nowMs);
+      this.#staleness?.tick(nowMs);
       if (nowMs - this.#slowMs >= SLOW_TICK_MS) {
         this.#slowMs = nowMs;
         this.snapshots?.tick();
