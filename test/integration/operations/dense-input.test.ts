@@ -45,7 +45,7 @@ const CORE =
 const REFUSED =
   /TOO_LARGE|OVERLOADED|closed with 10(09|13)|C5[34][02]00|NORNICDB_\w*MEMORY_\w*BYTES|max-old-space-size/;
 const DENIED =
-  /^(HTTP.1.1 )?40[13] |Security\.|C(28P01|28000|42501|25006|08P01)|closed with 1008|FORBIDDEN/;
+  /^(HTTP.1.1 )?40[13] |Security\.|C(28P01|28000|42501|25006|08P01)|closed with 1008|FORBIDDEN|role read does not permit/;
 const SMALLEST_BYTES = 2_000;
 
 /** The nodes of one kind of state. Writes need all of them, so each must apply every entry. */
