@@ -23,6 +23,7 @@ export interface HttpConfig extends EndpointConfig {
 
 export interface BoltConfig extends EndpointConfig {
   readonly tlsLevel: "required" | "optional";
+  readonly receiveTimeoutMs?: number | undefined;
 }
 
 /** TLS for the client listeners: HTTP, Bolt and SQL. */
@@ -331,7 +332,11 @@ export function buildConfig(v: Values, derived: Derived): Config {
     ...(v["hrana.addr"] && { hrana: { address: v["hrana.addr"] } }),
     http: httpConfig(v),
     scrubIntervalMs: v.scrub_interval,
-    bolt: { ...endpoint(v, "bolt"), tlsLevel: v["bolt.tls_level"] },
+    bolt: {
+      ...endpoint(v, "bolt"),
+      tlsLevel: v["bolt.tls_level"],
+      receiveTimeoutMs: v["bolt.receive_timeout"] ?? undefined,
+    },
     sql: endpoint(v, "sql"),
     clientTls: {
       enabled: v["tls.enabled"],

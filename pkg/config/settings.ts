@@ -295,6 +295,10 @@ export const SETTINGS = {
     "required",
     "With TLS enabled, `optional` also accepts unencrypted Bolt connections.",
   ),
+  "bolt.receive_timeout": optional(
+    duration({ minMs: 2_000, maxMs: DAY }),
+    "Time after which a Neo4j driver gives up on a silent node, rounded up to seconds. It does not limit statements. Defaults to 1m.",
+  ),
   "sql.enabled": setting(bool, "false", "Serve SQL over the PostgreSQL protocol."),
   "sql.addr": setting(
     listenAddress,

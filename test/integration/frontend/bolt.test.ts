@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { connect } from "node:tls";
 import neo4j, { type Driver } from "neo4j-driver";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { freePorts } from "../../../cmd/testing/launcher/free-ports.js";
 import { issueCertificate, makeAuthority } from "../../harness/certificates.js";
 import { startNornicd } from "../../harness/nornicd.js";
@@ -50,6 +50,15 @@ it("committed writes and driver sessions survive a kill of the node", async () =
   });
   expect(await Promise.all(counts)).toEqual([4, 4, 4, 4]);
   expect((await second.kill("SIGTERM")).code).toBe(0);
+});
+
+it("a driver gives up on a frozen node after the configured receive timeout", async () => {
+  const environment = { ...BOLT, NORNICDB_BOLT_RECEIVE_TIMEOUT: "4.5s" };
+  const node = await startNornicd({ dataDir: path.join(folder, "frozen"), environment });
+  onTestFinished(async () => void (await node.kill("SIGKILL")));
+  const tx = await (await driverOf(node)).session().beginTransaction();
+  node.process.kill("SIGSTOP");
+  await expect(tx.run("RETURN 1")).rejects.toThrow("didn't respond in 5000ms");
 });
 
 it("HTTP and Bolt serve renewed certificates without a signal, and keep the old ones if the new are invalid", async () => {

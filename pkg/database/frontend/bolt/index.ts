@@ -12,6 +12,7 @@
  * - A commit with an unknown outcome is reported as retryable only if it has a request id.
  */
 
+export { KEEP_ALIVES_PER_TIMEOUT } from "./protocol.js";
 export { QuerySessions } from "./query-sessions.js";
 export { BoltServer, type BoltServerDeps } from "./server.js";
 export type {

@@ -38,11 +38,17 @@ const FAILURE = 0x7f;
 /** The official drivers reject a server whose agent string does not start with `Neo4j/`. */
 const SERVER_NAME = `Neo4j/${NEO4J_VERSION}-nornicdb`;
 
-/** Sent with HELLO's response. After the receive timeout, a driver tries another server. */
-const HINTS = new Map<string, Value>([
-  ["telemetry.enabled", false],
-  ["connection.recv_timeout_seconds", 60],
-]);
+/** A driver's receive timeout, in keep-alive intervals. After it, the driver tries another server. */
+export const KEEP_ALIVES_PER_TIMEOUT = 6;
+
+/** The connection hints in HELLO's response. */
+function hintsOf({ keepAliveMs }: BoltLimits): ValueMap {
+  const timeoutMs = Math.round(keepAliveMs * KEEP_ALIVES_PER_TIMEOUT);
+  return new Map<string, Value>([
+    ["telemetry.enabled", false],
+    ["connection.recv_timeout_seconds", Math.ceil(timeoutMs / 1_000)],
+  ]);
+}
 
 export interface BoltProtocolDeps {
   readonly runner: QueryRunner;
@@ -199,7 +205,7 @@ export class BoltProtocol {
     const fields = new Map<string, Value>([
       ["server", SERVER_NAME],
       ["connection_id", this.#deps.connectionId],
-      ["hints", HINTS],
+      ["hints", hintsOf(this.#deps.limits)],
     ]);
     if (hasPatches) fields.set("patch_bolt", patches);
     if (isAtLeast(this.#version, 5, 7))

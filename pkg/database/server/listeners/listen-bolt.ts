@@ -37,7 +37,10 @@ export async function listenBolt(
   logger: Logger,
 ): Promise<ListeningBolt> {
   // Loaded on demand: an embedded graph without Bolt does not need it.
-  const { BoltServer, QuerySessions } = await import("../../frontend/bolt/index.js");
+  const { BoltServer, KEEP_ALIVES_PER_TIMEOUT, QuerySessions } = await import(
+    "../../frontend/bolt/index.js"
+  );
+  const { receiveTimeoutMs } = config.bolt;
   const server = new BoltServer({
     runner: new QuerySessions({
       queries,
@@ -53,6 +56,7 @@ export async function listenBolt(
     logger,
     tls,
     tlsLevel: config.bolt.tlsLevel,
+    limits: receiveTimeoutMs ? { keepAliveMs: receiveTimeoutMs / KEEP_ALIVES_PER_TIMEOUT } : {},
   });
   const address = await server.listen().catch(explainAddressError("bolt"));
   queries.advertise(async () => {
