@@ -81,6 +81,7 @@ export function releaseSteps(root, isFull) {
     installed("package", sized("--node 20,26 --modes raft", "--node 20,22,24,26 --from file,git")),
     installed("tutorial", "--node 24 --from file,git --tutorial"),
     installed("frameworks", `--node ${sized("20", "20,22,24,26")} --frameworks`),
+    { ...installed("clients", "--node 24 --clients"), isExclusive: true },
     installed("clone", `--from clone ${sized("--node 22 --tests pkg/wal", "--node 26")}`),
     { name: "coverage", command: "run coverage", flags: sized(SHORT_COVERAGE, []) },
     simulated("accidents", "accidents --"),

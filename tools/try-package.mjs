@@ -1,7 +1,8 @@
 // Installs the package in an empty directory under a given version of Node, and uses it there.
 // usage: try-package [--node VERSION[,VERSION…]] [--from file|git|clone[,…]] [--modes MODE[,…]]
-//                    [--tests FILTER] [--tutorial] [--frameworks]
-// The last two execute the tutorial and the recipes instead of the usual programs.
+//                    [--tests FILTER] [--tutorial] [--frameworks] [--clients]
+// The last three execute the tutorial, the recipes and the clients of docs/guides/failover.md
+// instead of the usual programs.
 // `git` and `clone` use the last commit; `clone` runs `npm start` and `npm test` in a fresh clone.
 import { spawn } from "node:child_process";
 import {
@@ -66,8 +67,10 @@ export async function tryPackage(root, args) {
   }
 }
 
-async function tryInstallation(root, { pages, versions, modes }, version, inFolder) {
-  if (pages.length > 0) return tryPages(root, pages, inFolder);
+async function tryInstallation(root, { pages, clients, versions, modes }, version, inFolder) {
+  if (clients) tryClients(root, inFolder);
+  if (pages.length > 0) tryPages(root, pages, inFolder);
+  if (clients || pages.length > 0) return;
   // The declarations do not depend on the version of Node.
   if (version === versions[0]) tryTypes(root, inFolder);
   await tryInstalled(root, modes, inFolder);
@@ -89,14 +92,28 @@ function tryPages(root, pages, { cwd, env }) {
   });
 }
 
+/** Runs the documented clients and proxies against installed nodes that fail. Needs root. */
+function tryClients(root, { cwd, env }) {
+  const vitest = [toolScript(root, "vitest"), "run", "--config", "vitest.chaos.config.ts"];
+  run(process.execPath, [...vitest, "test/chaos/clients.test.ts"], {
+    cwd: root,
+    env: { ...env, INSTALLED_PROJECT: cwd, TEST_REQUIRE: "all" },
+    stdio: "inherit",
+  });
+}
+
 function readOptions(args) {
   const node = { type: "string", default: RUNNING };
   const from = { type: "string", default: SOURCES[0] };
   const modes = { type: "string", default: MODES.join() };
   const tests = { type: "string", multiple: true, default: [] };
+  const clients = { type: "boolean" };
   const pages = { tutorial: { type: "boolean" }, frameworks: { type: "boolean" } };
   try {
-    const { values } = parseArgs({ args, options: { node, from, modes, tests, ...pages } });
+    const { values } = parseArgs({
+      args,
+      options: { node, from, modes, tests, clients, ...pages },
+    });
     const listOf = (name, known) => {
       const list = values[name].split(",");
       if (list.every((item) => known.includes(item))) return list;
@@ -105,6 +122,7 @@ function readOptions(args) {
     return {
       versions: values.node.split(","),
       pages: Object.keys(pages).filter((name) => values[name]),
+      clients: values.clients,
       tests: values.tests,
       sourceKinds: listOf("from", SOURCES),
       modes: listOf("modes", MODES),

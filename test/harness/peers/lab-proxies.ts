@@ -10,7 +10,7 @@ import { ROOT } from "../nornicd.js";
 import { codeBlocks } from "../runbooks/markdown.js";
 import { until } from "../until.js";
 
-/** Each proxy forwards to this port of the first three hosts. */
+/** Each HTTP proxy forwards to this port of the first three hosts. */
 export const NODE_PORT = 7474;
 
 function readConfiguration(source: string): string {
@@ -23,19 +23,14 @@ function readConfiguration(source: string): string {
  * Starts a proxy for the duration of the test, changing only its addresses.
  * @param source - a configuration file, or a page with an HAProxy block
  * @param port - where it listens, on its host's loopback interface
- * @returns a URL that reaches it from outside the lab
  */
-export async function startLabProxy(
-  lab: NetworkLab,
-  source: string,
-  port: number,
-): Promise<string> {
+export function spawnLabProxy(lab: NetworkLab, source: string, port: number): void {
   let servers = 0;
   const text = readConfiguration(source)
     .replace(/(?<=(bind|listen) 127\.0\.0\.1:)\d+/, `${port}`)
     .replace(
-      /(?<=^ *server (n\d )?)\S+:\d+/gm,
-      () => `${lab.hosts[servers++ % 3].address}:${NODE_PORT}`,
+      /(?<=^ *server (?:n\d )?)\S+:(\d+)/gm,
+      (_, shown) => `${lab.hosts[servers++ % 3].address}:${shown === "5432" ? shown : NODE_PORT}`,
     );
   const folder = testDirectory();
   // nginx runs its workers as another user.
@@ -53,6 +48,15 @@ export async function startLabProxy(
     await proxy.kill("SIGTERM");
     if (task.result?.state === "fail") console.log([source, ...log.slice(-20)].join("\n"));
   });
+}
+
+/** Starts an HTTP proxy, and returns a URL that reaches it from outside the lab. */
+export async function startLabProxy(
+  lab: NetworkLab,
+  source: string,
+  port: number,
+): Promise<string> {
+  spawnLabProxy(lab, source, port);
   const url = `http://127.0.0.1:${await lab.forward(lab.hosts.length - 1, port)}`;
   await until(`${source} has a node`, async () => (await fetch(`${url}/readyz`)).ok);
   return url;
