@@ -4,14 +4,10 @@ import type { IncomingMessage } from "node:http";
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type { Awaitable } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
+import { reserveHeap } from "../listeners/heap-admission.js";
 import { jsonSize } from "../memory/json-size.js";
 import { MEMORY_LIMITS } from "../memory/limits.js";
-import {
-  executionBytes,
-  isLargeRequest,
-  type RequestMemory,
-  reserveHeap,
-} from "../memory/request-memory.js";
+import { executionBytes, isLargeRequest, type RequestMemory } from "../memory/request-memory.js";
 import { Reservation } from "../memory/reservation.js";
 import type { AdminContext } from "./context.js";
 

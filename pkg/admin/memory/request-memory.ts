@@ -6,8 +6,7 @@ import {
 } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { Timers } from "../../runtime/index.js";
-import { heapLimitBytes } from "../../runtime/node/thread-limits.js";
-import { BudgetQueue, type Release } from "./budget-queue.js";
+import { BudgetQueue } from "./budget-queue.js";
 import { MEMORY_LIMITS } from "./limits.js";
 import { OutputMemory } from "./output-memory.js";
 
@@ -29,10 +28,14 @@ export interface RequestSize {
   readonly items?: number;
 }
 
+/** Estimates the memory of a decoded request's lists and maps. */
+export function structureBytes({ containers = 0, items = 0 }: RequestSize): number {
+  return containers * CONTAINER_BYTES + items * ITEM_BYTES;
+}
+
 /** Estimates the peak memory of executing a request, in all threads. */
-export function executionBytes({ bytes, containers = 0, items = 0 }: RequestSize): number {
-  const structure = containers * CONTAINER_BYTES + items * ITEM_BYTES;
-  return Math.max(COPIES * bytes, COPIES_OF_SMALL_VALUES * bytes + structure);
+export function executionBytes(size: RequestSize): number {
+  return Math.max(COPIES * size.bytes, COPIES_OF_SMALL_VALUES * size.bytes + structureBytes(size));
 }
 
 /** Whether a request needs a reservation, because of its bytes or of what they expand to. */
@@ -40,40 +43,6 @@ export function isLargeRequest(content: Buffer, sizeOf: (content: Buffer) => Req
   const { smallBytes, smallContainers } = MEMORY_LIMITS;
   if (content.length <= smallContainers) return false;
   return content.length > smallBytes || (sizeOf(content).containers ?? 0) > smallContainers;
-}
-
-/** @throws ReplicationError `TOO_LARGE` if values of this size would exhaust a query worker's heap */
-export function checkWorkerHeap(bytes: number, plan: MemoryPlan | undefined): void {
-  const heapBytes = plan?.workerHeapBytes ?? heapLimitBytes();
-  if (bytes <= heapBytes) return;
-  throw new ReplicationError(
-    "TOO_LARGE",
-    `the request was not executed: its values need ${mib(bytes)}, and ${plan ? "NORNICDB_MEMORY_BYTES" : "--max-old-space-size"} allows a statement ${mib(heapBytes)}`,
-    { hint: "split it into smaller requests, or raise that limit" },
-  );
-}
-
-/** The decoded requests of this thread, on a node without a memory budget. */
-let heap: ByteBudget | undefined;
-
-/**
- * Reserves a part of the heap for a decoded request, on a node without a memory budget.
- * @throws ReplicationError `TOO_LARGE` or `OVERLOADED`
- */
-export function reserveHeap({ bytes, containers = 0, items = 0 }: RequestSize): Release {
-  heap ??= byteBudget(heapLimitBytes() / 2);
-  let needed = bytes + containers * CONTAINER_BYTES + items * ITEM_BYTES;
-  const release = (): void => {
-    heap?.release(needed);
-    needed = 0;
-  };
-  if (heap.reserve(needed)) return release;
-  const message = `the request was not executed: its values need ${mib(needed)}, and the heap limit allows all requests ${mib(heap.bytesMax)}`;
-  throw needed > heap.bytesMax
-    ? new ReplicationError("TOO_LARGE", message, {
-        hint: "split it, or raise --max-old-space-size",
-      })
-    : new ReplicationError("OVERLOADED", message, { retryAfterMs: 1_000, hint: "retry shortly" });
 }
 
 export interface RequestMemoryDeps {
@@ -97,7 +66,7 @@ export interface TransferQueues {
   readonly large: BudgetQueue;
 }
 
-const mib = (bytes: number): string => `${Math.ceil(bytes / 2 ** 20)} MiB`;
+export const mib = (bytes: number): string => `${Math.ceil(bytes / 2 ** 20)} MiB`;
 
 /** The queues of a node's large requests and responses. */
 export class RequestMemory {

@@ -28,14 +28,13 @@ export {
 } from "../../admin/auth/principal.js";
 export type { ScramChallenge } from "../../admin/auth/scram.js";
 export { SERVICE_LIMITS } from "../../admin/limits.js";
+export { checkWorkerHeap, reserveHeap } from "../../admin/listeners/heap-admission.js";
 export { MEMORY_LIMITS } from "../../admin/memory/limits.js";
 export {
-  checkWorkerHeap,
   executionBytes,
   isLargeRequest,
   type RequestMemory,
   type RequestSize,
-  reserveHeap,
 } from "../../admin/memory/request-memory.js";
 export { Reservation } from "../../admin/memory/reservation.js";
 export { latestBookmark, parseBookmark, toBookmark } from "../../replication/bookmark.js";
