@@ -108,7 +108,7 @@ export function webSocket(
     });
   return new Promise<string>((resolve) => {
     socket.on("close", (code, reason) => resolve(`closed with ${code}: ${reason}`));
-    socket.on("message", (data) => {
+    socket.on("message", (data: Buffer) => {
       if (data.includes(`"request_id":${requests.length},`))
         resolve(String(data).slice(-KEPT_CHARS));
     });
