@@ -362,7 +362,7 @@ export function buildConfig(v: Values, derived: Derived): Config {
       previousSecretFile: v["cluster.previous_secret_file"],
       insecure: v["cluster.insecure"],
       maxLagEntries: v["cluster.max_lag"],
-      maxStalenessMs: v["cluster.max_staleness"],
+      maxStalenessMs: v["cluster.max_staleness"] ?? null,
       applyTimeoutMs: v["cluster.apply_timeout"],
       verifyIntervalMs: v["cluster.verify_interval"],
       verifySampleRatio: v["cluster.verify_sample_ratio"],

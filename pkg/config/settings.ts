@@ -730,7 +730,10 @@ type ValueOf<Name extends SettingName> =
   (typeof SETTINGS)[Name] extends Setting<infer T> ? T : never;
 
 /** Added after 0.5.0, so the values that a program has built for that release lack them. */
-type LaterSetting = "backup.s3.access_key_id_file";
+type LaterSetting =
+  | "backup.s3.access_key_id_file"
+  | "bolt.receive_timeout"
+  | "cluster.max_staleness";
 
 /** The parsed value of each setting. */
 export type Values = { readonly [Name in Exclude<SettingName, LaterSetting>]: ValueOf<Name> } & {
