@@ -39,7 +39,10 @@ it("NC-14 after quorum loss, the surviving node becomes the only voter with all 
     return body.write_outage === true;
   });
   expect((await httpRequest(`${cluster.node(last).url}/health`)).status).toBe(503);
-  expect((await put(last, "refused", "2s")).body.code).toMatch(/NO_LEADER|COMMIT_UNKNOWN/);
+  expect((await put(last, "refused", "2s")).body).toMatchObject({
+    code: expect.stringMatching(/^NO_(LEADER|QUORUM)$/),
+    outcome: "not_applied",
+  });
 
   const environment = cluster.environment(last, FOUNDERS);
   const recover = (...args: string[]) => runNode([NORNICCTL, "recover", ...args], environment);
