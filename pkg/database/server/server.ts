@@ -216,6 +216,7 @@ async function openComponents(
     ...shared,
     threads: config.cluster.threads,
     idleTimeoutMs: config.query.idleTimeoutMs,
+    commitTimeoutMs: config.logKeeping.commitTimeoutMs,
   });
   const localSql = new LocalSql({ ...sessionDeps, budgets });
   const addresses = new FrontEndAddresses(replicator, systemTimers);

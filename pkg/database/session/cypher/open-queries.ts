@@ -36,6 +36,8 @@ export interface OpenQueriesParts extends RuntimeDeps {
    * The default is 60 s. Between two fetches of an open result it is at least 10 minutes.
    */
   readonly idleTimeoutMs?: number | undefined;
+  /** The replicator's default timeout of a write. */
+  readonly commitTimeoutMs?: number | undefined;
   /** `single`: queries run in the caller's thread, in slices. */
   readonly threads: "worker" | "single";
   /** Required with `threads: "worker"`. */
@@ -68,6 +70,7 @@ export async function openQueries(parts: OpenQueriesParts): Promise<Queries> {
     transactions: parts.transactions,
     readLevel,
     idleTimeoutMs: parts.idleTimeoutMs,
+    commitTimeoutMs: parts.commitTimeoutMs,
     isMultiRegion,
     // In a pair, only a statement's own barrier waits for the end of a switchover.
     defersBegin: replicator.mode() !== "ha_standby" || readLevel !== "LEADER",

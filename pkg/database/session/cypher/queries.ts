@@ -1,4 +1,5 @@
 import { type JsonObject, type Position, TransientMap } from "../../../base/index.js";
+import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import { ReplicationError } from "../../../replication/index.js";
 import { QUERY_LIMITS } from "../limits.js";
 import { type Candidate, takeTurn } from "./inline/candidates.js";
@@ -43,7 +44,8 @@ export class Queries {
   }
 
   /** `options.signal` ends the transaction, too. */
-  async begin(options: TransactionOptions = {}): Promise<QueryTransaction> {
+  async begin(requested: TransactionOptions = {}): Promise<QueryTransaction> {
+    const options = this.#withCallTime(requested);
     this.#admit();
     try {
       const position = this.#defersBarrier(options) ? undefined : await this.#barrier(options);
@@ -61,9 +63,10 @@ export class Queries {
     text: string,
     parameters: JsonObject,
     format: RowFormat,
-    options: TransactionOptions = {},
+    requested: TransactionOptions = {},
     onBegin?: (transaction: QueryTransaction) => void,
   ): Promise<CommittedResult> {
+    const options = this.#withCallTime(requested);
     const inline = this.#inlineFor(options);
     const given = { text, parameters, format };
     let transaction: OpenTransaction;
@@ -98,6 +101,12 @@ export class Queries {
       throw new ReplicationError("OVERLOADED", message, { retryAfterMs: 1_000 });
     }
     this.#opening += 1;
+  }
+
+  /** Makes the wait for a leader count towards a timeout that covers the whole call. */
+  #withCallTime(options: TransactionOptions): TransactionOptions {
+    if (!options.timeoutMs || options.timeoutMs !== options.openMsMax) return options;
+    return { ...STABLE_SHAPE, ...options, calledMs: this.#parts.clock.monotonicMs() };
   }
 
   #inlineFor(options: TransactionOptions): InlineRunner | undefined {

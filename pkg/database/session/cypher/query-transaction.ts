@@ -34,6 +34,8 @@ export interface TransactionOptions
   readonly requestId?: string | undefined;
   /** The transaction timeout in milliseconds. It does not interrupt a commit in flight. */
   readonly openMsMax?: number | undefined;
+  /** The monotonic time from which `openMsMax` counts. The default is the end of the first barrier. */
+  readonly calledMs?: number | undefined;
   /** Defaults to the embedding program, which may see every transaction. */
   readonly client?: QueryClient | undefined;
   /** Shown by SHOW TRANSACTIONS. In the stored form. */

@@ -53,7 +53,7 @@ export class TransactionLifetime {
     this.#deps = deps;
     this.#options = options;
     this.client = client;
-    this.#deadlineMs = deps.clock.monotonicMs() + openMsMax;
+    this.#deadlineMs = (options.calledMs ?? deps.clock.monotonicMs()) + openMsMax;
     this.#abort = () => stop(terminated());
     this.session = deps.transactions.openSession({
       protocol: client.protocol,

@@ -85,6 +85,8 @@ export interface QueriesParts extends LifetimeDeps {
   readonly transactions: Pick<TransactionManager, "openSession" | "isClusterWide" | "registry">;
   /** The consistency level of transactions that name none. */
   readonly readLevel: ReadLevel;
+  /** The replicator's default timeout of a write. */
+  readonly commitTimeoutMs?: number | undefined;
   readonly isMultiRegion: boolean;
   readonly isLeader: () => boolean;
   /** The read barrier at BEGIN, which also checks the bookmark. */
@@ -684,7 +686,8 @@ export class OpenTransaction implements QueryTransaction {
     const operations = "data" in writes ? [] : writes;
     const isLarge =
       length > LARGE_COMMIT || (length > LARGE_VECTOR_COMMIT && mayHaveFloats(operations));
-    const { signal, timeoutMs = isLarge ? LARGE_COMMIT_MS : undefined } = this.#own.options;
+    const needsLonger = isLarge && (this.#deps.commitTimeoutMs ?? 0) < LARGE_COMMIT_MS;
+    const { signal, timeoutMs = needsLonger ? LARGE_COMMIT_MS : undefined } = this.#own.options;
     const propose = async (claim: JsonValue | undefined): Promise<Receipt> => {
       this.#checkOpen();
       this.#isProposing = true;

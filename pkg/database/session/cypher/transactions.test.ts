@@ -154,3 +154,33 @@ it("reads without a consistency level use the node's default", async () => {
   await queries.close();
   expect(read.mock.calls.map(([level]) => level)).toEqual(["LEADER", "ONE"]);
 });
+
+it("the wait for a leader counts towards the timeout of the call", async () => {
+  let waitedMs = 0;
+  const clock = {
+    wallMs: () => systemClock.wallMs(),
+    monotonicMs: () => systemClock.monotonicMs() + waitedMs,
+  };
+  const queries = await openQueries({ ...room, ...DEPS, clock, readLevel: "LEADER" });
+  const read = room.replicator.read.bind(room.replicator);
+  vi.spyOn(room.replicator, "read").mockImplementationOnce((...args) => {
+    waitedMs = 59_990;
+    return read(...args);
+  });
+  const options = { timeoutMs: 60_000, openMsMax: 60_000 };
+  const late = queries.run("CALL apoc.util.sleep(5000) CREATE (:Late)", {}, JSON_ROWS, options);
+  await expect(late).rejects.toThrow("took longer than its limit");
+  await queries.close();
+  expect(await room.rows("MATCH (n:Late) RETURN count(n)")).toEqual([[0]]);
+});
+
+it.each([
+  [5_000, 60_000],
+  [300_000, undefined],
+])("a large commit never shortens a commit timeout of %d ms", async (commitTimeoutMs, expected) => {
+  const write = vi.spyOn(room.service, "write");
+  const queries = await openQueries({ ...room, ...DEPS, commitTimeoutMs, readLevel: "LEADER" });
+  await allRows(await queries.run("UNWIND range(0, 1000) AS i CREATE ()", {}, JSON_ROWS));
+  await queries.close();
+  expect(write.mock.lastCall?.[1]).toMatchObject({ timeoutMs: expected });
+});
