@@ -48,7 +48,7 @@ export interface WriteOptions extends ApplyOptions {
   readonly term?: number | undefined;
   /** @deprecated Internal: the transaction layer's locks and read set, which the leader checks. It is not logged. */
   readonly claim?: JsonValue | undefined;
-  /** @deprecated Internal: how replication orders and admits the write. It is not logged. */
+  /** @internal How replication orders and admits the write. It is not logged. */
   readonly routing?: WriteRouting | undefined;
 }
 
