@@ -6,7 +6,7 @@ import { WebSocket } from "ws";
 import { messageOf } from "./sql/bare-connection.js";
 
 export const ROLES = ["monitor", "backup", "read", "write", "admin"] as const;
-export type Sender = (typeof ROLES)[number] | "nobody";
+export type Sender = (typeof ROLES)[number] | "anonymous";
 export const tokenOf = (sender: Sender): string => `${sender}-0123456789abcdef`;
 
 /** One listener on the loopback interface, and the role whose token is sent to it. */
@@ -21,7 +21,7 @@ const KEPT_CHARS = 1_500;
 export const fill = (unit: string, bytes: number): string => unit.repeat(bytes / unit.length);
 export const binary = (text: string): Buffer => Buffer.from(text, "latin1");
 const credentials = (sender: Sender) =>
-  sender === "nobody" ? {} : { authorization: `Bearer ${tokenOf(sender)}` };
+  sender === "anonymous" ? {} : { authorization: `Bearer ${tokenOf(sender)}` };
 
 /** @param route - a method and a path */
 export function http(
@@ -98,7 +98,7 @@ export function webSocket(
   padding = "0",
 ): Promise<string> {
   const socket = new WebSocket(`ws://127.0.0.1:${port}`, "hrana3");
-  const jwt = JSON.stringify(sender === "nobody" ? null : tokenOf(sender));
+  const jwt = JSON.stringify(sender === "anonymous" ? null : tokenOf(sender));
   socket
     .on("error", () => {})
     .on("open", () => {
@@ -138,7 +138,7 @@ export function bolt(
   { value = "\x01", padding = "\x01", chunkBytes = 65_535 } = {},
 ): Promise<string> {
   const { sender } = target;
-  const scheme = sender === "nobody" ? "none" : "basic";
+  const scheme = sender === "anonymous" ? "none" : "basic";
   const fields = [
     "user_agent",
     "test",

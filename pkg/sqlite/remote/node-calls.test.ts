@@ -131,6 +131,14 @@ describe("objects in the node's thread", () => {
     await expect(client.call(id, "isAborted")).rejects.toMatchObject({ code: "CLOSED" });
   });
 
+  it("a call that keeps no object releases its abort controller", async () => {
+    const query = vi.fn();
+    const { call, server, posted } = open({ query });
+    await call("query", { signal: new AbortController().signal });
+    server.onMessage({ kind: "abort", id: posted.at(-1).id, at: 0 });
+    expect(query.mock.lastCall?.[0].signal.aborted).toBe(false);
+  });
+
   it.each([
     ["CLOSED", async () => ({ done: true })],
     ["STORAGE_FAILED", () => Promise.reject(THREAD_FAILED)],

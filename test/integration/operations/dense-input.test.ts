@@ -39,7 +39,7 @@ import {
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 120_000 });
 
 const IDS = numberedIds(repeated(1, 2));
-const SENDERS = repeated<readonly Sender[]>(["nobody", "admin"], ["nobody", ...ROLES]);
+const SENDERS = repeated<readonly Sender[]>(["anonymous", "admin"], ["anonymous", ...ROLES]);
 const CORE =
   /POST \/nothing|never arrives|^a list in|^(objects|maps) (as a parameter|over|in a command)|^(computed )?rows in SQL|^uses of|HELLO|frames of objects/;
 const REFUSED =
@@ -107,7 +107,6 @@ describe.each([
   beforeEach(async ({ onTestFailed }) => {
     onTestFailed(() => {
       isIntact = false;
-      for (const id of IDS) process.stderr.write(nodes.cluster.log(id).slice(-3_000));
     });
     if (isIntact) return;
     await nodes?.cluster.destroy();
@@ -122,7 +121,7 @@ describe.each([
 
   async function checkNodes(): Promise<void> {
     for (const id of IDS) {
-      expect(await http(nodes.target("admin", "nobody", id), "GET /livez")).toMatch(/^200/);
+      expect(await http(nodes.target("admin", "anonymous", id), "GET /livez")).toMatch(/^200/);
       expect(nodes.cluster.log(id)).not.toMatch(/out of memory|_unexpected|bolt_failed/i);
     }
   }
@@ -156,7 +155,7 @@ describe.each([
     });
 
     it("directs a client of Neo4j's other paths to those that it serves", async () => {
-      const target = nodes.target("http", "nobody");
+      const target = nodes.target("http", "anonymous");
       expect(await http(target, "POST /db/neo4j/tx/commit")).toContain("POST /db/neo4j/query/v2");
       const root = `http://127.0.0.1:${target.port}/`;
       for (const path of ["browser", "browser/"]) expect((await fetch(root + path)).url).toBe(root);

@@ -67,7 +67,7 @@ async function serve(more: Partial<HranaServerDeps> = {}) {
 
 describe("the port", () => {
   const targetOf = (url: string) =>
-    ({ port: Number(new URL(url).port), sender: "nobody" }) as const;
+    ({ port: Number(new URL(url).port), sender: "anonymous" }) as const;
 
   it("reports the result of a write that invalid bytes follow", async () => {
     const target = targetOf((await serve()).url);
