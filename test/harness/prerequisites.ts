@@ -28,6 +28,10 @@ export const CHROMIUM = "/usr/bin/chromium-headless-shell";
 
 export const JDBC_DRIVER = "/usr/share/java/postgresql.jar";
 
+/** The directory of the npm package `sqlite3`, which needs a compiler. */
+export const NODE_SQLITE3 =
+  process.env.NODE_SQLITE3 ?? `/tmp/nornic-sqlite3-${process.getuid?.()}/node_modules/sqlite3`;
+
 interface Prerequisite {
   /** Completes "needs …". */
   readonly description: string;
@@ -79,6 +83,10 @@ const PREREQUISITES = {
   seaweedfs: {
     description: "weed (conda-forge package seaweedfs; .ci/install-seaweedfs installs it)",
     isMet: () => succeeds("weed", "version"),
+  },
+  "node-sqlite3": {
+    description: "the npm package sqlite3 (run .ci/install-sqlite3, or set NODE_SQLITE3)",
+    isMet: () => existsSync(path.join(NODE_SQLITE3, "build/Release/node_sqlite3.node")),
   },
   linux: { description: "Linux", isMet: () => process.platform === "linux" },
   root: { description: "root", isMet: () => process.getuid?.() === 0 },
