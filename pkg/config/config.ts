@@ -131,6 +131,8 @@ export interface HaConfig {
 
 export interface RegionConfig {
   readonly id: string | null;
+  /** Set if only one region commits writes: the region that bootstraps the cluster. */
+  readonly primary?: string | undefined;
   readonly remotes: readonly PeerAddress[];
   readonly mode: "async" | "semi_sync";
   readonly batchSize: number;
@@ -311,6 +313,11 @@ function backupConfig(v: Values): BackupConfig {
       secretAccessKeyFile: v["backup.s3.secret_access_key_file"],
     },
   };
+}
+
+/** True if every region has its own log, and concurrent writes are merged. */
+export function isActiveActive({ mode, region }: Pick<Config, "mode" | "region">): boolean {
+  return mode === "multi_region" && region.primary === undefined;
 }
 
 export function defaultReadLevel(mode: Mode): ReadLevel {

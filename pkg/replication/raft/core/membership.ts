@@ -1,12 +1,19 @@
 import { type JsonValue, type LogIndex, type NodeId, parseNodeId } from "../../../base/index.js";
 
+/** The settings that a member of a cluster with a primary region announces. Empty in mode `raft`. */
+export interface Placement {
+  readonly region?: string;
+  /** The member has `cluster.raft.learner` set, so it does not vote in a primary region either. */
+  readonly learnerOnly?: true;
+}
+
 /**
  * A cluster member. `disk` is the id of its data directory, which changes when the directory is
  * wiped. Quorums identify a member by `id` and `disk` together, not by its address. `disk` is null
  * for an initial voter that has not responded yet, and such a member counts only in the bootstrap
  * election.
  */
-export interface Member {
+export interface Member extends Placement {
   readonly id: NodeId;
   readonly address: string;
   readonly disk: string | null;
@@ -50,6 +57,28 @@ export function memberIds(membership: Membership): readonly NodeId[] {
   return [...ids];
 }
 
+/** Returns each member once. An outgoing voter that stays a member is listed in its new role. */
+export function allMembers({ voters, outgoing, learners }: Membership): readonly Member[] {
+  const staying: readonly Member[] = [...voters, ...learners];
+  return [...staying, ...outgoing.filter(({ id }) => !staying.some((other) => other.id === id))];
+}
+
+/** The region of all voters; undefined if they are in several regions, or one has no region. */
+export function primaryRegionOf({ voters }: Membership): string | undefined {
+  const region = voters[0]?.region;
+  return voters.every((voter) => voter.region === region) ? region : undefined;
+}
+
+/** Extracts a placement from a member, from settings or from parsed JSON. */
+export function placementOf(from: {
+  readonly region?: unknown;
+  readonly learnerOnly?: unknown;
+}): Placement {
+  const { region, learnerOnly } = from;
+  if (typeof region !== "string") return {};
+  return learnerOnly === true ? { region, learnerOnly } : { region };
+}
+
 export function includes(membership: Membership, id: NodeId): boolean {
   return (
     findVoter(membership, id) !== undefined ||
@@ -78,21 +107,25 @@ export function isVoter(membership: Membership, id: NodeId, disk: string | null)
 export function bootstrapMembership(
   initialVoters: readonly (Omit<Member, "disk"> & Partial<Member>)[],
 ): Membership {
-  const voters = initialVoters.map(({ id, address, disk = null }) => ({ id, address, disk }));
+  const voters = initialVoters.map((voter) => asMember({ ...voter, disk: voter.disk ?? null }));
   voters.sort((a, b) => (a.id < b.id ? -1 : 1));
   return { voters, outgoing: [], learners: [] };
+}
+
+/** Copies only the fields of a member, in the order of their encoding. */
+export function asMember(member: Member): Member {
+  return { id: member.id, address: member.address, disk: member.disk, ...placementOf(member) };
 }
 
 const text = new TextEncoder();
 
 /** Encodes the payload of a `config` entry. */
 export function encodeMembership(membership: Membership): Uint8Array {
-  const member = ({ id, address, disk }: Member) => ({ id, address, disk });
   return text.encode(
     JSON.stringify({
-      voters: membership.voters.map(member),
-      outgoing: membership.outgoing.map(member),
-      learners: membership.learners.map((item) => ({ ...member(item), promote: item.promote })),
+      voters: membership.voters.map(asMember),
+      outgoing: membership.outgoing.map(asMember),
+      learners: membership.learners.map((item) => ({ ...asMember(item), promote: item.promote })),
     }),
   );
 }
@@ -142,7 +175,7 @@ function toMember(value: JsonValue): Member | undefined {
   if (typeof id !== "string" || typeof address !== "string") return undefined;
   if (disk !== null && typeof disk !== "string") return undefined;
   const parsed = parseNodeId(id);
-  return parsed === undefined ? undefined : { id: parsed, address, disk };
+  return parsed === undefined ? undefined : { id: parsed, address, disk, ...placementOf(value) };
 }
 
 function toLearner(value: JsonValue): Learner | undefined {
