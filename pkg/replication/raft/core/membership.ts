@@ -175,7 +175,9 @@ function toMember(value: JsonValue): Member | undefined {
   if (typeof id !== "string" || typeof address !== "string") return undefined;
   if (disk !== null && typeof disk !== "string") return undefined;
   const parsed = parseNodeId(id);
-  return parsed === undefined ? undefined : { id: parsed, address, disk, ...placementOf(value) };
+  return parsed === undefined
+    ? undefined
+    : { id: parsed, address, disk, ...placementOf(value as Fields) };
 }
 
 function toLearner(value: JsonValue): Learner | undefined {
