@@ -6,7 +6,8 @@
 import { invalid, notReplicable } from "../errors.js";
 import { EXECUTE_FIRST_LEVEL } from "../execution.js";
 import { wellFormed } from "../values.js";
-import { fixedPragma, isConnectionPragma } from "./fixed-pragmas.js";
+import { fixedPragma, isConnectionPragma, NO_ROWS } from "./fixed-pragmas.js";
+import { ignoredPragma, temporaryPragma } from "./ignored-pragmas.js";
 import {
   findLocalCall,
   findLocalTable,
@@ -32,6 +33,10 @@ export interface StatementInfo {
   readonly writeError: Error | undefined;
   /** Why it is rejected below `EXECUTE_FIRST_LEVEL`. */
   readonly legacyError?: Error | undefined;
+  /** Replaces SQLite's syntax error from `EXECUTE_FIRST_LEVEL`; below it, that text is a format. */
+  readonly syntaxError?: Error | undefined;
+  /** True if a migration can contain it only from `IGNORED_PRAGMAS_LEVEL`. */
+  readonly isIgnoredPragma?: boolean;
   readonly createsTemporary: boolean;
   /** Set for a statement that the writer does not simply pass to SQLite. */
   readonly maintenance?: "vacuum" | "incremental_vacuum" | "analyze" | "optimize";
@@ -80,6 +85,7 @@ export function classify(sql: string): StatementInfo {
 export function classifyWrite(sql: string, level = EXECUTE_FIRST_LEVEL): StatementInfo {
   const info = classify(sql);
   if (level < EXECUTE_FIRST_LEVEL && info.legacyError) throw invalid(info.legacyError.message);
+  if (level >= EXECUTE_FIRST_LEVEL && info.syntaxError) throw invalid(info.syntaxError.message);
   if (info.writeError !== undefined) throw invalid(info.writeError.message);
   return info;
 }
@@ -143,6 +149,7 @@ function describe(sql: string, tokens: readonly Token[]): StatementInfo {
     usesFail: usesFail(tokens),
     forbidsClock: /^(alter|reindex|create (unique )?index)/.test(words),
     ...(kind === "pragma" && describePragma(tokens)),
+    ...(verb === "alter" && { syntaxError: findColumnRedefinition(tokens) }),
     ...(verb === "analyze" && { maintenance: verb }),
     ...(verb === "vacuum" && describeVacuum(tokens)),
   };
@@ -186,6 +193,17 @@ export function pragmaOf(tokens: readonly Token[]): Pragma {
   return { schema, name, argument };
 }
 
+/** Finds libSQL's `ALTER TABLE t ALTER COLUMN a TO definition`. */
+function findColumnRedefinition(tokens: readonly Token[]): Error | undefined {
+  const words = tokens.slice(0, 9).map(({ word }) => word || "name");
+  if (!/^alter table (\S+ \. )?\S+ alter (column )?\S+ to\b/.test(words.join(" ")))
+    return undefined;
+  return notReplicable(
+    "libSQL's ALTER COLUMN … TO",
+    "rebuild the table (with drizzle-kit, use the dialect sqlite), or migrate a local file with libSQL and adopt it with --from",
+  );
+}
+
 function describeVacuum(tokens: readonly Token[]): Partial<StatementInfo> {
   if (tokens.length > 2 || (tokens[1]?.name ?? "main") !== "main") {
     throw notReplicable(
@@ -199,31 +217,48 @@ function describeVacuum(tokens: readonly Token[]): Partial<StatementInfo> {
 function describePragma(tokens: readonly Token[]): Partial<StatementInfo> {
   const { schema, name, argument } = pragmaOf(tokens);
   const feature = `PRAGMA ${name}`;
-  if (schema !== "main") throw notReplicable(`${feature} on ${schema}`, "only main is replicated");
+  const value = pragmaOf(tokens.filter(({ word }) => word !== "+")).argument;
+  if (schema !== "main") {
+    const legacyError = notReplicable(`${feature} on ${schema}`, "only main is replicated");
+    const sql = schema === "temp" ? temporaryPragma(name, value) : undefined;
+    if (sql === undefined) throw legacyError;
+    return { ...replacePragma(feature, sql, true), legacyError };
+  }
   if (REPLICATED_PRAGMAS.includes(name)) return { isReadOnly: argument === undefined };
   if (SCHEMA_PRAGMAS.has(name)) return { isReadOnly: true };
   if (INSPECTING_PRAGMAS.has(name) || (REPORTING_PRAGMAS.has(name) && argument === undefined)) {
     return { isReadOnly: true, writeError: notReplicable(`${feature} in a write`, "use query()") };
   }
+  // Without bit 0x2, SQLite analyzes nothing.
+  if (name === "optimize" && Number(argument) % 4 < 2) return replacePragma(feature, NO_ROWS, true);
   if (name === "optimize" && (Number(argument ?? 2) & 3) !== 2) {
     throw notReplicable(`${feature} with this mask`, "set bit 0x2 and clear bit 0x1, or omit it");
   }
   if (name === "optimize" || name === "incremental_vacuum") {
     return { kind: "ddl", maintenance: name, legacyError: needsUpgrade(feature) };
   }
-  const sql = fixedPragma(name, pragmaOf(tokens.filter(({ word }) => word !== "+")).argument);
-  if (sql !== undefined) {
-    const writeError = sql.startsWith("PRAGMA")
-      ? notReplicable(`${feature} in a write`, "use query()")
-      : undefined;
-    return { sql, isReadOnly: true, writeError, legacyError: needsUpgrade(feature) };
-  }
-  throw notReplicable(
-    feature,
-    isConnectionPragma(name)
-      ? "all calls share this connection; set it on one from connect()"
-      : "the node manages the file and its connections",
-  );
+  const fixed = fixedPragma(name, value);
+  const sql = fixed ?? ignoredPragma(name, value);
+  if (sql === undefined) throw notReplicable(feature, pragmaRemedy(name));
+  return replacePragma(feature, sql, fixed === undefined);
+}
+
+function replacePragma(
+  feature: string,
+  sql: string,
+  isIgnoredPragma: boolean,
+): Partial<StatementInfo> {
+  const writeError = sql.startsWith("PRAGMA")
+    ? notReplicable(`${feature} in a write`, "use query()")
+    : undefined;
+  return { sql, isReadOnly: true, isIgnoredPragma, writeError, legacyError: needsUpgrade(feature) };
+}
+
+function pragmaRemedy(name: string): string {
+  if (isConnectionPragma(name))
+    return "all calls share this connection; set it on one from connect()";
+  if (name !== "writable_schema") return "the node manages the file and its connections";
+  return "run the script on a plain file (sqlite3 new.db < dump.sql), and start a new database from that file with nornicd sqlite --from new.db";
 }
 
 /** The names after `INTO` and `UPDATE`, in a statement or a trigger. Some may not be tables. */

@@ -28,7 +28,7 @@ const BOOLEANS: Readonly<Record<string, boolean>> = {
   trusted_schema: true,
 };
 
-const NO_ROWS = "SELECT 1 WHERE 0";
+export const NO_ROWS = "SELECT 1 WHERE 0";
 
 export function isFlag(name: string): name is Flag {
   return Object.hasOwn(FLAG_DEFAULTS, name);

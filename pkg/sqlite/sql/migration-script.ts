@@ -1,7 +1,8 @@
 import { createHash } from "node:crypto";
 import { ReplicationError } from "../../replication/errors.js";
-import { notReplicable } from "../errors.js";
+import { invalid, notReplicable } from "../errors.js";
 import { classifyWrite, pragmaOf, type StatementInfo, statementsOf } from "./classify.js";
+import { IGNORED_PRAGMAS_LEVEL } from "./ignored-pragmas.js";
 import { leadingWords, textOf } from "./tokens.js";
 
 export interface MigrationScript {
@@ -29,10 +30,18 @@ export function parseMigration(script: string, level?: number): MigrationScript 
     const setting = pragma?.argument === undefined ? undefined : pragma.name;
     if (setting === "foreign_keys") suspendsForeignKeys ||= !isOn;
     else if (setting === "legacy_alter_table") steps.push({ legacyAlterTable: isOn });
-    else steps.push(classifyWrite(textOf(script, tokens), level));
+    else steps.push(classifyStep(textOf(script, tokens), level));
     suspendsForeignKeys ||= words.startsWith("drop table");
   }
   return { steps, suspendsForeignKeys };
+}
+
+function classifyStep(sql: string, level = IGNORED_PRAGMAS_LEVEL): StatementInfo {
+  const info = classifyWrite(sql, level);
+  if (!info.isIgnoredPragma || level >= IGNORED_PRAGMAS_LEVEL) return info;
+  throw invalid(
+    `${sql} in a migration needs format level ${IGNORED_PRAGMAS_LEVEL}: remove it, or upgrade every node and run nornicctl upgrade finish`,
+  );
 }
 
 /** Ignores line endings, which a checkout on another system changes. */

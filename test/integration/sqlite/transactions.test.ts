@@ -215,7 +215,7 @@ it("runs no statement of a callback outside its transaction", async () => {
     });
   await expect(db.execute("PRAGMA foreign_keys = OFF")).rejects.toThrow("connect()");
   await expect(db.execute("CREATE TEMP TABLE m (v)")).rejects.toThrow("outside a transaction");
-  for (const pragma of ["auto_vacuum = FULL", "analysis_limit = +9", "secure_delete = FAST"])
+  for (const pragma of ["case_sensitive_like = ON", "max_page_count = +9"])
     await expect
       .soft(db.connect().execute(`PRAGMA ${pragma}`))
       .rejects.toThrow(pragma.split(" ")[0]);
