@@ -44,23 +44,28 @@ export interface ColumnInfo {
 
 /** The tables that have a B-tree, which includes the shadow tables of virtual tables. */
 export function storedTables(connection: Connection): StoredTable[] {
-  const names = selectColumn<string>(
+  return storedTableNames(connection).map((name) => describeTable(connection, name));
+}
+
+export function storedTableNames(connection: Connection): string[] {
+  return selectColumn<string>(
     connection,
     `SELECT name FROM main.sqlite_schema
      WHERE type = 'table' AND rootpage > 0 AND ${OF_APPLICATION} ORDER BY name`,
   );
-  return names.map((name) => {
-    const columns = describeObject<ColumnInfo>(connection, "table_xinfo", name);
-    const hasRowid = describeObject(connection, "index_info", name).length === 0;
-    const alias = ["rowid", "_rowid_", "oid"].find((one) =>
-      columns.every((column) => column.name.toLowerCase() !== one),
-    );
-    return {
-      name,
-      rowid: hasRowid ? alias : undefined,
-      columns: columns.filter(({ hidden }) => hidden === 0).map((column) => quoteName(column.name)),
-    };
-  });
+}
+
+export function describeTable(connection: Connection, name: string): StoredTable {
+  const columns = describeObject<ColumnInfo>(connection, "table_xinfo", name);
+  const hasRowid = describeObject(connection, "index_info", name).length === 0;
+  const alias = ["rowid", "_rowid_", "oid"].find((one) =>
+    columns.every((column) => column.name.toLowerCase() !== one),
+  );
+  return {
+    name,
+    rowid: hasRowid ? alias : undefined,
+    columns: columns.filter(({ hidden }) => hidden === 0).map((column) => quoteName(column.name)),
+  };
 }
 
 /**

@@ -12,6 +12,7 @@ import { closingParenthesis, quoteName, type Token, textOf, tokenize } from "../
 
 export interface ParsedObject extends SchemaObject {
   readonly tokens: readonly Token[];
+  readonly clockChecks: readonly string[];
 }
 
 const PLACES = new Map([
@@ -34,8 +35,8 @@ export function createClockGuards(
   const byTable = new Map<string, string[]>();
   for (const object of objects) {
     const checks = byTable.get(object.tableName) ?? [];
-    if (object.type === "table") checks.unshift(...checksOf(object));
-    else checks.push(...checksOf(object));
+    if (object.type === "table") checks.unshift(...object.clockChecks);
+    else checks.push(...object.clockChecks);
     if (checks.length > 0) byTable.set(object.tableName, checks);
   }
   for (const [table, checks] of byTable) {
@@ -67,7 +68,8 @@ function requoteStrings(sql: string, columns: readonly ColumnInfo[]): string {
   }, sql);
 }
 
-function checksOf({ type, sql, tokens }: ParsedObject): string[] {
+/** The calls that a guard makes for the time functions in this object. */
+export function clockChecksOf({ type, sql }: SchemaObject, tokens: readonly Token[]): string[] {
   if (type === "index") {
     return checksIn(sql, tokens.slice(tokens.findIndex(({ word }) => word === "(")), "an index");
   }

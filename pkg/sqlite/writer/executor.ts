@@ -73,6 +73,7 @@ export class Executor {
   readonly #clearSession: Statement;
   readonly #writeSession: Statement;
   #schema: SchemaInfo | undefined;
+  #lastSchema: SchemaInfo | undefined;
   #hasChangedSchema = false;
   #isInMemory = false;
   #hasFreedPages = false;
@@ -96,7 +97,8 @@ export class Executor {
 
   get schema(): SchemaInfo {
     if (this.#schema === undefined) {
-      const schema = new SchemaInfo(this.#connection);
+      const schema = new SchemaInfo(this.#connection, this.#lastSchema);
+      this.#lastSchema = schema;
       dropClockGuards(this.#connection);
       createClockGuards(this.#connection, schema.objects, this.#level);
       this.#schema = schema;

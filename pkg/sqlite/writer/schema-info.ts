@@ -1,62 +1,71 @@
 import {
   type ColumnInfo,
   describeObject,
+  describeTable,
   ROWID_MAX,
-  type StoredTable,
+  type SchemaObject,
   schemaObjects,
-  storedTables,
+  storedTableNames,
 } from "../catalog.js";
 import type { Connection, Statement } from "../connection.js";
 import { notReplicable } from "../errors.js";
 import { callsChanges, targetsOf, usesFail } from "../sql/classify.js";
 import { quoteName, tokenize } from "../sql/tokens.js";
-import type { ParsedObject } from "./clock-guards.js";
+import { clockChecksOf, type ParsedObject } from "./clock-guards.js";
+
+/** Everything here follows from the object's SQL text, so it outlives changes of other objects. */
+interface AnalyzedObject extends ParsedObject {
+  readonly hasAutoincrement: boolean;
+  readonly hasDeferredKeys: boolean;
+  readonly callsChanges: boolean;
+  readonly usesFail: boolean;
+  /** The tables whose rowids this trigger, or this table's foreign key action, can set. */
+  readonly indirectTargets: readonly string[];
+}
 
 /** What the writer must know about the application's schema. Valid until the schema changes. */
 export class SchemaInfo {
-  readonly objects: readonly ParsedObject[];
+  readonly objects: readonly AnalyzedObject[];
   readonly hasDeferredKeys: boolean;
   readonly hasAutoincrement: boolean;
   readonly hasVirtualTables: boolean;
   readonly callsChanges: boolean;
   readonly usesFail: boolean;
   readonly #connection: Connection;
-  /** The tables in which SQLite chooses rowids at random once the largest rowid is used. */
-  readonly #tables: readonly StoredTable[];
-  /** The tables whose rowids a trigger or a foreign key action can set. */
-  readonly #indirectTargets: readonly string[];
-  readonly #probes = new Map<string, Statement>();
+  /** The tables in which SQLite may choose rowids at random once the largest rowid is used. */
+  #tables: readonly string[] | undefined;
+  /** Undefined for a table without rowids. */
+  readonly #probes = new Map<string, Statement | undefined>();
 
-  constructor(connection: Connection) {
+  /** @param previous - an earlier schema, whose unchanged objects are not analyzed again */
+  constructor(connection: Connection, previous?: SchemaInfo) {
+    const known = new Map(previous?.objects.map((one) => [one.sql, one]));
     this.#connection = connection;
-    this.objects = schemaObjects(connection).map((one) => ({ ...one, tokens: tokenize(one.sql) }));
-    const autoincrement = this.#tablesWith("autoincrement");
-    this.hasAutoincrement = autoincrement.length > 0;
+    this.objects = schemaObjects(connection).map((one) => {
+      const same = known.get(one.sql);
+      return same?.tableName === one.tableName ? same : analyze(connection, one);
+    });
+    this.hasAutoincrement = this.objects.some((one) => one.hasAutoincrement);
     this.hasVirtualTables = this.objects.some(({ tokens }) => tokens[1]?.word === "virtual");
-    this.hasDeferredKeys = this.#tablesWith("deferred").length > 0;
-    this.callsChanges = this.objects.some(({ tokens }) => callsChanges(tokens));
-    this.usesFail = this.objects.some(({ tokens }) => usesFail(tokens));
-    this.#tables = storedTables(connection).filter(
-      ({ name, rowid }) => rowid !== undefined && !autoincrement.includes(name),
-    );
-    this.#indirectTargets = [
-      ...this.objects.flatMap(({ type, tokens }) => (type === "trigger" ? targetsOf(tokens) : [])),
-      ...this.#tablesWith("references").filter((table) => this.#inheritsKey(table)),
-    ];
+    this.hasDeferredKeys = this.objects.some((one) => one.hasDeferredKeys);
+    this.callsChanges = this.objects.some((one) => one.callsChanges);
+    this.usesFail = this.objects.some((one) => one.usesFail);
   }
 
   /** Returns a check that no table which a statement with these targets writes has that rowid. */
   rowidCheck(targets: readonly string[]): () => void {
-    const names = [...targets, ...this.#indirectTargets].map((name) => name.toLowerCase());
+    const indirect = this.objects.flatMap((one) => one.indirectTargets);
+    const names = [...targets, ...indirect].map((name) => name.toLowerCase());
+    this.#tables ??= this.#tablesWithoutAutoincrement();
     const probes = this.#tables
-      .filter(({ name }) => {
+      .filter((name) => {
         const owner = name.replace(/_(content|docsize|rowid)$/, "");
         return names.includes(name.toLowerCase()) || names.includes(owner.toLowerCase());
       })
-      .map((table) => ({ name: table.name, probe: this.#probe(table) }));
+      .map((name) => ({ name, probe: this.#probe(name) }));
     return () => {
       for (const { name, probe } of probes) {
-        if (probe.get() === undefined) continue;
+        if (probe?.get() === undefined) continue;
         throw notReplicable(
           `rowid ${ROWID_MAX} in table ${name}`,
           "SQLite would choose later rowids at random; use a smaller key, or WITHOUT ROWID",
@@ -65,28 +74,52 @@ export class SchemaInfo {
     };
   }
 
-  #probe({ name, rowid }: StoredTable): Statement {
-    const sql = `SELECT 1 FROM main.${quoteName(name)} WHERE ${rowid} = ${ROWID_MAX}`;
-    const probe = this.#probes.get(name) ?? this.#connection.prepare(sql);
-    this.#probes.set(name, probe);
-    return probe;
-  }
-
-  #tablesWith(keyword: string): string[] {
-    return this.objects
-      .filter(({ type, tokens }) => type === "table" && tokens.some(({ word }) => word === keyword))
-      .map(({ name }) => name);
-  }
-
-  #inheritsKey(table: string): boolean {
-    type ForeignKey = Record<"from" | "on_update" | "on_delete", string>;
-    const columns = describeObject<ColumnInfo>(this.#connection, "table_xinfo", table);
-    const key = columns.filter(({ pk }) => pk > 0);
-    return describeObject<ForeignKey>(this.#connection, "foreign_key_list", table).some(
-      ({ from, on_update, on_delete }) =>
-        key.length === 1 &&
-        from === key[0]?.name &&
-        (on_update !== "NO ACTION" || on_delete === "SET DEFAULT"),
+  #tablesWithoutAutoincrement(): string[] {
+    const others = new Set(
+      this.objects.filter((one) => one.hasAutoincrement).map(({ name }) => name),
     );
+    return storedTableNames(this.#connection).filter((name) => !others.has(name));
   }
+
+  #probe(name: string): Statement | undefined {
+    if (!this.#probes.has(name)) {
+      const { rowid } = describeTable(this.#connection, name);
+      const sql = `SELECT 1 FROM main.${quoteName(name)} WHERE ${rowid} = ${ROWID_MAX}`;
+      this.#probes.set(name, rowid === undefined ? undefined : this.#connection.prepare(sql));
+    }
+    return this.#probes.get(name);
+  }
+}
+
+function analyze(connection: Connection, object: SchemaObject): AnalyzedObject {
+  const { type, name, tableName, sql } = object;
+  const tokens = tokenize(sql);
+  const has = (keyword: string): boolean =>
+    type === "table" && tokens.some(({ word }) => word === keyword);
+  const ownKey = has("references") && inheritsKey(connection, name) ? [name] : [];
+  return {
+    type,
+    name,
+    tableName,
+    sql,
+    tokens,
+    clockChecks: clockChecksOf(object, tokens),
+    hasAutoincrement: has("autoincrement"),
+    hasDeferredKeys: has("deferred"),
+    callsChanges: callsChanges(tokens),
+    usesFail: usesFail(tokens),
+    indirectTargets: type === "trigger" ? targetsOf(tokens) : ownKey,
+  };
+}
+
+function inheritsKey(connection: Connection, table: string): boolean {
+  type ForeignKey = Record<"from" | "on_update" | "on_delete", string>;
+  const columns = describeObject<ColumnInfo>(connection, "table_xinfo", table);
+  const key = columns.filter(({ pk }) => pk > 0);
+  return describeObject<ForeignKey>(connection, "foreign_key_list", table).some(
+    ({ from, on_update, on_delete }) =>
+      key.length === 1 &&
+      from === key[0]?.name &&
+      (on_update !== "NO ACTION" || on_delete === "SET DEFAULT"),
+  );
 }
