@@ -73,6 +73,17 @@ it(
     execFileSync("sqlite3", ["-bail", `${file}.db`], { input: readFileSync(file) });
     const loaded = new Database(readFileSync(`${file}.db`));
     expect(contentOf(loaded)).toEqual(contentOf(new Database().exec(SCRIPT)));
+    const empty = await open({ dataDir: scratchDirectory(), settings });
+    for (const args of [
+      ["sql", "-f", file],
+      ["import", file],
+      ["cypher", "RETURN 1"],
+    ]) {
+      const { err } = await run(args, { NORNICDB_ENDPOINT: String(empty.replicator.adminUrl()) });
+      expect(err).toMatch(/sqlite3 new.db.*--from/s);
+      expect(err).not.toContain("_ENABLED");
+    }
+    expect(await empty.query("SELECT name FROM sqlite_schema")).toEqual([]);
 
     const driver = new Libsql(url);
     driver.exec("BEGIN");

@@ -10,6 +10,7 @@ import { storedName, toStored } from "../../../../pkg/storage/values/stored.js";
 import { EXIT } from "../../../exit-codes.js";
 import type { ClientOptions } from "../../client.js";
 import { usageError } from "../../failure.js";
+import { requireGraph } from "../../graph-only.js";
 import { hranaClient } from "../../hrana-client.js";
 import type { Io } from "../../io.js";
 import { type CommandResult, table } from "../../output.js";
@@ -41,6 +42,7 @@ export async function runExport(
     (async (bytes: Uint8Array) => io.out(printableLines(Buffer.from(bytes).toString())));
   const hrana = hranaClient(deps.client, deps.discovery, flags, io);
   if (hrana !== undefined) return exportSqlite(hrana, file ?? "", flags, writeStandardOutput);
+  requireGraph(deps.client.endpoint, deps.discovery, "NO_GRAPH");
   const result = await exportData({ ...deps, writeStandardOutput }, target, {
     ...flags,
     level: flags.consistency,

@@ -15,6 +15,7 @@ import type {
 import { EXIT } from "../../../exit-codes.js";
 import type { ClientOptions } from "../../client.js";
 import { usageError } from "../../failure.js";
+import { requireGraph } from "../../graph-only.js";
 import type { Io } from "../../io.js";
 import { type CommandResult, table } from "../../output.js";
 import { printableLines } from "../../printable.js";
@@ -64,12 +65,18 @@ export async function runImport(
     };
     const result = isOffline
       ? await (await import("./offline-import.js")).importOffline(flags, io, load)
-      : await load(await connectRemote(flags, io));
+      : await load(await connectGraph(flags, io));
     const exit = dryRun && result.badRowCount > 0 ? EXIT.problemFound : EXIT.ok;
     return { exit, json: result, text: resultText(result) };
   } finally {
     if (readsInput) rmSync(directory, { recursive: true, force: true });
   }
+}
+
+async function connectGraph(options: ClientOptions, io: Io): Promise<ImportDeps> {
+  const deps = await connectRemote(options, io);
+  requireGraph(deps.client.endpoint, deps.discovery, "NO_GRAPH");
+  return deps;
 }
 
 function sourceOf(

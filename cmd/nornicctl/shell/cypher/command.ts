@@ -3,6 +3,7 @@ import path from "node:path";
 import { EXIT } from "../../../exit-codes.js";
 import { Client, type ClientOptions } from "../../client.js";
 import { Failure } from "../../failure.js";
+import { requireGraph } from "../../graph-only.js";
 import type { Io } from "../../io.js";
 import { checkOneSource, openTransactionError, standardInput } from "../commands.js";
 import { History } from "../history.js";
@@ -62,7 +63,9 @@ async function boltAddress(options: ClientOptions, io: Io): Promise<string> {
   const given = options.endpoint ?? io.env.NORNICDB_ENDPOINT;
   if (given !== undefined && BOLT.test(given)) return given;
   const client = new Client(options, io.env);
-  const { bolt } = await client.json("/");
+  const discovery = await client.json("/");
+  requireGraph(client.endpoint, discovery, "NO_BOLT");
+  const { bolt } = discovery;
   if (typeof bolt === "string" && URL.canParse(bolt)) {
     // Keep the host name that the user gave: the node's advertised one may be unreachable.
     const { protocol, port } = new URL(bolt);

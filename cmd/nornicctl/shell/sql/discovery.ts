@@ -2,6 +2,7 @@ import { readText } from "../../../../pkg/config/read-text.js";
 import { EXIT } from "../../../exit-codes.js";
 import { Client, type ClientOptions } from "../../client.js";
 import { Failure, usageError } from "../../failure.js";
+import { requireGraph } from "../../graph-only.js";
 import { hranaClient } from "../../hrana-client.js";
 import type { Io } from "../../io.js";
 import type { SqlAddress, SqlConnectionOptions } from "./sql-connection.js";
@@ -37,7 +38,9 @@ async function addressOf(
   const given = options.endpoint ?? io.env.NORNICDB_ENDPOINT;
   if (given !== undefined && POSTGRES.test(given)) return parsePostgresUrl(given);
   const client = new Client(options, io.env);
-  const { sql: url } = await client.json("/");
+  const discovery = await client.json("/");
+  requireGraph(client.endpoint, discovery, "NO_SQL");
+  const { sql: url } = discovery;
   if (typeof url === "string" && URL.canParse(url)) {
     // Keep the host name that the user gave: the node's advertised one may be unreachable.
     const { hostname, protocol } = new URL(client.endpoint);
