@@ -204,6 +204,8 @@ export interface Config {
   readonly setAsideMaxBytes?: number | undefined;
   /** The admin listener; absent unless `admin.addr` is set. */
   readonly admin?: EndpointConfig | undefined;
+  /** The path that the SQLite drivers replace; absent unless `sqlite_file` is set. */
+  readonly sqliteFile?: string | undefined;
   /** The listener for libSQL clients; absent unless `hrana.addr` is set. */
   readonly hrana?: Pick<EndpointConfig, "address"> | undefined;
   readonly http: HttpConfig;
@@ -336,6 +338,7 @@ export function buildConfig(v: Values, derived: Derived): Config {
     changeHistoryBytes: v.change_history_bytes ?? undefined,
     setAsideMaxBytes: v.set_aside_max_bytes,
     ...adminConfig(v),
+    ...(v.sqlite_file && { sqliteFile: v.sqlite_file }),
     ...(v["hrana.addr"] && { hrana: { address: v["hrana.addr"] } }),
     http: httpConfig(v),
     scrubIntervalMs: v.scrub_interval,

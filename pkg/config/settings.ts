@@ -72,6 +72,10 @@ export const SETTINGS = {
       flag: "data-dir",
     },
   ),
+  sqlite_file: optional(
+    path,
+    "Path that an application opens with `better-sqlite3` or `sqlite3`, and for which it gets the replicated database. An existing file is adopted.",
+  ),
   lock_timeout: setting(
     duration({ minMs: 0, maxMs: DAY }),
     "0s",
@@ -733,6 +737,7 @@ type ValueOf<Name extends SettingName> =
 type LaterSetting =
   | "backup.s3.access_key_id_file"
   | "bolt.receive_timeout"
+  | "sqlite_file"
   | "cluster.max_staleness";
 
 /** The parsed value of each setting. */

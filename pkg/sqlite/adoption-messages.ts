@@ -35,7 +35,8 @@ export function logFindings(
     const hint = "add a migration that replaces the default, trigger, view or foreign key";
     logger.log("warn", "sqlite_table_unsupported", text, { table, hint });
   }
-  if (violating.length + cascading.length === 0) return;
+  // The drivers enforce foreign keys exactly when the real ones do.
+  if (definition.isApplicationFile || violating.length + cascading.length === 0) return;
   const text = `[sqlite] The foreign keys of ${from} are enforced: DELETE, UPDATE and REPLACE of a parent row run their actions`;
   logger.log("warn", "sqlite_foreign_keys_enforced", text, {
     violating: violating.join(", ") || undefined,

@@ -18,6 +18,7 @@ import type { SqliteMachine } from "./machine.js";
 import { appliedMigrations, readMetadata } from "./metadata.js";
 import type { SourceIdentity } from "./scan/copy-source.js";
 import type { Sender } from "./sender.js";
+import { NO_SOURCE, SourceSurvey } from "./source-survey.js";
 import { adoptionConflict, isAdoptable } from "./writer/adopt.js";
 
 /** How long a node with an empty file waits for another node to send one with data. */
@@ -45,20 +46,31 @@ interface Source extends SourceIdentity {
 export class Adoption {
   /** Set if the file may hold data that the database lacks. */
   defect: string | undefined;
-  readonly #deps: AdoptionDeps;
-  #source: Source | undefined;
+  protected readonly deps: AdoptionDeps;
+  protected readonly survey: SourceSurvey;
+  protected source: Source | undefined;
 
   constructor(deps: AdoptionDeps) {
-    this.#deps = deps;
+    this.deps = deps;
+    this.survey = new SourceSurvey(deps.replicator);
   }
 
   async prepare(): Promise<void> {
-    const { machine, definition, replicator, read } = this.#deps;
+    const { definition, replicator, read } = this.deps;
     const { from } = definition;
-    if (from === undefined) return;
-    if (!(await read(needsAdoption))) return this.#checkUnchanged(from);
-    // In a cluster, another node may have the file.
-    if (!existsSync(from) && replicator.mode() !== "standalone") return;
+    if (from !== undefined) {
+      if (!(await read(needsAdoption))) await this.checkUnchanged(from);
+      // In a cluster, another node may have the file.
+      else if (existsSync(from) || replicator.mode() === "standalone") await this.copySource(from);
+    }
+    this.survey.own ??= NO_SOURCE;
+  }
+
+  /** Throws if another member's decision ends this node's setup. */
+  checkRefusal(): void {}
+
+  protected async copySource(from: string): Promise<void> {
+    const { machine } = this.deps;
     // The file exists as a copy, as uploaded chunks and in its final form. An upload can resume.
     const sizeOf = (file: string): number => statSync(file, { throwIfNoEntry: false })?.size ?? 0;
     const bytes = 3 * sizeOf(from) - sizeOf(machine.file);
@@ -72,13 +84,14 @@ export class Adoption {
     const identity = await machine.content.onOtherFile((calls) =>
       calls.call("copySource", [from, copy]),
     );
-    this.#source = { ...identity, copy };
+    this.source = { ...identity, copy };
+    this.survey.own = { checksum: identity.isEmpty ? null : identity.checksum, marker: null };
   }
 
   async run(): Promise<void> {
-    const { definition, replicator, read } = this.#deps;
+    const { definition, replicator, read } = this.deps;
     const { from, baseline = 0 } = definition;
-    const source = this.#source;
+    const source = this.source;
     if (from === undefined) return;
     if (await read(needsAdoption)) {
       await replicator.read("QUORUM");
@@ -90,12 +103,11 @@ export class Adoption {
           `${from} does not exist, and no other node has sent it: correct the option "from", or start the node that has the file`,
         );
       }
-      source.uploadId ??= await this.#prepareUpload(source);
-      await this.#upload(source.copy, source.uploadId);
+      await this.send(source);
     }
     if (source !== undefined) {
       await removeDatabase(source.copy);
-      if (await this.#differs(source)) throw adoptionConflict(true);
+      if (await this.differs(source)) throw adoptionConflict(true);
     }
     const { length } = await read(appliedMigrations);
     if (length >= baseline) return;
@@ -105,17 +117,22 @@ export class Adoption {
     );
   }
 
+  protected async send(source: Source): Promise<void> {
+    source.uploadId ??= await this.#prepareUpload(source);
+    await this.#upload(source.copy, source.uploadId);
+  }
+
   #waitMs(): number {
-    const { replicator } = this.#deps;
+    const { replicator } = this.deps;
     if (replicator.mode() === "standalone") return 0;
-    if (this.#source === undefined) return SQLITE_LIMITS.sourceWaitMs;
-    if (this.#source.isEmpty) return EMPTY_SOURCE_WAIT_MS;
+    if (this.source === undefined) return SQLITE_LIMITS.sourceWaitMs;
+    if (this.source.isEmpty) return EMPTY_SOURCE_WAIT_MS;
     return replicator.isLeader() ? 0 : SQLITE_LIMITS.senderWaitMs;
   }
 
   /** Earlier releases ignored the source after its adoption, so a changed one never stops a start. */
-  async #checkUnchanged(from: string): Promise<void> {
-    const { logger } = this.#deps;
+  protected async checkUnchanged(from: string): Promise<void> {
+    const { logger } = this.deps;
     if (!existsSync(from)) return;
     const compared = this.#compare(from).then((problem) => {
       if (problem === undefined) return;
@@ -125,28 +142,36 @@ export class Adoption {
     if (statSync(from).size <= AWAITED_BYTES_MAX) await compared;
   }
 
-  async #compare(from: string): Promise<string | undefined> {
-    const { machine } = this.#deps;
+  protected identify(from: string): Promise<SourceIdentity> {
+    const { machine } = this.deps;
     const scratch = temporaryFile(machine.file);
+    return machine.content
+      .onOtherFile((calls) => calls.call("identifySource", [from, scratch]))
+      .finally(() => removeDatabase(scratch));
+  }
+
+  protected describeDifference(from: string): string {
+    return sourceDiffers(from);
+  }
+
+  async #compare(from: string): Promise<string | undefined> {
     try {
-      const identity = await machine.content
-        .onOtherFile((calls) => calls.call("identifySource", [from, scratch]))
-        .finally(() => removeDatabase(scratch));
-      return (await this.#differs(identity)) ? sourceDiffers(from) : undefined;
+      const differs = await this.differs(await this.identify(from));
+      return differs ? this.describeDifference(from) : undefined;
     } catch (error) {
       const { code, message } = error as ReplicationError;
       if (code === "CLOSED") return undefined;
-      return `${from} cannot be compared with the file that was adopted (${message}): remove the option "from" if the file is obsolete`;
+      return `${from} cannot be compared with the file that was adopted (${message}): move it away if it is obsolete`;
     }
   }
 
-  async #differs({ checksum, isEmpty }: SourceIdentity): Promise<boolean> {
-    return !isEmpty && !(await this.#deps.read(readMetadata)).adopted?.startsWith(checksum);
+  protected async differs({ checksum, isEmpty }: SourceIdentity): Promise<boolean> {
+    return !isEmpty && !(await this.deps.read(readMetadata)).adopted?.startsWith(checksum);
   }
 
   /** @returns the id of the upload */
   async #prepareUpload({ copy, checksum, isEmpty }: Source): Promise<string> {
-    const { machine, definition, logger } = this.#deps;
+    const { machine, definition, logger } = this.deps;
     const { from, migrations, baseline = 0 } = definition;
     if (isEmpty && baseline > 0) {
       throw invalid(
@@ -172,7 +197,7 @@ export class Adoption {
 
   /** Returns when the file has been adopted, or no chunk has arrived for `idleMs`. */
   async #awaitOtherSender(idleMs: number): Promise<void> {
-    const { clock, timers, definition, read, onWaiting } = this.#deps;
+    const { clock, timers, definition, read, onWaiting } = this.deps;
     onWaiting(`${definition.from} is not adopted yet`);
     let seen: number | undefined;
     let deadlineMs = clock.monotonicMs() + idleMs;
@@ -185,7 +210,7 @@ export class Adoption {
   }
 
   async #upload(file: string, checksum: string): Promise<void> {
-    const { sender, commit } = this.#deps;
+    const { sender, commit } = this.deps;
     const buffer = Buffer.alloc(ENTRY_LIMITS.adoptionChunkBytes);
     const chunks = Math.ceil(statSync(file).size / buffer.length);
     const handle = await open(file);

@@ -8,6 +8,8 @@ import type { SqliteDefinition } from "./types.js";
 export interface CheckedDefinition {
   readonly migrations: readonly string[];
   readonly from: string | undefined;
+  /** True if `from` is the file that the application opens through the drivers. */
+  readonly isApplicationFile?: boolean;
   readonly baseline: number | undefined;
   readonly transactions: TransactionFunctions;
   readonly version: number;

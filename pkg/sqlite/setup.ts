@@ -11,6 +11,7 @@ import { Adoption } from "./adoption.js";
 import type { CommandBody } from "./command.js";
 import type { Connection } from "./connection.js";
 import { type CheckedDefinition, migrationError } from "./definition.js";
+import { FileAdoption } from "./file-adoption.js";
 import { SQLITE_LIMITS } from "./limits.js";
 import type { SqliteMachine } from "./machine.js";
 import { appliedMigrations, readMetadata } from "./metadata.js";
@@ -47,7 +48,7 @@ export class Setup {
 
   constructor(deps: SetupDeps) {
     this.#deps = deps;
-    this.adoption = new Adoption({
+    this.adoption = new (deps.definition.isApplicationFile ? FileAdoption : Adoption)({
       ...deps,
       read: (read) => this.#read(read),
       commit: (body) => this.#commit(body),
@@ -82,6 +83,7 @@ export class Setup {
         return await this.#activateBackup();
       } catch (error) {
         if (!(error instanceof ReplicationError && isRetried(error.code))) throw error;
+        this.adoption.checkRefusal();
         this.reason = error.message;
         // A standalone node refuses writes until it has taken its backup over.
         const lacksBackup =

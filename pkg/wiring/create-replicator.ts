@@ -194,7 +194,7 @@ const APPLY_BATCH_LIMITS = { applyBatchEntriesMax: 512, applyBatchBytesMax: 1024
  * do so, because it does not know the type of the state machine.
  */
 function warnOfIneffectiveSettings(
-  { logKeeping, hrana }: Config,
+  { logKeeping, hrana, sqliteFile }: Config,
   { unsupported, servesHrana }: StateKind,
   logger: Logger | undefined,
 ): void {
@@ -202,6 +202,11 @@ function warnOfIneffectiveSettings(
     const text =
       "hrana.addr has no effect: only openSqlite and nornicd sqlite serve libSQL clients";
     logger?.log("warn", "setting_without_effect", text, { setting: "hrana.addr" });
+  }
+  if (sqliteFile !== undefined) {
+    const text =
+      "sqlite_file has no effect: only nornic-replication/register and the SQLite drivers read it";
+    logger?.log("warn", "setting_without_effect", text, { setting: "sqlite_file" });
   }
   if (unsupported.snapshotSettings === undefined) return;
   const values = [

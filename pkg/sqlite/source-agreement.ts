@@ -1,0 +1,42 @@
+/**
+ * Decides how a new cluster starts from an application's file. Every member reports its file, and no
+ * member sends one until it has all reports. The log then accepts only the first adoption.
+ */
+
+/** What a member found when it started. This is a peer format. */
+export interface SourceReport {
+  /** Null if the member has no file, or one without tables. */
+  readonly checksum: string | null;
+  /** The path of the marker that an earlier adoption has left; null if there is none. */
+  readonly marker: string | null;
+}
+
+/** By the name of the member; null while it has not reported. */
+export type SourceReports = ReadonlyMap<string, SourceReport | null>;
+
+export type Agreement =
+  | { readonly kind: "waiting" | "refused"; readonly reason: string }
+  | { readonly kind: "empty" }
+  | { readonly kind: "adopt"; readonly sender: string };
+
+/** AF-1, AF-2. Valid only if the database was still new after the reports had been collected. */
+export function agreeOnSource(reports: SourceReports): Agreement {
+  const members = [...reports.keys()].sort();
+  const marked = members.find((name) => reports.get(name)?.marker);
+  if (marked !== undefined) {
+    const reason = `the cluster has no data, but ${reports.get(marked)?.marker} on ${marked} shows that the file was adopted before and lacks all later writes: correct NORNICDB_DATA_DIR or restore a backup. To start from the file as it is, delete that marker on every member`;
+    return { kind: "refused", reason };
+  }
+  const silent = members.filter((name) => reports.get(name) === null);
+  if (silent.length > 0) {
+    const reason = `a new cluster needs every member to report whether it has a file to adopt: start ${silent.join(", ")}`;
+    return { kind: "waiting", reason };
+  }
+  const holders = members.filter((name) => reports.get(name)?.checksum);
+  if (new Set(holders.map((name) => reports.get(name)?.checksum)).size > 1) {
+    const reason = `nothing was adopted, because the files of ${holders.join(", ")} differ: stop these members, keep the right file, move the others away, and start again`;
+    return { kind: "refused", reason };
+  }
+  const [sender] = holders;
+  return sender === undefined ? { kind: "empty" } : { kind: "adopt", sender };
+}
