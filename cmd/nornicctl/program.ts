@@ -35,6 +35,7 @@ import {
 import { regionRejoin, regionRepair } from "./commands/region-recovery.js";
 import type { RejoinOptions } from "./commands/rejoin/rejoin.js";
 import { salvageDiscard, salvageList, salvageReplay, salvageShow } from "./commands/salvage.js";
+import { salvageScript } from "./commands/salvage-script.js";
 import type { SkipEntryOptions } from "./commands/skip-entry.js";
 import { failoverPause, failoverResume, promote, switchOver } from "./commands/standby.js";
 import { history, lag, status, verify } from "./commands/status.js";
@@ -151,6 +152,7 @@ function buildProgram(io: Io, print: Print): Command {
   addUserCommands(program, io, print);
   addMemberCommands(program, actions);
   addStandbyCommands(program, actions);
+  addSalvageCommands(program, actions);
   addTransactionCommands(program, actions);
   addUpgradeCommands(program, actions);
   addRegionCommands(program, actions);
@@ -382,6 +384,9 @@ function addStandbyCommands(program: Command, { online }: Actions): void {
     .command("resume")
     .description("resumes automatic failover")
     .action(online(failoverResume));
+}
+
+function addSalvageCommands(program: Command, { io, online }: Actions): void {
   const salvage = program
     .command("salvage")
     .description("recovers writes that a failed primary had not replicated");
@@ -400,7 +405,13 @@ function addStandbyCommands(program: Command, { online }: Actions): void {
     .command("replay")
     .description("replays the writes on the primary, once each; they overwrite newer values")
     .argument("<id>")
+    .option("--force", "confirm that a state machine's commands are right for the current data")
     .action(online(salvageReplay));
+  salvage
+    .command("script")
+    .description("prints the writes of a SQLite file as a SQL script to review")
+    .argument("<id>")
+    .action(online((client, id: string) => salvageScript(client, id, io)));
   salvage
     .command("discard")
     .description("deletes a salvage file")

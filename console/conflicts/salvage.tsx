@@ -14,6 +14,8 @@ interface SalvageFile {
   readonly primary: string;
   readonly at: number;
   readonly replayed_at: number | null;
+  readonly refused_count: number;
+  readonly recovery: "replay" | "forced_replay" | "script";
   /** The path of a snapshot with the writes that the file lacks. */
   readonly state: string | null;
 }
@@ -115,15 +117,20 @@ function FileItem({ file, confirm, onChange }: FileProps) {
         {file.replayed_at === null ? (
           <Badge tone="warn">not replayed</Badge>
         ) : (
-          <Badge tone="good">replayed {time(file.replayed_at)}</Badge>
+          <Badge tone={file.refused_count > 0 ? "warn" : "good"}>
+            replayed {time(file.replayed_at)}
+          </Badge>
         )}
         <button type="button" class="small" onClick={discard}>
           Discard
         </button>
-        <button type="button" class="small primary" onClick={replay}>
-          Replay
-        </button>
+        {file.recovery === "replay" && (
+          <button type="button" class="small primary" onClick={replay}>
+            Replay
+          </button>
+        )}
       </header>
+      {file.recovery !== "replay" && <ReviewNotice {...file} />}
       {file.state && (
         <Notice tone="warn">
           The file lacks the earliest writes. The snapshot <code>{file.state}</code> on this node
@@ -133,6 +140,16 @@ function FileItem({ file, confirm, onChange }: FileProps) {
       {report && <Report {...report} />}
       <SalvagedWrites key={file.replayed_at} path={path} />
     </article>
+  );
+}
+
+function ReviewNotice({ id, recovery }: SalvageFile) {
+  const command = recovery === "script" ? `script ${id}` : `replay ${id} --force`;
+  return (
+    <Notice tone="warn">
+      These writes may contain ids that the new primary has since assigned to something else. Review
+      them, and recover them with <code>nornicctl salvage {command}</code>.
+    </Notice>
   );
 }
 

@@ -14,6 +14,10 @@ interface Entry {
   readonly operations?: Json;
   /** The Base64 payload of a command that is not JSON. */
   readonly data?: string;
+  readonly sql?: string;
+  /** The readable part of `data`. */
+  readonly text?: string;
+  readonly rejected?: boolean;
 }
 
 const PAGE_WRITES = 10;
@@ -41,18 +45,20 @@ export function SalvagedWrites({ path }: { readonly path: string }) {
   );
 }
 
-function Write({ index, operations, data }: Entry) {
+function Write({ index, operations, data, sql, text, rejected }: Entry) {
   // The current value of an entity comes from a data route.
   const hasData = !useSession().identity.admin_listener;
   const all =
     hasData && isMap(operations) && isList(operations.ops) ? operations.ops.filter(isMap) : [];
   const shown = all.filter(({ op }) => ENTITY_WRITE.test(String(op))).slice(0, OPERATIONS_MAX);
-  const title = `Entry ${number(index)}`;
+  const title = `Entry ${number(index)}${rejected ? " (had no effect)" : ""}`;
   // SQL rows and schema changes have no single entity to compare with.
   if (shown.length === 0)
     return (
       <Versions
-        versions={[{ title, content: new Map([["command", operations ?? data ?? null]]) }]}
+        versions={[
+          { title, content: new Map([["command", operations ?? sql ?? text ?? data ?? null]]) },
+        ]}
       />
     );
   return (

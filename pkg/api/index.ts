@@ -58,6 +58,7 @@ export {
   type SalvageFile,
   type SalvagePage,
   type SalvagePageOptions,
+  type SalvageReplayOptions,
   type SalvageReplayResult,
   type SnapshotOptions,
   StandaloneReplicator,

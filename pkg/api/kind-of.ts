@@ -29,7 +29,10 @@ export function kindOf(machine: StateMachine): StateKind {
   const runsUserCode = !has(machine, "writerPort") && !(isGraph && has(machine, "writeOffline"));
   const skipEntry = runsUserCode ? undefined : GRAPH_KIND.unsupported.skipEntry;
   const commandRules = machine.commandRules === "none" ? undefined : GRAPH_KIND.commandRules;
-  const unsupported = { ...kind.unsupported, skipEntry };
+  // The commands of a built-in store carry their preconditions.
+  const hasGuards = !runsUserCode || machine.commandRules === "graph";
+  const salvageReplay = hasGuards ? undefined : kind.unsupported.salvageReplay;
+  const unsupported = { ...kind.unsupported, skipEntry, salvageReplay };
   // A wrapper around the graph may add versions.
   const isVersioned = runsUserCode ? undefined : kind.isVersioned;
   return { ...kind, runsUserCode, commandRules, unsupported, isVersioned };

@@ -6,6 +6,8 @@ import { decodeCommand, loggedStatements } from "./command.js";
 import { ExecutionGate } from "./gate/execution-gate.js";
 import { statementsOf, verbOf } from "./sql/classify.js";
 
+export { commandToSql } from "./command-sql.js";
+
 const DELETES = ["delete", "drop", "vacuum"];
 const NEUTRAL = ["select", "values", "savepoint", "release", "rollback"];
 

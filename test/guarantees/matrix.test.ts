@@ -70,6 +70,8 @@ const ROWS: readonly (readonly [label: string, capability?: Capability])[] = [
   ["Snapshots, continuous backup, restore"],
   ["Deletes on a nearly full disk", "lowDiskDeletes"],
   ["`snapshot save --offline`, `damage`", "offline"],
+  ["`salvage list`, `show`, `discard`"],
+  ["`salvage replay`", "salvageReplay"],
   ["`skip-entry`", "skipEntry"],
   ["`snapshot_interval`, `snapshot_retain`", "snapshotSettings"],
 ];

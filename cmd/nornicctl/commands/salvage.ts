@@ -7,25 +7,42 @@ const HEAD = ["id", "entries", "writes", "size", "salvaged", "new primary", "rep
 
 /**
  * Lists the contacted node's salvage files, which hold unreplicated writes truncated from its log
- * after a failover; exit 2 if a file has not been replayed.
+ * after a failover; exit 2 if a file is pending.
  */
 export async function salvageList(client: Client): Promise<CommandResult> {
   const body = await client.admin("list salvage");
   if (!Array.isArray(body.files)) throw unexpected(client, "/admin/salvage");
   const files = list(body.files);
-  const open = files.some(({ replayed_at }) => replayed_at === null);
+  const open = files.filter(isPending);
   const text =
     files.length === 0
       ? "no salvage files\n"
       : table([HEAD, ...files.map(row)]) + files.map(stateText).join("");
-  return responseResult(client, { files: body.files }, text, !open);
+  return responseResult(
+    client,
+    { files: body.files },
+    text + open.map(nextText).join(""),
+    open.length === 0,
+  );
+}
+
+/** Whether a file has writes that were not recovered. Releases up to 0.6.0 send no `pending`. */
+export function isPending({ pending, replayed_at }: Json): boolean {
+  return Boolean(pending ?? replayed_at === null);
+}
+
+function nextText({ id, recovery, refused_count: refused }: Json): string {
+  const result = refused ? `the replay has refused ${show(refused)} of its writes; ` : "";
+  const review = recovery === "script" ? "script" : "show";
+  return `${show(id)} is pending: ${result}review it with nornicctl salvage ${review} ${show(id)}
+`;
 }
 
 /**
  * Returns the hint for restoring the snapshot saved with a salvage file, or "" if there is none. A
  * snapshot is saved when the earliest unreplicated writes were already compacted out of the log.
  */
-function stateText({ id, state }: Json): string {
+export function stateText({ id, state }: Json): string {
   if (typeof state !== "string") return "";
   const command = `nornicctl snapshot restore ${state} --data-dir EMPTY_FOLDER`;
   return `${show(id)} lacks the earliest of these writes; this node's salvaged snapshot has them: ${command}\n`;
@@ -56,16 +73,23 @@ export async function salvageShow(
   page: PageOptions,
 ): Promise<CommandResult> {
   const body = await client.admin("show salvage", { id, after: page.after, limit: page.limit });
-  const rows = list(body.entries).map(({ index, term, request_id, at, operations }) => [
-    show(index),
-    show(term),
-    show(request_id),
-    show(at),
-    operations === undefined ? "-" : stringifyJson(operations),
-  ]);
+  const rows = list(body.entries).flatMap((entry) => {
+    const { index, term, request_id, at, rejected } = entry;
+    const [first, ...rest] = operationLines(entry);
+    return [
+      [...[index, term, request_id, at].map(show), `${rejected ? "had no effect: " : ""}${first}`],
+      ...rest.map((line) => ["", "", "", "", line]),
+    ];
+  });
   const text =
     table([["index", "term", "request", "at", "operations"], ...rows]) + moreText(id, body);
   return responseResult(client, body, text);
+}
+
+function operationLines({ operations, sql, text, type, data }: Json): string[] {
+  if (typeof sql === "string") return sql.replaceAll("\t", "  ").split(/\r?\n/).map(show);
+  if (operations !== undefined) return [stringifyJson(operations)];
+  return [`type ${show(type)}: ${text === undefined ? `base64 ${show(data)}` : show(text)}`];
 }
 
 /**
@@ -80,10 +104,14 @@ function moreText(id: string, { more, after }: Json): string {
 }
 
 /** Exit 2 if the state machine rejects any of the replayed writes. */
-export async function salvageReplay(client: Client, id: string): Promise<CommandResult> {
-  const body = await client.admin("replay salvage", { id });
+export async function salvageReplay(
+  client: Client,
+  id: string,
+  { force }: { readonly force?: boolean },
+): Promise<CommandResult> {
+  const body = await client.admin("replay salvage", { id, force });
   const refused = list(body.refused);
-  const counts = `${show(body.applied)} applied, ${show(body.known)} already there, ${refused.length} refused`;
+  const counts = `${show(body.applied)} applied, ${show(body.known)} already there, ${show(body.refused_count ?? refused.length)} refused`;
   const rows = refused.map(({ index, code, message }) => [index, code, message].map(show));
   return responseResult(client, body, `${counts}\n${table(rows)}`, refused.length === 0);
 }

@@ -108,7 +108,7 @@ const TABLE = {
   "replay salvage": {
     ...PAIR,
     ...BULK,
-    args: { id: string },
+    args: { id: string, force: boolean },
     routes: ["POST /admin/salvage/:id/replay"],
   },
   "discard salvage": { ...PAIR, args: { id: string }, routes: ["POST /admin/salvage/:id/discard"] },

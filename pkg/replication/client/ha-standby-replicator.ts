@@ -43,6 +43,8 @@ export interface SalvageFile {
   /** Creation time of the file, in Unix milliseconds. */
   readonly createdAt: number;
   readonly replayedAt: number | null;
+  /** Whether the file may hold a write that has not been recovered. */
+  readonly pending?: boolean | undefined;
 }
 
 export interface SalvagedWrite {
@@ -55,6 +57,15 @@ export interface SalvagedWrite {
   readonly json: JsonValue | undefined;
   /** `Command.data` in base64; undefined if it is JSON. */
   readonly base64: string | undefined;
+  /** For a SQLite file: the statements, with their parameters as literals. */
+  readonly sql?: string | undefined;
+  /** True if the write is known to have had no effect on the former primary. */
+  readonly rejected?: boolean | undefined;
+}
+
+export interface SalvageReplayOptions extends OperationOptions {
+  /** Confirms that the commands of a state machine are right for the new primary's data. */
+  readonly force?: boolean | undefined;
 }
 
 export interface SalvagePageOptions extends OperationOptions {
@@ -83,7 +94,7 @@ export interface SalvageReplayResult {
   }[];
 }
 
-interface FileResponse extends Pick<SalvageFile, "id" | "commands"> {
+interface FileResponse extends Pick<SalvageFile, "id" | "commands" | "pending"> {
   readonly first: number;
   readonly last: number;
   readonly size_bytes: number;
@@ -91,7 +102,8 @@ interface FileResponse extends Pick<SalvageFile, "id" | "commands"> {
   readonly replayed_at: number | null;
 }
 
-interface WriteResponse extends Pick<SalvagedWrite, "index" | "term" | "type"> {
+interface WriteResponse
+  extends Pick<SalvagedWrite, "index" | "term" | "type" | "sql" | "rejected"> {
   readonly request_id?: string;
   readonly operations?: JsonValue;
   readonly data?: string;
@@ -103,6 +115,7 @@ interface ReplayResponse extends Pick<SalvageReplayResult, "applied" | "refused"
 }
 
 const PROMOTE_OPTIONS = operationOptions<PromoteOptions>({ force: ANY, othersStopped: ANY });
+const REPLAY_OPTIONS = operationOptions<SalvageReplayOptions>({ force: ANY });
 const PAGE_OPTIONS = operationOptions<SalvagePageOptions>({ after: ANY, limit: ANY });
 
 /**
@@ -150,6 +163,7 @@ export class HaStandbyReplicator extends ClusterReplicator<"ha_standby"> {
       sizeBytes: file.size_bytes,
       createdAt: file.at,
       replayedAt: file.replayed_at,
+      pending: file.pending,
     }));
   }
 
@@ -158,17 +172,30 @@ export class HaStandbyReplicator extends ClusterReplicator<"ha_standby"> {
     const { after: cursor, limit, ...options } = PAGE_OPTIONS.check(given, this.logger);
     const args = { id, after: cursor, limit };
     const { entries, after }: Response = await this.admin("show salvage", args, options);
-    const writes = entries.map(({ index, term, type, request_id, operations, data }) => {
-      return { index, term, type, requestId: request_id, json: operations, base64: data };
-    });
+    const writes = entries.map(
+      ({ index, term, type, request_id, operations, data, sql, rejected }) => {
+        return {
+          index,
+          term,
+          type,
+          requestId: request_id,
+          json: operations,
+          base64: data,
+          sql,
+          rejected,
+        };
+      },
+    );
     return { writes, next: after };
   }
 
   /**
    * Sends the writes of a salvage file to the primary under their original request ids. Idempotent.
+   * @throws ReplicationError `CONFLICT` for a SQLite file, and for a state machine without `force`
    */
-  async replaySalvage(id: string, options?: OperationOptions): Promise<SalvageReplayResult> {
-    const report: ReplayResponse = await this.admin("replay salvage", { id }, options);
+  async replaySalvage(id: string, given?: SalvageReplayOptions): Promise<SalvageReplayResult> {
+    const { force, ...options } = REPLAY_OPTIONS.check(given, this.logger);
+    const report: ReplayResponse = await this.admin("replay salvage", { id, force }, options);
     const { applied, known, refused_count, refused } = report;
     return { applied, duplicates: known, refusedCount: refused_count, refused };
   }

@@ -23,6 +23,7 @@ export {
   type SalvageFile,
   type SalvagePage,
   type SalvagePageOptions,
+  type SalvageReplayOptions,
   type SalvageReplayResult,
 } from "./ha-standby-replicator.js";
 export {

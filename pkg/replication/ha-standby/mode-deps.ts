@@ -2,7 +2,7 @@ import type { Metrics } from "../../runtime/index.js";
 import type { Effect } from "../driver/effects.js";
 import type { PeerDeps, PeerSettings, PeerTiming } from "../driver/peers/peer-deps.js";
 import type { PromiseFile } from "../driver/peers/promise-file.js";
-import type { Arbiter, VersionGuards } from "../ports/index.js";
+import type { Arbiter } from "../ports/index.js";
 import type { HaEffect } from "./core/effects.js";
 import type { SyncMode } from "./core/options.js";
 import type { HaCore } from "./core/step.js";
@@ -10,6 +10,7 @@ import type { FailoverPause } from "./failover-pause.js";
 import type { InstallMarker } from "./install-marker.js";
 import type { PeerAddress } from "./peers.js";
 import type { SalvageFiles } from "./salvage/salvage-files.js";
+import type { SalvageRules } from "./salvage/salvage-rules.js";
 import type { SalvageSnapshots } from "./salvage/salvage-snapshots.js";
 
 /** The effects that the driver leaves to this mode. */
@@ -48,12 +49,7 @@ export interface HaSettings extends PeerSettings {
 
 export interface OpenHaStandbyDeps extends PeerDeps<HaSettings> {
   readonly clusterId: string;
-  /**
-   * Rewrites the expected record versions of conditional writes when writes lost in a failover are
-   * replayed. This is needed because a version is a log index, and replayed writes get new indexes.
-   * If omitted, commands are replayed unchanged.
-   */
-  readonly guards?: VersionGuards | undefined;
+  readonly salvageRules?: SalvageRules | undefined;
   readonly arbiter: Arbiter;
 }
 

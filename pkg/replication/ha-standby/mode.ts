@@ -80,7 +80,7 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
     });
     this.#salvage = new SalvageCommands({
       files: deps.salvage,
-      guards: deps.guards,
+      rules: deps.salvageRules ?? {},
       primary: () => this.leader(),
       offer: (writes) => this.router.offer(writes),
     });
@@ -203,11 +203,15 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
    * truncates them only after the file is durable.
    */
   async #writeSalvageFile(effect: Extract<HaOwnEffect, { kind: "salvage" }>): Promise<void> {
-    const { own, log, salvage, salvageSnapshots, logger } = this.#deps;
+    const { own, log, salvage, salvageRules, salvageSnapshots, logger } = this.#deps;
     const { id, from, upTo, epoch, primary, state } = effect;
     const first = { index: from, term: log.termAt(from) ?? log.base.term };
     const origin = { node: own.id, primary, epoch, first, last: upTo };
-    const read = (next: LogIndex) => log.read(next, upTo, SALVAGE_READ_BYTES);
+    const read = (next: LogIndex) => {
+      const entries = log.read(next, upTo, SALVAGE_READ_BYTES);
+      const rejected = salvageRules?.findRejected?.(entries);
+      return entries.map((entry, at) => ({ ...entry, isRejected: rejected?.[at] }));
+    };
     const file = await salvage.write(
       origin,
       read,
@@ -272,7 +276,7 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
   }
 
   protected override protocolHealth(): ModeHealth {
-    return haHealth({
+    const health = haHealth({
       ...this.#deps,
       state: this.host.state(),
       lagMs: this.#metrics.lagMs(),
@@ -283,6 +287,7 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
       withNames: (text) => this.#names.replaceIds(text),
       arbiterError: this.#lease.error(this.host.state().lead !== null),
     });
+    return { ...health, problems: [...health.problems, ...this.#salvage.problems()] };
   }
 
   protected override position() {

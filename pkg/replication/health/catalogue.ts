@@ -140,6 +140,7 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
   },
   failover_paused: { ...WARNING, remedy: "run nornicctl failover resume" },
   backup_at_risk: { ...WARNING, remedy: "review the backup with nornicctl backup list" },
+  writes_left_behind: { ...WARNING, remedy: "recover the writes that you need, then dismiss them" },
   clock_skew: { ...WARNING, remedy: "synchronize the clock of every machine" },
   protection_inactive: {
     ...WARNING,

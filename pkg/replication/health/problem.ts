@@ -56,6 +56,7 @@ export type ProblemCode =
   | "fault_tolerance_limited"
   | "failover_paused"
   | "backup_at_risk"
+  | "writes_left_behind"
   | "clock_skew"
   | "protection_inactive"
   | "rejoin_pending";

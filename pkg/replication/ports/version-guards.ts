@@ -36,4 +36,6 @@ export interface VersionGuards {
   unchanged(result: JsonValue): Readonly<Record<string, number>>;
   /** Returns a command's parsed data as an operator reads it, with its preconditions spelled out. */
   expand?(data: JsonValue): JsonValue;
+  /** Returns the readable part of a command whose data is not JSON, if it has one. */
+  summarize?(data: Uint8Array): string | undefined;
 }

@@ -74,8 +74,13 @@ export function joinTranscript(connection: Connection, execution: Execution): Ex
     connection,
     "SELECT bytes FROM _nornic_chunks ORDER BY number",
   );
-  const bytes = inflateRawSync(Buffer.concat(parts));
   connection.exec(CLEAR);
+  return withParts(execution, parts);
+}
+
+/** Adds the result and the steps that the parts hold. */
+export function withParts(execution: Execution, parts: Buffer[], bytesMax?: number): Execution {
+  const bytes = inflateRawSync(Buffer.concat(parts), { maxOutputLength: bytesMax });
   const lines: string[] = [];
   let start = 0;
   for (let end = bytes.indexOf(NEWLINE); end >= 0; end = bytes.indexOf(NEWLINE, start)) {

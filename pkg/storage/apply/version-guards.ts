@@ -50,6 +50,8 @@ export const VERSION_GUARDS: VersionGuards = {
     return isCreationBatch(ops) ? ({ ops: expandCreations(ops) } as unknown as JsonValue) : data;
   },
 
+  summarize: (data) => splitPacked(Buffer.from(data))?.json.toString(),
+
   unchanged(result) {
     const results = (Array.isArray(result) ? result : []) as readonly Partial<OperationResult>[];
     // If several operations touch one record, the last result has the record's final version.

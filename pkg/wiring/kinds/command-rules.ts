@@ -3,6 +3,7 @@ import type { WriterGateDeps } from "../../replication/driver/write-gate.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { GateHost, WriteGate } from "../../replication/index.js";
 import type { EncodeRegionOperation } from "../../replication/multi-region/operations.js";
+import type { CommandToSql } from "../../replication/ports/command-sql.js";
 import type { VersionGuards } from "../../replication/ports/version-guards.js";
 import type { KeysOf } from "../../replication/raft/requests/blocked-keys.js";
 import type { Clock } from "../../runtime/index.js";
@@ -13,6 +14,7 @@ export interface CommandRules {
   onlyDeletes(command: Envelope): boolean;
   readonly keysOf?: KeysOf;
   readonly guards?: VersionGuards;
+  readonly commandToSql?: CommandToSql;
   readonly encodeRegionOperation?: EncodeRegionOperation;
   openGate?(host: GateHost, clock: Clock): WriteGate;
   openWriterGate?(host: GateHost, deps: WriterGateDeps): WriteGate;

@@ -1,5 +1,5 @@
 import { STORED_DEFINED } from "../../data-dir/stored-kinds.js";
-import { NO_CONFLICT_RESOLUTION, type StateKind } from "./state-kind.js";
+import { NO_CONFLICT_RESOLUTION, NO_PRECONDITIONS, type StateKind } from "./state-kind.js";
 
 /** The state of `defineStateMachine`: an object in memory, saved in snapshot files. */
 export const DEFINED_KIND: StateKind = {
@@ -7,6 +7,7 @@ export const DEFINED_KIND: StateKind = {
   unsupported: {
     multi_region: NO_CONFLICT_RESOLUTION,
     lowDiskDeletes: "only running a command shows whether it deletes",
+    salvageReplay: NO_PRECONDITIONS,
   },
   runsUserCode: true,
   abortsCommands: true,

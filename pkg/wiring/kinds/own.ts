@@ -8,6 +8,7 @@ import { StateMachineError } from "../../replication/ports/index.js";
 import type { StateKindDescriptor } from "../../replication/ports/state-kind.js";
 import {
   NO_CONFLICT_RESOLUTION,
+  NO_PRECONDITIONS,
   NO_SNAPSHOT_FILES,
   type OfflineAccess,
   type StateKind,
@@ -48,6 +49,7 @@ export function ownKind(descriptor: StateKindDescriptor): StateKind {
     unsupported: {
       multi_region: NO_CONFLICT_RESOLUTION,
       snapshotSettings: NO_SNAPSHOT_FILES,
+      salvageReplay: NO_PRECONDITIONS,
       ...(!url && { lowDiskDeletes: "its commands are opaque without stateKind.commandRules" }),
       ...(!open && { offline: "only the application can open it, through stateKind.openOffline" }),
     },

@@ -6,7 +6,12 @@ import { NO_CONFLICT_RESOLUTION, NO_SNAPSHOT_FILES, type StateKind } from "./sta
 /** The SQLite file of `openSqlite`. */
 export const SQLITE_KIND: StateKind = {
   ...STORED_SQLITE,
-  unsupported: { multi_region: NO_CONFLICT_RESOLUTION, snapshotSettings: NO_SNAPSHOT_FILES },
+  unsupported: {
+    multi_region: NO_CONFLICT_RESOLUTION,
+    snapshotSettings: NO_SNAPSHOT_FILES,
+    salvageReplay:
+      "a statement may contain a rowid that the new primary has since assigned to another row, so the writes are offered as a script",
+  },
   runsUserCode: true,
   replayLevel: 9,
   canBePreloaded: false,

@@ -13,6 +13,7 @@ export type Capability =
   | "multi_region"
   | "lowDiskDeletes"
   | "offline"
+  | "salvageReplay"
   | "skipEntry"
   | "snapshotSettings";
 
@@ -85,6 +86,8 @@ export const NO_CONFLICT_RESOLUTION =
   "regions apply concurrent writes in different orders, so the state needs conflict resolution, which only the built-in graph has";
 export const NO_SNAPSHOT_FILES =
   "this store is durable without snapshot files; the setting applies to defineStateMachine";
+export const NO_PRECONDITIONS =
+  "a command may contain an id that the new primary has since assigned to something else, so a replay needs --force";
 
 export function traitsOf({ commandRules: _, ...kind }: StateKind): KindTraits {
   const data = Object.entries(kind).filter(([, value]) => typeof value !== "function");

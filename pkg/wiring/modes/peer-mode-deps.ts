@@ -2,6 +2,7 @@ import { storedKind } from "../../data-dir/stored-kinds.js";
 import type { ReplicationLimits } from "../../replication/limits.js";
 import type { LogStore, PeerGate, StateMachine } from "../../replication/ports/index.js";
 import type { SetAside } from "../../replication/set-aside/index.js";
+import type { SkipList } from "../../replication/skip/skip-list.js";
 import type { FormatLevelCache } from "../../replication/upgrade/index.js";
 import type { EvidenceDeps } from "../../replication/verification/evidence.js";
 import type { Logger, Metrics } from "../../runtime/index.js";
@@ -19,6 +20,7 @@ export interface OpenModeDeps {
   readonly stateMachine: StateMachine;
   readonly setAside: SetAside;
   readonly evidence?: EvidenceDeps | undefined;
+  readonly skips?: Pick<SkipList, "filter"> | undefined;
   readonly level: FormatLevelCache;
   readonly historyGate: PeerGate;
   readonly rules: CommandRules | undefined;

@@ -11,6 +11,7 @@ import { reads } from "./reads.js";
 import { redeployment } from "./redeployment.js";
 import { rejoin } from "./rejoin.js";
 import { requestIds } from "./request-ids.js";
+import { salvage } from "./salvage.js";
 import { secrets } from "./secrets.js";
 import { stall } from "./stall.js";
 
@@ -26,6 +27,7 @@ export const GUARANTEES: Readonly<Record<string, readonly Guarantee[]>> = {
   stall,
   join,
   rejoin,
+  salvage,
   backup,
   redeployment,
   secrets,

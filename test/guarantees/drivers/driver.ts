@@ -54,6 +54,8 @@ export interface Driver<Node extends Handle = Unchecked> {
   stored?(value: string): string;
   /** Writes as another program would, bypassing the log. */
   putDirectly?(dataDir: string, key: string, value: string): void;
+  /** Runs the output of `nornicctl salvage script`, which has one statement. */
+  runScript?(node: Node, script: string): Promise<unknown>;
   /** The step of a rejoin that the manual leaves to the operator, for files unknown to the library. */
   removeUndeclaredFiles?(dataDir: string): void;
 }

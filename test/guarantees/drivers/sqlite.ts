@@ -26,6 +26,7 @@ export const sqlite: Driver<SqliteDatabase> = {
     const rows = await node.query("SELECT key, value FROM items", [], options);
     return Object.fromEntries(rows.map(({ key, value }) => [key, value]));
   },
+  runScript: (node, script) => node.execute(script),
   putDirectly(dataDir, key, value) {
     const connection = new Database(sqliteFile({ dataDir }));
     connection.prepare("INSERT INTO items VALUES (?, ?)").run(key, value);

@@ -7,6 +7,7 @@ import { needsAttention } from "../../../../pkg/replication/health/verdict.js";
 import { configuredPeers } from "../../../../pkg/wiring/survey-members.js";
 import { changesText } from "../../commands/region-recovery.js";
 import { readSides } from "../../commands/rejoin/sides.js";
+import { isPending } from "../../commands/salvage.js";
 import { attributed } from "../../health-reports.js";
 import { list, object, show } from "../../response-fields.js";
 import { directoriesOf } from "../../settings.js";
@@ -197,14 +198,23 @@ function adviceFor(
 /** A replay overwrites what clients have written since, so it is the operator's choice. */
 async function planSalvage({ client }: RunningNode): Promise<Plan | undefined> {
   const { files } = object(await client.admin("list salvage"));
-  const open = list(files).filter(({ replayed_at }) => replayed_at === null);
+  const open = list(files).filter(isPending);
   if (open.length === 0) return undefined;
+  const problem = "a failover has left writes in this node's salvage files: nornicctl salvage list";
+  const replayable = open.filter(
+    ({ recovery = "replay", replayed_at }) => recovery === "replay" && replayed_at === null,
+  );
+  if (replayable.length === 0) {
+    const review = open[0]?.recovery === "script" ? "script" : "show";
+    const next = `review nornicctl salvage ${review} ID, repeat the writes that you need, then run nornicctl salvage discard ID`;
+    return { problem, isOptional: true, next };
+  }
   return {
-    problem: "a failover has left writes in this node's salvage files: nornicctl salvage list",
+    problem,
     isOptional: true,
     sides: {
       salvage: {
-        steps: idsOf(open).map((id) => online("salvage", "replay", id)),
+        steps: idsOf(replayable).map((id) => online("salvage", "replay", id)),
         loses: "newer values that a salvaged write without a version guard overwrites",
       },
     },

@@ -51,7 +51,7 @@ export class Replay {
   async run(entries: Iterable<SalvagedEntry>) {
     for (const entry of entries) {
       this.#forkIndex ??= entry.index - 1;
-      if (entry.kind === "command") await this.#add(entry);
+      if (entry.kind === "command" && !entry.isRejected) await this.#add(entry);
     }
     await this.#flush();
     this.#report.refused.sort((a, b) => a.index - b.index);

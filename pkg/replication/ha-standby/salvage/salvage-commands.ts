@@ -1,17 +1,20 @@
-import type { JsonValue, NodeId } from "../../../base/index.js";
+import { isUtf8 } from "node:buffer";
+import type { JsonObject, JsonValue, NodeId } from "../../../base/index.js";
 import { messageOf } from "../../../base/message-of.js";
 import { envelopeFields } from "../../command-envelope.js";
 import type { AdminCommand } from "../../driver/mode.js";
 import type { WriteResult } from "../../driver/tickets.js";
 import { isTransientCode, ReplicationError } from "../../errors.js";
 import type { ForwardedWrite } from "../../forwarding/index.js";
-import type { VersionGuards } from "../../ports/index.js";
+import { problem } from "../../health/catalogue.js";
+import type { HealthProblem } from "../../health/problem.js";
 import { Replay } from "./replay.js";
 import type { SalvagedEntry, SalvageFiles, SalvageSummary } from "./salvage-files.js";
+import type { SalvageRules } from "./salvage-rules.js";
 
 export interface SalvageCommandsDeps {
   readonly files: SalvageFiles;
-  readonly guards?: VersionGuards | undefined;
+  readonly rules: SalvageRules;
   /** The current primary; null if none is known. */
   primary(): NodeId | null;
   /**
@@ -48,11 +51,13 @@ export class SalvageCommands {
     const id = String(args.id ?? "");
     switch (action) {
       case "list salvage":
-        return async () => ({ files: this.#deps.files.list().map(toJson) });
+        return async () => ({
+          files: this.#deps.files.list().map((file) => toJson(file, this.#deps.rules)),
+        });
       case "show salvage":
         return async () => this.#show(id, args);
       case "replay salvage":
-        return () => this.#replay(id);
+        return () => this.#replay(id, args);
       case "discard salvage":
         return async () => {
           await this.#deps.files.discard(id);
@@ -63,38 +68,47 @@ export class SalvageCommands {
     }
   }
 
+  /** LW-6: one problem for each file with writes that an operator has yet to recover or discard. */
+  problems(): HealthProblem[] {
+    const { files, rules } = this.#deps;
+    const pending = files.cachedList().filter((file) => isPending(file, rules));
+    return pending.map(({ id }) => {
+      const text = `review them with nornicctl salvage show ${id}, then recover or discard them`;
+      const cause = `a failover has left writes in the salvage file ${id}`;
+      return problem("writes_left_behind", cause, { remedy: { text } });
+    });
+  }
+
   /**
    * Returns one page of the writes in salvage file `id`. The result's `after` is the cursor for the
    * next page.
    */
   #show(id: string, args: Args): JsonValue {
-    const { files } = this.#deps;
+    const { files, rules } = this.#deps;
     const after = integer(args, "after", 0, Number.MAX_SAFE_INTEGER) ?? 0;
     const limit = integer(args, "limit", 1, PAGE_WRITES_MAX) ?? PAGE_WRITES_MAX;
-    const page: SalvagedEntry[] = [];
+    const page: JsonObject[] = [];
     let bytes = 0;
     let more = false;
     for (const entry of files.entries(id)) {
       if (entry.kind !== "command" || entry.index <= after) continue;
       more = page.length >= limit || bytes >= PAGE_BYTES_MAX;
       if (more) break;
-      page.push(entry);
-      bytes += entry.payload.length;
+      const shown = entryToJson(entry, rules, () => files.entries(id));
+      page.push(shown);
+      bytes += entry.payload.length + String(shown.sql ?? "").length;
     }
     const next = more ? (page.at(-1)?.index ?? null) : null;
-    return {
-      ...(toJson(files.summary(id)) as object),
-      entries: page.map((entry) => entryToJson(entry, this.#deps.guards)),
-      more,
-      after: next,
-    };
+    return { ...toJson(files.summary(id), rules), entries: page, more, after: next };
   }
 
   /**
    * HB-31: replays each write under its original request id, so a repeated replay is idempotent.
    */
-  async #replay(id: string): Promise<JsonValue> {
-    const { files, primary, guards } = this.#deps;
+  async #replay(id: string, { force = false }: Args): Promise<JsonValue> {
+    const { files, primary, rules } = this.#deps;
+    const { guards } = rules;
+    checkReplay(files.summary(id), rules, force);
     if (primary() === null) {
       throw new ReplicationError("NO_LEADER", "no primary accepts writes now", {
         retryAfterMs: 1_000,
@@ -110,7 +124,7 @@ export class SalvageCommands {
     try {
       const replay = new Replay({ journal, guards, offer: (payloads) => this.#submit(payloads) });
       const report = await replay.run(files.entries(id));
-      await files.markReplayed(id);
+      await files.markReplayed(id, report.refused_count);
       return { id, ...report };
     } finally {
       this.#replaying.delete(id);
@@ -160,20 +174,68 @@ function incompleteReplay(reason: string): ReplicationError {
   });
 }
 
-function toJson(file: SalvageSummary): JsonValue {
-  const { id, node, first, last, primary, epoch, at, commands, sizeBytes, replayedAt, state } =
-    file;
-  const numbers = { first, last, commands, size_bytes: sizeBytes };
-  return { id, node, ...numbers, primary, epoch, at, replayed_at: replayedAt, state };
+/** LW-5: refuses a replay that can give a wrong result, unless the operator has ruled that out. */
+function checkReplay({ id }: SalvageSummary, rules: SalvageRules, force: JsonValue): void {
+  if (typeof force !== "boolean")
+    throw new ReplicationError("INVALID", "force: must be true or false", { field: "force" });
+  const recovery = recoveryOf(rules);
+  if (recovery === "replay" || (recovery === "forced_replay" && force)) return;
+  const hint =
+    recovery === "script"
+      ? `nornicctl salvage script ${id} > salvaged.sql`
+      : `review nornicctl salvage show ${id}; if every command is right for the current data, add --force, or in a program { force: true }`;
+  throw new ReplicationError("CONFLICT", `nothing was replayed: ${rules.replayHazard}`, { hint });
 }
 
-function entryToJson({ index, term, payload }: SalvagedEntry, guards?: VersionGuards): JsonValue {
+function recoveryOf({ toSql, replayHazard }: SalvageRules): "replay" | "forced_replay" | "script" {
+  if (toSql !== undefined) return "script";
+  return replayHazard === undefined ? "replay" : "forced_replay";
+}
+
+/** Whether the file may hold a write that the primary lacks. */
+function isPending(file: SalvageSummary, { toSql }: SalvageRules): boolean {
+  const { commands, replayedAt, refused, state } = file;
+  // Releases up to 0.6.0 marked SQL as replayed although they refused its transactions.
+  const isRecovered = replayedAt !== null && refused === 0 && toSql === undefined;
+  return state !== null || (commands > 0 && !isRecovered);
+}
+
+function toJson(file: SalvageSummary, rules: SalvageRules): JsonObject {
+  const { id, node, first, last, primary, epoch, at, commands, sizeBytes, state } = file;
+  const numbers = { first, last, commands, size_bytes: sizeBytes };
+  const progress = {
+    replayed_at: file.replayedAt,
+    refused_count: file.refused,
+    pending: isPending(file, rules),
+    recovery: recoveryOf(rules),
+  };
+  return { id, node, ...numbers, primary, epoch, at, ...progress, state };
+}
+
+function entryToJson(
+  entry: SalvagedEntry,
+  { guards, toSql }: SalvageRules,
+  tail: () => Iterable<SalvagedEntry>,
+): JsonObject {
+  const { index, term, payload } = entry;
   const { Type, Data, Timestamp, RequestID } = envelopeFields(payload) ?? {};
-  const header = { index, term, request_id: RequestID, at: Timestamp, type: Type };
+  const { sql, isRejected, isIncomplete } = toSql?.(entry, tail) ?? {};
+  const header = {
+    index,
+    term,
+    request_id: RequestID,
+    at: Timestamp,
+    type: Type,
+    ...((entry.isRejected || isRejected) && { rejected: true }),
+    ...(isIncomplete && { incomplete: true }),
+  };
+  if (sql !== undefined) return { ...header, data: Data, sql } as JsonObject;
+  const data = Buffer.from(String(Data ?? ""), "base64");
   try {
-    const operations = JSON.parse(Buffer.from(String(Data ?? ""), "base64").toString("utf8"));
-    return { ...header, operations: guards?.expand?.(operations) ?? operations } as JsonValue;
+    const operations = JSON.parse(data.toString("utf8"));
+    return { ...header, operations: guards?.expand?.(operations) ?? operations } as JsonObject;
   } catch {
-    return { ...header, data: Data } as JsonValue;
+    const text = guards?.summarize?.(data) || (isUtf8(data) && data.toString());
+    return { ...header, data: Data, ...(text && { text }) } as JsonObject;
   }
 }

@@ -47,6 +47,8 @@ export interface SalvageSummary {
   readonly sizeBytes: number;
   /** Null if the file has not been replayed. */
   readonly replayedAt: number | null;
+  /** The number of writes that the last replay could not apply. */
+  readonly refused: number;
   /**
    * Path of a snapshot of the node's state. One is saved if the log was already compacted past the
    * point where it diverged, because the file may then lack some of the divergent writes.
@@ -59,6 +61,8 @@ export interface SalvagedEntry {
   readonly term: Term;
   readonly kind: EntryKind;
   readonly payload: Uint8Array;
+  /** The command is known to have had no effect on the former primary. */
+  readonly isRejected?: boolean | undefined;
 }
 
 export interface SalvageOrigin {
@@ -78,6 +82,8 @@ export class SalvageFiles {
   readonly #directory: string;
   readonly #clock: Clock;
   readonly #timers: Timers;
+  /** The last listing; undefined after a change. */
+  #listed: readonly SalvageSummary[] | undefined;
 
   constructor(deps: {
     readonly fileSystem: FileSystem;
@@ -99,7 +105,7 @@ export class SalvageFiles {
    */
   async write(
     origin: SalvageOrigin,
-    read: (from: LogIndex) => readonly Entry[],
+    read: (from: LogIndex) => readonly SalvagedEntry[],
     keepState: () => Promise<string | null> = async () => null,
   ): Promise<string> {
     await this.#fileSystem.makeDirectory(this.#directory);
@@ -130,6 +136,7 @@ export class SalvageFiles {
     );
     if (earlier === undefined) this.#fileSystem.rename(temporary, this.#path(id));
     else this.#fileSystem.remove(temporary);
+    this.#listed = undefined;
     await this.#fileSystem.syncDirectory(this.#directory);
     return earlier?.id ?? id;
   }
@@ -153,6 +160,20 @@ export class SalvageFiles {
 
   /** Lists the files, oldest first, skipping unreadable ones. */
   list(): readonly SalvageSummary[] {
+    this.#listed = this.#readAll();
+    return this.#listed;
+  }
+
+  /** Like `list`, but reads the disk only after a change, and omits what a failing disk withholds. */
+  cachedList(): readonly SalvageSummary[] {
+    try {
+      return this.#listed ?? this.list();
+    } catch {
+      return [];
+    }
+  }
+
+  #readAll(): readonly SalvageSummary[] {
     if (!this.#fileSystem.exists(this.#directory)) return [];
     const ids = this.#fileSystem
       .list(this.#directory)
@@ -206,10 +227,11 @@ export class SalvageFiles {
   }
 
   /** Records durably that the file has been replayed. */
-  async markReplayed(id: string): Promise<void> {
+  async markReplayed(id: string, refused = 0): Promise<void> {
     this.#check(id);
-    const text = `${JSON.stringify({ at: this.#clock.wallMs() })}\n`;
+    const text = `${JSON.stringify({ at: this.#clock.wallMs(), ...(refused > 0 && { refused }) })}\n`;
     await replaceFile(this.#fileSystem, this.#replayedPath(id), text);
+    this.#listed = undefined;
   }
 
   /**
@@ -227,6 +249,7 @@ export class SalvageFiles {
       if (this.#fileSystem.exists(path)) this.#fileSystem.remove(path);
     }
     this.#fileSystem.remove(this.#path(id));
+    this.#listed = undefined;
     await this.#fileSystem.syncDirectory(this.#directory);
   }
 
@@ -282,7 +305,7 @@ export class SalvageFiles {
         at: Number(at),
         commands: tail.commands,
         sizeBytes: file.sizeBytes(),
-        replayedAt: this.#replayedAt(id),
+        ...this.#lastReplay(id),
         state: this.#stateAt(tail.state),
       };
     } finally {
@@ -295,10 +318,11 @@ export class SalvageFiles {
     return typeof name === "string" && this.#fileSystem.exists(path) ? path : null;
   }
 
-  #replayedAt(id: string): number | null {
+  #lastReplay(id: string): Pick<SalvageSummary, "replayedAt" | "refused"> {
     const path = this.#replayedPath(id);
-    if (!this.#fileSystem.exists(path)) return null;
-    return Number(parse(readFile(this.#fileSystem, path).toString(), path).at);
+    if (!this.#fileSystem.exists(path)) return { replayedAt: null, refused: 0 };
+    const { at, refused = 0 } = parse(readFile(this.#fileSystem, path).toString(), path);
+    return { replayedAt: Number(at), refused: Number(refused) };
   }
 
   #verify(id: string, file: File): void {
@@ -318,7 +342,7 @@ function writeAll(
   file: File,
   origin: SalvageOrigin,
   at: number,
-  read: (from: LogIndex) => readonly Entry[],
+  read: (from: LogIndex) => readonly SalvagedEntry[],
 ): { readonly end: { readonly commands: number; readonly crc: number }; readonly bytes: number } {
   let position = 0;
   let sum = 0;
@@ -343,16 +367,23 @@ function writeAll(
 }
 
 /** Embeds the payload's JSON verbatim, so that a replayed write is byte-identical. */
-function toLine({ index, term, kind, payload }: Entry): string {
+function toLine({ index, term, kind, payload, isRejected }: SalvagedEntry): string {
+  const outcome = isRejected ? ',"rejected":true' : "";
   const command = payload.length === 0 ? "null" : Buffer.from(payload).toString("utf8");
-  return `{"index":${index},"term":${term},"kind":"${kind}"${COMMAND_KEY}${command}}\n`;
+  return `{"index":${index},"term":${term},"kind":"${kind}"${outcome}${COMMAND_KEY}${command}}\n`;
 }
 
 function toEntry(line: string): SalvagedEntry {
-  const { index, term, kind } = JSON.parse(line) as Entry;
+  const { index, term, kind, rejected } = JSON.parse(line) as Entry & { rejected?: true };
   const text = line.slice(line.indexOf(COMMAND_KEY) + COMMAND_KEY.length, -1);
   const payload = new Uint8Array(text === "null" ? [] : Buffer.from(text, "utf8"));
-  return { index: toLogIndex(index), term: toTerm(term), kind, payload };
+  return {
+    index: toLogIndex(index),
+    term: toTerm(term),
+    kind,
+    payload,
+    ...(rejected && { isRejected: true }),
+  };
 }
 
 function lastLine(file: File): string | undefined {

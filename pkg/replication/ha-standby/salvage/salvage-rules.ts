@@ -1,0 +1,17 @@
+import type { CommandToSql } from "../../ports/command-sql.js";
+import type { Entry, VersionGuards } from "../../ports/index.js";
+
+/** What salvage knows about the commands of a kind of state. */
+export interface SalvageRules {
+  /**
+   * Rewrites the expected record versions of conditional writes, because a version is a log index
+   * and replayed writes get new indexes. If omitted, commands are replayed unchanged.
+   */
+  readonly guards?: VersionGuards | undefined;
+  /** Why a replay on other data can give a wrong result; undefined if preconditions prevent that. */
+  readonly replayHazard?: string | undefined;
+  /** Defined if the commands are SQL. They are then offered as a script, and never replayed. */
+  readonly toSql?: CommandToSql | undefined;
+  /** For each entry, whether this node is known to have rejected, aborted or skipped its command. */
+  readonly findRejected?: ((entries: readonly Entry[]) => readonly boolean[]) | undefined;
+}

@@ -1,0 +1,90 @@
+import { expect } from "vitest";
+import type { HaStandbyReplicator } from "../../../pkg/api/index.js";
+import { run } from "../../support/nornicctl.js";
+import type { Cluster } from "../harness/cluster.js";
+import type { Guarantee, Setup } from "../harness/guarantee.js";
+import type { TestNode } from "../harness/node.js";
+import { expectRefusal } from "../harness/steps.js";
+
+export const ASYNC_PAIR: Setup = { settings: { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" } };
+
+const pairOf = (node: TestNode) => node.handle.replicator as HaStandbyReplicator;
+
+/** Runs `write` on the primary while its standby is stopped, and fails over without those writes. */
+export async function loseWrites(cluster: Cluster, write: (primary: TestNode) => Promise<unknown>) {
+  const { leader: former, follower: primary } = cluster;
+  await cluster.converge();
+  await primary.stop();
+  await write(former);
+  await former.stop();
+  await primary.start();
+  await expect.poll(() => JSON.stringify(primary.lines)).toContain("may have newer writes");
+  await primary.admin("promote", "--force");
+  await cluster.start();
+  const files = await pairOf(former).listSalvage();
+  expect(files).toMatchObject([{ pending: true }]);
+  return { former, primary, id: files[0]!.id };
+}
+
+export async function scriptOf(node: TestNode, id: string): Promise<string> {
+  const endpoint = node.replicator.adminUrl() as string;
+  const { exit, err, bytes } = await run(["salvage", "script", id, "--endpoint", endpoint]);
+  if (exit !== 0) throw new Error(err);
+  return bytes.toString();
+}
+
+export async function expectReported(node: TestNode, isReported: boolean): Promise<void> {
+  const { problems = [] } = await node.handle.health();
+  expect(problems.some(({ code }) => code === "writes_left_behind")).toBe(isReported);
+  const listing = node.admin("salvage", "list");
+  await (isReported ? expect(listing).rejects.toThrow(/exit 2.*is pending/s) : listing);
+}
+
+async function loseOneWrite(cluster: Cluster) {
+  const lost = await loseWrites(cluster, (node) => node.put("lost-key", "lost-value"));
+  await cluster.put(lost.primary);
+  expect(await lost.former.admin("salvage", "show", lost.id)).toMatch(/lost-key.*lost-value/);
+  await expectReported(lost.former, true);
+  return lost;
+}
+
+async function expectRecovered(cluster: Cluster, former: TestNode, id: string): Promise<void> {
+  cluster.model["lost-key"] = "lost-value";
+  await cluster.converge();
+  await former.admin("salvage", "discard", id);
+  await expectReported(former, false);
+}
+
+export const salvage: readonly Guarantee[] = [
+  {
+    title: "LW-5 LW-6 a write that a failover left behind is shown, and reported until recovered",
+    setup: ASYNC_PAIR,
+    modes: ["ha_standby"],
+    async run(cluster) {
+      const { former, id } = await loseOneWrite(cluster);
+      await expect(scriptOf(former, id)).rejects.toThrow("only the writes of a SQLite file");
+      expect(await former.admin("salvage", "replay", id)).toContain("1 applied");
+      await expectReported(former, false);
+      await expectRecovered(cluster, former, id);
+    },
+    needs: {
+      capability: "salvageReplay",
+      async refused(cluster, reason) {
+        const { former, primary, id } = await loseOneWrite(cluster);
+        const { runScript } = cluster.driver;
+        await expectRefusal(pairOf(former).replaySalvage(id), "CONFLICT", reason);
+        await cluster.converge();
+        const forced = former.admin("salvage", "replay", id, "--force");
+        if (runScript === undefined) {
+          expect(await forced).toContain("1 applied");
+          await expectReported(former, false);
+        } else {
+          await expect(forced).rejects.toThrow(`salvage script ${id}`);
+          await expectReported(former, true);
+          await runScript(primary.handle, await scriptOf(former, id));
+        }
+        await expectRecovered(cluster, former, id);
+      },
+    },
+  },
+];
