@@ -41,6 +41,10 @@ export interface VerifyReport {
   readonly shards: number;
   /** The shards whose local rows do not match the incremental digest. */
   readonly differing: readonly number[];
+  /** True if the local values have no checksums, and only the store's structure was checked. */
+  readonly structural?: boolean;
+  /** Describes the local corruption that `differing` does not show. */
+  readonly corruption?: string;
   /** Absent on a standalone node. */
   readonly replicas?: ReplicasReport;
   /** The comparison with the other regions. Present only in mode `multi_region`. */

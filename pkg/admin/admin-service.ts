@@ -10,7 +10,7 @@ import {
   ReplicationError,
   type Replicator,
 } from "../replication/index.js";
-import { isValidContent } from "../replication/ports/content.js";
+import { damageText, isValidContent } from "../replication/ports/content.js";
 import type { SnapshotReader, StateMachine } from "../replication/ports/index.js";
 import { StateMachineError } from "../replication/ports/state-machine.js";
 import type { Metrics, RuntimeDeps } from "../runtime/index.js";
@@ -220,6 +220,8 @@ export class NodeAdminService implements AdminService {
       position: found.position,
       shards: shards.length,
       differing: found.shards,
+      ...(found.isStructural && { structural: true }),
+      ...(!isValidContent(found) && { corruption: damageText(found) }),
     };
   }
 

@@ -14,6 +14,7 @@ import {
   type Contest,
   type Point,
   parseContestName,
+  parseDismissalName,
   parseHandoverName,
   parseIdentityName,
   parseName,
@@ -67,6 +68,8 @@ export interface Catalog {
   readonly replacements: readonly string[];
   /** The names of the handover records. */
   readonly handovers: readonly string[];
+  /** The names of the records of `backup dismiss`. */
+  readonly dismissals: readonly string[];
 }
 
 const byPosition = (a: Point, b: Point): number => a.index - b.index || a.timeMs - b.timeMs;
@@ -124,6 +127,7 @@ export function buildCatalog(
     contests: others.flatMap((name) => parseContestName(name) ?? []),
     replacements: others.flatMap((name) => parseReplacementName(name) ?? []),
     handovers: others.filter((name) => parseHandoverName(name) !== undefined),
+    dismissals: others.filter((name) => parseDismissalName(name) !== undefined),
   };
 }
 

@@ -6,7 +6,7 @@
  *   TIMELINE/identity
  *   TIMELINE/log-FIRST-LAST-TERM-TIME-COMMANDS
  *   TIMELINE/snapshot-INDEX-TERM-TIME
- *   writer, manifest, contest-REPLACED-TIME, replace-ID, handover-ID-STAGE
+ *   writer, manifest, contest-REPLACED-TIME, replace-ID, handover-ID-STAGE, dismissed-ID-INDEX
  *
  * TIMELINE is `ID-at-INDEX` for one that starts with a snapshot, and `ID-at-INDEX-of-PARENT` for one
  * that continues another after that index. Heads sort first, so a paged listing that has a head
@@ -145,4 +145,17 @@ const HANDOVER = new RegExp(`^handover-(${ID})-(requested|accepted|released)$`);
 /** @returns the id of the timeline */
 export function parseHandoverName(name: string): string | undefined {
   return HANDOVER.exec(name)?.[1];
+}
+
+export const DISMISSAL_PREFIX = "dismissed-";
+
+/** The record that an operator has dealt with the writes of a superseded history, up to `last`. */
+export const dismissalName = (writes: { timeline: string; last: number }): string =>
+  `${DISMISSAL_PREFIX}${writes.timeline}-${writes.last}`;
+
+const DISMISSAL = new RegExp(`^${DISMISSAL_PREFIX}(${ID})-\\d{1,16}$`);
+
+/** @returns the id of the timeline */
+export function parseDismissalName(name: string): string | undefined {
+  return DISMISSAL.exec(name)?.[1];
 }

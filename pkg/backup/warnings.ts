@@ -1,6 +1,5 @@
 import { type Catalog, firstGapOf } from "./catalog.js";
 import { BackupError } from "./errors.js";
-import { handoverName } from "./names.js";
 import type { Repository } from "./repository.js";
 
 /** The superseded histories whose key is checked. */
@@ -13,22 +12,6 @@ export function gapWarnings({ histories: [current] }: Catalog): string[] {
   return [
     `the entries ${gap.join(" to ")} are missing, so positions from there to the next snapshot cannot be restored`,
   ];
-}
-
-/** BK-17: reports the writes that an instance uploaded after its successor had restored the backup. */
-export function strandedWriteWarnings({
-  timelines,
-  handovers,
-  histories: [current],
-}: Catalog): string[] {
-  return timelines.flatMap(({ id, segments }) => {
-    if (!handovers.includes(handoverName(id, "requested"))) return [];
-    if (id === current?.id) return [];
-    const successor = timelines.find((one) => one.id > id)?.identity?.history.timelines.at(-1);
-    const last = segments.findLast(({ commands }) => commands > 0)?.index ?? 0;
-    if (successor?.cause !== "restore" || last < successor.first) return [];
-    return `a replaced instance acknowledged the entries ${successor.first} to ${last}, which the current data lacks; to read them, run nornicctl restore --timeline ${id} into another directory`;
-  });
 }
 
 /** Reports a key that has been removed or changed, as long as a history needs the former one. */

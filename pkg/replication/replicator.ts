@@ -188,6 +188,8 @@ export interface BackupHealth {
   readonly snapshotAtMs: number | null;
   /** Risks that do not prevent a restore of the latest state. */
   readonly warnings?: readonly string[] | undefined;
+  /** The `warnings` about writes that only a superseded history has; absent if there is none. */
+  readonly leftBehind?: readonly string[] | undefined;
   /**
    * `claiming` and `releasing`: a handover is in progress. `replaced`: another instance has taken
    * the backup over. `refused`: it belongs to another history. Undefined if passive.

@@ -15,13 +15,18 @@ export interface BackupStatus {
  * @param own - `replication.backup` from the health of the contacted node
  */
 export async function backupStatus(client: Client, own: Json): Promise<BackupStatus> {
-  const backup = (own.state === "passive" && (await leadersBackup(client))) || own;
+  const reports = own.state === "passive" ? await memberReports(client) : [];
+  const backup = leadersBackup(reports) ?? own;
   const warnings = [own, backup].flatMap((one) =>
     Array.isArray(one.warnings) ? one.warnings : [],
   );
+  const unconfigured = reports.find((one) => one.isLeader === true && one.backup === undefined);
+  const state = unconfigured
+    ? `not written, because the leader ${show(unconfigured.nodeId)} has no backup.url`
+    : `${backup === own ? "" : `${BY_LEADER}, `}${progressText(backup)}`;
   return {
-    text: `${show(backup.url)}: ${backup === own ? "" : `${BY_LEADER}, `}${progressText(backup)}`,
-    isFailing: backup.state === "failing",
+    text: `${show(backup.url)}: ${state}`,
+    isFailing: unconfigured !== undefined || backup.state === "failing",
     warnings: [...new Set(warnings.map(show))],
     report: backup,
   };
@@ -29,13 +34,17 @@ export async function backupStatus(client: Client, own: Json): Promise<BackupSta
 
 const BY_LEADER = "written by the leader";
 
-async function leadersBackup(client: Client): Promise<Json | undefined> {
+async function memberReports(client: Client): Promise<readonly Json[]> {
   const members = await client.json("/admin/accounts").catch((error: unknown) => {
     if (error instanceof Failure) return {};
     throw error;
   });
-  const found = Object.values(members)
-    .map((diagnostics) => object(object(object(diagnostics).health).backup))
+  return Object.values(members).map((diagnostics) => object(object(diagnostics).health));
+}
+
+function leadersBackup(reports: readonly Json[]): Json | undefined {
+  const found = reports
+    .map(({ backup }) => object(backup))
     .find(({ state }) => state !== undefined && state !== "passive");
   if (found === undefined) return undefined;
   const { archivedIndex, ageMs, snapshotAtMs } = found;

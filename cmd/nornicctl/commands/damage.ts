@@ -22,6 +22,7 @@ import { firstIndexOf } from "../../../pkg/wal/index.js";
 import type { StoppedState } from "../../../pkg/wiring/kinds/state-kind.js";
 import { EXIT } from "../../exit-codes.js";
 import type { CommandResult } from "../output.js";
+import { UNCHECKED_VALUES } from "./status.js";
 import { type LockedNode, type StateOptions, withStoppedNode } from "./stopped-state.js";
 
 const REPAIR = "next: nornicctl damage repair";
@@ -122,7 +123,10 @@ function toResult(
   const { position, things, damaged, damagedCount, shards, lookUps, other } = found;
   const sound = isValidContent(found);
   const dropped = lost.length === 0 ? "" : `dropped: ${lost.join(", ")}\n`;
-  const state = sound ? `no damage in ${things} ${unit}\n` : `${damageText(found)}\n${next}\n`;
+  const limit = found.isStructural ? UNCHECKED_VALUES : "";
+  const state = sound
+    ? `no damage in ${things} ${unit}\n${limit}`
+    : `${damageText(found)}\n${next}\n`;
   return {
     exit: sound ? EXIT.ok : EXIT.problemFound,
     json: {

@@ -212,24 +212,35 @@ function eventText(event: Json): string {
 export async function verify(client: Client, io: Io): Promise<CommandResult> {
   const body = await verified(client, io);
   if (typeof body.equal !== "boolean") throw unexpected(client, "/admin/verify");
-  const at = `at index ${show(object(body.position).index)}`;
-  const differing = Array.isArray(body.differing) ? body.differing.length : 0;
   const replicas = body.replicas === undefined ? "" : replicasText(object(body.replicas));
-  const intact =
-    body.shards === 0
-      ? "stored data: not checked; this state machine keeps no checksums of it\n"
-      : `equal ${at}: all stored data matches its checksums\n`;
-  const text =
-    differing === 0
-      ? intact
-      : `different ${at}: ${differing} of ${show(body.shards)} shards of the stored data do not match their checksums\n` +
-        "next: in a cluster or pair, nornicctl reseed ID copies the data of another node;\n" +
-        "  on a standalone node, stop it, keep a copy of its data directory, and restore a snapshot\n";
   return {
     exit: body.equal ? EXIT.ok : EXIT.problemFound,
     json: { endpoint: client.endpoint, ...body },
-    text: text + replicas + regionsText(body.regions),
+    text: storedDataText(body) + replicas + regionsText(body.regions),
   };
+}
+
+export const UNCHECKED_VALUES =
+  "values were not checked in this file: it has no checksums, so only another replica can reveal a changed value\n";
+
+function storedDataText({ position, differing, shards, structural, corruption }: Json): string {
+  const at = `at index ${show(object(position).index)}`;
+  const { length } = list(differing);
+  const defect =
+    length > 0
+      ? `${length} of ${show(shards)} shards of the stored data do not match their checksums`
+      : corruption;
+  if (defect !== undefined)
+    return (
+      `different ${at}: ${show(defect)}\n` +
+      "next: in a cluster or pair, nornicctl reseed ID copies the data of another node;\n" +
+      "  on a standalone node, stop it, keep a copy of its data directory, and restore a snapshot\n"
+    );
+  if (structural === true)
+    return `valid ${at}: the file's structure and indexes are intact\n${UNCHECKED_VALUES}`;
+  return shards === 0
+    ? "stored data: not checked; this state machine keeps no checksums of it\n"
+    : `equal ${at}: all stored data matches its checksums\n`;
 }
 
 /** Interval between progress polls. */

@@ -1,12 +1,13 @@
 import { accessSync, constants } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { BackupError } from "../../../pkg/backup/errors.js";
+import { leftBehindText, writesLeftBehind } from "../../../pkg/backup/left-behind.js";
 import { planRecovery } from "../../../pkg/backup/recovery/plan.js";
 import { originOf } from "../../../pkg/backup/recovery/replay.js";
 import { chooseHistory } from "../../../pkg/backup/recovery/target.js";
 import { Repository } from "../../../pkg/backup/repository.js";
 import { openStore } from "../../../pkg/backup/stores/open-store.js";
-import { gapWarnings, keyWarnings, strandedWriteWarnings } from "../../../pkg/backup/warnings.js";
+import { gapWarnings, keyWarnings } from "../../../pkg/backup/warnings.js";
 import type { Config } from "../../../pkg/config/index.js";
 import { systemRandom } from "../../../pkg/runtime/node/random.js";
 import { systemClock, systemTimers } from "../../../pkg/runtime/node/time.js";
@@ -63,7 +64,7 @@ async function checkStore(config: Config, url: string): Promise<readonly Finding
     const age = (Math.max(0, systemClock.wallMs() - timeMs) / 1_000).toFixed(1);
     const warnings = [
       ...gapWarnings(catalog),
-      ...strandedWriteWarnings(catalog),
+      ...writesLeftBehind(catalog).map(leftBehindText),
       ...(await keyWarnings(catalog, repository)),
     ];
     const detail = `${url}: up to ${index}, ${age} s old`;

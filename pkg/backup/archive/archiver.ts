@@ -5,6 +5,8 @@ import { WHOLE_TIMELINE } from "../ownership/core/state.js";
 import { Handover } from "../ownership/handover.js";
 import { NotOwner, Ownership, type Standing } from "../ownership/ownership.js";
 import type { ArchiverDeps } from "./archiver-deps.js";
+import { FormerTimeline } from "./former-timeline.js";
+import { LeftBehindReport } from "./left-behind-report.js";
 import { createTimeline, type NewTimeline } from "./new-timeline.js";
 import { observeCompletion } from "./observer.js";
 import { OpenTimeline } from "./open-timeline.js";
@@ -12,7 +14,7 @@ import { TimelineReservation } from "./reservation.js";
 import { Rounds } from "./rounds.js";
 import { SnapshotSource } from "./snapshot-source.js";
 import type { SourceStatus, WritePermit } from "./source.js";
-import { TimelineBroken, type TimelineWriter } from "./timeline-writer.js";
+import { TimelineBroken } from "./timeline-writer.js";
 import { permitOf, type RoundFailure } from "./write-permit.js";
 
 type Phase =
@@ -30,6 +32,7 @@ const ATTEMPTS_MAX = 10;
 export class Archiver {
   readonly #rounds: Rounds;
   readonly #snapshots: SnapshotSource;
+  readonly #leftBehind: LeftBehindReport;
   /** Set if an instance on an empty disk may replace this node. */
   readonly #handover: Handover | undefined;
   #deps: ArchiverDeps;
@@ -38,8 +41,8 @@ export class Archiver {
   #ownership: Ownership | undefined;
   /** The newest timeline that this node has owned. */
   #lastTimeline: OpenTimeline | undefined;
-  /** The timeline that this node has lost, while it may lack acknowledged writes. */
-  #displaced: TimelineWriter | undefined;
+  /** Set from the loss of a timeline until the node owns another. */
+  #former: FormerTimeline | undefined;
   /** The node's status in the last round, and the monotonic time since which it has not written. */
   #seen: { readonly status: SourceStatus; readonly idleSinceMs: number } | undefined;
   /** The last term of leadership whose entries have been archived or left to the next leader. */
@@ -52,6 +55,7 @@ export class Archiver {
     this.#deps = { ...deps, repository: schedule.appendOnly ? repository.writeOnce() : repository };
     this.#observeAtMs = clock.monotonicMs() + BACKUP_LIMITS.probeMs;
     this.#snapshots = new SnapshotSource(deps);
+    this.#leftBehind = new LeftBehindReport(deps);
     this.#handover = claimant && new Handover(this.#deps, claimant);
     this.#rounds = new Rounds(timers, async () => {
       const beganMs = clock.monotonicMs();
@@ -113,19 +117,16 @@ export class Archiver {
     } catch (error) {
       await this.#onFailure(error);
     }
+    // A node with a claim has acknowledged nothing that the backup lacks.
+    if (this.#failure?.refusal && this.#handover && this.#handover.state.claim === undefined)
+      this.#former ??= new FormerTimeline(this.#deps);
     this.#report(this.#permit());
     this.#rounds.announce(this.#failure === undefined);
+    if (!isLast && this.#phase.name !== "passive") void this.#leftBehind.dropDismissed();
+    if (this.#failure?.refusal === undefined || this.#former === undefined) return;
     // The round has reported its failure, and the next one tries again.
-    if (this.#failure?.refusal) await this.#completeDisplaced().catch(() => {});
-  }
-
-  /** BK-21: uploads the writes that the node acknowledged between its last upload and its refusal. */
-  async #completeDisplaced(): Promise<void> {
-    const writer = this.#displaced;
-    if (writer === undefined) return;
-    const { appliedIndex, isDrained } = await this.#deps.source.status();
-    if (appliedIndex > writer.archived.index) await writer.archive(true);
-    if (isDrained) this.#displaced = undefined;
+    await this.#former.complete().catch(() => {});
+    this.#report(this.#permit());
   }
 
   async #onFailure(error: unknown): Promise<void> {
@@ -265,7 +266,7 @@ export class Archiver {
     const standing = await ownership.check(name.id, ends ? 0 : this.#ownerCheckMs());
     if (standing !== "displaced") return standing;
     this.#enter({ name: "opening" });
-    if (this.#handover) this.#displaced = timeline.writer;
+    if (this.#handover) this.#former = new FormerTimeline(this.#deps, timeline.writer);
     return standing;
   }
 
@@ -321,6 +322,8 @@ export class Archiver {
       isLast: this.#rounds.isStopped,
       onAdmission: ({ right, catalog }) => {
         if (right === "continuation") this.#completeAtMs = catalog.histories[0]?.end.timeMs;
+        // A reservation has no audits, and can last until the first write.
+        if (handover?.state.claim) this.#leftBehind.update(catalog);
       },
       onUpload: () => this.#reportAcceptance(),
     });
@@ -337,10 +340,11 @@ export class Archiver {
     const shared = {
       snapshots: this.#snapshots,
       rounds: this.#rounds,
+      leftBehind: this.#leftBehind,
       previous: this.#lastTimeline,
     };
     this.#lastTimeline = new OpenTimeline({ ...this.#deps, ...shared, ownership }, created);
-    this.#displaced = undefined;
+    this.#former = undefined;
     this.#enter({ name: "archiving", timeline: this.#lastTimeline });
     this.#reportAcceptance();
   }
@@ -376,6 +380,8 @@ export class Archiver {
       archived: writer?.archived ?? null,
       completeAtMs: this.#completeAtMs,
       warnings: this.#lastTimeline?.housekeeper.warnings,
+      leftBehind: this.#leftBehind.warnings,
+      formerIndex: this.#former?.uploadedIndex,
       retainFrom: writer?.proofFrom ?? null,
       snapshotAtMs: writer?.snapshot.timeMs ?? null,
       error: isActive ? (error ?? null) : null,

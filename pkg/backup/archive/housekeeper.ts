@@ -18,7 +18,8 @@ import {
 import { firstIndexPrefix } from "../names.js";
 import type { StoredObject } from "../object-store.js";
 import { latestWriter } from "../ownership/succession.js";
-import { gapWarnings, keyWarnings, strandedWriteWarnings } from "../warnings.js";
+import { gapWarnings, keyWarnings } from "../warnings.js";
+import type { LeftBehindReport } from "./left-behind-report.js";
 import type { MergeTask } from "./merge-plan.js";
 import { Merger } from "./merger.js";
 import { surplusSnapshots } from "./restart-snapshots.js";
@@ -29,6 +30,7 @@ export interface HousekeeperDeps extends TimelineDeps {
   readonly schedule: TimelineDeps["schedule"] &
     RetentionPolicy & { readonly snapshotIntervalMs: number };
   readonly logger: Logger;
+  readonly leftBehind: LeftBehindReport;
 }
 
 interface Assignment {
@@ -129,9 +131,9 @@ export class Housekeeper {
     this.#auditAtUploads = writer.uploads + Math.max(auditUploads, objects / 4);
     if (this.#currentTimeline(catalog) === undefined) return onOtherWriter();
     await this.#updateManifest(listing);
+    this.#deps.leftBehind.update(catalog);
     this.#warn([
       ...gapWarnings(catalog),
-      ...strandedWriteWarnings(catalog),
       ...this.#corruptIn(catalog.histories[0]?.segments ?? []),
       ...(await keyWarnings(catalog, repository)),
     ]);

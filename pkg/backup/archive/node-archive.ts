@@ -164,7 +164,7 @@ export class NodeArchive implements LogArchive, ArchiveSource {
     const isResponsible = this.#isResponsible();
     const progress = isResponsible ? this.#progress : undefined;
     const error = progress === undefined ? null : (progress.error ?? this.#stallError(progress));
-    const { timeline = null, archived, snapshotAtMs = null } = progress ?? {};
+    const { timeline = null, archived, snapshotAtMs = null, leftBehind = [] } = progress ?? {};
     const { ownership, replaceWith } = this.#writes.permit;
     const isComplete = archived && !progress?.needsSnapshot;
     const active = error !== null ? "failing" : isComplete ? "archiving" : "starting";
@@ -176,7 +176,8 @@ export class NodeArchive implements LogArchive, ArchiveSource {
       archivedIndex: archived?.index ?? null,
       ageMs: isResponsible ? Math.max(0, clock.wallMs() - this.#completeAtMs) : null,
       snapshotAtMs,
-      warnings: [...this.#deps.warnings, ...(progress?.warnings ?? [])],
+      warnings: [...this.#deps.warnings, ...(progress?.warnings ?? []), ...leftBehind],
+      ...(leftBehind.length > 0 && { leftBehind }),
       ...(isResponsible && { ownership, ...(replaceWith && { replaceWith }) }),
     };
   }
@@ -215,25 +216,29 @@ export class NodeArchive implements LogArchive, ArchiveSource {
   /** BK-27 */
   #checkCompleteness(reason: string): void {
     const { logger, host, log, url, claimFile } = this.#deps;
-    const { isActive, archived, needsSnapshot, hasClaim } = this.#progress ?? {};
+    const { isActive, archived, needsSnapshot, hasClaim, formerIndex } = this.#progress ?? {};
     const { index } = host.applied();
     if (!(isActive || this.#isResponsible())) return;
     if (hasClaim ?? claimFile?.read() !== undefined) return;
     const nextTerm = archived && log.termAt(toLogIndex(archived.index + 1));
     const isComplete = (archived?.index ?? -1) >= index && !needsSnapshot;
     if (isComplete || (nextTerm ?? 0) > (this.#led?.term ?? 0)) return;
+    const isRefused = this.#writes.permit.ownership === "refused";
+    if (isRefused && index <= (formerIndex ?? -1)) return;
     const text = `The backup lacks the last writes until this node or another leader runs again: ${reason}`;
     logger.log("error", "backup_incomplete", text, { url, archived: archived?.index, index });
-    // A refused node has no timeline, and answers only for the writes that it took since its start.
-    const isRefused = this.#writes.permit.ownership === "refused";
+    // The backup of another database is expected to lack what the node had at its start.
     const safeIndex = isRefused
-      ? Math.max(this.#atStart.index, this.#uploadedIndex)
+      ? Math.max(formerIndex ?? this.#atStart.index, this.#uploadedIndex)
       : archived?.index;
     if (claimFile === undefined || index <= (safeIndex ?? 0)) return;
+    const hint = isRefused
+      ? "keep the data directory, which has the only copy of these writes; if another start does not upload them, run nornicctl snapshot save --offline FILE"
+      : "keep the data directory, correct the cause, and start this node before any other";
     throw new ReplicationError(
       "STORAGE_FAILED",
       `the node has stopped, but its backup lacks acknowledged writes up to position ${index}: ${reason}`,
-      { hint: "keep the data directory, correct the cause, and start this node before any other" },
+      { hint },
     );
   }
 

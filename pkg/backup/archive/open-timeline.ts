@@ -5,6 +5,7 @@ import { identityName } from "../names.js";
 import type { Admission, Ownership } from "../ownership/ownership.js";
 import type { ArchiverDeps } from "./archiver-deps.js";
 import { Housekeeper } from "./housekeeper.js";
+import type { LeftBehindReport } from "./left-behind-report.js";
 import type { NewTimeline } from "./new-timeline.js";
 import type { Rounds } from "./rounds.js";
 import type { SnapshotSource } from "./snapshot-source.js";
@@ -15,6 +16,7 @@ interface OpenTimelineDeps extends ArchiverDeps {
   readonly ownership: Ownership;
   readonly snapshots: SnapshotSource;
   readonly rounds: Rounds;
+  readonly leftBehind: LeftBehindReport;
   /** The node's previous timeline, whose background work may not have ended. */
   readonly previous: Pick<OpenTimeline, "maintenance" | "retentionFromMs"> | undefined;
 }

@@ -1,6 +1,6 @@
 import { type Catalog, type History, survivingHistories } from "../catalog.js";
 import { BACKUP_LIMITS } from "../limits.js";
-import { contestName, parseHandoverName, sequenceOf } from "../names.js";
+import { contestName, parseDismissalName, parseHandoverName, sequenceOf } from "../names.js";
 import { isOpenContest } from "../ownership/contest.js";
 import { BACKUP_RULES } from "../ownership/rules.js";
 
@@ -99,7 +99,7 @@ function isHeld(
 
 /** The records of timelines without other objects, and the contests that are over. */
 function expiredRecords(
-  { timelines, identityNames, contests, handovers }: Catalog,
+  { timelines, identityNames, contests, handovers, dismissals }: Catalog,
   current: History,
   expired: ReadonlySet<string>,
 ): string[] {
@@ -111,7 +111,9 @@ function expiredRecords(
   // A later timeline may still be uploading its first snapshot.
   const earlier = [...unused].filter(([id]) => sequenceOf(id) < sequenceOf(current.id));
   const over = contests.filter((one) => !isOpenContest(one, current));
-  const ended = handovers.filter((name) => earlier.some(([id]) => id === parseHandoverName(name)));
+  const ended = [...handovers, ...dismissals].filter((name) =>
+    earlier.some(([id]) => id === (parseHandoverName(name) ?? parseDismissalName(name))),
+  );
   return [...ended, ...earlier.map(([, name]) => name), ...over.map(contestName)];
 }
 

@@ -63,6 +63,10 @@ export interface ArchiveProgress {
   /** Whether the node has a claim, and so no acknowledged write that the backup lacks. */
   readonly hasClaim?: boolean | undefined;
   readonly warnings?: readonly string[] | undefined;
+  /** The warnings about writes that only a superseded history has. */
+  readonly leftBehind?: readonly string[] | undefined;
+  /** On a former owner of the backup: the last entry of its log that is known to be there. */
+  readonly formerIndex?: number | undefined;
   /** When the backup last held every committed write, if the archiver knows. */
   readonly completeAtMs?: number | undefined;
 }

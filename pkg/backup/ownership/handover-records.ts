@@ -1,10 +1,13 @@
+import type { History as LogHistory } from "../../replication/history/index.js";
 import type { Clock, Random } from "../../runtime/index.js";
 import type { Catalog } from "../catalog.js";
 import { unlessUnreadable } from "../errors.js";
 import { type Manifest, readManifest, recentCatalog } from "../manifest.js";
 import { handoverName, sequenceOf } from "../names.js";
 import type { Repository } from "../repository.js";
-import type { Base, Survey, TimelineRecord } from "./core/state.js";
+import type { Base, Readmission, Survey, TimelineRecord } from "./core/state.js";
+import { lastTermOf } from "./rules.js";
+import { latestWriter } from "./succession.js";
 import { readWriter, writeWriter } from "./writer-record.js";
 
 export interface RecordDeps {
@@ -33,14 +36,55 @@ export function restoreMsOf({ histories: [current] }: Catalog): number {
   return Math.ceil(ms);
 }
 
+type IsOwn = (id: string, claimant: string | undefined) => boolean;
+
+export function timelinesOf(
+  { timelines, identityNames, identities, handovers }: Catalog,
+  isOwn: IsOwn,
+): TimelineRecord[] {
+  const activated = new Set(timelines.map(({ id }) => id));
+  const records = new Set(handovers);
+  return [...new Set([...activated, ...identityNames.keys()])].sort().map((id) => {
+    const claimant = identities.get(id)?.claimant;
+    return {
+      id,
+      sequence: sequenceOf(id),
+      isOwn: isOwn(id, claimant),
+      isActivated: activated.has(id),
+      isFenceable: claimant !== undefined,
+      isRequested: records.has(handoverName(id, "requested")),
+      isReleased: records.has(handoverName(id, "released")),
+    };
+  });
+}
+
+/** @returns undefined if no writer has been admitted */
+export function readmissionOf(
+  catalog: Catalog,
+  own: LogHistory,
+  disk: string,
+): Readmission | undefined {
+  const writer = latestWriter(catalog);
+  if (writer === undefined) return undefined;
+  const timelines = timelinesOf(catalog, (_, claimant) => claimant === disk);
+  const theirs = writer.identity.history.timelines.at(-1);
+  return {
+    latest: timelines.find(({ id }) => id === writer.id) as TimelineRecord,
+    lastOwn: timelines.findLast(({ isOwn, isActivated }) => isOwn && isActivated),
+    isLogEmpty: own.last === 0,
+    followsLatest: own.timelines.some(({ id }) => id === theirs?.id),
+    isLatestRestored: theirs?.cause === "restore" && theirs.term > lastTermOf(own),
+  };
+}
+
 /** The objects through which instances communicate. They are those of version 0.5.0. */
 export class HandoverRecords {
   readonly #deps: RecordDeps;
-  readonly #isOwn: (id: string, claimant: string | undefined) => boolean;
+  readonly #isOwn: IsOwn;
   /** An outdated manifest only makes a listing longer. */
   #cached: { readonly manifest: Manifest | undefined } | undefined;
 
-  constructor(deps: RecordDeps, isOwn: (id: string, claimant: string | undefined) => boolean) {
+  constructor(deps: RecordDeps, isOwn: IsOwn) {
     this.#deps = deps;
     this.#isOwn = isOwn;
   }
@@ -56,30 +100,13 @@ export class HandoverRecords {
     const survey: Survey = {
       beganMs,
       endedMs: clock.monotonicMs(),
-      timelines: this.#timelinesOf(catalog),
+      timelines: timelinesOf(catalog, this.#isOwn),
       end: catalog.histories[0]?.end ?? { index: 0, timeMs: 0 },
       writer,
       isProbed: writer.startsWith(SUCCESSOR_PREFIX) && !writer.endsWith(HEARTBEAT_SUFFIX),
       holdMs: restoreMsOf(catalog),
     };
     return { survey, catalog };
-  }
-
-  #timelinesOf({ timelines, identityNames, identities, handovers }: Catalog): TimelineRecord[] {
-    const activated = new Set(timelines.map(({ id }) => id));
-    const records = new Set(handovers);
-    return [...new Set([...activated, ...identityNames.keys()])].sort().map((id) => {
-      const claimant = identities.get(id)?.claimant;
-      return {
-        id,
-        sequence: sequenceOf(id),
-        isOwn: this.#isOwn(id, claimant),
-        isActivated: activated.has(id),
-        isFenceable: claimant !== undefined,
-        isRequested: records.has(handoverName(id, "requested")),
-        isReleased: records.has(handoverName(id, "released")),
-      };
-    });
   }
 
   forgetManifest(): void {

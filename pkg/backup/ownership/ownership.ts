@@ -4,10 +4,11 @@ import { type Catalog, type History, isUnused } from "../catalog.js";
 import type { Identity, RestoredFrom } from "../identity.js";
 import { BACKUP_LIMITS } from "../limits.js";
 import { type Manifest, type RecentCatalog, readManifest, recentCatalog } from "../manifest.js";
-import { type Contest, contestName, handoverName } from "../names.js";
+import { type Contest, contestName } from "../names.js";
 import { isSibling } from "./contest.js";
 import { HANDOVER_RULES } from "./core/rules.js";
 import type { Claimant } from "./handover.js";
+import { readmissionOf, timelinesOf } from "./handover-records.js";
 import { isRestoredFrom, relationTo } from "./relation.js";
 import { closeRequest, isRequested } from "./replacement.js";
 import { BACKUP_RULES } from "./rules.js";
@@ -102,8 +103,10 @@ export class Ownership {
     if (!hasClaim) await this.takeCommand(catalog);
     const right = this.#pending ?? (await this.#rightTo(catalog, history));
     const continues = right === "continuation" || (right === "vacancy" && history.last === 0);
-    if (claimant && !hasClaim && continues)
-      await this.#requireNoSuccessor(catalog, history, claimant);
+    const found =
+      claimant && !hasClaim && continues && readmissionOf(catalog, history, claimant.id);
+    if (found && HANDOVER_RULES.hasSuccessor(found))
+      await this.refuseReplaced(found.latest.id, true);
     const tenure = nextTenure({
       right,
       current: catalog.histories[0],
@@ -153,21 +156,6 @@ export class Ownership {
     const isProvisional = right === "restore" && identity.tenure.provisionalAtMs !== null;
     const delays = isProvisional ? [ownerCheckMs, busyHeadMs, idleHeadMs] : [];
     this.#relistAtMs = delays.map((ms) => this.#deps.clock.monotonicMs() + 2 * ms);
-  }
-
-  async #requireNoSuccessor(catalog: Catalog, own: LogHistory, { id }: Claimant): Promise<void> {
-    const latest = latestWriter(catalog);
-    if (latest === undefined || catalog.handovers.includes(handoverName(latest.id, "released")))
-      return;
-    // An instance of version 0.5.0 that found no data has no restore to identify it, only its request.
-    const lastOwn = catalog.timelines.findLast(({ identity }) => identity?.claimant === id);
-    const isEmptySuccessor =
-      own.last === 0 &&
-      lastOwn !== undefined &&
-      lastOwn.id < latest.id &&
-      catalog.handovers.includes(handoverName(lastOwn.id, "requested"));
-    if (isEmptySuccessor || BACKUP_RULES.isOtherInstance(latest.identity, own, id))
-      await this.refuseReplaced(latest.id, true);
   }
 
   /** @throws NotOwner */
@@ -277,10 +265,8 @@ export class Ownership {
     if (tenure.replacedAtMs === own.tenure.replacedAtMs && other !== "promoted")
       this.#beginContest(latest.identity, own.history);
     await this.#recordContest();
-    // A successor that found this node unresponsive has acknowledged writes since.
-    const isReplaced =
-      this.#deps.claimant !== undefined &&
-      catalog.handovers.includes(handoverName(timeline, "requested"));
+    const record = timelinesOf(catalog, (id) => id === timeline).find(({ isOwn }) => isOwn);
+    const isReplaced = this.#deps.claimant && record && HANDOVER_RULES.mustYield(record);
     const isEntitled = this.#isIncumbent && other !== "promoted" && !isReplaced;
     if (isEntitled && BACKUP_RULES.mayReclaim(own.tenure, tenure)) this.#pending = "reclaim";
     else this.#hasYielded = true;

@@ -1,11 +1,14 @@
 import { expect, it } from "vitest";
 import {
+  backupOf,
   branch,
   FOREIGN,
   identityOf,
   ORIGINAL,
 } from "../../../test/support/backup/staged-backup.js";
 import { compareHistories } from "../../replication/history/index.js";
+import { HANDOVER_RULES } from "./core/rules.js";
+import { readmissionOf } from "./handover-records.js";
 import { BACKUP_RULES } from "./rules.js";
 
 const ROLLED_BACK = branch(ORIGINAL, 5, "election");
@@ -29,10 +32,9 @@ it.each([
   [true, "a later restore", branch(ORIGINAL, 10, "restore"), undefined],
   [false, "an earlier restore", branch(ORIGINAL, 10, "restore", { term: 1 }), undefined],
   [false, "a restart", branch(ORIGINAL, 10, "start"), undefined],
-])("BK-21 a timeline is another instance's: %s for %s", (expected, _, log, disk) => {
-  expect(BACKUP_RULES.isOtherInstance(identityOf(log, {}, disk), ORIGINAL, "own-disk")).toBe(
-    expected,
-  );
+])("BK-21 a timeline is another instance's: %s for %s", async (expected, _, log, disk) => {
+  const catalog = await (await backupOf(identityOf(log, {}, disk))).repository.catalog();
+  expect(HANDOVER_RULES.hasSuccessor(readmissionOf(catalog, ORIGINAL, "own-disk")!)).toBe(expected);
 });
 
 it("BK-2 a history is contained in itself and in its descendants", () => {

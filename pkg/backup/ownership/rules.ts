@@ -33,17 +33,6 @@ export const BACKUP_RULES = {
     return isPromotion && lastTermOf(own) > lastTermOf(archived);
   },
 
-  /**
-   * BK-21: whether a timeline is that of another instance with this node's data. It may have
-   * acknowledged writes although it has uploaded none.
-   */
-  isOtherInstance({ history, claimant }: Identity, own: LogHistory, ownDisk: string): boolean {
-    const theirs = history.timelines.at(-1);
-    if (own.timelines.some(({ id }) => id === theirs?.id)) return false;
-    if (claimant !== undefined) return claimant !== ownDisk;
-    return theirs?.cause === "restore" && theirs.term > lastTermOf(own);
-  },
-
   /** BK-9: a restore replaces the current history only once. */
   isNewRestore(ids: readonly string[], { restores }: Tenure): boolean {
     return !ids.some((id) => restores.includes(id));

@@ -10,6 +10,7 @@ import {
 import type { Catalog, History, Timeline } from "../catalog.js";
 import { FIRST_TENURE, type Identity, type RestoredFrom, type Tenure } from "../identity.js";
 import { BACKUP_LIMITS } from "../limits.js";
+import { HANDOVER_RULES } from "./core/rules.js";
 import { BACKUP_RULES, lastTermOf, timelinesAfter } from "./rules.js";
 
 /** Why a node may write to the backup. */
@@ -75,8 +76,7 @@ export function nextTenure(succession: Succession): Tenure {
   const all = new Set([...latest.restores, ...succession.restores]);
   const restores = [...all].slice(-BACKUP_LIMITS.restoresMax);
   const generation = latest.generation + 1;
-  // A successor continues nothing of an empty history, whose writer may yet upload its own entries.
-  const replacesEmpty = hasClaim && current?.end.index === 0;
+  const replacesEmpty = HANDOVER_RULES.replacesEmpty(hasClaim, current?.end.index);
   if (right === "continuation" && !replacesEmpty) {
     // A writer without an identity has succeeded the latest one that had an identity.
     const isBehind = (current?.identity?.tenure.generation ?? 0) < latest.generation;

@@ -56,8 +56,10 @@ function memberProblems({ nodeId, leaderId }: Partial<Health>, peer: PeerHealth)
 }
 
 function backupProblems(backup: BackupHealth): HealthProblem[] {
-  const { url, state, error, ageMs, replaceWith, warnings = [] } = backup;
-  const risks = warnings.map((text) => problem("backup_at_risk", `backup: ${text}`));
+  const { url, state, error, ageMs, replaceWith, warnings = [], leftBehind = [] } = backup;
+  const risks = warnings.map((text) =>
+    problem(leftBehind.includes(text) ? "writes_left_behind" : "backup_at_risk", `backup: ${text}`),
+  );
   if (state === "starting" && (ageMs ?? 0) > FIRST_UPLOAD_MS)
     return [problem("backup_pending", "backup: the first upload has not finished"), ...risks];
   if (state !== "failing") return risks;

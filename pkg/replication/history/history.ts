@@ -73,6 +73,19 @@ export function isDivergent({ kind }: Relation): boolean {
   return kind === "forked" || kind === "foreign";
 }
 
+/**
+ * The entries of `other` that `kept` lacks, if one of them may be a client's write.
+ * @param lastWrite - no later entry of `other` is such a write
+ */
+export function writesBeyond(
+  kept: History,
+  other: History,
+  lastWrite: number,
+): { readonly first: number; readonly last: number } | undefined {
+  const { common } = compareHistories(other, kept);
+  return lastWrite > common ? { first: common + 1, last: lastWrite } : undefined;
+}
+
 /** Whether two different entries have the same index and term, which defeats log matching. */
 export function reusesPosition(own: History, other: History): boolean {
   return overlapsOf(own, other).some(({ a, b }) => a.term === b.term && haveOtherIds(a, b));

@@ -18,6 +18,7 @@ export {
   type Timeline,
   type TimelineCause,
   timelineAt,
+  writesBeyond,
 } from "./history.js";
 export {
   endsInLeaderEntry,

@@ -70,6 +70,8 @@ export interface ContentCheck {
   readonly lookUps: number;
   /** Descriptions of other corruption, in the idempotency cache or the file itself. */
   readonly other: readonly string[];
+  /** True if the store keeps no checksums of its values, so that only its structure was checked. */
+  readonly isStructural?: boolean;
 }
 
 /** The result of a check that finds corrupt files, and cannot name single records. */

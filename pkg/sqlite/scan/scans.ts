@@ -71,7 +71,7 @@ export class Scans implements ComparableContent {
       const corruption = await calls.call("findCorruption", []);
       const other = corruption === undefined ? [] : [`${this.#deps.file}: ${corruption}`];
       this.#corruption = other[0];
-      return fileCheck(position, 0, other);
+      return { ...fileCheck(position, 0, other), isStructural: true };
     });
   }
 

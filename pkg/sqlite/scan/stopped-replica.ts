@@ -28,11 +28,8 @@ export function stoppedReplica(database: string): OfflineState {
     scan(async (scanner, position) => {
       const connection = scanner.pinned();
       const problem = await scanner.findCorruption();
-      return fileCheck(
-        position,
-        storedTables(connection).length,
-        problem ? [`${file}: ${problem}`] : [],
-      );
+      const other = problem ? [`${file}: ${problem}`] : [];
+      return { ...fileCheck(position, storedTables(connection).length, other), isStructural: true };
     });
   const snapshot = async (): Promise<SnapshotReader> => {
     const snapshots = new ReplicaSnapshots(file);

@@ -9,6 +9,7 @@ import {
 import { chooseHistory } from "../../backup/recovery/target.js";
 import type { Repository } from "../../backup/repository.js";
 import { historyUpTo } from "../../replication/history/index.js";
+import type { Entry } from "../../replication/ports/index.js";
 import { BACKUP, type Copies, type Copy, committedCopy, type UnknownCopy } from "./copy.js";
 import { type Chain, endOf } from "./select-chain.js";
 
@@ -68,6 +69,22 @@ export class BackupCopies implements Copies {
 
   get endTimeMs(): number | undefined {
     return this.#history?.end.timeMs;
+  }
+
+  /** The last change of membership; undefined if the retained log has none. */
+  async lastConfig(): Promise<Entry | "unreadable" | undefined> {
+    const { segments = [] } = this.#history ?? {};
+    const mixed = segments.filter(({ first, index, commands }) => commands <= index - first);
+    try {
+      for await (const { entries } of readSegments(mixed.reverse(), this.repository)) {
+        const found = entries.findLast(({ kind }) => kind === "config");
+        if (found !== undefined) return found;
+      }
+      return undefined;
+    } catch (error) {
+      if (error instanceof BackupError) return "unreadable";
+      throw error;
+    }
   }
 
   /** The plan that loads only the snapshot at this index, which is among `copies`. */

@@ -9,6 +9,7 @@ import {
   type History,
   historyUpTo,
   isDivergent,
+  writesBeyond,
 } from "../../replication/history/index.js";
 import type { Copy } from "./copy.js";
 import { copyUpTo, reconcile } from "./reconcile.js";
@@ -67,9 +68,9 @@ export function selectChain(found: readonly Copy[], keep?: string): Selection {
 export function lossesOf(kept: History, copies: readonly Copy[]): Loss[] {
   const losses = new Map<string, Loss>();
   for (const { holder, place, history, lastWrite } of copies) {
-    const { common } = compareHistories(history, kept);
-    if (lastWrite <= common) continue;
-    const first = Math.min(common + 1, losses.get(holder)?.first ?? lastWrite);
+    const range = writesBeyond(kept, history, lastWrite);
+    if (range === undefined) continue;
+    const first = Math.min(range.first, losses.get(holder)?.first ?? lastWrite);
     const last = Math.max(lastWrite, losses.get(holder)?.last ?? 0);
     losses.set(holder, { holder, place, first, last });
   }

@@ -138,6 +138,7 @@ export const backup: readonly Guarantee[] = [
         await expectRefusal(cluster.leader.read({ after: lost.response }), "INVALID");
         const url = await writeAndArchive(cluster);
         expect(await restoredContent(cluster, "restore", "--from", url)).toEqual(cluster.model);
+        expect(await cluster.leader.ctl("backup", "list")).not.toContain("backup dismiss");
       },
     }),
   ),

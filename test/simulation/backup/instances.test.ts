@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import { BACKUP_RULES, Repository } from "../../../pkg/backup/index.js";
+import { Repository } from "../../../pkg/backup/index.js";
 import { HANDOVER_RULES } from "../../../pkg/backup/ownership/core/rules.js";
 import { requires } from "../../harness/prerequisites.js";
 import { partsOf, runsOf } from "../../support/lane-sampling.js";
@@ -38,7 +38,7 @@ async function open(version = CURRENT, seed = 1) {
 }
 
 it.each(chunksOf(runsOf(480)))(
-  "BK-17 BK-21 BK-22 BK-23 BK-24 one instance acknowledges writes, and none is lost, from $from",
+  "BK-17 BK-21 BK-22 BK-23 BK-24 BK-28 one instance acknowledges writes, and none is lost, from $from",
   ({ seeds }) => expectSafe(seeds),
 );
 
@@ -46,7 +46,7 @@ it("BK-24 a first owner that was replaced before any upload does not block resto
   expectSafe([740]));
 
 const { writeAccess, successorOf, holders } = HANDOVER_RULES;
-type Bug = Partial<typeof HANDOVER_RULES & typeof BACKUP_RULES>;
+type Bug = Partial<typeof HANDOVER_RULES>;
 
 /** A successor dies during its activation, which arrives after the owner has resumed and died. */
 async function lateActivation(): Promise<Platform> {
@@ -112,20 +112,19 @@ const BUGS: readonly (readonly [title: string, run: Run, bug: Bug])[] = [
     { holders: (survey) => holders(survey).filter((one) => !one.isActivated) },
   ],
   ["silence is presumed at once", 9, { silenceMs: () => 0 }],
-  ["a restart ignores a successor without uploads", earlyRestart, { isOtherInstance: () => false }],
+  ["a restart ignores a successor without uploads", earlyRestart, { hasSuccessor: () => false }],
 ];
 
 it.each(BUGS)("detects the planted bug: %s", async (_, run, bug) => {
-  const rules = "isOtherInstance" in bug ? BACKUP_RULES : HANDOVER_RULES;
-  const correct = { ...rules };
-  onTestFinished(() => void Object.assign(rules, correct));
-  Object.assign(rules, bug);
+  const correct = { ...HANDOVER_RULES };
+  onTestFinished(() => void Object.assign(HANDOVER_RULES, correct));
+  Object.assign(HANDOVER_RULES, bug);
   const violations = async (offset: number): Promise<string[]> =>
     (await (typeof run === "number" ? simulateRedeployments(run + offset) : run())).violations;
   // A change of the protocol's timing moves the seed.
   let offset = 0;
   for (; (await violations(offset)).length === 0; offset += 1) expect(offset).toBeLessThan(200);
-  Object.assign(rules, correct);
+  Object.assign(HANDOVER_RULES, correct);
   expect(await violations(offset)).toEqual([]);
 });
 
@@ -204,6 +203,39 @@ it("BK-21 an owner that returns after the activation uploads all its writes", as
   const repository = new Repository(platform.bucket.connect(), undefined, platform.random);
   const [own] = (await repository.catalog()).timelines;
   expect(own?.segments.at(-1)?.index).toBe(owner.node.entries.length);
+});
+
+it("BK-28 a failed release after a redeployment leaves nothing behind", async () => {
+  const { platform, time, deploy, accepts, expectNoLoss } = await open();
+  const running = await deploy();
+  await accepts(running);
+  await platform.run((await deploy()).stop());
+  await time.advance(3_000);
+  expect(await accepts(running)).toBe(true);
+  await expectNoLoss();
+  expect(running.archive?.health().warnings).toEqual([]);
+});
+
+it("BK-21 BK-27 BK-28 a replaced owner uploads its writes after a restart, and no stop succeeds before", async () => {
+  const { platform, time, owner, deploy, accepts } = await open();
+  await time.advance(2_000);
+  owner.cutOff(Number.POSITIVE_INFINITY);
+  await accepts(owner);
+  const successor = await deploy();
+  await accepts(successor);
+  const stops = [await platform.run(owner.stop())];
+  for (const forMs of [Number.POSITIVE_INFINITY, 0, 0]) {
+    owner.cutOff(forMs, /^PUT/);
+    await platform.run(owner.start());
+    expect(await accepts(owner)).toBe(false);
+    stops.push(await platform.run(owner.stop()));
+  }
+  expect(stops).toEqual([false, false, true, true]);
+  await time.advance(70_000);
+  const warnings = [expect.stringContaining("entries 2 to 2")];
+  expect(successor.archive?.health().leftBehind).toEqual(warnings);
+  expect((await deploy()).archive?.health().leftBehind).toEqual(warnings);
+  expect([await platform.checkBackup(), platform.violations]).toEqual([["w1", "w3"], []]);
 });
 
 it("BK-17 a write is refused if the activation fails, and the node is then unready", async () => {

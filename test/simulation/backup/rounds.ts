@@ -10,6 +10,7 @@ import {
   requireSegments,
   startOf,
 } from "../../../pkg/backup/index.js";
+import { writesLeftBehind } from "../../../pkg/backup/left-behind.js";
 import type { ModeName } from "../../../pkg/simulation/topology.js";
 import {
   encodeOperations,
@@ -170,6 +171,8 @@ class Run {
     const diverged = catalog.histories
       .slice(1)
       .find(({ timelines }) => timelines[0] === current.timelines[0]);
+    if (this.sim.machines[0]?.config.mode !== "ha_standby" && writesLeftBehind(catalog).length > 0)
+      problems.push(`${fault}: writes are reported as left behind`);
     if (diverged !== undefined && keepsEverything) await this.#checkDiverged(diverged);
   }
 

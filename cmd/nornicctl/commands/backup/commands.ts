@@ -30,7 +30,46 @@ export function addBackupCommands(program: Command, helpers: CommandHelpers): vo
     withSettings(command).option("--from <url>", "the backup's location (NORNICDB_BACKUP_URL)");
   const withHistory = (command: Command) =>
     withLocation(command).option("--timeline <id>", "use this history, not the current one");
-  withHistory(program.command("restore"))
+  defineRestore(withHistory(program.command("restore")), helpers);
+  const backup = program
+    .command("backup")
+    .description("inspects and manages the continuous backup");
+  withLocation(backup.command("list"))
+    .description("shows the histories and snapshots, and the range that each can restore")
+    .action(async (options: BackupOptions) =>
+      print(await (await import("./list.js")).backupList(options, io)),
+    );
+  withHistory(backup.command("log"))
+    .description("lists transactions with their position, time and the records that they affected")
+    .option("--since <time>", "only transactions from this time on", time)
+    .option("--until <time>", "only transactions up to this time", time)
+    .option("--min-deleted <records>", "only transactions that deleted at least as many", count)
+    .option("--limit <transactions>", "show only the latest ones", count, 100)
+    .action(async (options: LogOptions) =>
+      print(await (await import("./log.js")).backupLog(options, io)),
+    );
+  withLocation(backup.command("replace"))
+    .description("makes the data of a node that the backup refuses its current history")
+    .requiredOption("--with <id>", "the id that nornicctl status shows on that node")
+    .action(async (options: ReplaceOptions) =>
+      print(await (await import("./replace.js")).backupReplace(options, io)),
+    );
+  withLocation(backup.command("dismiss"))
+    .description("ends the warning about the writes that only a superseded history has")
+    .requiredOption("--timeline <id>", "the timeline that the warning names")
+    .action(async (options: BackupOptions) =>
+      print(await (await import("./dismiss.js")).backupDismiss(options, io)),
+    );
+  withHistory(backup.command("verify"))
+    .description("restores every snapshot and segment into a temporary directory, and checks them")
+    .option("--latest", "only the newest snapshot and the log after it")
+    .action(async (options: VerifyOptions) =>
+      print(await (await import("./verify.js")).backupVerify(options, io)),
+    );
+}
+
+function defineRestore(command: Command, { io, print, count }: CommandHelpers): void {
+  command
     .description("restores the continuous backup into a stopped node, to a time or position")
     .addOption(
       new Option("--at <time>", "stop before the first later transaction")
@@ -58,34 +97,5 @@ export function addBackupCommands(program: Command, helpers: CommandHelpers): vo
     )
     .action(async (options: RestoreOptions) =>
       print(await (await import("./restore.js")).restore(options, io)),
-    );
-  const backup = program
-    .command("backup")
-    .description("inspects and manages the continuous backup");
-  withLocation(backup.command("list"))
-    .description("shows the histories and snapshots, and the range that each can restore")
-    .action(async (options: BackupOptions) =>
-      print(await (await import("./list.js")).backupList(options, io)),
-    );
-  withHistory(backup.command("log"))
-    .description("lists transactions with their position, time and the records that they affected")
-    .option("--since <time>", "only transactions from this time on", time)
-    .option("--until <time>", "only transactions up to this time", time)
-    .option("--min-deleted <records>", "only transactions that deleted at least as many", count)
-    .option("--limit <transactions>", "show only the latest ones", count, 100)
-    .action(async (options: LogOptions) =>
-      print(await (await import("./log.js")).backupLog(options, io)),
-    );
-  withLocation(backup.command("replace"))
-    .description("makes the data of a node that the backup refuses its current history")
-    .requiredOption("--with <id>", "the id that nornicctl status shows on that node")
-    .action(async (options: ReplaceOptions) =>
-      print(await (await import("./replace.js")).backupReplace(options, io)),
-    );
-  withHistory(backup.command("verify"))
-    .description("restores every snapshot and segment into a temporary directory, and checks them")
-    .option("--latest", "only the newest snapshot and the log after it")
-    .action(async (options: VerifyOptions) =>
-      print(await (await import("./verify.js")).backupVerify(options, io)),
     );
 }

@@ -1,4 +1,5 @@
 import { firstGapOf, type History } from "../../../../pkg/backup/catalog.js";
+import { leftBehindText, writesLeftBehind } from "../../../../pkg/backup/left-behind.js";
 import { isContested } from "../../../../pkg/backup/ownership/contest.js";
 import { EXIT } from "../../../exit-codes.js";
 import type { Io } from "../../io.js";
@@ -49,12 +50,14 @@ export function backupList(options: BackupOptions, io: Io): Promise<CommandResul
     ]);
     const isDamaged = histories[0]?.problem !== null;
     const forked = isContested(catalog);
+    const leftBehind = writesLeftBehind(catalog);
     return {
       exit: isDamaged || forked ? EXIT.problemFound : EXIT.ok,
-      json: { url, histories, forked },
+      json: { url, histories, forked, left_behind: leftBehind },
       text: [
         table([["timeline", "positions", "from", "to", "size", "state", "history"], ...rows]),
         table([["snapshot", "time", "size"], ...snapshots]),
+        ...leftBehind.map((one) => `${leftBehindText(one)}\n`),
         ...(forked ? [FORKED] : []),
         ...(isDamaged ? ["next: nornicctl backup verify\n"] : []),
       ].join("\n"),

@@ -22,6 +22,7 @@ import { configuredPeers, surveyMembers } from "../../../../pkg/wiring/survey-me
 import { directoriesOf } from "../../settings.js";
 import type { StateOptions } from "../stopped-state.js";
 import { localCopies, setAsideCopies } from "./local-copies.js";
+import { wasSoleMember } from "./sole-member.js";
 
 const locationOf = (loaded: LoadedConfig): HistoryLocation => ({
   fileSystem: nodeFileSystem(),
@@ -92,7 +93,8 @@ export async function withPeers(
   }
   const reports = await surveyMembers(nodeSystem(), loaded.config, self, seeds);
   const peers = reports.map((report) => peerCopies(report, history));
-  if (stored === undefined && seeds.length === 0 && node.log.state !== "valid")
+  const isUnlocated = stored === undefined && seeds.length === 0 && node.log.state !== "valid";
+  if (isUnlocated && (lost.length > 0 || !(await wasSoleMember(inventory, loaded.config))))
     peers.push(...(lost.length > 0 ? lost : ["others"]).map(unlocatedPeer));
   const sets = stored
     ? [stored.voters, stored.outgoing].map((set) => set.map(({ id }) => id))

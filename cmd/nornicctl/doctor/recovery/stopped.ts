@@ -75,9 +75,8 @@ async function planInventory(
   const inventory = await withSetAside(listed, loaded, options);
   await verifyBackup(inventory);
   const plan = planCopies({ ...inventory, ...flags });
-  const { backup, mode, region } = loaded.config;
-  const fillsItself =
-    backup.restoreIfEmpty === true || (mode === "multi_region" && region.remotes.length > 0);
+  // An empty region also fills itself, but from the other regions, which may lack its last writes.
+  const fillsItself = loaded.config.backup.restoreIfEmpty === true;
   const isAlone = inventory.peers.every(({ state }) => state === "empty" || state === "silent");
   return plan && listed.node.isEmpty && fillsItself && isAlone
     ? { ...plan, isOptional: true }

@@ -1,5 +1,5 @@
 import { BACKUP_LIMITS } from "../../limits.js";
-import type { Base, OwnershipState, Survey, TimelineRecord } from "./state.js";
+import type { Base, OwnershipState, Readmission, Survey, TimelineRecord } from "./state.js";
 
 /** The requests that a writer needs to respond to a probe, in multiples of a survey's duration. */
 const RESPONSE_SURVEYS = 6;
@@ -25,6 +25,39 @@ export const HANDOVER_RULES = {
     const last = later.at(-1);
     if (last === undefined) return end.index > base.index ? base.timeline : undefined;
     return later.findLast((one) => !one.isOwn && (one === last || !one.isFenceable))?.id;
+  },
+
+  /** BK-21: whether another instance may have acknowledged writes, even if it has uploaded none. */
+  hasSuccessor({
+    latest,
+    lastOwn,
+    isLogEmpty,
+    followsLatest,
+    isLatestRestored,
+  }: Readmission): boolean {
+    if (latest.isReleased) return false;
+    // An instance of version 0.5.0 that found no data has no restore to identify it, only its request.
+    if (isLogEmpty && lastOwn?.isRequested && lastOwn.id < latest.id) return true;
+    if (followsLatest) return false;
+    return latest.isFenceable ? !latest.isOwn : isLatestRestored;
+  },
+
+  /** BK-21: a later writer that has requested an owner's timeline is its successor, and no copy. */
+  mustYield(own: TimelineRecord): boolean {
+    return own.isRequested;
+  },
+
+  /**
+   * BK-21: whether a refused node may append to the last timeline of its disk. An image of that disk
+   * has the same id, and must neither extend the current history nor mix two logs.
+   */
+  mayComplete(own: Record<"isRequested" | "isCurrent" | "isPrefixOfLog", boolean>): boolean {
+    return own.isRequested && !own.isCurrent && own.isPrefixOfLog;
+  },
+
+  /** BK-22: a successor supersedes an empty history, whose writer may yet upload its own entries. */
+  replacesEmpty(hasClaim: boolean, endIndex: number | undefined): boolean {
+    return hasClaim && endIndex === 0;
   },
 
   /** BK-22: two reservations with one sequence number fence each other. */

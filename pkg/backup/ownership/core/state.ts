@@ -55,6 +55,19 @@ export interface Survey {
   readonly holdMs: number;
 }
 
+/** What an owner without a claim finds when it asks for admission again, as after a restart. */
+export interface Readmission {
+  /** The timeline of the last writer that was admitted. */
+  readonly latest: TimelineRecord;
+  /** The last timeline that this node has activated. */
+  readonly lastOwn: TimelineRecord | undefined;
+  readonly isLogEmpty: boolean;
+  /** Whether this node's log has the log timeline of the latest writer. */
+  readonly followsLatest: boolean;
+  /** Whether the latest writer was restored after this node's last term began. */
+  readonly isLatestRestored: boolean;
+}
+
 /** Since when consecutive surveys have shown no sign of another running instance. */
 export interface Quiet {
   readonly signature: string;

@@ -301,6 +301,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
     const problems = [
       ...health.problems,
       ...problemIf("wrong_kind", this.leader() === null && conflicts[0]?.reason),
+      ...this.sharedSettings.backupProblems(),
       ...problemIf("settings_differ", this.settingsWarning()),
     ];
     return { ...health, peers, problems };

@@ -1,6 +1,8 @@
 import type { JsonValue, NodeId } from "../../../base/index.js";
 import type { Logger } from "../../../runtime/index.js";
 import { ReplicationError } from "../../errors.js";
+import { problem } from "../../health/catalogue.js";
+import type { HealthProblem } from "../../health/problem.js";
 import type { AdminCommand, AdminResult } from "../mode.js";
 
 export const SHARED_SETTINGS_ACTION = "shared settings";
@@ -46,6 +48,19 @@ export class SharedSettings {
       if (texts.length > 0) return `${texts.join("; ")}; give all members the same settings`;
     }
     return undefined;
+  }
+
+  /** BK-29: only the leader uploads, so a backup that only other members have is not written. */
+  backupProblems(): HealthProblem[] {
+    const { own, self, nameOf } = this.#deps;
+    const members = [self, ...this.#counterparts()];
+    const leader = this.#deps.leader();
+    const urlOf = (id: NodeId) => (id === self ? own : this.#reports.get(id))?.["backup.url"];
+    if (leader === null || urlOf(leader) !== "unset") return [];
+    if (!members.some((id) => urlOf(id) === "set")) return [];
+    const cause = `backup: nothing is uploaded, because the leader ${nameOf(leader)} has no backup.url`;
+    const remedy = { text: "restart it with the NORNICDB_BACKUP_URL of the other members" };
+    return [problem("backup_failing", cause, { remedy })];
   }
 
   /** On the leader: the members that have another value, or have not responded in this term. */

@@ -21,6 +21,7 @@ export interface World {
   trace(text: string): void;
   onStored(by: Instance, name: string): void;
   onAcknowledged(by: Instance, value: string): void;
+  onCleanStop(instance: Instance): void;
   /** The instance has stopped or cannot reach the store, and may take this long to notice more. */
   onCutOff(instance: Instance, forMs: number): void;
 }
@@ -175,6 +176,7 @@ export class Instance {
     // 689cf09 only logs the failure.
     const hasLogged = !this.archive?.activate && this.events.includes("backup_incomplete", logged);
     if (hasFailed || hasLogged) this.#world.onCutOff(this, 0);
+    else this.#world.onCleanStop(this);
     this.#exit();
     return !hasFailed;
   }

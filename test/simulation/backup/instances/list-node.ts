@@ -22,9 +22,15 @@ export class ListNode {
     return this.entries.map(([, value]) => value);
   }
 
-  async restoreFrom(catalog: Catalog, repository: Repository, id: string, nowMs: number) {
+  async restoreFrom(
+    catalog: Catalog,
+    repository: Repository,
+    id: string,
+    nowMs: number,
+    timeline?: string,
+  ) {
     if (catalog.histories.every(({ end }) => end.index === 0)) return;
-    const history = chooseHistory(catalog, "", {});
+    const history = chooseHistory(catalog, "", { timeline });
     const plan = planRecovery(history, history.end.index);
     const { index, term } = await replay(plan, repository, this as unknown as StateMachine);
     this.firstIndex = index + 1;

@@ -1,4 +1,5 @@
 import { type ArchiveSchedule, Repository } from "../../../../pkg/backup/index.js";
+import { writesLeftBehind } from "../../../../pkg/backup/left-behind.js";
 import { parseName } from "../../../../pkg/backup/names.js";
 import { MemoryBucket } from "../../../support/backup/memory-bucket.js";
 import { type SeededRandom, seededRandom, VirtualTime } from "../../../support/index.js";
@@ -12,6 +13,8 @@ interface Write {
   readonly value: string;
   /** `at risk`: its instance was killed or cut off from the store before the upload. */
   state: "acknowledged" | "uploaded" | "at risk";
+  /** Whether any timeline has it. */
+  isStored?: true;
 }
 
 /** The longest backoff, and the requests with which an instance finds its successor. */
@@ -80,9 +83,16 @@ export class Platform implements World {
     if (object === undefined) return;
     const { id } = object.timeline;
     if (id > (this.activated?.id ?? "")) this.activated = { id, by };
-    for (const write of this.writes)
-      if (write.by === by && write.state === "acknowledged" && write.index <= object.index)
-        write.state = "uploaded";
+    for (const write of this.writes.filter((one) => one.by === by && one.index <= object.index)) {
+      write.isStored = true;
+      if (write.state === "acknowledged") write.state = "uploaded";
+    }
+  }
+
+  onCleanStop(instance: Instance): void {
+    const missing = this.writes.find(({ by, isStored }) => by === instance && !isStored);
+    if (missing && instance.version === CURRENT)
+      this.report(`${instance.name} stops cleanly, although only it has ${missing.value}`);
   }
 
   onCutOff(instance: Instance, forMs: number): void {
@@ -121,6 +131,23 @@ export class Platform implements World {
       .restoreFrom(await repository.catalog(), repository, "", 0)
       .catch((error: unknown) => this.report(`the backup cannot be restored: ${error}`));
     this.#requireAll(copy, "the backup");
+    await this.#checkLeftBehind(repository, copy.values);
     return copy.values;
+  }
+
+  /** The reported ranges must hold exactly the uploaded writes that a plain restore lacks. */
+  async #checkLeftBehind(repository: Repository, kept: readonly string[]): Promise<void> {
+    const catalog = await repository.catalog();
+    const reported = new Set<string>();
+    for (const { timeline, first, last } of writesLeftBehind(catalog)) {
+      const copy = new ListNode();
+      await copy.restoreFrom(catalog, repository, "", 0, timeline);
+      for (const value of copy.values.slice(first - 1, last)) reported.add(value);
+    }
+    for (const { value, isStored = false } of this.writes)
+      if (reported.has(value) !== (isStored && !kept.includes(value)))
+        this.report(
+          `${value} is ${reported.has(value) ? "wrongly" : "not"} reported as left behind`,
+        );
   }
 }
