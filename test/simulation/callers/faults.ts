@@ -76,7 +76,11 @@ export const CLUSTER_FAULTS: Faults = {
     heal();
   },
   silence: (target) => silence(target, [400, 2_000, 4_000]),
-  "silence beyond the default timeout": (target) => silence(target, [8_000]),
+  "silence beyond the default timeout": (target) => {
+    const { deployment, host } = target;
+    deployment.isolation = { host: host.name, fromMs: deployment.time.monotonicMs() };
+    return silence(target, [8_000]);
+  },
   "round trips of 300 ms": async ({ deployment: { network }, hold }) => {
     network.setAll({ delayMsMin: 145, delayMsMax: 155 });
     await hold(2_500);

@@ -17,7 +17,7 @@ export async function checkCaller(deployment: Deployment, caller: Caller): Promi
   for (const call of caller.calls) {
     if (deployment.faults[0]?.title === ROLLING_RESTART) checkPlannedStop(deployment, call);
     else checkErrors(deployment, call);
-    if (call.timeoutMs === undefined) checkReadAvailability(deployment, call);
+    if (call.timeoutMs === undefined) checkReadAvailability(deployment, caller, call);
     else checkDeadline(deployment, call, call.timeoutMs);
     checkDurability(deployment, call);
   }
@@ -46,11 +46,16 @@ function checkErrors(deployment: Deployment, { id, write, read }: Call): void {
 
 /**
  * A read does not fail where a write succeeds. It may time out beside a write that was late itself,
- * because only the read needs this node to catch up.
+ * because only the read needs this node to catch up. It must time out if its node is cut off
+ * between the two responses, and stays so for the whole timeout.
  */
-function checkReadAvailability(deployment: Deployment, { id, write, read }: Call): void {
+function checkReadAvailability(deployment: Deployment, { member }: Caller, call: Call): void {
+  const { id, startMs, write, read } = call;
+  const { isolation } = deployment;
   if (write?.value === undefined || read?.error === undefined || read.isOnStoppingNode) return;
-  if (read.elapsedMs >= TIMEOUT_MS - TOLERANCE_MS && write.elapsedMs > TIMEOUT_MS / 2) return;
+  const isCutOff = isolation?.host === member.name && startMs <= isolation.fromMs;
+  const mayTimeOut = isCutOff || write.elapsedMs > TIMEOUT_MS / 2;
+  if (mayTimeOut && read.elapsedMs >= TIMEOUT_MS - TOLERANCE_MS) return;
   const times = `the write took ${write.elapsedMs.toFixed(0)} ms, the read ${read.elapsedMs.toFixed(0)} ms`;
   deployment.violate("read availability", `${id}: ${times}: ${read.error}`);
 }

@@ -105,6 +105,8 @@ export class Deployment {
   readonly violations: { readonly invariant: Invariant; readonly detail: string }[] = [];
   /** The faults so far, and how long writes took to resume where that was measured. */
   readonly faults: { readonly title: string; pauseMs?: number }[] = [];
+  /** The host that was cut off for longer than the default timeout. */
+  isolation: { readonly host: string; readonly fromMs: number } | undefined;
   /** The size of the last snapshot, which a deposed `async` primary needs to rejoin. */
   snapshotBytes = 0;
 
