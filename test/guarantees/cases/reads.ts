@@ -80,7 +80,13 @@ export const reads: readonly Guarantee[] = [
   },
   {
     title: "DR-25 a node without contact serves no data that may be older than max_staleness",
-    setup: { settings: { ...THREADED.settings, NORNICDB_CLUSTER_MAX_STALENESS: "1s" } },
+    setup: {
+      settings: {
+        ...THREADED.settings,
+        NORNICDB_CLUSTER_MAX_STALENESS: "1s",
+        NORNICDB_CLUSTER_READ_CONSISTENCY: "ONE",
+      },
+    },
     modes: repeated(["ha_standby"], REPLICATED_MODES),
     async run(cluster) {
       const { leader, follower, members, model } = cluster;
