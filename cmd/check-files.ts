@@ -17,6 +17,9 @@ const DAY_MS = 86_400_000;
 /** Warn about certificates that expire within this many days. */
 const EXPIRY_WARNING_DAYS = 30;
 
+const PURPOSE_OIDS = { serverAuth: "1.3.6.1.5.5.7.3.1", clientAuth: "1.3.6.1.5.5.7.3.2" } as const;
+type Purpose = keyof typeof PURPOSE_OIDS;
+
 type Report = (setting: SettingName, sentence: string, warning?: true) => void;
 
 /**
@@ -52,13 +55,13 @@ export function withFilesChecked(loaded: LoadedConfig): LoadedConfig {
     const text = () => readText(authTokensFile, displayName("auth_tokens_file"));
     attempt(() => checkTokens(text(), authTokensFile, report));
   }
-  if (config.clientTls.enabled) checkOwn("tls", config.clientTls, report, true);
+  if (config.clientTls.enabled) checkOwn("tls", config.clientTls, report, true, ["serverAuth"]);
   if (config.witness || config.mode !== "standalone") {
     const { secretFile, previousSecretFile } = config.cluster;
     if (secretFile !== null) checkSecret(secretFile, "cluster.secret_file", report);
     if (previousSecretFile !== null)
       checkSecret(previousSecretFile, "cluster.previous_secret_file", report);
-    if (config.tls.enabled) checkCertificates(config.tls, report);
+    if (config.tls.enabled) checkCertificates(config, report);
   }
   if (problems.length > 0) throw new ConfigError(problems);
   return { ...loaded, warnings: [...loaded.warnings, ...warnings] };
@@ -80,10 +83,11 @@ function checkSecret(path: string, name: SettingName, report: Report): void {
   report(name, `${path} contains ${bytes} bytes; at least ${SECRET_BYTES_MIN} are needed`);
 }
 
-function checkCertificates(tls: LoadedConfig["config"]["tls"], report: Report): void {
+function checkCertificates({ tls, witness }: LoadedConfig["config"], report: Report): void {
   const { caFile, insecureSkipVerify } = tls;
   const waived = insecureSkipVerify ? true : undefined;
-  checkOwn("cluster.tls", tls, report, waived);
+  const purposes: readonly Purpose[] = witness ? ["serverAuth"] : ["serverAuth", "clientAuth"];
+  checkOwn("cluster.tls", tls, report, waived, tls.verifyClient && !waived ? purposes : []);
   const caCertificates = certificatesIn(caFile, "cluster.tls.ca_file", report);
   const newest = caCertificates?.toSorted((a, b) => expiryOf(b) - expiryOf(a))[0];
   if (newest !== undefined) checkDates(newest, "cluster.tls.ca_file", caFile, report, waived);
@@ -100,10 +104,17 @@ function checkOwn(
   { certFile, keyFile }: { readonly certFile: string | null; readonly keyFile: string | null },
   report: Report,
   waived: true | undefined,
+  purposes: readonly Purpose[],
 ): void {
   const [certName, keyName] = [`${section}.cert_file`, `${section}.key_file`] as const;
   const own = certificatesIn(certFile, certName, report)?.[0];
   if (own !== undefined) checkDates(own, certName, certFile, report, waived);
+  for (const purpose of purposes) {
+    // `keyUsage` is the extended key usage. A certificate without one serves any purpose.
+    if (own?.keyUsage?.includes(PURPOSE_OIDS[purpose]) !== false) continue;
+    const text = `the certificate in ${certFile} will be rejected: its extendedKeyUsage lacks ${purpose}`;
+    report(certName, text, true);
+  }
   const key = keyFile === null ? undefined : contents(keyFile, keyName, report);
   if (key === undefined) return;
   let secret: KeyObject;

@@ -11,6 +11,7 @@ import {
   afterReload,
   changedFiles,
   pollSecretFiles,
+  type ReloadFailure,
   type SecretDigests,
   type SecretWatcher,
   secretDigests,
@@ -35,7 +36,7 @@ export class ConfigReloader {
   #last: LoadedConfig;
   #files: SecretDigests;
   #watcher: SecretWatcher | undefined;
-  #running: Promise<boolean> = Promise.resolve(true);
+  #running: Promise<ReloadFailure> = Promise.resolve(undefined);
 
   constructor(deps: ConfigReloaderDeps) {
     this.#deps = deps;
@@ -63,13 +64,13 @@ export class ConfigReloader {
     this.#watcher = pollSecretFiles(this.#inEffect(this.#last), deps, () => this.reload());
   }
 
-  /** Returns whether the reload succeeded; it never rejects. Reloads are serialized. */
-  reload(): Promise<boolean> {
+  /** Never rejects. Reloads are serialized. */
+  reload(): Promise<ReloadFailure> {
     this.#running = this.#running.then(() => this.#reload());
     return this.#running;
   }
 
-  async #reload(): Promise<boolean> {
+  async #reload(): Promise<ReloadFailure> {
     const { load, started, logger, apply } = this.#deps;
     try {
       const now = load();
@@ -85,16 +86,16 @@ export class ConfigReloader {
       const changed = [...new Set([...live, ...renewed])].sort();
       const text = changed.length === 0 ? "Nothing has changed" : `Changed: ${changed.join(", ")}`;
       logger.log("info", "reloaded", text);
-      if (needsRestart.length === 0) return true;
+      if (needsRestart.length === 0) return undefined;
       const later = `Restart the node to apply: ${needsRestart.join(", ")}`;
       logger.log("warn", "restart_needed", later);
-      return true;
+      return undefined;
     } catch (error) {
       const reason =
         error instanceof ConfigError ? renderProblems(error.problems) : describeError(error);
       const kept = "Nothing was reloaded; the previous settings stay in effect";
       logger.log("error", "reload_failed", `${kept}: ${reason}`);
-      return false;
+      return { error };
     }
   }
 }

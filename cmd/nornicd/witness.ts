@@ -1,3 +1,4 @@
+import { ProblemGauge } from "../../pkg/admin/monitoring/problem-gauge.js";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { HTTP_LIMITS } from "../../pkg/admin/http/limits.js";
 import { PROBLEMS } from "../../pkg/admin/http/problem.js";
@@ -40,7 +41,9 @@ export async function startWitness(config: Config, logger: Logger): Promise<Runn
   const witness = await openWitness(config, { logger: lines, metrics });
   try {
     const gauges = new ProcessGauges(config, witness.nodeId, metrics);
-    const metricsText = () => {
+    const problemGauge = new ProblemGauge(metrics);
+    const metricsText = (): Promise<string> => {
+      problemGauge.set(pages.problems());
       gauges.measure();
       return metrics.text();
     };

@@ -101,6 +101,12 @@ tests:
         values: "0x20"
       - series: 'nornicdb_problems{job="nornicdb",instance="n2",code="arbiter_unreachable",severity="degraded"}'
         values: "1x20"
+      - series: 'nornicdb_problems{job="nornicdb",instance="n2",code="no_leader",severity="critical"}'
+        values: "1x20"
+      - series: 'nornicdb_problems{job="nornicdb",instance="n2",code="secret_not_loaded",severity="error"}'
+        values: "1x20"
+      - series: 'nornicdb_problems{job="nornicdb",instance="n2",code="settings_differ",severity="warning"}'
+        values: "1x20"
       - series: 'nornicdb_standby_lag_seconds{job="nornicdb",instance="n2",peer="n1"}'
         values: "0+30x20"
       - series: 'nornicdb_region_lag_seconds{job="nornicdb",instance="n2",region="us"}'
@@ -164,6 +170,10 @@ tests:
           - {labels: '{alertname="NornicBackupStale"}', value: 1}
           - {labels: '{alertname="NornicBackupAtRisk"}', value: 1}
           - {labels: '{alertname="NornicBackupFailing"}', value: 1}
+          - {labels: '{alertname="NornicCriticalProblem"}', value: 1}
+          - {labels: '{alertname="NornicErrorProblem"}', value: 1}
+          - {labels: '{alertname="NornicDegradedProblem"}', value: 1}
+          - {labels: '{alertname="NornicWarningProblem"}', value: 1}
 
   - name: a healthy cluster does not hide another that accepts no writes
     interval: 30s

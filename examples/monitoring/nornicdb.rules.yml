@@ -188,12 +188,12 @@ groups:
           summary: "No standby of {{ $labels.cluster_id }} is in sync: automatic failover is not possible"
           action: "Start the standby. nornicctl history shows when it fell out of sync."
       - alert: NornicArbiterUnreachable
-        expr: nornicdb_problems{code="arbiter_unreachable"} > 0
+        expr: nornicdb_problems{code=~"arbiter_unreachable|arbiter_unusable"} > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot use its arbiter: automatic failover is not possible"
-          action: "Start the witness or etcd. nornicctl status shows the error."
+          action: "Start or repair the witness or etcd. nornicctl status shows the error."
       - alert: NornicStandbyBehind
         expr: nornicdb_standby_lag_seconds > 10
         for: 1m
@@ -261,3 +261,35 @@ groups:
         annotations:
           summary: "Uploads, snapshots or retention of the backup at {{ $labels.url }} are failing"
           action: "Run nornicctl status on {{ $labels.instance }}, which shows the error."
+
+  # Every problem of a node or witness reaches one of these, including the codes of later releases.
+  - name: nornicdb-problems
+    rules:
+      - alert: NornicCriticalProblem
+        expr: nornicdb_problems{severity="critical"} > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is not healthy: {{ $labels.code }}"
+          action: "Run nornicctl doctor on that node, which shows the cause and the remedy."
+      - alert: NornicErrorProblem
+        expr: nornicdb_problems{severity="error"} > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} serves, but its data or credentials are at risk: {{ $labels.code }}"
+          action: "Run nornicctl doctor on that node, which shows the cause and the remedy."
+      - alert: NornicDegradedProblem
+        expr: nornicdb_problems{severity=~"degraded|unknown"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} may not survive the next failure: {{ $labels.code }}"
+          action: "Run nornicctl doctor on that node, which shows the cause and the remedy."
+      - alert: NornicWarningProblem
+        expr: nornicdb_problems{severity="warning"} > 0
+        for: 2m
+        labels: {severity: info}
+        annotations:
+          summary: "{{ $labels.instance }} has a warning: {{ $labels.code }}"
+          action: "Run nornicctl doctor on that node, which shows the cause and the remedy."

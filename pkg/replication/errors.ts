@@ -66,9 +66,9 @@ export interface ErrorDetails {
   /**
    * Distinguishes some causes of one code. `unconfirmed`: a retry under the same request id settles
    * the outcome. `format_level`: the feature needs `nornicctl upgrade finish`. `auth_scheme`: the
-   * `Authorization` header is malformed.
+   * `Authorization` header is malformed. `certificate`: peers would reject a reloaded certificate.
    */
-  readonly reason?: "unconfirmed" | "format_level" | "auth_scheme" | undefined;
+  readonly reason?: "unconfirmed" | "format_level" | "auth_scheme" | "certificate" | undefined;
   /** The suggested next command or setting. */
   readonly hint?: string | undefined;
   /**

@@ -12,6 +12,8 @@ export interface HttpRequest {
   readonly timeoutMs: number;
   /** Maximum size of the response in bytes; for a streamed response, of one line. */
   readonly responseBytesMax: number;
+  /** Opens a connection for this request alone, with a full TLS handshake. */
+  readonly isNewConnection?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 

@@ -27,3 +27,4 @@ export {
 } from "./tcp/nornicdb-calls.js";
 export type { TransportOptions } from "./tcp/options.js";
 export { type ClusterTransport, createTransport } from "./tcp/tcp-transport.js";
+export { certifies } from "./tcp/handshake.js";

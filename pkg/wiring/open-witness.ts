@@ -1,3 +1,4 @@
+import { checkRenewal } from "./settings/check-renewal.js";
 import { deferred } from "../base/deferred.js";
 import { closeAllInOrder, type NodeId, parseNodeId } from "../base/index.js";
 import { once } from "../base/once.js";
@@ -60,11 +61,13 @@ export async function openWitness(
       ...ports,
     });
     opened.push(() => register.close());
+    const { clusterId } = config.cluster;
+    const port = toPort(config);
     const transport = createTransport({
       nodeId,
-      clusterId: config.cluster.clusterId,
+      clusterId,
       everyCluster: true,
-      ...toPort(config),
+      ...port,
       limits: { connectionsMax: CONNECTIONS_MAX },
       network: nodeNetwork(),
       random: systemRandom,
@@ -75,7 +78,14 @@ export async function openWitness(
     const address = await transport
       .listen(witnessHandler(register))
       .catch(explainAddressError("witness"));
-    const renew = (next: Config) => transport.updateCredentials(toPeerCredentials(next));
+    const use = { clusterId, nodeIds: [nodeId], host: port.advertisedHost, dials: false };
+    let { tls } = port;
+    const renew = async (next: Config): Promise<void> => {
+      const credentials = toPeerCredentials(next);
+      await checkRenewal(tls, credentials.tls, use);
+      await transport.updateCredentials(credentials);
+      tls = credentials.tls;
+    };
     return { nodeId, address, clusters: () => register.clusters, renew, failed, close };
   } catch (error) {
     await close().catch(() => {});

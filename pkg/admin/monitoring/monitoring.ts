@@ -5,6 +5,8 @@ import { type MetricsJson, mergeMetrics, prometheusMetrics } from "../../runtime
 import { SERVICE_LIMITS } from "../limits.js";
 import { ProcessGauges } from "./process-gauges.js";
 
+const LOOP_DELAY = "nornicdb_event_loop_delay_seconds";
+
 /** The replication thread's metrics; both fields are absent if there is no such thread. */
 interface ThreadMetrics {
   readonly registry?: MetricsJson;
@@ -39,7 +41,7 @@ export class Monitoring {
   async #read(replicator: ReplicatorClient, loopDelay: EventLoopDelay): Promise<string> {
     const { metrics } = this;
     const delay = metrics.gauge(
-      "nornicdb_event_loop_delay_seconds",
+      LOOP_DELAY,
       "Event loop delay of each thread since the last scrape.",
       ["thread", "quantile"],
     );
@@ -56,6 +58,10 @@ export class Monitoring {
       delay.set(summary.maxMs / 1000, { thread: name, quantile: "1" });
     }
     loopDelay.reset();
-    return mergeMetrics([await metrics.json(), ...(this.#known ? [this.#known] : [])]);
+    // The label `quantile` is reserved for summaries, and prom-client's cannot be given their values.
+    const own = (await metrics.json()).map((one) =>
+      one.name === LOOP_DELAY ? { ...one, type: "summary" } : one,
+    );
+    return mergeMetrics([own, ...(this.#known ? [this.#known] : [])]);
   }
 }

@@ -1,4 +1,4 @@
-import type { HealthProblem } from "../../replication/health/problem.js";
+import { ProblemGauge } from "./problem-gauge.js";
 import type { BackupHealth, Health } from "../../replication/index.js";
 import type { Gauge, Metrics } from "../../runtime/index.js";
 import type { CheckResult, Examination } from "./health-checks.js";
@@ -8,7 +8,6 @@ export class ReplicationGauges {
   readonly #gauges;
   readonly #metrics: Metrics;
   #lagBytes: Gauge | undefined;
-  #problems: readonly HealthProblem[] = [];
   #peers: ReadonlySet<string> = new Set();
 
   constructor(metrics: Metrics) {
@@ -34,6 +33,7 @@ export class ReplicationGauges {
       peer: gauge("nornicdb_peer_healthy", "1 while the peer responds", ["peer"]),
       term: gauge("nornicdb_raft_term", "Current term"),
       walPosition: gauge("nornicdb_wal_position", "Last index in the write-ahead log"),
+      walBytes: gauge("nornicdb_wal_size_bytes", "Size of the write-ahead log in bytes"),
       pending: gauge("nornicdb_proposals_pending", "Writes waiting for acknowledgement"),
       diverged: gauge(
         "nornicdb_diverged_replicas",
@@ -42,10 +42,7 @@ export class ReplicationGauges {
       conflicts: gauge("nornicdb_history_conflicts", "Peers with a forked or foreign history"),
       setAside: gauge("nornicdb_set_aside_bytes", "Size of the replaced data that this node keeps"),
       blocked: gauge("nornicdb_repair_blocked", "1 while a repair cannot set the old data aside"),
-      problems: gauge("nornicdb_problems", "Number of current problems of this node", [
-        "code",
-        "severity",
-      ]),
+      problems: new ProblemGauge(metrics),
       ready: gauge("nornicdb_ready", "1 while the /readyz check passes", ["check"]),
     };
   }
@@ -57,7 +54,7 @@ export class ReplicationGauges {
   set({ health, problems }: Examination, checks: readonly CheckResult[]): void {
     const gauges = this.#gauges;
     for (const { name, ok } of checks) gauges.ready.set(ok ? 1 : 0, { check: name });
-    this.#setProblems(problems);
+    gauges.problems.set(problems);
     if (health === undefined) return;
     gauges.mode.set(1, { mode: health.mode });
     gauges.isLeader.set(health.isLeader && health.state === "ready" ? 1 : 0);
@@ -67,6 +64,7 @@ export class ReplicationGauges {
     gauges.lagSeconds.set(health.lagMs / 1000);
     gauges.term.set(health.term);
     gauges.walPosition.set(health.lastIndex);
+    gauges.walBytes.set(health.logBytes);
     gauges.pending.set(health.pendingProposals);
     gauges.diverged.set(health.divergence?.nodes.length ?? 0);
     gauges.conflicts.set(health.history?.conflicts.length ?? 0);
@@ -80,14 +78,6 @@ export class ReplicationGauges {
     }
     if (health.backup !== undefined) this.#setBackup(health.backup);
     if (health.mode === "raft" || health.mode === "multi_region") this.#setLagBytes(health, before);
-  }
-
-  #setProblems(problems: readonly HealthProblem[]): void {
-    const gauge = this.#gauges.problems;
-    for (const { code, severity } of this.#problems) gauge.forget({ code, severity });
-    this.#problems = problems;
-    for (const { code, severity } of problems)
-      gauge.set(problems.filter((one) => one.code === code).length, { code, severity });
   }
 
   /** A node that does not write the backup has no samples, so that no alert sees stale values. */

@@ -142,7 +142,8 @@ export class NodeHost<State, I extends Kind, E extends Kind> {
       deliver({ kind: "ordered", call, result: null });
     } catch (error) {
       const message = messageOf(error);
-      deliver({ kind: "refused", call, error: { code: "INVALID", message, details: {} } });
+      const details = error instanceof ReplicationError ? error.details : {};
+      deliver({ kind: "refused", call, error: { code: "INVALID", message, details } });
     }
   }
 

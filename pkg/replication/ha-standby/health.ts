@@ -54,7 +54,7 @@ export function haHealth(deps: HealthDeps): HaHealth {
     ).length,
   };
   const noArbiter =
-    arbiterError && `the arbiter does not answer, so no failover is possible: ${arbiterError}`;
+    arbiterError && `the arbiter cannot be used, so no failover is possible: ${arbiterError}`;
   return {
     problems: [...roleProblems(deps, view), ...problemIf("arbiter_unreachable", noArbiter)],
     address: own.address,

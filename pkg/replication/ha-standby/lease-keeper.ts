@@ -2,7 +2,7 @@ import type { NodeId } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
 import type { Logger } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
-import type { Arbiter, LeaseRecord, LeaseResponse } from "../ports/index.js";
+import { type Arbiter, ArbiterError, type LeaseRecord, type LeaseResponse } from "../ports/index.js";
 import type { ArbiterRequest, HaInput } from "./core/effects.js";
 
 export interface LeaseKeeperDeps {
@@ -69,7 +69,9 @@ export class LeaseKeeper {
       },
       (error: unknown) => {
         this.#onUnreachable(error);
-        this.#deps.input({ kind: "arbiter", id, answer: null });
+        const isRefused = error instanceof ArbiterError && error.code === "REFUSED";
+        const refusal = isRefused ? error.message : undefined;
+        this.#deps.input({ kind: "arbiter", id, answer: null, refusal });
       },
     );
     this.#pending.add(call);

@@ -1,3 +1,5 @@
+import { arbiterRehearsal } from "./arbiter-rehearsal.js";
+import type { Rehearsal } from "../health/rehearsals.js";
 import type { JsonValue, LogIndex, NodeId, Position } from "../../base/index.js";
 import type { Acknowledgeable } from "../core/state.js";
 import type { Core } from "../driver/effects.js";
@@ -288,6 +290,11 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
       arbiterError: this.#lease.error(this.host.state().lead !== null),
     });
     return { ...health, problems: [...health.problems, ...this.#salvage.problems()] };
+  }
+
+  protected override rehearsals(): readonly Rehearsal[] {
+    const primaryEpoch = this.host.state().follow?.epoch ?? 0;
+    return [...super.rehearsals(), arbiterRehearsal(this.#deps.arbiter, primaryEpoch)];
   }
 
   protected override position() {

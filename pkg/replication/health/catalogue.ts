@@ -115,7 +115,15 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
     remedy: "give all nodes the same cluster.secret, cluster id and certificate authority",
   },
   member_down: { ...DEGRADED, remedy: "start or reconnect it; see nornicctl member list" },
+  handshake_failed: {
+    ...DEGRADED,
+    remedy: "correct the certificate, secret, address or firewall before you restart any node",
+  },
   arbiter_unreachable: { ...DEGRADED, remedy: "start it, or correct cluster.ha.arbiter_addr" },
+  arbiter_unusable: {
+    ...DEGRADED,
+    remedy: "correct the arbiter or this node's access to it before you restart any node",
+  },
   standby_not_in_sync: { ...DEGRADED, remedy: "if this persists, run nornicctl explain lag" },
   region_unreachable: { ...DEGRADED, remedy: "start or reconnect it" },
   backup_pending: {

@@ -18,7 +18,7 @@ interface ProblemLogDeps {
   problems(): readonly HealthProblem[];
 }
 
-/** Logs once that a problem has lasted, and once that it has ended. */
+/** Logs once that a problem has lasted, and once that it has ended. A failed member is logged at once too. */
 export class ProblemLog {
   readonly #deps: ProblemLogDeps;
   readonly #episodes = new Map<string, Episode>();
@@ -52,6 +52,10 @@ export class ProblemLog {
   #observe(found: HealthProblem, nowMs: number): void {
     const key = keyOf(found);
     const episode = this.#episodes.get(key) ?? { first: found, sinceMs: nowMs, isLogged: false };
+    if (found.code === "member_down" && !this.#episodes.has(key)) {
+      const text = `[cluster] Health check failed for node ${found.subject}`;
+      this.#deps.logger.log("info", "health_check_failed", text, { peer: found.subject });
+    }
     this.#episodes.set(key, episode);
     if (episode.isLogged || nowMs - episode.sinceMs < LASTING_MS) return;
     episode.isLogged = true;

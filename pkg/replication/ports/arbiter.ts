@@ -99,6 +99,11 @@ export interface Arbiter {
   release(request: ReleaseRequest): Promise<LeaseResponse>;
   read(): Promise<LeaseRecord>;
   /**
+   * Tests that the arbiter would accept a new connection and a write of this node, and returns the
+   * record. It changes neither the record nor the lease.
+   */
+  rehearse?(): Promise<LeaseRecord>;
+  /**
    * Calls back with the initial record and then on each change. Best effort: changes may be skipped
    * or delayed, so callers must still poll.
    * @param onRead - called after each read of the record, with the cause if it failed

@@ -75,6 +75,13 @@ export interface Transport {
    * Returns the managed connection to a peer, which dials, authenticates and redials. Idempotent.
    */
   connect(peer: PeerAddress): PeerConnection;
+  /**
+   * Makes a handshake on a new connection, and closes it. Open connections are unaffected.
+   * @throws TransportError `REFUSED` | `DISCONNECTED`
+   */
+  rehearse?(peer: PeerAddress): Promise<void>;
+  /** How often the credentials have been reloaded. */
+  readonly reloads?: number;
   /** The current conflicts of the connections, then the last recent one of an inbound peer. */
   kindConflicts?(): readonly KindConflict[];
   /** Closes the connections, then the listener. Pending calls fail. Idempotent. */

@@ -64,7 +64,7 @@ class NodeHttpClient implements HttpClient {
       },
       signal: AbortSignal.any(signals),
       lookup: sharedLookup,
-      agent: secure ? this.#secure : this.#plain,
+      agent: request.isNewConnection ? false : secure ? this.#secure : this.#plain,
       ...(secure && tls ? credentials(tls) : {}),
     };
     return new Promise((resolve, reject) => {

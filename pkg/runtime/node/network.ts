@@ -80,7 +80,9 @@ function tlsServer(
     onStream(new SocketStream(socket));
   });
   server.on("tlsClientError", (error, socket) => {
-    onRefused?.(codeOf(error) ?? error.message, remoteOf(socket));
+    // Node.js reports a client certificate that it rejects as a reset connection.
+    const rejection = socket.authorizationError && `the peer's certificate was rejected: ${socket.authorizationError}`;
+    onRefused?.(rejection ?? codeOf(error) ?? error.message, remoteOf(socket));
     socket.on("error", () => {});
     socket.destroy();
   });

@@ -1,4 +1,4 @@
-import type { TLSSocket } from "node:tls";
+import type { PeerCertificate, TLSSocket } from "node:tls";
 
 /**
  * One `KIND:value` item of Node's `subjectaltname`. A value with special characters is a JSON
@@ -10,8 +10,10 @@ const ALTERNATIVE = /([^:,"]+):("(?:[^"\\]|\\.)*"|[^,"]*)(?:, |$)/y;
  * The common name and DNS and URI names of the peer's certificate; empty unless it was verified.
  */
 export function peerNames(socket: TLSSocket): string[] {
-  if (!socket.authorized) return [];
-  const certificate = socket.getPeerCertificate();
+  return socket.authorized ? certificateNames(socket.getPeerCertificate()) : [];
+}
+
+export function certificateNames(certificate: PeerCertificate): string[] {
   const common: string | string[] | undefined = certificate.subject?.CN;
   const names = common === undefined ? [] : [common].flat();
   return [...new Set([...names, ...alternativeNames(certificate.subjectaltname ?? "")])];

@@ -96,6 +96,8 @@ export class Acceptor {
       if (link.closed) return;
       if ("legacy" in session) {
         new Inbound(this.#context, link, this.#handler).serve(undefined, session.legacy);
+      } else if (session.isRehearsal) {
+        link.closeAfter(acceptTimeoutMs ?? handshakeTimeoutMs, "the rehearsal has ended");
       } else {
         new Inbound(this.#context, link, this.#handler, session).serve(session.macs);
         this.#onPeer(session.peer);

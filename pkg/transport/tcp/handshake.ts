@@ -37,6 +37,8 @@ export interface Session {
   readonly peerKind?: string | undefined;
   /** Set if both sides report their histories. */
   readonly gate?: PeerGate | undefined;
+  /** TR-57: the connection only tests the handshake. It carries no request and displaces no other. */
+  readonly isRehearsal?: boolean | undefined;
 }
 
 class Refusal extends Error {
@@ -59,7 +61,8 @@ async function nextBody(link: Link, hint = ""): Promise<Uint8Array> {
   const body = await link.next();
   if (body !== undefined) return body;
   const text = `handshake: ${link.closedBy}${hint}`;
-  throw link.endedByTls ? new Refusal("tls", text, true) : new TransportError("DISCONNECTED", text);
+  if (link.endedByTls) throw new Refusal("tls", text, true);
+  throw new TransportError("DISCONNECTED", text, hint === CERTIFICATE_HINT ? { reason: "tls" } : {});
 }
 
 /** Truncates and sanitizes input from an unauthenticated peer, for logging. */
@@ -160,18 +163,19 @@ function checkIdentity(
 }
 
 /**
- * Checks that the peer's certificate matches its claimed identity. If it has
+ * Whether a certificate with these names proves a node's identity. If it has
  * `nornic://cluster/node` URIs, one must match both ids. Otherwise one of its names must equal the
  * node id.
  */
-function checkCertificate(names: readonly string[], cluster: string, peer: NodeId): void {
+export function certifies(names: readonly string[], cluster: string, node: string): boolean {
   const bound = names.filter((name) => name.startsWith("nornic://"));
-  const fits =
-    bound.length > 0 ? bound.includes(`nornic://${cluster}/${peer}`) : names.includes(peer);
-  if (!fits) {
-    const text = `the certificate is for ${names.join(", ") || "nobody"}, not for "${peer}"`;
-    throw new Refusal("wrong_certificate", text);
-  }
+  return bound.length > 0 ? bound.includes(`nornic://${cluster}/${node}`) : names.includes(node);
+}
+
+function checkCertificate(names: readonly string[], cluster: string, peer: NodeId): void {
+  if (certifies(names, cluster, peer)) return;
+  const text = `the certificate is for ${names.join(", ") || "nobody"}, not for "${peer}"`;
+  throw new Refusal("wrong_certificate", text);
 }
 
 function checkSecretUse(context: TransportContext, fields: Fields): void {
@@ -302,6 +306,7 @@ export function dialHandshake(
     readonly lane: LaneName;
     readonly instance: string;
     readonly appliesNothing?: true | undefined;
+    readonly isRehearsal?: true;
   },
 ): Promise<Session> {
   return guarded(context, link, async () => {
@@ -316,6 +321,7 @@ export function dialHandshake(
       nonce: nonce(context),
       secret: context.secrets.length > 0,
       instance: wanted.instance,
+      ...(wanted.isRehearsal && { rehearsal: true }),
       ...traitsOf(context),
     });
     const reply = await expectFrame(link, MessageType.helloReply, context.tls && CERTIFICATE_HINT);
@@ -331,6 +337,10 @@ export function dialHandshake(
     // The format levels of different kinds are not comparable.
     if (wanted.appliesNothing !== true && !wrongKind) checkLevel(context, reply.fields, peer);
     checkSecretUse(context, reply.fields);
+    const { lane, instance } = wanted;
+    // Releases up to 0.6.0 would replace the lane's open connection once this one is authenticated.
+    if (wanted.isRehearsal && reply.fields.rehearsal !== true)
+      return { peer, cluster, lane, instance, macs: undefined };
     const ours = keysOf(context, transcriptOf(hello, reply.body));
     send(link, MessageType.auth, proofsToDial(ours));
     const { fields } = await expectFrame(link, MessageType.authReply);
@@ -343,7 +353,7 @@ export function dialHandshake(
     };
     const gate = gateWith(context, reply.fields);
     const peerKind = typeof reply.fields.kind === "string" ? reply.fields.kind : undefined;
-    return { peer, cluster, lane: wanted.lane, instance: wanted.instance, macs, gate, peerKind };
+    return { peer, cluster, lane, instance, macs, gate, peerKind };
   });
 }
 
@@ -382,7 +392,9 @@ export function acceptHandshake(
     const wrongKind = kindRefusal(context, fields, peer);
     if (!wrongKind) checkLevel(context, fields, peer);
     checkSecretUse(context, fields);
+    const isRehearsal = fields.rehearsal === true;
     const reply = send(link, MessageType.helloReply, {
+      ...(isRehearsal && { rehearsal: true }),
       version: PROTOCOL_VERSION_MAX,
       cluster,
       node: options.nodeId,
@@ -395,7 +407,7 @@ export function acceptHandshake(
     const keys = agreed(ours, "dialProof", auth.fields);
     const instance = String(fields.instance ?? "").slice(0, INSTANCE_LENGTH_MAX);
     // A claim would displace the connections of a member with the same id.
-    if (!wrongKind && !claim({ peer, cluster, lane, instance })) {
+    if (!wrongKind && !isRehearsal && !claim({ peer, cluster, lane, instance })) {
       throw new Refusal("duplicate_node", `another process runs as node "${peer}"`);
     }
     send(link, MessageType.authReply, { proof: hex(keys?.acceptProof) });
@@ -405,6 +417,6 @@ export function acceptHandshake(
       outbound: new RecordMac(keys.acceptKey),
       inbound: new RecordMac(keys.dialKey),
     };
-    return { peer, cluster, lane, instance, macs, gate: gateWith(context, fields) };
+    return { peer, cluster, lane, instance, macs, gate: gateWith(context, fields), isRehearsal };
   });
 }

@@ -92,6 +92,11 @@ export class Lane {
     return this.#state === "ready";
   }
 
+  /** Whether the peer runs NornicDB, which has no handshake. */
+  get isLegacy(): boolean {
+    return this.#legacy;
+  }
+
   get refused(): boolean {
     return !this.ready && isConnectionRefused(this.#lastError);
   }
@@ -220,6 +225,7 @@ export class Lane {
     const { reason, dialFailedMs } = error.details;
     if (dialFailedMs !== undefined || reason === "handshake_timeout") this.refusal = undefined;
     else if (error.code === "REFUSED") this.refusal = error.message;
+    else if (reason === "tls") this.refusal ??= error.message;
     for (const call of this.#calls.values()) this.#settle(call, error);
     this.#sweep?.cancel();
     this.#sweep = undefined;

@@ -1,3 +1,4 @@
+import { HandshakeRehearsals } from "./handshake-rehearsals.js";
 import { isDeepStrictEqual } from "node:util";
 import { closeAllInOrder, type NodeId } from "../../base/index.js";
 import {
@@ -65,7 +66,9 @@ function checkOptions(options: TransportOptions): void {
 }
 
 class TcpTransport implements ClusterTransport {
+  reloads = 0;
   readonly #context: TransportContext;
+  readonly #rehearsals: HandshakeRehearsals;
   readonly #peers = new Map<string, Peer>();
   #peersMade = 0;
   #acceptor: Acceptor | undefined;
@@ -75,6 +78,7 @@ class TcpTransport implements ClusterTransport {
 
   constructor(options: TransportOptions) {
     this.#context = new TransportContext(options);
+    this.#rehearsals = new HandshakeRehearsals(this.#context);
   }
 
   listen(handler: RequestHandler): Promise<{ readonly host: string; readonly port: number }> {
@@ -104,6 +108,11 @@ class TcpTransport implements ClusterTransport {
     return made;
   }
 
+  async rehearse(target: PeerAddress): Promise<void> {
+    const known = [...this.#peers.values()].findLast(({ address }) => address === target.address);
+    if (!known?.isLegacy) await this.#rehearsals.run({ id: known?.id, ...target });
+  }
+
   updateTls(tls: TlsOptions): Promise<void> {
     const renewed = this.#renewing.then(() => this.#renewTls(tls));
     this.#renewing = renewed.catch(() => {});
@@ -122,6 +131,7 @@ class TcpTransport implements ClusterTransport {
       await this.updateTls(credentials.tls);
     }
     this.#context.secrets = secretsOf(credentials);
+    this.reloads += 1;
   }
 
   async #renewTls(tls: TlsOptions): Promise<void> {
@@ -157,6 +167,7 @@ class TcpTransport implements ClusterTransport {
   }
 
   close(): Promise<void> {
+    this.#rehearsals.close();
     this.#closing ??= closeAllInOrder([
       ...[...this.#peers.values()].map((peer) => () => peer.close()),
       () => this.#acceptor?.close(),
@@ -174,6 +185,7 @@ class TcpTransport implements ClusterTransport {
  * order within a lane, and lanes do not block each other.
  */
 class Peer implements PeerConnection {
+  readonly id: NodeId | undefined;
   readonly address: string;
   readonly #lanes: Readonly<Record<LaneName, Lane>>;
   readonly #onClose: () => void;
@@ -183,6 +195,7 @@ class Peer implements PeerConnection {
     peer: PeerAddress & { readonly instance: string },
     onClose: () => void,
   ) {
+    this.id = peer.id;
     this.address = peer.address;
     const { address, id, instance, appliesNothing } = peer;
     const target = { address, peer: id, instance, appliesNothing };
@@ -198,6 +211,10 @@ class Peer implements PeerConnection {
 
   onInbound(from: NodeId): void {
     for (const lane of LANES) this.#lanes[lane].onInbound(from);
+  }
+
+  get isLegacy(): boolean {
+    return this.#lanes.normal.isLegacy;
   }
 
   get peerKind(): string | undefined {

@@ -1,3 +1,4 @@
+import { type CertificateUse, checkRenewal } from "../settings/check-renewal.js";
 import type { AbortMember } from "../../replication/abort/abort-member.js";
 import type { PeerCredentials } from "../../replication/index.js";
 import type { SkipMember } from "../../replication/skip/skip-member.js";
@@ -16,6 +17,7 @@ export class ClusterTransports {
   readonly #member: SkipMember | undefined;
   readonly #aborts: AbortMember | undefined;
   #tls: TlsOptions | undefined;
+  #use: CertificateUse | undefined;
 
   /** @param member - exchanges skipped entries with the peers, even after the node has failed */
   constructor(member?: SkipMember, aborts?: AbortMember) {
@@ -23,12 +25,15 @@ export class ClusterTransports {
     this.#member = member;
   }
 
-  /** The TLS options of the last reload; undefined before the first. */
+  /** The TLS options in effect. */
   get renewedTls(): TlsOptions | undefined {
     return this.#tls;
   }
 
-  open(options: TransportOptions): ClusterTransport {
+  open(options: TransportOptions & { readonly advertisedHost?: string | undefined }): ClusterTransport {
+    const { clusterId, nodeId, advertisedHost: host, tls } = options;
+    this.#use = { clusterId, host, nodeIds: [...(this.#use?.nodeIds ?? []), nodeId], dials: true };
+    this.#tls ??= tls;
     const member = this.#member;
     const gate = member && options.gate ? member.gate(options.gate, options.logger) : options.gate;
     const transport = createTransport({ ...options, gate });
@@ -42,10 +47,10 @@ export class ClusterTransports {
   }
 
   /**
-   * @throws TransportError `INVALID` if the first transport rejects the credentials; nothing has
-   * changed then
+   * @throws if the credentials are unusable; nothing has changed then
    */
   async renew(proof: PeerCredentials): Promise<void> {
+    if (this.#use !== undefined) await checkRenewal(this.#tls, proof.tls, this.#use);
     for (const transport of this.#opened) await transport.updateCredentials(proof);
     this.#tls = proof.tls;
   }

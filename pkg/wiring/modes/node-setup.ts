@@ -19,6 +19,7 @@ import { sharedSettingsOf } from "./shared-settings.js";
 /** The cluster listen address and the credentials that authenticate peers. */
 export interface ClusterPort extends PeerCredentials {
   readonly listen: Address;
+  readonly advertisedHost?: string | undefined;
   readonly insecure: boolean;
 }
 
@@ -168,7 +169,7 @@ export function toPort(config: Config): ClusterPort {
   const credentials = toPeerCredentials(config);
   const isAuthenticated = credentials.secret !== undefined || tls.enabled;
   // Validation has already rejected an unauthenticated port on a non-loopback address.
-  return { ...credentials, listen: cluster.bind, insecure: cluster.insecure || !isAuthenticated };
+  return { ...credentials, listen: cluster.bind, advertisedHost: cluster.advertise.host, insecure: cluster.insecure || !isAuthenticated };
 }
 
 /**

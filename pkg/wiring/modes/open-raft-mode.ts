@@ -1,3 +1,4 @@
+import { handshakeRehearsal } from "../../replication/health/handshake-rehearsal.js";
 import { invariant } from "../../base/index.js";
 import { renewDiskId } from "../../data-dir/identity.js";
 import { type MultiRegionSettings, openMultiRegion } from "../../replication/multi-region/index.js";
@@ -32,10 +33,15 @@ export function openRegionMode(
     nodeId: crossRegionNodeId(region, deps.setup.identity.nodeId),
     limits: REGION_DIAL_LIMITS,
   });
+  const rehearsals = [...new Set(region.remotes.map((remote) => remote.region))].map((name) => {
+    const addresses = region.remotes.flatMap((one) => (one.region === name ? one.address : []));
+    return handshakeRehearsal(links, "region", name, addresses);
+  });
   return openMultiRegion({
     ...memberDeps(deps, setup, log, REGION_ACCEPT_LIMITS),
     region,
     links,
+    rehearsals,
     encode: deps.rules.encodeRegionOperation,
   });
 }

@@ -1,3 +1,4 @@
+import { ReplicationError } from "../../replication/errors.js";
 import { createHash } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
 import { messageOf } from "../../base/message-of.js";
@@ -7,6 +8,8 @@ import type { HealthProblem } from "../../replication/health/problem.js";
 import type { Cancel, Logger, Timers } from "../../runtime/index.js";
 
 const POLL_MS = 1_000;
+/** A failed reload is repeated after this many polls, because a certificate may have become valid. */
+const RETRY_POLLS = 60;
 
 const MISSING = "missing";
 const UNREADABLE = "unreadable";
@@ -68,10 +71,15 @@ export function afterReload(before: SecretDigests, onDisk: SecretDigests): Secre
   );
 }
 
-/** Health needs no credentials, so the cause omits the reload's error, which may quote the file. */
-function notLoaded(name: SettingName, digest: string | undefined): HealthProblem {
+/** The error of a reload; undefined if the new contents are in effect. */
+export type ReloadFailure = { readonly error: unknown } | undefined;
+
+/** Health needs no credentials, so the cause omits an error that may quote the file. */
+function notLoaded(name: SettingName, digest: string | undefined, error?: unknown): HealthProblem {
   const state = isRead(digest) ? "has changed, but the reload failed" : `is ${digest}`;
-  const cause = `the file of ${name} ${state}, so its previous contents stay in effect`;
+  const isPublic = error instanceof ReplicationError && error.details.reason === "certificate";
+  const detail = isPublic && isRead(digest) ? `: ${error.message}` : "";
+  const cause = `the file of ${name} ${state}, so its previous contents stay in effect${detail}`;
   // Some deployments remove a file after the start.
   return problem("secret_not_loaded", cause, digest === MISSING ? { severity: "warning" } : {});
 }
@@ -80,26 +88,33 @@ function notLoaded(name: SettingName, digest: string | undefined): HealthProblem
  * Calls `onChange` when files have changed and then stayed the same for one poll, so that a
  * certificate and its key are read together. File events would miss Kubernetes' swap of a symbolic
  * link, and network file systems.
- * @param onChange - returns whether the new contents are in effect
  */
 export function pollSecretFiles(
   config: Config,
   { timers, logger, digests = secretDigests(config) }: WatcherDeps,
-  onChange: (changed: readonly SettingName[]) => Promise<boolean>,
+  onChange: (changed: readonly SettingName[]) => Promise<ReloadFailure>,
 ): SecretWatcher {
   let inEffect = digests;
   let handled = digests;
   let previous = digests;
   let cancel: Cancel | undefined;
   let isClosed = false;
+  let failure: ReloadFailure;
+  let pollsSinceReload = 0;
   const handle = async (current: SecretDigests): Promise<void> => {
     const changed = changedFiles(handled, current);
     for (const name of changed)
       if (current.get(name) === UNREADABLE)
         logger.log("error", "reload_failed", `Not reloaded: ${notLoaded(name, UNREADABLE).cause}`);
-    const readable = changed.filter((name) => isRead(current.get(name)));
-    if (readable.length > 0 && (await onChange(readable)))
-      inEffect = afterReload(inEffect, current);
+    pollsSinceReload += 1;
+    const isRetry = failure !== undefined && changed.length === 0 && pollsSinceReload >= RETRY_POLLS;
+    const due = isRetry ? changedFiles(inEffect, current) : changed;
+    const readable = due.filter((name) => isRead(current.get(name)));
+    if (readable.length > 0) {
+      pollsSinceReload = 0;
+      failure = await onChange(readable);
+      if (failure === undefined) inEffect = afterReload(inEffect, current);
+    }
     handled = current;
   };
   const poll = async (): Promise<void> => {
@@ -111,7 +126,7 @@ export function pollSecretFiles(
   if (digests.size > 0) cancel = timers.after(POLL_MS, poll);
   return {
     problems: () =>
-      changedFiles(inEffect, handled).map((name) => notLoaded(name, handled.get(name))),
+      changedFiles(inEffect, handled).map((name) => notLoaded(name, handled.get(name), failure?.error)),
     close() {
       isClosed = true;
       cancel?.();
@@ -129,11 +144,11 @@ export function watchSecretFiles(
     try {
       await reload();
       deps.logger.log("info", "reloaded", `Changed: ${changed.join(", ")}`);
-      return true;
+      return undefined;
     } catch (error) {
       const text = `The previous contents of ${changed.join(", ")} stay in effect: ${messageOf(error)}`;
       deps.logger.log("error", "reload_failed", text);
-      return false;
+      return { error };
     }
   });
 }

@@ -46,6 +46,8 @@ interface KeyState extends LeaseState {
 }
 
 const ABSENT = "0";
+/** A revision that no key ever has. */
+const NEVER = "9223372036854775807";
 /**
  * The timeout of one etcd request is the operation's timeout divided by this number, so that time
  * remains to try another member if one hangs.
@@ -98,6 +100,22 @@ export class EtcdArbiter implements Arbiter {
 
   read(): Promise<LeaseRecord> {
     return this.#tryMembers(async () => recordOf(await this.#readKeys()));
+  }
+
+  /**
+   * AR-34: sends a write whose condition is false. etcd checks its quota, alarms and permissions
+   * before the condition, and creates no revision.
+   */
+  async rehearse(): Promise<LeaseRecord> {
+    const record = await this.read();
+    const session = this.#gateway.newSession();
+    const write = {
+      unchanged: [{ key: this.#keys.record, modRevision: NEVER }],
+      puts: Object.values(this.#keys).map((key) => ({ key, value: "" })),
+      deletes: [],
+    };
+    await this.#retry(() => session.change(write), { late: false }, session);
+    return record;
   }
 
   watch(onChange: (record: LeaseRecord) => void, onRead?: (error?: string) => void): () => void {
@@ -221,15 +239,15 @@ export class EtcdArbiter implements Arbiter {
     });
   }
 
-  async #retry<T>(run: () => Promise<T>, over: { readonly late: boolean }): Promise<T> {
-    const triesMax = Math.max(TRIES_MIN, this.#gateway.members);
+  async #retry<T>(run: () => Promise<T>, over: { readonly late: boolean }, gateway: EtcdGateway = this.#gateway): Promise<T> {
+    const triesMax = Math.max(TRIES_MIN, gateway.members);
     for (let tries = 1; ; tries += 1) {
       if (this.#closed) throw new ArbiterError("CLOSED", "the arbiter is closed");
       try {
         return await run();
       } catch (error) {
         if (!(error instanceof ArbiterError) || error.code !== "UNREACHABLE") throw error;
-        this.#gateway.rotate();
+        gateway.rotate();
         if (over.late || tries >= triesMax) throw error;
       }
     }

@@ -17,6 +17,8 @@ export interface EtcdGatewayDeps {
   readonly login?: EtcdLogin | undefined;
   /** Timeout of one request. */
   readonly timeoutMs: number;
+  /** Opens a connection for each request. */
+  readonly isNewConnection?: boolean | undefined;
 }
 
 export interface EtcdValue {
@@ -90,6 +92,10 @@ const REMEDIES: readonly (readonly [RegExp, string])[] = [
     /user name is empty/,
     "this etcd requires a login: set NORNICDB_CLUSTER_HA_ARBITER_AUTH to user:password",
   ],
+  [
+    /database space exceeded/,
+    "compact and defragment etcd, then run etcdctl alarm disarm",
+  ],
   [/authentication failed/, "check NORNICDB_CLUSTER_HA_ARBITER_AUTH"],
 ];
 
@@ -110,6 +116,13 @@ export class EtcdGateway {
   /** Switches to the next etcd member. */
   rotate(): void {
     this.#memberIndex = (this.#memberIndex + 1) % this.#deps.addresses.length;
+  }
+
+  /** A client of the current member that shares neither connections nor a token with this one. */
+  newSession(): EtcdGateway {
+    const session = new EtcdGateway({ ...this.#deps, isNewConnection: true });
+    session.#memberIndex = this.#memberIndex;
+    return session;
   }
 
   get members(): number {
@@ -203,7 +216,7 @@ export class EtcdGateway {
   }
 
   #request(path: string, body: object, token: string | undefined) {
-    const { addresses, tls, timeoutMs } = this.#deps;
+    const { addresses, tls, timeoutMs, isNewConnection } = this.#deps;
     return {
       method: "POST" as const,
       url: `${tls === undefined ? "http" : "https"}://${addresses[this.#memberIndex]}/v3/${path}`,
@@ -211,6 +224,7 @@ export class EtcdGateway {
       body: JSON.stringify(body),
       tls,
       timeoutMs,
+      isNewConnection,
       responseBytesMax: ARBITER_LIMITS.answerBytesMax,
     };
   }

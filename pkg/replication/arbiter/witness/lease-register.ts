@@ -47,6 +47,7 @@ export class LeaseRegister {
   readonly #slots = new Map<string, Slot>();
   readonly #metrics: ReturnType<typeof createMetrics>;
   #waits = 0;
+  #testWrite: Promise<void> | undefined;
   #failed: Error | undefined;
   #closed = false;
 
@@ -100,6 +101,23 @@ export class LeaseRegister {
   }
 
   /**
+   * Tests that the cluster's record could be read and replaced. No lease request waits for this.
+   * @throws ArbiterError `REFUSED` with the cause
+   */
+  async rehearse(cluster: string): Promise<void> {
+    try {
+      this.#checkSpace();
+      if (this.#slot(cluster).stored !== undefined) this.#files.verify(cluster);
+      this.#testWrite ??= this.#files.testWrite().finally(() => {
+        this.#testWrite = undefined;
+      });
+      await this.#testWrite;
+    } catch (cause) {
+      throw new ArbiterError("REFUSED", messageOf(cause), { cause });
+    }
+  }
+
+  /**
    * Long poll.
    * @returns the record as soon as it differs from `known`, or after `waitMs`
    */
@@ -126,6 +144,7 @@ export class LeaseRegister {
     this.#closed = true;
     for (const { watchers } of this.#slots.values()) for (const wake of [...watchers]) wake();
     await Promise.all([...this.#slots.values()].map(({ last }) => last));
+    await this.#testWrite?.catch(() => {});
   }
 
   #now(): number {
@@ -179,14 +198,15 @@ export class LeaseRegister {
     return { ok: true, record };
   }
 
+  #checkSpace(): void {
+    const { fileSystem, directory } = this.#deps;
+    if (fileSystem.freeBytes(directory) >= ARBITER_LIMITS.recordBytesMax) return;
+    throw new ArbiterError("REFUSED", "the disk of the witness is full; only renewals are possible");
+  }
+
   async #persist(cluster: string, next: StoredLease): Promise<void> {
-    const { clock, fileSystem, directory, onFailed } = this.#deps;
-    if (fileSystem.freeBytes(directory) < ARBITER_LIMITS.recordBytesMax) {
-      throw new ArbiterError(
-        "REFUSED",
-        "the disk of the witness is full; only renewals are possible",
-      );
-    }
+    const { clock, onFailed } = this.#deps;
+    this.#checkSpace();
     const startMs = clock.monotonicMs();
     try {
       await this.#files.write(cluster, next);

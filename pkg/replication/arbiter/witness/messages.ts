@@ -10,7 +10,8 @@ import { nodeIds } from "../stored-lease.js";
  */
 export type WitnessRequest =
   | LeaseRequest
-  | { readonly kind: "read" }
+  /** With `rehearsal`, the witness first tests its disk. Releases up to 0.6.0 ignore the field. */
+  | { readonly kind: "read"; readonly rehearsal?: true }
   /** Long poll: answered as soon as the record differs from `known`, or after `waitMs`. */
   | { readonly kind: "wait"; readonly known: LeaseRecord; readonly waitMs: number };
 
@@ -51,7 +52,7 @@ export function toRequest(message: PeerMessage): WitnessRequest {
     case "release":
       return { kind, ...holderAndEpoch(fields) };
     case "read":
-      return { kind };
+      return fields.value("rehearsal") === true ? { kind, rehearsal: true } : { kind };
     case "wait":
       return { kind, known: toLeaseRecord(fields.fields("known")), waitMs: fields.count("waitMs") };
   }

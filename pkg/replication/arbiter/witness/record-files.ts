@@ -1,6 +1,6 @@
 import { crc32 } from "node:zlib";
 import { messageOf } from "../../../base/message-of.js";
-import { readFile, replaceFile } from "../../../runtime/files.js";
+import { readFile, replaceFile, writeAndClose } from "../../../runtime/files.js";
 import type { FileSystem } from "../../../runtime/index.js";
 import type { PeerPayload } from "../../ports/index.js";
 import { PayloadFields } from "../../wire/index.js";
@@ -41,6 +41,20 @@ export class RecordFiles {
       }
     }
     return found;
+  }
+
+  /** @throws Error if the next start could not read the cluster's record */
+  verify(cluster: string): void {
+    const name = `${cluster}${SUFFIX}`;
+    this.#read(`${this.#directory}/${name}`, name);
+  }
+
+  /** Writes, syncs and removes a file beside the records. Calls must not overlap. */
+  async testWrite(): Promise<void> {
+    const path = `${this.#directory}/rehearsal${TEMP_SUFFIX}`;
+    if (this.#fileSystem.exists(path)) this.#fileSystem.remove(path);
+    await writeAndClose(this.#fileSystem.open(path, "create"), "\n");
+    this.#fileSystem.remove(path);
   }
 
   #read(path: string, name: string): StoredLease {

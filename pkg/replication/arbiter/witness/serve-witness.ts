@@ -16,6 +16,7 @@ export function witnessHandler(
     }
     const request = toRequest(message);
     if (request.kind === "read") {
+      if (request.rehearsal) await register.rehearse(cluster);
       return responseMessage({ ok: true, record: register.read(cluster) });
     }
     if (request.kind === "wait") {

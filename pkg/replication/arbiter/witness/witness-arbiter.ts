@@ -68,6 +68,14 @@ export class WitnessArbiter implements Arbiter {
     return (await this.#call({ kind: "read" })).record;
   }
 
+  async rehearse(): Promise<LeaseRecord> {
+    const { transport, address } = this.#deps;
+    await transport.rehearse?.({ address, appliesNothing: true }).catch((cause: unknown) => {
+      throw this.#failure(cause);
+    });
+    return (await this.#call({ kind: "read", rehearsal: true })).record;
+  }
+
   watch(onChange: (record: LeaseRecord) => void, onRead?: (error?: string) => void): () => void {
     const { timers, retryMs } = this.#deps;
     const watch = new RecordWatch(

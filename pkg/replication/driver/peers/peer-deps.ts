@@ -1,3 +1,4 @@
+import type { Rehearsal } from "../../health/rehearsals.js";
 import type { NodeId } from "../../../base/index.js";
 import type { FileSystem, Metrics, Random, RuntimeDeps } from "../../../runtime/index.js";
 import type { LogStore, StateMachine, Transport } from "../../ports/index.js";
@@ -37,6 +38,8 @@ export interface PeerDeps<Settings extends PeerSettings = PeerSettings> extends 
   /** Undefined if the state machine has no format levels. */
   readonly level?: FormatLevelCache | undefined;
   readonly transport: Transport;
+  /** What to rehearse besides the connections to the members. */
+  readonly rehearsals?: readonly Rehearsal[] | undefined;
   readonly fileSystem: FileSystem;
   readonly random: Random;
   readonly metrics?: Metrics | undefined;

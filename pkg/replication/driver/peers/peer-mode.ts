@@ -1,3 +1,6 @@
+import { type Rehearsal, Rehearsals } from "../../health/rehearsals.js";
+import { handshakeRehearsal } from "../../health/handshake-rehearsal.js";
+import { problemsOf } from "../../health/earlier-releases.js";
 import { join } from "node:path";
 import type { JsonValue, LogIndex, NodeId, Position } from "../../../base/index.js";
 import { STABLE_SHAPE } from "../../../base/stable-shape.js";
@@ -70,6 +73,8 @@ const FRONT_ENDS_TIMEOUT_MS = 1_000;
 const FIRST_WRITE_WAIT_MS = 2_000;
 /** The apply delay at which a leader that has not begun to serve hands over. */
 const TAKEOVER_DELAY_MS_MAX = 1_000;
+/** How long diagnostics wait for the results of a new rehearsal. */
+const REHEARSAL_WAIT_MS = 500;
 /** These admin commands read or replace all data. */
 const LONG_COMMANDS: ReadonlySet<string> = new Set([
   "verify",
@@ -108,6 +113,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
   readonly #slowLeader: SlowLeader;
   readonly #applyDelay: ApplyDelay;
   readonly #staleness: StalenessBound | undefined;
+  readonly #rehearsals: Rehearsals;
   readonly #catchUp = new CatchUp();
   /** The addresses at which this node serves clients, as its application last gave them. */
   #frontEnds: AdminCommand["args"] = {};
@@ -139,6 +145,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
     this.#slowMs = clock.monotonicMs();
     this.#applyDelay = new ApplyDelay(deps.stateMachine);
     this.#staleness = this.#openStalenessBound();
+    this.#rehearsals = this.#openRehearsals();
     this.failovers = FailoverLog.open(deps);
     this.admin = new AdminRouter({
       self: deps.own.id,
@@ -196,6 +203,29 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
       applied: () => this.host.applied().index,
       confirm: (settle) => this.router.reads.begin("LEADER", undefined, settle),
     });
+  }
+
+  #openRehearsals(): Rehearsals {
+    const { clock, transport } = this.#deps;
+    return new Rehearsals({
+      clock,
+      list: () => this.rehearsals(),
+      reloads: () => transport.reloads ?? 0,
+      ownProblems: () => problemsOf(this.host.health()),
+      leaderProblems: async () => {
+        const leader = this.leader();
+        if (leader === null) return undefined;
+        const report = await this.admin.at(leader, { action: "describe", args: {} });
+        return report instanceof ReplicationError ? undefined : problemsOf(Object(report));
+      },
+    });
+  }
+
+  protected rehearsals(): readonly Rehearsal[] {
+    const { transport, rehearsals = [] } = this.#deps;
+    return this.protocolHealth()
+      .peers.map(({ id, address }) => handshakeRehearsal(transport, "member", id, [address]))
+      .concat(rehearsals);
   }
 
   #openSharedSettings(): SharedSettings {
@@ -298,8 +328,12 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
       const refusal = connections.find((one) => one?.address === peer.address)?.refusal;
       return refusal === undefined ? peer : { ...peer, refusal };
     });
+    const rehearsed = this.#rehearsals.problems();
+    if (rehearsed.length > 0 && health.faultTolerance !== undefined)
+      health.faultTolerance = { now: "possibly no loss of a node", ...health.faultTolerance };
     const problems = [
       ...health.problems,
+      ...rehearsed,
       ...problemIf("wrong_kind", this.leader() === null && conflicts[0]?.reason),
       ...this.sharedSettings.backupProblems(),
       ...problemIf("settings_differ", this.settingsWarning()),
@@ -468,6 +502,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
         this.#checkForwarding(nowMs);
         this.verification.tick();
         this.sharedSettings.tick(nowMs);
+        this.#rehearsals.tick(nowMs);
         this.#slowLeader.tick(nowMs);
         this.#checkApplyDelay(nowMs);
         this.upgrade.tick(this.host.view().isLeader, nowMs);
@@ -553,7 +588,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
       case FRONT_ENDS:
         return async () => this.#frontEnds;
       case DIAGNOSTICS_ACTION:
-        return async () => this.#diagnostics() as never;
+        return () => this.#refreshRehearsals().then(() => this.#diagnostics() as never);
       case MEMBER_REQUEST:
         return () => host.serveMember({ topic: String(args.topic), body: String(args.body) });
     }
@@ -579,8 +614,19 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
   }
 
   async #collectDiagnostics(): Promise<JsonValue> {
-    const others = await this.admin.atOthers({ action: DIAGNOSTICS_ACTION, args: {} });
+    const [others] = await Promise.all([
+      this.admin.atOthers({ action: DIAGNOSTICS_ACTION, args: {} }),
+      this.#refreshRehearsals(),
+    ]);
     return toClusterDiagnostics(this.#deps.nodeId, this.#diagnostics(), others);
+  }
+
+  #refreshRehearsals(): Promise<void> {
+    const { timers, timing } = this.#deps;
+    return new Promise((resolve, reject) => {
+      const cancel = timers.after(Math.min(REHEARSAL_WAIT_MS, timing.callTimeoutMs / 4), resolve);
+      this.#rehearsals.refresh().then(resolve, reject).finally(cancel);
+    });
   }
 
   /** The format levels of the clusters that replicate from this one, which an upgrade waits for. */
@@ -726,6 +772,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
 
   async #close(): Promise<void> {
     this.#ticking?.();
+    this.#rehearsals.close();
     await this.closeComponents();
     await this.#deps.transport.close();
     await this.snapshots?.close();

@@ -16,6 +16,8 @@ export interface ArbiterOutcome {
   readonly kind: "arbiter";
   readonly id: number;
   readonly answer: { readonly ok: boolean; readonly record: LeaseRecord } | null;
+  /** The arbiter's error, if it has rejected the request without considering the lease. */
+  readonly refusal?: string | undefined;
 }
 
 /**

@@ -44,7 +44,7 @@ import {
   onSnapshotReceived,
   startInstall,
 } from "./standby/rejoin.js";
-import { stageOf } from "./standby/stage.js";
+import { isConnected, stageOf } from "./standby/stage.js";
 import { onEchoed, onHeartbeat, onWalBatch } from "./standby/wal-receiver.js";
 import { copyState, type HaState, INITIAL_HA_STATE } from "./state.js";
 import { onStalled, onTick } from "./tick.js";
@@ -80,6 +80,8 @@ export function createHaCore(options: HaOptions, rules: Rules = RULES): HaCore {
       afterInput(turn, state);
       const next = stageOf(deps, turn.s);
       if (next !== stage) note(turn, "stage_changed", `${stage} -> ${next}`);
+      if (next !== stage && isConnected(next) && !isConnected(stage))
+        note(turn, "primary_back", `epoch ${turn.s.hard.term}`);
       return finishTurn(turn);
     },
     view: (state) => {

@@ -50,6 +50,11 @@ export const ARBITER_UNREACHABLE: Failure = {
   blocked: { cause: NO_ARBITER, remedy: { text: PROBLEM_KINDS.arbiter_unreachable.remedy } },
 };
 
+export const arbiterRefusal = (error: string): Failure =>
+  failUntilOperatorActs(`the arbiter refuses this node: ${error}`, {
+    text: "correct the arbiter or this node's access to it; no flag overrides this",
+  });
+
 /**
  * HA-33: returns a failure that names the unreachable nodes and the `promote` flags for proceeding
  * without them.

@@ -9,6 +9,7 @@ import { decideAfterFencing } from "./fencing.js";
 import { isSameSet } from "./lease.js";
 import {
   ARBITER_UNREACHABLE,
+  arbiterRefusal,
   basisOf,
   decidePromotion,
   type Failure,
@@ -101,13 +102,13 @@ function isPassedOver(turn: Turn, from: NodeId, answer: FenceResponse): boolean 
 }
 
 /** Handles the arbiter's response to a request of the current promotion attempt. */
-export function onPromotionArbiterResponse(turn: Turn, { id, answer }: ArbiterOutcome): void {
+export function onPromotionArbiterResponse(turn: Turn, { id, answer, refusal }: ArbiterOutcome): void {
   const { s } = turn;
   if (answer !== null) s.seen = Math.max(s.seen, answer.record.epoch) as Term;
   const { claim: attempt } = s;
   if (attempt === null || attempt.id !== id) return;
   if (answer === null) {
-    failPromotion(turn, ARBITER_UNREACHABLE);
+    failPromotion(turn, refusal === undefined ? ARBITER_UNREACHABLE : arbiterRefusal(refusal));
   } else if (attempt.stage === "asking") {
     updateAttempt(turn, { record: answer.record });
     advancePromotion(turn);

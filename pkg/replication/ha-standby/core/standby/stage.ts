@@ -38,3 +38,8 @@ export function stageOf({ options }: CoreDeps, s: HaState): Stage {
   if (silent || gone || epoch !== s.hard.term) return "reconnecting";
   return s.aligned && reportedInSync && s.log.last >= commit ? "streaming" : "syncing";
 }
+
+/** Whether a standby in this stage receives the primary's log or snapshot. */
+export function isConnected(stage: Stage): boolean {
+  return stage === "syncing" || stage === "streaming" || stage === "full_sync";
+}

@@ -1,0 +1,20 @@
+import { problem } from "../health/catalogue.js";
+import type { Rehearsal } from "../health/rehearsals.js";
+import type { Arbiter } from "../ports/index.js";
+
+/** @param primaryEpoch - the epoch of the primary that this node follows, or 0 */
+export function arbiterRehearsal(arbiter: Arbiter, primaryEpoch: number): Rehearsal {
+  return {
+    key: "arbiter",
+    async run(): Promise<void> {
+      const record = await arbiter.rehearse?.();
+      if (record === undefined || record.epoch >= primaryEpoch) return;
+      throw new Error(
+        `it has not granted the primary's epoch ${primaryEpoch}; give all nodes the same cluster.ha.arbiter_addr`,
+      );
+    },
+    problemOf: (cause) =>
+      problem("arbiter_unusable", `the arbiter could not serve a restart or failover: ${cause}`),
+    isCoveredBy: ({ code }) => code === "arbiter_unreachable",
+  };
+}
