@@ -62,7 +62,7 @@ module.exports = {
     storage database/{transfer,session,embedded,wiring}`,
   "cmd/exit-codes": "",
   "cmd/check-files": "runtime/node config admin",
-  "cmd/nornicd": `runtime runtime/node replication config admin wiring database/server
+  "cmd/nornicd": `runtime runtime/node replication config data-dir admin wiring database/server
     cmd/{exit-codes,check-files}`,
   "cmd/nornicctl": `runtime runtime/node replication wal config backup data-dir state-machine
     sqlite/sql/tokens wiring storage database/{transfer,frontend,backup,wiring}

@@ -33,6 +33,8 @@ export interface ClientOptions {
   readonly token?: string | undefined;
   /** PEM file with the CA certificates that verify an https endpoint. */
   readonly caFile?: string | undefined;
+  /** The name that the certificate must have, instead of the endpoint's host. */
+  readonly tlsServerName?: string | undefined;
 }
 
 export interface CallOptions {
@@ -50,7 +52,7 @@ export type SendOptions = Pick<RequestOptions, "method" | "headers" | "body" | "
 export class Client {
   readonly #endpoints: readonly URL[];
   readonly #headers: Readonly<Record<string, string>>;
-  readonly #ca: string | undefined;
+  readonly #tls: Pick<RequestOptions, "trust" | "serverName">;
   /** The endpoint that responded; later requests stick to it. */
   #current: URL | undefined;
 
@@ -61,11 +63,16 @@ export class Client {
     const token = options.token ?? env.NORNICDB_TOKEN;
     this.#headers = token ? { authorization: authorization(token) } : {};
     const caFile = options.caFile ?? env[CA_FILE];
-    this.#ca = caFile ? readText(caFile, options.caFile ? "--ca-file" : CA_FILE) : undefined;
+    const trust = caFile ? readText(caFile, options.caFile ? "--ca-file" : CA_FILE) : undefined;
+    this.#tls = { trust, serverName: options.tlsServerName };
   }
 
   get endpoint(): string {
     return (this.#current ?? this.#endpoints[0])!.href.replace(/\/$/, "");
+  }
+
+  get endpoints(): readonly string[] {
+    return this.#endpoints.map(({ href }) => href);
   }
 
   async json(path: string, options: CallOptions = {}): Promise<Json> {
@@ -113,7 +120,7 @@ export class Client {
     const headers = { ...this.#headers, ...options.headers };
     try {
       const url = new URL(path.slice(1), endpoint);
-      return await request(url, { ...options, headers, trust: this.#ca, keepsAlive: true });
+      return await request(url, { ...options, headers, ...this.#tls, keepsAlive: true });
     } catch (error) {
       const failure = unreachable(this.endpoint, networkReason(error), error);
       if (endpoint === (this.#current ?? this.#endpoints[0])) this.useNextEndpoint();
@@ -163,7 +170,7 @@ export class Client {
         },
         ...(options.body ? { body: stringifyJson(options.body) } : {}),
         signal: abort.signal,
-        trust: this.#ca,
+        ...this.#tls,
       });
       if (response.ok || options.alsoOk?.includes(response.status)) return await read(response, at);
       throw problemFailure(at, path, response.status, await bodyOf(response, at));

@@ -3,7 +3,7 @@ import type { Command } from "commander";
 /** The subcommands by task, in the order of `nornicctl --help`. */
 const GROUPS: Readonly<Record<string, readonly string[]>> = {
   "Diagnose and recover (start here):": ["doctor"],
-  "Monitor:": ["status", "explain", "lag", "history", "verify", "report"],
+  "Monitor:": ["status", "wait", "explain", "lag", "history", "verify", "report"],
   "Query and load data:": ["cypher", "sql", "import", "export", "transactions"],
   "Configure and maintain:": ["config", "user", "upgrade", "reclaim"],
   "Back up and restore:": ["backup", "restore", "snapshot"],

@@ -1,6 +1,7 @@
 import * as http from "node:http";
 import * as https from "node:https";
 import { Readable } from "node:stream";
+import { checkServerIdentity, type PeerCertificate } from "node:tls";
 
 export interface RequestOptions {
   readonly method?: "GET" | "POST" | "PATCH" | "DELETE";
@@ -12,6 +13,8 @@ export interface RequestOptions {
    * verification, and is used only to probe what listens on a port.
    */
   readonly trust?: string | "anyone" | undefined;
+  /** Replaces the URL's host in the verification of the certificate. */
+  readonly serverName?: string | undefined;
   /** Reuses connections, through the default agent. */
   readonly keepsAlive?: boolean | undefined;
 }
@@ -23,12 +26,16 @@ const REDIRECTS: readonly unknown[] = [301, 302, 303, 307, 308];
 
 /** Replaces `fetch`, which has no option for a custom CA. Redirects are errors. */
 export function request(url: URL, options: RequestOptions): Promise<Response> {
-  const { method = "GET", headers, body, signal, trust, keepsAlive } = options;
+  const { method = "GET", headers, body, signal, trust, serverName, keepsAlive } = options;
   const agent = keepsAlive ? undefined : false;
   const send = url.protocol === "https:" ? https.request : http.request;
   const trusted = trust === "anyone" ? { rejectUnauthorized: false } : trust && { ca: trust };
+  const named = serverName && {
+    checkServerIdentity: (_host: string, peer: PeerCertificate) =>
+      checkServerIdentity(serverName, peer),
+  };
   return new Promise((resolve, reject) => {
-    const sent = send(url, { method, headers, signal, agent, ...trusted }, (response) => {
+    const sent = send(url, { method, headers, signal, agent, ...trusted, ...named }, (response) => {
       const { statusCode: status = 0 } = response;
       if (REDIRECTS.includes(status)) {
         response.destroy();

@@ -44,6 +44,7 @@ import { signalTransaction, transactionList } from "./commands/transactions.js";
 import { addTransferCommands } from "./commands/transfer/options.js";
 import { upgradeFinish, upgradeStatus } from "./commands/upgrade.js";
 import { addUserCommands } from "./commands/user/commands.js";
+import { wait } from "./commands/wait.js";
 import { type Failure, toFailure, usageError } from "./failure.js";
 import { groupHelpByTask } from "./help-groups.js";
 import type { Io } from "./io.js";
@@ -133,6 +134,8 @@ function buildProgram(io: Io, print: Print): Command {
     .option("--endpoint <url[,url]>", "HTTP address of the node; several are tried in order")
     .option("--token <token>", "bearer token, or user:password")
     .option("--ca-file <file>", "PEM file with the CA certificates to trust for https")
+    // Only `doctor` passes this, to the steps of its plan.
+    .addOption(new Option("--tls-server-name <name>").hideHelp())
     .option("--json", "print JSON instead of text")
     .configureOutput({
       writeOut: (text) => io.out(text),
@@ -193,6 +196,11 @@ function addNodeCommands(program: Command, { io, print, online }: Actions): void
     .command("status")
     .description("shows role, log and members of the node; exit 2 if it is unhealthy")
     .action(online(status));
+  program
+    .command("wait")
+    .description("waits until all nodes in --endpoint are ready; exit 2 after the timeout")
+    .option("--timeout <duration>", "default 2m", durationMs)
+    .action(async (_options, command: Command) => print(await wait(command.optsWithGlobals(), io)));
   program
     .command("lag")
     .description("shows the replication lag of the node and its peers")

@@ -21,9 +21,7 @@ function buildProgram(): Command {
       "run only a witness, which holds the leases of standby pairs (NORNICDB_WITNESS)",
     )
     .exitOverride()
-    .action((_options, command: Command) =>
-      serve(() => withFilesChecked(configFromCommand(command))),
-    );
+    .action((_options, command: Command) => serve(() => configFromCommand(command)));
   program
     .command("sqlite")
     .description("runs a replicated SQLite database for libSQL clients (NORNICDB_HRANA_ADDR)")
@@ -31,7 +29,7 @@ function buildProgram(): Command {
     .configureHelp({ showGlobalOptions: true })
     .action(({ from }: { from?: string }, command: Command) =>
       serve(
-        () => withFilesChecked(configFromCommand(command)),
+        () => configFromCommand(command),
         async (loaded, logger) => (await import("./sqlite.js")).startSqlite(loaded, logger, from),
       ),
     );

@@ -4,6 +4,7 @@ import {
   type LoadedConfig,
   renderProblems,
 } from "../../pkg/config/index.js";
+import { recordStartFailure } from "../../pkg/data-dir/start-failure.js";
 import type { RunningServer } from "../../pkg/database/server/index.js";
 import { ReplicationError } from "../../pkg/replication/errors.js";
 import type { Logger } from "../../pkg/runtime/index.js";
@@ -11,6 +12,7 @@ import { pinoLogger, prettyFormat } from "../../pkg/runtime/node/logger.js";
 import { tuneV8 } from "../../pkg/runtime/node/thread-limits.js";
 import { systemTimers } from "../../pkg/runtime/node/time.js";
 import { secretDigests } from "../../pkg/wiring/settings/secret-files.js";
+import { withFilesChecked } from "../check-files.js";
 import { EXIT } from "../exit-codes.js";
 import { ConfigReloader } from "./config-reloader.js";
 import { describeError } from "./describe-error.js";
@@ -24,7 +26,7 @@ const SHUTDOWN_TIMEOUT_MS = 10_000;
  * @param load reads the current settings; called again for each reload
  */
 export async function serve(load: () => LoadedConfig, open = start): Promise<never> {
-  const started = load();
+  const started = checkedForStart(load());
   const { config, origins, warnings } = started;
   const { level } = config.log;
   const isInteractive = process.stderr.isTTY && origins.get("log.format")?.source === "default";
@@ -43,6 +45,7 @@ export async function serve(load: () => LoadedConfig, open = start): Promise<nev
   const digests = secretDigests(config);
   const server = await open(started, logger).catch((error: unknown) => {
     logger.log("error", "start_failed", describeError(error));
+    recordStartFailure(config.dataDir, error);
     if (!(error instanceof ReplicationError) || error.code !== "INVALID") return EXIT.failed;
     // A supervisor does not restart after a configuration error, and this address may come up late.
     const mayRecover = !config.witness && error.details.field === "NORNICDB_CLUSTER_BIND_ADDR";
@@ -51,7 +54,7 @@ export async function serve(load: () => LoadedConfig, open = start): Promise<nev
   if (typeof server === "number") process.exit(server);
   tuneV8(config.mode === "multi_region");
   const reloader = new ConfigReloader({
-    load,
+    load: () => withFilesChecked(load()),
     started,
     digests,
     timers: systemTimers,
@@ -88,6 +91,16 @@ export async function serve(load: () => LoadedConfig, open = start): Promise<nev
   }
   logger.log("info", "stopped", "Stopped; all writes are on disk");
   process.exit(failure === undefined ? EXIT.ok : EXIT.internal);
+}
+
+/** Records a failure, because root may be able to read a file that the node's user cannot. */
+function checkedForStart(loaded: LoadedConfig): LoadedConfig {
+  try {
+    return withFilesChecked(loaded);
+  } catch (error) {
+    recordStartFailure(loaded.config.dataDir, error);
+    throw error;
+  }
 }
 
 function logServing(server: RunningServer, config: Config, logger: Logger): void {

@@ -1,6 +1,7 @@
 import { type Awaitable, closeAllInOrder } from "../base/index.js";
 import type { Config } from "../config/index.js";
 import { pendingRejoin } from "../data-dir/rejoin.js";
+import { recordStartFailure } from "../data-dir/start-failure.js";
 import { ReplicationError } from "../replication/errors.js";
 import { WRITE_OPTIONS } from "../replication/options/call-options.js";
 import { matching, strict } from "../replication/options/rules.js";
@@ -104,6 +105,7 @@ export async function openReplicator(
   try {
     await start();
   } catch (error) {
+    recordStartFailure(config.dataDir, error);
     await close().catch(() => {});
     throw error;
   }

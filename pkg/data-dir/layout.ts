@@ -42,6 +42,9 @@ export const FILES = {
   restoreDeferred: "restore-deferred",
   /** The volume on which the backup directory was last seen. */
   backupVolume: "backup-volume.json",
+  startFailure: "start-failure.json",
+  /** The records of a witness. */
+  leases: "leases",
   restoreStage: "restoring.tmp",
   revertStage: "reverting.tmp",
 } as const;

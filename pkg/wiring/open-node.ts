@@ -5,10 +5,11 @@ import { once } from "../base/once.js";
 import type { Config } from "../config/index.js";
 import { directoriesIn } from "../data-dir/layout.js";
 import { rejoinIfPending } from "../data-dir/rejoin.js";
+import { clearStartFailure, recordStartFailure } from "../data-dir/start-failure.js";
 import type { AnyReplicator } from "../replication/client/index.js";
 import { ReplicationError } from "../replication/errors.js";
 import type { StateMachine } from "../replication/ports/index.js";
-import type { Logger, Network } from "../runtime/index.js";
+import type { FileLock, Logger, Network } from "../runtime/index.js";
 import { createReplicatorOn, type NodeOptions } from "./create-replicator.js";
 import type { StateKind } from "./kinds/state-kind.js";
 import { lockDirectories } from "./lock-directories.js";
@@ -31,16 +32,18 @@ export async function openNode<Node>(
   }
   const system = { ...nodeSystem(), ...(network && { network }) };
   const directories = directoriesIn(config);
-  const lock = await lockDirectories(directories, system, logger, config.lockTimeoutMs);
-  let isLocked = true;
+  let lock: FileLock | undefined;
   const unlock = (): void => {
-    if (isLocked) lock.release();
-    isLocked = false;
+    lock?.release();
+    lock = undefined;
   };
   try {
+    lock = await lockDirectories(directories, system, logger, config.lockTimeoutMs);
+    clearStartFailure(config.dataDir);
     await rejoinIfPending(directories, system, logger);
     return await open(system, unlock);
   } catch (error) {
+    recordStartFailure(config.dataDir, error);
     unlock();
     throw error;
   }

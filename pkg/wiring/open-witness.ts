@@ -1,8 +1,9 @@
-import { checkRenewal } from "./settings/check-renewal.js";
 import { deferred } from "../base/deferred.js";
 import { closeAllInOrder, type NodeId, parseNodeId } from "../base/index.js";
 import { once } from "../base/once.js";
 import type { Config } from "../config/index.js";
+import { FILES } from "../data-dir/layout.js";
+import { clearStartFailure } from "../data-dir/start-failure.js";
 import { ARBITER_LIMITS, LeaseRegister, witnessHandler } from "../replication/arbiter/index.js";
 import { explainAddressError } from "../replication/listen-error.js";
 import type { Address, Logger, Metrics } from "../runtime/index.js";
@@ -17,6 +18,7 @@ import { createTransport } from "../transport/index.js";
 import { lockDirectories } from "./lock-directories.js";
 import { toPeerCredentials, toPort } from "./modes/node-setup.js";
 import { nodeSystem } from "./node-system.js";
+import { checkRenewal } from "./settings/check-renewal.js";
 
 export interface RunningWitness {
   readonly nodeId: NodeId;
@@ -46,13 +48,14 @@ export async function openWitness(
   const fileSystem = nodeFileSystem();
   const { dataDir, lockTimeoutMs } = config;
   const lock = await lockDirectories({ dataDir }, nodeSystem(), logger, lockTimeoutMs);
+  clearStartFailure(dataDir);
   const opened: (() => void | PromiseLike<void>)[] = [() => lock.release()];
   const close = once(() => closeAllInOrder(opened.toReversed()));
   const { promise: failed, resolve: fail } = deferred<string>();
   try {
     const ports = { clock: systemClock, timers: systemTimers, metrics };
     const register = await LeaseRegister.open({
-      directory: `${config.dataDir}/leases`,
+      directory: `${config.dataDir}/${FILES.leases}`,
       fileSystem,
       onFailed: (error) => {
         logger.log("error", "witness_failed", `[witness] ${error.message}`);

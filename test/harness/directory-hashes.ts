@@ -2,8 +2,8 @@ import { createHash } from "node:crypto";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import path from "node:path";
 
-/** Locks and SQLite's shared-memory index hold no data, and any reader replaces stale ones. */
-const TRANSIENT = /(LOCK|\.lock)(\.kernel)?$|-shm$/;
+/** Locks, SQLite's shared-memory index and the error of a failed start hold no data. */
+const TRANSIENT = /(LOCK|\.lock)(\.kernel)?$|-shm$|start-failure\.json$/;
 
 /** The SHA-256 of every data file below `folder`, by relative path. */
 export function directoryHashes(folder: string): Record<string, string> {

@@ -1,6 +1,7 @@
 import { messageOf } from "../../../pkg/base/message-of.js";
 import type { LoadedConfig } from "../../../pkg/config/index.js";
 import { peekIdentity } from "../../../pkg/data-dir/identity.js";
+import { ARBITER_LIMITS } from "../../../pkg/replication/arbiter/limits.js";
 import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
 import { withFilesChecked } from "../../check-files.js";
 import type { Client, ClientOptions } from "../client.js";
@@ -8,7 +9,14 @@ import type { Io } from "../io.js";
 import { directoriesOf, type SettingsOptions, settingsFrom } from "../settings.js";
 import { checkClocks } from "./clocks.js";
 import { checkCredentials } from "./credentials.js";
-import { checkConfiguration, checkDirectories, checkLog, checkSync, isLocked } from "./data.js";
+import {
+  checkConfiguration,
+  checkDirectories,
+  checkLog,
+  checkSync,
+  isLocked,
+  isRunning,
+} from "./data.js";
 import type { Finding } from "./finding.js";
 import { checkHistory, checkSetAside } from "./history.js";
 import {
@@ -18,7 +26,7 @@ import {
   checkOpenFiles,
   checkSqlite,
 } from "./machine.js";
-import { findNode } from "./own-node.js";
+import { findNode, holdsLeases } from "./own-node.js";
 import { checkPorts } from "./ports.js";
 
 type Check = () => Finding | readonly Finding[] | Promise<Finding | readonly Finding[]>;
@@ -28,12 +36,11 @@ export async function runChecks(
   options: SettingsOptions & ClientOptions,
   io: Io,
 ): Promise<{ readonly findings: Finding[]; readonly loaded: LoadedConfig | undefined }> {
-  const { finding, loaded } = checkConfiguration(() => withFilesChecked(settingsFrom(options, io)));
+  const { finding, loaded } = checkConfiguration(() => withFilesChecked(settingsOf(options, io)));
   const findings: Finding[] = [finding];
   const checks: Readonly<Record<string, Check>> = {
     node: checkNodeVersion,
-    sqlite: checkSqlite,
-    memory: checkMemory,
+    ...(!loaded?.config.witness && { sqlite: checkSqlite, memory: checkMemory }),
     files: checkOpenFiles,
     ...(loaded === undefined
       ? {}
@@ -46,9 +53,27 @@ export async function runChecks(
   return { findings, loaded };
 }
 
+function settingsOf(options: SettingsOptions, io: Io): LoadedConfig {
+  const loaded = settingsFrom(options, io);
+  if (loaded.config.witness || !holdsLeases(loaded.config)) return loaded;
+  return settingsFrom(options, { ...io, env: { ...io.env, NORNICDB_WITNESS: "true" } });
+}
+
+function witnessChecks(loaded: LoadedConfig): Readonly<Record<string, Check>> {
+  const { config } = loaded;
+  const directories = { dataDir: config.dataDir, replicationDir: config.dataDir };
+  return {
+    clock: () => checkClock(directories),
+    folders: () => checkDirectories(directories, ARBITER_LIMITS.recordBytesMax),
+    sync: () => checkSync(directories),
+    ports: () => checkPorts(loaded, isRunning(config) ? (config.nodeId ?? "witness") : undefined),
+  };
+}
+
 type FindNode = () => Promise<Client | undefined>;
 
 function checksOf(loaded: LoadedConfig, io: Io, find: FindNode): Readonly<Record<string, Check>> {
+  if (loaded.config.witness) return witnessChecks(loaded);
   const directories = directoriesOf(loaded);
   return {
     clock: () => checkClock(directories),
@@ -60,7 +85,7 @@ function checksOf(loaded: LoadedConfig, io: Io, find: FindNode): Readonly<Record
     backup: async () => (await import("./backup.js")).checkBackup(loaded.config, await find()),
     ports: () => {
       const { nodeId } = peekIdentity(nodeFileSystem(), directories.replicationDir);
-      return checkPorts(loaded.config, isLocked(directories) ? nodeId : undefined);
+      return checkPorts(loaded, isLocked(directories) ? nodeId : undefined);
     },
     clocks: () => viaOwnNode(loaded, find, checkClocks),
     credentials: () => viaOwnNode(loaded, find, (own) => checkCredentials(own, io.env)),
@@ -76,7 +101,7 @@ async function viaOwnNode(
   find: FindNode,
   check: (own: Client) => Promise<readonly Finding[]>,
 ): Promise<readonly Finding[]> {
-  if (config.mode === "standalone" || config.witness) return [];
+  if (config.mode === "standalone") return [];
   const own = await find();
   return own === undefined ? [] : check(own);
 }

@@ -1,8 +1,13 @@
 import { accessSync, constants, existsSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { messageOf } from "../../../pkg/base/message-of.js";
-import { ConfigError, type LoadedConfig, renderProblems } from "../../../pkg/config/index.js";
-import { type DataDirectories, walDirectory } from "../../../pkg/data-dir/layout.js";
+import {
+  type Config,
+  ConfigError,
+  type LoadedConfig,
+  renderProblems,
+} from "../../../pkg/config/index.js";
+import { type DataDirectories, directoriesIn, walDirectory } from "../../../pkg/data-dir/layout.js";
 import { LogError } from "../../../pkg/replication/ports/index.js";
 import type { FileSystem } from "../../../pkg/runtime/index.js";
 import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
@@ -28,7 +33,10 @@ export function checkConfiguration(load: () => LoadedConfig): {
     const loaded = load();
     const { warnings, config } = loaded;
     if (warnings.length === 0) {
-      return { finding: { name, status: "ok", detail: `mode ${config.mode}` }, loaded };
+      return {
+        finding: { name, status: "ok", detail: config.witness ? "witness" : `mode ${config.mode}` },
+        loaded,
+      };
     }
     const detail = renderProblems(warnings).replaceAll("\n", "; ");
     const next = "nornicctl config show --origin";
@@ -149,8 +157,21 @@ export function checkLog(directories: DataDirectories): Finding {
 
 /** Whether a running node uses the log. */
 export function isLocked(directories: DataDirectories): boolean {
+  return isDirectoryLocked(walDirectory(directories));
+}
+
+/** Whether a node or witness runs on the configured directories. False if the caller may not test that. */
+export function isRunning(config: Config): boolean {
+  try {
+    return config.witness ? isDirectoryLocked(config.dataDir) : isLocked(directoriesIn(config));
+  } catch {
+    // The check of the directories reports the cause.
+    return false;
+  }
+}
+
+function isDirectoryLocked(directory: string): boolean {
   const fileSystem = nodeFileSystem();
-  const directory = walDirectory(directories);
   try {
     if (fileSystem.exists(directory)) fileSystem.lock(join(directory, "LOCK")).release();
     return false;

@@ -1,14 +1,19 @@
+import { clearStartFailure } from "../../../pkg/data-dir/start-failure.js";
 import { EXIT } from "../../exit-codes.js";
 import { toFailure } from "../failure.js";
 import type { Io } from "../io.js";
 import { type CommandResult, table } from "../output.js";
 import { directoriesOf } from "../settings.js";
 import { runChecks } from "./checks.js";
+import { isRunning } from "./data.js";
 import type { Finding } from "./finding.js";
+import { checkLastStart, checkOwner } from "./last-start.js";
+import { withServerName } from "./own-node.js";
+import { examineLibsqlNode, examineWitness } from "./probed-nodes.js";
 import type { Context, DoctorOptions } from "./recovery/context.js";
 import { type Assessment, diagnose } from "./recovery/diagnose.js";
 import { execute, type RunCommand } from "./recovery/execute.js";
-import { type Plan, planText } from "./recovery/plan.js";
+import { type Plan, planText, refusal } from "./recovery/plan.js";
 
 /** Checks a node and its machine, and plans its recovery. With `yes`, executes the plan. */
 export async function doctor(
@@ -18,7 +23,30 @@ export async function doctor(
 ): Promise<CommandResult> {
   const { findings, loaded } = await runChecks(options, io);
   if (loaded === undefined) return report(findings);
-  const context: Context = { options, loaded, io };
+  const { config } = loaded;
+  if (options.endpoint === undefined && !isRunning(config)) {
+    const ofOwner = checkOwner(config);
+    findings.push(...checkLastStart(config), ...ofOwner);
+    // A plan would create files that the node cannot open.
+    if (ofOwner.some(({ status }) => status === "fail")) return report(findings);
+  }
+  const probed =
+    (await examineWitness(config, options.endpoint)) ??
+    (options.endpoint === undefined ? await examineLibsqlNode(config) : undefined);
+  if (probed === undefined)
+    return recover({ options: withServerName(options, config), loaded, io }, findings, run);
+  if ((options.lost ?? options.keep) !== undefined)
+    throw refusal("--lost and --keep do not apply to this node", "run doctor on a member");
+  return report([...findings, ...probed]);
+}
+
+/** Adds the diagnosis to the findings, and prints or executes its plan. */
+async function recover(
+  context: Context,
+  findings: Finding[],
+  run: RunCommand,
+): Promise<CommandResult> {
+  const { options, loaded } = context;
   const isAskedToAct = (options.yes ?? options.lost ?? options.keep) !== undefined;
   let assessment: Assessment;
   try {
@@ -41,6 +69,7 @@ export async function doctor(
     return report(findings, isAskedToAct ? { ...plan, isOptional: false } : plan);
   const results = await execute(context, plan.steps, run);
   const exit = results.at(-1)?.exit ?? EXIT.ok;
+  if (exit === EXIT.ok) clearStartFailure(loaded.config.dataDir);
   return {
     exit,
     json: { ok: exit === EXIT.ok, findings, plan, results: results.map(({ json }) => json) },

@@ -1,37 +1,76 @@
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import {
   type Config,
   formatHostPort,
   type HostPort,
   isWildcard,
 } from "../../../pkg/config/index.js";
-import { Client, type ClientOptions } from "../client.js";
+import { peekIdentity } from "../../../pkg/data-dir/identity.js";
+import { FILES } from "../../../pkg/data-dir/layout.js";
+import { STORED_GRAPH, type StoredKind } from "../../../pkg/data-dir/stored-kinds.js";
+import { toCertificates } from "../../../pkg/runtime/node/certificates.js";
+import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
+import { Client, type ClientOptions, type Json } from "../client.js";
 import { request } from "../http-request.js";
 import type { Io } from "../io.js";
 
 const PROBE_TIMEOUT_MS = 2_000;
 
-/** The URL of a local listener, by default the one that serves the admin API; undefined without a fixed port. */
-export function ownEndpoint(
-  config: Config,
-  { enabled, address }: { readonly enabled: boolean; readonly address: HostPort } = config.admin ??
-    config.http,
-): string | undefined {
-  if (!enabled || address.port === 0) return undefined;
+/** Whether the node's directory holds this kind of state, or records no kind. */
+export function mayHold({ cluster }: Config, { name }: Pick<StoredKind, "name">): boolean {
+  return (peekIdentity(nodeFileSystem(), cluster.dataDir).state ?? name) === name;
+}
+
+/** Recognizes a witness that was started with `--witness`, and so lacks the setting. */
+export function holdsLeases({ dataDir, cluster }: Config): boolean {
+  return existsSync(join(dataDir, FILES.leases)) && !existsSync(cluster.dataDir);
+}
+
+/** The URL of a local listener; undefined without a fixed port. */
+export function localUrl({ clientTls }: Config, address: HostPort): string | undefined {
+  if (address.port === 0) return undefined;
   const host = isWildcard(address.host) ? "127.0.0.1" : address.host;
-  return `http${config.clientTls.enabled ? "s" : ""}://${formatHostPort({ ...address, host })}`;
+  return `http${clientTls.enabled ? "s" : ""}://${formatHostPort({ ...address, host })}`;
+}
+
+/** The URL of the listener that serves the node's health, if it has one. */
+export function ownEndpoint(config: Config): string | undefined {
+  const { admin, http, witness } = config;
+  if (admin !== undefined && !witness) return localUrl(config, admin.address);
+  return http.enabled && mayHold(config, STORED_GRAPH) ? localUrl(config, http.address) : undefined;
+}
+
+/** Verifies the local listener against a name of its certificate, which rarely lists the bound address. */
+export function withServerName<Options extends ClientOptions>(
+  options: Options,
+  { clientTls: { enabled, certFile } }: Config,
+): Options {
+  if (options.endpoint !== undefined || !enabled || certFile === null) return options;
+  const [own] = toCertificates(readFileSync(certFile, "utf8"));
+  const [, name] =
+    /(?:DNS|IP Address):([^,]+)/.exec(own?.subjectAltName ?? "") ??
+    /^CN=(.+)$/m.exec(own?.subject ?? "") ??
+    [];
+  return { ...options, tlsServerName: name?.replace("*", "node") };
+}
+
+/** Requests a route that needs no credentials. The result is empty if nothing responds with JSON. */
+export async function probeJson(endpoint: string | undefined, path: string): Promise<Json> {
+  if (endpoint === undefined) return {};
+  try {
+    const signal = AbortSignal.timeout(PROBE_TIMEOUT_MS);
+    const response = await request(new URL(endpoint + path), { signal, trust: "anyone" });
+    return Object(await response.json());
+  } catch {
+    return {};
+  }
 }
 
 /** @returns the id of the node that responds at the endpoint, if one does */
 export async function runningNodeId(endpoint: string | undefined): Promise<string | undefined> {
-  if (endpoint === undefined) return undefined;
-  try {
-    const signal = AbortSignal.timeout(PROBE_TIMEOUT_MS);
-    const response = await request(new URL(`${endpoint}/health`), { signal, trust: "anyone" });
-    const { node_id } = Object(Object(await response.json()).replication);
-    return typeof node_id === "string" ? node_id : undefined;
-  } catch {
-    return undefined;
-  }
+  const { node_id } = Object((await probeJson(endpoint, "/health")).replication);
+  return typeof node_id === "string" ? node_id : undefined;
 }
 
 /** A client of the node at `--endpoint` or at the configured address; undefined if none responds. */
@@ -42,5 +81,5 @@ export async function findNode(
 ): Promise<Client | undefined> {
   const endpoint = options.endpoint ?? ownEndpoint(config);
   if ((await runningNodeId(endpoint)) === undefined) return undefined;
-  return new Client({ ...options, endpoint }, io.env);
+  return new Client({ ...withServerName(options, config), endpoint }, io.env);
 }

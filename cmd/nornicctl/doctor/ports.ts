@@ -1,25 +1,46 @@
 import { once } from "node:events";
 import { createServer } from "node:net";
-import { type Config, formatHostPort, type HostPort } from "../../../pkg/config/index.js";
+import { formatHostPort, type HostPort, type LoadedConfig } from "../../../pkg/config/index.js";
+import { STORED_GRAPH, STORED_SQLITE } from "../../../pkg/data-dir/stored-kinds.js";
 import type { Finding } from "./finding.js";
-import { ownEndpoint, runningNodeId } from "./own-node.js";
+import { mayHold, ownEndpoint, runningNodeId } from "./own-node.js";
 
 /**
  * Checks that each configured port is free, or is held by a running node.
  * @param owner - the node that has locked the data directory, which need not serve HTTP
  */
-export async function checkPorts(config: Config, owner?: string): Promise<Finding[]> {
-  const { http, bolt, sql, cluster, mode } = config;
-  const wanted: readonly (readonly [string, HostPort])[] = [
-    ...(http.enabled ? [["http port", http.address] as const] : []),
-    ...(bolt.enabled ? [["bolt port", bolt.address] as const] : []),
-    ...(sql.enabled ? [["sql port", sql.address] as const] : []),
-    ...(mode === "standalone" ? [] : [["cluster port", cluster.bind] as const]),
-  ];
-  const running = (await runningNodeId(ownEndpoint(config, http))) ?? owner;
+export async function checkPorts(loaded: LoadedConfig, owner?: string): Promise<Finding[]> {
+  const running = owner ?? (await runningNodeId(ownEndpoint(loaded.config)));
   const findings: Finding[] = [];
-  for (const [name, address] of wanted) findings.push(await checkPort(name, address, running));
+  for (const [name, address] of Object.entries(addressesOf(loaded)))
+    if (address) findings.push(await checkPort(`${name} port`, address, running));
   return findings;
+}
+
+/**
+ * The addresses on which this kind of node listens. HTTP and Bolt count only if the settings name
+ * them, because an application does not open them by default. A server's start records a busy one.
+ */
+function addressesOf({
+  config,
+  origins,
+}: LoadedConfig): Record<string, HostPort | false | undefined> {
+  const { http, admin, hrana, cluster, mode, witness } = config;
+  if (witness) return { http: http.enabled && http.address, cluster: cluster.bind };
+  const ofGraph = (name: "http" | "bolt" | "sql"): HostPort | false => {
+    const isNamed = (["enabled", "addr"] as const).some(
+      (key) => (origins.get(`${name}.${key}`)?.source ?? "default") !== "default",
+    );
+    return isNamed && config[name].enabled && mayHold(config, STORED_GRAPH) && config[name].address;
+  };
+  return {
+    http: ofGraph("http"),
+    bolt: ofGraph("bolt"),
+    sql: ofGraph("sql"),
+    hrana: mayHold(config, STORED_SQLITE) && hrana?.address,
+    admin: admin?.address,
+    cluster: mode !== "standalone" && cluster.bind,
+  };
 }
 
 async function checkPort(

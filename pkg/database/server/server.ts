@@ -8,6 +8,7 @@ import { type HttpListener, listenAdmin, listenHttp } from "../../admin/listener
 import type { Monitoring } from "../../admin/monitoring/monitoring.js";
 import { closeAllInOrder, type NodeId, once } from "../../base/index.js";
 import { type Config, formatHostPort } from "../../config/index.js";
+import { recordStartFailure } from "../../data-dir/start-failure.js";
 import { STORED_GRAPH } from "../../data-dir/stored-kinds.js";
 import {
   type ProblemSource,
@@ -125,6 +126,7 @@ export async function startServer(
       close,
     };
   } catch (error) {
+    recordStartFailure(config.dataDir, error);
     await close().catch(() => {});
     throw error;
   }

@@ -32,7 +32,7 @@ export interface RehearsalsDeps {
 const isRefusal = (error: unknown): boolean => Object(error).code === "REFUSED";
 
 /**
- * DR-45: runs a node's rehearsals periodically and after each reload, and keeps their failures. A
+ * DR-50: runs a node's rehearsals periodically and after each reload, and keeps their failures. A
  * refusal is reported at once. Any other failure must occur in two consecutive rounds, while the
  * leader sees nothing wrong.
  */
@@ -83,7 +83,10 @@ export class Rehearsals {
     for (const rehearsal of due) {
       const { key } = rehearsal;
       if (this.#running.has(key)) continue;
-      this.#running.set(key, this.#run(rehearsal).finally(() => this.#running.delete(key)));
+      this.#running.set(
+        key,
+        this.#run(rehearsal).finally(() => this.#running.delete(key)),
+      );
     }
   }
 

@@ -13,6 +13,8 @@ const POLL_MS = 500;
 /** The scrape interval and timeout. A scrape takes 2 s when the node's storage hangs. */
 const INTERVAL = "3s";
 const POLLS_MAX = 1_200;
+/** The alerts for each severity, which accompany the specific ones. */
+const PROBLEM_ALERTS = /^Nornic\w+Problem\b/;
 /** Alerts that may legitimately fire at any time on a loaded host. */
 const LOAD_ALERTS = /^Nornic(SlowDisk|SlowWrites|BusyThread|UnknownOutcomes)\b/;
 /** The load average per core above which the host counts as loaded. */
@@ -124,6 +126,7 @@ export class Prometheus {
     for (let polls = 0; polls < POLLS_MAX; polls += 1) {
       for (const line of await this.#firing(cluster)) {
         seen.add(line);
+        if (PROBLEM_ALERTS.test(line)) continue;
         if (LOAD_ALERTS.test(line) || known.some((pattern) => pattern.test(line))) continue;
         throw new Error(`unexpected alert: ${line}`);
       }

@@ -77,5 +77,8 @@ export function endpointOf({ options: { endpoint }, loaded: { config } }: Contex
   if (endpoint?.includes(",")) throw refusal("--endpoint lists several nodes", NAME_ENDPOINT);
   const found = endpoint ?? ownEndpoint(config);
   if (found !== undefined) return found;
-  throw refusal("the node is running, and its settings name no HTTP or admin port", NAME_ENDPOINT);
+  throw refusal(
+    "the node is running, and its settings name no HTTP or admin port",
+    `set admin.addr, ${NAME_ENDPOINT}`,
+  );
 }

@@ -28,11 +28,16 @@ export async function execute(
 }
 
 function flagsOf(context: Context, { via }: Step): readonly string[] {
-  const { config, dataDir, token, caFile } = context.options;
+  const { config, dataDir, token, caFile, tlsServerName } = context.options;
   const flags =
     via === "files"
       ? { config, "data-dir": dataDir }
-      : { endpoint: endpointOf(context), token, "ca-file": caFile };
+      : {
+          endpoint: endpointOf(context),
+          token,
+          "ca-file": caFile,
+          "tls-server-name": tlsServerName,
+        };
   return Object.entries(flags).flatMap(([name, value]) =>
     value === undefined ? [] : `--${name}=${value}`,
   );

@@ -1,0 +1,60 @@
+import { setTimeout as pause } from "node:timers/promises";
+import { systemClock } from "../../../pkg/runtime/node/time.js";
+import { EXIT } from "../../exit-codes.js";
+import { Client, type ClientOptions } from "../client.js";
+import { toFailure } from "../failure.js";
+import type { Io } from "../io.js";
+import { type CommandResult, table } from "../output.js";
+import { list, show } from "../response-fields.js";
+
+const TIMEOUT_MS = 120_000;
+const POLL_MS = 500;
+const REQUEST_TIMEOUT_MS = 5_000;
+
+/** Waits until every endpoint is ready at the same time; exit 2 after the timeout. */
+export async function wait(
+  options: ClientOptions & { readonly timeout?: number },
+  io: Io,
+): Promise<CommandResult> {
+  const deadlineMs = systemClock.monotonicMs() + (options.timeout ?? TIMEOUT_MS);
+  const clients = new Client(options, io.env).endpoints.map(
+    (endpoint) => new Client({ ...options, endpoint }, io.env),
+  );
+  for (;;) {
+    const nodes = await Promise.all(
+      clients.map(async (client) => ({
+        endpoint: client.endpoint,
+        reason: await reasonOf(client),
+      })),
+    );
+    const waiting = nodes.find(({ reason }) => reason !== null);
+    if (waiting === undefined || systemClock.monotonicMs() >= deadlineMs) {
+      const rows = nodes.map(({ endpoint, reason }) => [
+        endpoint,
+        reason === null ? "ready" : `not ready: ${reason}`,
+      ]);
+      return {
+        exit: waiting === undefined ? EXIT.ok : EXIT.problemFound,
+        json: { ready: waiting === undefined, nodes },
+        text: table(rows),
+      };
+    }
+    io.progress(`waiting for ${waiting.endpoint}: ${waiting.reason}`);
+    await pause(POLL_MS);
+  }
+}
+
+/** Why the node is not ready; null if it is. */
+async function reasonOf(client: Client): Promise<string | null> {
+  try {
+    const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
+    const response = await client.send("/readyz", { signal });
+    // A witness responds with text.
+    const { reason, failed } = Object(await response.json().catch(() => undefined));
+    if (response.ok) return null;
+    return show(reason ?? list(failed)[0]?.reason ?? `status ${response.status}`);
+  } catch (error) {
+    const { message, next } = toFailure(error);
+    return `${message}; ${next}`;
+  }
+}

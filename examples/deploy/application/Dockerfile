@@ -1,0 +1,24 @@
+# An application that embeds a node. Build it in your project; see docs/operations/deploy.md.
+# The full image has the compiler that better-sqlite3 needs if it finds no prebuilt binary.
+FROM node:24-bookworm AS build
+WORKDIR /app
+COPY . .
+RUN npm ci --no-audit --no-fund \
+ && npm run build --if-present \
+ && npm prune --no-audit --no-fund --omit=dev \
+ && install -d -m 0700 /data
+
+FROM node:24-bookworm-slim
+WORKDIR /app
+COPY --from=build /app /app
+COPY --from=build --chown=10001:10001 /data /data
+ENV PATH=/app/node_modules/.bin:$PATH \
+    NODE_ENV=production \
+    PORT=8080 \
+    NORNICDB_DATA_DIR=/data \
+    NORNICDB_ADMIN_ADDR=127.0.0.1:7474
+USER 10001:10001
+VOLUME /data
+EXPOSE 8080 7474 7688
+# Without npm or a shell, so that the program receives SIGTERM and its leader hands over.
+CMD ["node", "seats.mjs"]
