@@ -1,4 +1,3 @@
-import { ProblemGauge } from "../../pkg/admin/monitoring/problem-gauge.js";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { HTTP_LIMITS } from "../../pkg/admin/http/limits.js";
 import { PROBLEMS } from "../../pkg/admin/http/problem.js";
@@ -9,6 +8,7 @@ import { clientTlsOf } from "../../pkg/admin/listeners/client-tls.js";
 import { HttpPort } from "../../pkg/admin/listeners/http-port.js";
 import { originPolicyOf } from "../../pkg/admin/listeners/origin-policy.js";
 import { type ProbedNode, parseTarget, probe } from "../../pkg/admin/listeners/probes.js";
+import { ProblemGauge } from "../../pkg/admin/monitoring/problem-gauge.js";
 import { ProcessGauges } from "../../pkg/admin/monitoring/process-gauges.js";
 import { closeAllInOrder, once } from "../../pkg/base/index.js";
 import { messageOf } from "../../pkg/base/message-of.js";

@@ -18,12 +18,20 @@ export async function makeAuthority(name: string): Promise<Authority> {
   return { cert, key };
 }
 
+export interface CertificateTraits {
+  readonly usage?: { readonly serverAuth?: false; readonly clientAuth?: false };
+  readonly ip?: string;
+  readonly notBeforeDate?: Date;
+  readonly notAfterDate?: Date;
+}
+
 /** Issues a certificate for 127.0.0.1 and the given DNS names. The first name is the subject. */
 export async function issueCertificate(
   authority: Authority,
   name: string | readonly string[],
   uri?: string,
   subject: "CommonName" | "none" = "CommonName",
+  { usage = {}, ip = "127.0.0.1", ...dates }: CertificateTraits = {},
 ): Promise<TlsOptions> {
   const names = [name].flat() as readonly string[];
   const attributes =
@@ -34,15 +42,16 @@ export async function issueCertificate(
     keyType: "ec",
     algorithm: "sha256",
     ca: authority,
+    ...dates,
     extensions: [
       { name: "basicConstraints", cA: false, critical: true },
       { name: "keyUsage", digitalSignature: true, critical: true },
-      { name: "extKeyUsage", serverAuth: true, clientAuth: true },
+      { name: "extKeyUsage", serverAuth: true, clientAuth: true, ...usage },
       {
         name: "subjectAltName",
         altNames: [
           ...names.map((value) => ({ type: 2 as const, value })),
-          { type: 7, ip: "127.0.0.1" },
+          { type: 7, ip },
           ...(uri === undefined ? [] : [{ type: 6 as const, value: uri }]),
         ],
       },

@@ -188,7 +188,10 @@ section("backup-restore.md", "Rename a cluster", async (follow) => {
   await holds(FOUNDERS, "saved");
 });
 
-section("security.md", "Enable TLS between nodes");
+section("security.md", "Enable TLS between nodes", async (follow) => {
+  await follow();
+  await machines.expectHealthy();
+});
 section("raft.md", "Change all addresses");
 
 section("raft.md", "Convert a single node", async (follow) => {

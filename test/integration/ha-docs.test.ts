@@ -163,6 +163,7 @@ async function follow(step: CodeBlock): Promise<void> {
   const title = page.isLastOfSection(step) ? page.titleOf(step) : "";
   if (title === "Change the address of a node") await restoreRoles();
   await page.follow(step);
+  if (title === "Set up a pair") await machines.expectHealthy();
 }
 
 async function bothHave(nodeId: string): Promise<void> {

@@ -6,6 +6,7 @@ import { loadConfig } from "../../pkg/config/index.js";
 import { requires } from "../harness/prerequisites.js";
 import { RegionsCluster } from "../harness/regions-cluster.js";
 import { installPrograms, Runbook } from "../harness/runbooks/runbook.js";
+import { expectHealthy } from "../harness/verdicts.js";
 import { run } from "../support/nornicctl.js";
 
 const PAGE = "docs/operations/regions.md";
@@ -87,6 +88,14 @@ it(`${PAGE}: every YAML example is a valid configuration`, () => {
     expect(() => loadConfig({ file: { path: "n.yaml", text } })).not.toThrow();
   }
 });
+
+it("both regions pass doctor, and have no problem", () =>
+  expectHealthy(
+    regions.running().map((id) => {
+      const { url } = regions.node(id);
+      return { url, env: { ...regions.environment(id), NORNICDB_HTTP_ADDR: new URL(url).host } };
+    }),
+  ));
 
 it.each(page.steps())(
   `${PAGE}: the commands at line %i print the output shown`,

@@ -150,6 +150,19 @@ describe("handshake", () => {
     }
   });
 
+  it("TR-57 a rehearsal compares the secrets, and keeps the open connections", async () => {
+    const b = sim.node("b", { secret: OLD });
+    await sim.run(b.listen(echo));
+    const a = sim.node("a", { secret: OLD });
+    const target = { address: "b:7688" };
+    await sim.run(a.connect(target).call(request(1), { timeoutMs: 900, priority: "bulk" }));
+    await sim.run(a.rehearse(target));
+    await sim.time.advance(3000);
+    expect([sim.dials.length, b.inboundConnections(), sim.rejected]).toEqual([4, 3, []]);
+    const other = sim.node("c", { secret: NEW });
+    await expect(sim.run(other.rehearse(target))).rejects.toThrow("the cluster secrets differ");
+  });
+
   it("TR-49 revoking a secret closes only the links that it authenticated", async () => {
     const b = sim.node("b", { secret: OLD });
     await sim.run(b.listen(echo));

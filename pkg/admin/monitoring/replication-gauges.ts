@@ -1,7 +1,7 @@
-import { ProblemGauge } from "./problem-gauge.js";
 import type { BackupHealth, Health } from "../../replication/index.js";
 import type { Gauge, Metrics } from "../../runtime/index.js";
 import type { CheckResult, Examination } from "./health-checks.js";
+import { ProblemGauge } from "./problem-gauge.js";
 
 /** Gauges that are set from a health report. Counters are incremented where their events occur. */
 export class ReplicationGauges {

@@ -8,7 +8,7 @@ import type { ArchiverDeps } from "./archiver-deps.js";
 import { FormerTimeline } from "./former-timeline.js";
 import { LeftBehindReport } from "./left-behind-report.js";
 import { createTimeline, type NewTimeline } from "./new-timeline.js";
-import { observeCompletion } from "./observer.js";
+import { Observer } from "./observer.js";
 import { OpenTimeline } from "./open-timeline.js";
 import { TimelineReservation } from "./reservation.js";
 import { Rounds } from "./rounds.js";
@@ -31,6 +31,7 @@ const ATTEMPTS_MAX = 10;
 /** Copies the log of a node to the backup while the node leads. */
 export class Archiver {
   readonly #rounds: Rounds;
+  readonly #observer = new Observer();
   readonly #snapshots: SnapshotSource;
   readonly #leftBehind: LeftBehindReport;
   /** Set if an instance on an empty disk may replace this node. */
@@ -234,7 +235,7 @@ export class Archiver {
     const { clock } = this.#deps;
     if (clock.monotonicMs() < this.#observeAtMs) return;
     this.#observeAtMs = Number.POSITIVE_INFINITY;
-    const timeMs = await observeCompletion(this.#deps).catch(() => undefined);
+    const timeMs = await this.#observer.observe(this.#deps);
     if (this.#phase.name === "passive") this.#completeAtMs = timeMs ?? this.#completeAtMs;
     this.#observeAtMs = clock.monotonicMs() + BACKUP_LIMITS.observeMs;
   }
@@ -372,6 +373,7 @@ export class Archiver {
       (isUnanswered ? this.#permit()?.refusal : undefined);
     this.#deps.source.report({
       isActive,
+      followerWarning: this.#observer.warning,
       permit,
       hasClaim: this.#handover?.state.claim !== undefined,
       needsSnapshot: status && (timeline?.needsSnapshot(status) ?? reservation?.isBehind(status)),

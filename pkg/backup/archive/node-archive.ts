@@ -176,7 +176,9 @@ export class NodeArchive implements LogArchive, ArchiveSource {
       archivedIndex: archived?.index ?? null,
       ageMs: isResponsible ? Math.max(0, clock.wallMs() - this.#completeAtMs) : null,
       snapshotAtMs,
-      warnings: [...this.#deps.warnings, ...(progress?.warnings ?? []), ...leftBehind],
+      warnings: [...this.#deps.warnings, ...(progress?.warnings ?? []), ...leftBehind].concat(
+        (!isResponsible && this.#progress?.followerWarning) || [],
+      ),
       ...(leftBehind.length > 0 && { leftBehind }),
       ...(isResponsible && { ownership, ...(replaceWith && { replaceWith }) }),
     };

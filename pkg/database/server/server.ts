@@ -98,7 +98,6 @@ export async function startServer(
     const served = { ...components, ...urls };
     const { http, admin } = await startHttp(config, served, { logger, tls }, opened);
     adminUrl = admin?.url ?? null;
-    const httpUrl = http?.url ?? null;
     await node.start();
     const isClustered = config.mode !== "standalone";
     const routed = options.routesDrivers === false ? null : bolt;
@@ -109,7 +108,7 @@ export async function startServer(
       });
     return {
       ...served,
-      httpUrl,
+      httpUrl: http?.url ?? null,
       nodeId: replicator.nodeId(),
       clusterAddress: isClustered ? formatHostPort(config.cluster.advertise) : null,
       reload: async (next) => {

@@ -2,7 +2,12 @@ import type { NodeId } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
 import type { Logger } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
-import { type Arbiter, ArbiterError, type LeaseRecord, type LeaseResponse } from "../ports/index.js";
+import {
+  type Arbiter,
+  ArbiterError,
+  type LeaseRecord,
+  type LeaseResponse,
+} from "../ports/index.js";
 import type { ArbiterRequest, HaInput } from "./core/effects.js";
 
 export interface LeaseKeeperDeps {

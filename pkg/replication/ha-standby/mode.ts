@@ -1,5 +1,3 @@
-import { arbiterRehearsal } from "./arbiter-rehearsal.js";
-import type { Rehearsal } from "../health/rehearsals.js";
 import type { JsonValue, LogIndex, NodeId, Position } from "../../base/index.js";
 import type { Acknowledgeable } from "../core/state.js";
 import type { Core } from "../driver/effects.js";
@@ -8,10 +6,12 @@ import type { AdminCommand, AdminTask, ModeHealth, SettleAdminCommand } from "..
 import { type HandoverCause, PeerMode } from "../driver/peers/peer-mode.js";
 import { ReplicationError } from "../errors.js";
 import { READ_HERE } from "../forwarding/index.js";
+import type { Rehearsal } from "../health/rehearsals.js";
 import type { TimelineCause } from "../history/index.js";
 import { type Entry, MessageType, type PeerConnection, type PeerMessage } from "../ports/index.js";
 import { type Done, PRIMARY_ACTIONS, toAdminResult, toCoreRequest } from "./admin-commands.js";
 import { AppliedWaits } from "./applied-waits.js";
+import { arbiterRehearsal } from "./arbiter-rehearsal.js";
 import type { HaInput } from "./core/effects.js";
 import { isLeavingInSyncSet } from "./core/standby/wal-receiver.js";
 import type { HaState } from "./core/state.js";

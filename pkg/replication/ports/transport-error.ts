@@ -12,6 +12,8 @@ export type TransportErrorCode = (typeof TRANSPORT_ERROR_CODES)[number];
 export interface TransportErrorDetails {
   /** Why a handshake or frame was refused, such as `wrong_cluster`. Also used as a metric label. */
   readonly reason?: string;
+  /** The peer closed the connection after the TLS handshake, as it does to reject a certificate. */
+  readonly isCertificateSuspect?: true;
   /** For `REMOTE`: the error code of the peer's handler. */
   readonly remoteCode?: string;
   /** No byte of the request was sent, regardless of the error code. */

@@ -81,7 +81,9 @@ function tlsServer(
   });
   server.on("tlsClientError", (error, socket) => {
     // Node.js reports a client certificate that it rejects as a reset connection.
-    const rejection = socket.authorizationError && `the peer's certificate was rejected: ${socket.authorizationError}`;
+    const rejection =
+      socket.authorizationError &&
+      `the peer's certificate was rejected: ${socket.authorizationError}`;
     onRefused?.(rejection ?? codeOf(error) ?? error.message, remoteOf(socket));
     socket.on("error", () => {});
     socket.destroy();

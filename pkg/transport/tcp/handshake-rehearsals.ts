@@ -32,7 +32,7 @@ export class HandshakeRehearsals {
       await dialHandshake(this.#context, link, wanted);
     } catch (error) {
       if (isLate) throw new TransportError("DISCONNECTED", "the handshake timed out");
-      if (!(error instanceof TransportError) || error.details.reason !== "tls") throw error;
+      if (!(error instanceof TransportError) || !error.details.isCertificateSuspect) throw error;
       throw new TransportError("REFUSED", error.message, error.details);
     } finally {
       cancel();

@@ -62,7 +62,11 @@ async function nextBody(link: Link, hint = ""): Promise<Uint8Array> {
   if (body !== undefined) return body;
   const text = `handshake: ${link.closedBy}${hint}`;
   if (link.endedByTls) throw new Refusal("tls", text, true);
-  throw new TransportError("DISCONNECTED", text, hint === CERTIFICATE_HINT ? { reason: "tls" } : {});
+  throw new TransportError(
+    "DISCONNECTED",
+    text,
+    hint === CERTIFICATE_HINT ? { isCertificateSuspect: true } : {},
+  );
 }
 
 /** Truncates and sanitizes input from an unauthenticated peer, for logging. */

@@ -225,7 +225,7 @@ export class Lane {
     const { reason, dialFailedMs } = error.details;
     if (dialFailedMs !== undefined || reason === "handshake_timeout") this.refusal = undefined;
     else if (error.code === "REFUSED") this.refusal = error.message;
-    else if (reason === "tls") this.refusal ??= error.message;
+    else if (error.details.isCertificateSuspect) this.refusal ??= error.message;
     for (const call of this.#calls.values()) this.#settle(call, error);
     this.#sweep?.cancel();
     this.#sweep = undefined;

@@ -1,4 +1,3 @@
-import { HandshakeRehearsals } from "./handshake-rehearsals.js";
 import { isDeepStrictEqual } from "node:util";
 import { closeAllInOrder, type NodeId } from "../../base/index.js";
 import {
@@ -16,6 +15,7 @@ import { Acceptor } from "./acceptor.js";
 import { parseAddress } from "./address.js";
 import { secretsOf, TransportContext } from "./context.js";
 import { LANES, type LaneName } from "./handshake.js";
+import { HandshakeRehearsals } from "./handshake-rehearsals.js";
 import { Lane } from "./lane.js";
 import type { PeerCredentials, TransportOptions } from "./options.js";
 

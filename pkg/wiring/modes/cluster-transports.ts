@@ -1,4 +1,3 @@
-import { type CertificateUse, checkRenewal } from "../settings/check-renewal.js";
 import type { AbortMember } from "../../replication/abort/abort-member.js";
 import type { PeerCredentials } from "../../replication/index.js";
 import type { SkipMember } from "../../replication/skip/skip-member.js";
@@ -8,6 +7,7 @@ import {
   createTransport,
   type TransportOptions,
 } from "../../transport/index.js";
+import { type CertificateUse, checkRenewal } from "../settings/check-renewal.js";
 
 /**
  * Tracks a node's transports, so that a reload gives all of them the same secrets and certificates.
@@ -30,7 +30,9 @@ export class ClusterTransports {
     return this.#tls;
   }
 
-  open(options: TransportOptions & { readonly advertisedHost?: string | undefined }): ClusterTransport {
+  open(
+    options: TransportOptions & { readonly advertisedHost?: string | undefined },
+  ): ClusterTransport {
     const { clusterId, nodeId, advertisedHost: host, tls } = options;
     this.#use = { clusterId, host, nodeIds: [...(this.#use?.nodeIds ?? []), nodeId], dials: true };
     this.#tls ??= tls;

@@ -169,7 +169,12 @@ export function toPort(config: Config): ClusterPort {
   const credentials = toPeerCredentials(config);
   const isAuthenticated = credentials.secret !== undefined || tls.enabled;
   // Validation has already rejected an unauthenticated port on a non-loopback address.
-  return { ...credentials, listen: cluster.bind, advertisedHost: cluster.advertise.host, insecure: cluster.insecure || !isAuthenticated };
+  return {
+    ...credentials,
+    listen: cluster.bind,
+    advertisedHost: cluster.advertise.host,
+    insecure: cluster.insecure || !isAuthenticated,
+  };
 }
 
 /**

@@ -1,6 +1,6 @@
-import { handshakeRehearsal } from "../../replication/health/handshake-rehearsal.js";
 import { invariant } from "../../base/index.js";
 import { renewDiskId } from "../../data-dir/identity.js";
+import { handshakeRehearsal } from "../../replication/health/handshake-rehearsal.js";
 import { type MultiRegionSettings, openMultiRegion } from "../../replication/multi-region/index.js";
 import type { LogStore } from "../../replication/ports/index.js";
 import { openRaft } from "../../replication/raft/index.js";

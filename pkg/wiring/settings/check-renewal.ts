@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
+import { ReplicationError } from "../../replication/errors.js";
 import type { TlsOptions } from "../../runtime/index.js";
 import { identityOf, roleDefects } from "../../runtime/node/certificate-defects.js";
 import { certifies } from "../../transport/index.js";
-import { ReplicationError } from "../../replication/errors.js";
 
 /** What peers require of a node's certificate. */
 export interface CertificateUse {
@@ -45,9 +45,15 @@ async function defectsOf(
   return [
     server && `as a server's: ${server}`,
     dials && client && `as a client's: ${client}`,
-    verifyPeer && serverName && !covers(serverName) && `for the host ${serverName}, which it does not name`,
+    verifyPeer &&
+      serverName &&
+      !covers(serverName) &&
+      `for the host ${serverName}, which it does not name`,
     ...nodeIds.map(
-      (id) => verifyPeer && !certifies(names, clusterId, id) && `for the node ${id}, which it does not name`,
+      (id) =>
+        verifyPeer &&
+        !certifies(names, clusterId, id) &&
+        `for the node ${id}, which it does not name`,
     ),
   ];
 }

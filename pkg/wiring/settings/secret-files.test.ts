@@ -53,3 +53,11 @@ it("reports a failed reload until the file has the contents that are in effect",
   writeFileSync(tokens, "first");
   expect(await problems()).toEqual([]);
 });
+
+it("repeats a failed reload, because a certificate may not have been valid yet", async () => {
+  const { tokens, problems, events } = watch(vi.fn().mockRejectedValueOnce(new Error("too early")));
+  writeFileSync(tokens, "second");
+  for (let seconds = 0; seconds < 60; seconds += 3) expect(await problems()).toHaveLength(1);
+  expect(await problems()).toEqual([]);
+  expect(events()).toEqual(["reload_failed", "reloaded"]);
+});

@@ -1,8 +1,8 @@
-import { ReplicationError } from "../../replication/errors.js";
 import { createHash } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
 import { messageOf } from "../../base/message-of.js";
 import type { Config, SettingName } from "../../config/index.js";
+import { ReplicationError } from "../../replication/errors.js";
 import { problem } from "../../replication/health/catalogue.js";
 import type { HealthProblem } from "../../replication/health/problem.js";
 import type { Cancel, Logger, Timers } from "../../runtime/index.js";
@@ -107,7 +107,8 @@ export function pollSecretFiles(
       if (current.get(name) === UNREADABLE)
         logger.log("error", "reload_failed", `Not reloaded: ${notLoaded(name, UNREADABLE).cause}`);
     pollsSinceReload += 1;
-    const isRetry = failure !== undefined && changed.length === 0 && pollsSinceReload >= RETRY_POLLS;
+    const isRetry =
+      failure !== undefined && changed.length === 0 && pollsSinceReload >= RETRY_POLLS;
     const due = isRetry ? changedFiles(inEffect, current) : changed;
     const readable = due.filter((name) => isRead(current.get(name)));
     if (readable.length > 0) {
@@ -126,7 +127,9 @@ export function pollSecretFiles(
   if (digests.size > 0) cancel = timers.after(POLL_MS, poll);
   return {
     problems: () =>
-      changedFiles(inEffect, handled).map((name) => notLoaded(name, handled.get(name), failure?.error)),
+      changedFiles(inEffect, handled).map((name) =>
+        notLoaded(name, handled.get(name), failure?.error),
+      ),
     close() {
       isClosed = true;
       cancel?.();

@@ -4,6 +4,7 @@ import type { AddressInfo } from "node:net";
 import path from "node:path";
 import { freePorts } from "../../../cmd/testing/launcher/free-ports.js";
 import { type Nornicd, startNornicd } from "../nornicd.js";
+import { expectHealthy } from "../verdicts.js";
 import type { CodeBlock } from "./markdown.js";
 import { installPrograms, type Shell } from "./runbook.js";
 
@@ -120,6 +121,15 @@ export class Machines {
 
   running(): readonly Nornicd[] {
     return [...this.#nodes.values()];
+  }
+
+  /** Requires that every running server passes `doctor` on its machine, and has no problem. */
+  expectHealthy(): Promise<void> {
+    const envOf = (id: string, url: string) => ({
+      NORNICDB_CONFIG: path.join(this.settingsOf(id), "nornicd.yaml"),
+      NORNICDB_HTTP_ADDR: new URL(url).host,
+    });
+    return expectHealthy([...this.#nodes].map(([id, { url }]) => ({ url, env: envOf(id, url) })));
   }
 
   async start(id: string): Promise<void> {

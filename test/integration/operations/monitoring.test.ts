@@ -7,6 +7,7 @@ import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { parse } from "yaml";
 import { freePorts } from "../../../cmd/testing/launcher/free-ports.js";
+import { PROBLEM_KINDS } from "../../../pkg/replication/health/catalogue.js";
 import { httpRequest } from "../../harness/http-request.js";
 import { type Nornicd, ROOT, startNornicd } from "../../harness/nornicd.js";
 import { requires } from "../../harness/prerequisites.js";
@@ -33,6 +34,7 @@ describe("examples/monitoring", () => {
   const folder = mkdtempSync(path.join(tmpdir(), "nornic-monitoring-"));
   const nodes: Nornicd[] = [];
   const silentPeer = createServer((socket) => socket.destroy());
+  let scrapes: string[] = [];
   let metrics = "";
 
   /** Starts one node of each mode that has its own metrics. Their peers need not be running. */
@@ -73,7 +75,8 @@ describe("examples/monitoring", () => {
         );
       return scrape();
     });
-    metrics = (await Promise.all(started)).join("\n");
+    scrapes = await Promise.all(started);
+    metrics = scrapes.join("\n");
   });
   afterAll(async () => {
     await Promise.all(nodes.map((node) => node.kill("SIGKILL")));
@@ -95,10 +98,35 @@ describe("examples/monitoring", () => {
       expect(used.length + Number(expression.startsWith("up{"))).toBeGreaterThan(0);
       for (const [, name, matchers = ""] of used) {
         expect([...names], expression).toContain(name);
+        // Only current problems have samples; the next test compares these with the catalogue.
+        if (name === "nornicdb_problems") continue;
         for (const [matcher] of matchers.matchAll(/\b\w+="[^"]*"/g))
           expect([...labelled], expression).toContain(`${name} ${matcher}`);
       }
     }
+  });
+
+  it("every severity has one alert, and the alerts name only existing problems", () => {
+    const selected = (label: string) =>
+      alerts.flatMap(
+        ({ expr }) =>
+          new RegExp(`^nornicdb_problems{${label}=~?"([^"]+)"} > 0$`).exec(expr)?.[1].split("|") ??
+          [],
+      );
+    const severities = new Set(Object.values(PROBLEM_KINDS).map(({ severity }) => severity));
+    expect(selected("severity").sort()).toEqual([...severities].sort());
+    expect(Object.keys(PROBLEM_KINDS)).toEqual(expect.arrayContaining(selected("code")));
+    expect(metrics).toContain(
+      'nornicdb_problems{code="arbiter_unreachable",severity="degraded"} 1',
+    );
+  });
+
+  it("promtool accepts the metrics of every mode", requires("promtool"), () => {
+    for (const input of scrapes) {
+      const { status, stderr } = spawnSync("promtool", ["check", "metrics"], { input });
+      expect(status, `${stderr}`).toBe(0);
+    }
+    expect(scrapes[0]).toMatch(/^nornicdb_wal_size_bytes [1-9]/m);
   });
 
   it("alerts and dashboard cover the backup, memory, divergence and queries", () => {

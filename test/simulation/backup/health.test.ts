@@ -1,6 +1,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { beforeAll, expect, it, onTestFinished, vi } from "vitest";
+import { Observer } from "../../../pkg/backup/archive/observer.js";
 import { requestReplacement } from "../../../pkg/backup/index.js";
 import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
 import type { ModeName } from "../../../pkg/simulation/topology.js";
@@ -64,6 +65,35 @@ it("reports the true age after a failover during an outage", async () => {
   await shared.time.advance(8_000);
   const { ageMs } = await node.write("c");
   expect(Math.abs(shared.time.wallMs() - completeAtMs - (ageMs ?? 0))).toBeLessThan(5_000);
+});
+
+it("a follower warns while it cannot read the backup", async () => {
+  const { shared, node } = await open({}, "raft");
+  const follower = node.machines.find((one) => one !== node.leader());
+  const warningsAfter = async (durationMs: number) => {
+    await shared.time.advance(durationMs);
+    return (await shared.time.run(follower.process.replicator.health(), LIMIT)).backup.warnings;
+  };
+  node.failureRate = 1_000;
+  expect(await warningsAfter(45_000)).toEqual([expect.stringContaining("after a failover")]);
+  node.failureRate = 0;
+  expect(await warningsAfter(32_000)).toEqual([]);
+});
+
+it("a follower notices that it has another key or location than the leader", async () => {
+  const key = "k".repeat(32);
+  const { shared } = await open({ NORNICDB_BACKUP_ENCRYPTION_KEY: key });
+  const observer = new Observer();
+  const source = { history: () => ({ timelines: [] }) };
+  const warningWith = async (own: string | undefined, bucket = shared) => {
+    const deps = { source, repository: bucket.repository(), readKey: () => own };
+    for (let round = 0; round < 2; round += 1) await observer.observe(deps);
+    return observer.warning;
+  };
+  expect(await warningWith("n".repeat(32))).toMatch(/key/);
+  expect(await warningWith(key)).toBeUndefined();
+  expect(await warningWith(undefined)).toMatch(/no key is set/);
+  expect(await warningWith(key, new SharedBucket("standalone", 2))).toMatch(/is empty here/);
 });
 
 it.each([

@@ -239,7 +239,11 @@ export class EtcdArbiter implements Arbiter {
     });
   }
 
-  async #retry<T>(run: () => Promise<T>, over: { readonly late: boolean }, gateway: EtcdGateway = this.#gateway): Promise<T> {
+  async #retry<T>(
+    run: () => Promise<T>,
+    over: { readonly late: boolean },
+    gateway: EtcdGateway = this.#gateway,
+  ): Promise<T> {
     const triesMax = Math.max(TRIES_MIN, gateway.members);
     for (let tries = 1; ; tries += 1) {
       if (this.#closed) throw new ArbiterError("CLOSED", "the arbiter is closed");

@@ -92,10 +92,7 @@ const REMEDIES: readonly (readonly [RegExp, string])[] = [
     /user name is empty/,
     "this etcd requires a login: set NORNICDB_CLUSTER_HA_ARBITER_AUTH to user:password",
   ],
-  [
-    /database space exceeded/,
-    "compact and defragment etcd, then run etcdctl alarm disarm",
-  ],
+  [/database space exceeded/, "compact and defragment etcd, then run etcdctl alarm disarm"],
   [/authentication failed/, "check NORNICDB_CLUSTER_HA_ARBITER_AUTH"],
 ];
 

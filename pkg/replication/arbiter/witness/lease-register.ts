@@ -201,7 +201,10 @@ export class LeaseRegister {
   #checkSpace(): void {
     const { fileSystem, directory } = this.#deps;
     if (fileSystem.freeBytes(directory) >= ARBITER_LIMITS.recordBytesMax) return;
-    throw new ArbiterError("REFUSED", "the disk of the witness is full; only renewals are possible");
+    throw new ArbiterError(
+      "REFUSED",
+      "the disk of the witness is full; only renewals are possible",
+    );
   }
 
   async #persist(cluster: string, next: StoredLease): Promise<void> {

@@ -1,6 +1,6 @@
-import type { Rehearsal } from "../../health/rehearsals.js";
 import type { NodeId } from "../../../base/index.js";
 import type { FileSystem, Metrics, Random, RuntimeDeps } from "../../../runtime/index.js";
+import type { Rehearsal } from "../../health/rehearsals.js";
 import type { LogStore, StateMachine, Transport } from "../../ports/index.js";
 import type { SetAside } from "../../set-aside/index.js";
 import type { FormatLevelCache } from "../../upgrade/index.js";

@@ -1,6 +1,3 @@
-import { type Rehearsal, Rehearsals } from "../../health/rehearsals.js";
-import { handshakeRehearsal } from "../../health/handshake-rehearsal.js";
-import { problemsOf } from "../../health/earlier-releases.js";
 import { join } from "node:path";
 import type { JsonValue, LogIndex, NodeId, Position } from "../../../base/index.js";
 import { STABLE_SHAPE } from "../../../base/stable-shape.js";
@@ -17,6 +14,9 @@ import { ReplicationError } from "../../errors.js";
 import { FailoverLog } from "../../failover-log.js";
 import type { Router, RouterDeps } from "../../forwarding/index.js";
 import { problemIf } from "../../health/catalogue.js";
+import { problemsOf } from "../../health/earlier-releases.js";
+import { handshakeRehearsal } from "../../health/handshake-rehearsal.js";
+import { type Rehearsal, Rehearsals } from "../../health/rehearsals.js";
 import { LOG_HISTORY_ACTION } from "../../history/index.js";
 import {
   type ContentCheck,

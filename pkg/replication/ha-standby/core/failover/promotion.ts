@@ -102,7 +102,10 @@ function isPassedOver(turn: Turn, from: NodeId, answer: FenceResponse): boolean 
 }
 
 /** Handles the arbiter's response to a request of the current promotion attempt. */
-export function onPromotionArbiterResponse(turn: Turn, { id, answer, refusal }: ArbiterOutcome): void {
+export function onPromotionArbiterResponse(
+  turn: Turn,
+  { id, answer, refusal }: ArbiterOutcome,
+): void {
   const { s } = turn;
   if (answer !== null) s.seen = Math.max(s.seen, answer.record.epoch) as Term;
   const { claim: attempt } = s;
