@@ -137,6 +137,8 @@ export class InitialLevel {
       void query().then((format) => {
         pending.delete(name);
         if (format !== undefined) responses.set(name, format);
+        // Chooses before the next tick: if this leader stopped first, its successor would wait for it.
+        if (this.#waiters.length > 0) this.advance();
       });
     }
   }

@@ -37,6 +37,10 @@ it("HA-25 an idle primary delivers its request to take over before it stops", as
   expect((await runSeed("ha_standby", 1_128, { fault: "rolling restart" })).violations).toEqual([]);
 });
 
+it.each([1_362, 1_365])("UP-4 a stop right after the first write pauses none: %d", async (seed) => {
+  expect((await runSeed("ha_standby", seed)).violations).toEqual([]);
+});
+
 it("TR-54 a node that was cut off reconnects to its leader once another member reaches it", async () => {
   expect((await runSeed("raft", 1_503, { fault: "silence" })).violations).toEqual([]);
 });
