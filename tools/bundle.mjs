@@ -48,6 +48,7 @@ const UNPUBLISHED = {
   "own-launcher": "cmd/testing/launcher/index.ts",
   "own-people": "examples/people/main.ts",
   "own-server": "test/harness/server-program.ts",
+  "own-sqlite-drivers": "test/support/sqlite/driver-bundle.ts",
   "own-transport-peer": "test/harness/peers/transport-peer-process.ts",
 };
 

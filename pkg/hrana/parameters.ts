@@ -1,54 +1,16 @@
-/** Hrana binds by SQLite's parameter numbers and full names. better-sqlite3 exposes neither. */
+/** Hrana binds by SQLite's parameter numbers and full names. */
 
 import { ReplicationError } from "../replication/errors.js";
 import { invalid, SqliteError } from "../sqlite/errors.js";
+import { bindValues, type Parameters, parametersOf } from "../sqlite/sql/parameters.js";
 import { StatementCache } from "../sqlite/sql/statement-cache.js";
 import { type Token, tokenize } from "../sqlite/sql/tokens.js";
 import type { SqlParams, SqlValue } from "../sqlite/values.js";
 import type { SqlText, Statement } from "./requests.js";
 
-/** `SQLITE_MAX_VARIABLE_NUMBER` */
-export const PARAMETERS_MAX = 32_766;
 /** What the repeated uses of arguments may add to a statement that is rewritten to use only `?`. */
 const REPEATED_BYTES_MAX = 16 * 1024 * 1024;
 const PREFIXES = [":", "@", "$", "?"];
-
-interface Parameters {
-  /** By index, from 0. Null for `?`, and for a number that the statement does not use. */
-  readonly names: readonly (string | null)[];
-  readonly indexes: ReadonlyMap<string, number>;
-  readonly uses: readonly {
-    readonly start: number;
-    readonly end: number;
-    readonly index: number;
-  }[];
-}
-
-export function parametersOf(sql: string, tokens: readonly Token[]): Parameters {
-  const names: (string | null)[] = [];
-  const indexes = new Map<string, number>();
-  const uses: Parameters["uses"][number][] = [];
-  const numbered = /\?\d*/y;
-  for (const { word, start, end } of tokens) {
-    if (!/^(\?|[:@$#].)/.test(word)) continue;
-    numbered.lastIndex = start;
-    const name = numbered.exec(sql)?.[0] ?? sql.slice(start, end);
-    const index = /^\?\d/.test(name)
-      ? Number(name.slice(1)) - 1
-      : (indexes.get(name) ?? names.length);
-    if (index < 0 || index >= PARAMETERS_MAX)
-      throw new SqliteError(
-        "SQLITE_ERROR",
-        `SQL variables are numbered from 1 to ${PARAMETERS_MAX}`,
-      );
-    while (names.length <= index) names.push(null);
-    uses.push({ start, end: start + name.length, index });
-    if (name === "?") continue;
-    names[index] ??= name;
-    indexes.set(name, index);
-  }
-  return { names, indexes, uses };
-}
 
 export interface BoundStatement {
   readonly sql: string;
@@ -107,20 +69,15 @@ function bindArguments(
   statement: Statement,
   batch: Batch,
 ): readonly [string, SqlParams] {
-  const { names, indexes, uses } = parameters;
   const values = valuesOf(parameters, statement, tokens[0]?.word === "explain");
-  if (indexes.size === 0) return [sql, values];
-  const named = new Map(names.map((name, index) => [name?.slice(1), values[index]]));
-  if (named.size === names.length && !named.has(undefined)) return [sql, Object.fromEntries(named)];
-  // Only as a last resort, because the text of an expression is also the name of its column.
-  const pieces = uses.map(({ start }, at) => sql.slice(uses[at - 1]?.end ?? 0, start));
-  const repeated = uses.map(({ index }) => values[index]);
-  batch.repeatedBytes += sizeOf(repeated) - sizeOf(values);
+  const [text, params] = bindValues(sql, parameters, values);
+  if (text === sql) return [sql, params];
+  batch.repeatedBytes += sizeOf(params as SqlValue[]) - sizeOf(values);
   if (batch.repeatedBytes > REPEATED_BYTES_MAX) {
     const message = `the statement was not executed: its repeated arguments exceed ${REPEATED_BYTES_MAX} bytes`;
     throw new ReplicationError("TOO_LARGE", message, { hint: "give every parameter its own name" });
   }
-  return [[...pieces, sql.slice(uses.at(-1)?.end)].join("?"), repeated];
+  return [text, params];
 }
 
 function sizeOf(values: readonly (SqlValue | undefined)[]): number {

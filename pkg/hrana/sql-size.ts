@@ -2,8 +2,8 @@
 
 import { SQLITE_LIMITS } from "../sqlite/limits.js";
 import { type BulkData, countLiterals } from "../sqlite/sql/literal-lists.js";
+import { PARAMETERS_MAX } from "../sqlite/sql/parameters.js";
 import { scanStatements, scanTokens, type Token } from "../sqlite/sql/tokens.js";
-import { PARAMETERS_MAX } from "./parameters.js";
 import { textsOf } from "./request-ids.js";
 import type { StreamRequest } from "./requests.js";
 

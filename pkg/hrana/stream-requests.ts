@@ -3,12 +3,13 @@
 import { messageOf } from "../base/message-of.js";
 import type { ConnectionResult } from "../sqlite/session/types.js";
 import { statementsOf, verbOf } from "../sqlite/sql/classify.js";
+import { parametersOf } from "../sqlite/sql/parameters.js";
 import { textOf, tokenize } from "../sqlite/sql/tokens.js";
 import { endsTurn, nextTurn } from "./admission.js";
 import { holds, type WholeTransaction, wholeTransactionAt } from "./batch-plan.js";
 import type { HranaContext } from "./context.js";
 import type { Allocation } from "./memory.js";
-import { bindStatement, parametersOf, resolveSql } from "./parameters.js";
+import { bindStatement, resolveSql } from "./parameters.js";
 import { type Call, partOf } from "./request-ids.js";
 import type { Statement, Step, StreamRequest } from "./requests.js";
 import {

@@ -3,6 +3,8 @@ import { checkSqliteBinary } from "../runtime/node/sqlite.js";
 import { SQLITE_LIMITS } from "./limits.js";
 import { regexp } from "./regexp.js";
 
+export { Database as NativeDatabase };
+export type ColumnDefinition = Database.ColumnDefinition;
 export type Connection = Database.Database;
 export type Statement = Database.Statement<unknown[]>;
 

@@ -162,7 +162,7 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
     });
   }
 
-  protected override pendingSetup(): string | undefined {
+  override pendingSetup(): string | undefined {
     if (this.#setupError !== undefined) throw this.#setupError;
     return this.#waiting && this.#notReady().message;
   }
@@ -240,6 +240,11 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
       read: READ_OPTIONS.check(read, logger),
       write: WRITE_OPTIONS.check(write, logger),
     });
+  }
+
+  /** What the drivers need to open connections of their own. */
+  get connectionDeps(): ConnectionDeps {
+    return this.#connectionDeps;
   }
 
   protected writeClientFlags(changes: FlagChanges): Promise<WriteReceipt> {

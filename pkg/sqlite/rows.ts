@@ -30,3 +30,12 @@ export function describeStatement(
   const columns = statement.reader ? statement.columns() : [];
   return [changes, rowid, columns.map(({ name }) => name), rows, columns.map(({ type }) => type)];
 }
+
+/** Describes a statement that has not run. Each row is the source of one of its columns. */
+export function describeOrigins(statement: Statement): PackedResult {
+  const columns = statement.reader ? statement.columns() : [];
+  return describeStatement(
+    statement,
+    columns.map(({ column, table, database }) => [column, table, database]),
+  );
+}

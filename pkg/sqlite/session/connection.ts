@@ -5,7 +5,7 @@ import type { CommandOptions } from "../../state-machine/replicated-state-machin
 import type { CommandBody, PackedResult } from "../command.js";
 import { FailedStatement, fromRejection, SqliteError, sqliteCodeOf } from "../errors.js";
 import type { ConnectionState } from "../execution.js";
-import { LOCKED, lockWaitMs } from "../gate/protocol.js";
+import { LOCKED, lockWaitMs, lostTransaction } from "../gate/protocol.js";
 import {
   checkLasting,
   classify,
@@ -74,6 +74,15 @@ export class ReplicatedConnection implements ListenerConnection {
     return this.#open === undefined;
   }
 
+  get holdsLock(): boolean {
+    return this.#open?.leader !== undefined && !this.hasFailed;
+  }
+
+  /** True in a transaction that was lost. */
+  get hasFailed(): boolean {
+    return this.#open?.failure !== undefined;
+  }
+
   async execute(sql: string, given?: SqlParams, requestId?: string): Promise<ConnectionResult> {
     const params = checkParams(given);
     return this.#inOrder(async () => toResult(await this.#execute(sql, params, requestId)));
@@ -112,6 +121,31 @@ export class ReplicatedConnection implements ListenerConnection {
       const packed = await (this.#open?.leader?.execute("describe", sql) ??
         this.#withReader((reader) => reader.describe(info)));
       return { columns: columnsOf(packed), isReadOnly: info.isReadOnly };
+    });
+  }
+
+  /** Compiles a statement in the transaction that holds the lock; see `describeOrigins`. */
+  describeOnLeader(sql: string): Promise<ConnectionResult> {
+    return this.#inOrder(async () => {
+      if (this.#open?.leader === undefined) throw lostTransaction();
+      return toResult(await this.#open.leader.execute("describe", sql));
+    });
+  }
+
+  /** Releases the lock of a transaction that has not written, which continues as a deferred one. */
+  yieldLock(hasRead: boolean): Promise<void> {
+    return this.#inOrder(async () => {
+      const open = this.#open;
+      if (open?.leader === undefined) return;
+      if (hasRead) {
+        open.snapshot ??= await this.#deps.withReaders({ level: "LEADER" }, (readers) =>
+          ReadSnapshot.open(readers, false, () => this.#isClosed),
+        );
+        // The snapshot matches the earlier reads only if the lock is still held.
+        await open.leader.execute("statement", "SELECT 1");
+      }
+      open.leader.end();
+      open.leader = undefined;
     });
   }
 
@@ -169,12 +203,21 @@ export class ReplicatedConnection implements ListenerConnection {
 
   async #execute(sql: string, params: SqlParams, requestId?: string): Promise<PackedResult> {
     const control = parseControl(sql);
+    if (control?.kind === "rollback to") this.#restartIfLost(control.name);
     const ends = control?.kind === "commit" || control?.kind === "rollback";
     if (this.#open?.failure !== undefined && !ends) throw this.#open.failure;
     const [changes, , names = [], rows = [], types = []] = await (control
       ? this.#control(control, requestId)
       : this.#run(classify(sql), params, requestId));
     return [changes, this.#session.lastInsertRowid, names, rows, types];
+  }
+
+  /** Begins a lost transaction again if it is rolled back to the savepoint that began it. */
+  #restartIfLost(name: string): void {
+    if (!this.hasFailed || this.#open?.mode !== "savepoint") return;
+    if (this.#open.savepoints.lastIndexOf(name) !== 0) return;
+    this.#end();
+    this.#open = { mode: "savepoint", savepoints: [name] };
   }
 
   async #run(info: StatementInfo, params: SqlParams, requestId?: string): Promise<PackedResult> {

@@ -16,6 +16,8 @@ export interface ConnectionDeps extends Pick<RuntimeDeps, "clock" | "timers"> {
   readonly sender: Sender;
   readonly random: Random;
   readonly commitTimeoutMs: number;
+  /** If set, a write with an unknown outcome is repeated under its request id for this long. */
+  readonly resolveMs?: number;
   /** How long the current batch of entries, or a recent one, has taken; see `ApplyTimer`. */
   applyingMs(): number;
   readonly withReaders: WithReaders;

@@ -7,6 +7,7 @@ import type { GateRequest, WriteClaim } from "../gate/protocol.js";
 import { SQLITE_LIMITS } from "../limits.js";
 import type { WriteReceipt } from "../types.js";
 import type { ConnectionDeps } from "./deps.js";
+import { resolveOutcome } from "./resolve-outcome.js";
 
 export interface LongCall {
   /** By which the gate knows the transaction or the write. */
@@ -71,6 +72,19 @@ export async function whileLeaderWorks<T>(
 }
 
 export function sendLongWrite<T>(
+  deps: ConnectionDeps,
+  write: LongCall,
+  data: Buffer,
+  claim: WriteClaim,
+): Promise<WriteReceipt & { readonly result: T }> {
+  if (deps.resolveMs === undefined) return sendOnce(deps, write, data, claim);
+  const options = { requestId: deps.sender.nextId(), ...write.options };
+  return resolveOutcome(deps, write.isAbandoned, () =>
+    sendOnce<T>(deps, { ...write, options }, data, claim),
+  );
+}
+
+function sendOnce<T>(
   deps: ConnectionDeps,
   write: LongCall,
   data: Buffer,

@@ -22,7 +22,7 @@ import {
 } from "../execution.js";
 import { ENTRY_LIMITS } from "../limits.js";
 import { REGEXP_LEVEL } from "../regexp.js";
-import { describeStatement, readRows } from "../rows.js";
+import { describeOrigins, describeStatement, readRows } from "../rows.js";
 import { callsChanges, type StatementInfo } from "../sql/classify.js";
 import { StatementCache } from "../sql/statement-cache.js";
 import { quoteName, tokenize } from "../sql/tokens.js";
@@ -230,7 +230,7 @@ export class Executor {
   describe({ sql, kind, isReadOnly }: StatementInfo): PackedResult {
     // SQLite executes some pragmas while it compiles them.
     if (kind === "pragma" && !isReadOnly) return [0, 0];
-    return describeStatement(this.#connection.prepare(sql));
+    return describeOrigins(this.#connection.prepare(sql));
   }
 
   /** Runs a read that is not logged. */

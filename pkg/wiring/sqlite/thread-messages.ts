@@ -43,3 +43,7 @@ function mapObjects(value: unknown, replace: (value: object) => object | undefin
     Object.fromEntries(Object.entries(value).map(([key, item]) => [key, mapObjects(item, replace)]))
   );
 }
+
+export interface DriverThreadData extends Pick<NodeThreadData, "config" | "definition" | "limits"> {
+  readonly channel: BlockingPort;
+}

@@ -1,0 +1,73 @@
+import { ReplicationError } from "../../../replication/errors.js";
+import { NativeDatabase } from "../../connection.js";
+import { SqliteError } from "../../errors.js";
+import type { SqlParam } from "../../values.js";
+import type { DriverConnection } from "../connection.js";
+import { failureOf } from "../errors.js";
+import type { Plan } from "../plan.js";
+import type { Steps } from "../protocol.js";
+import { expandedSql } from "../scratch.js";
+
+export type ErrorClass = new (message: string, code: string) => Error;
+
+/** The state that a database shares with its statements and iterators. */
+export class Handle {
+  isOpen = true;
+  /** A statement is running, and may have called a function of the application. */
+  isBusy = false;
+  isUnsafe = false;
+  hasSafeIntegers = false;
+  readonly iterators = new Set<{ buffer(): void }>();
+
+  constructor(
+    readonly connection: DriverConnection,
+    readonly errorClass: ErrorClass,
+    readonly verbose: ((sql: string) => void) | undefined,
+  ) {}
+
+  checkNotBusy(allowsIterators = true): void {
+    if (this.isBusy || (!allowsIterators && this.iterators.size > 0))
+      throw new TypeError("This database connection is busy executing a query");
+  }
+
+  checkUsable(allowsIterators = true): void {
+    if (!this.isOpen) throw new TypeError("The database connection is not open");
+    this.checkNotBusy(allowsIterators);
+  }
+
+  /** Runs `work` as the handle's only activity. */
+  exclusively<T>(work: () => T): T {
+    this.isBusy = true;
+    try {
+      return work();
+    } catch (error) {
+      throw toDriverError(error, this.errorClass);
+    } finally {
+      this.isBusy = false;
+    }
+  }
+
+  block<T>(steps: Steps<T>): T {
+    return this.exclusively(() => this.connection.node.block(steps));
+  }
+
+  trace(plan: Plan, values: readonly SqlParam[]): void {
+    const { verbose } = this;
+    if (verbose !== undefined) this.exclusively(() => verbose(expandedSql(plan, values)));
+  }
+
+  /** An iterator keeps its snapshot, in which later reads would miss this handle's writes. */
+  bufferIterators(): void {
+    for (const iterator of this.iterators) iterator.buffer();
+  }
+}
+
+/** An exception of the application's own function is returned unchanged. */
+export function toDriverError(error: unknown, errorClass: ErrorClass): unknown {
+  const isOwn = [SqliteError, ReplicationError, NativeDatabase.SqliteError].some(
+    (one) => error instanceof one,
+  );
+  if (!isOwn || error instanceof errorClass) return error;
+  const { code, message, extra } = failureOf(error);
+  return Object.assign(new errorClass(message, code), extra);
+}

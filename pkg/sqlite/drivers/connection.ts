@@ -1,0 +1,204 @@
+import type { ColumnDefinition, Statement } from "../connection.js";
+import { unwrap } from "../remote/protocol.js";
+import type { ConnectionResult } from "../session/types.js";
+import { bindValues } from "../sql/parameters.js";
+import type { SqlParam } from "../values.js";
+import { vacuumInto } from "./copies.js";
+import { LocalReader } from "./local-reader.js";
+import type { DriverNode, NodeOf } from "./node.js";
+import { OwnFunctions, onlyInLocalReads } from "./own-functions.js";
+import { isConditional, type Plan } from "./plan.js";
+import {
+  call,
+  type HandleOptions,
+  type SessionResponse,
+  type SessionState,
+  type Steps,
+} from "./protocol.js";
+import { compileWithoutSchema } from "./scratch.js";
+import { nativeArguments } from "./values.js";
+
+export type Compiled = Pick<Statement, "reader" | "readonly" | "columns">;
+
+/** One execution of a statement, in the form of a driver. */
+export interface Execution<T> {
+  readonly plan: Plan;
+  /** By the index of their parameter. */
+  readonly values: readonly SqlParam[];
+  readonly ticket?: number;
+  /** Runs the statement on the local reader. Without it, the node runs it. */
+  readonly local: (() => T) | undefined;
+  convert(result: ConnectionResult): T;
+}
+
+const NO_RESULT: ConnectionResult = { changes: 0, lastInsertRowid: 0n, columns: [], rows: [] };
+
+/** Closes the connections of handles that the application has dropped, as the real drivers do. */
+const dropped = new FinalizationRegistry<readonly [DriverNode, LocalReader, number]>(
+  ([node, reader, handle]) => {
+    reader.close();
+    void node.run(call("close", handle)).catch(() => {});
+  },
+);
+
+/** In the application's thread: sends each statement of a handle to the local reader or to the node. */
+export class DriverConnection {
+  readonly node: DriverNode;
+  readonly nodeOf: NodeOf;
+  readonly reader: LocalReader;
+  readonly functions = new OwnFunctions();
+  readonly #handle: number;
+  readonly #isReadOnly: boolean;
+  /** What the open transaction has changed, and the local reader therefore lacks. */
+  #changed: "nothing" | "rows" | "schema" = "nothing";
+  /** The schema was read under the write lock, so that no other connection can change it. */
+  #hasLockedSchema = false;
+
+  private constructor(node: DriverNode, nodeOf: NodeOf, handle: number, isReadOnly: boolean) {
+    this.#isReadOnly = isReadOnly;
+    this.nodeOf = nodeOf;
+    this.node = node;
+    this.reader = new LocalReader(node.file);
+    this.#handle = handle;
+    dropped.register(this, [node, this.reader, handle], this);
+  }
+
+  static *open(node: DriverNode, nodeOf: NodeOf, options: HandleOptions): Steps<DriverConnection> {
+    return new DriverConnection(node, nodeOf, yield* node.open(options), options.isReadOnly);
+  }
+
+  get state(): SessionState {
+    return this.reader.state;
+  }
+
+  get isInTransaction(): boolean {
+    return this.reader.state.transaction !== "none";
+  }
+
+  get hasUncommittedWrites(): boolean {
+    return this.#changed !== "nothing";
+  }
+
+  /**
+   * Reports the errors that SQLite finds before a statement runs.
+   * @param isRepeated - the schema is recent, because a variant of the statement has just failed
+   */
+  *compile(plan: Plan, isRepeated = false): Steps<Compiled> {
+    if (!plan.needsSchema) return compileWithoutSchema(plan.sql);
+    if (this.#changed === "schema") return yield* this.#compileOnLeader(plan);
+    const prepare = (): Statement => this.reader.prepare(plan.localSql ?? plan.sql);
+    yield* this.node.file.enterForSchema();
+    try {
+      return this.thenLeave(prepare);
+    } catch (error) {
+      if (isRepeated) throw error;
+      // Another node may have changed the schema. A write must not fail because this one lags.
+      const isCurrent = plan.kind !== "read" || this.state.transaction === "locked";
+      yield* isCurrent ? this.node.file.enterAfterBarrier("LEADER") : this.node.file.enter();
+      return this.thenLeave(prepare);
+    }
+  }
+
+  *execute<T>({ plan, values, ticket, local, convert }: Execution<T>): Steps<T> {
+    if (plan.destination !== undefined) {
+      yield* vacuumInto(this, plan.destination, nativeArguments(plan.parameters, values));
+      return convert(NO_RESULT);
+    }
+    // SQLite accepts this on a read-only connection if the object exists.
+    if (this.#isReadOnly && plan.kind === "ddl" && isConditional(plan)) {
+      yield* this.node.file.enter(ticket);
+      this.thenLeave(() => this.reader.prepare(plan.sql).run());
+      return convert(NO_RESULT);
+    }
+    const read = plan.localSql === undefined ? undefined : local;
+    if (read !== undefined && !this.isInTransaction) {
+      yield* this.node.file.enter(ticket);
+      return this.thenLeave(read);
+    }
+    let own = yield* this.#redefinedIn(plan);
+    try {
+      if (own === undefined) return convert(yield* this.#send(plan, values));
+    } catch (error) {
+      own = this.functions.missingIn(error);
+      if (own === undefined) throw error;
+    }
+    if (read === undefined || this.hasUncommittedWrites) throw onlyInLocalReads(own);
+    return yield* this.#readUnderLock(read, own);
+  }
+
+  /** Runs `use`, and releases the file that the caller holds. */
+  thenLeave<T>(use: () => T): T {
+    try {
+      return use();
+    } finally {
+      this.node.file.leave();
+    }
+  }
+
+  *close(): Steps<void> {
+    dropped.unregister(this);
+    this.reader.close();
+    this.reader.state = { ...this.state, transaction: "none" };
+    yield* call("close", this.#handle);
+  }
+
+  *#send(plan: Plan, values: readonly SqlParam[]): Steps<ConnectionResult> {
+    const [sql, params] = bindValues(plan.sql, plan.parameters, values);
+    const original = sql === plan.sql ? undefined : yield* this.compile(plan);
+    const names = original?.reader ? original.columns() : undefined;
+    const response = yield* call("execute", this.#handle, sql, params);
+    if (plan.kind === "ddl" && response.failure === undefined) this.#changed = "schema";
+    else if (plan.kind === "dml" && this.#changed === "nothing") this.#changed = "rows";
+    const result = this.#accept(response);
+    if (names?.length !== result.columns.length) return result;
+    return { ...result, columns: names.map(({ name, type }) => ({ name, declaredType: type })) };
+  }
+
+  #accept(response: SessionResponse): ConnectionResult {
+    this.reader.state = response.state;
+    if (response.state.transaction !== "locked") {
+      // Even a failed write, or a read on the leader, may have seen data that this node lacks.
+      this.node.file.onWrite(this.#changed === "schema");
+      if (response.state.transaction !== "failed") this.#changed = "nothing";
+      this.#hasLockedSchema = false;
+    }
+    return response.value ?? unwrap(response);
+  }
+
+  /** While a transaction holds the lock and has not written, the committed data is what it sees. */
+  *#readUnderLock<T>(read: () => T, own: string): Steps<T> {
+    const check = (): void => {
+      if (this.state.transaction !== "locked") throw onlyInLocalReads(own);
+    };
+    check();
+    yield* this.node.file.enterAfterBarrier("LEADER");
+    const result = this.thenLeave(read);
+    this.#accept(yield* call("execute", this.#handle, "SELECT 1", []));
+    check();
+    return result;
+  }
+
+  *#redefinedIn(plan: Plan): Steps<string | undefined> {
+    const { functions, state } = this;
+    if (!functions.redefinesBuiltIn || plan.kind === "control" || state.transaction === "failed")
+      return undefined;
+    if (!this.#hasLockedSchema || !this.node.file.hold()) yield* this.node.file.enter();
+    this.thenLeave(() => functions.readSchema(this.reader.connection));
+    this.#hasLockedSchema = state.transaction === "locked";
+    return functions.redefinedIn(plan);
+  }
+
+  *#compileOnLeader({ sql, kind }: Plan): Steps<Compiled> {
+    try {
+      const { columns, rows } = this.#accept(yield* call("describe", this.#handle, sql));
+      const definitions = columns.map(({ name, declaredType: type }, at) => {
+        const [column, table, database] = rows[at] ?? [];
+        return { name, column, table, database, type } as ColumnDefinition;
+      });
+      return { reader: columns.length > 0, readonly: kind === "read", columns: () => definitions };
+    } catch (error) {
+      const own = this.functions.missingIn(error);
+      throw own === undefined ? error : onlyInLocalReads(own);
+    }
+  }
+}

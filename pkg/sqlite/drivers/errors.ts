@@ -1,0 +1,42 @@
+import { type ErrorCode, isTransientCode, ReplicationError } from "../../replication/errors.js";
+import { fromRejection, SqliteError, sqliteCodeOf } from "../errors.js";
+
+/** An error in SQLite's terms, from which each driver builds its own. */
+export interface DriverFailure {
+  readonly code: string;
+  readonly message: string;
+  /** Present if SQLite itself has no such error. */
+  readonly extra?: Pick<ReplicationError, "outcome" | "cause">;
+}
+
+const CODES: Partial<Record<ErrorCode, string>> = {
+  COMMIT_UNKNOWN: "SQLITE_IOERR",
+  STORAGE_FAILED: "SQLITE_IOERR",
+  CLOSED: "SQLITE_IOERR",
+  TOO_LARGE: "SQLITE_TOOBIG",
+  READ_ONLY: "SQLITE_READONLY",
+};
+
+export function failureOf(thrown: unknown): DriverFailure {
+  const error = thrown instanceof ReplicationError ? fromRejection(thrown) : (thrown as Error);
+  if (!(error instanceof ReplicationError)) {
+    const code = sqliteCodeOf(error) ?? "SQLITE_ERROR";
+    // Libraries recognize a lock conflict by SQLite's text.
+    return { code, message: error.message.replace(/^(database is locked).*/, "$1") };
+  }
+  const code = CODES[error.code] ?? (isTransientCode(error.code) ? "SQLITE_BUSY" : "SQLITE_ERROR");
+  const message = error.code === "INVALID" ? withHint(error) : `${error.code}: ${withHint(error)}`;
+  return { code, message, extra: { outcome: error.outcome, cause: error } };
+}
+
+export function cannotOpen(error: unknown): SqliteError {
+  return new SqliteError(
+    "SQLITE_CANTOPEN",
+    `unable to open database file: ${withHint(error as Error)}`,
+  );
+}
+
+function withHint(error: Error): string {
+  const hint = error instanceof ReplicationError ? error.details.hint : undefined;
+  return hint === undefined ? error.message : `${error.message} (${hint})`;
+}

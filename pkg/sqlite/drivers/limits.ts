@@ -1,0 +1,18 @@
+export const DRIVER_LIMITS = {
+  /** How long the reads of one synchronous run share a barrier. */
+  sharedBarrierMs: 20,
+  /** How long a call is repeated while the cluster is unavailable, in commit timeouts. */
+  outageTimeouts: 3,
+  pollMs: 25,
+  /** The shortest wait for the leader's lock, whose release by this thread may still be in transit. */
+  busyMsMin: 100,
+  /** How long a transaction that has not written keeps an asynchronous handle of its thread waiting. */
+  yieldAfterMs: 100,
+  /** How often a handle that waits for the setup logs the reason. */
+  setupWarningMs: 10_000,
+  /** A blocked thread cannot observe that the node's thread has died, so it sends pings. */
+  pingMs: 10_000,
+  missedPingsMax: 30,
+  /** Compilations with which the double-quoted strings of one statement are located. */
+  quoteProbesMax: 2_000,
+} as const;

@@ -1,0 +1,55 @@
+import { type Connection, connect, type Statement } from "../connection.js";
+import { notReplicable } from "../errors.js";
+import type { SessionState } from "./protocol.js";
+import type { ReplicaFile } from "./replica-file.js";
+
+/** A handle's read-only connection in the application's thread. Use it while the file is held. */
+export class LocalReader {
+  state: SessionState = { transaction: "none", changes: 0, lastInsertRowid: 0n };
+  /** Each ends an iterator or a backup, before the connection closes. */
+  readonly dependents = new Set<() => void>();
+  readonly #file: ReplicaFile;
+  readonly #definitions = new Map<string, (connection: Connection) => void>();
+  #open: { readonly connection: Connection; readonly probe: Statement } | undefined;
+
+  constructor(file: ReplicaFile) {
+    this.#file = file;
+  }
+
+  get connection(): Connection {
+    if (this.#open !== undefined) return this.#open.connection;
+    const connection = connect(this.#file.path, "read");
+    // Writes are only compiled here, and the leader checks their foreign keys.
+    connection.pragma("foreign_keys = OFF");
+    connection.function("last_insert_rowid", () => this.state.lastInsertRowid);
+    connection.function("changes", () => BigInt(this.state.changes));
+    connection.function("total_changes", () => {
+      throw notReplicable("total_changes()", "use changes()");
+    });
+    for (const define of this.#definitions.values()) define(connection);
+    this.#open = { connection, probe: connection.prepare("SELECT 1 FROM sqlite_schema LIMIT 0") };
+    this.#file.connections.add(this.close);
+    return connection;
+  }
+
+  prepare(sql: string): Statement {
+    const { connection } = this;
+    // A statement is compiled against the cached schema. Any query refreshes that cache.
+    this.#open?.probe.get();
+    return connection.prepare(sql);
+  }
+
+  /** Runs `define` on this connection and on each later one, in place of the last with that key. */
+  define(key: string, define: (connection: Connection) => void): void {
+    define(this.connection);
+    this.#definitions.delete(key);
+    this.#definitions.set(key, define);
+  }
+
+  readonly close = (): void => {
+    for (const end of this.dependents) end();
+    this.#open?.connection.close();
+    this.#open = undefined;
+    this.#file.connections.delete(this.close);
+  };
+}

@@ -1,0 +1,93 @@
+import { parseControl } from "../session/control.js";
+import { ConnectionPragmas } from "../session/pragmas.js";
+import {
+  checkLasting,
+  classify,
+  classifyWrite,
+  firstWordOf,
+  statementsOf,
+} from "../sql/classify.js";
+import { hideInternal } from "../sql/hide-internal.js";
+import { type Parameters, parametersOf } from "../sql/parameters.js";
+import { StatementCache } from "../sql/statement-cache.js";
+import { leadingWords, textOf, tokenize } from "../sql/tokens.js";
+
+/** What the text of a statement says about where it runs. */
+export interface Plan {
+  readonly sql: string;
+  /** `control` is transaction control, a pragma of the connection, or `VACUUM INTO`. */
+  readonly kind: "control" | "read" | "dml" | "ddl";
+  /** Its text for the local reader; undefined if only the node can run it. */
+  readonly localSql: string | undefined;
+  /** False for a pragma that SQLite would execute while it compiles it, and for control. */
+  readonly needsSchema: boolean;
+  /** False if the result is fixed when the statement is compiled. */
+  readonly isReusable: boolean;
+  readonly parameters: Parameters;
+  /** For `VACUUM INTO`, a query that selects the name of the copy. */
+  readonly destination?: string | undefined;
+}
+
+const cache = new StatementCache<Plan>();
+const ANY_PRAGMAS = new ConnectionPragmas(0);
+
+/** @throws ReplicationError `INVALID` for a statement that can run neither as read nor as write */
+export function planOf(sql: string): Plan {
+  return cache.get(sql) ?? cache.add(sql, analyze(sql));
+}
+
+function analyze(sql: string): Plan {
+  const parameters = parametersOf(sql, /[?:@$#]/.test(sql) ? tokenize(sql) : []);
+  const remote = { sql, parameters, localSql: undefined, isReusable: false };
+  const destination = destinationOf(sql);
+  if ((destination ?? parseControl(sql)) !== undefined)
+    return { ...remote, destination, kind: "control", needsSchema: false };
+  const info = classify(sql);
+  const verb = firstWordOf(sql);
+  const needsSchema = verb !== "pragma" || (info.isReadOnly && info.sql === sql);
+  if (!info.isReadOnly)
+    return { ...remote, kind: info.kind === "dml" ? "dml" : "ddl", needsSchema };
+  const localSql = ANY_PRAGMAS.showIn(info) === info ? hideInternal(info).sql : undefined;
+  const isReusable = verb !== "pragma" && verb !== "explain";
+  return { sql, parameters, localSql, isReusable, kind: "read", needsSchema };
+}
+
+function destinationOf(sql: string): string | undefined {
+  if (firstWordOf(sql) !== "vacuum") return undefined;
+  const tokens = tokenize(sql);
+  const into = tokens[tokens[1]?.name === "main" ? 2 : 1];
+  return into?.word === "into" ? `SELECT ${sql.slice(into.end)}` : undefined;
+}
+
+/** Whether a statement has `IF EXISTS` or `IF NOT EXISTS`, for an object of the main schema. */
+export function isConditional({ sql }: Plan): boolean {
+  return (
+    /^(create|drop) .*\bif\b/.test(leadingWords(tokenize(sql))) && !classify(sql).createsTemporary
+  );
+}
+
+/** Returns the only statement or the first one, and whether others follow. */
+export function firstStatement(sql: string): {
+  readonly text: string | undefined;
+  readonly hasMore: boolean;
+} {
+  if (cache.has(sql)) return { text: sql, hasMore: false };
+  const [first, second] = statementsOf(sql);
+  return { text: first && (second ? textOf(sql, first) : sql), hasMore: second !== undefined };
+}
+
+/** Splits a script, and rejects it as a whole if a statement cannot be replicated. */
+export function splitScript(script: string, isInTransaction: boolean): string[] {
+  let isOpen = isInTransaction;
+  return Array.from(statementsOf(script), (tokens) => {
+    const sql = textOf(script, tokens);
+    const kind = parseControl(sql)?.kind;
+    if (kind === "begin" || kind === "savepoint") isOpen = true;
+    else if (kind === "commit" || kind === "rollback") isOpen = false;
+    else if ((kind ?? destinationOf(sql)) === undefined && !classify(sql).isReadOnly) {
+      const info = classifyWrite(sql);
+      if (!isOpen) checkLasting(info);
+    }
+    return sql;
+  });
+}

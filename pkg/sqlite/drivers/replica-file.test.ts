@@ -1,0 +1,54 @@
+import { expect, it } from "vitest";
+import { ReaderPermit } from "../remote/reader-permit.js";
+import { ReplicaFile } from "./replica-file.js";
+
+/** The file of a follower. `read` returns the number of barriers that it needed. */
+function follower(sharesBarriers: boolean, isBlocking = true) {
+  const clock = { nowMs: 1, monotonicMs: () => clock.nowMs, wallMs: () => 0 };
+  const file = new ReplicaFile({ path: "", clock, readLevel: "LEADER", sharesBarriers });
+  file.isBlocking = isBlocking;
+  const permit = new ReaderPermit();
+  const pass = { memory: { permit: permit.memory, lease: new BigInt64Array(5) } };
+  const read = (ticket?: number, duringBarrier?: () => void): number => {
+    let barriers = 0;
+    for (const steps = file.enter(ticket); !steps.next(pass).done; barriers += 1) {
+      permit.issue();
+      duringBarrier?.();
+    }
+    file.leave();
+    return barriers;
+  };
+  return { file, clock, permit, read };
+}
+
+it("reads share a barrier until 20 ms, a write or the end of the synchronous run", async () => {
+  const { file, clock, read } = follower(true);
+  expect([read(), read()]).toEqual([1, 0]);
+  clock.nowMs += 19;
+  expect(read()).toBe(0);
+  clock.nowMs += 1;
+  expect([read(), read()]).toEqual([1, 0]);
+  file.onWrite(false);
+  expect([read(), read()]).toEqual([1, 0]);
+  await null;
+  expect([read(), read()]).toEqual([1, 0]);
+});
+
+it.each([
+  ["with an explicit level", false, true],
+  ["on an asynchronous handle", true, false],
+])("%s, a barrier serves only the reads that were called before it", (_, shares, isBlocking) => {
+  const { file, read } = follower(shares, isBlocking);
+  const { ticket } = file;
+  expect([read(ticket), read(ticket), read()]).toEqual([1, 0, 1]);
+  read(undefined, () => file.onWrite(false));
+  expect(read(ticket)).toBe(1);
+});
+
+it("connections close if the node has revoked the permit of a blocked thread", () => {
+  const { file, permit, read } = follower(true);
+  read();
+  file.connections.add(() => file.connections.clear());
+  permit.release();
+  expect([read(), file.connections.size]).toEqual([1, 0]);
+});

@@ -1,0 +1,147 @@
+import { fromRejection, sqliteCodeOf } from "../../errors.js";
+import { lostTransaction } from "../../gate/protocol.js";
+import { toFailure } from "../../remote/protocol.js";
+import { ReplicatedConnection } from "../../session/connection.js";
+import { parseControl } from "../../session/control.js";
+import type { ConnectionDeps } from "../../session/deps.js";
+import type { ConnectionResult } from "../../session/types.js";
+import { classify } from "../../sql/classify.js";
+import type { SqlParams } from "../../values.js";
+import type { HandleOptions, SessionResponse, SessionState } from "../protocol.js";
+import { acrossOutage, isRefusal } from "./outage.js";
+import type { LockHolder, ThreadLock } from "./thread-lock.js";
+
+/** In the node's thread: the connection of one handle, which sends one call at a time. */
+export class DriverSession implements LockHolder {
+  readonly #deps: ConnectionDeps;
+  readonly #lock: ThreadLock;
+  readonly #options: HandleOptions;
+  readonly #connection: ReplicatedConnection;
+  /** Defined while a plain BEGIN holds the lock, and its transaction has not written. */
+  #early: { readonly hasRead: boolean } | undefined;
+  /** Undefined during a call. */
+  #idleSinceMs: number | undefined;
+  #yielding: Promise<void> | undefined;
+
+  constructor(deps: ConnectionDeps, lock: ThreadLock, options: HandleOptions) {
+    const { isReadOnly, busyMs, hasForeignKeys } = options;
+    this.#deps = deps;
+    this.#lock = lock;
+    this.#options = options;
+    this.#connection = new ReplicatedConnection(deps, { isReadOnly });
+    this.#connection.restore({
+      ...this.#connection.save(),
+      busyMs,
+      toggled: hasForeignKeys ? [] : ["foreign_keys"],
+    });
+  }
+
+  execute(sql: string, params: SqlParams): Promise<SessionResponse> {
+    return this.#respond(() => this.#execute(sql, params));
+  }
+
+  describe(sql: string): Promise<SessionResponse> {
+    return this.#respond(() => this.#connection.describeOnLeader(sql));
+  }
+
+  async close(): Promise<void> {
+    await this.#connection.close();
+    this.#releaseIfUnused();
+  }
+
+  yieldLock(idleMs: number): Promise<void> | undefined {
+    const sinceMs = this.#idleSinceMs ?? Number.POSITIVE_INFINITY;
+    if (this.#early === undefined || this.#deps.clock.monotonicMs() - sinceMs < idleMs) return;
+    // After a failure the transaction keeps the lock, or reports its loss at the next statement.
+    const settle = (): void => {
+      this.#yielding = undefined;
+      this.#releaseIfUnused();
+    };
+    this.#yielding ??= this.#connection.yieldLock(this.#early.hasRead).then(settle, settle);
+    return this.#yielding;
+  }
+
+  async #respond(run: () => Promise<ConnectionResult>): Promise<SessionResponse> {
+    this.#idleSinceMs = undefined;
+    await this.#yielding;
+    try {
+      return { value: await run(), state: this.#state() };
+    } catch (error) {
+      return { ...toFailure(error), state: this.#state() } as SessionResponse;
+    } finally {
+      this.#idleSinceMs = this.#deps.clock.monotonicMs();
+      this.#releaseIfUnused();
+    }
+  }
+
+  async #execute(sql: string, params: SqlParams): Promise<ConnectionResult> {
+    const { isAutocommit, hasFailed } = this.#connection;
+    const { isQueryOnly, busyMs } = this.#connection.save();
+    const { isReadOnly, isBlocking } = this.#options;
+    const control = parseControl(sql);
+    const mode = control?.kind === "begin" && isAutocommit ? control.mode : undefined;
+    const writes = control === undefined && !classify(sql).isReadOnly;
+    if (control === undefined) this.#early &&= writes ? undefined : { hasRead: true };
+    if (!isReadOnly && !isQueryOnly && !hasFailed && this.#lock.holder !== this) {
+      if (mode === "deferred" && this.#lock.holder === undefined) return this.#beginWithLock();
+      if (writes || mode === "immediate")
+        await this.#lock.acquire(writes && isAutocommit ? undefined : this, busyMs, isBlocking);
+    }
+    try {
+      return await this.#run(sql, params);
+    } catch (error) {
+      const isCommit = control !== undefined && !isAutocommit && this.#connection.isAutocommit;
+      throw isCommit ? this.#commitError(error) : error;
+    }
+  }
+
+  async #beginWithLock(): Promise<ConnectionResult> {
+    await this.#lock.acquire(this, 0, false);
+    try {
+      const result = await this.#run("BEGIN IMMEDIATE", []);
+      this.#early = { hasRead: false };
+      return result;
+    } catch (error) {
+      if (this.#options.isBlocking) throw error;
+      // A plain BEGIN cannot fail in SQLite, so programs queue their statements behind it unchecked.
+      return this.#run("BEGIN", []);
+    }
+  }
+
+  #run(sql: string, params: SqlParams): Promise<ConnectionResult> {
+    const connection = this.#connection;
+    const { isAutocommit } = connection;
+    return acrossOutage(
+      this.#deps,
+      () => connection.isAutocommit === isAutocommit,
+      () => connection.execute(sql, params),
+    );
+  }
+
+  /** A failed commit ends the transaction, also after errors with which SQLite keeps it open. */
+  #commitError(error: unknown): unknown {
+    if (isRefusal(error)) return lostTransaction(error.message);
+    if (sqliteCodeOf(error) === "SQLITE_CONSTRAINT_FOREIGNKEY") {
+      const failure = fromRejection(lostTransaction("its commit violated a foreign key"));
+      this.#connection.restore(this.#connection.save(), failure);
+    }
+    return error;
+  }
+
+  #releaseIfUnused(): void {
+    if (this.#connection.holdsLock) return;
+    this.#early = undefined;
+    this.#lock.release(this);
+  }
+
+  #state(): SessionState {
+    const { isAutocommit, hasFailed, holdsLock } = this.#connection;
+    const { changes, lastInsertRowid } = this.#connection.save();
+    const open = holdsLock ? "locked" : hasFailed ? "failed" : "deferred";
+    return {
+      transaction: isAutocommit ? "none" : open,
+      changes,
+      lastInsertRowid: BigInt(lastInsertRowid),
+    };
+  }
+}

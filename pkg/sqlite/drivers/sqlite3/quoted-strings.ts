@@ -1,0 +1,81 @@
+/**
+ * In the SQLite of the package `sqlite3`, a double-quoted name that matches no column is a string.
+ * The node's SQLite rejects it, so it is rewritten. SQLite's own errors decide which ones are strings.
+ */
+
+import { type Token, tokenize } from "../../sql/tokens.js";
+import type { Compiled, DriverConnection } from "../connection.js";
+import { DRIVER_LIMITS } from "../limits.js";
+import { type Plan, planOf } from "../plan.js";
+import type { Steps } from "../protocol.js";
+
+const UNRESOLVED = /^no such column: "(.*)" - should this be a string literal in single-quotes\?$/s;
+
+export interface Prepared {
+  readonly plan: Plan;
+  readonly compiled: Compiled;
+  /** The strings that were rewritten. */
+  readonly strings: readonly string[];
+}
+
+export function* prepare(connection: DriverConnection, source: string): Steps<Prepared> {
+  const strings: string[] = [];
+  const probe = { connection, left: DRIVER_LIMITS.quoteProbesMax };
+  for (let sql = source; ; probe.left -= 1) {
+    try {
+      const plan = planOf(sql);
+      return { plan, strings, compiled: yield* connection.compile(plan, sql !== source) };
+    } catch (error) {
+      const text = unresolvedIn(error);
+      const token = text === undefined ? undefined : yield* locate(probe, sql, text);
+      if (text === undefined || token === undefined) throw error;
+      // After an `x`, the literal would be a blob.
+      const space = /\w/.test(sql[token.start - 1] ?? "") ? " " : "";
+      sql = replace(sql, [token], space + quote(text, "'"));
+      strings.push(text);
+    }
+  }
+}
+
+/** Returns the name that a result column would have had in the original statement. */
+export function originalName(name: string, { strings }: Prepared): string {
+  return strings.reduce((all, text) => all.split(quote(text, "'")).join(quote(text, '"')), name);
+}
+
+/** Finds the occurrence that SQLite cannot resolve: only with it in backticks does the error change. */
+function* locate(
+  probe: { readonly connection: DriverConnection; left: number },
+  sql: string,
+  text: string,
+): Steps<Token | undefined> {
+  const quoted = quote(text, '"');
+  let candidates = tokenize(sql).filter(({ start, end }) => sql.slice(start, end) === quoted);
+  for (; candidates.length > 0 && probe.left > 0; probe.left -= 1) {
+    const half = candidates.slice(0, Math.ceil(candidates.length / 2));
+    try {
+      yield* probe.connection.compile(planOf(replace(sql, half, quote(text, "`"))), true);
+      return undefined;
+    } catch (error) {
+      if (unresolvedIn(error) === text) candidates = candidates.slice(half.length);
+      else if ((error as Error).message !== `no such column: ${text}`) throw error;
+      else if (half.length === 1) return half[0];
+      else candidates = half;
+    }
+  }
+  return undefined;
+}
+
+function unresolvedIn(error: unknown): string | undefined {
+  return UNRESOLVED.exec((error as Error).message)?.[1];
+}
+
+function quote(text: string, mark: string): string {
+  return mark + text.replaceAll(mark, mark + mark) + mark;
+}
+
+function replace(sql: string, tokens: readonly Token[], text: string): string {
+  return tokens.reduceRight(
+    (all, { start, end }) => all.slice(0, start) + text + all.slice(end),
+    sql,
+  );
+}

@@ -1,0 +1,37 @@
+/** Converts values between the forms of a connection and of better-sqlite3. */
+
+import type { ConnectionResult } from "../session/types.js";
+import type { Parameters } from "../sql/parameters.js";
+import type { Row, SqlParam, SqlValue } from "../values.js";
+
+/** Copies the bytes, which the application may change before they are used. */
+export function copyBytes({ buffer, byteOffset, byteLength }: ArrayBufferView): Uint8Array {
+  return new Uint8Array(buffer, byteOffset, byteLength).slice();
+}
+
+/** Returns the arguments with which a statement of the local reader binds these values. */
+export function nativeArguments(
+  { names, indexes }: Parameters,
+  values: readonly SqlParam[],
+): unknown[] {
+  if (indexes.size === 0) return [values];
+  const named = names.flatMap((name, at) => (name === null ? [] : [[name.slice(1), values[at]]]));
+  return [values.filter((_, at) => names[at] === null), Object.fromEntries(named)];
+}
+
+/** A `Buffer` arrives from the node's thread as a `Uint8Array`. */
+export function arraysOf({ rows }: ConnectionResult, keepsBigints: boolean): SqlValue[][] {
+  const convert = (value: SqlValue): SqlValue => {
+    if (typeof value === "bigint") return keepsBigints ? value : Number(value);
+    return typeof value === "object" && value !== null
+      ? Buffer.from(copyBytes(value).buffer)
+      : value;
+  };
+  return rows.map((row) => row.map(convert));
+}
+
+export function objectsOf(result: ConnectionResult, keepsBigints: boolean): Row[] {
+  return arraysOf(result, keepsBigints).map((row) =>
+    Object.fromEntries(result.columns.map(({ name }, at) => [name, row[at] as SqlValue])),
+  );
+}

@@ -1,0 +1,24 @@
+/** Bundled beside the threads' programs, so that one process can run the drivers on several nodes. */
+
+import { createRequire } from "node:module";
+import type { Environment } from "../../../pkg/config/index.js";
+import type { Logger } from "../../../pkg/runtime/index.js";
+import { checkDefinition } from "../../../pkg/sqlite/definition.js";
+import { betterSqlite3Module } from "../../../pkg/sqlite/drivers/better-sqlite3/module.js";
+import { sqlite3Module } from "../../../pkg/sqlite/drivers/sqlite3/module.js";
+import { loadSettings } from "../../../pkg/wiring/settings/load-settings.js";
+import { startDriverNode } from "../../../pkg/wiring/sqlite/start-driver-node.js";
+
+/** @param realSqlite3 - the directory of that package */
+export function startDrivers(
+  env: Environment,
+  logger: Logger,
+  isReplicated: (file: string) => boolean,
+  realSqlite3: string,
+) {
+  const { config, origins } = loadSettings({ env });
+  const { node, close } = startDriverNode(config, checkDefinition({}), { logger, origins });
+  const nodeOf = (file: string) => (isReplicated(file) ? node : undefined);
+  const sqlite3 = sqlite3Module(nodeOf, () => createRequire(import.meta.url)(realSqlite3));
+  return { node, close, sqlite3, Database: betterSqlite3Module(nodeOf) };
+}
