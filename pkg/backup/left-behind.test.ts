@@ -33,6 +33,7 @@ it.each([
   ["a failover and a later restore", "6..10", [FAILOVER, restore(FAILOVER, 10)]],
   ["the restore of what a failover lost", "", [FAILOVER, restore(ORIGINAL, 10)]],
   ["a rollback", "", [restore(ORIGINAL, 5)]],
+  ["a rollback in Raft", "", [restore(branch(ORIGINAL, 5, "unknown"), 6)]],
   ["a recovery that preceded the upload", "6..10", [restore(ORIGINAL, 5, NOW_MS - 1)]],
   ["a replacement with other data", "1..10", [FOREIGN]],
 ])("BK-28 %s leaves behind: %j", async (_, expected, logs) => {

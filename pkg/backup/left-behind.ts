@@ -51,7 +51,10 @@ function isContinued({ id, log }: History, histories: readonly History[]): boole
 
 /** The time of the restore that superseded a history, which is its term; 0 for any other cause. */
 function rolledBackAtMs({ log }: History, kept: LogHistory, firstLost: number): number {
-  const next = timelinesAfter(kept, firstLost - 1).find(({ term }) => term > lastTermOf(log));
+  // In Raft, the entry of `recover` precedes the first leader, and has no cause.
+  const next = timelinesAfter(kept, firstLost - 1).find(
+    ({ term, cause }) => cause !== "unknown" && term > lastTermOf(log),
+  );
   return next?.cause === "restore" ? next.term : 0;
 }
 
