@@ -17,6 +17,7 @@ import { TOPICS, type Topic } from "./commands/explain/explanation.js";
 import {
   keepReplica,
   memberAdd,
+  memberDemote,
   memberList,
   memberPromote,
   memberRemove,
@@ -299,6 +300,13 @@ function addMemberCommands(program: Command, { io, print, online }: Actions): vo
     .description("promotes a learner to voter once it has caught up")
     .argument("<id>")
     .action(online(memberPromote));
+  member
+    .command("demote")
+    .description(
+      "makes a voter a learner; refused if the remaining reachable voters are not a quorum",
+    )
+    .argument("<id>")
+    .action(online(memberDemote));
   program
     .command("reclaim")
     .description("returns the space of deleted data on a running node to the file system")
@@ -435,7 +443,8 @@ function addRegionCommands(program: Command, { io, print, online }: Actions): vo
     .action(online(regionStatus));
   region
     .command("promote")
-    .description("marks the node's region as the promoted one; all regions still accept writes")
+    .description("switches the primary region without loss; only marks an active-active region")
+    .argument("[region]", "default: the region of the contacted node")
     .action(online(regionPromote));
   region
     .command("adopt")
@@ -443,7 +452,7 @@ function addRegionCommands(program: Command, { io, print, online }: Actions): vo
     .action(online(regionAdopt));
   region
     .command("give-up <region>")
-    .description("stops retaining changes for a lost region")
+    .description("removes the learners of a lost region, or stops retaining changes for it")
     .action(online(regionGiveUp));
   region
     .command("readmit <region>")

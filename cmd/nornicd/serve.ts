@@ -1,3 +1,4 @@
+import { isActiveActive } from "../../pkg/config/config.js";
 import {
   type Config,
   isWildcard,
@@ -52,7 +53,7 @@ export async function serve(load: () => LoadedConfig, open = start): Promise<nev
     return mayRecover ? EXIT.failed : EXIT.configuration;
   });
   if (typeof server === "number") process.exit(server);
-  tuneV8(config.mode === "multi_region");
+  tuneV8(isActiveActive(config));
   const reloader = new ConfigReloader({
     load: () => withFilesChecked(load()),
     started,

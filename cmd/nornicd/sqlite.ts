@@ -7,7 +7,7 @@ import type { RunningServer } from "../../pkg/database/server/index.js";
 import { ReplicationError } from "../../pkg/replication/errors.js";
 import type { Logger } from "../../pkg/runtime/index.js";
 import { setProcessMemoryPlan } from "../../pkg/runtime/node/process-memory.js";
-import { checkMode } from "../../pkg/wiring/kinds/check-kind.js";
+import { configForKind } from "../../pkg/wiring/kinds/check-kind.js";
 import { SQLITE_KIND } from "../../pkg/wiring/kinds/sqlite.js";
 import { warnOfUnused } from "../../pkg/wiring/settings/config-sources.js";
 import { openInThisThread } from "../../pkg/wiring/sqlite/open-in-this-thread.js";
@@ -22,8 +22,7 @@ export async function startSqlite(
   logger: Logger,
   from: string | undefined,
 ): Promise<RunningServer> {
-  const { config } = loaded;
-  checkMode(SQLITE_KIND, config.mode);
+  const config = configForKind(SQLITE_KIND, loaded.config);
   warnOfUnused(loaded, UNUSED, "it applies only to the graph database", { logger });
   const plan = planOfBudget(config.memoryBytes, true, logger);
   if (plan !== undefined) setProcessMemoryPlan(plan);

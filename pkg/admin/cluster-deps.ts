@@ -1,3 +1,4 @@
+import { isActiveActive } from "../config/config.js";
 import type { Config } from "../config/index.js";
 import { sendAdminCommand } from "../replication/admin/send.js";
 import type { Health, ReplicatorClient } from "../replication/index.js";
@@ -16,7 +17,7 @@ export function clusterDeps(config: Config, replicator: ReplicatorClient) {
   if (config.mode === "standalone") return {};
   return {
     verifyReplicas: async () => (await sendAdminCommand(replicator, "verify")) as ReplicasReport,
-    verifyRegions: config.mode === "multi_region" ? () => verifyRegions(replicator) : undefined,
+    verifyRegions: isActiveActive(config) ? () => verifyRegions(replicator) : undefined,
     failovers: () => sendAdminCommand(replicator, "failovers", {}, LEADER_TIMEOUT_MS),
     leaderHealth: async () =>
       (await sendAdminCommand(replicator, "describe", {}, LEADER_TIMEOUT_MS)) as unknown as Health,

@@ -322,11 +322,29 @@ export function isActiveActive({ mode, region }: Pick<Config, "mode" | "region">
   return mode === "multi_region" && region.primary === undefined;
 }
 
+/** True if all nodes form one Raft group: in mode `raft`, or with a primary region. */
+export function isOneRaftGroup({ mode, region }: Pick<Config, "mode" | "region">): boolean {
+  return mode === "raft" || region.primary !== undefined;
+}
+
+/** Sets the primary region. Only that region bootstraps, and only if all nodes are empty. */
+export function withPrimaryRegion(config: Config, primary: string): Config {
+  const bootstrap = config.raft.bootstrap && config.region.id === primary;
+  const raft = { ...config.raft, bootstrap, bootstrapOnce: bootstrap };
+  return deepFreeze({ ...config, raft, region: { ...config.region, primary } });
+}
+
 export function defaultReadLevel(mode: Mode): ReadLevel {
   return mode === "raft" || mode === "multi_region" ? "LEADER" : "ONE";
 }
 
 export function buildConfig(v: Values, derived: Derived): Config {
+  const config = fromValues(v, derived);
+  const primary = config.mode === "multi_region" && v["cluster.primary_region"];
+  return primary ? withPrimaryRegion(config, primary) : config;
+}
+
+function fromValues(v: Values, derived: Derived): Config {
   const mode = v["cluster.mode"];
   return deepFreeze({
     mode,

@@ -1,6 +1,6 @@
 import { formatHostPort, type HostPort, isLoopback, isWildcard } from "./address.js";
 import type { SettingName, Values } from "./settings.js";
-import { environmentName as name } from "./settings.js";
+import { environmentName as name, settingOf } from "./settings.js";
 
 /** A violated constraint between settings, attributed to the setting that is easiest to change. */
 export interface Violation {
@@ -51,7 +51,7 @@ function checkBackup(v: Values, report: Report): void {
       report(`${secret}_file`, `is set together with ${name(secret)}; keep one`);
   }
   if (v["backup.restore_if_empty"]) {
-    if (v.witness || v["cluster.mode"] === "multi_region") {
+    if (v.witness || (v["cluster.mode"] === "multi_region" && !v["cluster.primary_region"])) {
       const text = "does not apply to a witness, or to a region, which copies the others. Unset it";
       report("backup.restore_if_empty", text);
     } else if (v["cluster.mode"] === "raft" && v["cluster.raft.bootstrap"] === true) {
@@ -438,9 +438,39 @@ function checkRegions(v: Values, report: Report): void {
     }
     regionOf.set(address, remote.id);
   }
-  if (v["cluster.cross_region_mode"] === "semi_sync" && remotes.length === 0) {
+  if (v["cluster.primary_region"]) checkPrimaryRegion(v, report);
+  else if (v["cluster.cross_region_mode"] === "semi_sync" && remotes.length === 0) {
     const only = `${name("cluster.cross_region_mode")}=semi_sync`;
     report("cluster.remote_regions", `is empty; ${only} needs another region`);
+  }
+}
+
+const ACTIVE_ACTIVE_SETTINGS = [
+  "cluster.conflict_strategy",
+  "cluster.cross_region_mode",
+  "cluster.cross_region_batch_size",
+  "cluster.cross_region_batch_timeout",
+  "cluster.cross_region_kept_changes",
+  "cluster.region_clock_drift",
+  "cluster.tombstone_retention",
+] as const;
+
+function checkPrimaryRegion(v: Values, report: Report): void {
+  const setting = "cluster.primary_region";
+  for (const other of ACTIVE_ACTIVE_SETTINGS) {
+    const { kind, default: preset } = settingOf(other);
+    if (v[other] === kind.parse(preset as string)) continue;
+    const cause = `with ${name(setting)}, one region commits all writes and the others follow asynchronously`;
+    report(other, `applies only to active-active regions: ${cause}. Unset it`);
+  }
+  const remotes = v["cluster.remote_regions"];
+  if (v[setting] !== v["cluster.region_id"] && !remotes.some(({ id }) => id === v[setting])) {
+    const known = `neither ${name("cluster.region_id")} nor in ${name("cluster.remote_regions")}`;
+    report(setting, `names ${v[setting]}, which is ${known}; correct one of them`);
+  } else if (remotes.length === 0 && v["cluster.raft.bootstrap"]) {
+    const risk =
+      "if this region loses its disks, it bootstraps a new cluster without asking the others";
+    report("cluster.remote_regions", `is empty: ${risk}; list their nodes`, true);
   }
 }
 

@@ -193,7 +193,7 @@ export const SETTINGS = {
   "backup.restore_if_empty": setting(
     bool,
     "false",
-    "Restore the backup when the node starts on an empty data directory, and its peers are empty too. Not in mode multi_region.",
+    "Restore the backup when the node starts on an empty data directory, and its peers are empty too. Not in active-active regions.",
   ),
   "backup.log_bytes": setting(
     count(0, 1e12),
@@ -630,6 +630,11 @@ export const SETTINGS = {
   ),
 
   "cluster.region_id": optional(name, "Name of this node's region.", REGIONS),
+  "cluster.primary_region": optional(
+    name,
+    "Commit all writes in one region, and replicate them to the others. Names the region that bootstraps the cluster; a switchover or failover needs no change of it. Without it, the graph runs active-active.",
+    REGIONS,
+  ),
   "cluster.remote_regions": setting(
     list(peer),
     "",
@@ -738,6 +743,7 @@ type LaterSetting =
   | "backup.s3.access_key_id_file"
   | "bolt.receive_timeout"
   | "sqlite_file"
+  | "cluster.primary_region"
   | "cluster.max_staleness";
 
 /** The parsed value of each setting. */

@@ -120,6 +120,8 @@ export interface PeerHealth {
   /** Estimated replication lag in bytes; null or absent if unknown. */
   readonly lagBytes?: number | null;
   readonly state: string;
+  /** Present with a primary region; null until the member has announced its region. */
+  readonly region?: string | null | undefined;
   /** Set if the peer responds, but the handshake fails: the cause, such as another secret. */
   readonly refusal?: string | undefined;
   /** Time since the last contact; null if unknown on this node. */
@@ -271,6 +273,11 @@ export interface Health {
   /** Age of the oldest commit not applied here, or the time without a leader if that is longer. */
   readonly lagMs: number;
   readonly region: string | null;
+  /**
+   * The region of the voters; null while that is unknown, or they are in several regions. Present
+   * only with `cluster.primary_region`.
+   */
+  readonly primaryRegion?: string | null | undefined;
   /** The remote regions. Only this region's leader knows their states. */
   readonly regions?: readonly RegionHealth[] | undefined;
   /**

@@ -12,6 +12,7 @@ import {
   RaftReplicator,
   StandaloneReplicator,
 } from "../replication/client/index.js";
+import { ReplicationError } from "../replication/errors.js";
 import type { FromNode, OpenChannel } from "../replication/index.js";
 import { checkLimits, DEFAULT_LIMITS, type ReplicationLimits } from "../replication/limits.js";
 import type { StateMachine } from "../replication/ports/index.js";
@@ -26,7 +27,7 @@ import type { Clock } from "../runtime/time.js";
 import { CheckedStateMachine } from "../state-machine/index.js";
 import { connectStateMachine, type WriterPortSource } from "../state-machine/state-machine-port.js";
 import { observedMetrics, recorderOf } from "./forwarding-metrics.js";
-import { checkMode, peerNameOf } from "./kinds/check-kind.js";
+import { configForKind, peerNameOf } from "./kinds/check-kind.js";
 import { type RegionDeps, type StateKind, traitsOf } from "./kinds/state-kind.js";
 import { toHaSetup } from "./modes/ha-setup.js";
 import { toNodeSetup } from "./modes/node-setup.js";
@@ -68,12 +69,12 @@ export async function preloadModes(kind?: StateKind): Promise<void> {
  */
 export function createReplicatorOn(
   system: NodeSystem,
-  config: Config,
+  given: Config,
   storage: StateMachine & Partial<WriterPortSource>,
   options: NodeOptions & { readonly kind: StateKind },
 ): AnyReplicator {
   const { kind } = options;
-  checkMode(kind, config.mode);
+  const config = configForKind(kind, given);
   const toStart = options.isRestored ? withoutRestore(config) : config;
   kind.checkConfig?.(toStart, storage);
   const checked = kind.runsUserCode ? new CheckedStateMachine(storage, system.clock) : undefined;
@@ -133,7 +134,7 @@ export function createReplicatorOn(
         return openOn(system, config, stateMachine, { ...options, registry }, limits, identity);
       }),
   };
-  const replicator = replicatorOfMode(config, deps, kind.regionDeps?.(storage));
+  const replicator = replicatorOfMode(config, deps, kind, storage);
   return replicator;
 }
 
@@ -144,13 +145,30 @@ function withoutRestore(config: Config): Config {
 function replicatorOfMode(
   config: Config,
   deps: ReplicatorDeps,
-  regionDeps: RegionDeps | undefined,
+  kind: StateKind,
+  storage: StateMachine,
 ): AnyReplicator {
   if (config.mode === "standalone") return new StandaloneReplicator(deps);
   if (config.mode === "ha_standby") return new HaStandbyReplicator(deps);
   if (config.mode === "raft") return new RaftReplicator(deps);
-  invariant(regionDeps !== undefined, "the kind supports multi_region");
-  return new MultiRegionReplicator({ ...deps, ...regionDeps });
+  const hasPrimaryRegion = config.region.primary !== undefined;
+  const regionDeps = hasPrimaryRegion ? withoutConflicts(storage) : kind.regionDeps?.(storage);
+  invariant(regionDeps !== undefined, "the kind supports active-active regions");
+  return new MultiRegionReplicator({ ...deps, ...regionDeps, hasPrimaryRegion });
+}
+
+/** @throws ReplicationError `INVALID` if the storage is that of an active-active region */
+function withoutConflicts({ regions }: StateMachine): RegionDeps {
+  if (regions !== undefined) {
+    throw new ReplicationError("INVALID", "this storage is for active-active regions", {
+      field: "NORNICDB_CLUSTER_PRIMARY_REGION",
+      hint: "unset it, or open a new storage with openSqliteStorage",
+    });
+  }
+  const encodeResolution = (id: string): never => {
+    throw new ReplicationError("NOT_FOUND", `no conflict ${id}: a primary region has no conflicts`);
+  };
+  return { conflictStore: undefined, encodeResolution };
 }
 
 /**

@@ -110,7 +110,7 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
       logDirectory: setup.logDirectory,
       dataDirectory: fileSystem.exists(setup.dataDirectory) ? setup.dataDirectory : undefined,
       onlyDeletes: rules && deleteRuleOf(rules),
-      protections: kind.protections,
+      protections: protectionsOf(kind, setup),
       mayRefuseDeletes: kind.unsupported.lowDiskDeletes !== undefined,
       openGate: await prepareGate(levelled),
       openArchive: setup.backup && (await (await loadBackup()).prepareArchive(levelled, log)),
@@ -131,15 +131,25 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
     if (setup.raft === undefined)
       return toHost("standalone", new StandaloneMode({ nodeId, log, level }));
     const { openRaftMode, openRegionMode } = await loadRaftMode();
-    const { region } = setup.raft;
+    const { region, settings } = setup.raft;
+    const name = settings.region === undefined ? "raft" : "multi_region";
     return region === undefined
-      ? toHost("raft", await openRaftMode(levelled, setup.raft, log))
+      ? toHost(name, await openRaftMode(levelled, setup.raft, log))
       : toHost("multi_region", await openRegionMode(levelled, setup.raft, region, log));
   } catch (error) {
     skipping?.progress.close();
     await log.close();
     throw error;
   }
+}
+
+/** A cluster with a primary region has the protections of mode `raft`. */
+function protectionsOf(
+  { protections }: KindTraits,
+  { raft }: NodeSetup,
+): KindTraits["protections"] {
+  if (raft?.settings.region === undefined) return protections;
+  return protections?.filter(({ modes }) => modes?.includes("raft") ?? true);
 }
 
 /** The leader's clock if the state machine takes its time from it; otherwise the gate of the rules. */

@@ -30,7 +30,7 @@ const RULES = {
  * Starts a node of a replicated SQLite database in the configured mode. It resolves when `from` and
  * `migrations` are applied, or when the cluster has had no leader for 3 s; see `ready`.
  * @throws SqliteError if a migration fails; ReplicationError `CONFLICT` if one was edited, and
- * `INVALID` for `multi_region`
+ * `INVALID` for `multi_region` without a primary region
  * @example
  * ```ts
  * import { openSqlite } from "nornic-replication/sqlite";

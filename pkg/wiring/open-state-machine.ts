@@ -36,7 +36,8 @@ export function openStateMachine<State extends object, Handlers, Snapshot>(
 /**
  * Starts a node of a state machine in the configured mode: loads its newest snapshot from
  * the data directory and replays the log.
- * @throws ReplicationError `INVALID` for `multi_region`; `STORAGE_FAILED` if the state cannot be
+ * @throws ReplicationError `INVALID` for `multi_region` without a primary region;
+ * `STORAGE_FAILED` if the state cannot be
  * recovered
  * @example
  * ```ts

@@ -14,7 +14,7 @@ import { TestNode } from "./harness/node.js";
 import { expectRefusal, raftSettings } from "./harness/steps.js";
 
 const ALL = Object.values(GUARANTEES).flat();
-const IN_CI = CELLS.filter(({ isInCi }) => isInCi);
+const IN_CI = CELLS.filter(({ isInCi, mode }) => isInCi && mode !== "primary_region");
 
 it.each(DRIVERS)(
   "CI runs every guarantee for $name in a replicated mode, if it has one",
@@ -64,8 +64,8 @@ const COLUMNS = {
 };
 
 const ROWS: readonly (readonly [label: string, capability?: Capability])[] = [
-  ["`standalone`, `ha_standby`, `raft`"],
-  ["`multi_region`", "multi_region"],
+  ["`standalone`, `ha_standby`, `raft`, `multi_region` with a primary region"],
+  ["`multi_region`, active-active", "multi_region"],
   ["Join, `rejoin`, `reseed`, `verify`"],
   ["Snapshots, continuous backup, restore"],
   ["Deletes on a nearly full disk", "lowDiskDeletes"],

@@ -6,15 +6,18 @@ import { type CommandResult, table } from "../output.js";
 import { list, object, responseResult, show, unexpected } from "../response-fields.js";
 import { conflictsText } from "./history-status.js";
 
-const MEMBERS_HEAD = ["member", "address", "role", "healthy", "match", "lag"];
+const MEMBERS_HEAD = ["member", "address", "role", "healthy", "match", "lag", "region"];
 
 /** Formats the members as a table; empty if there are fewer than `min`. */
 export function membersText(members: readonly Json[], min = 1): string {
   if (members.length < min) return "";
   const rows = members
     .toSorted((a, b) => (show(a.id) < show(b.id) ? -1 : 1))
-    .map((one) => [one.id, one.address, one.role, one.healthy, one.match_index, one.lag].map(show));
-  return table([MEMBERS_HEAD, ...rows]);
+    .map((one) =>
+      [one.id, one.address, one.role, one.healthy, one.match_index, one.lag, one.region].map(show),
+    );
+  const columns = MEMBERS_HEAD.length - (members.some((one) => "region" in one) ? 0 : 1);
+  return table([MEMBERS_HEAD, ...rows].map((row) => row.slice(0, columns)));
 }
 
 /** Lists the members as the leader sees them. */
@@ -32,7 +35,7 @@ export async function memberList(client: Client): Promise<CommandResult> {
  * @param learner - keep the node a non-voting member instead of promoting it to voter after
  * catch-up
  */
-export function memberAdd(
+export async function memberAdd(
   client: Client,
   id: string,
   address: string,
@@ -40,7 +43,9 @@ export function memberAdd(
 ): Promise<CommandResult> {
   const body = { node_id: id, address, ...(learner ? { learner } : {}) };
   const then = learner ? "a learner" : "a learner until it has caught up, then a voter";
-  return runAdminCommand(client, "add member", body, `${id} is a member: ${then}`);
+  const result = await post(client, "add member", body);
+  const role = result.stays_learner ? `a learner, because ${show(result.stays_learner)}` : then;
+  return changed(client, result, `${id} is a member: ${role}`);
 }
 
 export function memberRemove(client: Client, id: string): Promise<CommandResult> {
@@ -51,6 +56,10 @@ export function memberRemove(client: Client, id: string): Promise<CommandResult>
 export function memberPromote(client: Client, id: string): Promise<CommandResult> {
   const text = `${id} becomes a voter once it has caught up`;
   return runAdminCommand(client, "promote member", { node_id: id }, text);
+}
+
+export function memberDemote(client: Client, id: string): Promise<CommandResult> {
+  return runAdminCommand(client, "demote member", { node_id: id }, `${id} is a learner`);
 }
 
 /** Replaces a running node's data with another node's snapshot. Its log and vote are kept. */
@@ -107,7 +116,10 @@ async function runAdminCommand<Action extends RoutedAction>(
   args: AdminArgs<Action>,
   done: string,
 ): Promise<CommandResult> {
-  const result = await post(client, action, args);
+  return changed(client, await post(client, action, args), done);
+}
+
+function changed(client: Client, result: Json, done: string): CommandResult {
   const text = `${done} (index ${show(result.index)}, term ${show(result.term)})\n`;
   return responseResult(client, result, text);
 }

@@ -1,4 +1,4 @@
-import type { Client } from "../client.js";
+import type { Client, Json } from "../client.js";
 import { bytesText, type CommandResult, table } from "../output.js";
 import { list, responseResult, show, unexpected } from "../response-fields.js";
 
@@ -9,6 +9,7 @@ const HEALTHY_STATES: ReadonlySet<unknown> = new Set(["streaming", "waiting", "g
 export async function regionStatus(client: Client): Promise<CommandResult> {
   const body = await client.admin("region status");
   if (!Array.isArray(body.regions)) throw unexpected(client, "/admin/region");
+  if ("primary_region" in body) return primaryRegionStatus(client, body);
   const regions = list(body.regions);
   const summary = [
     ["region", show(body.region)],
@@ -40,13 +41,38 @@ export async function regionStatus(client: Client): Promise<CommandResult> {
   return responseResult(client, body, text, isHealthy);
 }
 
+function primaryRegionStatus(client: Client, body: Json): CommandResult {
+  const regions = list(body.regions);
+  const summary = [
+    ["primary", show(body.primary_region)],
+    ...(body.obstacle === null ? [] : [["obstacle", show(body.obstacle)]]),
+  ];
+  const rows = regions.map((region) => [
+    show(region.region),
+    region.state === "asking" ? "unreachable" : show(region.state),
+    `${show(region.responding)} of ${show(region.members)}`,
+    show(region.lag_entries),
+    typeof region.lag_bytes === "number" ? bytesText(region.lag_bytes) : "-",
+    show(region.lag_ms),
+  ]);
+  const head = ["region", "state", "responding", "behind", "bytes", "ms"];
+  const isHealthy = body.obstacle === null && regions.every(({ state }) => state !== "asking");
+  return responseResult(client, body, `${table(summary)}\n${table([head, ...rows])}`, isHealthy);
+}
+
 /**
- * Designates the contacted node's region as the one that clients should use, typically after
- * another region is lost. This is only advisory: the other regions are not fenced and still accept
- * writes.
+ * Makes a region the primary one; by default, that of the contacted node. Between active-active
+ * regions this is only advisory: the others are not fenced and still accept writes.
  */
-export async function regionPromote(client: Client): Promise<CommandResult> {
-  const result = await client.admin("promote region");
+export async function regionPromote(client: Client, region?: string): Promise<CommandResult> {
+  const result = await client.admin(
+    "promote region",
+    region === undefined ? undefined : { region },
+  );
+  if ("primary_region" in result) {
+    const verb = result.was === result.promoted ? "is already" : "is now";
+    return responseResult(client, result, `${show(result.promoted)} ${verb} the primary region\n`);
+  }
   const missing = list(result.missing).map(
     ({ region, missing: count }) => `${show(region)}: ${show(count)} changes are missing here\n`,
   );

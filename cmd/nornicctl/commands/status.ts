@@ -38,6 +38,9 @@ export async function status(client: Client): Promise<CommandResult> {
     ["node", show(own.node_id)],
     ["cluster", show(cluster.cluster_id)],
     ["mode", show(own.mode)],
+    ...("primary_region" in own
+      ? [["region", `${show(own.region)} (primary: ${show(own.primary_region)})`]]
+      : []),
     ["role", show(own.role)],
     ...pauseRow(own.failover_paused_until),
     ["state", own.reason ? `${show(own.state)}: ${show(own.reason)}` : show(own.state)],

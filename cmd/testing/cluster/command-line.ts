@@ -9,6 +9,7 @@ const OPTIONS = {
   mode: STRING,
   nodes: STRING,
   join: STRING,
+  "primary-region": STRING,
   "data-dir": STRING,
   port: STRING,
   "http-port": STRING,

@@ -18,6 +18,8 @@ open its node with { env: process.env }.
   --mode MODE          standalone, ha_standby, raft or multi_region
                        (default: NORNICDB_CLUSTER_MODE, then raft)
   --nodes N            data nodes (default: 3 in raft, 2 in ha_standby, 1 per region)
+  --primary-region R   in multi_region: eu or us commits all writes (default: eu for SQLite and
+                       state machines; the graph runs active-active)
   --join N             run only node N, which joins the running Raft cluster
   --data-dir DIR       default: ./data/cluster, ./data/pair, ./data/regions or ./data/single
   --port PORT          the variable PORT of your program (default: 8080)

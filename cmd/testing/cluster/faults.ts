@@ -7,7 +7,7 @@ import { EXIT } from "../../exit-codes.js";
 import { type CommandLine, type Subcommand, UsageError } from "./command-line.js";
 import { findNodes, type RemoteNode } from "./control.js";
 import { type Link, Links } from "./links.js";
-import { isReady, type NodeStatus, probe, tableOf } from "./node-status.js";
+import { hasPrimaryRegion, isReady, type NodeStatus, probe, tableOf } from "./node-status.js";
 import { DATA_DIRS } from "./plan.js";
 
 const POLL_MS = 200;
@@ -47,7 +47,7 @@ async function findCluster(given: string | undefined): Promise<string> {
 /** A partitioned leader may not know of its successor yet, so the highest term decides. */
 function leaderOf(nodes: readonly Node[], region: string | undefined): Node | undefined {
   return nodes
-    .filter((node) => node.region === region && node.health?.is_leader)
+    .filter((node) => (region === undefined || node.region === region) && node.health?.is_leader)
     .sort((a, b) => (b.health?.term ?? 0) - (a.health?.term ?? 0))[0];
 }
 
@@ -169,7 +169,8 @@ class RunningCluster {
     const regions = new Set(nodes.flatMap(({ region }) => region ?? []));
     const known = [
       ...nodes.map(({ id }) => id),
-      ...(regions.size > 0 ? regions : ["leader", "primary"]),
+      ...regions,
+      ...(regions.size === 0 || hasPrimaryRegion(nodes) ? ["leader", "primary"] : []),
     ];
     const unknown = names.find((name) => !known.includes(name));
     if (unknown !== undefined)

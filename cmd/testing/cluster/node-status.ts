@@ -27,6 +27,7 @@ interface Health {
   readonly commit_index?: number;
   readonly applied_index?: number;
   readonly lag_entries?: number;
+  readonly primary_region?: string | null;
   readonly regions?: readonly { readonly state: string; readonly lag_entries: number }[];
 }
 
@@ -62,6 +63,10 @@ export function isReady({ id, health }: NodeStatus): boolean {
     (health.is_leader === true || health.in_sync !== false) &&
     regions.every(({ state, lag_entries }) => state === "streaming" && lag_entries === 0)
   );
+}
+
+export function hasPrimaryRegion(nodes: readonly NodeStatus[]): boolean {
+  return nodes.some(({ health }) => health?.primary_region !== undefined);
 }
 
 export function stateOf({ exit, health }: NodeStatus): string {

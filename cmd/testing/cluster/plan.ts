@@ -14,6 +14,8 @@ import { type CommandLine, type Flags, UsageError } from "./command-line.js";
 type Mode = Topology["mode"];
 
 const NODES_MAX = 9;
+/** For a program whose kind of state cannot run active-active. */
+export const DEFAULT_PRIMARY_REGION = "eu";
 export const WITNESS = "witness";
 export const DATA_DIRS: Readonly<Record<Mode, string>> = {
   standalone: "./data/single",
@@ -112,7 +114,10 @@ function modeOf(flags: Flags, env: NodeJS.ProcessEnv): Mode {
   );
 }
 
-function layoutOf(mode: Mode, { nodes, join }: Flags): { ids: string[]; topology: Topology } {
+function layoutOf(mode: Mode, flags: Flags): { ids: string[]; topology: Topology } {
+  const { nodes, join, "primary-region": primaryRegion } = flags;
+  if (primaryRegion !== undefined && mode !== "multi_region")
+    throw new UsageError(`--primary-region: requires mode multi_region; got ${mode}`);
   if (join !== undefined) {
     if (mode !== "raft") throw new UsageError(`--join: requires mode raft; got ${mode}`);
     if (nodes !== undefined) throw new UsageError("--join: runs one node; remove --nodes");
@@ -136,9 +141,11 @@ function layoutOf(mode: Mode, { nodes, join }: Flags): { ids: string[]; topology
     case "multi_region": {
       const count = integer(nodes ?? "1", "--nodes", 1, NODES_MAX);
       const regions = { eu: numberedIds(count, "eu"), us: numberedIds(count, "us") };
+      if (primaryRegion !== undefined && !Object.hasOwn(regions, primaryRegion))
+        throw new UsageError(`--primary-region: expected eu or us; got ${primaryRegion}`);
       return {
         ids: [...regions.eu, ...regions.us],
-        topology: { mode, regions, bootstrap: "once" },
+        topology: { mode, regions, primaryRegion, bootstrap: "once" },
       };
     }
   }

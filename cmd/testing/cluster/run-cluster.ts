@@ -1,13 +1,12 @@
 import { once } from "node:events";
-import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../../pkg/base/message-of.js";
 import { EXIT } from "../../exit-codes.js";
 import { findNodes, serveControl } from "./control.js";
 import { Display } from "./display.js";
-import { isReady, type NodeInfo, probe } from "./node-status.js";
-import type { Plan } from "./plan.js";
+import { hasPrimaryRegion, isReady, type NodeInfo, probe } from "./node-status.js";
+import { DEFAULT_PRIMARY_REGION, type Plan } from "./plan.js";
 import { Supervisor } from "./supervisor.js";
 
 const REFRESH_MS = 1_000;
@@ -36,10 +35,7 @@ export async function runCluster(plan: Plan): Promise<number> {
   const stop = stopSignal(() => void supervisor.close("SIGKILL"));
   const count = `${nodes.length} ${nodes.length === 1 ? "node" : "nodes"}`;
   display.print(`${count} in mode ${topology.mode}; data in ${dataDir}; Ctrl-C stops all`);
-  for (const { id } of nodes) {
-    const settings = Object.entries(supervisor.settingsOf(id)).map((pair) => pair.join("="));
-    writeFileSync(join(dataDir, `${id}.env`), `${settings.join("\n")}\n`, { mode: 0o600 });
-  }
+  supervisor.writeSettings();
   display.print(`the settings of each node are in ${join(dataDir, "NODE.env")}`);
   let hasFailed = false;
   try {
@@ -77,7 +73,7 @@ async function watch(supervisor: Supervisor, display: Display, stop: AbortSignal
   for (const line of addressLines(supervisor.list())) display.print(line);
   const silent = new Set(supervisor.list().flatMap(({ id, port }) => (port ? [id] : [])));
   let wasReady = false;
-  let hasAskedForConsole = false;
+  let hasResponded = false;
   for (let refresh = 0; !stop.aborted; refresh += 1) {
     const nodes = await Promise.all(supervisor.list().map(probe));
     if (stop.aborted) return;
@@ -91,8 +87,12 @@ async function watch(supervisor: Supervisor, display: Display, stop: AbortSignal
       if (refresh === HINT_REFRESHES) display.print(`${id} has no node yet; ${PROGRAM_HINT}`);
     }
     const [first] = nodes;
-    if (first?.health?.role !== undefined && !hasAskedForConsole) {
-      hasAskedForConsole = true;
+    if (first?.health?.role !== undefined && !hasResponded) {
+      hasResponded = true;
+      if (hasPrimaryRegion(nodes)) {
+        const primary = process.env.NORNICDB_CLUSTER_PRIMARY_REGION || DEFAULT_PRIMARY_REGION;
+        supervisor.writeSettings({ NORNICDB_CLUSTER_PRIMARY_REGION: primary });
+      }
       if (await hasConsole(first.url)) display.print(`Console: ${first.url}/`);
     }
     display.update(nodes, !wasReady && refresh < QUIET_REFRESHES);

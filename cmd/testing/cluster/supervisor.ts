@@ -1,4 +1,4 @@
-import { closeSync, mkdirSync, openSync, readFileSync } from "node:fs";
+import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
 import { messageOf } from "../../../pkg/base/message-of.js";
@@ -7,7 +7,7 @@ import { type Listening, type ProcessHandle, spawnCommand } from "../launcher/se
 import type { Controlled } from "./control.js";
 import { Links } from "./links.js";
 import type { NodeInfo } from "./node-status.js";
-import type { Plan, PlannedNode } from "./plan.js";
+import { DEFAULT_PRIMARY_REGION, type Plan, type PlannedNode } from "./plan.js";
 
 /** A node that has not shut down after this time is killed. */
 const STOP_MS_MAX = 12_000;
@@ -48,8 +48,13 @@ export class Supervisor implements Controlled {
     });
   }
 
-  settingsOf(id: string): Environment {
-    return this.#cluster.environmentOf(id);
+  /** Writes each node's settings to `NODE.env`, for `nornicctl`. */
+  writeSettings(defaults: Environment = {}): void {
+    for (const { id } of this.#plan.nodes) {
+      const settings = Object.entries({ ...defaults, ...this.#cluster.environmentOf(id) });
+      const text = settings.map((pair) => `${pair.join("=")}\n`).join("");
+      writeFileSync(path.join(this.#plan.dataDir, `${id}.env`), text, { mode: 0o600 });
+    }
   }
 
   list(): NodeInfo[] {
@@ -109,7 +114,11 @@ export class Supervisor implements Controlled {
   async #start(id: string): Promise<void> {
     const { command } = this.#planned(id);
     if (command.length === 0) return this.#startServer(id);
-    const environment = { ...this.settingsOf(id), ...this.#links.environmentOf(id) };
+    const environment = {
+      ...this.#cluster.environmentOf(id),
+      ...this.#links.environmentOf(id),
+      NORNIC_LAUNCHER_PRIMARY_REGION: DEFAULT_PRIMARY_REGION,
+    };
     this.#track(
       id,
       spawnCommand(command, environment, (line) => this.#print(`${id} | ${line}`)),

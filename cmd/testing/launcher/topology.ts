@@ -28,6 +28,7 @@ export type Topology =
       readonly mode: "multi_region";
       /** Node ids by region. */
       readonly regions: Readonly<Record<string, readonly string[]>>;
+      readonly primaryRegion?: string | undefined;
       /** The address that other regions dial, such as that of a proxy. */
       readonly remoteAddress?: AddressOf;
       readonly bootstrap?: "once";
@@ -87,7 +88,7 @@ export function modeEnvironment(topology: Topology, id: string, address: Address
       };
     }
     case "multi_region": {
-      const { regions, remoteAddress = address } = topology;
+      const { regions, primaryRegion, remoteAddress = address } = topology;
       const own = Object.entries(regions).find(([, members]) => members.includes(id));
       if (own === undefined) throw new RangeError(`node ${id} is in no region`);
       const remote = Object.entries(regions)
@@ -96,6 +97,7 @@ export function modeEnvironment(topology: Topology, id: string, address: Address
       return {
         ...raft(own[1], topology.bootstrap),
         NORNICDB_CLUSTER_REGION_ID: own[0],
+        ...(primaryRegion && { NORNICDB_CLUSTER_PRIMARY_REGION: primaryRegion }),
         ...(remote.length > 0 && { NORNICDB_CLUSTER_REMOTE_REGIONS: remote.join() }),
       };
     }

@@ -1,3 +1,4 @@
+import { isActiveActive } from "../../config/config.js";
 import type { Config } from "../../config/index.js";
 import { databaseFile } from "../../data-dir/layout.js";
 import { CommandType } from "../../replication/command.js";
@@ -31,7 +32,7 @@ export function checkStoreMode(config: Config, log: LogView): void {
   const path = databaseFile(config);
   const store = ifReadable(() => inspectStore(path));
   if (store === undefined) return;
-  const model = config.mode === "multi_region" ? "region" : "graph";
+  const model = isActiveActive(config) ? "region" : "graph";
   if (model === "graph" && store.model === "region") {
     throw hasRegionHistory(store, log) ? ofRegion(path, config) : converted(path, config);
   }
@@ -63,7 +64,16 @@ function ifReadable<T>(read: () => T): T | undefined {
   }
 }
 
-function ofRegion(path: string, { mode }: Config): ReplicationError {
+function ofRegion(path: string, { mode, region }: Config): ReplicationError {
+  if (region.primary !== undefined) {
+    const message = `${path} belongs to an active-active region, which cannot get a primary region; its data is unchanged`;
+    const hint =
+      "unset it; to convert, run nornicctl export and import the files into a new cluster";
+    return new ReplicationError("INVALID", message, {
+      field: "NORNICDB_CLUSTER_PRIMARY_REGION",
+      hint,
+    });
+  }
   return new ReplicationError(
     "INVALID",
     `${path} belongs to one of several regions; in mode ${mode} its writes would not reach the others`,

@@ -1,6 +1,7 @@
 /** The graph's descriptor. Every application loads this file, so it imports the database lazily. */
 
 import { once } from "../../base/index.js";
+import { isActiveActive } from "../../config/config.js";
 import type { Config } from "../../config/index.js";
 import { STORED_GRAPH } from "../../data-dir/stored-kinds.js";
 import { ReplicationError } from "../../replication/errors.js";
@@ -71,8 +72,8 @@ function listsConflicts(machine: StateMachine): machine is StateMachine & Confli
   return "conflicts" in machine && "endedConflicts" in machine;
 }
 
-function checkConfig({ mode, backup }: Config, storage: StateMachine): void {
-  if (mode === "multi_region" && storage.regions === undefined) {
+function checkConfig({ mode, region, backup }: Config, storage: StateMachine): void {
+  if (isActiveActive({ mode, region }) && storage.regions === undefined) {
     const hint = "use openReplicator, or open the storage with openRegionStorage";
     const message = "this storage does not support multi-region replication";
     throw new ReplicationError("INVALID", message, { field: "storage", hint });

@@ -1,5 +1,6 @@
 import { existsSync, renameSync } from "node:fs";
 import { dirname } from "node:path";
+import { isActiveActive } from "../../config/config.js";
 import type { Config } from "../../config/index.js";
 import { databaseFile, walDirectory } from "../../data-dir/layout.js";
 import { ReplicationError } from "../../replication/errors.js";
@@ -83,7 +84,7 @@ async function open(config: Config, logger: Logger): Promise<SqliteStorage> {
     clock: systemClock,
     logger,
   };
-  if (config.mode === "multi_region") return openRegionStorage(options);
+  if (isActiveActive(config)) return openRegionStorage(options);
   const writerProgram =
     options.threads === "worker" ? threadProgram("node-worker", import.meta.url) : undefined;
   return openSqliteStorage({ ...options, writerProgram });

@@ -10,7 +10,7 @@ import { threadProgram } from "../../runtime/node/threads.js";
 import { readLog } from "../../wal/index.js";
 import { checkStateKind } from "../../wiring/kinds/check-kind.js";
 import { toHaSetup } from "../../wiring/modes/ha-setup.js";
-import { checkModeChange } from "../../wiring/modes/mode-change.js";
+import { checkKeepsPrimaryRegion, checkModeChange } from "../../wiring/modes/mode-change.js";
 import { crossRegionNodeId, type NodeSetup, toNodeSetup } from "../../wiring/modes/node-setup.js";
 import { nodeSystem } from "../../wiring/node-system.js";
 import { checkStoreMode } from "./check-store-mode.js";
@@ -56,6 +56,7 @@ export async function preflight(config: Config, options: PreflightOptions): Prom
     const { fileSystem } = system;
     const log = readLog({ directory: setup.logDirectory, fileSystem }, identity.clusterId);
     checkStateKind(config, GRAPH_KIND, fileSystem);
+    checkKeepsPrimaryRegion(setup, log, fileSystem);
     checkStoreMode(config, log);
     checkModeChange(setup, log, fileSystem);
   } catch (error) {

@@ -85,7 +85,7 @@ const TABLE = {
     routes: ["POST /admin/cluster/promote"],
     sentAs: { raft: "promote", multi_region: "promote" },
   },
-  "demote member": { ...RAFT, args: { node_id: string } },
+  "demote member": { ...RAFT, args: { node_id: string }, routes: ["POST /admin/cluster/demote"] },
 
   promote: {
     ...PAIR,

@@ -13,9 +13,12 @@ const STRONGEST: Readonly<Record<Mode, Durability>> = {
 export function durabilityRefusal(
   mode: Mode,
   durability: Durability,
+  hasPrimaryRegion = false,
 ): ReplicationError | undefined {
-  const supported = DURABILITIES.slice(0, DURABILITIES.indexOf(STRONGEST[mode]) + 1);
+  const strongest = STRONGEST[hasPrimaryRegion ? "raft" : mode];
+  const supported = DURABILITIES.slice(0, DURABILITIES.indexOf(strongest) + 1);
   if (supported.includes(durability)) return undefined;
-  const message = `durability: mode ${mode} gives ${supported.join(", ")}`;
+  const name = hasPrimaryRegion ? `${mode} with cluster.primary_region` : mode;
+  const message = `durability: mode ${name} gives ${supported.join(", ")}`;
   return new ReplicationError("INVALID", message, { field: "durability" });
 }

@@ -103,8 +103,9 @@ const PAGE_DEFAULT = 100;
 const PAGE_MAX = 1_000;
 
 /**
- * Mode `multi_region`: each region is a Raft group that accepts writes and streams them to the
- * others. Membership and leadership operations act on this node's region.
+ * Mode `multi_region`. With `cluster.primary_region`, all regions form one Raft group, whose voters
+ * are in one region. Without it, each region is a Raft group that accepts writes and streams them
+ * to the others, and membership and leadership operations act on this node's region.
  */
 export class MultiRegionReplicator extends RaftGroupReplicator<"multi_region"> {
   readonly #deps: MultiRegionDeps;
@@ -122,14 +123,15 @@ export class MultiRegionReplicator extends RaftGroupReplicator<"multi_region"> {
   }
 
   /**
-   * Records this region as the one that clients should use, for example after the loss of another
-   * region, and reports how many remote changes it lacks. Other regions still accept writes.
+   * With a primary region, moves the voters to this node's region without losing a write. In an
+   * active-active deployment, only records this region as the one that clients should use, and
+   * reports how many remote changes it lacks.
    */
   promoteRegion(options?: OperationOptions): Promise<RegionPromotionResult> {
     return this.admin("promote region", {}, options);
   }
 
-  /** Stops streaming to a lost region, and stops retaining changes for it. */
+  /** Stops streaming to a lost region, and stops retaining changes for it or removes its learners. */
   async giveUpRegion(region: string, options?: OperationOptions): Promise<void> {
     await this.admin("give up region", { region }, options);
   }
@@ -182,6 +184,7 @@ export class MultiRegionReplicator extends RaftGroupReplicator<"multi_region"> {
     if (!Number.isInteger(limit) || limit < 1 || limit > PAGE_MAX) {
       throw invalid("limit", `must be an integer from 1 to ${PAGE_MAX}`);
     }
+    if (this.#deps.hasPrimaryRegion) return { conflicts: [], next: null };
     const store = this.#deps.conflictStore;
     if (store === undefined) throw invalid("storage", "lists no conflicts: use openRegionStorage");
     await this.read("ONE");

@@ -14,6 +14,8 @@ export interface RaftMember {
   /** The `host:port` at which the member accepts peer connections. */
   readonly address: string;
   readonly role: "leader" | "follower" | "learner";
+  /** Present in a cluster with a primary region. */
+  readonly region?: string | undefined;
   /** True if the leader is in contact with this member. */
   readonly healthy: boolean;
   /**
@@ -43,16 +45,19 @@ export abstract class RaftGroupReplicator<
       });
     }
     const members = leader.peers.map(
-      ({ id, address, role, healthy, lag }): RaftMember => ({
+      ({ id, address, role, healthy, lag, region }): RaftMember => ({
         id,
         address,
         role: role === "learner" ? "learner" : "follower",
         healthy,
         lagEntries: lag,
+        ...(region && { region }),
       }),
     );
     const address = leader.address ?? "";
-    members.push({ id: leader.nodeId, address, role: "leader", healthy: true, lagEntries: 0 });
+    const region = leader.primaryRegion === undefined ? null : leader.region;
+    const self = { id: leader.nodeId, address, ...(region && { region }) };
+    members.push({ ...self, role: "leader", healthy: true, lagEntries: 0 });
     return members.sort((a, b) => (a.id < b.id ? -1 : 1));
   }
 
@@ -66,7 +71,11 @@ export abstract class RaftGroupReplicator<
     return this.admin("add member", { node_id: nodeId, address, learner: true }, options);
   }
 
-  /** Makes a learner a voter once it has caught up. */
+  /**
+   * Makes a learner a voter once it has caught up.
+   * @throws ReplicationError `CONFLICT` if it has `cluster.raft.learner` set, or is outside the
+   * primary region
+   */
   promoteLearner(nodeId: string, options?: OperationOptions): Promise<Position> {
     return this.admin("promote member", { node_id: nodeId }, options);
   }

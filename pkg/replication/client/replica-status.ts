@@ -28,6 +28,8 @@ export interface ReplicaStatus {
 
 interface RegionStatusResponse {
   readonly region: string;
+  /** Present if the other regions are learners, for which no write waits. */
+  readonly primary_region?: string | null;
   /** Null until the region is bootstrapped. `regions` is then empty, whatever is configured. */
   readonly data_of: string | null;
   readonly contains: Readonly<Record<string, number>>;
@@ -54,6 +56,7 @@ export async function fetchReplicaStatus(
     return undefined;
   }
   if (leader.role !== "leader" && leader.role !== "primary") return undefined;
+  if (ofRegions?.primary_region !== undefined) ofRegions = undefined;
   if (ofRegions?.data_of === null) return undefined;
   const regionSeq = ofRegions?.contains[ofRegions.region] ?? 0;
   return {

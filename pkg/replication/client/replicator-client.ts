@@ -75,6 +75,7 @@ import { WriteConsistency, type WritePolicy } from "./write-consistency.js";
 
 export interface ClientDeps {
   readonly mode: Mode;
+  readonly hasPrimaryRegion?: boolean | undefined;
   /** This node's id; null if the id is known only after startup. */
   readonly nodeId: NodeId | null;
   readonly open: OpenChannel;
@@ -242,7 +243,8 @@ export class ReplicatorClient implements Replicator {
   #write(command: Command, options: WriteOptions): Promise<Receipt> {
     const { durability } = options;
     const refusal =
-      this.#refusal() ?? (durability && durabilityRefusal(this.#deps.mode, durability));
+      this.#refusal() ??
+      (durability && durabilityRefusal(this.#deps.mode, durability, this.#deps.hasPrimaryRegion));
     if (refusal !== undefined) return Promise.reject(refusal);
     if (options.signal?.aborted === true) {
       return Promise.reject(

@@ -76,7 +76,12 @@ export interface AbortHost {
 
 /** The mode-specific part of the health report. */
 export type ModeHealth = Pick<Health, "address" | "leaderAddr" | "peers" | "lagMs"> &
-  Partial<Pick<Health, "region" | "regions" | "catchingUp" | "faultTolerance" | "taskLeaseMs">> & {
+  Partial<
+    Pick<
+      Health,
+      "region" | "primaryRegion" | "regions" | "catchingUp" | "faultTolerance" | "taskLeaseMs"
+    >
+  > & {
     /** Those that `reportProblems` cannot derive from the other fields. */
     readonly problems: readonly HealthProblem[];
   };

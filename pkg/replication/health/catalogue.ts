@@ -140,6 +140,7 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
   },
   sqlite_file_modified: { ...NOTICE, remedy: "open the file read-only, and run nornicctl verify" },
   sqlite_source_differs: { ...NOTICE, remedy: "stop the program that writes to the adopted file" },
+  no_primary_region: { ...WARNING, remedy: "restart every voter with cluster.primary_region" },
   region_waiting: { ...WARNING, remedy: REGION_STATUS },
   region_given_up: { ...WARNING, remedy: REGION_STATUS },
   fault_tolerance_limited: {

@@ -53,6 +53,7 @@ export type ProblemCode =
   | "command_failed"
   | "sqlite_file_modified"
   | "sqlite_source_differs"
+  | "no_primary_region"
   | "region_waiting"
   | "region_given_up"
   | "fault_tolerance_limited"

@@ -13,7 +13,8 @@ export async function checkMemberModes(
   const objections = responses.flatMap(({ node, response }) => {
     if (response instanceof ReplicationError)
       return [`${node} did not report its mode (${response.message})`];
-    const mode = (response as { readonly mode?: unknown } | null)?.mode;
+    const { mode, primaryRegion }: Record<string, unknown> = Object(response);
+    if (primaryRegion !== undefined) return [`${node} has cluster.primary_region set`];
     return mode === "multi_region" ? [] : [`${node} runs mode ${String(mode)}`];
   });
   if (objections.length === 0) return undefined;

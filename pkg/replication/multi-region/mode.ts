@@ -5,6 +5,7 @@ import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import { problemIf } from "../health/catalogue.js";
 import type { HealthProblem } from "../health/problem.js";
+import { RegionMetrics } from "../health/region-metrics.js";
 import { HISTORY_LEVEL } from "../history/node-history.js";
 import {
   type ContentCheck,
@@ -30,7 +31,6 @@ import { RegionInfoPoller } from "./info-poller.js";
 import { Leadership } from "./leadership.js";
 import { RegionLinks } from "./links.js";
 import { checkMemberModes } from "./members-mode.js";
-import { RegionMetrics } from "./metrics.js";
 import { allRegions, type MultiRegionDeps } from "./mode-deps.js";
 import { REGION_EVENTS, type RegionEvent } from "./notes.js";
 import { Promotions } from "./promotions.js";

@@ -37,6 +37,10 @@ export interface RaftSettings extends PeerSettings {
   readonly appendEntriesMax?: number | undefined;
   /** If true, this node asks the leader to demote it to learner whenever it is a voter. */
   readonly learner?: boolean | undefined;
+  /** This node's region. Set only in a cluster with a primary region. */
+  readonly region?: string | undefined;
+  /** The nodes of the other regions, through which this node can join. All must be empty for a bootstrap. */
+  readonly remotes?: readonly { readonly region: string; readonly address: string }[] | undefined;
 }
 
 export interface OpenRaftDeps extends PeerDeps<RaftSettings> {

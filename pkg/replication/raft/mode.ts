@@ -21,6 +21,13 @@ import { MembershipCheckpoint } from "./membership/checkpoint.js";
 import { Discovery } from "./membership/discovery.js";
 import { DiskRenewal } from "./membership/disk-renewal.js";
 import { LearnerSetting } from "./membership/learner-setting.js";
+import {
+  encodeMemberSettings,
+  MEMBER_SETTINGS_ACTION,
+  type MemberSettings,
+  PlacementAnnouncer,
+  requestMemberSettings,
+} from "./membership/placement.js";
 import { probeKind } from "./membership/probe-kind.js";
 import { type HeartbeatResponse, type RaftMessage, toAppend } from "./messages.js";
 import type { RaftModeDeps } from "./mode-deps.js";
@@ -53,9 +60,10 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
   readonly #reads: ReadIndexes;
   readonly #leaderWrites: LeaderWrites;
   readonly #commitTimes = new CommitTimes();
-  readonly #commands: RaftAdminCommands;
+  protected readonly commands: RaftAdminCommands;
   readonly #announcer: AddressAnnouncer;
   readonly #learner: LearnerSetting;
+  readonly #placement: PlacementAnnouncer;
   readonly #discovery: Discovery;
   readonly #diskRenewal: DiskRenewal;
   #configs: readonly ConfigEntry[] | undefined;
@@ -92,15 +100,23 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
       blockedBy: (key) => this.#leaderWrites.blockedBy(key),
       applied: () => this.host.applied().index,
     });
-    this.#commands = new RaftAdminCommands({
+    this.commands = new RaftAdminCommands({
       submit: (request, callback) => this.submitRequest(request, callback),
       isChanging: () => isChanging(this.host.state()),
       probe: (id, address) => this.#probe(id, address),
+      settingsOf: (id, address) => this.#settingsOf(id, address),
+      membership,
       clock: deps.clock,
       waitMs: timing.handOverMs,
     });
     this.#announcer = new AddressAnnouncer({ self: own, membership, sendCommand: command });
     this.#learner = this.#openLearnerSetting();
+    this.#placement = new PlacementAnnouncer({
+      self: own.id,
+      settings: deps.settings,
+      membership,
+      sendCommand: (command, settle) => this.admin.atLeader(command, settle),
+    });
     this.#discovery = this.#openDiscovery();
     this.#diskRenewal = new DiskRenewal(deps, (disk) => this.input({ kind: "disk_renewed", disk }));
   }
@@ -230,7 +246,7 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
   }
 
   protected override submitCommand(command: AdminCommand, settle: SettleAdminCommand): void {
-    this.#commands.execute(command, settle);
+    this.commands.execute(command, settle);
   }
 
   protected override taskOf(command: AdminCommand): AdminTask | undefined {
@@ -238,6 +254,8 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
       return () => this.host.withImmediateApply(() => this.router.reads.here());
     if (command.action === BOOTSTRAP_REPORT_ACTION)
       return async () => encodeBootstrapReport(this.#discovery.report());
+    if (command.action === MEMBER_SETTINGS_ACTION)
+      return async () => encodeMemberSettings(this.#deps.settings);
     return super.taskOf(command);
   }
 
@@ -251,6 +269,12 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
     if (kind === undefined || !isNew) return undefined;
     // A joining node waits one call timeout for the whole command.
     return probeKind(this.#peers.prospect(id, address), kind, timing.callTimeoutMs / 2);
+  }
+
+  async #settingsOf(id: NodeId, address: string): Promise<MemberSettings | undefined> {
+    const { own, settings, timing } = this.#deps;
+    if (id === own.id) return settings;
+    return requestMemberSettings(this.#peers.prospect(id, address), timing.callTimeoutMs / 2);
   }
 
   #noLeader(): ReplicationError {
@@ -361,6 +385,7 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
       this.#configs = state.configs;
       const members = this.#membership();
       this.#discovery.disconnect();
+      this.#placement.onMembershipChange();
       this.#peers.setMembers([...members.voters, ...members.outgoing, ...members.learners]);
     }
     this.#announceMembers(state);
@@ -385,7 +410,7 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
       this.input({ kind: "refused", peer });
     this.router.retry();
     this.#leaderWrites.tick();
-    this.#commands.tick();
+    this.commands.tick();
     const { hard, leaderCommit } = this.host.state();
     this.#commitTimes.record(Math.max(hard.commit, leaderCommit) as LogIndex, nowMs);
   }
@@ -396,6 +421,7 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
     this.#announcer.tick(nowMs);
     this.#discovery.tick(nowMs);
     this.#diskRenewal.tick(this.host.state());
+    if (this.#leader !== null) this.#placement.tick(nowMs);
     if (this.#deps.settings.learner && this.#leader !== null) this.#learner.tick(nowMs);
   }
 }

@@ -2,15 +2,19 @@ import { PromiseFile } from "../driver/peers/promise-file.js";
 import { DEFAULT_RAFT_LIMITS, type RaftLimits, type RaftTicks } from "./core/options.js";
 import { createRaftCore, type RaftCore } from "./core/step.js";
 import type { DiscoverySettings } from "./membership/discovery.js";
+import { BOOTSTRAP_RULES } from "./membership/discovery-plan.js";
 import { MembersFile } from "./membership/members-file.js";
 import { RaftMode } from "./mode.js";
 import type { OpenRaftDeps, RaftModeDeps, RaftSettings, RaftTiming } from "./mode-deps.js";
+import { PrimaryRegionMode } from "./regions/primary-region-mode.js";
 
 /** The default election timeout of the releases that store no promise. */
 const UNSTORED_PROMISE_MS = 1_000;
 
 export async function openRaft(deps: OpenRaftDeps): Promise<RaftMode> {
-  return new RaftMode(await recoverRaft(deps));
+  const recovered = await recoverRaft(deps);
+  const { region } = deps.settings;
+  return region === undefined ? new RaftMode(recovered) : new PrimaryRegionMode(recovered, region);
 }
 
 /**
@@ -39,11 +43,17 @@ export async function recoverRaft(deps: OpenRaftDeps): Promise<RaftModeDeps> {
 }
 
 function toDiscovery({ nodeId, settings }: OpenRaftDeps): DiscoverySettings {
-  const { bootstrap, bootstrapOnce = false, initialVoters } = settings;
+  const { bootstrap, bootstrapOnce = false, initialVoters, remotes } = settings;
   const addresses = [...new Set(settings.join)].filter((address) => address !== settings.address);
   const seeds = addresses.map((address) => ({ address }));
-  if (!bootstrapOnce) return { seeds, intent: "join" };
   const peers = initialVoters.filter(({ id }) => id !== nodeId);
+  if (remotes !== undefined) {
+    if (bootstrap)
+      return { seeds: [...peers, ...BOOTSTRAP_RULES.regionSeeds(remotes)], intent: "bootstrap" };
+    const known = new Map([...seeds, ...peers, ...remotes].map((seed) => [seed.address, seed]));
+    return { seeds: [...known.values()], intent: bootstrapOnce ? "rejoin" : "join" };
+  }
+  if (!bootstrapOnce) return { seeds, intent: "join" };
   if (bootstrap) return { seeds: peers, intent: "bootstrap" };
   return { seeds: seeds.length > 0 ? seeds : peers, intent: "rejoin" };
 }

@@ -52,7 +52,7 @@ export function remoteReplicator(
     leaderAddr: () => client.status.leaderAddr,
     adminUrl: () => client.status.adminUrl,
     timelineOf: ({ index, term }) => client.callBlocking(REPLICATOR, "timelineOf", { index, term }),
-    // SQLite does not run in mode `multi_region`.
+    // Only active-active regions have conflicts.
     onConflict: () => () => {},
     onEvent(listener) {
       client.listeners.add(listener);

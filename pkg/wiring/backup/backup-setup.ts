@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ArchiveSchedule, SnapshotOrigin, StoreLocation } from "../../backup/index.js";
+import { isActiveActive } from "../../config/config.js";
 import type { Config, Secret } from "../../config/index.js";
 import type { StoredIdentity } from "../../data-dir/identity.js";
 import { FILES } from "../../data-dir/layout.js";
@@ -46,7 +47,7 @@ export function toBackupSetup(config: Config, identity: StoredIdentity): BackupS
     origin: {
       clusterId,
       nodeId,
-      model: (config.mode === "multi_region" && storedKind(state).regionName) || state,
+      model: (isActiveActive(config) && storedKind(state).regionName) || state,
     },
     logBytesMax: config.backup.logBytesMax,
     warnings: locationWarnings(config, location.url),
@@ -54,10 +55,10 @@ export function toBackupSetup(config: Config, identity: StoredIdentity): BackupS
   };
 }
 
-/** Each region has its own log, and so its own backup below the common URL. */
+/** An active-active region has its own log, and so its own backup below the common URL. */
 export function backupUrlOf({ mode, region }: Config, url: string): string {
   const base = url.replace(/\/+$/, "");
-  return mode === "multi_region" ? `${base}/${region.id}` : base;
+  return isActiveActive({ mode, region }) ? `${base}/${region.id}` : base;
 }
 
 /** @throws ReplicationError `INVALID` if a secret is missing or unreadable */

@@ -1,3 +1,4 @@
+import { isActiveActive, withPrimaryRegion } from "../../config/config.js";
 import type { Config } from "../../config/index.js";
 import { IDENTITY_FILE, readIdentity } from "../../data-dir/identity.js";
 import { databaseFile, snapshotDirectory, walDirectory } from "../../data-dir/layout.js";
@@ -13,12 +14,19 @@ import type { StateKind } from "./state-kind.js";
 
 const COMMANDS_SAMPLED = 100;
 
-/** @throws ReplicationError `INVALID` if the kind does not support the mode */
-export function checkMode({ description, unsupported }: StateKind, mode: unknown): void {
-  if (mode !== "multi_region" || unsupported[mode] === undefined) return;
-  const message = `${description} does not support ${mode}: ${unsupported[mode]}`;
-  const hint = "use raft with members in several regions, or openGraph";
-  throw new ReplicationError("INVALID", message, { field: "NORNICDB_CLUSTER_MODE", hint });
+/**
+ * Returns the configuration with which a kind runs. The launcher cannot know the kind of a program,
+ * so it names a primary region in a variable that applies only to the kinds that need one.
+ * @throws ReplicationError `INVALID` if the kind needs a primary region and has none
+ */
+export function configForKind({ description, unsupported }: StateKind, config: Config): Config {
+  if (!isActiveActive(config) || unsupported.multi_region === undefined) return config;
+  const primary = process.env.NORNIC_LAUNCHER_PRIMARY_REGION;
+  if (primary && config.region.mode === "async") return withPrimaryRegion(config, primary);
+  const field = "NORNICDB_CLUSTER_PRIMARY_REGION";
+  const message = `${description} does not support multi_region without cluster.primary_region: ${unsupported.multi_region}`;
+  const hint = `set ${field} on every node to the region that commits the writes`;
+  throw new ReplicationError("INVALID", message, { field, hint });
 }
 
 /**

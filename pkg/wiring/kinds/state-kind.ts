@@ -8,7 +8,7 @@ import type { ContentCheck, StateMachine } from "../../replication/ports/index.j
 import type { OfflineState } from "../../replication/ports/state-kind.js";
 import type { RulesModule } from "./command-rules.js";
 
-/** The features that a kind of state may lack. */
+/** The features that a kind of state may lack. `multi_region` stands for active-active regions. */
 export type Capability =
   | "multi_region"
   | "lowDiskDeletes"
@@ -50,7 +50,7 @@ export interface StateKind extends KindTraits {
   readonly peerName?: string | undefined;
   /** Throws if the open state machine cannot honour the settings. */
   checkConfig?(config: Config, machine: StateMachine): void;
-  /** Defined if the kind supports `multi_region`. */
+  /** Defined if the kind supports active-active regions. */
   regionDeps?(machine: StateMachine): RegionDeps;
   /** Replaces the default service behind the admin listener. */
   readonly openAdminService?: OpenAdminService | undefined;

@@ -1,13 +1,15 @@
 import type { StoredIdentity } from "../../data-dir/identity.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { endsInLeaderEntry } from "../../replication/history/index.js";
+import { allMembers } from "../../replication/raft/core/membership.js";
+import { newestInLog } from "../../replication/raft/force-recovery.js";
 import { MembersFile } from "../../replication/raft/membership/members-file.js";
 import type { FileSystem } from "../../runtime/index.js";
 import type { LogView } from "../../wal/index.js";
 import { addressAsName } from "./ha-setup.js";
 import type { NodeSetup, RaftSetup } from "./node-setup.js";
 
-type LogSummary = Pick<LogView, "base" | "last" | "hardState" | "outline">;
+type LogSummary = Pick<LogView, "base" | "last" | "hardState" | "outline" | "read">;
 
 const KEEP_DATA =
   "check NORNICDB_CLUSTER_MODE; if a new cluster is to be formed from this data, run nornicctl recover --yes and start the node";
@@ -40,8 +42,23 @@ export function checkModeChange(
     }
     return;
   }
+  checkKeepsPrimaryRegion({ raft, directory }, log, fileSystem);
   if (!isMember && log.last.index > 0)
     checkNonMember(raft, { directory, identity }, log, fileSystem);
+}
+
+/** @throws ReplicationError `INVALID` if a member with a recorded region would run active-active */
+export function checkKeepsPrimaryRegion(
+  { raft, directory }: Pick<NodeSetup, "raft" | "directory">,
+  log: LogSummary,
+  fileSystem: FileSystem,
+): void {
+  if (raft?.region === undefined) return;
+  const newest = newestInLog(log) ?? new MembersFile(fileSystem, directory).read().configs.at(-1);
+  if (!newest || allMembers(newest.membership).every(({ region }) => region === undefined)) return;
+  const message = `${directory} belongs to a cluster with a primary region, and cannot become an active-active region`;
+  const field = "NORNICDB_CLUSTER_PRIMARY_REGION";
+  throw new ReplicationError("INVALID", message, { field, hint: "set it as on the other nodes" });
 }
 
 /** Checks that a Raft node may bootstrap or join with entries that contain no membership. */
@@ -51,10 +68,11 @@ function checkNonMember(
   log: LogSummary,
   fileSystem: FileSystem,
 ): void {
-  const { bootstrapOnce, initialVoters } = raft.settings;
+  const { bootstrapOnce, initialVoters, remotes = [] } = raft.settings;
   const { last, base, hardState } = log;
   // A unanimous bootstrap needs empty disks, so with peers this node can only join.
-  const bootstrap = raft.settings.bootstrap && !(bootstrapOnce && initialVoters.length > 1);
+  const bootstrap =
+    raft.settings.bootstrap && !(bootstrapOnce && initialVoters.length + remotes.length > 1);
   // A joining node has no membership while it receives the standalone entries of a converted
   // cluster, or the entries after its restored snapshot. The latter may be of the leader's own term.
   const isCatchingUp =

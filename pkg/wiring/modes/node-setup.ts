@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { type NodeId, parseNodeId, parseRegionId, type RegionId } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
 import { formatHostPort } from "../../config/address.js";
+import { isActiveActive } from "../../config/config.js";
 import type { Config, Secret } from "../../config/index.js";
 import type { StoredIdentity } from "../../data-dir/identity.js";
 import { walDirectory } from "../../data-dir/layout.js";
@@ -35,7 +36,7 @@ export interface HaSetup {
 export interface RaftSetup {
   readonly settings: RaftSettings;
   readonly port: ClusterPort;
-  /** The cross-region replication settings. Set only in mode `multi_region`. */
+  /** The cross-region replication settings. Set only in an active-active region. */
   readonly region?: MultiRegionSettings | undefined;
 }
 
@@ -70,7 +71,7 @@ export function toNodeSetup(config: Config, identity: StoredIdentity, resolves =
   const common = commonSetup(config, identity, resolves);
   if (config.mode === "standalone") return common;
   const raft = { settings: raftSettings(config, identity), port: toPort(config) };
-  if (config.mode !== "multi_region") return { ...common, raft };
+  if (!isActiveActive(config)) return { ...common, raft };
   const region = regionSettings(config);
   if (!resolves) return { ...common, raft: { ...raft, region } };
   return { ...common, raft: { ...raft, region: { ...region, strategy: "resolver" } } };
@@ -137,7 +138,16 @@ function toRegion(name: string, field: string): RegionId {
   });
 }
 
-function raftSettings({ raft, cluster, logKeeping }: Config, identity: StoredIdentity) {
+/** The nodes of the other regions, if they belong to this node's Raft group. */
+export function remoteMembers({
+  primary,
+  remotes,
+}: Config["region"]): NonNullable<RaftSettings["remotes"]> {
+  if (primary === undefined) return [];
+  return remotes.map((remote) => ({ region: remote.id, address: formatHostPort(remote) }));
+}
+
+function raftSettings({ raft, cluster, logKeeping, region }: Config, identity: StoredIdentity) {
   const address = formatHostPort(cluster.advertise);
   const others = raft.peers.filter((peer) => peer.id !== identity.nodeId);
   const initialVoters = [
@@ -157,6 +167,10 @@ function raftSettings({ raft, cluster, logKeeping }: Config, identity: StoredIde
     inflightMessagesMax: raft.maxInflight,
     appendEntriesMax: Number.isFinite(raft.maxAppendEntries) ? raft.maxAppendEntries : undefined,
     learner: raft.learner,
+    ...(region.primary !== undefined && {
+      region: toRegion(region.id ?? "", "NORNICDB_CLUSTER_REGION_ID"),
+      remotes: remoteMembers(region),
+    }),
     retryMs: logKeeping.commitTimeoutMs,
     verifyIntervalMs: cluster.verifyIntervalMs,
     verifySampleRatio: cluster.verifySampleRatio,

@@ -1,3 +1,4 @@
+import { isActiveActive } from "../../config/config.js";
 import type { Config } from "../../config/index.js";
 import type { SettingValues } from "../../replication/driver/peers/shared-settings.js";
 
@@ -21,7 +22,7 @@ export function sharedSettingsOf(
       "cluster.ha.partition_policy": ha.partitionPolicy,
     };
   }
-  if (mode !== "multi_region") return common;
+  if (!isActiveActive({ mode, region })) return common;
   const remotes = [...new Set(region.remotes.map(({ id }) => id))].sort();
   return {
     ...common,

@@ -1,3 +1,4 @@
+import { isActiveActive } from "../../config/config.js";
 import type { Config } from "../../config/index.js";
 import type { WritePolicy } from "../../replication/client/write-consistency.js";
 
@@ -18,6 +19,6 @@ export function toWritePolicy(config: Config): WritePolicy | undefined {
     return { level, durability: "persisted", replicas: replicas > 1 ? replicas : undefined };
   }
   if (level !== "ALL") return undefined;
-  const hasRegions = mode === "multi_region" && region.remotes.length > 0;
+  const hasRegions = isActiveActive(config) && region.remotes.length > 0;
   return { level, durability: hasRegions ? "region" : "quorum", replicas: "all" };
 }

@@ -3,6 +3,7 @@
 import { join } from "node:path";
 import { once } from "../../base/index.js";
 import { formatHostPort } from "../../config/address.js";
+import { isOneRaftGroup } from "../../config/config.js";
 import type { Config } from "../../config/index.js";
 import { directoriesIn, FILES, walDirectory } from "../../data-dir/layout.js";
 import { removeFile } from "../../data-dir/move-files.js";
@@ -15,6 +16,7 @@ import { readLog } from "../../wal/index.js";
 import { withBackupCopies } from "../copies/open-backup-copies.js";
 import { peerCopies } from "../copies/peer-copies.js";
 import { selectChain } from "../copies/select-chain.js";
+import { remoteMembers } from "../modes/node-setup.js";
 import type { NodeSystem } from "../node-system.js";
 import {
   configuredPeers,
@@ -58,9 +60,10 @@ export async function awaitFounding(
 ): Promise<Founding | undefined> {
   const { mode, raft, ha, nodeId, cluster } = config;
   const { clock, fileSystem } = system;
-  if (mode === "raft" ? !raft.bootstrap : mode === "ha_standby" && ha.role !== "primary")
+  if (isOneRaftGroup(config) ? !raft.bootstrap : mode === "ha_standby" && ha.role !== "primary")
     return undefined;
-  const seeds = configuredPeers({ ...config, raft: { ...raft, join: [] } });
+  const peers = configuredPeers({ ...config, raft: { ...raft, join: [] } });
+  const seeds = [...peers, ...remoteMembers(config.region)];
   const marker = join(cluster.dataDir, FILES.restoreDeferred);
   const startMs = clock.monotonicMs();
   const hasBackup = once(() => mayHoldWrites(config));
@@ -120,7 +123,7 @@ function decide(config: Config, reports: readonly MemberReport[]): Decision {
   const obstacles = obstaclesOf(config, responses);
   const reason = [...failures.map(({ error }) => error), ...obstacles].join("; ");
   if (reason === "") return { kind: "restore" };
-  if (config.mode !== "raft") return { kind: "wait", reason, mayFound: false };
+  if (!isOneRaftGroup(config)) return { kind: "wait", reason, mayFound: false };
   const lower = failures.filter(({ seed }) => (seed.id ?? self) < self);
   const mayFound = obstacles.length === 0 && !lower.some(waitsToRestore);
   return { kind: lower.length > 0 ? "defer" : "wait", reason, mayFound };
@@ -140,7 +143,9 @@ function obstaclesOf(
 ): string[] {
   const obstacles = responses.flatMap(({ seed, health, report }) => {
     if (health.mode !== mode) return `${seed.address} runs in mode ${health.mode}`;
-    return mode === "raft" && !report ? `${seed.address} does not report whether it is empty` : [];
+    return mode !== "ha_standby" && !report
+      ? `${seed.address} does not report whether it is empty`
+      : [];
   });
   const withData = responses.filter(({ report }) => report?.state === "data");
   const { chain } = selectChain(withData.flatMap((one) => peerCopies(one).copies));
@@ -156,10 +161,10 @@ function obstaclesOf(
 }
 
 /** An initial member that does not bootstrap may know no peer through which to join. */
-function foundingOf({ mode, cluster }: Config, reports: readonly MemberReport[]): Founding {
-  if (mode !== "raft") return {};
+function foundingOf({ mode, cluster, region }: Config, reports: readonly MemberReport[]): Founding {
+  if (!isOneRaftGroup({ mode, region })) return {};
   const learners = reports.flatMap((one) =>
-    "health" in one && one.report?.initialVoters === null
+    "health" in one && one.seed.region === undefined && one.report?.initialVoters === null
       ? { id: one.health.nodeId, address: one.seed.address, disk: one.report.disk, promote: true }
       : [],
   );

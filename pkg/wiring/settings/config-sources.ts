@@ -26,7 +26,7 @@ import {
 } from "../../replication/options/rules.js";
 import { type Logger, toLogger, type WithAnyLogger } from "../../runtime/index.js";
 import { warningLogger } from "../../runtime/node/warning-logger.js";
-import { checkMode } from "../kinds/check-kind.js";
+import { configForKind } from "../kinds/check-kind.js";
 import type { StateKind } from "../kinds/state-kind.js";
 import type { CreateReplicatorOptions } from "../replicator-options.js";
 import { loadSettings, type SettingsSources } from "./load-settings.js";
@@ -260,10 +260,8 @@ export function warnOfUnused(
  * @throws ReplicationError `INVALID` if `kind` does not support the mode
  */
 export function toConfig(given: NodeArguments, kind?: StateKind): Config {
-  // Before the settings are loaded, which would ask for the mode's other settings first.
-  if (kind) checkMode(kind, given.settings?.["cluster.mode"] ?? given.env?.NORNICDB_CLUSTER_MODE);
   const loaded = loadSources(given);
-  if (kind) checkMode(kind, loaded.config.mode);
+  const config = kind ? configForKind(kind, loaded.config) : loaded.config;
   const reason = "only openGraph and nornicd serve and authenticate clients";
   const servesHrana = loaded.config.hrana !== undefined && kind?.servesHrana === true;
   if (!servesHrana) {
@@ -277,5 +275,5 @@ export function toConfig(given: NodeArguments, kind?: StateKind): Config {
     const unused = /^(import_dir|http\.(enabled|(advertise_)?addr)|(bolt|sql)\.)/;
     warnOfUnused(loaded, unused, reason, given);
   }
-  return loaded.config;
+  return config;
 }

@@ -167,12 +167,13 @@ describe("NORNICDB_CLUSTER_WRITE_CONSISTENCY", () => {
   });
 });
 
-it("RB-16 NORNICDB_CLUSTER_RAFT_LEARNER: a node added as a voter ends up a learner", async () => {
+it("RB-16 NORNICDB_CLUSTER_RAFT_LEARNER: a node added as a voter stays a learner", async () => {
   const cluster = await replicators("raft", ["a", "b", "c", "d"]);
   const [a] = await cluster.startAll(["a", "b", "c"]);
   const d = await cluster.start("d", { ...JOINING, NORNICDB_CLUSTER_RAFT_LEARNER: "true" });
-  await a.replicator.addVoter("d", cluster.address("d"));
-  await expect.poll(() => d.lines.map(({ event }) => event), WAIT).toContain("learner_demoted");
+  expect(await a.replicator.addVoter("d", cluster.address("d"))).toMatchObject({
+    stays_learner: expect.stringContaining("NORNICDB_CLUSTER_RAFT_LEARNER"),
+  });
   expect((await a.replicator.members()).at(-1)).toMatchObject({ id: "d", role: "learner" });
   await a.replicator.apply(put("n"));
   await expect.poll(() => has(d, "n"), WAIT).toBe(true);

@@ -279,7 +279,16 @@ it("refuses to open what does not fit, and stays usable", async () => {
   await fails({ migration: [] }, "did you mean migrations");
   await fails({ migrations: [TABLE, "VACUUM"] }, "migration 2 was not applied: VACUUM");
   await fails({ transactions: { f: async () => {} } }, "synchronous");
-  await fails({ settings: { "cluster.mode": "multi_region" } }, "conflict resolution");
+  await fails(
+    {
+      settings: {
+        "cluster.mode": "multi_region",
+        "cluster.region_id": "eu",
+        "cluster.bind_addr": "127.0.0.1:7688",
+      },
+    },
+    "without cluster.primary_region",
+  );
   await fails({ from }, "ENOENT");
   writeFileSync(from, "text, and no database");
   await fails({ from }, "not a database");

@@ -103,11 +103,13 @@ export class SqliteCluster {
     const defaults = { delayMsMin: 1, delayMsMax: 3 };
     const network = new SimNetwork({ time, random: random.fork("network"), defaults });
     this.world = { time, random, network };
-    this.members = [...sitesOf(mode, "sync")[0].machines].map(([name, own]) => {
-      const file = path.join(this.#directory, name, "main.db");
-      const settings = { ...own, ...options.settings };
-      return new SqliteMember(name, this.world, file, { ...options, settings });
-    });
+    this.members = sitesOf(mode, "sync")
+      .flatMap(({ machines }) => [...machines])
+      .map(([name, own]) => {
+        const file = path.join(this.#directory, name, "main.db");
+        const settings = { ...own, ...options.settings };
+        return new SqliteMember(name, this.world, file, { ...options, settings });
+      });
   }
 
   static async start(mode: ModeName, schema: string, options: Options = {}) {

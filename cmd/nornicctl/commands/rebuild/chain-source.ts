@@ -8,6 +8,7 @@ import {
   toLogIndex,
   toTerm,
 } from "../../../../pkg/base/index.js";
+import { isActiveActive } from "../../../../pkg/config/config.js";
 import type { LoadedConfig } from "../../../../pkg/config/index.js";
 import { peekIdentity } from "../../../../pkg/data-dir/identity.js";
 import { databaseFile } from "../../../../pkg/data-dir/layout.js";
@@ -123,7 +124,7 @@ function emptySource({ config }: LoadedConfig): Source {
   if (state === STORED_GRAPH.name || fileSystem.exists(databaseFile(config)))
     return {
       ...source,
-      model: config.mode === "multi_region" ? "region" : "graph",
+      model: isActiveActive(config) ? "region" : "graph",
       load: async () => NO_POSITION,
     };
   if (state !== undefined)

@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { parseNodeId } from "../../../../pkg/base/index.js";
+import { isActiveActive, isOneRaftGroup } from "../../../../pkg/config/config.js";
 import { formatHostPort, type LoadedConfig } from "../../../../pkg/config/index.js";
 import type { DataDirectories } from "../../../../pkg/data-dir/layout.js";
 import { RestoreTarget } from "../../../../pkg/data-dir/restore-target.js";
@@ -22,6 +23,7 @@ import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
 import { systemClock } from "../../../../pkg/runtime/node/time.js";
 import type { SqliteStorage } from "../../../../pkg/storage/index.js";
 import { isRegionFileError } from "../../../../pkg/storage/sqlite/schema.js";
+import { remoteMembers } from "../../../../pkg/wiring/modes/node-setup.js";
 import {
   type ApplicationSource,
   stageApplication,
@@ -143,7 +145,7 @@ export async function restoreLocked(
 }
 
 function newClusterOf(name: string, { config }: LoadedConfig): NewCluster {
-  const address = config.mode === "raft" ? formatHostPort(config.cluster.advertise) : null;
+  const address = isOneRaftGroup(config) ? formatHostPort(config.cluster.advertise) : null;
   return { name, address };
 }
 
@@ -154,7 +156,7 @@ function checkNewCluster(name: string, { config }: LoadedConfig): void {
     const next = "--new-cluster takes 1 to 128 letters, digits, dots, dashes or underscores";
     throw usageError(cause, next);
   }
-  if (config.mode !== "multi_region") return;
+  if (!isActiveActive(config)) return;
   const cause = "a region cannot be renamed: its replication state is stored under its name";
   const next =
     "restore without --new-cluster; to create a new region, then run nornicctl region adopt";
@@ -165,7 +167,9 @@ function joinsOthers({ config }: LoadedConfig): boolean {
   const isRaft = config.mode === "raft" || config.mode === "multi_region";
   const { bootstrap, bootstrapOnce = false, peers } = config.raft;
   // A unanimous bootstrap needs empty disks, so a restored node with peers can only join.
-  return isRaft && (!bootstrap || (bootstrapOnce && peers.some(({ id }) => id !== config.nodeId)));
+  const hasPeers =
+    peers.some(({ id }) => id !== config.nodeId) || remoteMembers(config.region).length > 0;
+  return isRaft && (!bootstrap || (bootstrapOnce && hasPeers));
 }
 
 /**
@@ -180,7 +184,7 @@ async function buildEither(
 ): Promise<StagedNode> {
   const { model } = stageOptions.source;
   if (model !== undefined) return stageNode(stageOptions, model);
-  const isRegion = loaded.config.mode === "multi_region";
+  const isRegion = isActiveActive(loaded.config);
   try {
     return await stageNode(stageOptions, isRegion ? "region" : "graph");
   } catch (error) {
@@ -217,13 +221,13 @@ function restored(
   const other = clusterId !== loaded.config.cluster.clusterId;
   const next = [
     ...(other ? [`set NORNICDB_CLUSTER_RAFT_CLUSTER_ID=${clusterId}`] : []),
-    ...(loaded.config.mode === "raft" && newCluster === undefined
+    ...(isOneRaftGroup(loaded.config) && newCluster === undefined
       ? ["if no other member of the cluster is left, run nornicctl recover --yes"]
       : []),
     "application" in source
       ? "start the application, which loads the restored state"
       : "start the node",
-    ...(loaded.config.mode === "raft" && newCluster !== undefined
+    ...(isOneRaftGroup(loaded.config) && newCluster !== undefined
       ? [
           "start each other node empty (nornicctl rejoin --yes sets its data aside); unless it joins by itself, run nornicctl member add ID HOST:PORT",
         ]

@@ -50,10 +50,11 @@ export function problemsBody(problems: readonly HealthProblem[]): readonly objec
 }
 
 /** This node's region and, in multi-region mode, the lag and clock offset of the other regions. */
-function regionHealth({ region, regions }: Health) {
+function regionHealth({ region, primaryRegion, regions }: Health) {
   if (regions === undefined) return { region };
   return {
     region,
+    ...(primaryRegion !== undefined && { primary_region: primaryRegion }),
     regions: regions.map(({ lagEntries, lagBytes, lagMs, clockAheadMs, ...other }) => ({
       ...other,
       lag_entries: lagEntries,
@@ -107,6 +108,7 @@ export function members(health: Health) {
   const self = {
     id: health.nodeId as string,
     address: health.address,
+    ...(health.primaryRegion !== undefined && { region: health.region }),
     state: health.state as string,
     role: health.role,
     healthy: health.healthy,
@@ -116,9 +118,10 @@ export function members(health: Health) {
     lag_bytes: health.isLeader ? 0 : (null as number | null),
   };
   const others = health.peers.map(
-    ({ id, address, role, state, healthy, lag, lagMs, lagBytes }) => ({
+    ({ id, address, role, state, healthy, lag, lagMs, lagBytes, region }) => ({
       id,
       address,
+      ...(region !== undefined && { region }),
       state,
       role,
       healthy: healthy && !health.divergence?.nodes.includes(id),

@@ -57,7 +57,7 @@ export async function openQueries(parts: OpenQueriesParts): Promise<Queries> {
   const { replicator, storage, service, readLevel, clock, timers, random } = parts;
   const host = parts.threads === "worker" ? threadHost(parts) : await localHost(parts);
   const inline = parts.threads === "worker" ? inlineRunner(parts) : undefined;
-  const isMultiRegion = replicator.mode() === "multi_region";
+  const isMultiRegion = replicator.mode() === "multi_region" && storage.regions !== undefined;
   const closing = new AbortController();
   let repair = startSchemaRepair(parts, closing.signal)?.then(() => {
     repair = undefined;

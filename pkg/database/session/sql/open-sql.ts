@@ -69,7 +69,7 @@ export function openSql(parts: OpenSqlParts): Sql {
     supply,
     connections: openBudgets(parts.budgets, CALLER_SLOT).connections,
     parsed: new StatementCache(),
-    hasTables: replicator.mode() !== "multi_region",
+    hasTables: replicator.mode() !== "multi_region" || storage.regions === undefined,
     replicate: (command, claim) => service.writeRows(command, { claim }),
     requireTables: () => service.requireTables(),
     nextId: () => {

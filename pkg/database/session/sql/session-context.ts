@@ -38,7 +38,7 @@ export interface SqlSessionDeps {
   readonly readLevel: ReadLevel;
   readonly supply: Pick<NumberSupply, "of">;
   readonly parsed: StatementCache<ParsedText>;
-  /** False in `multi_region`, which refuses tables. */
+  /** False in active-active regions, which refuse tables. */
   readonly hasTables: boolean;
   readonly clock: Clock;
   readonly timers: Timers;

@@ -2,6 +2,7 @@ import type { LogIndex, RegionId } from "../../../base/index.js";
 import type { Clock } from "../../../runtime/index.js";
 import { ReplicationError } from "../../errors.js";
 import { diagnosisText } from "../../health/problem.js";
+import type { RegionMetrics } from "../../health/region-metrics.js";
 import type { EntityText, KeyRange, RegionInfo } from "../../ports/index.js";
 import type {
   RegionComparison,
@@ -13,7 +14,6 @@ import type { SetAside } from "../../set-aside/index.js";
 import type { HistoryProblem } from "../history/describe.js";
 import { peersOf } from "../history/report.js";
 import { REGION_STREAM_LIMITS } from "../limits.js";
-import type { RegionMetrics } from "../metrics.js";
 import type { RegionEvent } from "../notes.js";
 import type { RegionAccess } from "../region-access.js";
 import { examine, type Finding } from "./examine.js";

@@ -4,7 +4,7 @@ import type { Effect, Input, Step } from "../../driver/effects.js";
 import type { HardState } from "../../ports/index.js";
 import type { TermRun } from "../../progress/index.js";
 import type { RaftMessage } from "../messages.js";
-import type { ConfigEntry, Membership } from "./membership.js";
+import type { ConfigEntry, Membership, Placement } from "./membership.js";
 
 /** A membership change requested by an operator. Changes go through the log one at a time. */
 export type MemberChange =
@@ -14,11 +14,25 @@ export type MemberChange =
       readonly id: NodeId;
       readonly address: string;
       readonly voter: boolean;
+      readonly placement?: Placement;
     }
   | { readonly kind: "promote"; readonly id: NodeId }
   | { readonly kind: "demote"; readonly id: NodeId }
   | { readonly kind: "remove"; readonly id: NodeId }
-  | { readonly kind: "address"; readonly id: NodeId; readonly address: string };
+  | { readonly kind: "address"; readonly id: NodeId; readonly address: string }
+  | { readonly kind: "place"; readonly id: NodeId; readonly placement: Placement };
+
+export type RegionChange =
+  | {
+      readonly kind: "promote_region";
+      readonly region: string;
+      /**
+       * The commit index and heartbeat round at the time of the command. A member has caught up if
+       * it has that entry and has responded to a later round. Default: the current index, any round.
+       */
+      readonly since?: { readonly index: LogIndex; readonly round: number };
+    }
+  | { readonly kind: "remove_region"; readonly region: string };
 
 type Shared<Kind extends Input["kind"]> = Extract<Input, { kind: Kind }>;
 
@@ -86,7 +100,11 @@ export type RaftInput =
   /** The log was compacted up to `base`. */
   | { readonly kind: "compacted"; readonly base: Position }
   | { readonly kind: "read"; readonly ticket: number; readonly level: "LEADER" | "QUORUM" }
-  | { readonly kind: "change_members"; readonly ticket: number; readonly change: MemberChange }
+  | {
+      readonly kind: "change_members";
+      readonly ticket: number;
+      readonly change: MemberChange | RegionChange;
+    }
   /**
    * Transfers leadership to `target`; if null, to the most up-to-date active voter, preferring
    * those with free disk space.

@@ -1,26 +1,29 @@
 import type { NodeId } from "../../../base/index.js";
 import { leadershipOf, note, refuse, send, setLead } from "../../core/turn.js";
-import type { ErrorCode } from "../../errors.js";
 import { hasQuorum } from "../../quorum/index.js";
 import { advanceCommit } from "./commit.js";
-import type { MemberChange, RaftInput } from "./effects.js";
+import type { MemberChange, RaftInput, RegionChange } from "./effects.js";
 import { isActive } from "./leader-quorum.js";
 import { replicateAll } from "./leadership.js";
 import {
+  allMembers,
+  asMember,
   includes,
   isJoint,
+  isRemote,
+  isSamePlacement,
   type Learner,
   MEMBERS_MAX,
   type Member,
   type Membership,
   memberIds,
+  type Placement,
 } from "./membership.js";
 import { syncPeers } from "./peers.js";
+import { type Planned, planRegionChange, type Refusal } from "./region-changes.js";
 import { appendMembership, configIndexOf, membershipOf, type Turn } from "./turn.js";
 
 type Of<Kind extends RaftInput["kind"]> = Extract<RaftInput, { kind: Kind }>;
-type Refusal = { readonly code: ErrorCode; readonly reason: string; readonly hint?: string };
-type Planned = { readonly membership: Membership } | Refusal;
 
 const RETRY_HINT = "run the command again in a moment";
 const LIST_MEMBERS_HINT = "list the members: nornicctl member list";
@@ -37,7 +40,8 @@ export function onChangeMembers(turn: Turn, input: Of<"change_members">): void {
     refuse(turn, [ticket], refusal.code, refusal.reason, refusal.hint ?? RETRY_HINT);
     return;
   }
-  const planned = planChange(membershipOf(s), change);
+  const planned =
+    "region" in change ? planRegionChange(turn, change) : planChange(membershipOf(s), change);
   if ("code" in planned) {
     refuse(turn, [ticket], planned.code, planned.reason, planned.hint ?? LIST_MEMBERS_HINT);
     return;
@@ -94,19 +98,27 @@ function planChange(current: Membership, change: MemberChange): Planned {
     if (memberIds(current).length >= MEMBERS_MAX) {
       return { code: "INVALID", reason: `a cluster has at most ${MEMBERS_MAX} members` };
     }
-    const { address, voter } = change;
+    const { address, voter, placement = {} } = change;
     const other = memberAt(current, address);
     if (other !== undefined) {
       const hint = `give the address of ${id}, or remove ${other} first: nornicctl member remove ${other}`;
       return { code: "CONFLICT", reason: `${address} is the address of ${other}`, hint };
     }
-    const learner: Learner = { id, address, disk: null, promote: voter };
+    const promote = voter && !isRemote(current, placement);
+    const learner: Learner = { id, address, disk: null, ...placement, promote };
     return { membership: { ...current, learners: [...current.learners, learner] } };
   }
-  if (!includes(current, id)) return { code: "NOT_FOUND", reason: `${id} is not a member` };
+  const member = allMembers(current).find((entry) => entry.id === id);
+  if (member === undefined) return { code: "NOT_FOUND", reason: `${id} is not a member` };
+  if (change.kind === "place") return planPlacement(current, member, change.placement);
   if (change.kind === "address") return { membership: withAddress(current, id, change.address) };
   if (change.kind === "promote") {
     if (isVoter) return { code: "CONFLICT", reason: `${id} is already a voter` };
+    if (isRemote(current, member)) {
+      const reason = `${id} stays a learner: it is in region ${member.region}, and only the primary region votes`;
+      const hint = `to move the voters: nornicctl region promote ${member.region}`;
+      return { code: "CONFLICT", reason, hint };
+    }
     const learners = current.learners.map((entry) =>
       entry.id === id ? { ...entry, promote: true } : entry,
     );
@@ -121,6 +133,24 @@ function planChange(current: Membership, change: MemberChange): Planned {
   return {
     membership: withoutVote(current, id, change.kind === "demote" ? { promote: false } : null),
   };
+}
+
+/** RA-60: records a member's settings. A voter that has left the primary region loses its vote. */
+function planPlacement(current: Membership, member: Member, placement: Placement): Planned {
+  const { id, address, disk } = member;
+  if (isSamePlacement(member, placement))
+    return { code: "CONFLICT", reason: `the region of ${id} is already recorded` };
+  const placed: Member = { id, address, disk, ...placement };
+  const mayVote = !isRemote(current, placement);
+  const membership: Membership = {
+    ...current,
+    voters: current.voters.map((voter) => (voter.id === id ? placed : voter)),
+    learners: current.learners.map((learner) =>
+      learner.id === id ? { ...placed, promote: learner.promote && mayVote } : learner,
+    ),
+  };
+  const losesVote = !mayVote && current.voters.length > 1 && current.voters.includes(member);
+  return { membership: losesVote ? withoutVote(membership, id, { promote: true }) : membership };
 }
 
 /** Builds the joint configuration in which `id` is demoted to learner or removed. */
@@ -147,8 +177,8 @@ function memberAt(current: Membership, address: string): NodeId | undefined {
   return all.find((member) => member.address === address)?.id;
 }
 
-function describe(change: MemberChange): string {
-  return `${change.kind} ${change.id}`;
+function describe(change: MemberChange | RegionChange): string {
+  return `${change.kind.replace("_", " ")} ${"region" in change ? change.region : change.id}`;
 }
 
 /** True if the currently active members form a quorum of `membership`. */
@@ -255,14 +285,16 @@ function promoteCaughtUpLearner(turn: Turn, membership: Membership): AutomaticCh
   const ready = membership.learners.find((learner) => {
     const peer = peers.get(learner.id);
     if (!learner.promote || peer === undefined) return false;
+    // RA-60: in mode `raft` no member has a region, so this excludes none.
+    if (!membership.voters.some(({ region }) => region === learner.region)) return false;
     if (!isActive(s, peer, options.ticks.electionTicks)) return false;
     // A few entries can be large, so it also needs everything that preceded its addition.
     if (peer.progress.match < configIndexOf(s)) return false;
     return peer.progress.match + options.limits.promoteLagEntries >= s.log.last;
   });
   if (ready === undefined) return undefined;
-  const { id, address } = ready;
-  const member = { id, address, disk: peers.get(id)?.disk ?? null };
+  const { id } = ready;
+  const member = asMember({ ...ready, disk: peers.get(id)?.disk ?? null });
   const planned: Membership = {
     voters: [...membership.voters, member],
     outgoing: membership.voters,

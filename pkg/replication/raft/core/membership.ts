@@ -69,6 +69,15 @@ export function primaryRegionOf({ voters }: Membership): string | undefined {
   return voters.every((voter) => voter.region === region) ? region : undefined;
 }
 
+/** True if there is a primary region, and the member is known to be in another one. */
+export function isRemote(membership: Membership, { region }: Placement): boolean {
+  return region !== undefined && (primaryRegionOf(membership) ?? region) !== region;
+}
+
+export function isSamePlacement(a: Placement, b: Placement): boolean {
+  return a.region === b.region && a.learnerOnly === b.learnerOnly;
+}
+
 /** Extracts a placement from a member, from settings or from parsed JSON. */
 export function placementOf(from: {
   readonly region?: unknown;

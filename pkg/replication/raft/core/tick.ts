@@ -44,6 +44,7 @@ function leaderTick(turn: Turn): void {
   // the commit up to one heartbeat interval late.
   if (due || s.hard.commit > lead.sentCommit) broadcastHeartbeat(turn);
   expireTransfer(turn);
+  if (s.lead === null) return;
   if (s.phase === "stopping") transferAtShutdown(turn);
   transferIfDiskFull(turn);
   reconcileMembership(turn);

@@ -3,7 +3,8 @@ import { takeoverDelayMs } from "../../core/takeover.js";
 import { leadershipOf, note, refuse, send, setLead } from "../../core/turn.js";
 import { diskPressureReason } from "../../driver/disk-conditions.js";
 import type { RaftInput } from "./effects.js";
-import { isActive } from "./leader-quorum.js";
+import { isActive, isLeaderGone } from "./leader-quorum.js";
+import { includes, primaryRegionOf } from "./membership.js";
 import { becomeFollower } from "./roles.js";
 import type { Peer } from "./state.js";
 import { membershipOf, type Turn } from "./turn.js";
@@ -135,6 +136,22 @@ export function expireTransfer(turn: Turn): void {
   if (transfer.ticket !== null) {
     refuse(turn, [transfer.ticket], "LAGGING", `${transfer.target} did not take over in time`);
   }
+  if (isLeaderGone(turn)) stepDownAfterRemoval(turn);
+}
+
+/**
+ * RA-61: after a switchover, starts an ordinary transfer. Entries are still in flight to the other
+ * region, so a successor that campaigned at once could lack some and lose the election.
+ * @returns false if the leader must step down without one
+ */
+export function transferAfterSwitchover(turn: Turn): boolean {
+  const membership = membershipOf(turn.s);
+  if (primaryRegionOf(membership) === undefined || !includes(membership, turn.options.id))
+    return false;
+  if (leadershipOf(turn).transfer !== null) return true;
+  const successor = bestSuccessor(turn);
+  if (successor !== undefined) startTransfer(turn, successor, null);
+  return successor !== undefined;
 }
 
 /** RA-22: a leader that is no longer a voter sends TimeoutNow to a successor and steps down. */

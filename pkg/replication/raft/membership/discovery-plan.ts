@@ -1,8 +1,8 @@
 import { formatList, type NodeId } from "../../../base/index.js";
 import type { Health } from "../../replicator.js";
-import { bootstrapMembership, isVoter, type Membership } from "../core/membership.js";
+import { bootstrapMembership, isVoter, type Membership, placementOf } from "../core/membership.js";
 import type { BootstrapReport } from "./bootstrap-report.js";
-import { founderOf, type SeedFailure, type SeedResponse } from "./survey.js";
+import { founderOf, type Seed, type SeedFailure, type SeedResponse } from "./survey.js";
 
 /** What one round of requests to the seeds has found. */
 export interface Survey {
@@ -23,7 +23,12 @@ export type DiscoveryPlan =
 export const BOOTSTRAP_RULES = {
   haveAllResponded: (failures: readonly SeedFailure[]): boolean => failures.length === 0,
   holdsData: ({ state }: BootstrapReport): boolean => state === "data",
+  /** RA-62: the nodes of other regions that must report an empty disk too. */
+  regionSeeds: (remotes: readonly Seed[]): readonly Seed[] => remotes,
 };
+
+const FOUNDERS =
+  "; the nodes of cluster.primary_region bootstrap it if they have cluster.raft.bootstrap=once";
 
 /** RA-44, RA-45: decides the next step of a node that has no membership. */
 export function planDiscovery(survey: Survey): DiscoveryPlan {
@@ -40,12 +45,18 @@ export function planDiscovery(survey: Survey): DiscoveryPlan {
   if (stranger !== undefined) return wait(stranger.error);
   const errors = failures.map(({ error }) => error).join("; ");
   if (report.initialVoters === null) {
+    const founders = health.primaryRegion === undefined ? "" : FOUNDERS;
     return responses.length === 0
       ? wait(`cannot join: no member responds (${errors})`)
-      : wait(`waiting to join: no cluster exists yet on ${namesOf(responses)}`);
+      : wait(`waiting to join: no cluster exists yet on ${namesOf(responses)}${founders}`);
   }
   if (BOOTSTRAP_RULES.haveAllResponded(failures)) return planBootstrap(survey);
   const silent = formatList(failures.map(({ seed }) => seed.id ?? seed.address));
+  if (failures.some(({ seed }) => seed.region !== undefined)) {
+    return wait(
+      `waiting for ${silent}: another region may have this cluster's data, so it is bootstrapped when every node in cluster.raft.peers and cluster.remote_regions reports that it is empty (${errors})`,
+    );
+  }
   return wait(
     `waiting for ${silent}: the cluster is bootstrapped when every initial member reports that it is empty (${errors}); cluster.raft.peers lists the initial members`,
   );
@@ -117,29 +128,48 @@ function waitForData({ self, report, responses, failures }: Survey): DiscoveryPl
 }
 
 /** Only one node draws up the membership, so that all initial members write the same entry. */
-function planBootstrap({ self, report, responses }: Survey): DiscoveryPlan {
+function planBootstrap({ self, health: own, report, responses }: Survey): DiscoveryPlan {
   for (const response of responses) {
-    const objection = objectionOf(response, report);
+    const objection = regionObjectionOf(response, own) ?? objectionOf(response, report);
     if (objection !== undefined) return wait(`cannot bootstrap: ${objection}`);
   }
   const founder = founderOf(self.id, responses);
   if (founder !== self.id) {
     return wait(`all initial members are empty; waiting for ${founder} to bootstrap the cluster`);
   }
-  const others = responses.map(({ seed, health, report: other }) => ({
-    id: health.nodeId as NodeId,
-    address: seed.address,
-    disk: other?.disk ?? null,
-  }));
-  const membership = bootstrapMembership([{ ...self, disk: report.disk }, ...others]);
+  const others = responses
+    .filter(({ seed }) => seed.region === undefined)
+    .map(({ seed, health, report: other }) => ({
+      id: health.nodeId as NodeId,
+      address: seed.address,
+      disk: other?.disk ?? null,
+    }));
+  const placement = own.primaryRegion === undefined ? {} : placementOf(own);
+  const voters = [{ ...self, disk: report.disk }, ...others];
+  const membership = bootstrapMembership(voters.map((voter) => ({ ...voter, ...placement })));
   return { kind: "found", membership };
+}
+
+/** RA-62: checks that the initial voters are in one region, and that no other region bootstraps. */
+function regionObjectionOf(
+  { seed, health, report }: SeedResponse,
+  own: Health,
+): string | undefined {
+  const { nodeId, region } = health;
+  const expected = seed.region ?? own.region;
+  if (region !== expected) {
+    const setting = seed.region === undefined ? "cluster.raft.peers" : "cluster.remote_regions";
+    return `${nodeId} is in region ${region}, not ${expected}; correct ${setting}`;
+  }
+  if (seed.region === undefined || !report?.initialVoters) return undefined;
+  return `region ${region} would bootstrap too; give all nodes the same cluster.primary_region`;
 }
 
 function objectionOf(
   { seed, health: { nodeId }, report }: SeedResponse,
   own: BootstrapReport,
 ): string | undefined {
-  if (nodeId !== seed.id) {
+  if (seed.region === undefined && nodeId !== seed.id) {
     return `${seed.address} is ${nodeId}, not ${seed.id}; correct cluster.raft.peers`;
   }
   if (report === undefined) return `${nodeId} does not report whether it is empty; upgrade it`;
@@ -151,7 +181,8 @@ function objectionOf(
 }
 
 /** Regions share the cluster id and the credentials, so the handshake does not tell them apart. */
-function groupOf({ mode, region }: Health): string {
+function groupOf({ mode, region, primaryRegion }: Health): string {
+  if (primaryRegion !== undefined) return `mode ${mode} with cluster.primary_region`;
   return region === null ? `mode ${mode}` : `region ${region}`;
 }
 

@@ -13,6 +13,7 @@ import { isBootstrapLog } from "../core/turn.js";
 import type { RaftMessage } from "../messages.js";
 import type { BootstrapReport } from "./bootstrap-report.js";
 import { awaitsLeader, type DiscoveryPlan, planDiscovery } from "./discovery-plan.js";
+import { encodeMemberSettings, type MemberSettings } from "./placement.js";
 import { type OwnKind, probeKind } from "./probe-kind.js";
 import { type Seed, type SeedFailure, type SeedResponse, surveySeed } from "./survey.js";
 
@@ -29,8 +30,7 @@ export interface DiscoverySettings {
 export interface DiscoveryDeps {
   readonly discovery: DiscoverySettings;
   readonly own: { readonly id: NodeId; readonly address: string };
-  readonly settings: {
-    readonly learner?: boolean | undefined;
+  readonly settings: MemberSettings & {
     readonly awaitsRestore?: boolean | undefined;
   };
   readonly kind?: OwnKind | undefined;
@@ -177,7 +177,7 @@ export class Discovery {
 
   async #join({ leader, address }: Extract<DiscoveryPlan, { kind: "join" }>): Promise<void> {
     const { own, settings, logger, discovery } = this.#deps;
-    const args = { node_id: own.id, address: own.address, learner: settings.learner === true };
+    const args = { node_id: own.id, address: own.address, ...encodeMemberSettings(settings) };
     const result = await this.#call(address, { action: "add member", args });
     if (!discovery.seeds.some((seed) => seed.address === address)) this.#disconnectFrom(address);
     if (result instanceof ReplicationError) {

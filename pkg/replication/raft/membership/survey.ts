@@ -12,6 +12,8 @@ import {
 export interface Seed {
   readonly id?: NodeId;
   readonly address: string;
+  /** Set for a node of another region, which is no initial member. */
+  readonly region?: string;
 }
 
 export interface SeedResponse {

@@ -1,0 +1,84 @@
+/** How the leader learns a member's region, and whether its settings allow it to vote. */
+
+import type { JsonValue, NodeId } from "../../../base/index.js";
+import type { AdminCommand, SettleAdminCommand } from "../../driver/mode.js";
+import { callAdminCommand } from "../../driver/peers/admin-rpc.js";
+import { ReplicationError } from "../../errors.js";
+import type { PeerConnection } from "../../ports/index.js";
+import {
+  allMembers,
+  isSamePlacement,
+  type Membership,
+  type Placement,
+  placementOf,
+} from "../core/membership.js";
+
+/** The admin action that records a member's settings in the membership. */
+export const PLACE_ACTION = "place member";
+/** The admin action that asks a node for its settings. */
+export const MEMBER_SETTINGS_ACTION = "member settings";
+
+export interface MemberSettings {
+  readonly region?: string | undefined;
+  readonly learner?: boolean | undefined;
+}
+
+export function encodeMemberSettings({ region, learner }: MemberSettings): AdminCommand["args"] {
+  return { learner: learner === true, ...(region !== undefined && { region }) };
+}
+
+export function toPlacement({ region, learner }: MemberSettings | AdminCommand["args"]): Placement {
+  return placementOf({ region, learnerOnly: learner });
+}
+
+/** @returns undefined if the node does not respond, or runs a release without the action */
+export async function requestMemberSettings(
+  connection: PeerConnection,
+  timeoutMs: number,
+): Promise<MemberSettings | undefined> {
+  const command = { action: MEMBER_SETTINGS_ACTION, args: {} };
+  const response = await callAdminCommand(connection.address, command, (message) =>
+    connection.call(message, { timeoutMs }),
+  );
+  if (response instanceof ReplicationError) return undefined;
+  const fields: Record<string, JsonValue> = Object(response);
+  return { region: toPlacement(fields).region, learner: fields.learner === true };
+}
+
+export interface PlacementAnnouncerDeps {
+  readonly self: NodeId;
+  readonly settings: MemberSettings;
+  membership(): Membership;
+  /** Sends an admin command to the leader. */
+  sendCommand(command: AdminCommand, settle: SettleAdminCommand): void;
+}
+
+const RETRY_MS = 500;
+
+/** RA-60: sends this node's settings to the leader while the membership records other ones. */
+export class PlacementAnnouncer {
+  readonly #deps: PlacementAnnouncerDeps;
+  #nextMs = Number.NEGATIVE_INFINITY;
+
+  constructor(deps: PlacementAnnouncerDeps) {
+    this.#deps = deps;
+  }
+
+  /** Call only while a leader is known. */
+  tick(nowMs: number): void {
+    if (nowMs < this.#nextMs) return;
+    const { self, settings, membership, sendCommand } = this.#deps;
+    this.#nextMs = Number.POSITIVE_INFINITY;
+    const recorded = allMembers(membership()).find(({ id }) => id === self);
+    if (recorded === undefined || isSamePlacement(recorded, toPlacement(settings))) return;
+    const args = { node_id: self, ...encodeMemberSettings(settings) };
+    sendCommand({ action: PLACE_ACTION, args }, () => {
+      this.#nextMs = nowMs + RETRY_MS;
+    });
+  }
+
+  /** Makes the next tick compare the settings again. */
+  onMembershipChange(): void {
+    this.#nextMs = Number.NEGATIVE_INFINITY;
+  }
+}
