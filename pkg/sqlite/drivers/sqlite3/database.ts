@@ -99,7 +99,9 @@ export class ReplicatedDatabase extends EventEmitter {
 
   close(given?: unknown): this {
     const callback = optionalCallback(given, 0);
+    handleOf(this).isClosing = true;
     const report = (error: unknown): void => {
+      handleOf(this).isClosing = false;
       if (callback !== undefined) callback.call(this, error);
       else if (error) this.emit("error", error);
       if (!error) this.emit("close");
@@ -161,6 +163,7 @@ export class ReplicatedDatabase extends EventEmitter {
 
   interrupt(): never {
     if (!this.open) throw new Error("Database is not open");
+    if (handleOf(this).isClosing) throw new Error("Database is closing");
     throw refused("interrupt()", "a statement runs to its end");
   }
 

@@ -18,6 +18,7 @@ export class Handle {
   readonly scheduler = new Scheduler();
   /** The statements and backups that prevent `close()`. */
   unfinished = 0;
+  isClosing = false;
   opened: DriverConnection | undefined;
 
   constructor(readonly database: EventEmitter) {}

@@ -61,6 +61,9 @@ export function sqlite3Module(nodeOf: NodeOf, loadReal: () => unknown): Sqlite3M
       return node && [node, nodeOf, filename, args];
     },
   );
+  // As in the package, wrappers find these methods with `for … in`.
+  for (const name of [...TRACED_METHODS, "backup"])
+    Database.prototype[name] = Reflect.get(ReplicatedDatabase.prototype, name);
   const exported: Sqlite3Module = {
     ...CONSTANTS,
     ...versions(),
