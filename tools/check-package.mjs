@@ -50,8 +50,8 @@ for (const file of [...entries, ...Object.values(manifest.bin)].map((name) =>
 }
 
 for (const [name, entry] of Object.entries(manifest.exports)) {
-  if (typeof entry === "string") continue;
-  const module = await import(pathToFileURL(path.join(root, entry.default)).href);
+  if (typeof entry === "string" || name === "./register") continue;
+  const module = await import(pathToFileURL(path.join(root, filesOf(entry).at(-1))).href);
   if (Object.keys(module).length === 0) problems.push(`${name} exports nothing`);
 }
 for (const file of Object.values(manifest.bin)) {

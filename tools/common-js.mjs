@@ -4,7 +4,9 @@ import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { build } from "esbuild";
 
-const FORWARDED = ["index", "storage", "sqlite", "contract"];
+const FORWARDED = ["index", "storage", "sqlite", "contract", "register"];
+/** `require` returns the default export of these, as it does for the packages that they replace. */
+const DRIVERS = ["better-sqlite3", "sqlite3"];
 
 const LOADER = `// A test runner's sandbox replaces "process" and "node:module". The main context has the real ones.
 const main = require("node:vm").runInThisContext("globalThis");
@@ -14,8 +16,11 @@ exports.loadAsync = (file) => exports.isSandbox ? exports.load(__filename).loadA
 `;
 
 /** The plain `require` also lets bundlers and file tracers find the module. */
-const forwarderOf = (name) => `const { isSandbox, load } = require("./node-loader.cjs");
-module.exports = isSandbox ? load("./${name}.js") : require("./${name}.js");
+const forwarderOf = (
+  name,
+  member = "",
+) => `const { isSandbox, load } = require("./node-loader.cjs");
+module.exports = isSandbox ? load("./${name}.js")${member} : require("./${name}.js")${member};
 `;
 
 const SIMULATOR = `const { loadAsync } = require("./node-loader.cjs");
@@ -37,6 +42,8 @@ export function buildCommonJs(dist, root) {
   writeFileSync(path.join(dist, "lib/node-loader.cjs"), LOADER);
   for (const name of FORWARDED)
     writeFileSync(path.join(dist, `lib/${name}.cjs`), forwarderOf(name));
+  for (const name of DRIVERS)
+    writeFileSync(path.join(dist, `lib/${name}.cjs`), forwarderOf(name, ".default"));
   return build({
     absWorkingDir: root,
     entryPoints: {

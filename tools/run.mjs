@@ -13,6 +13,7 @@ import path from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { check } from "./check.mjs";
 import { CHECK_STEPS, RELEASE_NODE, releaseSteps } from "./check-steps.mjs";
+import { writeDriverTypes } from "./driver-types.mjs";
 import { npmCommand, run as runCaptured, toolScript } from "./programs.mjs";
 import { keepPublicDeclarations } from "./public-declarations.mjs";
 import { SQLITE_FOLDER, sqliteCommands } from "./sqlite-binary.mjs";
@@ -113,8 +114,13 @@ function buildTypes() {
     const own = readFileSync(`${declared}.d.ts`, "utf8").replaceAll('.js"', '.cjs"');
     writeFileSync(`${declared}.d.cts`, own);
   }
+  writeDriverTypes(at("dist/types/pkg/api"));
   const { exports } = JSON.parse(readFileSync(at("package.json"), "utf8"));
-  const entries = Object.values(exports).flatMap((entry) => [entry.types, entry.require?.types]);
+  const entries = Object.values(exports).flatMap((entry) => [
+    entry.types,
+    entry.require?.types,
+    entry.default?.types,
+  ]);
   keepPublicDeclarations(
     at("dist/types"),
     entries.flatMap((file) => (file ? at(file) : [])),

@@ -37,6 +37,15 @@ await db.execute("REPLACE INTO people VALUES (?)", ["Ada"]);
 console.log(JSON.stringify(await db.query("SELECT name FROM people")));
 await db.close();
 `;
+/** An application that knows nothing of this package. Its file stays empty if it is replicated. */
+const UNMODIFIED = `const db = new Database("app.db");
+db.exec("CREATE TABLE IF NOT EXISTS people (name UNIQUE); REPLACE INTO people VALUES ('Ada')");
+console.log(db.prepare("SELECT name FROM people").pluck().get(), fs.statSync("app.db").size);
+`;
+const PRELOADED = {
+  "preloaded.mjs": `import fs from "node:fs";\nimport Database from "better-sqlite3";\n${UNMODIFIED}`,
+  "preloaded.cjs": `const fs = require("node:fs");\nconst Database = require("better-sqlite3");\n${UNMODIFIED}`,
+};
 const PROGRAMS = {
   "sqlite.mjs": SQLITE,
   "machine.mjs": `import ${MACHINE_NAMES} from "nornic-replication";\nimport { simulate } from "nornic-replication/testing";\n${MACHINE}`,
@@ -47,6 +56,12 @@ const PROGRAMS = {
 const ENTRIES = ["", "/storage", "/testing", "/sqlite"];
 const IMPORTS = ENTRIES.map((entry, at) => `import * as e${at} from "nornic-replication${entry}";`);
 const TYPED = `${IMPORTS.join("\n")}
+import "nornic-replication/register";
+import Database from "nornic-replication/better-sqlite3";
+import sqlite3 from "nornic-replication/sqlite3";
+export const handles: [Database.Database, unknown] = [new Database("app.db"), new sqlite3.Database("app.db")];
+// @ts-expect-error: the SQL is a string
+handles[0].prepare(1);
 export const all = [${ENTRIES.map((_, at) => `e${at}`)}];
 export async function names(): Promise<string[]> {
   const graph = await e0.openGraph({ dataDir: "./data" });
@@ -138,6 +153,14 @@ export async function tryPrograms(root, inFolder) {
   for (const [file, text] of Object.entries(PROGRAMS)) {
     assert.equal(outputOf(file, text, inFolder), '[{"name":"Ada"}]\n');
   }
+  const env = {
+    ...inFolder.env,
+    NODE_OPTIONS: "--import nornic-replication/register",
+    NORNICDB_SQLITE_FILE: "app.db",
+    NORNICDB_DATA_DIR: "preloaded",
+  };
+  for (const [file, text] of Object.entries(PRELOADED))
+    assert.equal(outputOf(file, text, { ...inFolder, env }), "Ada 0\n");
   link(root, "pino", inFolder.cwd);
   writeFileSync(path.join(inFolder.cwd, "watched.mjs"), WATCHED);
   const child = spawn("node", ["--watch", "--no-warnings", "watched.mjs"], {

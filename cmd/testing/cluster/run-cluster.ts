@@ -16,7 +16,9 @@ const HINT_REFRESHES = 15;
 const QUIET_REFRESHES = 5;
 /** One Ctrl-C can arrive twice: from the terminal, and forwarded by npm. */
 const DUPLICATE_SIGNAL_MS = 1_000;
-const PROGRAM_HINT = "a program must open its node with { env: process.env } and keep running";
+const PROGRAM_HINT = process.env.NORNICDB_SQLITE_FILE
+  ? "a program must open NORNICDB_SQLITE_FILE when it starts, and keep running"
+  : "a program must open its node with { env: process.env } and keep running";
 
 /**
  * Starts the nodes, shows their state until a signal arrives, and stops them.

@@ -21,6 +21,13 @@ interface Run {
   isStopped?: boolean;
 }
 
+/** Adds `nornic-replication/register` if the program has a SQLite file to replicate. */
+function withPreload(environment: Environment): Environment {
+  if (!process.env.NORNICDB_SQLITE_FILE) return environment;
+  const preload = new URL("./register.js", import.meta.url);
+  return { ...environment, NODE_OPTIONS: `${environment.NODE_OPTIONS} --import ${preload}` };
+}
+
 /** Owns the processes of a plan. It never restarts one by itself. */
 export class Supervisor implements Controlled {
   readonly #plan: Plan;
@@ -116,7 +123,7 @@ export class Supervisor implements Controlled {
     if (command.length === 0) return this.#startServer(id);
     const environment = {
       ...this.#cluster.environmentOf(id),
-      ...this.#links.environmentOf(id),
+      ...withPreload(this.#links.environmentOf(id)),
       NORNIC_LAUNCHER_PRIMARY_REGION: DEFAULT_PRIMARY_REGION,
     };
     this.#track(

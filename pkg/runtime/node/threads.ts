@@ -29,12 +29,19 @@ const READ_MODULES_DIRECTLY = `
   promises.readFile = async (file, options) =>
     file instanceof URL && !options ? readFileSync(file) : readFile(file, options);`;
 
+const OWN_THREAD = "isNornicThread";
+
+/** True in a thread from `startThread`, once the preloads that it inherits have run. */
+export function isOwnThread(): boolean {
+  return OWN_THREAD in globalThis;
+}
+
 /**
  * Starts a thread that inherits the Node.js options of the process, such as loaders and permissions.
  * Node.js refuses a file as the entry point under `--input-type`, so a `data:` module imports it.
  */
 export function startThread(program: URL, options: WorkerOptions): Worker {
-  const source = `${READ_MODULES_DIRECTLY} await import(${JSON.stringify(program.href)});`;
+  const source = `globalThis.${OWN_THREAD} = true; ${READ_MODULES_DIRECTLY} await import(${JSON.stringify(program.href)});`;
   return new Worker(
     new URL(`data:text/javascript,${encodeURIComponent(source)}`),
     withinPlan(options),

@@ -50,7 +50,10 @@ const TEXTS_PER_EVENT_MAX = 32;
  * its backup fails or its pair cannot fail over. The actions of network clients are audited on
  * standard error.
  */
-export function warningLogger(): Logger {
+export function warningLogger(
+  emit: (message: string, options: NodeJS.EmitWarningOptions) => void = (message, options) =>
+    process.emitWarning(message, options),
+): Logger {
   const emitted = new Map<string, Set<string>>();
   const isDue = (code: string, message: string): boolean => {
     // The node logs this event once per occurrence of a problem.
@@ -66,13 +69,12 @@ export function warningLogger(): Logger {
       if (fields.audit === true && fields.protocol !== "library") {
         const line = { ts: new Date().toISOString(), level, event: code, msg: message, ...fields };
         process.stderr.write(`${JSON.stringify(line)}\n`);
-      } else if (USAGE_EVENTS.includes(code))
-        process.emitWarning(message, { type: "NornicWarning", code });
+      } else if (USAGE_EVENTS.includes(code)) emit(message, { type: "NornicWarning", code });
       else if (
         level === "error" ||
         (level === "warn" && fields.audit !== true && isDue(code, message))
       )
-        process.emitWarning(message, {
+        emit(message, {
           code,
           ...(Object.keys(fields).length > 0 && { detail: JSON.stringify(fields) }),
         });

@@ -1,0 +1,10 @@
+/** The entry point `nornic-replication/better-sqlite3`. `tools/driver-types.mjs` declares it. */
+
+import { betterSqlite3Module } from "../sqlite/drivers/better-sqlite3/module.js";
+import { nodeOf } from "../wiring/sqlite/process-node.js";
+
+const Database = betterSqlite3Module(nodeOf);
+
+// biome-ignore lint/style/noDefaultExport: the interface of the package that this replaces
+export default Database;
+export const { SqliteError } = Database;

@@ -1,0 +1,27 @@
+/** The entry point `nornic-replication/sqlite3`. `tools/driver-types.mjs` declares it. */
+
+import { createRequire } from "node:module";
+import path from "node:path";
+import { sqlite3Module } from "../sqlite/drivers/sqlite3/module.js";
+import { nodeOf } from "../wiring/sqlite/process-node.js";
+
+/** The package belongs to the application, so it may not be visible from this one. */
+function loadReal(): unknown {
+  const load = createRequire(import.meta.url);
+  const paths = [path.dirname(process.argv[1] ?? "."), process.cwd(), import.meta.dirname];
+  try {
+    return load(load.resolve("sqlite3", { paths }));
+  } catch (cause) {
+    throw new Error(
+      "a database other than NORNICDB_SQLITE_FILE needs the package sqlite3, which cannot be loaded: correct the path, or run npm install sqlite3",
+      { cause },
+    );
+  }
+}
+
+const sqlite3 = sqlite3Module(nodeOf, loadReal);
+
+// biome-ignore lint/style/noDefaultExport: the interface of the package that this replaces
+export default sqlite3;
+export const { Database, Statement, cached, verbose, OPEN_READONLY, OPEN_READWRITE, OPEN_CREATE } =
+  sqlite3;

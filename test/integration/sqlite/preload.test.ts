@@ -1,0 +1,231 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import * as fs from "node:fs";
+import path from "node:path";
+import Database from "better-sqlite3";
+import { expect, it, onTestFinished } from "vitest";
+import { freePorts } from "../../../cmd/testing/launcher/index.js";
+import { clusterEnvironments, type EmbeddedMode } from "../../harness/embedded-cluster.js";
+import { ROOT } from "../../harness/nornicd.js";
+import { NODE_SQLITE3, requires } from "../../harness/prerequisites.js";
+import { until } from "../../harness/until.js";
+import { repeated, repetition } from "../../support/lane-sampling.js";
+import { open, scratchDirectory } from "../../support/sqlite/cluster.js";
+
+const PRELOAD = ["--import", "nornic-replication/register"];
+const OPEN = `const db = require("better-sqlite3")("app.db"); db.exec("CREATE TABLE IF NOT EXISTS t (v)");`;
+const PRINT = `console.log("rows", db.prepare("SELECT v FROM t").pluck().all().join());`;
+const SERVE = `${OPEN} ${PRINT} setInterval(() => {}, 1000);`;
+
+/** The directory of an application that has installed this package. */
+function project(files: Record<string, string>, row?: string) {
+  const cwd = scratchDirectory();
+  const at = (name: string) => path.join(cwd, name);
+  fs.mkdirSync(at("node_modules"));
+  fs.symlinkSync(ROOT, at("node_modules/nornic-replication"));
+  fs.symlinkSync(NODE_SQLITE3, at("node_modules/sqlite3"));
+  for (const name of ["better-sqlite3", "knex", "sequelize", "typeorm"])
+    fs.symlinkSync(path.join(ROOT, "node_modules", name), at(`node_modules/${name}`));
+  for (const [name, text] of Object.entries(files)) fs.writeFileSync(at(name), text);
+  if (row) new Database(at("app.db")).exec(`CREATE TABLE t AS SELECT '${row}' AS v`).close();
+  const start = (settings = {}, args = [...PRELOAD, Object.keys(files)[0]]) => {
+    const env = { ...process.env, NORNICDB_SQLITE_FILE: "./app.db", ...settings };
+    const child = spawn(process.execPath, args, { cwd, env });
+    const output = { out: "", err: "" };
+    child.stdout.on("data", (data) => (output.out += data));
+    child.stderr.on("data", (data) => (output.err += data));
+    const exited = once(child, "close").then(([code, signal]) => ({
+      exit: signal ?? code,
+      ...output,
+    }));
+    const stop = () => {
+      child.kill();
+      return exited;
+    };
+    onTestFinished(async () => void (await stop()));
+    const prints = async (text: string) => {
+      await until(text, () => child.exitCode !== null || (output.out + output.err).includes(text));
+      expect(output.out + output.err).toContain(text);
+    };
+    return { exited, stop, prints };
+  };
+  return { at, start, run: (...args: Parameters<typeof start>) => start(...args).exited };
+}
+
+it("AF-2 adopts the file once, leaves it unchanged, and exits after the application's last write", async () => {
+  const app = project(
+    {
+      "app.mjs": `import Database from "better-sqlite3";
+      process.chdir("node_modules");
+      const db = new Database("../link.db");
+      new Database("../other.db").exec("CREATE TABLE IF NOT EXISTS plain (v)");
+      process.on("exit", () => db.exec("INSERT INTO t VALUES ('last')"));
+      ${PRINT} if (process.env.EXIT) process.exit(3);`,
+    },
+    "old",
+  );
+  fs.symlinkSync("app.db", app.at("link.db"));
+  const original = fs.readFileSync(app.at("app.db"));
+  expect(await app.run({ EXIT: "1" })).toEqual({ exit: 3, out: "rows old\n", err: "" });
+  expect(await app.run()).toEqual({ exit: 0, out: "rows old,last\n", err: "" });
+  expect(fs.readFileSync(app.at("app.db"))).toEqual(original);
+  expect(fs.readFileSync(app.at("other.db"), "latin1")).toContain("plain");
+
+  new Database(app.at("app.db")).exec("UPDATE t SET v = 'stale'").close();
+  expect(await app.run()).toMatchObject({
+    out: "rows old,last,last\n",
+    err: expect.stringContaining("sqlite_source_differs"),
+  });
+  fs.rmSync(app.at("data"), { recursive: true });
+  expect(await app.run()).toMatchObject({
+    exit: 1,
+    err: expect.stringContaining("was adopted before"),
+  });
+  fs.rmSync(app.at("app.db.adopted"));
+  expect(await app.run()).toMatchObject({ exit: 0, out: "rows stale\n" });
+});
+
+it(
+  "replaces sqlite3 under --require, and keeps a new database over a later file",
+  requires("node-sqlite3"),
+  async () => {
+    const app = project({
+      "app.cjs": `const isNew = !require("fs").existsSync("app.db");
+      import("sqlite3").then(({ default: { Database, OPEN_URI } }) => {
+        const db = new Database("file:app%2edb?mode=rwc", OPEN_URI | 6);
+        db.serialize();
+        if (isNew) db.run("CREATE TABLE t (v)");
+        db.run("INSERT INTO t VALUES (1)").get("SELECT count(*) n FROM t", console.log);
+      });`,
+    });
+    const run = () => app.run({}, ["--require", PRELOAD[1], "app.cjs"]);
+    for (const n of [1, 2])
+      expect(await run()).toEqual({ exit: 0, out: `null { n: ${n} }\n`, err: "" });
+    expect(fs.statSync(app.at("app.db")).size).toBe(0);
+    new Database(app.at("app.db")).exec("CREATE TABLE t (v)").close();
+    expect((await run()).err).toContain("already has another database");
+  },
+);
+
+it("warns if the file is never opened, and opens no file without the setting", async () => {
+  const app = project({ "app.cjs": OPEN });
+  expect((await app.run({ NORNICDB_SQLITE_FILE: undefined })).err).toContain("is not set");
+  expect(fs.existsSync(app.at("app.db"))).toBe(false);
+  expect(await app.run({ NORNICDB_SQLITE_FILE: "typo.db" })).toMatchObject({
+    exit: 0,
+    err: expect.stringMatching(/not opened typo.db.*has opened .*app.db/),
+  });
+});
+
+it("serves the child of a launcher, and refuses a second process and a worker", async () => {
+  const app = project({
+    "launcher.cjs": `require("child_process").fork("app.cjs");`,
+    "app.cjs": `${OPEN} const second = require.resolve("./second.cjs");
+      require("child_process").fork(second, { cwd: "node_modules" })
+        .on("exit", () => new (require("worker_threads").Worker)(second));`,
+    "second.cjs": `try { require("better-sqlite3")(__dirname + "/app.db"); }
+      catch (error) { console.log(error.code, error.message); }`,
+  });
+  expect(await app.run()).toEqual({
+    exit: 0,
+    err: "",
+    out: expect.stringMatching(/^SQLITE_CANTOPEN .*process.*\nSQLITE_CANTOPEN .*worker thread/),
+  });
+});
+
+it.each([
+  ["no handler", "", "SIGTERM"],
+  [
+    "a handler that writes",
+    `process.on("SIGTERM", () => setTimeout(() => process.exit(db.prepare("INSERT INTO t VALUES (1), (2)").run().changes), 50));`,
+    2,
+  ],
+  [
+    "a handler that raises it again if it is the only one",
+    `process.on("SIGTERM", function own() {
+    if (process.listenerCount("SIGTERM") > 1) process.exit(9);
+    process.off("SIGTERM", own).kill(process.pid);
+  });`,
+    "SIGTERM",
+  ],
+])("stops the node cleanly at SIGTERM with %s", async (_title, handler, exit) => {
+  const app = project({ "app.cjs": SERVE + handler }).start({ NORNICDB_LOG_LEVEL: "info" });
+  await app.prints("rows");
+  expect(await app.stop()).toMatchObject({
+    exit,
+    err: expect.stringMatching(/"event":"stopping"/),
+  });
+});
+
+it.for(repeated<EmbeddedMode[]>(["raft"], ["raft", "ha_standby"]))(
+  "AF-1 refuses differing files in %s, and then adopts the remaining one",
+  async (mode) => {
+    const [a, b, c] = await clusterEnvironments(mode);
+    const [first, last] = ["first", "last"].map((row) => project({ "app.cjs": SERVE }, row));
+    // A member without the drivers reports that it has no file.
+    const member = c && open({ env: c });
+    for (const result of await Promise.all([first.run(a), last.run(b)]))
+      expect(result).toMatchObject({
+        exit: 1,
+        err: expect.stringMatching(/the files of .* differ/),
+      });
+    fs.rmSync(first.at("app.db"));
+    for (const app of [first.start(a), last.start(b)]) await app.prints("rows last");
+    await member;
+  },
+);
+
+it("AF-1 does not start empty while a member is missing", repetition(), async () => {
+  const [a, b, c] = await clusterEnvironments("raft");
+  const start = (env: object, row?: string) => project({ "app.cjs": SERVE }, row).start(env);
+  const apps = [start(a), start(b)];
+  await apps[0].prints("needs every member");
+  const holder = project({ "app.cjs": SERVE }, "late");
+  apps.push(holder.start(c));
+  for (const app of apps) await app.prints("rows late");
+  // The marker does not stop a member that has lost only its own disk.
+  await apps[2].stop();
+  fs.rmSync(c.NORNICDB_DATA_DIR, { recursive: true });
+  await holder.start(c).prints("rows late");
+});
+
+for (const [mode, ...ids] of [
+  ["raft", "n1", "n2", "n3"],
+  ["ha_standby", "n1", "n2"],
+  ["multi_region", "eu1", "us1"],
+])
+  it(
+    `runs under the launcher in ${mode}, whose nodes share the file`,
+    repetition(mode !== "raft"),
+    async () => {
+      const cluster = await freePorts(mode === "multi_region" ? 2 : 3);
+      const flags = `--mode ${mode} --cluster-port ${cluster} --http-port 0 --port 0`.split(" ");
+      const args = [path.join(ROOT, "dist/cmd/testing/main.js"), "cluster", ...flags, "app.cjs"];
+      const launcher = project({ "app.cjs": SERVE }, "old").start({}, args);
+      for (const id of ids) await launcher.prints(`${id} | rows old`);
+      await launcher.prints("the cluster is ready");
+      expect(await launcher.stop()).toMatchObject({
+        exit: 0,
+        out: expect.not.stringMatching(/not opened|\[sqlite_source/),
+      });
+    },
+  );
+
+it("serves Knex, TypeORM and Sequelize as their guide configures them", async () => {
+  const app = project(
+    {
+      "app.cjs": `(async () => {
+      const knex = require("knex")({ client: "better-sqlite3", connection: { filename: "app.db" }, useNullAsDefault: true });
+      await knex.transaction((tx) => tx("t").insert({ v: "knex" }));
+      await knex.destroy();
+      const source = new (require("typeorm").DataSource)({ type: "better-sqlite3", database: "app.db", driver: require("nornic-replication/better-sqlite3") });
+      await (await source.initialize()).transaction((tx) => tx.query("INSERT INTO t VALUES ('typeorm')"));
+      const sequelize = new (require("sequelize"))({ dialect: "sqlite", storage: "app.db", dialectModule: require("nornic-replication/sqlite3"), logging: false });
+      await sequelize.transaction((transaction) => sequelize.query("INSERT INTO t VALUES ('sequelize')", { transaction }));
+      ${OPEN} ${PRINT}
+    })();`,
+    },
+    "old",
+  );
+  expect(await app.run()).toEqual({ exit: 0, out: "rows old,knex,typeorm,sequelize\n", err: "" });
+});
