@@ -86,6 +86,7 @@ export function releaseSteps(root, isFull) {
     { name: "coverage", command: "run coverage", flags: sized(SHORT_COVERAGE, []) },
     simulated("accidents", "accidents --"),
     simulated("operations", "accidents -- --operations"),
+    simulated("sites", "accidents -- --sites"),
     simulated("slowness", "slowness --"),
     simulated("callers", "slowness -- --callers"),
     { name: "schedules", command: `run schedules -- --count ${sized(1, 25)}` },

@@ -329,10 +329,20 @@ function addMemberCommands(program: Command, { io, print, online }: Actions): vo
     .description("after a permanent loss of quorum: makes this stopped node the only voter")
     .option("--yes", "apply the change; without it, this is a dry run")
     .option("--keep <side>", "this node's id or backup, if they differ or the backup is unreadable")
+    .option(
+      "--lost <name[,name]>",
+      "supersede these members or regions, and keep the others",
+      addNames,
+    )
+    .option("--from <id>", "with --lost: first copy the later entries of this running survivor")
     .action(async (options: SettingsOptions & { yes?: boolean; keep?: string }) => {
       const { recover, settingsFrom } = await offlineCommands();
       print(await recover(settingsFrom(options, io), options, io));
     });
+}
+
+function addNames(text: string, before: readonly string[] = []): string[] {
+  return [...before, ...text.split(",")];
 }
 
 function addTransactionCommands(program: Command, { online }: Actions): void {
@@ -713,7 +723,7 @@ function addDoctor(program: Command, { io, print }: Actions): void {
     .option(
       "--lost <name[,name]>",
       "declare that these nodes or regions, or their disks, are permanently lost",
-      (text: string, before: readonly string[] = []) => [...before, ...text.split(",")],
+      addNames,
     )
     .option("--keep <side>", "if two sides may have acknowledged writes, the one to keep")
     .action(async (_options, command: Command) =>

@@ -211,6 +211,8 @@ export interface HistoryConflict {
   readonly ownIndex: number;
   readonly peerIndex: number;
   readonly peerLeads: boolean;
+  /** The side that a recovery on the other side has declared lost, if any. */
+  readonly superseded?: "own" | "peer" | "both";
 }
 
 /** The identity of a node's committed data. */

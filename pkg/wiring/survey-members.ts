@@ -21,7 +21,11 @@ const TIMEOUT_MS = 3_000;
 
 export interface MemberResponse extends SeedResponse {
   /** Absent from an earlier release. */
-  readonly log?: { readonly history: History; readonly lastWrite: number };
+  readonly log?: {
+    readonly history: History;
+    readonly lastWrite: number;
+    readonly servesEntries?: boolean;
+  };
 }
 
 export type MemberReport = MemberResponse | (SeedFailure & { readonly isRefusal: boolean });
@@ -82,7 +86,8 @@ async function reportOf(seed: Seed, connection: PeerConnection): Promise<MemberR
   if (log === null || log instanceof ReplicationError) return found;
   const fields = new PayloadFields(log, LOG_HISTORY_ACTION);
   const history = decodeHistory(fields.value("history"));
-  return { ...found, log: { history, lastWrite: fields.count("last_write") } };
+  const servesEntries = fields.value("serves_entries") === true;
+  return { ...found, log: { history, lastWrite: fields.count("last_write"), servesEntries } };
 }
 
 /** @returns the cause, if the error shows that a process listens at the address */

@@ -1,32 +1,23 @@
-import { existsSync } from "node:fs";
-import { join } from "node:path";
-import { parseNodeId } from "../../../pkg/base/index.js";
-import { formatHostPort, type LoadedConfig } from "../../../pkg/config/index.js";
-import {
-  loadOrCreateIdentity,
-  type StoredIdentity,
-  writeIdentity,
-} from "../../../pkg/data-dir/identity.js";
+import type { LoadedConfig } from "../../../pkg/config/index.js";
+import { type StoredIdentity, writeIdentity } from "../../../pkg/data-dir/identity.js";
 import { walDirectory } from "../../../pkg/data-dir/layout.js";
-import { RestoreTarget } from "../../../pkg/data-dir/restore-target.js";
 import {
+  type Declaration,
   forceSingleVoter,
   type RecoveryInfo,
-  readRecoveryInfo,
+  supersedeMembers,
 } from "../../../pkg/replication/raft/force-recovery.js";
-import { noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
-import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
-import { systemRandom } from "../../../pkg/runtime/node/random.js";
-import { systemClock } from "../../../pkg/runtime/node/time.js";
-import { openSegmentedLog } from "../../../pkg/wal/index.js";
-import { hasRunInPair } from "../../../pkg/wiring/modes/mode-change.js";
+import { type NodeSystem, nodeSystem } from "../../../pkg/wiring/node-system.js";
 import { EXIT } from "../../exit-codes.js";
-import { Failure, usageError } from "../failure.js";
+import { type Failure, usageError } from "../failure.js";
 import type { Io } from "../io.js";
 import { type CommandResult, rangeText, table } from "../output.js";
 import { directoriesOf } from "../settings.js";
 import { catchUp, type RecoverOptions } from "./rebuild/catch-up.js";
-import { DIRECTORY_HINT, requireLog } from "./wal.js";
+import { membershipBeforeRebuild } from "./rebuild/take-inventory.js";
+import { declareLost, type LossOptions } from "./recover/declare-lost.js";
+import { withStoppedMember } from "./recover/stopped-member.js";
+import { requireLog } from "./wal.js";
 
 /**
  * Recovers from permanent quorum loss by making the stopped node the only voter, with its whole
@@ -36,14 +27,29 @@ import { DIRECTORY_HINT, requireLog } from "./wal.js";
  */
 export async function recover(
   loaded: LoadedConfig,
-  options: RecoverOptions,
+  options: RecoverOptions & Partial<LossOptions>,
   io: Io,
 ): Promise<CommandResult> {
+  const { mode } = loaded.config;
+  const { lost, from } = options;
+  if (mode !== "raft" && mode !== "multi_region") throw notRaft(mode);
+  if (from !== undefined && lost === undefined)
+    throw usageError(
+      "nothing was changed: --from requires --lost",
+      "nornicctl doctor --lost ID,ID",
+    );
+  requireLog(walDirectory(directoriesOf(loaded)));
   // The dry run checks the settings and the lock before anything is replaced.
   const before = await forceVoter(loaded, false);
+  const former = lost && before.info.members === null ? membershipBeforeRebuild(loaded) : undefined;
+  const declared = lost && (await declareLost(loaded, { ...options, lost, former }, nodeSystem()));
   const rows = await catchUp(loaded, options, io);
-  const after = options.yes ? await forceVoter(loaded, true) : before;
-  return toResult({ ...after, info: { ...after.info, members: before.info.members } }, rows);
+  const after = options.yes ? await forceVoter(loaded, true, declared) : before;
+  return toResult(
+    { ...after, info: { ...after.info, members: before.info.members } },
+    rows,
+    declared,
+  );
 }
 
 interface Outcome {
@@ -54,53 +60,24 @@ interface Outcome {
 }
 
 /** The change of membership alone, without a look at other copies. */
-export async function forceVoter(loaded: LoadedConfig, yes: boolean): Promise<Outcome> {
-  const { config } = loaded;
-  if (config.mode !== "raft" && config.mode !== "multi_region") throw notRaft(config.mode);
-  const directories = directoriesOf(loaded);
-  requireLog(walDirectory(directories));
-  if (!existsSync(join(directories.replicationDir, "node.json"))) {
-    const cause = `there is no node.json in ${directories.replicationDir}`;
-    throw new Failure(EXIT.failed, "NO_DATA", cause, DIRECTORY_HINT);
-  }
-  const fileSystem = nodeFileSystem();
-  const lock = await new RestoreTarget(directories, fileSystem).lock();
-  try {
-    const wanted = { nodeId: config.nodeId, clusterId: config.cluster.clusterId };
-    const ports = { fileSystem, random: systemRandom };
-    const stored = await loadOrCreateIdentity(
-      { ...wanted, nodeId: null },
-      directories.replicationDir,
-      ports,
-    );
-    const log = await openSegmentedLog({
-      directory: walDirectory(directories),
-      fileSystem,
-      clock: systemClock,
-      logger: silentLogger,
-      metrics: noMetrics,
-      clusterId: stored.clusterId,
-    });
-    try {
-      const info = readRecoveryInfo({ log, directory: directories.replicationDir, fileSystem });
-      // No peer knows a standalone node by its id, so it can take the configured one.
-      const isStandalone = !info.members && !hasRunInPair(log);
-      const nodeId = isStandalone ? parseNodeId(config.nodeId ?? "") : undefined;
-      const identity = nodeId
-        ? { ...stored, nodeId }
-        : await loadOrCreateIdentity(wanted, directories.replicationDir, ports);
-      if (yes && identity.nodeId !== stored.nodeId)
-        await writeIdentity(fileSystem, directories.replicationDir, identity);
-      const address = formatHostPort(config.cluster.advertise);
-      const self = { id: identity.nodeId, address, disk: identity.diskId };
-      const written = yes ? await forceSingleVoter(log, self, systemClock.wallMs()) : null;
-      return { identity, address, info, written };
-    } finally {
-      await log.close();
-    }
-  } finally {
-    lock.release();
-  }
+export function forceVoter(
+  loaded: LoadedConfig,
+  yes: boolean,
+  declared?: Declaration,
+  system: NodeSystem = nodeSystem(),
+): Promise<Outcome> {
+  return withStoppedMember(loaded, system, async (member) => {
+    const { identity, self, log, info } = member;
+    const outcome = { identity, address: self.address, info };
+    if (!yes) return { ...outcome, written: null };
+    if (member.isRenamed)
+      await writeIdentity(system.fileSystem, directoriesOf(loaded).replicationDir, identity);
+    const nowMs = system.clock.wallMs();
+    const written = await (declared === undefined
+      ? forceSingleVoter(log, self, nowMs)
+      : supersedeMembers(member, declared, nowMs));
+    return { ...outcome, written };
+  });
 }
 
 type Written = Awaited<ReturnType<typeof forceSingleVoter>> | null;
@@ -108,11 +85,12 @@ type Written = Awaited<ReturnType<typeof forceSingleVoter>> | null;
 function toResult(
   { identity, address, info, written }: Outcome,
   copies: Readonly<Record<string, string>>,
+  declared: Declaration | undefined,
 ): CommandResult {
   const { nodeId, clusterId } = identity;
   const { last, term, commit, members } = info;
   const voters = members?.membership.voters.map(({ id }) => id) ?? [];
-  const lost = voters.filter((id) => id !== nodeId);
+  const lost = declared?.lost ?? voters.filter((id) => id !== nodeId);
   const undecided =
     last.index > commit ? `${rangeText(commit + 1, last.index)}; they will be committed` : "none";
   const mayBeLost =
@@ -130,10 +108,11 @@ function toResult(
     ...Object.entries(copies),
     ["may be lost", mayBeLost],
   ];
+  const next = declared === undefined ? rejoinText(lost) : FOLLOWING_TEXT;
   return {
     exit: EXIT.ok,
     json: { nodeId, clusterId, address, last, term, commit, members, lost, written, copies },
-    text: table(rows) + (written === null ? dryRunText(nodeId) : done(nodeId, written, lost)),
+    text: table(rows) + (written === null ? dryRunText(nodeId) : done(nodeId, written, next)),
   };
 }
 
@@ -141,12 +120,19 @@ function dryRunText(nodeId: string): string {
   return `nothing was changed; ${nodeId} would become the only voter\nnext: run nornicctl wal info on every readable disk and compare "last term", then "entries";\non the most up-to-date one: nornicctl recover --yes\n`;
 }
 
-function done(nodeId: string, { index, term }: NonNullable<Written>, lost: readonly string[]) {
-  const others = lost.map(
+function done(nodeId: string, { index, term }: NonNullable<Written>, others: string): string {
+  return `${nodeId} is the only voter as of index ${index}, term ${term}\nnext: start ${nodeId}; ${others}`;
+}
+
+const FOLLOWING_TEXT =
+  "the survivors follow it, and a lost member stops serving at its first contact with them\n";
+
+function rejoinText(lost: readonly string[]): string {
+  const steps = lost.map(
     (id) =>
       `  ${id}: if it has data, run nornicctl rejoin --yes there; it joins through its peers or join setting\n`,
   );
-  return `${nodeId} is the only voter as of index ${index}, term ${term}\nnext: start ${nodeId}; never start another member on its old data\n${others.join("")}`;
+  return `never start another member on its old data\n${steps.join("")}`;
 }
 
 function notRaft(mode: string): Failure {

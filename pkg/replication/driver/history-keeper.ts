@@ -73,7 +73,11 @@ export class HistoryKeeper {
 
   describeLog(): JsonValue {
     const { history, log } = this.#deps;
-    return { history: encodeHistory(history.current()), last_write: lastWriteOf(log) };
+    return {
+      history: encodeHistory(history.current()),
+      last_write: lastWriteOf(log),
+      serves_entries: true,
+    };
   }
 
   /** HI-8: why a conflict of histories keeps this node from serving; undefined if none does. */
@@ -93,7 +97,19 @@ export class HistoryKeeper {
     return writers.findLast((writer) => writer !== self) as NodeId | undefined;
   }
 
-  isolationError(): ReplicationError | undefined {
+  /** HI-8, HI-14: why this node refuses a call of its own client. */
+  clientRefusal(isLocalRead: boolean): ReplicationError | undefined {
+    return isLocalRead && !this.#deps.historyGate?.isSuperseded
+      ? undefined
+      : this.#isolationError();
+  }
+
+  /** HI-15: why this node neither logs a write nor confirms a read, whichever node sent it. */
+  leaderRefusal(): ReplicationError | undefined {
+    return this.#isolationError();
+  }
+
+  #isolationError(): ReplicationError | undefined {
     const reason = this.isolation()?.message;
     if (reason === undefined) return undefined;
     return new ReplicationError("NO_LEADER", reason, { hint: "nornicctl rejoin" });

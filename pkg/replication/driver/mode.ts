@@ -53,6 +53,8 @@ export interface ModeHost<State, I> {
   serveMember(request: MemberRequest): Promise<JsonValue>;
   /** HI-9: returns a peer that is known to have committed entries which this node lacks. */
   peerAhead(): NodeId | undefined;
+  /** HI-15: why a conflict of histories forbids this node to confirm another node's read. */
+  isolation(): ReplicationError | undefined;
   /** The last other node that has written entries of this node's log. */
   otherWriter(): NodeId | undefined;
   emit(event: ReplicatorEvent | ConflictEvent): void;
@@ -207,6 +209,9 @@ export abstract class Mode<State, I, E> {
 
   /** HI-10: gives up a side of a fork that holds no write. Only a pair can. */
   yieldTo(_peer: NodeId): void {}
+
+  /** HI-14: leaves a Raft group that a recovery has replaced, or ends that state. */
+  setFenced(_isFenced: boolean): void {}
 
   /** Requests a leadership transfer because this leader's state machine is stalled. */
   stepDown(): void {}

@@ -289,6 +289,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       serveMember: async (request) =>
         (await this.#deps.listener.onMemberRequest?.(request)) ?? null,
       peerAhead: () => this.#deps.historyGate?.peerAhead(),
+      isolation: () => this.#history?.leaderRefusal(),
       otherWriter: () => this.#history?.otherWriter(this.#deps.identity.nodeId),
       emit: (event) => this.#deps.listener.onEvent(event),
       fail: (error) => this.#driver.fail(error),
@@ -314,9 +315,11 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       appliedIndex: () => this.#driver.applier.applied.index,
       confirmLeadership: () =>
         new Promise((resolve, reject) =>
-          mode.read("LEADER", undefined, (outcome) =>
-            outcome instanceof ReplicationError ? reject(outcome) : resolve(),
-          ),
+          mode.read("LEADER", undefined, (outcome) => {
+            const result = this.#history?.leaderRefusal() ?? outcome;
+            if (result instanceof ReplicationError) reject(result);
+            else resolve();
+          }),
         ),
     };
   }
@@ -344,6 +347,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     deps.historyGate?.bind({
       view: () => node.#driver.view(),
       yieldTo: (peer) => mode.yieldTo(peer),
+      setFenced: (isFenced) => mode.setFenced(isFenced),
       fail: (error) => node.#driver.fail(error),
     });
     await node.#ready.promise;
@@ -359,7 +363,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   propose(writes: readonly ClientWrite[]): void {
     const accepted: Write[] = [];
     const sinceMs = this.#deps.clock.monotonicMs();
-    const failure = this.#failureError() ?? this.#history?.isolationError();
+    const failure = this.#failureError() ?? this.#history?.clientRefusal(false);
     let largestBytes = 0;
     for (const { call, payload, durability, routing, claim, timeoutMs } of writes) {
       const bytes = payload.length;
@@ -412,7 +416,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
 
   #readError(isLocal: boolean): ReplicationError | undefined {
     const failure = this.#failureError() ?? this.#lostError();
-    return failure ?? (isLocal ? undefined : this.#history?.isolationError());
+    return failure ?? this.#history?.clientRefusal(isLocal);
   }
 
   #isReadable(durationMs: number): boolean {
@@ -538,7 +542,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       this.#archive.activate(() => this.#append(offered));
       return;
     }
-    const refused = this.#archive && refusalOf(this.#archive);
+    const refused = this.#history?.leaderRefusal() ?? (this.#archive && refusalOf(this.#archive));
     if (refused !== undefined) {
       for (const write of offered) write.onResult({ refused });
       return;

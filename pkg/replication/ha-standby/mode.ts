@@ -379,7 +379,10 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
   }
 
   protected override submitCommand(command: AdminCommand, settle: SettleAdminCommand): void {
-    this.submitRequest<Done>(toCoreRequest(command, this.#names), (response) =>
+    const request = toCoreRequest(command, this.#names);
+    const refusal = request.kind === "read" ? this.host.isolation() : undefined;
+    if (refusal !== undefined) throw refusal;
+    this.submitRequest<Done>(request, (response) =>
       settle(toAdminResult(response, this.host.view().term, (id) => this.nameOf(id))),
     );
   }

@@ -5,16 +5,18 @@ import type { HistoryReport } from "./conflict.js";
 import { CAUSES, type History, type Origin, TIMELINES_MAX, type Timeline } from "./history.js";
 
 const ID_LENGTH_MAX = 64;
+const LOST_MAX = 1_024;
 
 export function encodeHistory({ origin, timelines, last }: History): JsonValue {
   return {
     origin: origin && { id: origin.id, first: origin.first, final: origin.isFinal },
-    timelines: timelines.map(({ first, term, id, writer, cause }) => ({
+    timelines: timelines.map(({ first, term, id, writer, cause, lost }) => ({
       first,
       term,
       id,
       writer,
       cause,
+      ...(lost && { lost }),
     })),
     last,
   };
@@ -47,7 +49,21 @@ function decodeTimeline(value: PeerPayload): Timeline {
     id: fields.value("id") === null ? null : fields.text("id", ID_LENGTH_MAX),
     writer: fields.value("writer") === null ? null : fields.nodeId("writer"),
     cause: fields.oneOf("cause", CAUSES),
+    ...(fields.value("lost") !== undefined && {
+      lost: fields
+        .list("lost", LOST_MAX)
+        .map((id) => new PayloadFields({ id }, "lost").nodeId("id")),
+    }),
   };
+}
+
+export function encodeFence(fence: History | undefined): { readonly fence?: JsonValue } {
+  return fence === undefined ? {} : { fence: encodeHistory(fence) };
+}
+
+export function decodeFence(fields: PayloadFields): { readonly fence?: History } {
+  const fence = fields.value("fence");
+  return fence === undefined ? {} : { fence: decodeHistory(fence) };
 }
 
 export function encodeReport({
@@ -56,8 +72,16 @@ export function encodeReport({
   term,
   leads,
   lastWrite,
+  fence,
 }: HistoryReport): JsonValue {
-  return { history: encodeHistory(history), commit, term, leads, last_write: lastWrite };
+  return {
+    history: encodeHistory(history),
+    commit,
+    term,
+    leads,
+    last_write: lastWrite,
+    ...encodeFence(fence),
+  };
 }
 
 /** @throws ReplicationError `INVALID` naming the field */
@@ -69,5 +93,6 @@ export function decodeReport(value: PeerPayload): HistoryReport {
     term: fields.count("term"),
     leads: fields.flag("leads"),
     lastWrite: fields.value("last_write") === null ? null : fields.count("last_write"),
+    ...decodeFence(fields),
   };
 }

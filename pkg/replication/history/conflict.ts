@@ -11,6 +11,8 @@ export interface HistoryReport {
   readonly leads: boolean;
   /** No later entry is a client's write. Null until a conflict makes it worth a scan of the log. */
   readonly lastWrite: number | null;
+  /** The recovered history that has fenced the node, which it passes on to the other old members. */
+  readonly fence?: History | undefined;
 }
 
 export function committedOf({ history, commit }: HistoryReport): History {

@@ -5,11 +5,13 @@ import type { LogStore, PeerGate, PeerPayload } from "../ports/index.js";
 import type { HistoryConflict } from "../replicator.js";
 import { decodeReport, encodeReport } from "./codec.js";
 import { committedOf, findConflict, type HistoryReport, yieldsFork } from "./conflict.js";
+import { type Fence, fenceOf, type OwnLog, replacesFence } from "./fence.js";
 import { describeConflict } from "./health.js";
-import { historyUpTo } from "./history.js";
+import { compareHistories, type History, historyUpTo } from "./history.js";
 import { lastWriteOf } from "./log-history.js";
 import type { NodeHistory } from "./node-history.js";
 import { HISTORY_RULES } from "./rules.js";
+import type { SupersededSide } from "./supersession.js";
 
 /** A node that serves clients forgets a conflict once the peer has been silent for this long. */
 const CONFLICT_EXPIRY_MS = 30_000;
@@ -27,12 +29,25 @@ export interface HistoryGateHost {
   view(): CoreView;
   /** HI-10: the node must stop leading, and replace its data by the next leader's. */
   yieldTo(peer: NodeId): void;
+  /** HI-14: while it is fenced, the node must neither lead nor campaign. */
+  setFenced(isFenced: boolean): void;
   fail(error: unknown): void;
 }
 
-interface KnownPeer {
-  readonly report: HistoryReport;
+interface Verdict {
   readonly conflict: HistoryConflict | null;
+  /** Why the peer's requests are refused. */
+  readonly refusal?: string;
+}
+
+const ADMITTED: Verdict = { conflict: null };
+const FENCED: Verdict = {
+  conflict: null,
+  refusal: "a recovery has superseded the old members; see nornicctl status",
+};
+
+interface KnownPeer extends Verdict {
+  readonly report: HistoryReport;
   readonly atMs: number;
 }
 
@@ -50,6 +65,9 @@ export class HistoryGate implements PeerGate {
   #summary = "";
   #conflicts: readonly HistoryConflict[] = [];
   #reportsLastWrite = false;
+  #fence: Fence | undefined;
+  /** The term of the log's last entry when the fence was last evaluated. */
+  #fenceTerm = 0;
   /** The fork that this node gave up, and the last term of its side. */
   #yielded: { readonly common: number; readonly term: number } | undefined;
 
@@ -60,6 +78,7 @@ export class HistoryGate implements PeerGate {
   bind(host: HistoryGateHost): void {
     this.#host = host;
     this.#refreshes += 1;
+    this.#updateFence();
   }
 
   get revision(): number {
@@ -77,34 +96,40 @@ export class HistoryGate implements PeerGate {
   examine(peer: NodeId, payload: PeerPayload): () => string | undefined {
     const { log } = this.#deps;
     const report = decodeReport(payload);
-    let conflict = this.#compare(peer, report);
-    this.#record(peer, report, conflict);
+    this.#learnFence(report);
+    let verdict = this.#judge(peer, report);
+    this.#record(peer, report, verdict);
     let revision = this.revision;
     let lastTerm = log.last.term;
     return () => {
+      if (this.#fence !== undefined && this.#fenceTerm !== log.last.term) this.#updateFence();
       if (revision !== this.revision || lastTerm !== log.last.term) {
-        conflict = this.#compare(peer, report);
-        if (conflict !== null) this.#record(peer, report, conflict);
+        verdict = this.#judge(peer, report);
+        if (verdict.conflict !== null) this.#record(peer, report, verdict);
         revision = this.revision;
         lastTerm = log.last.term;
       }
-      if (conflict === null) return undefined;
-      return `the two nodes have ${conflict.relation} histories; see nornicctl status`;
+      return verdict.refusal;
     };
+  }
+
+  get isSuperseded(): boolean {
+    return this.#fence?.state === "superseded";
   }
 
   /**
    * HI-8: whether this node is on the side of a conflict that must not serve clients. The other
-   * side has the leader or, during an election, more nodes.
+   * side has declared it lost, or else has the leader or, during an election, more nodes.
    */
   get isIsolated(): boolean {
-    const conflicts = this.#conflicts;
-    if (conflicts.length === 0 || this.#host === undefined) return false;
+    if (this.#conflicts.length === 0 || this.#host === undefined) return false;
+    const conflicts = this.#conflicts.filter(({ superseded }) => superseded !== "peer");
+    if (conflicts.some(({ superseded }) => superseded !== undefined)) return true;
     const view = this.#host.view();
     const hasLeader = isWriter(view) ? !conflicts.some((one) => one.peerLeads) : view.leaderId;
     if (hasLeader) return false;
     const allies = [...this.#peers.values()].filter(
-      (known) => known.conflict === null && known.report.commit > 0 && !this.#isSilent(known),
+      (known) => known.refusal === undefined && known.report.commit > 0 && !this.#isSilent(known),
     );
     return allies.length + 1 <= conflicts.length;
   }
@@ -112,8 +137,8 @@ export class HistoryGate implements PeerGate {
   /** HI-9: returns a peer of the same history that has committed entries which this node lacks. */
   peerAhead(): NodeId | undefined {
     const own = this.#ownReport();
-    for (const [peer, { report, conflict }] of this.#peers) {
-      if (conflict !== null || findConflict(own, report, false) !== null) continue;
+    for (const [peer, { report, refusal }] of this.#peers) {
+      if (refusal !== undefined || findConflict(own, report, false) !== null) continue;
       if (HISTORY_RULES.lacksCommitted(own.history, committedOf(report))) return peer;
     }
     return undefined;
@@ -121,12 +146,14 @@ export class HistoryGate implements PeerGate {
 
   /** Has the transport report again if the peers' view is outdated. Call about once a second. */
   tick(): void {
+    if (this.#fence !== undefined) this.#updateFence();
     const own = this.#ownReport();
     const timeline = committedOf(own).timelines.at(-1);
     const summary = `${own.leads} ${own.term} ${timeline?.term} ${timeline?.id}`;
     if (summary !== this.#summary || this.#conflicts.length > 0) this.#refreshes += 1;
     this.#summary = summary;
-    if (own.leads || !this.isIsolated) this.#forgetSilentConflicts();
+    const isMutual = this.#conflicts.some(({ superseded }) => superseded === "both");
+    if (own.leads || isMutual || !this.isIsolated) this.#forgetSilentConflicts();
     this.#save();
   }
 
@@ -148,36 +175,95 @@ export class HistoryGate implements PeerGate {
     const term = view?.term ?? log.hardState.term;
     if (this.#yielded?.term !== log.last.term) this.#yielded = undefined;
     const history = historyUpTo(this.#deps.history.current(), this.#yielded?.common ?? Infinity);
+    // A superseded node keeps its whole log, so its peers must see all of it as a fork.
+    const commit = this.isSuperseded ? history.last : (view?.commitIndex ?? log.hardState.commit);
     return {
       history,
-      commit: Math.min(history.last, view?.commitIndex ?? log.hardState.commit),
+      commit: Math.min(history.last, commit),
       term,
       leads: view !== undefined && isWriter(view) && history.timelines.at(-1)?.term === term,
       lastWrite: this.#reportsLastWrite ? lastWriteOf(log) : null,
+      fence: this.#fence?.history,
     };
   }
 
-  #compare(peer: NodeId, report: HistoryReport): HistoryConflict | null {
+  #fenceBy(recovered: History | undefined): Fence | undefined {
+    const { history, log, salvages } = this.#deps;
+    if (recovered === undefined || salvages || this.#host === undefined) return undefined;
+    const own: OwnLog = {
+      history: history.current(),
+      commit: this.#host.view().commitIndex,
+      lastWrite: () => lastWriteOf(log),
+    };
+    return fenceOf(own, recovered);
+  }
+
+  /** HI-14: stores a recovery that the peer has in its log, or has heard of. */
+  #learnFence(report: HistoryReport): void {
+    for (const recovered of [report.history, report.fence]) {
+      const next = this.#fenceBy(recovered);
+      if (next === undefined || !replacesFence(next, this.#fence)) continue;
+      this.#deps.history.recordFence(next.history);
+      this.#updateFence();
+    }
+  }
+
+  #updateFence(): void {
+    const { history, log, logger } = this.#deps;
+    const before = this.#fence;
+    const fence = this.#fenceBy(history.fence);
+    this.#fence = fence;
+    this.#fenceTerm = log.last.term;
+    const idOf = (one: Fence | undefined): unknown => one?.history.timelines.at(-1)?.id;
+    if (fence?.state === before?.state && idOf(fence) === idOf(before)) return;
+    this.#refreshes += 1;
+    for (const [peer, { conflict }] of this.#peers) if (conflict !== null) this.#peers.delete(peer);
+    this.#listConflicts();
+    this.#host?.setFenced(fence !== undefined);
+    if (fence?.state !== "superseded") return;
+    const text = `[replication] This node has stopped serving: ${describeConflict(fence.conflict)}; next: nornicctl doctor`;
+    logger.log("error", "node_superseded", text, { ...fence.conflict });
+  }
+
+  #sideOf(own: History | undefined, peer: HistoryReport): SupersededSide {
+    if (own === undefined || this.#deps.salvages) return undefined;
+    return HISTORY_RULES.supersededSide(own, peer.history);
+  }
+
+  #judge(peer: NodeId, report: HistoryReport): Verdict {
+    if (this.#sideOf(this.#fence?.history, report) === "peer") return FENCED;
     const own = this.#ownReport();
-    const relation = findConflict(own, report, this.#deps.salvages);
+    const superseded = this.#sideOf(own.history, report);
+    const isForked =
+      superseded === "both" ||
+      (superseded === "own" && this.#fenceBy(report.history)?.state === "superseded");
+    const relation = isForked
+      ? compareHistories(own.history, report.history)
+      : findConflict(own, report, this.#deps.salvages);
     if (relation === null) {
+      if (this.isSuperseded || (superseded === "peer" && report.leads)) return FENCED;
       this.#learn(own, report);
-      return null;
+      return ADMITTED;
     }
     if (this.#host !== undefined && yieldsFork(own, report, relation)) {
       this.#yielded = { common: relation.common, term: this.#deps.log.last.term };
       this.#refreshes += 1;
       this.#host.yieldTo(peer);
       this.#learn(own, report);
-      return null;
+      return ADMITTED;
     }
-    return {
+    const conflict: HistoryConflict = {
       peer,
       relation: relation.kind === "foreign" ? "foreign" : "forked",
       commonIndex: relation.common,
       ownIndex: own.history.last,
       peerIndex: report.history.last,
       peerLeads: report.leads,
+      ...(superseded && { superseded }),
+    };
+    return {
+      conflict,
+      refusal: `the two nodes have ${conflict.relation} histories; see nornicctl status`,
     };
   }
 
@@ -196,10 +282,11 @@ export class HistoryGate implements PeerGate {
     this.#deps.history.sync()?.catch((error: unknown) => this.#host?.fail(error));
   }
 
-  #record(peer: NodeId, report: HistoryReport, conflict: HistoryConflict | null): void {
+  #record(peer: NodeId, report: HistoryReport, verdict: Verdict): void {
+    const { conflict } = verdict;
     const { clock, history, logger } = this.#deps;
     const before = this.#peers.get(peer)?.conflict ?? null;
-    this.#peers.set(peer, { report, conflict, atMs: clock.monotonicMs() });
+    this.#peers.set(peer, { ...verdict, report, atMs: clock.monotonicMs() });
     if (conflict !== null && before === null) {
       const text = `[replication] No data is exchanged: ${describeConflict(conflict)}`;
       logger.log("error", "history_conflict", text, { ...conflict });
@@ -210,7 +297,10 @@ export class HistoryGate implements PeerGate {
   }
 
   #listConflicts(): void {
-    this.#conflicts = [...this.#peers.values()].flatMap(({ conflict }) => conflict ?? []);
+    const met = [...this.#peers.values()].flatMap(({ conflict }) => conflict ?? []);
+    const stored = this.isSuperseded ? this.#fence?.conflict : undefined;
+    const isListed = met.some(({ superseded }) => superseded === "own");
+    this.#conflicts = stored === undefined || isListed ? met : [stored, ...met];
     this.#reportsLastWrite = this.#deps.salvages && this.#conflicts.length > 0;
     this.#deps.history.recordConflicts(this.#conflicts);
     this.#save();

@@ -5,10 +5,21 @@ import type { HistoryConflict, HistoryHealth, Mode, PeerHealth } from "../replic
 import type { History } from "./history.js";
 import { HISTORY_LEVEL } from "./node-history.js";
 
-export function describeConflict({ peer, relation, commonIndex }: HistoryConflict): string {
-  return relation === "foreign"
-    ? `${peer} holds a foreign history: another database with the same cluster name`
-    : `the histories of this node and ${peer} forked after entry ${commonIndex}`;
+/** The format level from which every member obeys a recovery that has superseded it. */
+const FENCING_LEVEL = 11;
+
+export function describeConflict({
+  peer,
+  relation,
+  commonIndex,
+  superseded,
+}: HistoryConflict): string {
+  if (relation === "foreign")
+    return `${peer} holds a foreign history: another database with the same cluster name`;
+  const fork = `the histories of this node and ${peer} forked after entry ${commonIndex}`;
+  if (superseded === undefined) return fork;
+  if (superseded === "both") return `${fork}, and each side has declared the other lost`;
+  return `${fork}, and a recovery has superseded ${superseded === "own" ? "this node" : peer}`;
 }
 
 /** @param isIsolated - the node has no leader on its side, so it cannot serve */
@@ -16,8 +27,8 @@ export function conflictProblem(
   conflicts: readonly HistoryConflict[],
   isIsolated: boolean,
 ): HealthProblem {
-  const conflict =
-    conflicts.find(({ peerLeads }) => peerLeads) ?? (conflicts[0] as HistoryConflict);
+  const causes = conflicts.filter(({ superseded }) => !isIsolated || superseded !== "peer");
+  const conflict = causes.find(({ peerLeads }) => peerLeads) ?? (causes[0] as HistoryConflict);
   const subject = conflict.peer;
   const place = isIsolated ? undefined : subject;
   const remedy = byCommand(
@@ -46,6 +57,11 @@ const HISTORY_PROTECTIONS: readonly LevelProtection[] = [
     text: "history check of members that run an earlier release",
   },
   { level: HISTORY_LEVEL, modes: ["multi_region"], text: "history check between regions" },
+  {
+    level: FENCING_LEVEL,
+    modes: ["raft", "multi_region"],
+    text: "fencing of lost members that return with an earlier release",
+  },
 ];
 
 export interface HistoryStatus {

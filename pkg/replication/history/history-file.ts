@@ -4,7 +4,7 @@ import type { FileSystem } from "../../runtime/index.js";
 import type { PeerPayload } from "../ports/index.js";
 import type { HistoryConflict } from "../replicator.js";
 import { PayloadFields } from "../wire/index.js";
-import { decodeHistory, encodeHistory } from "./codec.js";
+import { decodeFence, decodeHistory, encodeFence, encodeHistory } from "./codec.js";
 import { EMPTY_HISTORY, type History } from "./history.js";
 import { historyOfLog, type KnownHistories, type LogShape } from "./log-history.js";
 
@@ -22,6 +22,8 @@ export interface HistoryLocation {
 export interface HistoryFile extends KnownHistories {
   /** The conflicts that the node last knew of, for commands that run while it is stopped. */
   readonly conflicts: readonly HistoryConflict[];
+  /** The last recovered history that fenced the node. It has no effect once the log contains it. */
+  readonly fence?: History | undefined;
 }
 
 export const NO_HISTORY_FILE: HistoryFile = { own: EMPTY_HISTORY, followed: null, conflicts: [] };
@@ -45,6 +47,7 @@ function decodeFile(text: string): HistoryFile | undefined {
       own: decodeHistory(content.own),
       followed: content.followed === null ? null : decodeHistory(content.followed),
       conflicts: fields.list("conflicts", CONFLICTS_MAX).map(decodeConflict),
+      ...decodeFence(fields),
     };
   } catch {
     return undefined;
@@ -60,13 +63,16 @@ function decodeConflict(value: PeerPayload): HistoryConflict {
     ownIndex: fields.count("own_index"),
     peerIndex: fields.count("peer_index"),
     peerLeads: fields.flag("peer_leads"),
+    ...(fields.value("superseded") !== undefined && {
+      superseded: fields.oneOf("superseded", ["own", "peer", "both"] as const),
+    }),
   };
 }
 
 /** Replaces the file atomically. Durable on return. */
 export function writeHistoryFile(
   { fileSystem, directory }: HistoryLocation,
-  { own, followed, conflicts }: HistoryFile,
+  { own, followed, conflicts, fence }: HistoryFile,
 ): Promise<void> {
   const content = {
     format: FORMAT,
@@ -79,7 +85,9 @@ export function writeHistoryFile(
       own_index: conflict.ownIndex,
       peer_index: conflict.peerIndex,
       peer_leads: conflict.peerLeads,
+      superseded: conflict.superseded,
     })),
+    ...encodeFence(fence),
   };
   const text = JSON.stringify({ ...content, crc: crc32(JSON.stringify(content)) });
   return replaceFile(fileSystem, `${directory}/${HISTORY_FILE}`, `${text}\n`);

@@ -5,7 +5,8 @@
  * - `failover`: an automatic promotion that may lack committed entries.
  * - `forced`: an operator's promotion that may lack committed entries.
  * - `restore`: the first writer after a restore or a forced recovery.
- * - `unknown`: a release without timelines wrote the entries, or they are a bootstrap entry.
+ * - `unknown`: a release without timelines wrote the entries, or no leader did: they are the
+ *   entry of a bootstrap or of a forced recovery.
  */
 export const CAUSES = ["start", "election", "failover", "forced", "restore", "unknown"] as const;
 export type TimelineCause = (typeof CAUSES)[number];
@@ -19,6 +20,8 @@ export interface Timeline {
   /** The node that wrote the entries; null if unknown. */
   readonly writer: string | null;
   readonly cause: TimelineCause;
+  /** The members that an operator declared lost, on the timeline of that recovery's entry. */
+  readonly lost?: readonly string[];
 }
 
 /** Identifies a database across all its timelines, like PostgreSQL's system identifier. */

@@ -92,7 +92,8 @@ export class NodeHistory {
     const { origin, timelines } = this.current();
     const first = log.last.index + 1;
     // A forced recovery appends one entry offline, so the jump in terms precedes that entry.
-    const isRecovered = timelines.at(-1)?.id === null && timelines.at(-1)?.first === first - 1;
+    const newest = timelines.at(-1);
+    const isRecovered = newest?.cause === "unknown" && newest.first === first - 1;
     const before = (isRecovered ? timelines.at(-2)?.term : undefined) ?? log.last.term;
     const isRestore = beginsHistory({ term }, { ...log.last, term: before as Term });
     const timeline = { first, term, id: this.#newId(), writer: nodeId };
@@ -105,6 +106,28 @@ export class NodeHistory {
       last: first,
     };
     this.#stored = { ...this.#stored, own, followed: null };
+    this.#revision += 1;
+  }
+
+  /** HI-13: records the timeline of the entry that a recovery is about to append offline. */
+  beginRecovery(term: Term, lost: readonly string[]): void {
+    const { origin, timelines, last } = this.current();
+    const first = last + 1;
+    const timeline = { first, term, id: this.#newId(), writer: this.#deps.nodeId, lost };
+    const own: History = {
+      origin,
+      timelines: [...timelines.slice(1 - TIMELINES_MAX), { ...timeline, cause: "unknown" }],
+      last: first,
+    };
+    this.#stored = { ...this.#stored, own, followed: null, conflicts: [] };
+  }
+
+  get fence(): History | undefined {
+    return this.#stored.fence;
+  }
+
+  recordFence(fence: History): void {
+    this.#stored = { ...this.#stored, fence };
     this.#revision += 1;
   }
 
@@ -126,6 +149,11 @@ export class NodeHistory {
 
   recordConflicts(conflicts: readonly HistoryConflict[]): void {
     this.#stored = { ...this.#stored, conflicts };
+  }
+
+  /** Makes all changes durable, for a command on a stopped node. Fails on a full disk. */
+  write(): Promise<void> {
+    return writeHistoryFile(this.#deps, this.#stored);
   }
 
   /**

@@ -6,6 +6,7 @@ import {
   reusesPosition,
   timelineAt,
 } from "./history.js";
+import { supersededSide } from "./supersession.js";
 
 /** The identity checks between two nodes, one function each, which mutation tests replace. */
 export const HISTORY_RULES = {
@@ -43,4 +44,7 @@ export const HISTORY_RULES = {
     const { kind } = compareHistories(own, committedAtPeer);
     return kind !== "equal" && kind !== "descendant";
   },
+
+  /** HI-13: a recovery prevails over the members that it has declared lost. */
+  supersededSide,
 };

@@ -1,13 +1,18 @@
 import { type LogIndex, type Position, type Term, termOfNewHistory } from "../../base/index.js";
 import type { FileSystem } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
+import { HISTORY_RULES, type NodeHistory } from "../history/index.js";
+import { lastRecoveryOf } from "../history/supersession.js";
 import type { LogStore } from "../ports/index.js";
 import {
+  allMembers,
   type ConfigEntry,
   decodeMembership,
   encodeMembership,
   type Learner,
   type Member,
+  type Membership,
+  placementOf,
 } from "./core/membership.js";
 import { MembersFile } from "./membership/members-file.js";
 
@@ -64,13 +69,62 @@ export async function forceSingleVoter(
   learners: readonly Learner[] = [],
 ): Promise<Position> {
   const { hardState, last } = log;
-  const term = termOfNewHistory(Math.max(hardState.term, last.term) as Term, nowMs);
+  const term = recoveryTerm(log, nowMs);
   const index = (last.index + 1) as LogIndex;
   const payload = encodeMembership({ voters: [self], outgoing: [], learners });
   log.saveHardState({ ...hardState, term, votedFor: self.id });
   log.append([{ index, term, kind: "config", payload }]);
   await log.sync();
   return { index, term };
+}
+
+function recoveryTerm({ hardState, last }: LogStore, nowMs: number): Term {
+  return termOfNewHistory(Math.max(hardState.term, last.term) as Term, nowMs);
+}
+
+export interface StoppedMember {
+  readonly self: Member;
+  readonly log: LogStore;
+  readonly history: NodeHistory;
+}
+
+/** The members that an operator declares lost, and the membership to which they belong. */
+export interface Declaration {
+  readonly lost: readonly string[];
+  readonly membership: Membership;
+}
+
+/**
+ * HI-13: forces a single voter, and records the lost members in its history. All other members
+ * become learners, so that the leader contacts both survivors and nodes that return.
+ */
+export async function supersedeMembers(
+  { self, log, history }: StoppedMember,
+  { lost, membership }: Declaration,
+  nowMs: number,
+): Promise<Position> {
+  const members = allMembers(membership);
+  const voter: Member = { ...placementOf(members.find(({ id }) => id === self.id) ?? {}), ...self };
+  const learners = members
+    .filter(({ id }) => id !== self.id)
+    .map((member) => ({ ...member, disk: null, promote: regainsVote(member, voter, membership) }));
+  const { fence } = history;
+  // A recovery on a fenced node overrules the one that fenced it.
+  const isFenced = fence && HISTORY_RULES.supersededSide(history.current(), fence) === "own";
+  const overruled = (isFenced && lastRecoveryOf(fence.timelines)?.writer) || [];
+  // The timeline has no effect until the log has its entry, so a crash in between changes nothing.
+  history.beginRecovery(recoveryTerm(log, nowMs), [...new Set(lost.concat(overruled))]);
+  await history.write();
+  return forceSingleVoter(log, voter, nowMs, learners);
+}
+
+/** With a primary region, the voters move to the survivor's region. */
+function regainsVote(member: Member, survivor: Member, { voters, learners }: Membership): boolean {
+  if (survivor.region !== undefined && member.region !== undefined)
+    return member.region === survivor.region && !member.learnerOnly;
+  return [...voters, ...learners.filter(({ promote }) => promote)].some(
+    ({ id }) => id === member.id,
+  );
 }
 
 export function newestInLog(log: RecoveryInfoDeps["log"]): ConfigEntry | undefined {

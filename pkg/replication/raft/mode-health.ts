@@ -34,6 +34,7 @@ export interface ModeHealthDeps {
 /** A peer that is silent for this many ticks is reported as unhealthy. */
 const HEALTHY_SILENT_TICKS = 100;
 
+const FENCED = "a recovery has replaced the membership, and this node does not follow its leader";
 const LOST = "this disk lacks entries that it had acknowledged, so this node does not vote";
 
 /** Builds the Raft part of the health report. */
@@ -97,6 +98,8 @@ function outsiderProblems({ state, view, own }: ModeHealthDeps): HealthProblem[]
     );
   if (state.quiet && isBootstrapLog(state))
     return [problem("not_a_member", NOT_ADDED, { remedy: add("unless the cluster lists it") })];
+  if (state.fenced && view.leaderId === null)
+    return [problem("not_a_member", FENCED, { remedy: add("unless the cluster lists it") })];
   // A node whose own log holds its committed removal never campaigns, so no peer tells it.
   const ids = memberIds(view.membership);
   const isUnlisted =

@@ -15,6 +15,7 @@ import { type ConfigEntry, isJoint, type Membership, memberIds } from "./core/me
 import type { RaftState } from "./core/state.js";
 import type { RaftCore } from "./core/step.js";
 import { isChanging } from "./core/view.js";
+import { LOG_ENTRIES_ACTION, serveEntries } from "./log-copy.js";
 import { AddressAnnouncer } from "./membership/address-announcer.js";
 import { BOOTSTRAP_REPORT_ACTION, encodeBootstrapReport } from "./membership/bootstrap-report.js";
 import { MembershipCheckpoint } from "./membership/checkpoint.js";
@@ -172,7 +173,14 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
     this.#discovery.onMessage(from, body);
     const isVote = body.kind === "vote_response" && body.granted;
     if (isVote && this.host.peerAhead() !== undefined) return;
-    this.input({ kind: "message", from, body });
+    if (body.kind === "read_index" && this.host.isolation() !== undefined) {
+      const { term, id } = body;
+      this.#peers.send(from, { kind: "read_index_response", term, id, index: null });
+    } else this.input({ kind: "message", from, body });
+  }
+
+  override setFenced(isFenced: boolean): void {
+    this.host.input({ kind: "fence", isFenced });
   }
 
   override recovered(applied: Position): RaftInput {
@@ -256,6 +264,8 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
       return async () => encodeBootstrapReport(this.#discovery.report());
     if (command.action === MEMBER_SETTINGS_ACTION)
       return async () => encodeMemberSettings(this.#deps.settings);
+    if (command.action === LOG_ENTRIES_ACTION)
+      return async () => serveEntries(this.#deps.log, command.args);
     return super.taskOf(command);
   }
 

@@ -1,3 +1,4 @@
+import type { Member } from "../../replication/raft/core/membership.js";
 import type { Mode } from "../../replication/replicator.js";
 import type { BackupCopies } from "./backup-copies.js";
 import { BACKUP, type Copies, mergeCopies, type UnknownCopy } from "./copy.js";
@@ -15,6 +16,10 @@ export interface Inventory {
   readonly setAside: readonly Copies[];
   /** The sets of voters, in each of which an election needs a majority. Empty outside Raft. */
   readonly quorums: readonly (readonly string[])[];
+  /** The Raft members, if the node has stored them. */
+  readonly members?: readonly Member[] | undefined;
+  /** The node knows of a recovery that its log does not contain, so its membership is obsolete. */
+  readonly isFenced?: boolean;
   /** An operator has restored the node, perhaps to an earlier time, and it has not run since. */
   readonly isRestored: boolean;
 }

@@ -6,6 +6,10 @@ export interface PeerCopies extends Copies {
   readonly id: string;
   /** A `refusing` peer runs, but does not tell what it holds. */
   readonly state: "leader" | "data" | "empty" | "silent" | "refusing";
+  /** Whether its release sends log entries to a stopped node. */
+  readonly servesEntries?: boolean | undefined;
+  /** The other members, as the peer lists them. */
+  readonly members?: readonly string[] | undefined;
 }
 
 const REMEDIES = {
@@ -52,7 +56,14 @@ export function peerCopies(report: MemberReport, own: History = EMPTY_HISTORY): 
     "state",
     historyUpTo(history, appliedIndex),
   );
-  return { id, state: isLeader ? "leader" : "data", copies: [store, log], unknown: [] };
+  return {
+    id,
+    state: isLeader ? "leader" : "data",
+    copies: [store, log],
+    unknown: [],
+    servesEntries: report.log?.servesEntries,
+    members: report.health.peers.map((peer) => peer.id),
+  };
 }
 
 /** By log matching, a peer of the same database shares this node's timelines up to its last term. */

@@ -18,6 +18,38 @@ const history = {
   last: 40,
 } as const;
 
+it("a recovery's lost members and a node's fence keep their bytes", async () => {
+  const time = new VirtualTime();
+  const location = { fileSystem: new SimDisk({ time, random: seededRandom(1) }), directory: "/" };
+  const recovery = {
+    first: 30,
+    term: 2e12,
+    id: "00ff00ff00ff00ff",
+    writer: "n3",
+    cause: "unknown",
+  };
+  const fence = {
+    ...history,
+    timelines: [...history.timelines, { ...recovery, lost: ["n1", "n2"] }],
+    last: 30,
+  };
+  const fork = { peer: "n3", relation: "forked", commonIndex: 29, ownIndex: 40, peerIndex: 30 };
+  const stored = {
+    own: history,
+    followed: null,
+    conflicts: [{ ...fork, peerLeads: false, superseded: "own" }],
+    fence,
+  };
+  await time.run(writeHistoryFile(location, stored), { ticksMax: 100 });
+  const file = location.fileSystem.snapshotFiles().get("/history.json");
+  const report = { history, commit: 40, term: 2, leads: false, lastWrite: null, fence };
+  expectFixture("history-fence", { file, report: JSON.stringify(encodeReport(report)) });
+  expect(readHistoryFile(location)).toEqual(stored);
+  expect(decodeReport(JSON.parse(String(readFixture("history-fence").get("report"))))).toEqual(
+    report,
+  );
+});
+
 it("the history file, history reports and bookmarks keep their bytes", async () => {
   const time = new VirtualTime();
   const location = { fileSystem: new SimDisk({ time, random: seededRandom(1) }), directory: "/" };

@@ -106,6 +106,29 @@ const INCIDENTS: Readonly<Record<string, () => Promise<Cluster>>> = {
     await resolve(leader, "recover --yes", ...lost);
     return cluster;
   },
+  async "A lost member returns"() {
+    const cluster = await deploy("raft");
+    const { leader, follower } = cluster;
+    const old = cluster.except(follower);
+    await follower.stop();
+    await leader.put("unreplicated", "1");
+    await Promise.all(old.map((node) => node.stop()));
+    await resolve(follower, "recover --yes", "--lost", old.map(({ id }) => id).join());
+    await Promise.all(old.map((node) => node.start()));
+    await cluster.successorOf(follower);
+    await follower.start();
+    await expect.poll(() => cluster.leaders.map(({ id }) => id)).toEqual([follower.id]);
+    await cluster.put(follower);
+    await untilSays(follower, /superseded .*\nnext +on .*, run nornicctl doctor --yes/s);
+    for (const node of old) {
+      await untilSays(node, "a recovery has superseded this node");
+      expect(await node.httpStatus("/readyz")).toBe(503);
+      await expect(node.read({ level: "ONE" })).rejects.toThrow("superseded");
+      await resolve(node, "rejoin");
+      await node.stop();
+    }
+    return cluster;
+  },
   async "The primary is down, and failover is off"() {
     const cluster = await deploy("ha_standby", MANUAL_FAILOVER);
     const { leader, follower } = cluster;

@@ -42,30 +42,22 @@ async function deploy(
 
 describe("recovery with real processes", () => {
   it(
-    "recovers four voters from two, on the survivor with the newer log",
+    "recovers four voters from two, with the entries of the survivor that has the newer log",
     repetition(),
     async () => {
       const cluster = await deploy(4);
       await cluster.kill("n4", "SIGTERM");
       await cluster.write(5);
       await cluster.lose("n1", "n2");
-      expect(await cluster.doctor("n4", "--lost", "n1,n2")).toMatch(
-        /^exit 2\n.*n3 has a newer log/s,
-      );
       await cluster.kill("n3", "SIGTERM");
-      expect(await cluster.doctor("n3", "--lost", "n1,n2")).toMatch(/^exit 2\n.*n4: start it/s);
-      await cluster.start("n4");
-      expect(await cluster.doctor("n3", "--lost", "n1,n2")).toMatch(
-        /^exit 0\n.*step 1 +nornicctl recover/s,
-      );
+      expect(await cluster.doctor("n4", "--lost", "n1,n2")).toMatch(/^exit 2\n.*n3: start it/s);
       await cluster.start("n3");
+      expect(await cluster.doctor("n4", "--lost", "n1,n2")).toMatch(
+        /^exit 0\n.*step 1 +nornicctl recover --yes --lost n1,n2 --from n3/s,
+      );
+      await cluster.start("n4");
       await cluster.write(1);
-      const health = async () =>
-        (await httpRequest(`${cluster.node("n4").url}/health`)).body.replication.reason;
-      await expect.poll(health).toContain("removed");
-      expect(await cluster.doctor("n4")).toMatch(/^exit 0\n.*rejoin --yes/s);
-      await cluster.kill("n4", "SIGTERM");
-      await cluster.start("n1", "n2", "n4");
+      await cluster.start("n1", "n2");
       await cluster.expectComplete();
     },
   );

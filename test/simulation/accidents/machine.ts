@@ -85,7 +85,7 @@ export class Machine extends SimNode {
 
   async openStore(files: Files, clock: NodeTime): Promise<Store> {
     const { mode, cluster } = this.config;
-    const store = await (mode === "multi_region"
+    const store = await (mode === "multi_region" && !this.#deps.world.layout.hasOwnState
       ? openRegionStore(files, cluster.clusterId, clock)
       : openMemoryStore(this.#deps.world.layout, files));
     this.#deps.world.stores.push(store);

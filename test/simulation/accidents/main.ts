@@ -1,9 +1,11 @@
-/** usage: npm run accidents -- [--operations] [--seed N] [--count M] [--trace] [--without RULE] [CONFIGURATION …] */
+/** usage: npm run accidents -- [--operations | --sites] [--seed N] [--count M] [--trace] [--without RULE] [CONFIGURATION …] */
 
 import { parseArgs } from "node:util";
 import { CONFIGURATIONS, type Configuration } from "./layout.js";
 import { MUTATIONS } from "./mutations.js";
 import { runOperationsSeed, runSeed } from "./run.js";
+import { SITE_MUTATIONS } from "./sites/mutations.js";
+import { runSitesSeed, SITE_CONFIGURATIONS } from "./sites/scenario.js";
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -12,13 +14,16 @@ const { values, positionals } = parseArgs({
     count: { type: "string", default: "100" },
     without: { type: "string" },
     operations: { type: "boolean", default: false },
+    sites: { type: "boolean", default: false },
     trace: { type: "boolean", default: false },
   },
 });
 const first = Number(values.seed);
 const count = values.trace ? 1 : Number(values.count);
-const run = values.operations ? runOperationsSeed : runSeed;
-const mutation = MUTATIONS.find(({ rule }) => rule === values.without);
+const run = values.sites ? runSitesSeed : values.operations ? runOperationsSeed : runSeed;
+const mutation = (values.sites ? SITE_MUTATIONS : MUTATIONS).find(
+  ({ rule }) => rule === values.without,
+);
 mutation?.plant();
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
@@ -44,7 +49,7 @@ async function sweep(configuration: Configuration): Promise<void> {
   if (failed > 0) process.exitCode = 1;
 }
 
-const chosen = CONFIGURATIONS.filter((name) =>
+const chosen = (values.sites ? SITE_CONFIGURATIONS : CONFIGURATIONS).filter((name) =>
   positionals.length === 0
     ? name === (mutation?.configuration ?? name)
     : positionals.includes(name),
@@ -56,7 +61,7 @@ if (
   count < 1
 ) {
   print(
-    `usage: accidents [--operations] [--seed N] [--count M] [--trace] [--without RULE] [${CONFIGURATIONS.join(" | ")}] …`,
+    `usage: accidents [--operations | --sites] [--seed N] [--count M] [--trace] [--without RULE] [${CONFIGURATIONS.join(" | ")}] …`,
   );
   process.exitCode = 64;
 } else for (const configuration of chosen) await sweep(configuration);

@@ -12,6 +12,7 @@ export type Invariant =
   | "mixture"
   | "unreported"
   | "not recovered"
+  | "not fenced"
   | "wrong hint"
   | "old format"
   | "error";

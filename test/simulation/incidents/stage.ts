@@ -157,7 +157,13 @@ function reportOf(
     commitIndex: committedOf(line),
     appliedIndex: applied,
   };
-  const health = { ...indexes, mode, nodeId: id, isLeader: state === "leader" } as Health;
+  const health = {
+    ...indexes,
+    mode,
+    peers: [],
+    nodeId: id,
+    isLeader: state === "leader",
+  } as Health;
   const lastWrite = Math.max(base, line.findLastIndex(({ isWrite }) => isWrite) + 1);
   return { seed, health, log: { history: historyOf(line), lastWrite } };
 }

@@ -1,31 +1,38 @@
 import type { NodeId } from "../../../../pkg/base/index.js";
 import type { LoadedConfig } from "../../../../pkg/config/index.js";
 import { peekIdentity } from "../../../../pkg/data-dir/identity.js";
+import { walDirectory } from "../../../../pkg/data-dir/layout.js";
 import {
   type HistoryLocation,
   NO_HISTORY_FILE,
   readHistoryFile,
 } from "../../../../pkg/replication/history/history-file.js";
-import type { Membership } from "../../../../pkg/replication/raft/core/membership.js";
+import { HISTORY_RULES } from "../../../../pkg/replication/history/index.js";
+import { allMembers, type Membership } from "../../../../pkg/replication/raft/core/membership.js";
 import { newestInLog } from "../../../../pkg/replication/raft/force-recovery.js";
 import { MembersFile } from "../../../../pkg/replication/raft/membership/members-file.js";
 import type { Seed } from "../../../../pkg/replication/raft/membership/survey.js";
+import type { FileSystem } from "../../../../pkg/runtime/index.js";
 import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
+import { readFragments } from "../../../../pkg/wal/read-fragments.js";
 import type { Copies } from "../../../../pkg/wiring/copies/copy.js";
 import type { DirectoryCopies } from "../../../../pkg/wiring/copies/directory-copies.js";
 import type { Inventory } from "../../../../pkg/wiring/copies/inventory.js";
 import { type PeerCopies, peerCopies } from "../../../../pkg/wiring/copies/peer-copies.js";
 import { copyUpTo } from "../../../../pkg/wiring/copies/reconcile.js";
-import { nodeSystem } from "../../../../pkg/wiring/node-system.js";
+import { type NodeSystem, nodeSystem } from "../../../../pkg/wiring/node-system.js";
 import { readRestoredFrom } from "../../../../pkg/wiring/restore/restored-from.js";
 import { configuredPeers, surveyMembers } from "../../../../pkg/wiring/survey-members.js";
 import { directoriesOf } from "../../settings.js";
 import type { StateOptions } from "../stopped-state.js";
-import { localCopies, setAsideCopies } from "./local-copies.js";
+import { localCopies, setAsideCopies, setAsideDirectories } from "./local-copies.js";
 import { wasSoleMember } from "./sole-member.js";
 
-const locationOf = (loaded: LoadedConfig): HistoryLocation => ({
-  fileSystem: nodeFileSystem(),
+const locationOf = (
+  loaded: LoadedConfig,
+  fileSystem: FileSystem = nodeFileSystem(),
+): HistoryLocation => ({
+  fileSystem,
   directory: directoriesOf(loaded).replicationDir,
 });
 
@@ -76,14 +83,15 @@ export async function withPeers(
   inventory: Inventory,
   loaded: LoadedConfig,
   lost: readonly string[],
+  system: NodeSystem = nodeSystem(),
 ): Promise<Inventory> {
   const { self, mode, node } = inventory;
   if (mode === "standalone") return inventory;
-  const stored = storedMembership(loaded, node);
+  const stored = storedMembership(loaded, node, system.fileSystem);
   const history = node.copies.at(-1)?.history;
-  const members = stored && [...stored.outgoing, ...stored.voters, ...stored.learners];
+  const members = stored && allMembers(stored);
   let seeds: readonly Seed[] = members
-    ? [...new Map(members.map((one) => [one.id, one])).values()].filter(({ id }) => id !== self)
+    ? members.filter(({ id }) => id !== self)
     : configuredPeers(loaded.config);
   if (mode === "ha_standby" && loaded.config.ha.peer) {
     // `peer_addr` gives no name, but there is only one other node.
@@ -91,7 +99,7 @@ export async function withPeers(
     const id = [...writers, ...lost].findLast((name) => name !== null && name !== self);
     seeds = seeds.map((seed) => (id ? { ...seed, id: id as NodeId } : seed));
   }
-  const reports = await surveyMembers(nodeSystem(), loaded.config, self, seeds);
+  const reports = await surveyMembers(system, loaded.config, self, seeds);
   const peers = reports.map((report) => peerCopies(report, history));
   const isUnlocated = stored === undefined && seeds.length === 0 && node.log.state !== "valid";
   if (isUnlocated && (lost.length > 0 || !(await wasSoleMember(inventory, loaded.config))))
@@ -99,21 +107,37 @@ export async function withPeers(
   const sets = stored
     ? [stored.voters, stored.outgoing].map((set) => set.map(({ id }) => id))
     : [[self, ...peers.map(({ id }) => id)]];
+  const fence = readHistoryFile(locationOf(loaded, system.fileSystem))?.fence;
   return {
     ...inventory,
     peers,
+    members: mode === "ha_standby" ? undefined : members,
+    isFenced: (history && fence && HISTORY_RULES.supersededSide(history, fence)) === "own",
     quorums: mode === "ha_standby" ? [] : sets.filter((set) => set.length > 0),
   };
 }
 
 export function storedMembership(
   loaded: LoadedConfig,
-  { log }: DirectoryCopies,
+  { log }: Pick<DirectoryCopies, "log">,
+  fileSystem: FileSystem = nodeFileSystem(),
 ): Membership | undefined {
-  const { fileSystem, directory } = locationOf(loaded);
+  const { directory } = locationOf(loaded);
   const { configs } = new MembersFile(fileSystem, directory).read();
   const logged = log.fragments.flatMap((fragment) => newestInLog(fragment) ?? []);
   return [...configs, ...logged].sort((a, b) => a.index - b.index).at(-1)?.membership;
+}
+
+/** The membership in the data that the last rebuild has set aside. */
+export function membershipBeforeRebuild(loaded: LoadedConfig): Membership | undefined {
+  const items = setAsideDirectories(loaded);
+  const names = [...items.keys()].filter((name) => name.startsWith("before-restore-"));
+  const former = items.get(names.sort().at(-1) ?? "");
+  if (former === undefined) return undefined;
+  const directory = walDirectory(directoriesOf(former));
+  return storedMembership(former, {
+    log: readFragments({ fileSystem: nodeFileSystem(), directory }),
+  });
 }
 
 function unlocatedPeer(id: string): PeerCopies {

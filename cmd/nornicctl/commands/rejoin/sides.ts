@@ -2,9 +2,11 @@ import { join } from "node:path";
 import { IDENTITY_FILE, readIdentity } from "../../../../pkg/data-dir/identity.js";
 import { type DataDirectories, walDirectory } from "../../../../pkg/data-dir/layout.js";
 import { readStoredHistory } from "../../../../pkg/replication/history/index.js";
+import { forcedAfter } from "../../../../pkg/replication/history/supersession.js";
 import { LogError } from "../../../../pkg/replication/ports/index.js";
 import { readRecoveryInfo } from "../../../../pkg/replication/raft/force-recovery.js";
 import type { HistoryConflict } from "../../../../pkg/replication/replicator.js";
+import type { FileSystem } from "../../../../pkg/runtime/index.js";
 import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
 import { decodeEntry } from "../../../../pkg/state-machine/decode-entry.js";
 import { type LogView, readLog } from "../../../../pkg/wal/index.js";
@@ -31,22 +33,34 @@ export interface Sides {
   /** The voters of a Raft member; otherwise null. */
   readonly voters: readonly string[] | null;
   readonly isStandalone: boolean;
+  /** A restore or a forced recovery began this node's side, so an operator has chosen it. */
+  readonly isForced?: boolean;
 }
 
-/** Takes no lock and changes nothing, so the node may be running. */
-export function readSides(directories: DataDirectories): Sides {
-  const fileSystem = nodeFileSystem();
+/**
+ * Takes no lock and changes nothing, so the node may be running.
+ * @param found - conflicts that a survey has found, which replace those recorded for the same peers
+ */
+export function readSides(
+  directories: DataDirectories,
+  found: readonly HistoryConflict[] = [],
+  fileSystem: FileSystem = nodeFileSystem(),
+): Sides {
   const directory = directories.replicationDir;
   const node = readIdentity(fileSystem, join(directory, IDENTITY_FILE)).nodeId;
   try {
     const log = readLog({ directory: walDirectory(directories), fileSystem });
-    const { conflicts } = readStoredHistory({ fileSystem, directory, log });
+    const stored = readStoredHistory({ fileSystem, directory, log });
+    const conflicts = [
+      ...new Map([...stored.conflicts, ...found].map((one) => [one.peer, one])).values(),
+    ];
     const { members } = readRecoveryInfo({ fileSystem, directory, log });
     const voters = members?.membership.voters.map(({ id }) => id) ?? null;
     const common =
       conflicts.length === 0 ? 0 : Math.min(...conflicts.map((one) => one.commonIndex));
     const isStandalone = voters === null && conflicts.length === 0 && !hasRunInPair(log);
-    return { node, conflicts, own: entriesAfter(log, common), voters, isStandalone };
+    const isForced = common > 0 && forcedAfter(stored.history, common).length > 0;
+    return { node, conflicts, own: entriesAfter(log, common), voters, isStandalone, isForced };
   } catch (error) {
     if (!(error instanceof LogError && error.code === "LOG_DAMAGED")) throw error;
     return { node, conflicts: [], own: null, voters: null, isStandalone: false };

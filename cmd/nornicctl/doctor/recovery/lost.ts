@@ -2,9 +2,10 @@
 
 import { formatList } from "../../../../pkg/base/index.js";
 import type { Json } from "../../client.js";
+import { expandRegions, requireKnown } from "../../commands/recover/lost-names.js";
 import { list, show } from "../../response-fields.js";
 import type { RunningNode } from "./context.js";
-import { NOTHING, online, type Plan, refusal, requireKnown } from "./plan.js";
+import { NOTHING, online, type Plan, refusal } from "./plan.js";
 
 const problemOf = (lost: readonly string[]): string => `declared lost: ${formatList(lost)}`;
 
@@ -36,9 +37,10 @@ function toPeerName(name: string, { mode, node_id, peers }: Json): string {
 
 export function planLossOnline(node: RunningNode, names: readonly string[]): Plan {
   const { health } = node;
-  const lost = names.map((name) => toPeerName(name, health));
-  requireNoRefusal(node, lost);
   const peers = list(health.peers);
+  const members = peers.map(({ id, region }) => ({ id: show(id), region }));
+  const lost = expandRegions(names, members).map((name) => toPeerName(name, health));
+  requireNoRefusal(node, lost);
   const regions = list(health.regions);
   const nameOf = ({ id, region }: Json): string => show(id ?? region);
   const isLost = (one: Json): boolean => lost.includes(nameOf(one));

@@ -17,7 +17,8 @@ import {
 import type { PeerCopies } from "../../../../pkg/wiring/copies/peer-copies.js";
 import { endOf, type Selection, selectChain } from "../../../../pkg/wiring/copies/select-chain.js";
 import { copiesText } from "../../commands/rebuild/chain-text.js";
-import { type Plan, refusal, requireKnown, START } from "./plan.js";
+import { expandRegions, requireKnown } from "../../commands/recover/lost-names.js";
+import { type Plan, refusal, START } from "./plan.js";
 import { continueFrom, copyLeader, type Incident, repairInPlace } from "./remedies.js";
 
 type Advice = Omit<Plan, "problem">;
@@ -26,7 +27,8 @@ const idsOf = (peers: readonly PeerCopies[]): string[] => peers.map(({ id }) => 
 const canStart = ({ node }: Inventory): boolean => node.defect === undefined && !node.isEmpty;
 
 /** @returns undefined if the node may simply be started */
-export function planCopies(incident: Incident): Plan | undefined {
+export function planCopies(declared: Incident): Plan | undefined {
+  const incident = { ...declared, lost: expandRegions(declared.lost, declared.members ?? []) };
   requireLost(incident);
   const refusing = incident.peers
     .filter(({ state }) => state === "refusing")
@@ -38,6 +40,8 @@ export function planCopies(incident: Incident): Plan | undefined {
     return { problem: causes.join("; "), next: refusing[0]?.remedy };
   }
   const best = selectChain(copiesOf(incident).copies);
+  const unlisted = planUnlisted(incident, best);
+  if (unlisted !== undefined) return unlisted;
   const problem = problemOf(incident, best);
   if (problem === undefined) return undefined;
   const advice = adviseWithoutChoice(incident, best);
@@ -46,6 +50,22 @@ export function planCopies(incident: Incident): Plan | undefined {
     problem: [...new Set([problem, ...reasons])].join("; "),
     copies: copiesText(incident),
     ...(advice ?? adviseRecovery(incident, best, reasons.length > 0)),
+  };
+}
+
+/** No leader contacts a node that it does not list, and a learner never asks for a vote. */
+function planUnlisted(incident: Incident, best: Selection): Plan | undefined {
+  const { self, members, quorums } = incident;
+  const own = members?.find(({ id }) => id === self);
+  const leader = leaderOn(incident, best);
+  if (own === undefined || leader?.members === undefined || leader.members.includes(self))
+    return undefined;
+  if (!canStart(incident) || best.copies.some((copy) => hasStrayed(copy, best.target)))
+    return undefined;
+  const role = own.region !== undefined || quorums.flat().includes(self) ? "" : " --learner";
+  return {
+    problem: `${leader.id} leads, and does not list this node as a member`,
+    next: `${START}, and run on ${leader.id}: nornicctl member add ${self} ${own.address}${role}`,
   };
 }
 
@@ -86,6 +106,7 @@ function leaderOn({ peers }: Inventory, { copies, target }: Selection): PeerCopi
 
 function hasQuorum(incident: Incident): boolean {
   const { self, peers, quorums, lost } = incident;
+  if (incident.isFenced && lost.length > 0) return false;
   const out = [...lost, ...idsOf(peers.filter(({ state }) => state === "empty"))];
   if (!canStart(incident)) out.push(self);
   return (

@@ -37,16 +37,6 @@ export function refusal(cause: string, next: string): Failure {
   return new Failure(EXIT.failed, "CONFLICT", `nothing was changed: ${cause}`, next);
 }
 
-/** @throws Failure `USAGE` unless every name of `--lost` is among `known` */
-export function requireKnown(lost: readonly string[], known: readonly string[]): void {
-  const unknown = lost.filter((name) => !known.includes(name));
-  if (unknown.length === 0) return;
-  throw usageError(
-    `nothing was changed: --lost names ${formatList(unknown)}, which is no peer of this node`,
-    known.length === 0 ? "omit --lost" : `choose among ${formatList(known)}`,
-  );
-}
-
 /** Applies the operator's `--keep`. */
 export function chooseSide(plan: Plan | undefined, keep: string): Plan {
   const names = Object.keys(plan?.sides ?? {});

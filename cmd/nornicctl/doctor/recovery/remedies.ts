@@ -6,6 +6,8 @@ import {
   EMPTY_HISTORY,
   isDivergent,
 } from "../../../../pkg/replication/history/index.js";
+import type { Copy } from "../../../../pkg/wiring/copies/copy.js";
+import { logContinuing } from "../../../../pkg/wiring/copies/extend-log.js";
 import type { Inventory } from "../../../../pkg/wiring/copies/inventory.js";
 import type { PeerCopies } from "../../../../pkg/wiring/copies/peer-copies.js";
 import { lossesOf, type Selection } from "../../../../pkg/wiring/copies/select-chain.js";
@@ -20,7 +22,33 @@ export interface Incident extends Inventory {
   readonly stateFlags: readonly string[];
 }
 
-const RECOVER = onFiles("recover", "--yes");
+/** Without a stored membership, a recovery can neither keep the survivors nor contact the others. */
+const supersedes = ({ lost, members }: Incident): boolean =>
+  lost.length > 0 && members !== undefined;
+
+function recover(incident: Incident, ...flags: readonly string[]): Step {
+  const lost = supersedes(incident) ? ["--lost", incident.lost.join()] : [];
+  return onFiles("recover", "--yes", ...lost, ...flags);
+}
+
+function afterRecovery({ lost }: Incident): string {
+  return `${START}; keep clients away from ${formatList(lost)}, which may acknowledge writes until the first contact with a survivor; to remove members that will not return, repeat --lost on the running node`;
+}
+
+/** The newest log of a survivor that continues this node's, and has exactly the selected writes. */
+function newerLog(incident: Incident, { target }: Selection): Copy | undefined {
+  const own = incident.node.copies.find(({ kind }) => kind === "directory")?.history;
+  if (own === undefined || !supersedes(incident)) return undefined;
+  const termOf = ({ history }: Copy): number => history.timelines.at(-1)?.term ?? 0;
+  return incident.peers
+    .flatMap((peer) => logContinuing(own, peer) ?? [])
+    .filter(
+      ({ history, lastWrite }) =>
+        history.last > own.last && lastWrite <= Math.max(own.last, target.last),
+    )
+    .filter(({ history }) => compareHistories(history, target).common === target.last)
+    .sort((a, b) => termOf(b) - termOf(a) || b.history.last - a.history.last)[0];
+}
 
 /** Keeps the node's log and membership. Undefined unless only the store is corrupt. */
 export function repairInPlace(
@@ -86,11 +114,19 @@ export function continueFrom(incident: Incident, selection: Selection, keep?: st
   const rebuild = (operands: readonly string[]): Step[] => [
     onFiles("rebuild", ...operands, ...stateFlags),
     // A rebuilt Raft node has no membership until it is made the only voter.
-    ...(isRaft ? [RECOVER] : []),
+    ...(isRaft ? [recover(incident)] : []),
   ];
   if (chain.length === 0)
     return {
       next: "no copy holds a state to begin with; if you have a snapshot file: nornicctl rebuild FILE, followed by log:INDEX if the log continues it",
+    };
+  const kept = keep === undefined ? [] : ["--keep", self];
+  const source = newerLog(incident, selection)?.holder;
+  if (source !== undefined)
+    return {
+      steps: [recover(incident, "--from", source, ...kept)],
+      loses,
+      next: afterRecovery(incident),
     };
   const peer = chain.find(({ place }) => place === "peer")?.holder;
   if (peer !== undefined && chain.some(({ place }) => place === "node" || place === "set-aside")) {
@@ -113,19 +149,22 @@ export function continueFrom(incident: Incident, selection: Selection, keep?: st
     const next =
       survivors.length === 0 ? START : `${START}, then run doctor on ${formatList(survivors)}`;
     return {
-      steps: [keep === undefined ? RECOVER : onFiles(...RECOVER.args, "--keep", self)],
+      steps: [recover(incident, ...kept)],
       loses,
-      next,
+      next: supersedes(incident) ? afterRecovery(incident) : next,
     };
   }
   const actions = [
     ...(node.store.state === "opaque" ? ["move the state machine's own files aside"] : []),
-    ...(peers.length > 0
-      ? ["stop each other member that has data, and run nornicctl rejoin --yes there"]
-      : []),
-    peers.length > 0 ? "start all nodes, and run doctor again" : START,
+    afterRebuild(incident),
   ];
   return { steps: rebuild(operandsOf(chain)), loses, next: actions.join("; ") };
+}
+
+function afterRebuild(incident: Incident): string {
+  if (supersedes(incident)) return afterRecovery(incident);
+  if (incident.peers.length === 0) return START;
+  return "stop each other member that has data, and run nornicctl rejoin --yes there; start all nodes, and run doctor again";
 }
 
 function referTo({ self, node, lost }: Incident, peer: string, keep: string | undefined): string {

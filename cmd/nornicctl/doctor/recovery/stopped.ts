@@ -3,7 +3,6 @@ import { join } from "node:path";
 import { resolveIdentity } from "../../../../pkg/data-dir/identity.js";
 import { pendingRejoin } from "../../../../pkg/data-dir/rejoin.js";
 import { ReplicationError } from "../../../../pkg/replication/errors.js";
-import { readHistoryFile } from "../../../../pkg/replication/history/history-file.js";
 import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
 import type { LogView } from "../../../../pkg/wal/index.js";
 import { type Inventory, verifyBackup } from "../../../../pkg/wiring/copies/inventory.js";
@@ -19,13 +18,13 @@ import {
   withPeers,
   withSetAside,
 } from "../../commands/rebuild/take-inventory.js";
-import { readSides } from "../../commands/rejoin/sides.js";
 import { directoriesOf } from "../../settings.js";
 import type { Context } from "./context.js";
 import { planFailedEntry } from "./failed-entry.js";
-import { planFork, REJOIN } from "./fork.js";
+import { REJOIN } from "./fork.js";
 import { NOTHING, type Plan, refusal, START } from "./plan.js";
 import { planCopies, planUnreadableBackup } from "./plan-copies.js";
+import { planStoppedFork } from "./stopped-fork.js";
 
 /** Plans from the files of a stopped node, from its backup, and from what its peers report. */
 export async function planStopped(context: Context): Promise<Plan | undefined> {
@@ -50,7 +49,7 @@ export async function planStopped(context: Context): Promise<Plan | undefined> {
     if (isNew && options.lost === undefined) return planUnreadableBackup(local);
     const inventory = await withPeers(local, loaded, options.lost ?? []);
     return (
-      planRecordedFork(context, inventory) ??
+      (options.lost ? undefined : planStoppedFork(inventory, directories, nodeFileSystem())) ??
       (local.node.defect === undefined && !options.lost
         ? planFailedEntry(directories)
         : undefined) ??
@@ -81,25 +80,6 @@ async function planInventory(
   return plan && listed.node.isEmpty && fillsItself && isAlone
     ? { ...plan, isOptional: true }
     : plan;
-}
-
-/** The node has recorded the conflict, so it is known even while the other side is stopped. */
-function planRecordedFork(
-  { loaded, options }: Context,
-  { node, peers }: Inventory,
-): Plan | undefined {
-  const directories = directoriesOf(loaded);
-  const stored = readHistoryFile({
-    fileSystem: nodeFileSystem(),
-    directory: directories.replicationDir,
-  });
-  const others: string[] = stored?.conflicts.map(({ peer }) => peer) ?? [];
-  if (others.length === 0 || options.lost !== undefined || node.log.state !== "valid")
-    return undefined;
-  return planFork(
-    readSides(directories),
-    peers.some(({ id, state }) => state === "leader" && others.includes(id)),
-  );
 }
 
 function planSettings(context: Context, { node, mode }: Inventory): Plan | undefined {

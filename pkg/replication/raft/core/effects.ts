@@ -66,6 +66,8 @@ export type RaftInput =
   | { readonly kind: "bootstrap"; readonly membership: Membership }
   /** This node, which lost acknowledged entries, has durably replaced its disk id. */
   | { readonly kind: "disk_renewed"; readonly disk: string }
+  /** Whether this node knows of a forced recovery that its log does not contain. */
+  | { readonly kind: "fence"; readonly isFenced: boolean }
   /** One tick of the driver's timer. Late ticks are dropped, so ticks never arrive in bursts. */
   | { readonly kind: "tick" }
   /**

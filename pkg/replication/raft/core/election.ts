@@ -32,7 +32,7 @@ import {
  */
 export function mayCampaign(turn: Turn): boolean {
   const { s, options } = turn;
-  if (s.phase !== "ready" || s.quiet || s.lost || s.installing !== null) return false;
+  if (s.phase !== "ready" || s.quiet || s.fenced || s.lost || s.installing !== null) return false;
   const oldest = s.persists[0];
   if (oldest !== undefined && s.now - oldest.at >= options.ticks.electionTicks) return false;
   // A node removed by an uncommitted configuration may be the only one able to commit that entry,

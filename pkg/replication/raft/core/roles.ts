@@ -118,6 +118,13 @@ export function detach(turn: Turn, reason: string): void {
   refuse(turn, tickets, "LAGGING", "this node is detached from the cluster");
 }
 
+/** HI-14: leaves the old Raft group. The history gate then admits only the recovered side's requests. */
+export function onFence(turn: Turn, isFenced: boolean): void {
+  const { s } = turn;
+  s.fenced = isFenced;
+  if (isFenced) becomeFollower(turn, s.hard.term, null, "a recovery has replaced the membership");
+}
+
 /** Records a valid message from the current leader (Raft paper, section 5.2). */
 export function recordLeaderContact(turn: Turn, from: NodeId, term: Term, commit: LogIndex): void {
   const { s } = turn;

@@ -172,6 +172,8 @@ export interface RaftState extends LogState<RaftMessage> {
    * leader makes contact.
    */
   readonly quiet: boolean;
+  /** True while a forced recovery has replaced the membership in this node's log (HI-14). */
+  readonly fenced: boolean;
   /**
    * Number of consecutive times that this node lost an election or its leadership. Each delays its
    * next campaign by one election timeout, up to `ELECTION_BACKOFF_MAX`.
@@ -218,6 +220,7 @@ export const INITIAL_RAFT_STATE: RaftState = {
   bootstrapAttempts: 0,
   voterDisks: new Map(),
   quiet: false,
+  fenced: false,
   backoffCount: 0,
   round: 0,
   lead: null,
@@ -273,6 +276,7 @@ export function copyState(s: RaftState): RaftState {
     bootstrapAttempts: s.bootstrapAttempts,
     voterDisks: s.voterDisks,
     quiet: s.quiet,
+    fenced: s.fenced,
     backoffCount: s.backoffCount,
     round: s.round,
     lead: s.lead,

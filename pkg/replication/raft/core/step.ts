@@ -16,7 +16,7 @@ import { onChangeMembers, onMembershipCommitted } from "./membership-changes.js"
 import { checkRaftOptions, type RaftOptions } from "./options.js";
 import { confirmReads, onRead, onReadIndex, onReadIndexResponse, startReadRound } from "./reads.js";
 import { onAppendResponse, onEntriesSent, onSnapshotSent, onUnreachable } from "./replication.js";
-import { detach } from "./roles.js";
+import { detach, onFence } from "./roles.js";
 import { RULES, type Rules } from "./rules.js";
 import { onCompacted, onInstalled, onSnapshotReceived, startInstall } from "./snapshots.js";
 import { copyState, INITIAL_RAFT_STATE, type RaftState } from "./state.js";
@@ -104,10 +104,9 @@ function handle(turn: Turn, input: RaftInput): void {
       onRecovered(turn, input);
       break;
     case "bootstrap":
-      onBootstrap(turn, input.membership);
-      break;
     case "disk_renewed":
-      onDiskRenewed(turn, input.disk);
+    case "fence":
+      onOwnMembership(turn, input);
       break;
     case "propose":
       onPropose(turn, input);
@@ -166,6 +165,16 @@ function handle(turn: Turn, input: RaftInput): void {
     default:
       onRequest(turn, input);
   }
+}
+
+/** Dispatches the inputs that change this node's membership without a leader. */
+function onOwnMembership(
+  turn: Turn,
+  input: Extract<RaftInput, { kind: "bootstrap" | "disk_renewed" | "fence" }>,
+): void {
+  if (input.kind === "bootstrap") onBootstrap(turn, input.membership);
+  else if (input.kind === "disk_renewed") onDiskRenewed(turn, input.disk);
+  else onFence(turn, input.isFenced);
 }
 
 type RequestInput = Extract<

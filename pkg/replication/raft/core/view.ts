@@ -194,6 +194,6 @@ function peersOf(s: RaftState): PeerView[] {
 function roleOf(deps: CoreDeps, s: RaftState): string {
   if (s.role === "precandidate") return "candidate";
   if (s.role !== "follower") return s.role;
-  if (s.lost || s.quiet) return "detached";
+  if (s.lost || s.quiet || (s.fenced && s.leader === null)) return "detached";
   return findVoter(membershipOf(s), deps.options.id) === undefined ? "learner" : "follower";
 }

@@ -1,0 +1,45 @@
+import type { LoadedConfig } from "../../../../pkg/config/index.js";
+import { allMembers, type Membership } from "../../../../pkg/replication/raft/core/membership.js";
+import { type Declaration, newestInLog } from "../../../../pkg/replication/raft/force-recovery.js";
+import { extendLog } from "../../../../pkg/wiring/copies/extend-log.js";
+import type { NodeSystem } from "../../../../pkg/wiring/node-system.js";
+import { usageError } from "../../failure.js";
+import { expandRegions, requireKnown } from "./lost-names.js";
+import { withStoppedMember } from "./stopped-member.js";
+
+export interface LossOptions {
+  readonly yes?: boolean | undefined;
+  readonly lost: readonly string[];
+  /** The running survivor whose later entries are copied first. */
+  readonly from?: string | undefined;
+  /** The membership of a node that has been rebuilt, whose new log has none. */
+  readonly former?: Membership | undefined;
+}
+
+/** Resolves the names of `recover --lost`, and with `yes` copies the entries of a survivor. */
+export function declareLost(
+  loaded: LoadedConfig,
+  { yes, lost: names, from, former }: LossOptions,
+  system: NodeSystem,
+): Promise<Declaration> {
+  return withStoppedMember(loaded, system, async (member) => {
+    const stored = member.info.members?.membership ?? former;
+    if (stored === undefined)
+      throw usageError("nothing was changed: this node has stored no membership", "omit --lost");
+    const others = allMembers(stored).filter(({ id }) => id !== member.self.id);
+    const lost = expandRegions(names, others);
+    requireKnown(
+      lost,
+      others.map(({ id }) => id),
+    );
+    const source = others.find(({ id }) => id === from && !lost.includes(id));
+    if (from !== undefined && source === undefined)
+      throw usageError(
+        `nothing was changed: --from ${from} names no surviving peer`,
+        "omit --from",
+      );
+    if (yes && source !== undefined)
+      await extendLog(member, source, { system, config: loaded.config });
+    return { lost, membership: newestInLog(member.log)?.membership ?? stored };
+  });
+}

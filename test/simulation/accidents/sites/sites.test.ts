@@ -1,0 +1,37 @@
+import { expect, it, onTestFinished } from "vitest";
+import { runsOf } from "../../../support/lane-sampling.js";
+import { SITE_MUTATIONS } from "./mutations.js";
+import { runSitesSeed, SITE_CONFIGURATIONS } from "./scenario.js";
+
+const FIRST = Number(process.env.SIM_SEED ?? 1);
+const COUNT = runsOf(192);
+const SEARCH_SEEDS = 200;
+
+it.each(SITE_CONFIGURATIONS)(
+  "HI-13 HI-14 HI-15 a lost site fails over and returns: %s",
+  async (configuration) => {
+    for (let seed = FIRST; seed < FIRST + COUNT; seed += 1) {
+      const { violations } = await runSitesSeed(configuration, seed);
+      expect(
+        violations,
+        `npm run accidents -- --sites --trace --seed ${seed} ${configuration}`,
+      ).toEqual([]);
+    }
+  },
+);
+
+it.each(SITE_MUTATIONS)(
+  "removing $rule lets a fenced side answer",
+  async ({ plant, configuration, seed: first }) => {
+    const restore = plant();
+    onTestFinished(restore);
+    for (let seed = first; seed < first + SEARCH_SEEDS; seed += 1) {
+      const { violations } = await runSitesSeed(configuration, seed);
+      if (!violations.some(({ invariant }) => invariant === "not fenced")) continue;
+      restore();
+      expect((await runSitesSeed(configuration, seed)).violations).toEqual([]);
+      return;
+    }
+    expect.fail(`no violation in ${SEARCH_SEEDS} seeds`);
+  },
+);
