@@ -573,6 +573,12 @@ function addDamageCommands(program: Command, { io, print }: Actions): void {
       const { damageRepair, settingsFrom } = await offlineCommands();
       print(await damageRepair(settingsFrom(options, io), options.acceptLoss === true, options));
     });
+  withStateKind(damage.command("repair-identity"))
+    .description("rewrites a corrupt node.json or history.json, and keeps the store and the log")
+    .action(async (options: StateFlags) => {
+      const { repairIdentity, settingsFrom } = await offlineCommands();
+      print(await repairIdentity(settingsFrom(options, io), options));
+    });
 }
 
 function addSetAsideCommands(program: Command, { io, print }: Actions): void {

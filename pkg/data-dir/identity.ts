@@ -57,6 +57,14 @@ export function resolveIdentity(
 ): StoredIdentity {
   const path = `${directory}/${IDENTITY_FILE}`;
   if (fileSystem.exists(path)) return confirm(wanted, readIdentity(fileSystem, path), path);
+  return newIdentity(wanted, random);
+}
+
+/** Draws a disk id, and a node id unless one is given. */
+export function newIdentity(
+  wanted: { readonly nodeId: string | null; readonly clusterId: string },
+  random: Random,
+): StoredIdentity {
   const nodeId = parseNodeId(
     wanted.nodeId ?? `node-${Buffer.from(random.bytes(4)).toString("hex")}`,
   );
@@ -190,7 +198,7 @@ export function readIdentity(fileSystem: FileSystem, path: string): StoredIdenti
       "INVALID",
       `${path}, the node's identity file, is corrupt or from a newer version`,
       {
-        hint: "if nornicctl import, rejoin, snapshot restore or region revert was interrupted, run it again; otherwise restore the file from a backup, or restore the node: nornicctl snapshot restore FILE --force",
+        hint: "if nornicctl import, rejoin, snapshot restore or region revert was interrupted, run it again; otherwise run nornicctl doctor",
       },
       { cause },
     );

@@ -8,6 +8,7 @@ export { rebuild } from "./rebuild/rebuild.js";
 export { recover } from "./recover.js";
 export { regionRevert } from "./region-revert.js";
 export { rejoinNode } from "./rejoin/rejoin.js";
+export { repairIdentity } from "./repair-identity.js";
 export { report } from "./report.js";
 export { setAsideDiscard, setAsideExtract, setAsideList } from "./set-aside.js";
 export { skipFailedEntry } from "./skip-entry.js";

@@ -1,4 +1,4 @@
-import { cpSync, renameSync, rmSync } from "node:fs";
+import { cpSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it, onTestFinished } from "vitest";
@@ -305,3 +305,58 @@ it.each(repeated<Driver[]>([defined], [defined, graph]))(
     await expectComplete(cluster);
   },
 );
+
+for (const [mode, driver, files] of [
+  ["standalone", sqlite, ["node.json"]],
+  ["standalone", defined, ["history.json"]],
+  ["standalone", graph, ["node.json", "history.json"]],
+  ["standalone", own, ["node.json", "history.json"]],
+  ["raft", defined, ["node.json", "history.json"]],
+  ["ha_standby", graph, ["node.json", "history.json"]],
+] as const)
+  it(
+    `keeps the data beside an emptied ${files.join(" and ")}: ${mode}, ${driver.name}`,
+    repetition(mode !== "standalone"),
+    async () => {
+      const cluster = await deploy(mode, driver);
+      const node = cluster.follower;
+      await node.stop();
+      for (const file of files) writeFileSync(path.join(node.dataDir, "replication", file), "");
+      expect(await doctor(node)).toMatch(/^exit 2\n.*damage repair-identity.*\nloses +nothing/s);
+      expect(await doctor(node, "--yes")).toMatch(/^exit 0\n/);
+      expect(await doctor(node)).toContain("no recovery is needed");
+      await expectComplete(cluster);
+      expect(await node.setAside()).toEqual([]);
+    },
+  );
+
+it("does not take the history of another database's backup", async () => {
+  const { leader } = await deploy("standalone");
+  const { NORNICDB_BACKUP_URL } = (await deploy("standalone")).leader.env;
+  await leader.stop();
+  writeFileSync(path.join(leader.dataDir, "replication/history.json"), "");
+  expect(await doctor(leader, "--yes", { NORNICDB_BACKUP_URL })).toContain("history.json: reset");
+});
+
+it("names a rollback on the members that missed it, and offers their rejoin", async () => {
+  const cluster = await deploy("raft");
+  const [a, b, c] = cluster.members as Three;
+  const file = cluster.newPath();
+  await cluster.leader.saveSnapshot(file);
+  await a.put("mistake", "1");
+  for (const node of [b, c]) await node.read();
+  await cluster.stop();
+  await a.ctl("snapshot", "restore", file, "--force");
+  await a.ctl("recover", "--yes");
+  await a.start();
+  await a.handle.ready();
+  expect(await doctor(b, "--yes")).toMatch(
+    /^exit 2\n.*a leads after a restore.*--keep a .*rejoin/s,
+  );
+  await c.start();
+  await expect.poll(() => doctor(a), { interval: 500 }).toMatch(/--keep c +loses the restore/);
+  await c.stop();
+  for (const node of [b, c])
+    expect(await doctor(node, "--keep a --yes")).toMatch(/^exit 0\n.*rejoin --yes/s);
+  await expectComplete(cluster);
+});

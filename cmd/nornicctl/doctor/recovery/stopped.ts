@@ -18,11 +18,12 @@ import {
   withPeers,
   withSetAside,
 } from "../../commands/rebuild/take-inventory.js";
+import { corruptIdentityFiles } from "../../commands/repair-identity.js";
 import { directoriesOf } from "../../settings.js";
 import type { Context } from "./context.js";
 import { planFailedEntry } from "./failed-entry.js";
 import { REJOIN } from "./fork.js";
-import { NOTHING, type Plan, refusal, START } from "./plan.js";
+import { NOTHING, onFiles, type Plan, refusal, START } from "./plan.js";
 import { planCopies, planUnreadableBackup } from "./plan-copies.js";
 import { planStoppedFork } from "./stopped-fork.js";
 
@@ -41,7 +42,7 @@ export async function planStopped(context: Context): Promise<Plan | undefined> {
   return withBackupCopies(loaded.config, async (backup) => {
     io.progress("checking the stored data");
     const local = await takeInventory(loaded, options, backup);
-    const refused = planSettings(context, local);
+    const refused = planIdentity(context, local) ?? planSettings(context, local);
     if (refused !== undefined) return refused;
     // A check before the first start must not connect to a cluster in the name of a member.
     const isNew =
@@ -80,6 +81,23 @@ async function planInventory(
   return plan && listed.node.isEmpty && fillsItself && isAlone
     ? { ...plan, isOptional: true }
     : plan;
+}
+
+/** Comes first, because every other plan depends on who the node is, and on its history. */
+function planIdentity(
+  { loaded, options: { stateKind } }: Context,
+  { node }: Inventory,
+): Plan | undefined {
+  const files = node.log.state === "valid" ? corruptIdentityFiles(loaded) : [];
+  if (files.length === 0) return undefined;
+  return {
+    problem: files.map((file) => `${file} is corrupt`).join("; "),
+    steps: [
+      onFiles("damage", "repair-identity", ...(stateKind ? ["--state-kind", stateKind] : [])),
+    ],
+    loses: `${NOTHING}: the store and the log are kept`,
+    next: `run doctor again, and ${START}`,
+  };
 }
 
 function planSettings(context: Context, { node, mode }: Inventory): Plan | undefined {
