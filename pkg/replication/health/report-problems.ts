@@ -49,8 +49,11 @@ function memberProblems({ nodeId, leaderId }: Partial<Health>, peer: PeerHealth)
   // A follower knows only its own connections, which may be waiting to redial a working member.
   const isFollower = leaderId !== null && leaderId !== nodeId;
   if (isFollower || state === "forked" || state === "foreign") return [];
-  if (peer.healthy === false)
-    return [problem("member_down", `${subject} is not replicating`, { subject })];
+  if (peer.healthy === false) {
+    const down = problem("member_down", `${subject} is not replicating`, { subject });
+    const text = `start or reconnect it; if it is lost, run nornicctl member remove ${subject}, because upgrades wait for it`;
+    return [peer.role === "learner" ? { ...down, remedy: { text } } : down];
+  }
   const isBehind = leaderId !== null && peer.role === "standby";
   return problemIf("standby_not_in_sync", isBehind && `${subject} is not in sync`, { subject });
 }

@@ -23,6 +23,8 @@ export interface ModeHealthDeps {
   readonly leaderSilentMs: number;
   /** What a node without a membership waits for. */
   readonly waitingFor: string | undefined;
+  /** Whether a conflict of histories keeps the node from serving, which is a problem of its own. */
+  isIsolated(): boolean;
   isConnected(id: NodeId): boolean;
   addressOf(id: NodeId): string | undefined;
   /** Milliseconds since this node first learned that an entry after `index` was committed. */
@@ -90,7 +92,7 @@ function faultTolerance(
 }
 
 /** Names the command that adds a node which the cluster does not list. */
-function outsiderProblems({ state, view, own }: ModeHealthDeps): HealthProblem[] {
+function outsiderProblems({ state, view, own, isIsolated }: ModeHealthDeps): HealthProblem[] {
   const add = (purpose: string): Remedy =>
     byCommand(
       { name: "member add", args: [own.id, own.address] },
@@ -98,7 +100,7 @@ function outsiderProblems({ state, view, own }: ModeHealthDeps): HealthProblem[]
     );
   if (state.quiet && isBootstrapLog(state))
     return [problem("not_a_member", NOT_ADDED, { remedy: add("unless the cluster lists it") })];
-  if (state.fenced && view.leaderId === null)
+  if (state.fenced && view.leaderId === null && !isIsolated())
     return [problem("not_a_member", FENCED, { remedy: add("unless the cluster lists it") })];
   // A node whose own log holds its committed removal never campaigns, so no peer tells it.
   const ids = memberIds(view.membership);

@@ -311,6 +311,7 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
       own,
       tickMs: timing.tickMs,
       isConnected: (id) => this.#peers.isConnected(id),
+      isIsolated: () => this.host.isolation() !== undefined,
       addressOf: (id) => this.#peers.addressOf(id),
       behindMs: (index) => this.#commitTimes.behindMs(index, nowMs),
       behindBytes: (index) => lagBytes(log, index),

@@ -316,7 +316,7 @@ for (const [mode, driver, files] of [
 ] as const)
   it(
     `keeps the data beside an emptied ${files.join(" and ")}: ${mode}, ${driver.name}`,
-    repetition(mode !== "standalone"),
+    repetition(files.length > 1),
     async () => {
       const cluster = await deploy(mode, driver);
       const node = cluster.follower;

@@ -54,7 +54,11 @@ export function runSitesSeed(
   const random = seededRandom(`sites-${configuration}-${seed}`);
   const arrangement =
     configuration === "regions" ? "primary region" : random.pick(["learners", "voters"] as const);
-  const sizes = random.pick(SIZES[arrangement]);
+  // The cost of a run grows with the square of its nodes, so three runs in four are small.
+  const nodesMax = random.chance(1, 4) ? 7 : 4;
+  const sizes = random.pick(
+    SIZES[arrangement].filter((one) => one.reduce((a, b) => a + b) <= nodesMax),
+  );
   const names = ["eu", "us", "ap"].flatMap((site, at) =>
     Array.from({ length: sizes[at] ?? 0 }, (_, n) => `${site}${n + 1}`),
   );

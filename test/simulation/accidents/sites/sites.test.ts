@@ -4,7 +4,7 @@ import { SITE_MUTATIONS } from "./mutations.js";
 import { runSitesSeed, SITE_CONFIGURATIONS } from "./scenario.js";
 
 const FIRST = Number(process.env.SIM_SEED ?? 1);
-const COUNT = runsOf(192);
+const COUNT = runsOf(96);
 const SEARCH_SEEDS = 200;
 
 it.each(SITE_CONFIGURATIONS)(
