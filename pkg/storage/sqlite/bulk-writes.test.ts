@@ -46,3 +46,22 @@ it("in a large store, the cache and the commit interval grow with the transactio
   expect(afterBatch(400_000)).toEqual([48, 1]);
   connection.close();
 });
+
+it("a load keeps its caches through slow batches and commits, but not through small writes", async () => {
+  const time = new VirtualTime();
+  const changes: boolean[] = [];
+  const cache = new BulkCache(new Database(":memory:"), time, (is) => changes.push(is));
+  const write = async (bytes: number) => {
+    const entries = [{ payload: new Uint8Array(bytes) } as Entry];
+    cache.onBatch(entries);
+    await time.advance(2_000);
+    cache.onApplied(entries);
+    await time.advance(2_000);
+    cache.onCommit();
+    await time.advance(2_000);
+  };
+  for (let batch = 0; batch < 10; batch += 1) await write(100_000);
+  expect(changes).toEqual([true]);
+  await write(1_000);
+  expect(changes).toEqual([true, false]);
+});

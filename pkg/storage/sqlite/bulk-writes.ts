@@ -17,7 +17,7 @@ const INDEX_SHARE = 1 / 3;
 const PAGE_BYTES_PER_ENTRY_BYTE = 100;
 /** At the smallest cache. Reads are not delayed by this interval, because they force a commit. */
 const COMMIT_INTERVAL_MS = 1_000;
-/** The cache shrinks after this time without a large entry. */
+/** The cache shrinks this long after the last large entry was applied or committed. */
 const QUIET_MS = 3_000;
 
 export function hasBulkEntry(entries: readonly Entry[]): boolean {
@@ -52,23 +52,34 @@ export class BulkCache {
   onBatch(entries: readonly Entry[]): void {
     if (this.#timers === undefined || !hasBulkEntry(entries)) return;
     if (this.#cancelShrink === undefined) this.#onChange(true);
-    else this.#cancelShrink();
     for (const { payload } of entries) this.#transactionBytes += payload.length;
     this.#grow();
-    this.#cancelShrink = this.#timers.after(QUIET_MS, () => {
-      this.#cancelShrink = undefined;
-      this.#cacheBytes = 0;
-      this.#onChange(false);
-      this.#connection.exec(`PRAGMA cache_size = -${WRITE_CACHE_KIB}`);
-    });
+    this.#postponeShrink();
   }
 
+  onApplied(entries: readonly Entry[]): void {
+    if (this.#cancelShrink !== undefined && hasBulkEntry(entries)) this.#postponeShrink();
+  }
+
+  /** Call after a commit and its checkpoint. */
   onCommit(): void {
+    if (this.#cancelShrink !== undefined && this.#transactionBytes > 0) this.#postponeShrink();
     this.#transactionBytes = 0;
   }
 
   close(): void {
     this.#cancelShrink?.();
+    this.#cancelShrink = undefined;
+  }
+
+  #postponeShrink(): void {
+    this.#cancelShrink?.();
+    this.#cancelShrink = this.#timers?.after(QUIET_MS, () => {
+      this.#cancelShrink = undefined;
+      this.#cacheBytes = 0;
+      this.#onChange(false);
+      this.#connection.exec(`PRAGMA cache_size = -${WRITE_CACHE_KIB}`);
+    });
   }
 
   /** Makes room for the pages that the open transaction may change. */

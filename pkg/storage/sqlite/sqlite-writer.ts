@@ -280,6 +280,7 @@ export class SqliteWriter<Rules extends StateRules> {
   }
 
   #end(entries: readonly Entry[], results: ApplyResult[]): ApplyResult[] {
+    this.#bulkCache.onApplied(entries);
     for (const result of results) {
       if (result.ok || result.code !== "TOO_LARGE" || result.replayed) continue;
       const { index, message: reason } = result;
@@ -343,9 +344,9 @@ export class SqliteWriter<Rules extends StateRules> {
     });
     this.#committed = this.applied;
     this.#uncommitted = 0;
-    this.#bulkCache.onCommit();
     logRepaired(this.#options.logger, this.#store.takeRepaired?.() ?? []);
     this.#checkpointer.runIfDue();
+    this.#bulkCache.onCommit();
     this.#cancelSync ??= this.#options.timers?.after(SYNC_INTERVAL_MS, () => this.#onSyncDue());
     this.#scheduleWork();
     return this.#committed;

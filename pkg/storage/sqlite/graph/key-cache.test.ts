@@ -23,3 +23,23 @@ it.each([
   expect(found.hits / found.present).toBeGreaterThanOrEqual(hitsMin);
   expect(found.hits / found.present).toBeLessThanOrEqual(hitsMax);
 });
+
+// At 1/64 of the writer's 72 MiB, these correspond to 1.1 and 2 million nodes.
+it.each([
+  [17_000, 0.001],
+  [31_000, 0.4],
+])("a load of %i nodes reads at most %f of its random ends from the store", (nodes, missesMax) => {
+  const random = seededNumbers("ends");
+  const cache = new KeyCache((72 * 2 ** 20) / 64);
+  const idOf = (key: number) => String(10 ** 15 + key);
+  for (let key = 1; key <= nodes; key += 1) cache.set(idOf(key), key);
+  const found = { misses: 0, wrong: 0 };
+  for (let end = 0; end < 3 * nodes; end += 1) {
+    const key = 1 + Math.floor(random() * nodes);
+    const cached = cache.get(idOf(key));
+    if (cached !== key) found[cached === undefined ? "misses" : "wrong"] += 1;
+    if (cached === undefined) cache.set(idOf(key), key);
+  }
+  expect(found.wrong).toBe(0);
+  expect(found.misses / (3 * nodes)).toBeLessThanOrEqual(missesMax);
+});

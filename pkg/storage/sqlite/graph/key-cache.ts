@@ -4,6 +4,8 @@ const HEADER = 4;
 const PART = 2 ** 16;
 /** An id that finds no slot within this distance is not cached, which bounds hash collisions. */
 const PROBES_MAX = 32;
+/** An eviction rehashes all that remains, so it frees this share at once. */
+const EVICTED_SHARE = 1 / 4;
 
 /**
  * A cache of local keys by id, in two typed arrays. A `Map` takes three times the memory, which the
@@ -17,7 +19,7 @@ export class KeyCache {
   #used = 1;
   #count = 0;
 
-  /** @param bytesMax - the cache is emptied when it would outgrow this size */
+  /** @param bytesMax - at this size the cache evicts its oldest entries */
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
   }
@@ -79,22 +81,33 @@ export class KeyCache {
     return at;
   }
 
+  /** Makes room for one more entry. */
   #reserve(units: number): void {
     const slots = this.#slots.length * (2 * this.#count < this.#slots.length ? 1 : 2);
-    if (4 * slots + 3 * (this.#used + units) > this.#bytesMax) this.clear();
-    else if (slots > this.#slots.length) this.#rehash(slots);
-    if (this.#used + units <= this.#entries.length) return;
-    const entries = new Uint16Array(Math.ceil(1.5 * (this.#used + units)));
-    entries.set(this.#entries);
+    if (4 * slots + 2 * (this.#used + units) > this.#bytesMax)
+      this.#rehash(this.#slots.length, Math.floor(this.#used * EVICTED_SHARE));
+    else if (slots > this.#slots.length) this.#rehash(slots, 0);
+    const needed = this.#used + units;
+    const unitsMax = Math.max(needed, (this.#bytesMax - 4 * this.#slots.length) / 2);
+    if (needed <= this.#entries.length && this.#entries.length <= unitsMax) return;
+    const entries = new Uint16Array(Math.floor(Math.min(1.5 * needed, unitsMax)));
+    entries.set(this.#entries.subarray(0, this.#used));
     this.#entries = entries;
   }
 
-  /** Reinserts only the reachable entries: `delete` cannot have updated the others. */
-  #rehash(size: number): void {
-    const entries = this.#entries;
+  /**
+   * Reinserts only the reachable entries: `delete` cannot have updated the others.
+   * @param evicted - the units to remove from the start of `#entries`, where the oldest entries are
+   */
+  #rehash(size: number, evicted: number): void {
+    const entries = this.#entries.copyWithin(0, evicted, this.#used);
     const slots = new Uint32Array(size);
-    for (const at of this.#slots) {
-      if (at === 0) continue;
+    this.#used -= evicted;
+    this.#count = 0;
+    for (const before of this.#slots) {
+      const at = before - evicted;
+      if (at <= 0) continue;
+      this.#count += 1;
       let hash = 0;
       for (let i = 0; i < entries[at]!; i += 1) hash = mix(hash, entries[at + HEADER + i]!);
       let probe = 0;

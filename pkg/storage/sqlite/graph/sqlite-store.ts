@@ -54,7 +54,7 @@ const HAS_ANY = { nodes: anyIdIn("nodes"), edges: anyIdIn("edges") } as const;
 const IDS_WITH_KEY = `SELECT node_id FROM index_entries WHERE index_id = ? AND value_key = ?
   ORDER BY node_id ${limitedBy("?")}`;
 const END_KEYS_BYTES = 8 * 1024 * 1024;
-/** About a million generated ids. */
+/** About 1.4 million generated ids. */
 const LOAD_END_KEYS_BYTES = 72 * 1024 * 1024;
 
 interface StoredNode extends NodeRecord {
