@@ -11,6 +11,7 @@ import {
   type TransactionModes,
 } from "./ast.js";
 import { parseCopyOptions } from "./copy-options.js";
+import { withCypherHint } from "./cypher-hint.js";
 import { DdlParser } from "./ddl-parser.js";
 
 export interface Statement {
@@ -37,7 +38,8 @@ export function parseStatements(
   try {
     return new CommandParser(text, { isStored, tokensMax }).statements();
   } catch (error) {
-    throw error instanceof QuotingError ? withoutPassword(error, text) : error;
+    const redacted = error instanceof QuotingError ? withoutPassword(error, text) : error;
+    throw withCypherHint(redacted, text);
   }
 }
 
