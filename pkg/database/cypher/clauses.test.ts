@@ -82,3 +82,14 @@ it.each([
   const session = having("CREATE (:N {x: 1, y: 2})-[:R {x: 3, y: 4}]->()");
   expect(rows(session, `MATCH (n:N)-[r]->() ${update} RETURN n.x, n.y`)).toEqual([expected]);
 });
+
+it.each([
+  ["RETURN n.i LIMIT $n", [[1], [2]]],
+  ["RETURN n.i SKIP $n * $n", [[5]]],
+  ["WITH n ORDER BY n.i DESC SKIP $n LIMIT $n - 1 RETURN n.i", [[3]]],
+])("%s takes a float parameter only without a fraction", (clauses, expected) => {
+  const session = having("UNWIND range(1, 5) AS i CREATE ({i: i})");
+  const run = (n: number) => session.run(`MATCH (n) ${clauses}`, new Map([["n", float(n)]]));
+  expect(run(2).rows).toEqual(expected);
+  expect(() => run(1.5)).toThrow("takes an integer");
+});

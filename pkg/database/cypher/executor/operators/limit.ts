@@ -2,6 +2,7 @@ import { CypherError } from "../../errors.js";
 import type { Count, StepOf } from "../../planner/plan.js";
 import type { Compiler } from "../compiler.js";
 import { END, type Operator, ROW } from "../cursor.js";
+import { asInteger } from "../expressions/calls.js";
 import type { ExecutionState } from "../state.js";
 
 export function compileLimit(step: StepOf<"limit">, c: Compiler): Operator {
@@ -45,7 +46,7 @@ export function compileCount(
   c: Compiler,
 ): (run: ExecutionState) => number {
   const known = compiledCounts.get(c) ?? new Map();
-  const evaluate = c.expression(value);
+  const evaluate = asInteger(value, c);
   const count =
     known.get(at) ??
     c.local((run) => {
