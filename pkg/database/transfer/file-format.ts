@@ -10,6 +10,7 @@ const EXTENSIONS: Readonly<Record<string, Format>> = {
   graphml: "graphml",
   xml: "graphml",
   cypher: "cypher",
+  cypherl: "cypher",
   cql: "cypher",
   cyp: "cypher",
   sql: "sql",

@@ -348,3 +348,15 @@ describe("conflicting evidence", () => {
     expect(await values()).toEqual(["Ada", "Bo"]);
   });
 });
+
+it.each([
+  ["id,name\n1.0,a\n2.0,b\n", "id=decimal-point"],
+  ["id;name\n1;a\n2,00;b\n", "id=decimal-comma"],
+])("ids that are written as floats get a warning with a remedy: %j", async (content, column) => {
+  expect((await load(content)).warnings).toEqual([
+    expect.stringMatching(`column "id" is read as strings.*--column ${column}`),
+  ]);
+  await node.clear();
+  expect((await load(content, { column: [column] })).warnings).toEqual([]);
+  expect(await node.values("MATCH (n {id: 2}) RETURN n.name")).toEqual(["b"]);
+});

@@ -472,3 +472,35 @@ describe("the conventions of other programs", () => {
     ).toEqual([expected]);
   });
 });
+
+it("imports a Memgraph dump with its indexes and constraints", async () => {
+  const dump = [
+    "CREATE INDEX ON :`P`",
+    "CREATE INDEX ON :`Q`",
+    "CREATE INDEX ON :`P`(`a`)",
+    "CREATE CONSTRAINT ON (u:`P`) ASSERT EXISTS (u.`a`)",
+    "CREATE CONSTRAINT ON (u:`P`) ASSERT u.`a` IS UNIQUE",
+    "CREATE CONSTRAINT ON (u:`Q`) ASSERT u.`a`, u.`b` IS UNIQUE",
+    "CREATE INDEX ON :__mg_vertex__(__mg_id__)",
+    'CREATE (:__mg_vertex__:`P` {__mg_id__: 0, `a`: DATE("2026-01-31")})',
+    "CREATE (:__mg_vertex__:`Q` {__mg_id__: 1, `a`: 1, `b`: 2})",
+    "MATCH (u:__mg_vertex__), (v:__mg_vertex__) WHERE u.__mg_id__ = 0 AND v.__mg_id__ = 1 CREATE (u)-[:`T` {`w`: 3}]->(v)",
+    "CREATE EDGE INDEX ON :`T`",
+    "CREATE EDGE INDEX ON :`T`(`w`)",
+    "DROP INDEX ON :__mg_vertex__(__mg_id__)",
+    "MATCH (u) REMOVE u:__mg_vertex__, u.__mg_id__",
+  ];
+  const file = node.file("dump.cypherl", `${dump.join(";\n")};\n`);
+  expect(await node.ctl(["import", file])).toMatchObject({ exit: 0, err: "" });
+  expect(
+    await node.values("MATCH (p)-[t:T]->(q) RETURN [p.a.day, t.w, labels(q), properties(q)]"),
+  ).toEqual([[31, 3, ["Q"], { a: 1, b: 2 }]]);
+  expect(
+    await node.values(
+      "SHOW INDEXES YIELD type, entityType WHERE entityType <> 'NODE' RETURN type ORDER BY type",
+    ),
+  ).toEqual(["LOOKUP", "RANGE"]);
+  await node.graph.query("CREATE (:Q {a: 1, b: 3})");
+  await expect(node.graph.query("CREATE (:Q {a: 1, b: 2})")).rejects.toThrow("the same a, b");
+  await expect(node.graph.query("DROP INDEX ON :P")).rejects.toThrow("properties");
+});

@@ -53,6 +53,10 @@ const INDEX_TYPES: Readonly<Record<string, IndexType>> = {
   VECTOR: "VECTOR",
 };
 
+type CommandHead = Pick<CreateCommand, "name" | "ifNotExists">;
+
+const UNNAMED: CommandHead = { name: undefined, ifNotExists: false };
+
 class StatementParser extends UserParser {
   readonly #commandArguments: CommandArguments = {};
 
@@ -110,6 +114,8 @@ class StatementParser extends UserParser {
     }
     if (this.acceptWords("DROP")) return this.drop();
     if (!this.isWord("CREATE")) return undefined;
+    if (this.acceptWords("CREATE", "EDGE", "INDEX", "ON"))
+      return this.oldIndex("RANGE", "relationship");
     const type = INDEX_TYPES[this.ahead(1).upper];
     if (this.isWord("INDEX", 1) || (type !== undefined && this.isWord("INDEX", 2))) {
       this.next();
@@ -125,6 +131,7 @@ class StatementParser extends UserParser {
     if (!isIndex && !this.acceptWords("CONSTRAINT")) throw this.unexpected("INDEX or CONSTRAINT");
     if (this.isWord("ON") && (this.isSymbol(":", 1) || this.isSymbol("(", 1))) {
       const described = isIndex ? this.createIndex("RANGE") : this.createConstraint();
+      if (described.type === "LOOKUP") throw this.unexpected("the properties in parentheses");
       return { kind: "drop-described", described };
     }
     const name = this.commandName(`the ${isIndex ? "index" : "constraint"}'s name`);
@@ -139,7 +146,7 @@ class StatementParser extends UserParser {
     return "";
   }
 
-  private commandHead(): { name: string | undefined; ifNotExists: boolean } {
+  private commandHead(): CommandHead {
     const unnamed = this.isWord("IF") || this.isWord("FOR") || this.isWord("ON");
     const name = unnamed ? undefined : this.commandName("a name, IF NOT EXISTS or FOR");
     return { name, ifNotExists: this.acceptWords("IF", "NOT", "EXISTS") };
@@ -147,7 +154,7 @@ class StatementParser extends UserParser {
 
   private createIndex(type: IndexType): CreateCommand {
     const head = this.commandHead();
-    if (this.acceptWords("ON")) return { ...this.oldIndex(head.name, type), ...head };
+    if (this.acceptWords("ON")) return this.oldIndex(type, "node", head);
     this.expectWord("FOR");
     const at = this.token.start;
     const { entity, labels, variable } = this.subject();
@@ -193,20 +200,17 @@ class StatementParser extends UserParser {
     throw syntaxError("UndefinedVariable", message, at);
   }
 
-  /** Parses Neo4j 3's syntax, `CREATE INDEX ON :Label(property)`. */
-  private oldIndex(name: string | undefined, type: IndexType): CreateCommand {
+  /**
+   * Parses `:Label(property)`, as in Neo4j 3 and Memgraph. Memgraph's index of a whole label or type
+   * has no property, and is covered by the lookup index.
+   */
+  private oldIndex(type: IndexType, entity: Entity, head: CommandHead = UNNAMED): CreateCommand {
     this.expectSymbol(":");
     const labels = [this.name("a label")];
-    const properties = this.nameList();
-    return {
-      kind: "create-index",
-      name,
-      ifNotExists: false,
-      type,
-      entity: "node",
-      labels,
-      properties,
-    };
+    const index = { kind: "create-index", ...head, entity } as const;
+    if (type === "RANGE" && head.name === undefined && !this.isSymbol("("))
+      return { ...index, type: "LOOKUP", ifNotExists: true, labels: [], properties: [] };
+    return { ...index, type, labels, properties: this.nameList() };
   }
 
   /**
@@ -240,15 +244,16 @@ class StatementParser extends UserParser {
   /**
    * Parses the properties of an index or constraint (`n.a`, `(n.a, n.b)` or `[n.a, n.b]`) and
    * returns their names.
+   * @param allowsBareList - also `n.a, n.b`, which Memgraph writes after ASSERT
    */
-  private propertyList(variable: string | undefined): string[] {
+  private propertyList(variable: string | undefined, allowsBareList = false): string[] {
     const close = this.acceptSymbol("(") ? ")" : this.acceptSymbol("[") ? "]" : undefined;
     const properties: string[] = [];
     do {
       this.patternVariable(variable, "a property such as n.name");
       this.expectSymbol(".");
       properties.push(this.name("a property name"));
-    } while (close !== undefined && this.acceptSymbol(","));
+    } while ((close !== undefined || allowsBareList) && this.acceptSymbol(","));
     if (close !== undefined) this.expectSymbol(close);
     return properties;
   }
@@ -257,12 +262,12 @@ class StatementParser extends UserParser {
     const head = this.commandHead();
     if (!this.acceptWords("FOR")) this.expectWord("ON");
     const { entity, labels, variable } = this.subject();
-    if (!this.acceptWords("REQUIRE") && !this.acceptWords("ASSERT"))
-      throw this.unexpected("REQUIRE");
+    const isAssert = this.acceptWords("ASSERT");
+    if (!isAssert && !this.acceptWords("REQUIRE")) throw this.unexpected("REQUIRE");
     const at = this.token.start;
     // Neo4j 4's syntax: ASSERT exists(n.name).
     const isOldExists = this.isSymbol("(", 1) && this.acceptWords("EXISTS");
-    const properties = this.propertyList(variable);
+    const properties = this.propertyList(variable, isAssert);
     const { type, propertyType }: Requirement = isOldExists
       ? { type: "EXISTENCE" }
       : this.requirement(entity);

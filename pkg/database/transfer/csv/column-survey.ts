@@ -117,9 +117,20 @@ export async function surveyColumns(
       note("has markers such as NULL and \\N, which are read as null");
     if (reading.type === "string" && override !== "string" && !stored && stats.doubt !== undefined)
       note(`is read as strings, ${stats.doubt}`);
+    else if (use === "id" && (override ?? stored) === undefined) noteFloatIds(column, note);
     surveyed.set(at, { ...reading, stats });
   }
   return surveyed;
+}
+
+/** Warns of ids such as `1.0`, which pandas writes for an integer column that once had a null. */
+function noteFloatIds({ name, stats }: Column, note: (text: string) => void): void {
+  const decimal = stats.candidates.find((one) => stats.hasFraction[one]);
+  if (decimal === undefined || stats.example === undefined) return;
+  const { text, line } = stats.example;
+  note(
+    `is read as strings, because the id ${shown(text)} on line ${line} is not written as an integer; ${asNumbers(name, decimal)}`,
+  );
 }
 
 async function visitValues(

@@ -36,7 +36,7 @@ export function* readCypherScript(
     const [name, argument] = kind === "command" ? splitCommand(statement.text) : ["", ""];
     if (kind === "statement") {
       if (transaction === undefined)
-        yield { kind: "run", statements: [statement], isExplicit: false };
+        yield { kind: "run", statements: [withBatchedCleanup(statement)], isExplicit: false };
       else transaction.push(statement);
     } else if (name === ":begin" && transaction === undefined)
       [transaction, begin] = [[], statement.line];
@@ -71,6 +71,13 @@ export function* readCypherScript(
   }
   if (transaction !== undefined)
     throw inputError(input.path, `the :begin on line ${begin} has no :commit`, "add it");
+}
+
+/** Splits the last statement of a Memgraph dump, which changes every node, into transactions. */
+function withBatchedCleanup(statement: ScriptStatement): ScriptStatement {
+  const removal = "REMOVE u:__mg_vertex__, u.__mg_id__";
+  if (statement.oneLine !== `MATCH (u) ${removal}`) return statement;
+  return { ...statement, text: `MATCH (u:__mg_vertex__) CALL (u) { ${removal} } IN TRANSACTIONS` };
 }
 
 function* inputsOf(
