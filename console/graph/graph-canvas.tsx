@@ -4,6 +4,7 @@ import { IconButton } from "../ui/icon.js";
 import { type CaptionChoices, captionOf } from "./caption.js";
 import { colorOf } from "./colors.js";
 import { edgeShape, NODE_RADIUS } from "./geometry.js";
+import { largestHubs } from "./hubs.js";
 import type { Layout, PlacedEdge, PlacedNode } from "./layout.js";
 import { useCamera } from "./use-camera.js";
 
@@ -115,6 +116,7 @@ export function GraphCanvas(props: CanvasProps) {
             />
           ))}
         </g>
+        {camera.scale < NODE_CAPTION_SCALE && <HubCaptions {...props} scale={camera.scale} />}
       </svg>
       <div class="zoom">
         <IconButton icon="plus" label="Zoom in" onClick={() => camera.zoom(1.4)} />
@@ -122,6 +124,19 @@ export function GraphCanvas(props: CanvasProps) {
         <IconButton icon="fit" label="Fit the graph" onClick={camera.fit} />
       </div>
     </div>
+  );
+}
+
+/** The captions of a drawing that has room for only a few. They are drawn above all nodes. */
+function HubCaptions({ layout, captions, scale }: CanvasProps & { readonly scale: number }) {
+  return (
+    <g class="hub-captions">
+      {largestHubs(layout, scale).map((node) => (
+        <text key={node.id} x={node.x} y={node.y + NODE_RADIUS + 6}>
+          {shorten(captionOf(node, captions), 20)}
+        </text>
+      ))}
+    </g>
   );
 }
 

@@ -21,6 +21,8 @@ import { cypher } from "./cypher-language.js";
 export interface EditorHost {
   run(): void;
   vocabulary(): Vocabulary;
+  /** Earlier statements, newest first. */
+  history(): readonly string[];
 }
 
 const setErrorMark = StateEffect.define<DecorationSet>();
@@ -81,6 +83,9 @@ function replaceSelection({ inputType, data }: InputEvent, view: EditorView): bo
 /** The Cypher editor. Tab accepts a completion, and otherwise moves the focus. */
 export class Editor {
   readonly #view: EditorView;
+  /** While the user steps through the history: their own text, then the earlier statements. */
+  #recalled: readonly string[] = [];
+  #recalledFrom: readonly string[] | undefined;
 
   constructor(element: HTMLElement, host: EditorHost) {
     const complete = ({ state, pos, explicit }: CompletionContext) => {
@@ -101,6 +106,8 @@ export class Editor {
       extensions: [
         keymap.of([
           { key: "Mod-Enter", run },
+          { key: "Mod-ArrowUp", run: () => this.#recall(host.history(), 1) },
+          { key: "Mod-ArrowDown", run: () => this.#recall(host.history(), -1) },
           { key: "Tab", run: acceptCompletion },
           ...defaultKeymap,
           ...historyKeymap,
@@ -145,6 +152,19 @@ export class Editor {
       selection: { anchor: from },
       scrollIntoView: true,
     });
+  }
+
+  /** Shows the next older or newer statement. An edit or a run starts again at the newest. */
+  #recall(statements: readonly string[], step: 1 | -1): boolean {
+    const { text } = this;
+    if (statements !== this.#recalledFrom || !this.#recalled.includes(text))
+      this.#recalled = [text, ...statements.filter((one) => one.trim() !== text.trim())];
+    this.#recalledFrom = statements;
+    const next = this.#recalled[this.#recalled.indexOf(text) + step];
+    if (next === undefined) return false;
+    this.text = next;
+    this.#view.dispatch({ selection: { anchor: this.text.length }, scrollIntoView: true });
+    return true;
   }
 
   destroy(): void {

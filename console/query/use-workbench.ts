@@ -46,6 +46,7 @@ function useEditor(host: EditorHost) {
     const created = new Editor(element.current!, {
       run: () => latest.current.run(),
       vocabulary: () => latest.current.vocabulary(),
+      history: () => latest.current.history(),
     });
     editor.current = created;
     created.focus();
@@ -70,6 +71,7 @@ export function useWorkbench() {
   const { element, editor } = useEditor({
     run: () => void run(),
     vocabulary: () => ({ ...schema.data, parameters: names }),
+    history: () => history.statements,
   });
 
   async function runScript(text: string, mode: "write" | "explain", given: JsonMap) {

@@ -435,6 +435,23 @@ describe("the console in Chromium", requires("chromium"), () => {
       await runStatement(page, "MATCH path = (:Hub)-->() RETURN path");
       await sees(page, "not drawn: 9,701 nodes and 9,701 relationships");
       expect(await page.locator(".node").count()).toBe(300);
+      for (const _ of [1, 2, 3]) await button(page, "Zoom out").click();
+      expect(await page.locator(".hub-captions text").first().textContent()).toBe("hub");
+    });
+
+    it("steps through earlier statements with Ctrl+Up, and back to the draft", async () => {
+      const page = await openAs("admin");
+      for (const n of [1, 2]) {
+        await runStatement(page, `RETURN ${n} + 770`);
+        await sees(region(page, "Result"), `77${n}`);
+      }
+      await typeStatement(page, "RETURN 3");
+      const shown: (string | null)[] = [];
+      for (const key of ["Up", "Up", "Down", "Down"]) {
+        await page.keyboard.press(`Control+Arrow${key}`);
+        shown.push(await page.getByLabel("Cypher statement").textContent());
+      }
+      expect(shown).toEqual(["RETURN 2 + 770", "RETURN 1 + 770", "RETURN 2 + 770", "RETURN 3"]);
     });
 
     it("cancels its own statement, and terminates a transaction that blocks another", async () => {
