@@ -8,7 +8,7 @@ import { type CommandLine, type Subcommand, UsageError } from "./command-line.js
 import { findNodes, type RemoteNode } from "./control.js";
 import { type Link, Links } from "./links.js";
 import { hasPrimaryRegion, isReady, type NodeStatus, probe, tableOf } from "./node-status.js";
-import { DATA_DIRS } from "./plan.js";
+import { DATA_DIRS, WITNESS } from "./plan.js";
 
 const POLL_MS = 200;
 const WAIT_MS_MAX = 60_000;
@@ -70,6 +70,14 @@ class RunningCluster {
     await Promise.all(victims.map((node) => node.send("kill")));
     for (const node of victims)
       print(isRunning(node) ? `killed ${node.id}` : `${node.id} is already down`);
+    await this.#awaitSuccessors(victims);
+    // nornicctl's default endpoint may have been one of the victims.
+    const left = (await this.#nodes()).filter((node) => isRunning(node) && node.id !== WITNESS);
+    const next = leaderOf(left, victims[0]?.region) ?? left[0];
+    if (next !== undefined) print(`nornicctl reaches ${next.id} with --endpoint ${next.url}`);
+  }
+
+  async #awaitSuccessors(victims: readonly Node[]): Promise<void> {
     if ((await this.#cutLinks([])).length > 0) return;
     for (const { region } of victims.filter(({ health }) => health?.is_leader)) {
       const group = (await this.#nodes()).filter((node) => node.region === region);

@@ -145,7 +145,7 @@ it("the local pair fails over through its witness when the primary is killed", a
   await untilOk(`${second?.url}/sync`);
   const before = await httpRequest(`${first?.url}/nodes/before`, "PUT", {});
   expect(before.body.receipt.durability).toMatch(/received|persisted/);
-  process.kill(pidOf("n1", pair.out()), "SIGKILL");
+  expect(await control(args[1], "kill", "leader")).toContain(`--endpoint ${second?.url}\n`);
   await until("n2 is primary", async () => /^n2 primary term/m.test(pair.out()));
   expect((await httpRequest(`${second?.url}/nodes/before`)).status).toBe(200);
   expect((await httpRequest(`${second?.url}/nodes/after`, "PUT", {})).status).toBe(201);
