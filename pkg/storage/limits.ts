@@ -1,5 +1,6 @@
 import { COMMAND_DATA_BYTES_MAX } from "../replication/command-envelope.js";
 import { EXPIRY_GRACE_MS } from "../state-machine/idempotency-cache.js";
+import { isFeatureEnabled } from "./apply/format-level.js";
 
 /**
  * Limits on commands and state. They are enforced when a log entry is applied, so they must be
@@ -13,7 +14,13 @@ export const STORAGE_LIMITS = {
   labelsMax: 1_000,
   /** Nesting depth of lists and maps in one property value. */
   valueDepthMax: 32,
+  /** Operations in one command, below format level 11. */
   operationsMax: 100_000,
+  /**
+   * The same from level 11. No list within `commandBytesMax` has as many; it bounds the expansion of
+   * a creation batch.
+   */
+  decodedOperationsMax: 700_000,
   /** Bytes of one command's data, and of the properties of one node or edge. */
   commandBytesMax: COMMAND_DATA_BYTES_MAX,
   /** Edges that one `delete_node` with `detach` may delete. */
@@ -43,3 +50,9 @@ export const STORAGE_LIMITS = {
   pageCharsMax: 8 * 1024 * 1024,
   expiryGraceMs: EXPIRY_GRACE_MS,
 } as const;
+
+/** The most operations that a command may have at a format level. */
+export function operationsMaxAt(level: number): number {
+  const { operationsMax, decodedOperationsMax } = STORAGE_LIMITS;
+  return isFeatureEnabled("largeCommands", level) ? decodedOperationsMax : operationsMax;
+}

@@ -16,6 +16,7 @@ import { MEMBERS_MAX } from "../../pkg/replication/raft/core/membership.js";
 import { SET_ASIDE_ITEMS_MAX } from "../../pkg/replication/set-aside/index.js";
 import { REGION_LIMITS as region } from "../../pkg/storage/crdt/limits.js";
 import { FULLTEXT_LIMITS as fulltext } from "../../pkg/storage/fulltext/limits.js";
+import { CREATION_LIST_BYTES_MAX } from "../../pkg/storage/graph/creation-batch.js";
 import { STORAGE_LIMITS as storage } from "../../pkg/storage/limits.js";
 
 const PAGE = new URL("../../docs/reference/limits.md", import.meta.url);
@@ -46,7 +47,6 @@ const SECTIONS: Readonly<Record<string, readonly Row[]>> = {
     ["size of a batch or write set", bytes(storage.commandBytesMax), "`TOO_LARGE`"],
     ["command of any state machine", bytes(replication.commandBytesMax), "`TOO_LARGE`"],
     ["writes in flight per replicator", count(replication.pendingProposalsMax), "`OVERLOADED`"],
-    ["operations per batch", count(storage.operationsMax), "`TOO_LARGE`"],
     ["edges removed with one node", count(storage.detachEdgesMax), "`TOO_LARGE`"],
     [
       "characters of the changed entities, before plus after",
@@ -70,7 +70,16 @@ const SECTIONS: Readonly<Record<string, readonly Row[]>> = {
     ],
   ],
   openCypher: [
-    ["entities changed per transaction", count(query.operationsMax), "`ArgumentError`"],
+    [
+      "changes of a transaction, about 100 bytes each plus their properties",
+      bytes(storage.commandBytesMax),
+      "`ArgumentError`",
+    ],
+    [
+      "the same at most, if they form a [creation batch](../architecture/storage.md#loads)",
+      bytes(CREATION_LIST_BYTES_MAX),
+      "`ArgumentError`",
+    ],
     ["buffered result of a writing statement", bytes(query.keptBytesMax), "`ArgumentError`"],
     ["open transactions per node", count(query.transactionsMax), "`OVERLOADED`"],
     [

@@ -1,3 +1,4 @@
+import { STORAGE_LIMITS } from "../../storage/limits.js";
 import { CypherError } from "./errors.js";
 
 const IN_AUTOCOMMIT = "in autocommit mode (with a driver, session.run and not executeQuery)";
@@ -6,7 +7,7 @@ export const SMALLER_BATCHES =
   "smaller batches (IN TRANSACTIONS OF … ROWS, or a procedure's batchSize)";
 
 /** The remedy for each kind of work that can exceed the limit. */
-const ADVICE = {
+export const SIZE_ADVICE = {
   write: `Use CALL { … } IN TRANSACTIONS, ${IN_AUTOCOMMIT}`,
   delete: `To empty the graph, run MATCH ()-[r]->() CALL (r) { DELETE r } IN TRANSACTIONS, then MATCH (n) CALL (n) { DETACH DELETE n } IN TRANSACTIONS, ${IN_AUTOCOMMIT}`,
   batch: `Use ${SMALLER_BATCHES}, and delete the relationships of a dense node first`,
@@ -18,9 +19,13 @@ const ADVICE = {
 export class ChangeLimitError extends CypherError {
   constructor(
     readonly changesMax: number,
-    work: keyof typeof ADVICE,
+    work: keyof typeof SIZE_ADVICE,
   ) {
-    const message = `The transaction changes more than ${changesMax} entities, which is the limit. ${ADVICE[work]}`;
+    const limit =
+      changesMax > STORAGE_LIMITS.operationsMax
+        ? `cannot fit its limit of ${STORAGE_LIMITS.commandBytesMax} bytes`
+        : "is the limit until nornicctl upgrade finish";
+    const message = `The transaction changes more than ${changesMax} entities, which ${limit}. ${SIZE_ADVICE[work]}`;
     super("ArgumentError", "TooLarge", message, { phase: "runtime" });
   }
 }

@@ -3,6 +3,7 @@ import { type AdminServiceDeps, NodeAdminService } from "../../admin/admin-servi
 import type { Principal } from "../../admin/auth/principal.js";
 import { invalid } from "../../admin/invalid-field.js";
 import { BudgetQueue, type Release } from "../../admin/memory/budget-queue.js";
+import { executionBytes } from "../../admin/memory/request-memory.js";
 import { byteBudget, type JsonValue, NO_POSITION, type Position } from "../../base/index.js";
 import type { AdminAction } from "../../replication/admin/commands.js";
 import { parseBookmark, toBookmark } from "../../replication/bookmark.js";
@@ -35,6 +36,7 @@ import type {
   OperationResult,
   RowCommand,
 } from "../../storage/index.js";
+import { STORAGE_LIMITS } from "../../storage/limits.js";
 import { encodeRows } from "../../storage/tables/row-command.js";
 import type { TransactionManager } from "../txn/index.js";
 import { auditSignals } from "./audit-signals.js";
@@ -307,8 +309,12 @@ class NodeService extends NodeAdminService implements Service {
       await checkChangeMemory(valid, storage, timers, this.memory);
     const form = formOf(options);
     const packs = mayHaveFloats(valid) && (await this.allows("packedVectors"));
+    // A query's first write to an empty store arrives as a list, which may not fit in a command.
+    const isLargeCommit = options.isQuery && valid.length > STORAGE_LIMITS.operationsMax;
     const mayBatch =
-      options.omitsResults && form === "plain" && (await this.allows("creationBatches"));
+      (options.omitsResults || isLargeCommit) &&
+      form === "plain" &&
+      (await this.allows("creationBatches"));
     const batch = mayBatch ? encodeCreations(valid) : undefined;
     if (batch) return batch;
     const encoded = (packs && encodePackedOperations(valid, form)) || encodeValidated(valid, form);
@@ -344,6 +350,8 @@ class NodeService extends NodeAdminService implements Service {
     let { timeoutMs } = options;
     this.#checkTimeout(timeoutMs);
     const bytes = command.listBytes ?? command.data.byteLength;
+    // Waiting or retrying would not make room for such a creation batch.
+    if (bytes > STORAGE_LIMITS.commandBytesMax) this.memory?.checkFits(executionBytes({ bytes }));
     this.admission.enter(bytes);
     let release = () => {};
     let passTurn: (() => void) | undefined;

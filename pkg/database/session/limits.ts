@@ -6,8 +6,6 @@ export const QUERY_LIMITS = {
   batchBytes: 64 * 1024,
   /** Buffered rows of a statement: all rows of a write, or the unfetched rows of a read. */
   keptBytesMax: 64 * 1024 * 1024,
-  /** Changed entities in one transaction. */
-  operationsMax: 100_000,
   /** The lock timeout in milliseconds. */
   lockWaitMs: 30_000,
   /** The default idle timeout of an open transaction, in milliseconds. */

@@ -84,6 +84,8 @@ export const FEATURE_LEVELS = {
   stateMerge: 9,
   /** A replica may replace an old, long result with the record that its command was applied. */
   expiringResults: 9,
+  /** A command is bounded by its size, and may have more than `STORAGE_LIMITS.operationsMax` operations. */
+  largeCommands: 11,
 } as const;
 
 export type LevelFeature = keyof typeof FEATURE_LEVELS;

@@ -17,6 +17,7 @@ import { NON_REPEATABLE_SUFFIX } from "../apply/request-checksum.js";
 import { canonicalText } from "../canonical.js";
 import { checkJsonValues } from "../json-values.js";
 import { STORAGE_LIMITS } from "../limits.js";
+import { CommandSizeError } from "./command-size-error.js";
 import { expandCreations, isCreationBatch } from "./creation-batch.js";
 import type { Operation } from "./graph.js";
 import { packOperations, unpackOperations } from "./packed-operations.js";
@@ -128,7 +129,7 @@ export function encodePackedOperations(
 function encoded(content: string | Buffer): EncodedCommand {
   const data = typeof content === "string" ? Buffer.from(content) : content;
   if (data.length > STORAGE_LIMITS.commandBytesMax) {
-    throw new ReplicationError(
+    throw new CommandSizeError(
       "TOO_LARGE",
       `the command has ${data.length} bytes; the limit is ${STORAGE_LIMITS.commandBytesMax}`,
       { field: "ops", hint: "split it into several commands" },
@@ -181,7 +182,7 @@ function decodeData(type: unknown, data: Buffer, level: number): Decoded {
       if (packed !== undefined) return { operations: checked(unpackOperations(packed)) };
       const fields = toObject(data);
       if (isCreationBatch(fields.ops) && isFeatureEnabled("creationBatches", level))
-        return { operations: checked(expandCreations(fields.ops)), omitsResults: true };
+        return { operations: checked(expandCreations(fields.ops, level)), omitsResults: true };
       return decodeBatch(fields, checked);
     }
     case CommandType.cypher:

@@ -7,7 +7,8 @@
 import type { JsonValue } from "../../base/index.js";
 import { CommandType } from "../../replication/command.js";
 import { type Fields, invalid } from "../../replication/command-envelope.js";
-import { STORAGE_LIMITS } from "../limits.js";
+import { LEVEL_NEWEST } from "../apply/format-level.js";
+import { operationsMaxAt, STORAGE_LIMITS } from "../limits.js";
 import { mayBeFloats } from "../packed-floats.js";
 import { ABSENT, type Creation, isCreation } from "./creations.js";
 import type { Operation } from "./graph.js";
@@ -30,6 +31,8 @@ export interface CreationBatch {
 }
 
 export const CREATION_BATCH_MIN = 256;
+/** Bounds `listBytes`, and with it the memory in which every replica expands and applies a batch. */
+export const CREATION_LIST_BYTES_MAX = 48 * 1024 * 1024;
 /** The field names and the precondition of a creation in a list. */
 const OPERATION_BYTES = 72;
 const NONE: readonly string[] = [];
@@ -57,7 +60,8 @@ export function encodeCreations(operations: readonly Operation[]): CreationBatch
   }
   const data = Buffer.from(JSON.stringify({ ops: { shapes: shapes.list(), values } }));
   const listBytes = data.length + repeatedBytes;
-  if (listBytes > STORAGE_LIMITS.commandBytesMax) return undefined;
+  if (data.length > STORAGE_LIMITS.commandBytesMax || listBytes > CREATION_LIST_BYTES_MAX)
+    return undefined;
   return { type: CommandType.batchWrite, data, length: operations.length, listBytes };
 }
 
@@ -107,12 +111,16 @@ export function isCreationBatch(ops: unknown): ops is Fields {
  * @returns the operations, not yet validated
  * @throws ReplicationError `INVALID`
  */
-export function expandCreations({ shapes, values }: Fields): Operation[] {
+export function expandCreations(
+  { shapes, values }: Fields,
+  level: number = LEVEL_NEWEST,
+): Operation[] {
   const malformed = (): Error => invalid("the command's values do not match its shapes");
   if (!Array.isArray(shapes) || !Array.isArray(values) || !shapes.every(isShape)) throw malformed();
   const operations: Operation[] = [];
+  const lengthMax = operationsMaxAt(level);
   let at = 0;
-  while (at < values.length && operations.length <= STORAGE_LIMITS.operationsMax) {
+  while (at < values.length && operations.length <= lengthMax) {
     const shape = Number.isInteger(values[at]) ? shapes[values[at++]] : undefined;
     if (shape === undefined) throw malformed();
     const { labels = NONE, type, keys } = shape;

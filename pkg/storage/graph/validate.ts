@@ -11,6 +11,7 @@ import {
 import { isSearchIndexType } from "../index/index-config.js";
 import { DEFINITION_TYPES, extensionProblem, SEARCH_FIELDS } from "../index/schema-definition.js";
 import { STORAGE_LIMITS } from "../limits.js";
+import { CommandSizeError } from "./command-size-error.js";
 import type { Operation, Precondition, Properties } from "./graph.js";
 import { OPERATION_FIELDS } from "./operation-fields.js";
 import { isPlainMap, plainCreationChars } from "./plain-creation.js";
@@ -76,9 +77,10 @@ function allows(budget: Budget, feature: LevelFeature): boolean {
 function checkOperations(input: unknown, budget: Budget): Operation[] {
   if (!Array.isArray(input)) throw invalid("ops", "must be a list of operations");
   if (input.length === 0) throw invalid("ops", "must hold at least one operation");
-  if (input.length > STORAGE_LIMITS.operationsMax) {
-    throw tooLarge("ops", `holds more than ${STORAGE_LIMITS.operationsMax} operations`);
-  }
+  const { operationsMax, decodedOperationsMax } = STORAGE_LIMITS;
+  const isLarge = input.length > operationsMax && allows(budget, "largeCommands");
+  const lengthMax = isLarge ? decodedOperationsMax : operationsMax;
+  if (input.length > lengthMax) throw tooLarge("ops", `holds more than ${lengthMax} operations`);
   for (let i = 0; i < input.length; i += 1) {
     const chars = isPlainMap(input[i]) ? plainCreationChars(input[i]) : NaN;
     if (chars <= budget.chars) budget.chars -= chars;
@@ -379,7 +381,9 @@ function spendAt(budget: Budget, chars: number, at: At, path: readonly string[])
 }
 
 function overBudget(field: string): ReplicationError {
-  return tooLarge(field, `makes the command larger than ${STORAGE_LIMITS.commandBytesMax} bytes`);
+  const problem = `makes the command larger than ${STORAGE_LIMITS.commandBytesMax} bytes`;
+  const { code, message, details } = tooLarge(field, problem);
+  return new CommandSizeError(code, message, details);
 }
 
 export function invalid(field: string, problem: string, hint?: string): ReplicationError {

@@ -16,7 +16,7 @@ import {
 } from "../../../pkg/api/storage.js";
 import type { RegionId } from "../../../pkg/base/index.js";
 import type { StateMachine } from "../../../pkg/replication/ports/index.js";
-import { encodePackedOperations } from "../../../pkg/storage/graph/commands.js";
+import { decodeCommand, encodePackedOperations } from "../../../pkg/storage/graph/commands.js";
 import { encodeCreations } from "../../../pkg/storage/graph/creation-batch.js";
 import { Entries, type PlainCommand } from "../../contract/entries.js";
 import { type Cases, expectFixture } from "./fixture.js";
@@ -421,5 +421,27 @@ it("a creation batch has the bytes and the results of level 8", async () => {
       node: "SELECT * FROM nodes WHERE id = 'a'",
       edge: "SELECT * FROM edges",
     }),
+  });
+});
+
+it("a command has more than 100,000 operations only from level 11", () => {
+  const log = new Entries();
+  const outcome = (ops: unknown, level: number) => {
+    const { payload } = log.plain({ type: 7, data: Buffer.from(JSON.stringify({ ops })) }, {});
+    const { refusal, operations } = decodeCommand(payload, level);
+    return refusal ? `${refusal.code} ${refusal.message}` : `${operations.length} operations`;
+  };
+  const batch = (length: number) => ({
+    shapes: [{ labels: [], keys: [] }],
+    values: Array.from({ length: 2 * length }, (_, at) => (at % 2 === 0 ? 0 : "a")),
+  });
+  const list = Array(100_001).fill({ op: "put_node", id: "a" });
+  expectFixture("large-commands", {
+    "list at level 10": outcome(list, 10),
+    "list at level 11": outcome(list, 11),
+    "batch at level 10": outcome(batch(100_002), 10),
+    "batch at level 11": outcome(batch(100_002), 11),
+    "batch with a malformed end at level 10": outcome(batch(100_002.5), 10),
+    "excessive batch at level 11": outcome(batch(700_001), 11),
   });
 });

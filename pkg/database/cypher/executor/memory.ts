@@ -18,6 +18,8 @@ export class MemoryTracker {
   allocated = 0;
   /** The running batches whose commit frees their memory, so that smaller ones would need less. */
   openBatches = 0;
+  /** Whether some of the memory is that of a write set, which batches would bound. */
+  hasWrites = false;
   readonly #limits: QueryMemory | undefined;
   readonly #bytesMax: number;
   #used = 0;
@@ -87,7 +89,8 @@ export class MemoryTracker {
 
   #exceeded(subject: string, bytesMax: number, setting: string): CypherError {
     const limit = `${Math.round((bytesMax / 2 ** 20) * 10) / 10} MiB`;
-    const batches = this.openBatches > 0 ? `use ${SMALLER_BATCHES}, ` : "";
+    const split = this.hasWrites ? "write in batches with CALL { … } IN TRANSACTIONS, " : "";
+    const batches = this.openBatches > 0 ? `use ${SMALLER_BATCHES}, ` : split;
     const message = `${subject} more than ${limit} of memory: ${batches}filter or LIMIT earlier, collect less, or raise ${setting}`;
     return runtimeError("ArgumentError", "MemoryLimit", message);
   }

@@ -15,6 +15,7 @@ type Entry = NodeEntry | EdgeEntry;
 const ENTRY_BYTES = 400;
 
 function account(run: ExecutionState, properties: ValueMap, storedChars = 0): void {
+  run.memory.hasWrites = true;
   run.written.grow(ENTRY_BYTES + 2 * storedChars + run.written.sizeOf(properties));
   run.checkChanges();
 }

@@ -1,6 +1,6 @@
 import { invariant, type QueryMemory } from "../../../base/index.js";
 import type { Clock } from "../../../runtime/index.js";
-import { isFeatureEnabled } from "../../../storage/apply/format-level.js";
+import { isFeatureEnabled, LEVEL_FIRST } from "../../../storage/apply/format-level.js";
 import { edgeKey, nodeKey } from "../../../storage/graph/command-keys.js";
 import type {
   GraphSnapshot,
@@ -9,7 +9,9 @@ import type {
   QuerySource,
   SchemaDefinition,
 } from "../../../storage/index.js";
+import { operationsMaxAt } from "../../../storage/limits.js";
 import { fromStoredMap } from "../../../storage/values/index.js";
+import { ChangeLimitError } from "../../cypher/change-limit.js";
 import {
   type CompiledPlan,
   CsvReads,
@@ -22,7 +24,6 @@ import {
   WriteSet,
 } from "../../cypher/index.js";
 import type { LockSet } from "../../txn/index.js";
-import { QUERY_LIMITS } from "../limits.js";
 import { RetainedMemory } from "../retained-memory.js";
 import { catalogOf } from "./catalog.js";
 import { statementConstraints } from "./constrained-entities.js";
@@ -123,6 +124,8 @@ export class HostedTransaction {
   #attempt: Attempt;
   /** The latest snapshot, which may be closed already. */
   #snapshot: GraphSnapshot | undefined;
+  /** The format level at the latest statement that wrote. */
+  #level: number = LEVEL_FIRST;
   #allowsCreationBatches = false;
   #reads: ReadRecorder | undefined;
 
@@ -208,12 +211,15 @@ export class HostedTransaction {
     const mode = all.find(({ writeMode }) => writeMode)?.writeMode;
     // Indexes and constraints come first, so that they apply to the transaction's own writes.
     const operations = schema.concat(writeSet ? toOperations(writeSet, skipped, mode) : []);
-    if (operations.length > QUERY_LIMITS.operationsMax) throw tooManyChanges(operations.length);
+    const changesMax = operationsMaxAt(this.#level);
+    if (operations.length > changesMax) throw new ChangeLimitError(changesMax, "write");
     const locks = withLocks && writeSet ? this.#locksOf(writeSet.entries) : {};
     const reads = this.#start.isolation === "serializable" ? this.#reads?.keys : undefined;
     const snapshot = this.#latestSnapshot().position;
     const creations =
-      mode?.isFinal && this.#allowsCreationBatches ? toCreationBatch(operations) : undefined;
+      mode?.isFinal && this.#allowsCreationBatches
+        ? toCreationBatch(operations, this.#level)
+        : undefined;
     if (creations === undefined) return { snapshot, locks, operations, creations, reads };
     const isRelationshipLoad =
       writeSet?.entries.nodes.size === 0 &&
@@ -304,9 +310,10 @@ export class HostedTransaction {
     const { writeSet, schema: pendingSchema } = attempt;
     if (prepared.writes) {
       attempt.constraints = statementConstraints(source);
+      this.#level = source.formatLevel();
       // An empty store has no format level yet.
       this.#allowsCreationBatches =
-        source.keyed.version > 0 && isFeatureEnabled("creationBatches", source.formatLevel());
+        source.keyed.version > 0 && isFeatureEnabled("creationBatches", this.#level);
     }
     const wait = new StatementWait(snapshots, clock);
     const database = this.#databaseOf(prepared);
@@ -425,7 +432,7 @@ export class HostedTransaction {
       },
       random,
       memory: this.#deps.memory,
-      changesMax: QUERY_LIMITS.operationsMax,
+      changesMax: operationsMaxAt(this.#level),
       newId: freshIds(
         takenIds(writeSet, () => this.#latestSnapshot().source),
         random,
@@ -503,12 +510,6 @@ function needsAutocommit(): CypherError {
   const message =
     "CALL { … } IN TRANSACTIONS can only be executed in an implicit transaction, but tried to execute in an explicit transaction: run it in autocommit mode";
   return new CypherError("SemanticError", "NeedsAutocommit", message, { phase: "runtime" });
-}
-
-function tooManyChanges(count: number): CypherError {
-  const { operationsMax } = QUERY_LIMITS;
-  const message = `The transaction changes ${count} entities, and the limit is ${operationsMax}: use CALL { … } IN TRANSACTIONS, in autocommit mode`;
-  return new CypherError("ArgumentError", "TooLarge", message, { phase: "runtime" });
 }
 
 function writeSetTooLarge(bytesMax: number): CypherError {

@@ -1,9 +1,11 @@
 import { ReplicationError } from "../../../replication/index.js";
 import { FEATURE_LEVELS } from "../../../storage/apply/format-level.js";
+import { CommandSizeError } from "../../../storage/graph/command-size-error.js";
 import { isSearchIndexType } from "../../../storage/index/index-config.js";
 import { isExtended, labelsOf } from "../../../storage/index/schema-definition.js";
 import type { Operation } from "../../../storage/index.js";
 import { STORAGE_LIMITS } from "../../../storage/limits.js";
+import { SIZE_ADVICE, SMALLER_BATCHES } from "../../cypher/change-limit.js";
 
 const UNPRINTABLE = /[\p{Cc}\p{Cs}]/u;
 const EXCERPT_LENGTH = 32;
@@ -11,7 +13,7 @@ const EXCERPT_LENGTH = 32;
 type Name = readonly [kind: string, name: string];
 
 /**
- * Rewords the store's refusal of a label, type or key. The store names a field of an operation, such
+ * Rewords the store's refusal of a size, label, type or key. The store names a field of an operation, such
  * as `ops[0].labels[0]`, which the author of a query has never seen. Other errors are unchanged.
  */
 export function explainRefusal(error: unknown, operations: readonly Operation[]): unknown {
@@ -19,9 +21,18 @@ export function explainRefusal(error: unknown, operations: readonly Operation[])
   if (error.code !== "TOO_LARGE" && error.code !== "INVALID") return error;
   const index = /^ops\[(\d+)\]/.exec(error.details.field ?? "")?.[1];
   const operation = operations[Number(index)];
-  const message = operation && (describeLevel(error, operation) ?? describeProblem(operation));
+  const message =
+    error instanceof CommandSizeError
+      ? describeSize(operations)
+      : operation && (describeLevel(error, operation) ?? describeProblem(operation));
   if (message === undefined) return error;
   return new ReplicationError(error.code, message, error.details, { cause: error });
+}
+
+function describeSize(operations: readonly Operation[]): string {
+  const onlyDeletes = operations.every(({ op }) => op.startsWith("delete_") || op === "note");
+  const advice = onlyDeletes ? SIZE_ADVICE.delete : `${SIZE_ADVICE.write}, or ${SMALLER_BATCHES}`;
+  return `The transaction was rolled back, because its changes are larger than ${STORAGE_LIMITS.commandBytesMax} bytes. ${advice}`;
 }
 
 function describeLevel({ details }: ReplicationError, operation: Operation): string | undefined {

@@ -1,6 +1,5 @@
 import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import { ReplicationError } from "../../../replication/errors.js";
-import { FEATURE_LEVELS } from "../../../storage/apply/format-level.js";
 import { edgeKey, nodeKey } from "../../../storage/graph/command-keys.js";
 import {
   CREATION_BATCH_MIN,
@@ -97,11 +96,14 @@ export function toOperations(
  * before the writer.
  * @returns undefined if the operations must be sent as a list, which also reports an invalid one
  */
-export function toCreationBatch(operations: readonly Operation[]): CreationBatch | undefined {
+export function toCreationBatch(
+  operations: readonly Operation[],
+  level: number,
+): CreationBatch | undefined {
   const isLoad = operations.length >= CREATION_BATCH_MIN && operations.every(isCreation);
   if (!isLoad || mayHaveFloats(operations)) return undefined;
   try {
-    return encodeCreations(validateOperations(operations, FEATURE_LEVELS.creationBatches));
+    return encodeCreations(validateOperations(operations, level));
   } catch (error) {
     if (error instanceof ReplicationError) return undefined;
     throw error;

@@ -22,6 +22,12 @@ import { ExpectedEntities, type Growth } from "./expected-entities.js";
 const GROUPABLE = /^(CREATE\s*\(|(MERGE|MATCH)\b)/i;
 const GROUP_CHARS = 64 * 1024;
 
+/** How far a transaction has come. */
+interface Progress {
+  at: ScriptStatement;
+  isCommit: boolean;
+}
+
 const after = ({ done, checksum }: Checkpoint, { oneLine }: ScriptStatement): Checkpoint => ({
   done: done + 1,
   checksum: crc32(oneLine, checksum),
@@ -152,7 +158,7 @@ class ScriptRunner {
   async #apply(statements: readonly ScriptStatement[], isExplicit: boolean): Promise<void> {
     const run = this.#run;
     const to = statements.reduce(after, this.#stored);
-    const failed = { at: statements[0] as ScriptStatement };
+    const failed: Progress = { at: statements[0] as ScriptStatement, isCommit: false };
     try {
       if (run.options.dryRun) await this.#explain(statements, failed);
       else this.#count(await this.#commit(statements, to, failed));
@@ -162,8 +168,10 @@ class ScriptRunner {
         for (const one of statements) await this.#apply([one], false);
         return;
       }
-      const needsAutocommit = !isExplicit && error.code.endsWith(".TransactionStartFailed");
-      const refusal = needsAutocommit ? await this.#runInBatches(failed.at) : error;
+      const isTooLarge = failed.isCommit && /^TOO_LARGE$|\.ArgumentError$/.test(error.code);
+      const needsAutocommit =
+        !isExplicit && (isTooLarge || error.code.endsWith(".TransactionStartFailed"));
+      const refusal = needsAutocommit ? await this.#runWithoutCheckpoint(failed.at) : error;
       if (refusal !== undefined) {
         run.addBadRow(
           { file: failed.at.file, line: failed.at.line, reason: refusal.message },
@@ -179,7 +187,7 @@ class ScriptRunner {
     this.#stored = to;
   }
 
-  async #explain(statements: readonly ScriptStatement[], failed: { at: ScriptStatement }) {
+  async #explain(statements: readonly ScriptStatement[], failed: Progress) {
     for (const statement of statements) {
       failed.at = statement;
       const isExplained = /^(EXPLAIN|PROFILE)\b/i.test(statement.oneLine);
@@ -188,7 +196,7 @@ class ScriptRunner {
   }
 
   /** @param failed - receives the statement that is running */
-  #commit(statements: readonly ScriptStatement[], to: Checkpoint, failed: { at: ScriptStatement }) {
+  #commit(statements: readonly ScriptStatement[], to: Checkpoint, failed: Progress) {
     const run = this.#run;
     let counters: Counters[] = [];
     return run.retry(async () => {
@@ -216,6 +224,7 @@ class ScriptRunner {
           parameters: { to: { ...to, ...counters.reduce(grown, this.#growth) } },
         });
         run.mayHaveWritten = true;
+        failed.isCommit = true;
         await transaction.commit();
         return counters;
       } finally {
@@ -225,10 +234,11 @@ class ScriptRunner {
   }
 
   /**
-   * `IN TRANSACTIONS` commits on its own, so it cannot share a transaction with the checkpoint.
+   * Runs a statement that cannot share a transaction with the checkpoint: one with `IN TRANSACTIONS`,
+   * or one that fits in a command only as a creation batch.
    * @returns the refusal, if the statement has written nothing
    */
-  async #runInBatches({ text }: ScriptStatement): Promise<DatabaseError | undefined> {
+  async #runWithoutCheckpoint({ text }: ScriptStatement): Promise<DatabaseError | undefined> {
     await this.#store(this.#stored, true);
     this.#run.mayHaveWritten = true;
     try {
@@ -246,7 +256,7 @@ class ScriptRunner {
   #interruptedError(cause = ""): TransferError {
     return new TransferError(
       "COMMIT_UNKNOWN",
-      `${this.#path}: a statement with IN TRANSACTIONS was interrupted, and may have committed some batches${cause}`,
+      `${this.#path}: a very large statement or one with IN TRANSACTIONS was interrupted, and may have committed some or all of its writes${cause}`,
       "if it is safe to repeat, run MATCH (p:NornicImport) SET p.running = false, then the import again",
     );
   }

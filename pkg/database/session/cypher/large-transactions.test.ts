@@ -1,0 +1,32 @@
+import { expect, it, onTestFinished } from "vitest";
+import { openQueryFixture } from "../../../../test/support/query-fixture.js";
+
+async function open(level: number) {
+  const fixture = await openQueryFixture({ level });
+  onTestFinished(() => fixture.close());
+  return fixture.rows;
+}
+
+const COUNTS = "RETURN COUNT { () }, COUNT { ()-->() }";
+const pairs = (count: number) => `UNWIND range(1, ${count}) AS i CREATE (:X {i: i})-[:Y]->(:Z)`;
+
+it("a transaction creates 156,000 entities, which as a list would not fit in a command", async () => {
+  const rows = await open(11);
+  await rows(pairs(52_000));
+  expect(await rows(COUNTS)).toEqual([[104_000, 52_000]]);
+}, 120_000);
+
+it.each([
+  [10, pairs(40_000), /more than 100000 entities.*upgrade finish.*IN TRANSACTIONS/],
+  [11, pairs(1_000_000), /cannot fit its limit of 16777216 bytes.*IN TRANSACTIONS/],
+  [
+    11,
+    "UNWIND range(1, 300) AS i CREATE ({s: $s})",
+    /rolled back.*16777216 bytes.*IN TRANSACTIONS/,
+  ],
+])("at level %i, %s is refused with a remedy", async (level, text, message) => {
+  const rows = await open(level);
+  await rows("CREATE ()");
+  await expect(rows(text, { s: "s".repeat(60_000) })).rejects.toThrow(message);
+  expect(await rows(COUNTS)).toEqual([[1, 0]]);
+});

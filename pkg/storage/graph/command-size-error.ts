@@ -1,0 +1,4 @@
+import { ReplicationError } from "../../replication/errors.js";
+
+/** The command as a whole is too large, so splitting it helps. */
+export class CommandSizeError extends ReplicationError {}
