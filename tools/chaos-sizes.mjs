@@ -10,6 +10,7 @@ export const SHORT_CHAOS = {
   applications: { ROUNDS: 2, only: "named: true|bookmark" },
   backup: { ROUNDS: 1, only: "raft, seed 1" },
   "backup-week": { HOURS: 5 },
+  exceptions: { ROUNDS: 2 },
   "failing-disk": { only: "a failed fsync|a hung disk" },
   "full-disk": { ROUNDS: 5 },
   "ha-both-kill": { ROUNDS: 2, only: "semi_sync" },

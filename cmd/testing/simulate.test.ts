@@ -97,16 +97,34 @@ it("refuses invalid options, and restores the globals", async () => {
 
 describe("SM-17 mistakes that leave all replicas equal", () => {
   type Queue = { jobs: number[] };
+  class SoldOut extends Error {}
+  const errors = [SoldOut];
+  const fail = (error: Error): never => {
+    throw error;
+  };
   const initial = (): Queue => ({ jobs: [3, 1, 2] });
   const run = { mode: "standalone", seeds: 1, commands: 3, command: () => null } as const;
 
   it.each<[string, (state: Queue) => unknown]>([
     ["changed the state and then rejected", ({ jobs }) => jobs.pop() && reject("CONFLICT", "no")],
-    ['unknown code "SOLD_OUT"', () => reject("SOLD_OUT" as never, "no")],
+    [
+      "throw a declared error before the first change",
+      ({ jobs }) => jobs.pop() && fail(new SoldOut()),
+    ],
+    ["declare its class in errors", () => fail(new Error("sold out"))],
+    ["looks like a new state", (state) => ({ ...state, jobs: [...state.jobs, 4] })],
   ])("fails an apply: %s", async (message, apply) => {
-    const failure = await failureOf(simulate({ ...run, machine: { initial, apply } }));
+    const failure = await failureOf(simulate({ ...run, machine: { initial, apply, errors } }));
     expect(failure.message).toContain(message);
   });
+
+  it.each([() => fail(new SoldOut()), () => reject("SOLD_OUT", "no")])(
+    "accepts the application's own error %#",
+    async (apply) => {
+      const report = await simulate({ ...run, machine: { initial, apply, errors } });
+      expect(report.rejected).toBe(3);
+    },
+  );
 
   it("fails a query in the invariant that changes the state", async () => {
     const machine = { initial, apply: () => {} };

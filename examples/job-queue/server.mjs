@@ -38,7 +38,9 @@ const server = createServer(async (request, response) => {
     response.end(JSON.stringify(await handle(request)));
   } catch (error) {
     const { code = "INVALID", message } = error;
-    response.writeHead(STATUS[code] ?? 503).end(JSON.stringify({ code, message }));
+    response
+      .writeHead(error.exception ? 500 : (STATUS[code] ?? 503))
+      .end(JSON.stringify({ code, message }));
   }
 });
 server.listen(Number(process.env.PORT ?? 8080), "127.0.0.1");

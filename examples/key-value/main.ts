@@ -38,8 +38,10 @@ const server = createServer(async (request, response) => {
   try {
     response.end(JSON.stringify(await handle(request)));
   } catch (error) {
-    const { code, message } = error as ReplicationError;
-    response.writeHead(STATUS[code] ?? 503).end(JSON.stringify({ code, message }));
+    const { code, message, exception } = error as ReplicationError;
+    response
+      .writeHead(exception ? 500 : (STATUS[code] ?? 503))
+      .end(JSON.stringify({ code, message }));
   }
 });
 server.listen(Number(process.env.PORT ?? 8080), "127.0.0.1", () => {

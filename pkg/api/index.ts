@@ -69,6 +69,7 @@ export {
 } from "../replication/client/index.js";
 export { type Command, CommandType } from "../replication/command.js";
 export {
+  type ApplicationError,
   ERROR_CODES,
   type ErrorCode,
   type ErrorDetails,

@@ -61,6 +61,7 @@ export interface ClusterConfig {
   readonly maxLagEntries: number | null;
   /** Maximum age of the data that those reads return; null means unlimited. */
   readonly maxStalenessMs?: number | null;
+  readonly releaseId?: string | undefined;
   readonly verifyIntervalMs: number;
   readonly verifySampleRatio: number;
   /**
@@ -391,6 +392,7 @@ function fromValues(v: Values, derived: Derived): Config {
       insecure: v["cluster.insecure"],
       maxLagEntries: v["cluster.max_lag"],
       maxStalenessMs: v["cluster.max_staleness"] ?? null,
+      releaseId: v["cluster.release_id"] ?? undefined,
       applyTimeoutMs: v["cluster.apply_timeout"],
       verifyIntervalMs: v["cluster.verify_interval"],
       verifySampleRatio: v["cluster.verify_sample_ratio"],
@@ -401,18 +403,22 @@ function fromValues(v: Values, derived: Derived): Config {
       readConsistency: v["cluster.read_consistency"] ?? defaultReadLevel(mode),
       ...(mode === "ha_standby" && v["cluster.read_consistency"] && { isReadConsistencySet: true }),
     },
-    logKeeping: {
-      snapshotIntervalMs: v["cluster.raft.snapshot_interval"],
-      snapshotThresholdEntries: v["cluster.raft.snapshot_threshold"],
-      trailingEntries: v["cluster.raft.trailing_logs"],
-      snapshotsRetained: v["cluster.raft.snapshot_retain"],
-      commitTimeoutMs: v["cluster.raft.commit_timeout"],
-    },
+    logKeeping: buildLogKeeping(v),
     raft: buildRaft(v),
     ha: buildHa(v),
     region: buildRegion(v),
     tls: buildTls(v),
   });
+}
+
+function buildLogKeeping(v: Values): Config["logKeeping"] {
+  return {
+    snapshotIntervalMs: v["cluster.raft.snapshot_interval"],
+    snapshotThresholdEntries: v["cluster.raft.snapshot_threshold"],
+    trailingEntries: v["cluster.raft.trailing_logs"],
+    snapshotsRetained: v["cluster.raft.snapshot_retain"],
+    commitTimeoutMs: v["cluster.raft.commit_timeout"],
+  };
 }
 
 function buildRegion(v: Values): Config["region"] {

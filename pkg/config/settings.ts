@@ -428,6 +428,10 @@ export const SETTINGS = {
     "Time without progress of the state machine after which a node is not ready and transfers leadership.",
     { defaultNote: "20s for your own state machine, otherwise unlimited" },
   ),
+  "cluster.release_id": optional(
+    text,
+    "Identifies the release of a defineStateMachine application, such as its commit or image tag. Members with equal ids are assumed to throw the same exceptions.",
+  ),
   "cluster.threads": setting(
     choice("worker", "storage", "single"),
     "worker",
@@ -744,6 +748,7 @@ type LaterSetting =
   | "bolt.receive_timeout"
   | "sqlite_file"
   | "cluster.primary_region"
+  | "cluster.release_id"
   | "cluster.max_staleness";
 
 /** The parsed value of each setting. */

@@ -55,7 +55,32 @@ export function isTransientCode(code: string): boolean {
  */
 export type Outcome = "not_applied" | "unknown" | "applied" | "partial";
 
+/** An error of the application's own code, as it reaches the caller on any node. */
+export interface ApplicationError {
+  readonly name: string;
+  readonly message: string;
+  readonly code?: string | number;
+  /** The JSON data that was passed to `reject`. */
+  readonly data?: unknown;
+}
+
+/** The application's error in a command's result. At most one field is set. */
+export interface ApplicationErrors {
+  readonly rejection?: ApplicationError;
+  readonly exception?: ApplicationError;
+}
+
+/** Copies these fields from a result, which may come from a peer or from an application. */
+export function applicationErrorsOf(result: unknown): ApplicationErrors | undefined {
+  const { rejection, exception } = Object(result);
+  if (typeof rejection?.name === "string") return { rejection };
+  return typeof exception?.name === "string" ? { exception } : undefined;
+}
+
 export interface ErrorDetails {
+  /** The error's fields of these names, as plain data. */
+  readonly rejection?: ApplicationError | undefined;
+  readonly exception?: ApplicationError | undefined;
   readonly leader?: { readonly id: NodeId; readonly address: string } | undefined;
   readonly retryAfterMs?: number | undefined;
   /**
@@ -123,6 +148,13 @@ export const STORED_KEY_REUSED_MESSAGE =
  */
 export class ReplicationError extends Error {
   override readonly name = "ReplicationError";
+  /**
+   * Set if the application refused the command: the arguments of `reject`, or an instance of one of
+   * the definition's `errors`, which `instanceof` narrows.
+   */
+  declare readonly rejection?: ApplicationError;
+  /** Set if the command threw an exception that the definition does not declare. */
+  declare readonly exception?: ApplicationError;
   constructor(
     readonly code: ErrorCode,
     message: string,
@@ -130,6 +162,7 @@ export class ReplicationError extends Error {
     options?: ErrorOptions,
   ) {
     super(message === STORED_KEY_REUSED_MESSAGE ? KEY_REUSED_MESSAGE : message, options);
+    Object.assign(this, applicationErrorsOf(details));
   }
 
   /**

@@ -1,10 +1,11 @@
 import { serialize } from "node:v8";
 import { isPromiseLike } from "../base/index.js";
+import { encodeRejection } from "./application-error.js";
 import { atVersion, type Migration, migrate } from "./at-version.js";
 import { compare } from "./capture/compare.js";
 import { inspect } from "./capture/inspect.js";
 import { copyAsDecoded, decodeState, encodeTable } from "./capture/state-codec.js";
-import type { Steps } from "./capture/steps.js";
+import { runAtOnce, type Steps } from "./capture/steps.js";
 import {
   CHECKS,
   type CommandContext,
@@ -17,7 +18,7 @@ import { MACHINE_LIMITS } from "./limits.js";
 import { type Outcome, OutcomeKind } from "./request-cache.js";
 import { StateChecks } from "./state-checks.js";
 import { hashState, mix } from "./state-hash.js";
-import { CommandException, contractError, userCodeError } from "./user-error.js";
+import { CommandException, contractError, refusePromise, userCodeError } from "./user-error.js";
 
 export interface AnyDefinition<State extends object>
   extends StateMachineDefinition<State, unknown, unknown> {
@@ -75,6 +76,21 @@ export class ApplicationState<State extends object> {
     return new ApplicationState(atVersion(definition, step.to), "migrate", () => state);
   }
 
+  /** SM-30: returns a copy that shares no object with the application's constants, if there can be one. */
+  detached(): ApplicationState<State> {
+    try {
+      return ApplicationState.deserialize(this.#definition, runAtOnce(this.serialize(true)));
+    } catch {
+      // The next snapshot reports this defect, which does not stop a node.
+      return this;
+    }
+  }
+
+  /** What the checking mode has observed; undefined outside it. */
+  get findings(): Pick<StateChecks<State>, "returnedState" | "hasChanged"> | undefined {
+    return this.#checks;
+  }
+
   /**
    * Applies one command to the state.
    * @throws ReplicationError `STORAGE_FAILED` if the application throws anything but a rejection;
@@ -88,20 +104,15 @@ export class ApplicationState<State extends object> {
     try {
       const context = { index, term, timestampMs, requestId, version, reportProgress, reject };
       result = this.#definition.apply(this.value, command, context);
+      if (result !== undefined && isPromiseLike(result)) refusePromise(result);
     } catch (error) {
-      const rejection = rejectionOf(error);
+      const rejection = rejectionOf(error, this.#definition.errors);
       if (!rejection) throw new CommandException(error, index);
       this.#checks?.checkRejection(rejection, index);
-      return { kind: OutcomeKind.rejected, text: (error as Error).message };
+      return encodeRejection(rejection);
     }
-    this.#checks?.onApplied();
+    this.#checks?.onApplied(result, index);
     if (result === undefined) return { kind: OutcomeKind.applied, text: "" };
-    if (isPromiseLike(result)) {
-      throw contractError(
-        `apply() returned a promise at entry ${index}; it must be synchronous`,
-        index,
-      );
-    }
     const problem = findNonJson(result, "result", true);
     // Serialize the result now: it may refer to part of the state, which the next command changes.
     if (problem === undefined) return { kind: OutcomeKind.applied, text: JSON.stringify(result) };

@@ -19,6 +19,7 @@ export function atVersion<State extends object>(
   return {
     initial: () => migrate(definition, definition.initial(), { from: FIRST_VERSION, to: version }),
     apply: definition.apply.bind(definition),
+    ...(definition.errors && { errors: definition.errors }),
     ...(CHECKS in definition && { [CHECKS]: definition[CHECKS] }),
     ...(snapshot && { snapshot: (state) => snapshot.call(definition, state, version) }),
     ...(restore && { restore: (value) => restore.call(definition, value, version) }),

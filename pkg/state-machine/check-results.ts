@@ -1,6 +1,6 @@
 import type { LogIndex } from "../base/index.js";
 import { decodeEnvelope } from "../replication/command-envelope.js";
-import { ERROR_CODES } from "../replication/errors.js";
+import { applicationErrorsOf, ERROR_CODES } from "../replication/errors.js";
 import type { ApplyResult, Entry } from "../replication/ports/index.js";
 import { decodeEntry } from "./decode-entry.js";
 import { findNonJson } from "./json-check.js";
@@ -38,7 +38,17 @@ function checkResult(result: ApplyResult): ApplyResult {
   }
   const { ok, code, message, applied } = result;
   if (ok === false && ERROR_CODES.includes(code)) {
-    return { index, replayed, ok, code, message: String(message), ...(applied && { applied }) };
+    const errors = applicationErrorsOf(result);
+    const isJson = findNonJson(errors, "result", true) === undefined;
+    return {
+      index,
+      replayed,
+      ok,
+      code,
+      message: String(message),
+      ...(applied && { applied }),
+      ...(isJson && errors),
+    };
   }
   const problem = ok === false ? `${String(code)} is not an error code` : "it has no `ok` field";
   return resultUnavailable(index, problem);

@@ -1,8 +1,9 @@
-import type { Awaitable, LogIndex, Position } from "../base/index.js";
+import { type Awaitable, type LogIndex, type Position, toLogIndex } from "../base/index.js";
 import { ABORT_LEVEL, toAbortable } from "../replication/abort/abort-entry.js";
 import { ReplicationError } from "../replication/errors.js";
 import { problemIf } from "../replication/health/catalogue.js";
 import type { HealthProblem } from "../replication/health/problem.js";
+import { warnOnce } from "../replication/options/checker.js";
 import type { OutcomeLog } from "../replication/outcomes/outcome-log.js";
 import type {
   ApplyResult,
@@ -19,7 +20,7 @@ import { hasMoreValues } from "./capture/inspect.js";
 import { runAtOnce, runInSteps } from "./capture/steps.js";
 import { CommandFeed } from "./command-feed.js";
 import { decodeLoggedCommand } from "./decode-entry.js";
-import { Quarantine } from "./exceptions/quarantine.js";
+import { EXPECTED_ERRORS_HINT, Quarantine } from "./exceptions/quarantine.js";
 import { Rebuild } from "./exceptions/rebuild.js";
 import { Trials } from "./exceptions/trials.js";
 import { InitialFields } from "./initial-fields.js";
@@ -35,7 +36,7 @@ import {
   turnIntervalMs,
 } from "./snapshot-schedule.js";
 import type { SnapshotStore } from "./snapshot-store.js";
-import { CommandException } from "./user-error.js";
+import { AsyncCommandError, CommandException, isExhaustion } from "./user-error.js";
 import type { VersionedFormat } from "./versions.js";
 
 export interface DefinedStateMachineDeps extends RuntimeDeps {
@@ -116,6 +117,10 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
   #interrupted: InterruptedBatch | undefined;
   /** Set while `#state` holds the partial change of a command, which nothing may read. */
   #rebuild: Rebuild<State> | undefined;
+  /** The aborted command that `#rebuild` undoes, if it did not throw on this node. */
+  #undone: LogIndex | undefined;
+  /** When an exception that no trial had predicted last caused a rebuild. */
+  #rebuiltAtMs = -Infinity;
   #timer: Cancel | undefined;
   #failure: Error | undefined;
   #closing: Promise<void> | undefined;
@@ -129,7 +134,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     this.#deps = deps;
     this.#initial = new InitialState(definition);
     this.#state = new MachineState(definition, image ?? this.#initial);
-    this.#trials = new Trials(definition);
+    this.#trials = new Trials(definition, deps.clock);
     this.quarantine = new Quarantine(deps.clock);
     this.#fields = new InitialFields(definition, deps.logger);
     if (image !== undefined) this.#fields.onLoaded(this.#state);
@@ -165,7 +170,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     const isRecent = this.#deps.clock.wallMs() - timestampMs < ABORT_REPORTED_MS;
     const aborted =
       isRecent &&
-      `the command of entry ${index} threw and changed nothing; the log event command_failed has the exception`;
+      `the command of entry ${index} threw and changed nothing; the leader's log event command_failed has the exception`;
     return [
       ...problemIf("snapshot_incomplete", this.#snapshotDefect),
       ...problemIf("state_field_missing", this.#fields.defect),
@@ -190,10 +195,13 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     let predicted: CommandException | undefined;
     try {
       for (const entry of entries) {
-        predicted = this.#trials.budget > 0 ? this.#trials.run(state, entry) : undefined;
+        const isTried = this.#trials.budget > 0;
+        predicted = isTried ? this.#trials.run(state, entry) : undefined;
         if (predicted !== undefined) throw predicted;
         const unmigrated = state.isMigratedBy(entry) ? this.#captureUnmigrated() : undefined;
         const result = state.apply(entry, reportProgress);
+        if (isTried && this.#trials.isConfirming(entry) && state.lastAborted?.index !== entry.index)
+          this.#endTrials(entry);
         if (unmigrated !== undefined) {
           this.#unmigrated.set(state.format.version, unmigrated);
           void this.#inBackground(() => this.#saveUnmigrated());
@@ -217,15 +225,16 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
         throw error;
       }
       if (error !== predicted) {
-        this.#rebuild = new Rebuild(this.definition, this.#initial, this.#deps, command.index);
+        this.#beginRebuild(error.cause);
         this.quarantine.onException(state.callOf(command)?.[0]);
       }
+      const kind = isExhaustion(error.cause) ? "exhausted" : "repeatable";
       const done = [...(resumed?.results ?? []), ...results];
       this.#interrupted = {
         first: batch[0]?.index,
         results: done,
         command,
-        error: toAbortable(error),
+        error: toAbortable(error, error === predicted ? "predicted" : kind),
       };
       this.#deps.outcomes?.write();
       this.feed.publish(entries.slice(0, count), results);
@@ -233,6 +242,8 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     }
     this.#interrupted = undefined;
     this.feed.publish(entries, results);
+    const mistake = state.application.findings?.returnedState;
+    if (mistake !== undefined) warnOnce(this.#deps.logger, "state_returned", mistake);
     return resumed ? [...resumed.results, ...results] : results;
   }
 
@@ -243,7 +254,36 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     return Boolean(decodeLoggedCommand(command)?.requestId);
   }
 
-  async rebuildAfterException(entries: readonly Entry[] = []): Promise<LogIndex | undefined> {
+  #endTrials({ index }: Entry): void {
+    this.#trials.onContradicted();
+    const text =
+      "A command threw on a copy of the state, but not on the state itself, so recent calls may have failed wrongly. Each exception now rebuilds the state";
+    this.#deps.logger.log("error", "trial_contradicted", text, {
+      index,
+      hint: EXPECTED_ERRORS_HINT,
+    });
+  }
+
+  #beginRebuild(thrown?: unknown): void {
+    const { position, application } = this.#state;
+    const discarded = thrown instanceof AsyncCommandError ? undefined : application;
+    const next = toLogIndex(position.index + 1);
+    this.#rebuild = new Rebuild(this.definition, this.#initial, this.#deps, next, discarded);
+  }
+
+  /** Call through the queue, so that no snapshot with the command's effect is being saved. */
+  async #beginUndo(index: LogIndex): Promise<void> {
+    if (this.#saved.index >= index) throw cannotUndo(index);
+    this.#undone = index;
+    this.#trials.onReplaced();
+    this.#beginRebuild();
+  }
+
+  async rebuildAfterException(
+    entries: readonly Entry[] = [],
+    undone?: LogIndex,
+  ): Promise<LogIndex | undefined> {
+    if (undone !== undefined) await this.#enqueue(() => this.#beginUndo(undone));
     const rebuild = this.#rebuild;
     if (rebuild === undefined) return undefined;
     try {
@@ -251,20 +291,32 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
       if (typeof next === "number") return next;
       this.#state = next;
     } catch (error) {
-      this.#failure = error as Error;
+      // A failed undo leaves no partial change, so a peer's snapshot can replace the state.
+      const failure = this.#undone === undefined ? (error as Error) : cannotUndo(this.#undone);
+      if (failure === error) this.#failure = failure;
       this.#endRebuild();
-      throw error;
+      throw failure;
     }
-    const { error, command } = this.#interrupted as InterruptedBatch;
-    this.#trials.onRebuilt(error.cause, rebuild.bytes);
-    this.quarantine.onRebuilt(this.#trials.run(this.#state, command) !== undefined);
+    if (this.#undone !== undefined) this.feed.reset(this.#state.position);
+    else if (this.#interrupted !== undefined) this.#onRebuilt(this.#interrupted, rebuild.bytes);
     this.#endRebuild();
     return undefined;
+  }
+
+  #onRebuilt({ error, command }: InterruptedBatch, bytes: number): void {
+    const { clock, logger } = this.#deps;
+    this.quarantine.onRebuilt(this.#trials.onRebuilt(this.#state, command, error.cause, bytes));
+    if (this.#trials.isConfirming(command)) return;
+    const text = `Exceptions have repeatedly paused this node to rebuild its state: ${EXPECTED_ERRORS_HINT}`;
+    if (clock.monotonicMs() - this.#rebuiltAtMs < ABORT_REPORTED_MS)
+      warnOnce(logger, "rebuilds_repeated", text);
+    this.#rebuiltAtMs = clock.monotonicMs();
   }
 
   #endRebuild(): void {
     this.#rebuild?.ended.resolve();
     this.#rebuild = undefined;
+    this.#undone = undefined;
   }
 
   lastTimestampMs(): number {
@@ -334,6 +386,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
       this.#deps.outcomes?.clear(image.position.index);
       this.#state = state;
       this.#interrupted = undefined;
+      this.#trials.onReplaced();
       this.#fields.onLoaded(state);
       this.feed.reset(image.position);
       this.#saved = image.position;
@@ -357,7 +410,8 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
 
   #validState(): MachineState<State> {
     if (this.#failure !== undefined) throw this.#failure;
-    if (this.#rebuild !== undefined) throw this.#interrupted?.error;
+    if (this.#rebuild !== undefined)
+      throw new ReplicationError("LAGGING", "the state is being rebuilt");
     if (this.#closing === undefined) return this.#state;
     throw new ReplicationError("CLOSED", "the state machine is closed");
   }
@@ -512,4 +566,9 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     this.#queue = result.catch(() => {});
     return result;
   }
+}
+
+function cannotUndo(index: LogIndex): StateMachineError {
+  const message = `this node cannot undo entry ${index}, which threw on the leader and was aborted`;
+  return new StateMachineError("STORAGE_DAMAGED", message);
 }

@@ -16,16 +16,29 @@ export type RejectionCode = (typeof REJECTION_CODES)[number];
 /** A registered symbol, because the package's entry points may each have a copy of this file. */
 const REJECTION = Symbol.for("nornic-replication.rejection");
 
+/** One of the library's codes, or the application's own. */
+type AnyCode = RejectionCode | (string & Record<never, never>);
+
+export type ErrorClass = abstract new (...args: never) => Error;
+
 export interface Rejection {
+  /** The code and message of the caller's `ReplicationError`. */
   readonly code: RejectionCode;
   readonly message: string;
-  readonly unknownCode?: string;
+  /** The application's own error. */
+  readonly fields: {
+    readonly name: string;
+    readonly message: string;
+    readonly [field: string]: unknown;
+  };
 }
 
 /**
  * Fails a command, in `apply` or `validate`. It rolls nothing back, so call it before you change the
  * state. TypeScript narrows types after a call of this function; after the equivalent
  * `context.reject` it does so only if `context` has a type annotation.
+ * @param code - with a code of your own, the caller's `error.code` is `INVALID`
+ * @param data - JSON. The caller finds all three arguments in `error.rejection`.
  * @example
  * ```ts
  * import { defineStateMachine, reject } from "nornic-replication";
@@ -39,22 +52,31 @@ export interface Rejection {
  * });
  * ```
  */
-export function reject(code: RejectionCode, message: string): never {
-  // Peers and clients know only the library's codes, so another one travels in the message.
-  const rejection: Rejection = REJECTION_CODES.includes(code)
-    ? { code, message }
+export function reject(code: AnyCode, message: string, data?: unknown): never {
+  const fields = { name: "Rejection", code, message: `${message ?? code}`, data };
+  // Peers and clients know only the library's codes, so another one also travels in the message.
+  const rejection: Rejection = REJECTION_CODES.includes(code as RejectionCode)
+    ? { code: code as RejectionCode, message, fields }
     : {
         code: "INVALID",
         message: message === undefined ? `${code}` : `${code}: ${message}`,
-        unknownCode: `${code}`,
+        fields,
       };
-  throw Object.assign(new Error(`${rejection.code}:${rejection.message}`), {
-    [REJECTION]: rejection,
-  });
+  const error = new Error(`${rejection.code}:${rejection.message}`);
+  throw Object.assign(error, { code, data, [REJECTION]: rejection });
 }
 
-export function rejectionOf(thrown: unknown): Rejection | undefined {
-  return Object(thrown)[REJECTION];
+/** @returns undefined unless `thrown` comes from `reject`, or is an instance of a declared class */
+export function rejectionOf(
+  thrown: unknown,
+  declared: readonly ErrorClass[] = [],
+): Rejection | undefined {
+  const classes = declared.filter((one) => thrown instanceof one);
+  if (classes.length === 0) return Object(thrown)[REJECTION];
+  const { name } = classes.reduce((base, one) => (one.prototype instanceof base ? one : base));
+  const { stack: _stack, cause: _cause, code, message, ...own } = Object(thrown);
+  const fields = { ...own, name, code, message: `${message}` };
+  return { code: "INVALID", message: `${name}: ${message}`, fields };
 }
 
 /** Deterministic metadata of the command being applied. Every value is equal on all replicas. */
@@ -72,7 +94,7 @@ export interface ApplyContext {
    * Ends `apply`; the caller receives a `ReplicationError` with this code. Nothing is rolled back,
    * so reject before changing the state.
    */
-  reject(code: RejectionCode, message: string): never;
+  reject(code: AnyCode, message: string, data?: unknown): never;
   /** Call during a long command, or the node counts as stalled after the apply timeout. */
   reportProgress(): void;
 }
@@ -124,8 +146,13 @@ export interface StateMachineDefinition<
   /** Checks a command on the node that receives it, before it is logged. */
   readonly validate?: CommandValidator<NoInfer<Command>>;
   /**
-   * What an exception in `apply` does. `abort`, the default, fails that call and discards its
-   * changes, unless a member may have applied the command. `stop` always stops the node.
+   * The classes of expected errors. Throwing one is like calling `reject`: nothing is rolled back,
+   * so throw it before any change. The caller finds it in `error.rejection`.
+   */
+  readonly errors?: readonly ErrorClass[];
+  /**
+   * What any other exception in `apply` does. `abort`, the default, fails that call and discards its
+   * changes. `stop` stops the node.
    */
   readonly onException?: "abort" | "stop";
   /** Returns a new, empty state of version 1. */
@@ -189,7 +216,7 @@ type Members = Readonly<Record<string, unknown>>;
 
 const REQUIRED = ["initial", "apply"];
 const FUNCTIONS = [...REQUIRED, "snapshot", "restore", "digest", "migrate"];
-const MEMBERS = [...FUNCTIONS, "commands", "version", "validate", "onException"];
+const MEMBERS = [...FUNCTIONS, "commands", "version", "validate", "errors", "onException"];
 /** A new cluster calls `migrate` once for each version. */
 const VERSION_MAX = 100_000;
 /** Marks an `apply` that was derived from `commands`. */
@@ -242,7 +269,8 @@ export function defineStateMachine<State extends object, Command, Result, Snapsh
 export function defineStateMachine(given: object): object {
   const members: Members = Object(given);
   const definition = Object.hasOwn(members, "commands") ? withDispatcher(members) : members;
-  const problem = findProblem(definition) ?? findUpgradeProblem(definition);
+  const problem =
+    findProblem(definition) ?? findUpgradeProblem(definition) ?? findErrorsProblem(definition);
   if (problem !== undefined) throw invalid(problem);
   return definition;
 }
@@ -290,7 +318,10 @@ export function withChecks(definition: object, enabled: boolean = true): object 
   // A spread omits the methods of a class instance.
   for (const name of MEMBERS.filter((one) => one in definition && !(one in copy))) {
     const member = (definition as Members)[name];
-    copy[name] = typeof member === "function" ? member.bind(definition) : member;
+    // The identity of the code is a hash of the functions' source text.
+    const source = { toString: (): string => String(member) };
+    copy[name] =
+      typeof member === "function" ? Object.assign(member.bind(definition), source) : member;
   }
   return copy;
 }
@@ -331,6 +362,19 @@ function findUpgradeProblem({ version = 1, migrate, validate }: Members): string
   const check = Object(validate)["~standard"]?.validate ?? validate;
   if (validate === undefined || typeof check === "function") return undefined;
   return "validate must be a function or a Standard Schema";
+}
+
+function findErrorsProblem({ errors = [] }: Members): string | undefined {
+  if (!Array.isArray(errors)) return "errors must be an array of classes";
+  for (const [at, one] of errors.entries()) {
+    if (typeof one !== "function" || !("message" in Object(one.prototype)) || !one.name)
+      return `errors[${at}] must be a named class that extends Error`;
+    if (one === Reflect.get(globalThis, one.name) && String(one).includes("[native code]"))
+      return `errors cannot list ${one.name}, which a bug may throw after a change; declare a subclass`;
+    if (errors.some((other) => other !== one && other?.name === one.name))
+      return `errors has two classes named ${one.name}`;
+  }
+  return undefined;
 }
 
 function findProblem(members: Members): string | undefined {

@@ -52,7 +52,7 @@ function isMutable(value: object): boolean {
 }
 
 /** Returns NaN, which equals no hash, if the application's `digest` or `snapshot` throws. */
-function hashIfPossible(state: Pick<ApplicationState<object>, "hash">): number {
+export function hashIfPossible(state: Pick<ApplicationState<object>, "hash">): number {
   try {
     return state.hash();
   } catch {

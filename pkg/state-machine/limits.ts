@@ -11,6 +11,10 @@ export const MACHINE_LIMITS = {
   rememberedResultCharsMax: 32 * 1024 * 1024,
   /** Maximum length of a cached rejection message, in characters. */
   rememberedMessageCharsMax: 256,
+  /** Maximum size of the data of one rejection, in characters of JSON. */
+  rejectionCharsMax: 64 * 1024,
+  /** The size of the newest rejections and exceptions that are kept for retries, in characters. */
+  cachedErrorChars: 1024 * 1024,
   /** How often the node checks whether a snapshot is due, in milliseconds. */
   snapshotCheckMs: 1_000,
   /**

@@ -7,6 +7,7 @@ import { FIRST_FORMAT, LEVEL_NEWEST, VERSIONS_LEVEL } from "../replication/ports
 import type { ApplyResult, Digest, Entry } from "../replication/ports/index.js";
 import { StateMachineError } from "../replication/ports/state-machine.js";
 import { VERIFY_LIMITS } from "../replication/verification/core/limits.js";
+import { encodeAborted } from "./application-error.js";
 import { type AnyDefinition, ApplicationState } from "./application-state.js";
 import { atVersion, FIRST_VERSION } from "./at-version.js";
 import type { Steps } from "./capture/steps.js";
@@ -190,13 +191,13 @@ export class MachineState<State extends object> {
   }
 
   /**
-   * SM-26: a replica that applied an aborted command does not pass the abort.
+   * SM-26: a replica whose snapshot holds an aborted command does not pass the abort.
    * @throws StateMachineError `STORAGE_DAMAGED`; the state is unchanged
    */
   #checkAborted(marker: Entry): void {
-    const { index } = decodeAbort(marker) ?? {};
+    const { index, reason = "" } = decodeAbort(marker) ?? {};
     if (index === undefined || marker.index - index > MACHINE_LIMITS.rememberedRequestsMax) return;
-    if (!this.#requests.wasAccepted(index)) return;
+    if (!this.#requests.wasExecuted(index, crc32(Buffer.from(reason)))) return;
     const message = `this node applied entry ${index}, which threw on the leader and was aborted; the members' code differs or is not deterministic`;
     throw new StateMachineError("STORAGE_DAMAGED", message);
   }
@@ -204,7 +205,7 @@ export class MachineState<State extends object> {
   #rejectAborted(index: LogIndex, { data, timestampMs }: DecodedEntry): Outcome {
     if (this.#format.level < ABORT_LEVEL) return NOT_A_COMMAND;
     this.lastAborted = { timestampMs, index };
-    return { kind: OutcomeKind.rejected, text: `INVALID:the command was not applied: ${data}` };
+    return encodeAborted(data);
   }
 
   /** @returns undefined for an entry that is not a command */
@@ -232,6 +233,8 @@ export class MachineState<State extends object> {
     const { version: from, isEmpty } = this.#format;
     const step = { from, to: format.version, index: entry.index, isChecked, hasData: !isEmpty };
     if (step.to > step.from) this.#application = this.#application.migrated(this.#definition, step);
+    if (step.to > step.from && this.#definition.migrate)
+      this.#application = this.#application.detached();
     this.#format = format;
     return command;
   }
@@ -317,7 +320,7 @@ function parseCommand({ type, data }: DecodedEntry): unknown {
  */
 function toResult(
   index: LogIndex,
-  { kind, text }: Outcome,
+  { kind, text, error }: Outcome,
   replayed: boolean,
   appliedAt: number = index,
 ): ApplyResult {
@@ -327,5 +330,12 @@ function toResult(
     return resultUnavailable(index, "it is no longer cached", true, appliedAt);
   const colon = text.indexOf(":");
   const code = text.slice(0, colon) as ErrorCode;
-  return { index, replayed, ok: false, code, message: text.slice(colon + 1) };
+  return {
+    index,
+    replayed,
+    ok: false,
+    code,
+    message: text.slice(colon + 1),
+    ...(error && JSON.parse(error)),
+  };
 }

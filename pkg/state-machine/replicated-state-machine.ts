@@ -8,6 +8,7 @@ import type { Health, Receipt, WriteOptions } from "../replication/index.js";
 import { READ_OPTIONS, WRITE_OPTIONS } from "../replication/options/call-options.js";
 import type { StateReadOptions } from "../replication/replicator.js";
 import type { Logger } from "../runtime/index.js";
+import { withDeclaredClass } from "./application-error.js";
 import type { DefinedStateMachine } from "./defined-state-machine.js";
 import type { CommandOf, ResultOf } from "./definition.js";
 import { findNonJson } from "./json-check.js";
@@ -192,8 +193,11 @@ export class StateMachineNode<State extends object, Command, Result>
     try {
       return await this.replicator.apply({ type: JSON_COMMAND, data }, options);
     } catch (error) {
-      await this.#firstVersion.settleCommand(error, options.timeoutMs);
-      return this.replicator.apply({ type: JSON_COMMAND, data }, options);
+      const { errors } = this.#machine.definition;
+      await this.#firstVersion.settleCommand(withDeclaredClass(error, errors), options.timeoutMs);
+      return this.replicator
+        .apply({ type: JSON_COMMAND, data }, options)
+        .catch((again: unknown) => Promise.reject(withDeclaredClass(again, errors)));
     }
   }
 

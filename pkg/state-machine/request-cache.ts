@@ -27,6 +27,8 @@ export const OutcomeKind = {
 export interface Outcome {
   readonly kind: number;
   readonly text: string;
+  /** The `ApplicationErrors` of a rejected command, as JSON. Replicas do not compare it. */
+  readonly error?: string;
 }
 
 export interface CachedRequest extends Outcome {
@@ -47,6 +49,8 @@ export interface RequestCacheImage {
   readonly kinds: Uint8Array;
   readonly checksums: Uint32Array;
   readonly timestamps: Float64Array;
+  /** By log index. Releases up to 0.6.0 ignore it. */
+  readonly errors?: ReadonlyMap<number, string>;
 }
 
 /**
@@ -63,6 +67,9 @@ export class RequestCache {
   #timestamps = new Float64Array(FIRST_CAPACITY);
   #lookup = this.#newLookup(FIRST_CAPACITY);
   #resultChars = 0;
+  /** `Outcome.error` by log index, in ascending order. */
+  readonly #errors = new Map<number, string>();
+  #errorChars = 0;
   /**
    * The log index from which the oldest cached results are evicted next. All results before it have
    * already been evicted.
@@ -113,7 +120,9 @@ export class RequestCache {
     const first = this.#lookup.find(requestId, index);
     if (first === undefined) return undefined;
     const slot = first % WINDOW;
+    const error = this.#errors.get(first);
     return {
+      ...(error !== undefined && { error }),
       index: first,
       kind: this.#kinds[slot] as number,
       text: this.#texts[slot] as string,
@@ -121,10 +130,10 @@ export class RequestCache {
     };
   }
 
-  /** Whether the command at `index`, which must be in the window, took effect. */
-  wasAccepted(index: number): boolean {
+  /** Whether the command at `index`, which must be in the window, was executed instead of its abort. */
+  wasExecuted(index: number, abortChecksum: number): boolean {
     const slot = index % WINDOW;
-    return this.#ids[slot] !== "" && this.#kinds[slot] !== OutcomeKind.rejected;
+    return this.#ids[slot] !== "" && this.#checksums[slot] !== abortChecksum;
   }
 
   /**
@@ -135,7 +144,8 @@ export class RequestCache {
     return this.#lookup.isExpired(requestId, timestampMs);
   }
 
-  add(requestId: string, index: number, checksum: number, { kind, text }: Outcome): void {
+  add(requestId: string, index: number, checksum: number, { kind, text, error }: Outcome): void {
+    if (error !== undefined) this.#addError(index, error);
     const slot = index % WINDOW;
     const isResult = kind === OutcomeKind.applied;
     this.#ids[slot] = requestId;
@@ -145,6 +155,18 @@ export class RequestCache {
     this.#lookup.add(requestId, index);
     if (isResult) this.#resultChars += text.length;
     if (this.#resultChars > MACHINE_LIMITS.rememberedResultCharsMax) this.#evict(index);
+  }
+
+  /** Evicts in bulk, because each search for the oldest entry of a Map passes its deleted ones. */
+  #addError(index: number, error: string): void {
+    this.#errors.set(index, error);
+    this.#errorChars += error.length;
+    if (this.#errorChars <= 2 * MACHINE_LIMITS.cachedErrorChars) return;
+    for (const [oldest, { length }] of this.#errors) {
+      if (this.#errorChars - length < MACHINE_LIMITS.cachedErrorChars) return;
+      this.#errors.delete(oldest);
+      this.#errorChars -= length;
+    }
   }
 
   #evict(newest: number): void {
@@ -169,6 +191,7 @@ export class RequestCache {
       kinds: new Uint8Array(count),
       checksums: new Uint32Array(count),
       timestamps: new Float64Array(count),
+      ...(this.#errors.size > 0 && { errors: new Map(this.#errors) }),
     };
     for (let at = 0; at < count; at += 1) {
       const slot = (lastIndex - count + 1 + at) % WINDOW;
@@ -193,6 +216,7 @@ export class RequestCache {
       const outcome = { kind: image.kinds[at] as number, text: image.texts[at] as string };
       cache.add(requestId, index, image.checksums[at] as number, outcome);
     }
+    for (const [index, error] of image.errors ?? []) cache.#addError(index, error);
     return cache;
   }
 }

@@ -41,11 +41,13 @@ export class RolloutGuard {
   /** @throws ReplicationError `INVALID` */
   check(command: unknown): void {
     const { commands, newestCommands, version, newestVersion } = this.#format();
-    if (commands !== undefined || newestCommands === undefined) return;
+    if (newestCommands === undefined) return;
     const { op } = Object(command);
-    if (!newestCommands.includes(op))
-      throw new ReplicationError("INVALID", unknownOpMessage(op, newestVersion));
-    if (this.#reported.get(version)?.includes(op) === false)
+    if (!newestCommands.includes(op) && !commands?.includes(op)) {
+      const message = `unknown op ${JSON.stringify(op)} in version ${newestVersion}; the commands are ${newestCommands.join(", ")}`;
+      throw new ReplicationError("INVALID", message);
+    }
+    if (commands === undefined && this.#reported.get(version)?.includes(op) === false)
       throw new ReplicationError("INVALID", unknownOpMessage(op, version));
   }
 

@@ -1,9 +1,10 @@
 import { types } from "node:util";
-import { reachableFrom } from "./capture/containers.js";
+import { classOf, isObject, reachableFrom } from "./capture/containers.js";
 import { inspect } from "./capture/inspect.js";
 import { copyAsDecoded } from "./capture/state-codec.js";
 import { runAtOnce } from "./capture/steps.js";
-import { REJECTION_CODES, type Rejection } from "./definition.js";
+import type { Rejection } from "./definition.js";
+import { hashState } from "./state-hash.js";
 import { contractError } from "./user-error.js";
 
 const DATE_SETTERS = Object.getOwnPropertyNames(Date.prototype).filter((name) =>
@@ -12,6 +13,10 @@ const DATE_SETTERS = Object.getOwnPropertyNames(Date.prototype).filter((name) =>
 
 /** SM-17: the checking mode of one state. Every check takes time proportional to the state's size. */
 export class StateChecks<State extends object> {
+  /** Describes the first command that looked like a reducer. A query can look the same. */
+  returnedState: string | undefined;
+  /** Whether any command has changed the state. */
+  hasChanged = false;
   readonly #state: State;
   readonly #hash: (state: State) => number;
   readonly #mayHaveCaches: boolean;
@@ -51,21 +56,28 @@ export class StateChecks<State extends object> {
     }
   }
 
-  onApplied(): void {
+  onApplied(result: unknown, index: number): void {
+    const before = this.#expected;
     this.#expected = this.#hash(this.#state);
     this.#view = undefined;
+    if (this.#expected !== before) this.hasChanged = true;
+    else if (isNextState(result, this.#state))
+      this.returnedState ??= `apply() changed nothing at entry ${index}, and returned what looks like a new state; a returned value is only the call's result, so change the state in place`;
   }
 
   /** @throws ReplicationError `STORAGE_FAILED` if the rejection would mislead the caller */
-  checkRejection({ code, unknownCode }: Rejection, index: number): void {
-    if (this.#hash(this.#state) !== this.#expected) {
-      const problem = `apply() changed the state and then rejected entry ${index} with ${code}; nothing is rolled back, so call reject() before the first change`;
-      throw contractError(problem, index);
-    }
-    if (unknownCode === undefined) return;
-    const problem = `apply() rejected entry ${index} with the unknown code "${unknownCode}"; use one of ${REJECTION_CODES.join(", ")}`;
+  checkRejection({ fields }: Rejection, index: number): void {
+    if (this.#hash(this.#state) === this.#expected) return;
+    const problem = `apply() changed the state and then rejected entry ${index} with ${fields.code ?? fields.name}; nothing is rolled back, so call reject() or throw a declared error before the first change`;
     throw contractError(problem, index);
   }
+}
+
+/** Whether a result has the state's class and all its fields, but another content. */
+function isNextState(result: unknown, state: object): boolean {
+  if (!isObject(result) || classOf(result) !== classOf(state)) return false;
+  const hasFields = Object.keys(state).every((key) => Object.hasOwn(result, key));
+  return hasFields && hashState(result).hash !== hashState(state).hash;
 }
 
 function frozenCopy<State extends object>(state: State): State {

@@ -3,8 +3,9 @@ import { type Awaitable, andThen, isPromiseLike } from "../base/index.js";
 import { ReplicationError } from "../replication/errors.js";
 import { warnOnce } from "../replication/options/checker.js";
 import type { Logger } from "../runtime/index.js";
+import { encodeRejection, withDeclaredClass } from "./application-error.js";
 import type { AnyDefinition } from "./application-state.js";
-import { CHECKS, rejectionOf, type SchemaResult } from "./definition.js";
+import { CHECKS, type ErrorClass, rejectionOf, type SchemaResult } from "./definition.js";
 
 const ISSUES_SHOWN = 5;
 const AMBIGUOUS =
@@ -19,7 +20,7 @@ const REPORT_FIELDS = [...FLAGS, "data", "value", "output", "error", "errors", "
  * @throws ReplicationError `INVALID`, or the code passed to `reject`
  */
 export function validateCommand(
-  definition: Pick<AnyDefinition<object>, "validate" | typeof CHECKS>,
+  definition: Pick<AnyDefinition<object>, "validate" | "errors" | typeof CHECKS>,
   command: unknown,
   { version, logger }: { readonly version: number; readonly logger: Logger },
 ): Awaitable<unknown> {
@@ -38,9 +39,11 @@ export function validateCommand(
       "~standard" in validate
         ? andThen(validate["~standard"].validate(command), outputOf)
         : andThen(validate.call(definition, command, { version }), judge);
-    return isPromiseLike(valid) ? valid.then(undefined, refuse) : valid;
+    return isPromiseLike(valid)
+      ? valid.then(undefined, (error) => refuse(error, definition.errors))
+      : valid;
   } catch (error) {
-    return refuse(error);
+    return refuse(error, definition.errors);
   }
 }
 
@@ -79,11 +82,18 @@ function checkReport(report: object, command: object): void {
   throw new Error(typeof error === "string" ? error : `validate() returned { ${flag}: false }`);
 }
 
-function refuse(cause: unknown): never {
+function refuse(cause: unknown, declared: readonly ErrorClass[] | undefined): never {
   const details = { field: "validate" };
-  const rejection = rejectionOf(cause);
-  if (rejection !== undefined)
-    throw new ReplicationError(rejection.code, rejection.message, details);
+  const rejection = rejectionOf(cause, declared);
+  if (rejection !== undefined) {
+    const { code } = rejection;
+    const { text, error } = encodeRejection(rejection);
+    const refusal = new ReplicationError(code, text.slice(code.length + 1), {
+      ...details,
+      ...JSON.parse(error),
+    });
+    throw withDeclaredClass(refusal, declared);
+  }
   const reason = isError(cause) ? cause.message : String(cause);
   const message = `the command is invalid and was not sent: ${reason}`;
   throw new ReplicationError("INVALID", message, details, { cause });

@@ -212,8 +212,8 @@ const APPLY_BATCH_LIMITS = { applyBatchEntriesMax: 512, applyBatchBytesMax: 1024
  * do so, because it does not know the type of the state machine.
  */
 function warnOfIneffectiveSettings(
-  { logKeeping, hrana, sqliteFile }: Config,
-  { unsupported, servesHrana }: StateKind,
+  { logKeeping, hrana, sqliteFile, cluster }: Config,
+  { unsupported, servesHrana, codeId }: StateKind,
   logger: Logger | undefined,
 ): void {
   if (hrana !== undefined && !servesHrana) {
@@ -225,6 +225,10 @@ function warnOfIneffectiveSettings(
     const text =
       "sqlite_file has no effect: only nornic-replication/register and the SQLite drivers read it";
     logger?.log("warn", "setting_without_effect", text, { setting: "sqlite_file" });
+  }
+  if (cluster.releaseId !== undefined && codeId === undefined) {
+    const text = "cluster.release_id has no effect: it applies to defineStateMachine";
+    logger?.log("warn", "setting_without_effect", text, { setting: "cluster.release_id" });
   }
   if (unsupported.snapshotSettings === undefined) return;
   const values = [

@@ -85,11 +85,11 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
       skipping = await (await loadSkipping()).openSkipping(deps, log);
     const watchdog = openWatchdog(deps, skipping);
     const watched = watchdog ?? skipping?.stateMachine ?? deps.stateMachine;
-    const setAside = openSetAside(deps, watched);
+    const setAside = openSetAside(deps, watched, skipping);
     const stateMachine = await withReplicas(deps, watched, log, setAside);
     const level = await openLevel(deps, stateMachine);
     const links = new ClusterTransports(skipping?.member, skipping?.aborting?.member);
-    const histories = openHistory(deps, log, level);
+    const histories = openHistory(deps, log, level, skipping);
     const levelled = {
       ...deps,
       ...histories,
@@ -106,6 +106,7 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
       ...levelled,
       log,
       watchdog,
+      aborting: skipping?.aborting,
       ...deps.system,
       logDirectory: setup.logDirectory,
       dataDirectory: fileSystem.exists(setup.dataDirectory) ? setup.dataDirectory : undefined,
@@ -121,7 +122,7 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
       name: ModeName,
       mode: Mode<S, I, E>,
     ): Host => {
-      skipping?.aborting?.member.bind(mode.abortHost());
+      skipping?.aborting?.member.bind(mode.abortHost(), histories.history);
       return new NodeHost({ ...common, identity: { mode: name, nodeId, clusterId }, mode });
     };
     if (setup.ha !== undefined) {
@@ -211,6 +212,7 @@ async function openEvidence(
 function openSetAside(
   { setup, kind, limits, system, logger }: OpenHostDeps,
   stateMachine: StateMachine,
+  skipping: Skipping | undefined,
 ): SetAside {
   const { directory, dataDirectory, identity } = setup;
   // An application that opens its own state machine need not have a data directory.
@@ -225,6 +227,7 @@ function openSetAside(
       storage: kind.snapshotFormat,
     },
     stateMachine,
+    isOnlyBehind: () => skipping?.aborting?.isOverruled === true,
     storeFile: kind.storeFile && join(dataDir, kind.storeFile),
     bytesMax: setup.setAsideBytesMax,
     reserveBytes: limits.freeBytesMin,
@@ -236,6 +239,7 @@ function openHistory(
   { setup, system, logger }: OpenHostDeps,
   log: LogStore,
   level: FormatLevelCache,
+  skipping: Skipping | undefined,
 ) {
   const { directory, identity } = setup;
   const history = new NodeHistory({
@@ -245,6 +249,7 @@ function openHistory(
     log,
     level,
     logger,
+    onTimeline: (id) => skipping?.aborting?.member.evidence.onTimeline(id),
   });
   const salvages = setup.ha !== undefined;
   const historyGate = new HistoryGate({ history, log, salvages, clock: system.clock, logger });

@@ -3,6 +3,7 @@ import { snapshotDirectory } from "../data-dir/layout.js";
 import { OutcomeLog } from "../replication/outcomes/outcome-log.js";
 import type { Replicator } from "../replication/replicator.js";
 import type { Logger } from "../runtime/index.js";
+import { codeIdOf } from "../state-machine/code-id.js";
 import {
   type ApplicationHandle,
   type CommandContext,
@@ -118,7 +119,8 @@ export async function openStateMachineOn<State extends object, Command, Result, 
     segmentEntries: config.logKeeping.snapshotThresholdEntries,
     ...options.limits,
   };
-  const all = { ...options, limits, kind: DEFINED_KIND };
+  const codeId = codeIdOf(definition, config.cluster.releaseId);
+  const all = { ...options, limits, kind: { ...DEFINED_KIND, codeId } };
   return withReplica(system, config, machine, all, async ({ replicator, start }) => {
     member = replicator;
     await start();

@@ -130,7 +130,7 @@ describe("commands", () => {
 
   it.each([
     ["throw", "apply() threw at entry 2: TypeError: broken"],
-    ["promise", "apply() returned a promise at entry 2"],
+    ["promise", "at entry 2: TypeError: the command returned a promise"],
   ])("SM-2 %s stops the node; corrected code recovers from the log", async (command, message) => {
     const host = new Host({ NORNICDB_CLUSTER_RAFT_SNAPSHOT_THRESHOLD: "1" });
     const node = await host.open({ ...echo, onException: "stop" });
@@ -139,7 +139,7 @@ describe("commands", () => {
     await host.time.advance(3_000);
     await host.run(node.close());
     expect(host.snapshots()).toEqual([]);
-    await expect(host.open(echo)).rejects.toThrow(message);
+    await expect(host.open({ ...echo, onException: "stop" })).rejects.toThrow(message);
     const fixed = await host.open({ ...echo, apply: ({ seen }, one) => void seen.push(one) });
     expect(await host.run(fixed.read(({ seen }) => seen))).toEqual(["fine", command]);
   });

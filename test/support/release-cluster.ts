@@ -44,7 +44,7 @@ export const store: Release = defineStateMachine({
 });
 
 interface Host {
-  readonly config: Config;
+  config: Config;
   readonly disk: SimDisk;
   process?: { clock: NodeTime; network: ProcessNetwork; node?: StoreNode } | undefined;
 }
@@ -122,6 +122,12 @@ export class ReleaseCluster {
       fileSystem: this.host(name).disk,
       backupStore: this.bucket.connect(() => delay(clock, 1)),
     };
+  }
+
+  /** Takes effect at the node's next start. */
+  setReleaseId(name: string, releaseId: string): void {
+    const host = this.host(name);
+    host.config = { ...host.config, cluster: { ...host.config.cluster, releaseId } };
   }
 
   start(name: string, release: Release): Promise<void> {

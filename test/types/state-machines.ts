@@ -1,6 +1,11 @@
 import { expectTypeOf } from "vitest";
 import { keyValue } from "../../examples/key-value/key-value.js";
-import { defineStateMachine, openStateMachine, reject } from "../../pkg/api/index.js";
+import {
+  defineStateMachine,
+  openStateMachine,
+  type ReplicationError,
+  reject,
+} from "../../pkg/api/index.js";
 
 const counters = defineStateMachine({
   initial: () => ({ counts: new Map<string, number>() }),
@@ -38,3 +43,17 @@ for await (const event of node.watch()) {
 const store = await openStateMachine(keyValue, {});
 const put = await store.apply({ op: "put", key: "a", value: "v" });
 expectTypeOf(put.result).toEqualTypeOf<{ revision: number }>();
+
+class NoFunds extends Error {
+  constructor(readonly missing: number) {
+    super("insufficient funds");
+  }
+}
+
+defineStateMachine({
+  errors: [NoFunds],
+  initial: () => ({}),
+  apply: () => reject("SOLD_OUT", "none left", { item: "bolt" }),
+});
+declare const refusal: ReplicationError;
+if (refusal.rejection instanceof NoFunds) expectTypeOf(refusal.rejection.missing).toBeNumber();

@@ -9,6 +9,8 @@ import { nodeDirectories } from "./set-aside.js";
 const WAIT_MS = 15_000;
 const FORCED_WAIT_MS = 3_000;
 const COMMAND_BYTES_SHOWN = 200;
+export const AFTER_WAIVER =
+  "start this node if it has stopped; running nodes continue by themselves";
 
 export interface SkipEntryOptions {
   readonly force?: boolean;
@@ -23,20 +25,21 @@ export async function skipFailedEntry(
 ): Promise<CommandResult> {
   nodeDirectories(loaded);
   const waitMs = wait ?? (force ? FORCED_WAIT_MS : WAIT_MS);
-  const { entry, unconfirmed } = await skipEntry(nodeSystem(), loaded.config, index, {
+  const { entry, unconfirmed, isWaived } = await skipEntry(nodeSystem(), loaded.config, index, {
     force,
     waitMs,
   });
   const decoded = decodeLoggedCommand(entry);
   const command = decoded?.data.toString("utf8", 0, COMMAND_BYTES_SHOWN) ?? null;
   const rows = [
-    ["skipped", `entry ${index}`],
+    ["skipped", `entry ${index}${isWaived ? ", and the later commands that throw" : ""}`],
     ["command", command ?? "a migration; start the previous release, or it is tried again"],
     ...unconfirmed.map((name) => [name, "not confirmed; start it after this node"]),
   ];
+  const next = isWaived ? AFTER_WAIVER : "restart the nodes that failed or stalled";
   return {
     exit: EXIT.ok,
     json: { index, request_id: decoded?.requestId ?? null, command, unconfirmed },
-    text: `${table(rows)}next: restart the nodes that failed or stalled\n`,
+    text: `${table(rows)}next: ${next}\n`,
   };
 }

@@ -64,6 +64,12 @@ export class Instance {
     return this.#sandbox(() => this.#state.apply(JSON.parse(step.command), info));
   }
 
+  /** Describes a definition that returns new states, and has never changed one. */
+  get reducerMistake(): string | undefined {
+    const { findings } = this.#state;
+    return findings?.hasChanged ? undefined : findings?.returnedState;
+  }
+
   hash(): number {
     return this.#sandbox(() => this.#state.hash());
   }

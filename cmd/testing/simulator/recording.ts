@@ -65,6 +65,7 @@ export class Recording {
       version: versionOf(machine),
       ...(versionOf(machine) > FIRST_VERSION && { migrate }),
       ...(machine.commands && { commands: machine.commands }),
+      ...(machine.errors && { errors: machine.errors }),
       ...(machine.validate && { validate: machine.validate }),
       initial: () => sandbox(() => machine.initial()),
       apply: (state, command, context) => {

@@ -1,5 +1,6 @@
 import { withChecks } from "../../../pkg/state-machine/definition.js";
 import type { Outcome } from "../../../pkg/state-machine/request-cache.js";
+import { CommandException } from "../../../pkg/state-machine/user-error.js";
 import { compareReleases } from "./compare-releases.js";
 import { compareOutcomes, Instance, versionOf } from "./instance.js";
 import { describeStep } from "./recording.js";
@@ -12,6 +13,8 @@ import type { Step } from "./step.js";
  * differs between the two instances.
  */
 const CLOCK_OFFSET_MS = 34_567_890_123;
+const DECLARE_ADVICE =
+  "; if the error is expected, declare its class in errors, and throw it before any change";
 
 /** The expected results and final state hash of a command sequence. */
 export interface Reference {
@@ -62,10 +65,12 @@ function replayRelease(context: RunContext, history: readonly Step[]): Reference
       outcomes.push(expected.outcome);
     }
     kind = "exception";
+    if (reference.reducerMistake) return { kind, description: reference.reducerMistake };
     return { outcomes, hash: reference.migrateTo(versionOf(machine)).hash() };
   } catch (error) {
     const { message, cause } = error as Error;
-    return { kind, description: `${message} (after ${at})`, cause };
+    const advice = error instanceof CommandException ? DECLARE_ADVICE : "";
+    return { kind, description: `${message} (after ${at})${advice}`, cause };
   }
 }
 

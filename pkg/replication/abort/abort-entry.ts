@@ -4,23 +4,24 @@ import { envelopeFields, replaceCommand } from "../command-envelope.js";
 import { ReplicationError } from "../errors.js";
 import type { Entry } from "../ports/entry.js";
 import { decodeLevel, encodeLevel } from "../ports/format-level.js";
+import type { ExceptionKind } from "./core.js";
 
 /** The first format level at which a command that threw can be aborted. */
 export const ABORT_LEVEL = 10;
 /** The type of the command that replaces an aborted one. Its data is the reason, as UTF-8. */
 export const ABORTED_COMMAND = 255;
-const REASON_CHARS_MAX = 1_000;
-const THROWN = "command_threw";
+const THROWN = "command_threw:";
 
 export interface Abort {
   /** The index of the aborted command. */
   readonly index: number;
+  /** The exception as JSON. In the entries of 0.6.0 it is a sentence. */
   readonly reason: string;
 }
 
 /** @returns the payload of a `marker` entry */
 export function encodeAbort({ index, reason }: Abort): Uint8Array {
-  const fields = { abort: index, reason: reason.slice(0, REASON_CHARS_MAX) };
+  const fields = { abort: index, reason };
   return new Uint8Array(Buffer.from(JSON.stringify(fields)));
 }
 
@@ -41,10 +42,15 @@ export function toAborted(entry: Entry, reason: string): Entry {
 }
 
 /** Marks the exception of a command after which the state machine can resume its batch. */
-export function toAbortable({ code, message, details, cause }: ReplicationError): ReplicationError {
-  return new ReplicationError(code, message, { ...details, verdict: THROWN }, { cause });
+export function toAbortable(error: ReplicationError, kind: ExceptionKind): ReplicationError {
+  const { code, message, details, cause } = error;
+  return new ReplicationError(code, message, { ...details, verdict: THROWN + kind }, { cause });
 }
 
 export function isAbortable(error: unknown): error is ReplicationError {
-  return error instanceof ReplicationError && error.details.verdict === THROWN;
+  return error instanceof ReplicationError && error.details.verdict?.startsWith(THROWN) === true;
+}
+
+export function exceptionKindOf({ details }: ReplicationError): ExceptionKind {
+  return details.verdict?.slice(THROWN.length) as ExceptionKind;
 }

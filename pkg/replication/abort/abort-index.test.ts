@@ -22,5 +22,5 @@ it("ignores an abort that a later leader has truncated, and finds that leader's 
   expect(aborts.find(1)).toBeUndefined();
 
   appendAbort(3, 2, "second");
-  expect(aborts.find(1)).toEqual({ marker: { index: 3, term: 2 }, reason: "second" });
+  expect(aborts.find(1)).toEqual({ index: 1, marker: { index: 3, term: 2 }, reason: "second" });
 });

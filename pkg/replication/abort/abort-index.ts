@@ -4,7 +4,9 @@ import { decodeAbort, toAborted } from "./abort-entry.js";
 
 const READ_BYTES_MAX = 1024 * 1024;
 
-interface LoggedAbort {
+export interface LoggedAbort {
+  /** The index of the command. */
+  readonly index: LogIndex;
   readonly marker: Position;
   readonly reason: string;
 }
@@ -14,6 +16,8 @@ export class AbortIndex {
   readonly #log: LogStore;
   /** By the index of the command, in ascending order. Compaction bounds it. */
   readonly #aborts = new Map<number, LoggedAbort>();
+  /** The commands whose abort the state machine does not follow yet. */
+  readonly #pending = new Set<number>();
   /** The end of the log at the last scan. */
   #scanned: Position | undefined;
 
@@ -21,8 +25,20 @@ export class AbortIndex {
     this.#log = log;
   }
 
-  get isEmpty(): boolean {
-    return this.#aborts.size === 0;
+  /** The aborts of the commands up to `upTo` that have not been passed to `settle`. */
+  pending(upTo: number): readonly LoggedAbort[] {
+    const found: LoggedAbort[] = [];
+    for (const index of this.#pending) {
+      const abort = this.find(index);
+      if (abort === undefined) this.#pending.delete(index);
+      else if (index <= upTo) found.push(abort);
+    }
+    return found;
+  }
+
+  /** Puts a committed abort into effect. */
+  settle({ index }: LoggedAbort): void {
+    this.#pending.delete(index);
   }
 
   /** The abort of the command at `index`, which need not be committed. */
@@ -31,10 +47,11 @@ export class AbortIndex {
     return abort && this.#isInLog(abort.marker) ? abort : undefined;
   }
 
-  /** Replaces the aborted commands. The caller must know that their aborts are committed. */
-  filter(entries: readonly Entry[]): readonly Entry[] {
+  /** Replaces the aborted commands. With `all`, the caller must know that the aborts are committed. */
+  filter(entries: readonly Entry[], which: "settled" | "all"): readonly Entry[] {
     if (this.#aborts.size === 0) return entries;
     return entries.map((entry) => {
+      if (which === "settled" && this.#pending.has(entry.index)) return entry;
       const abort = this.find(entry.index);
       return abort === undefined ? entry : toAborted(entry, abort.reason);
     });
@@ -62,7 +79,8 @@ export class AbortIndex {
     const abort = decodeAbort(entry);
     if (abort === undefined || this.find(abort.index) !== undefined) return;
     const marker = { index: entry.index, term: entry.term };
-    this.#aborts.set(abort.index, { marker, reason: abort.reason });
+    this.#aborts.set(abort.index, { index: toLogIndex(abort.index), marker, reason: abort.reason });
+    this.#pending.add(abort.index);
     for (const index of this.#aborts.keys()) {
       if (index >= firstIndex) break;
       this.#aborts.delete(index);

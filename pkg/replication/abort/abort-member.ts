@@ -1,41 +1,41 @@
-import {
-  type JsonValue,
-  type NodeId,
-  type Position,
-  toLogIndex,
-  toTerm,
-} from "../../base/index.js";
+import { isNoSpace, type JsonValue, type NodeId, type Position } from "../../base/index.js";
 import { delay, type RuntimeDeps } from "../../runtime/index.js";
 import type { CoreView } from "../driver/effects.js";
 import type { AbortHost, AdminResult } from "../driver/mode.js";
 import { handleAdminCommand } from "../driver/peers/admin-rpc.js";
 import { ReplicationError } from "../errors.js";
-import { type LogStore, MessageType, type RequestHandler } from "../ports/index.js";
+import { type Entry, MessageType, type RequestHandler } from "../ports/index.js";
 import { encodeAbort } from "./abort-entry.js";
-import type { AbortIndex } from "./abort-index.js";
 import {
   type AbortState,
   type ApplyReport,
+  type Attempt,
   addReport,
+  type ExceptionKind,
+  type Findings,
+  lagging,
   MEMBER_WAIT_MS,
-  NO_FINDINGS,
   type Situation,
   stateOf,
 } from "./core.js";
+import { Evidence, type EvidenceDeps } from "./evidence.js";
 
 const ACTION = "apply report";
 const POLL_MS_MAX = 100;
-/** A member that a leader waited for in vain does not delay further aborts for this long. */
-const LAGGING_MS = 10_000;
-const LED_TERMS_MAX = 64;
+/** The leader's abort usually arrives within this time, so a follower requests no reports yet. */
+const QUIET_MS = 50;
 
-export interface AbortMemberDeps extends RuntimeDeps {
-  readonly log: LogStore;
-  readonly aborts: AbortIndex;
+export type AbortMemberDeps = RuntimeDeps & EvidenceDeps;
+
+/** The command at which this node waits. */
+interface Inquiry {
+  readonly attempt: Attempt;
+  findings: Findings;
+  /** The members with a request in flight. */
+  readonly asked: Set<NodeId>;
+  since: { readonly term: number; readonly ms: number };
+  nextHandoverMs: number;
 }
-
-const isAfter = (one: Position, other: Position): boolean =>
-  one.term > other.term || (one.term === other.term && one.index > other.index);
 
 /** `isLeader` is false until a leader has applied the entries of earlier terms. */
 const leads = ({ role, leaderId }: CoreView): boolean =>
@@ -43,48 +43,27 @@ const leads = ({ role, leaderId }: CoreView): boolean =>
 
 /** One node's side of the protocol in `core.ts`: it exchanges the reports and appends the abort. */
 export class AbortMember {
+  readonly evidence: Evidence;
+  /** `lost`: the state awaits a snapshot. `stopped`: the node has failed or closed. */
+  phase: "applying" | "lost" | "stopped" = "applying";
+  /** Describes the command at which this node waits in the state `undecided`. */
+  undecided: string | undefined;
   readonly #deps: AbortMemberDeps;
-  #host: AbortHost | undefined;
-  #applied: Position;
-  /** The end of the log at the start. An earlier process may have acknowledged entries up to it. */
-  readonly #inherited: Position;
-  /** The furthest that this process has applied. A snapshot can move `#applied` back. */
-  #attempted: Position;
-  /** The terms that are known to be cleared for `#thrown`. They outlive their leader's process. */
-  #cleared: Iterable<number> = [];
-  #ledTerms: readonly number[] = [];
-  #thrown: Position | null = null;
-  #isStopped = false;
-  readonly #laggingUntilMs = new Map<string, number>();
+  #host!: AbortHost;
+  #inquiry: Inquiry | undefined;
+  /** The members that this leader has waited for in vain. They delay no further abort of its term. */
+  #ignored: { readonly term: number; readonly members: readonly string[] } | undefined;
 
   constructor(deps: AbortMemberDeps, applied: Position) {
     this.#deps = deps;
-    this.#applied = applied;
-    this.#attempted = applied;
-    this.#inherited = deps.log.last;
+    this.evidence = new Evidence(deps, applied);
+    deps.files.remove("undecided");
   }
 
   /** Call before the node starts. */
-  bind(host: AbortHost): void {
+  bind(host: AbortHost, history: Evidence["history"]): void {
     this.#host = host;
-  }
-
-  onApplied({ index, term }: Position): void {
-    if (term !== this.#applied.term && this.#host) this.#view();
-    this.#applied = { index, term };
-    this.#thrown = null;
-    if (isAfter(this.#applied, this.#attempted)) this.#attempted = this.#applied;
-  }
-
-  onThrown({ index, term }: Position): void {
-    const before = toLogIndex(index - 1);
-    this.onApplied({ index: before, term: this.#deps.log.termAt(before) ?? toTerm(0) });
-    this.#thrown = { index, term };
-    this.#cleared = [];
-  }
-
-  stop(): void {
-    this.#isStopped = true;
+    this.evidence.history = history;
   }
 
   /** Answers requests for this node's report, even after it has failed. Passes others to `next`. */
@@ -92,132 +71,200 @@ export class AbortMember {
     return (from, message, cluster) => {
       if (message.type !== MessageType.order || Object(message.payload).action !== ACTION)
         return next(from, message, cluster);
-      this.#host?.applyNow();
-      return handleAdminCommand(message, async () => this.#report() as unknown as JsonValue);
+      this.#host.applyNow();
+      return handleAdminCommand(message, async ({ args }) => {
+        this.evidence.addBounds(Object(args).bounds);
+        return this.#report() as unknown as JsonValue;
+      });
     };
   }
 
-  abortOf(index: number): Situation["abort"] {
-    const abort = this.#deps.aborts.find(index);
-    if (abort === undefined) return "none";
-    return abort.marker.index <= this.#view().commitIndex ? "committed" : "logged";
+  /** Stores and announces that this process acknowledges nothing after `index`. */
+  async announceBound(index: number): Promise<void> {
+    this.evidence.boundOwn(index, Infinity);
+    const args = { bounds: this.evidence.bounds };
+    const send = (to: NodeId) => this.#host.request(to, { action: ACTION, args }, MEMBER_WAIT_MS);
+    const saved = this.#deps.files.write("stopped", args).catch(unlessFull);
+    await Promise.all([saved, ...this.#host.members().map(send)]);
   }
 
-  /** Waits until a logged abort is committed or truncated. */
-  awaitCommit(index: number): Promise<AbortState | "truncated"> {
-    return this.#poll(index, () => {
-      const abort = this.abortOf(index);
-      if (abort !== "logged") return abort === "none" ? "truncated" : "aborted";
-      return this.#host?.isSnapshotWaiting() ? "superseded" : undefined;
-    });
+  isCommitted({ index, term }: Position): boolean {
+    return index <= this.#host.view().commitIndex && this.#deps.log.termAt(index) === term;
   }
 
-  /** Runs the protocol for the command that was passed to `onThrown`, up to a final state. */
-  decide(command: Position, reason: string): Promise<AbortState> {
-    const host = this.#host as AbortHost;
-    const { clock } = this.#deps;
-    const asked = new Set<NodeId>();
-    const slow = new Set<string>();
-    let findings = NO_FINDINGS;
-    let leadingSinceMs: number | undefined;
-    const ask = async (member: NodeId): Promise<void> => {
-      asked.add(member);
-      const response = await host.request(member, { action: ACTION, args: {} }, MEMBER_WAIT_MS);
-      findings = addReport(findings, command, member, toReport(response));
-      asked.delete(member);
-    };
-    return this.#poll(command.index, (waitedMs) => {
-      const nowMs = clock.monotonicMs();
-      const own = this.#report();
-      findings = addReport(findings, command, "", own);
-      this.#cleared = findings.cleared;
-      leadingSinceMs = own.leads ? (leadingSinceMs ?? nowMs) : undefined;
-      const situation = this.#situation(command, leadingSinceMs);
-      const state = stateOf(findings, situation);
-      if (state !== "waiting" && state !== "proposing") return state;
-      if (state === "proposing") {
-        // A refused proposal is not in the log at the next poll, which then repeats it.
-        const payload = encodeAbort({ index: command.index, reason });
-        host.append({ kind: "marker", payload, onResult: () => {} });
-        for (const member of slow) this.#laggingUntilMs.set(member, nowMs + LAGGING_MS);
-      }
-      if (own.leads && waitedMs >= MEMBER_WAIT_MS / 2)
-        for (const member of situation.awaited) if (!findings.heard.has(member)) slow.add(member);
-      if (situation.abort === "none")
-        for (const member of host.members()) if (!asked.has(member)) void ask(member);
-      return undefined;
-    });
+  get isSnapshotWaiting(): boolean {
+    return this.#host.isSnapshotWaiting();
   }
 
-  async #poll<T>(
-    index: number,
-    check: (waitedMs: number) => T | undefined,
-  ): Promise<T | "stopped"> {
+  /**
+   * Waits for one interval of a poll that began at `startMs`.
+   * @throws ReplicationError `CLOSED`
+   */
+  async pause(startMs: number): Promise<void> {
     const { aborts, clock, timers } = this.#deps;
+    await delay(timers, Math.min(POLL_MS_MAX, 1 + Math.floor((clock.monotonicMs() - startMs) / 8)));
+    if (this.phase === "stopped") throw new ReplicationError("CLOSED", "the node has stopped");
+    aborts.scan(this.evidence.applied.index + 1);
+  }
+
+  /** Runs the protocol. Only a standalone node, which can expect no report, ends as `undecided`. */
+  async decide(
+    command: Entry,
+    { kind, reason }: { readonly kind: ExceptionKind; readonly reason: string },
+    reportProgress?: () => void,
+  ): Promise<AbortState> {
+    const { clock, codeId } = this.#deps;
+    const { index, term } = command;
     const startMs = clock.monotonicMs();
-    for (let waitedMs = 0; ; waitedMs = clock.monotonicMs() - startMs) {
-      await delay(timers, Math.min(POLL_MS_MAX, 1 + Math.floor(waitedMs / 8)));
-      if (this.#isStopped) return "stopped";
-      aborts.scan(index);
-      const result = check(waitedMs);
-      if (result !== undefined) return result;
+    const inquiry: Inquiry = {
+      attempt: { index, term, kind, codeId },
+      findings: { cleared: new Set(), members: new Map(), wasPassed: false },
+      asked: new Set(),
+      since: { term: -1, ms: startMs },
+      nextHandoverMs: startMs,
+    };
+    this.#inquiry = inquiry;
+    const isRecorded = this.evidence.isRecorded(index);
+    for (; ; await this.pause(startMs)) {
+      if (isRecorded || this.evidence.hasLeaderPassed(index))
+        inquiry.findings = { ...inquiry.findings, wasPassed: true };
+      const now = this.#situation(inquiry);
+      const state = stateOf(inquiry.attempt, inquiry.findings, now);
+      if (state === "proposing") this.#propose(inquiry, reason);
+      if (state === "yielding") this.#yield(inquiry);
+      await this.#setUndecided(state === "undecided" ? inquiry : undefined);
+      if (state === "retry") this.#inquiry = undefined;
+      if (state === "retry" || state === "overruled") return state;
+      if (state === "undecided" && now.waitedMs === Infinity) return state;
+      if (state === "undecided") reportProgress?.();
+      if (now.leads ? state !== "proposing" : now.waitedMs >= QUIET_MS)
+        for (const member of this.#host.members()) void this.#ask(inquiry, member);
     }
   }
 
-  #situation(command: Position, leadingSinceMs: number | undefined): Situation {
-    const { log, clock } = this.#deps;
-    const host = this.#host as AbortHost;
-    const { term, leaderId, commitIndex } = this.#view();
+  /** Call when a snapshot has replaced the state. */
+  onRestored(position: Position): void {
+    if (this.phase === "lost") this.phase = "applying";
+    this.#inquiry = undefined;
+    this.evidence.onRestored(position);
+  }
+
+  /** A refused proposal is not in the log at the next poll, which then repeats it. */
+  #propose({ attempt, findings, since }: Inquiry, reason: string): void {
+    if (this.#deps.clock.monotonicMs() - since.ms >= MEMBER_WAIT_MS)
+      this.#ignored = { term: since.term, members: lagging(findings, this.#host.members()) };
+    const payload = encodeAbort({ index: attempt.index, reason });
+    // The abort must not wait for the backup, which a node opens only after its replay.
+    this.#host.append({ kind: "marker", payload, routing: { isSetup: true }, onResult: () => {} });
+  }
+
+  #yield(inquiry: Inquiry): void {
+    const nowMs = this.#deps.clock.monotonicMs();
+    const to = this.#host.members().find((one) => inquiry.findings.members.get(one) === "passed");
+    if (to === undefined || nowMs < inquiry.nextHandoverMs) return;
+    inquiry.nextHandoverMs = nowMs + MEMBER_WAIT_MS;
+    this.#host.handOver(to);
+  }
+
+  async #ask(inquiry: Inquiry, member: NodeId): Promise<void> {
+    if (inquiry.asked.has(member)) return;
+    inquiry.asked.add(member);
+    const command = { action: ACTION, args: {} };
+    const report = this.#toReport(await this.#host.request(member, command, MEMBER_WAIT_MS));
+    this.evidence.addBounds(report?.bounds);
+    inquiry.findings = addReport(inquiry.findings, inquiry.attempt, member, report);
+    inquiry.asked.delete(member);
+  }
+
+  /** A leader disregards a former primary whose state has entries that a failover discarded. */
+  #toReport(response: AdminResult): ApplyReport | undefined {
+    const { applied, last, cleared } = Object(response);
+    if (this.phase === "stopped" || !(applied && last && Array.isArray(cleared))) return undefined;
+    const { log } = this.#deps;
+    const hasForked = applied.index > log.base.index && log.termAt(applied.index) !== applied.term;
+    return hasForked && leads(this.#host.view()) ? undefined : (response as unknown as ApplyReport);
+  }
+
+  /** Keeps the health problem and the file for `nornicctl skip-entry` up to date. */
+  async #setUndecided(inquiry: Inquiry | undefined): Promise<void> {
+    const { files } = this.#deps;
+    const before = this.undecided;
+    if (before !== undefined) this.evidence.addBounds(files.read("waived")?.bounds);
+    const reported = inquiry?.findings.members;
+    const absent = reported
+      ? this.#host.members().filter((one) => reported.get(one) !== "threw")
+      : [];
+    const text = inquiry && describe(inquiry, absent);
+    if (text === before) return;
+    if (inquiry === undefined || inquiry.findings.wasPassed) files.remove("undecided");
+    else {
+      const { index } = inquiry.attempt;
+      const { term, leaderId } = this.#host.view();
+      const bounds = this.evidence.waiverOf(index, leaderId === undefined ? Infinity : term);
+      await files.write("undecided", { index, absent, bounds }).catch(unlessFull);
+    }
+    this.undecided = text;
+  }
+
+  #situation(inquiry: Inquiry): Situation {
+    const { aborts, clock } = this.#deps;
+    const { attempt, findings } = inquiry;
+    const view = this.#host.view();
+    const { term, leaderId } = view;
     const nowMs = clock.monotonicMs();
-    const members = host.members();
-    const later = log.outline().terms.filter(({ first }) => first > command.index);
+    if (inquiry.since.term !== term) inquiry.since = { term, ms: nowMs };
+    const cleared = new Set([...findings.cleared, ...this.evidence.cleared(attempt, true)]);
+    if (!leads(view)) cleared.add(term);
+    const timelines = this.evidence.timelinesFrom(attempt.index);
+    const ignored = this.#ignored?.term === term ? this.#ignored.members : [];
+    aborts.scan(attempt.index);
     return {
-      abort: this.abortOf(command.index),
-      isSnapshotWaiting: host.isSnapshotWaiting(),
-      term,
-      hasLeader: leaderId !== null,
-      leadingMs: leadingSinceMs === undefined ? undefined : nowMs - leadingSinceMs,
-      terms: [command.term, ...later.map((run) => run.term), term],
-      hasPeers: members.length > 0,
-      awaited: members.filter((member) => (this.#laggingUntilMs.get(member) ?? nowMs) <= nowMs),
-      isCommitted: (at) => at.index <= commitIndex && log.termAt(at.index) === at.term,
+      hasAbort: aborts.pending(attempt.index).length > 0,
+      isSnapshotWaiting: this.isSnapshotWaiting,
+      leads: leads(view),
+      leaderId: leaderId ?? null,
+      waitedMs: leaderId === undefined ? Infinity : nowMs - inquiry.since.ms,
+      isOwn: timelines.every((one) => this.evidence.isOwn(one)),
+      isCleared: timelines.every((one) => cleared.has(one.term)),
+      awaited: this.#host.members().filter((member) => !ignored.includes(member)),
+      isCommitted: (position) => this.isCommitted(position),
     };
   }
 
   #report(): ApplyReport {
-    const view = this.#view();
-    const thrown = this.#thrown;
+    const { evidence } = this;
+    const view = this.#host.view();
+    const { index, term } = evidence.applied;
+    // A lost state skips the remaining entries of the terms that this process has led.
+    if (this.phase === "lost") evidence.boundOwn(index, view.term);
+    const { attempt, findings } = this.#inquiry ?? {};
+    // After a trial, this process may still apply the command.
+    const cleared = attempt ? evidence.cleared(attempt, attempt.kind !== "predicted") : [];
     return {
       term: view.term,
       leads: leads(view),
-      applied: this.#applied,
+      applied: { index, term },
       last: this.#deps.log.last,
-      thrown,
-      cleared: thrown === null ? [] : [...this.#cleared, ...this.#ownCleared(thrown)],
-      stopped: this.#isStopped,
+      thrown: attempt ? { index: attempt.index, term: attempt.term } : null,
+      cleared: [...(findings?.cleared ?? []), ...cleared],
+      stopped: this.phase !== "applying",
+      passed: findings?.wasPassed ?? false,
+      learner: view.role === "learner",
+      bounds: evidence.bounds,
     };
-  }
-
-  /** A standalone node keeps its term across restarts, so leading a term does not suffice. */
-  #ownCleared(thrown: Position): readonly number[] {
-    if (!isAfter(thrown, this.#attempted)) return [];
-    const isNew = isAfter(thrown, this.#inherited);
-    return this.#ledTerms.filter((term) => isNew || term > this.#inherited.term);
-  }
-
-  /** Also records the term if this node leads it. A term that is missed only withholds a proof. */
-  #view(): CoreView {
-    const view = (this.#host as AbortHost).view();
-    if (leads(view) && !this.#ledTerms.includes(view.term))
-      this.#ledTerms = [...this.#ledTerms, view.term].slice(-LED_TERMS_MAX);
-    return view;
   }
 }
 
-function toReport(response: AdminResult): ApplyReport | undefined {
-  if (response instanceof ReplicationError) return undefined;
-  const { applied, last, cleared } = Object(response);
-  return applied && last && Array.isArray(cleared)
-    ? (response as unknown as ApplyReport)
-    : undefined;
+function describe({ attempt, findings }: Inquiry, absent: readonly string[]): string {
+  const suspect =
+    attempt.kind === "exhausted" ? "with more memory or stack" : "with another release";
+  const cause = findings.wasPassed
+    ? "but was executed earlier without an exception"
+    : `and a former leader ${suspect} may have acknowledged it`;
+  const missing = absent.length > 0 ? `; no report from ${absent.join(", ")}` : "";
+  return `the command of entry ${attempt.index} throws, ${cause}${missing}`;
+}
+
+function unlessFull(error: unknown): void {
+  if (!isNoSpace(error)) throw error;
 }

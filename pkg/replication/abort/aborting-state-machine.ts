@@ -1,4 +1,12 @@
-import { type Awaitable, isPromiseLike, type Position } from "../../base/index.js";
+import {
+  type Awaitable,
+  isPromiseLike,
+  type LogIndex,
+  type Position,
+  toLogIndex,
+  toTerm,
+} from "../../base/index.js";
+import { delay } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
 import { ForwardingStateMachine } from "../ports/forwarding-state-machine.js";
 import {
@@ -8,16 +16,23 @@ import {
   type StateMachine,
   StateMachineError,
 } from "../ports/index.js";
-import type { SkipList } from "../skip/skip-list.js";
-import { isAbortable } from "./abort-entry.js";
+import { type SkipList, skipOf } from "../skip/skip-list.js";
+import { exceptionKindOf, isAbortable } from "./abort-entry.js";
+import type { LoggedAbort } from "./abort-index.js";
 import { AbortMember, type AbortMemberDeps } from "./abort-member.js";
+import { ABORT_RULES } from "./core.js";
 
 const REPLAY_BYTES_MAX = 256 * 1024;
+/** How long a stopping leader waits for the batches in flight. */
+const LEAVE_WAIT_MS = 1_000;
+const LEAVE_POLL_MS = 10;
 
 type Results = readonly ApplyResult[];
 
 export interface AbortingDeps extends AbortMemberDeps {
   readonly skips: Pick<SkipList, "filter">;
+  /** The highest index that an earlier process of this node has applied. */
+  readonly appliedBeforeStart: number;
 }
 
 interface Batch {
@@ -29,10 +44,13 @@ interface Batch {
 
 /**
  * SM-25: replaces aborted commands. If a command throws, it has the state rebuilt, awaits the
- * cluster's decision, and submits the batch and those behind it again.
+ * cluster's decision, and submits the batch and those behind it again. SM-26: it also undoes a
+ * command that this node executed before it learned of the abort.
  */
 export class AbortingStateMachine extends ForwardingStateMachine {
   readonly member: AbortMember;
+  /** True while the state awaits a snapshot only because it cannot pass a command. */
+  isOverruled = false;
   readonly #deps: AbortingDeps;
   #newest: PromiseLike<Results> | undefined;
   /** The batches that wait for a decision, or for a batch that does. */
@@ -41,17 +59,45 @@ export class AbortingStateMachine extends ForwardingStateMachine {
   #isRebuilding = false;
   /** The end of the last batch that has returned. */
   #returned: Position;
+  /** The index of the snapshot from which this process has executed the log. */
+  #loaded: number;
+  /** The last entry that the state machine may execute without a further call. */
+  #submitted = 0;
+  #isLeaving = false;
 
   constructor(inner: StateMachine, deps: AbortingDeps, applied: Position) {
     super(inner);
     this.#deps = deps;
     this.#returned = applied;
+    this.#loaded = applied.index;
     this.member = new AbortMember(deps, applied);
   }
 
   /** Returns applied entries of the log as the state machine received them. */
   filter(entries: readonly Entry[]): readonly Entry[] {
-    return this.#deps.aborts.filter(this.#deps.skips.filter(entries));
+    return this.#deps.aborts.filter(this.#deps.skips.filter(entries), "all");
+  }
+
+  get undecided(): string | undefined {
+    return this.member.undecided;
+  }
+
+  /** Why this node, even as leader, could not return the result of a new command. */
+  get writeRefusal(): string | undefined {
+    return this.member.phase === "lost" ? "the leader's state awaits a snapshot" : this.undecided;
+  }
+
+  /** Ends applying if this process leaves entries of its own behind, and reports how far it got. */
+  async leave(): Promise<void> {
+    const { evidence } = this.member;
+    if (!evidence.timelinesFrom(evidence.applied.index + 1).some((one) => evidence.isOwn(one)))
+      return;
+    this.#isLeaving = true;
+    const isBusy = (): boolean =>
+      this.member.phase === "applying" && evidence.applied.index < this.#submitted;
+    for (let waitedMs = 0; waitedMs < LEAVE_WAIT_MS && isBusy(); waitedMs += LEAVE_POLL_MS)
+      await delay(this.#deps.timers, LEAVE_POLL_MS);
+    await this.member.announceBound(Math.max(evidence.applied.index, this.#submitted));
   }
 
   override applyBatch(entries: readonly Entry[], reportProgress?: () => void): Awaitable<Results> {
@@ -60,7 +106,7 @@ export class AbortingStateMachine extends ForwardingStateMachine {
     // A marker always ends its batch, so the entries before the last hold no abort.
     if (last.kind === "marker" || last.index < log.last.index) aborts.scan(last.index);
     const batch = { entries, reportProgress, previous: this.#newest };
-    const mustWait = this.#delayed > 0 || (!aborts.isEmpty && this.#undecided(entries));
+    const mustWait = this.#delayed > 0 || this.#isLeaving || aborts.pending(last.index).length > 0;
     let results = mustWait ? this.#delay(batch) : this.#submit(batch);
     if (!isPromiseLike(results)) {
       if (!this.#hasDelayed) return results;
@@ -88,12 +134,14 @@ export class AbortingStateMachine extends ForwardingStateMachine {
     this.#deps.aborts.scan(this.#returned.index + 1);
     this.#returned = await super.restore(chunks, expected);
     this.#newest = undefined;
-    this.member.onApplied(this.#returned);
+    this.#loaded = this.#returned.index;
+    this.isOverruled = false;
+    this.member.onRestored(this.#returned);
     return this.#returned;
   }
 
   override close(): Awaitable<void> {
-    this.member.stop();
+    this.member.phase = "stopped";
     return super.close();
   }
 
@@ -108,16 +156,14 @@ export class AbortingStateMachine extends ForwardingStateMachine {
     return this.#delayed > 0 && durable.index > index ? { index, term } : durable;
   }
 
-  #undecided(entries: readonly Entry[]): Entry | undefined {
-    return entries.find(({ index }) => this.member.abortOf(index) === "logged");
+  #execute({ entries, reportProgress }: Batch): Awaitable<Results> {
+    this.#submitted = (entries.at(-1) as Entry).index;
+    return this.inner.applyBatch(this.#deps.aborts.filter(entries, "settled"), reportProgress);
   }
 
   #submit(batch: Batch): Awaitable<Results> {
     try {
-      const results = this.inner.applyBatch(
-        this.#deps.aborts.filter(batch.entries),
-        batch.reportProgress,
-      );
+      const results = this.#execute(batch);
       if (!isPromiseLike(results)) return this.#onApplied(batch, results);
       return results.then(
         (ready) => this.#onApplied(batch, ready),
@@ -130,33 +176,30 @@ export class AbortingStateMachine extends ForwardingStateMachine {
 
   #onApplied({ entries }: Batch, results: Results): Results {
     this.#returned = entries.at(-1) as Entry;
-    this.member.onApplied(this.#returned);
+    this.member.evidence.applied = this.#returned;
     return results;
   }
 
   /** @param firstError - undefined if the batch has not been submitted */
   async #delay(batch: Batch, firstError?: unknown): Promise<Results> {
-    const { entries, reportProgress, previous } = batch;
+    const { member } = this;
     this.#delayed += 1;
     this.#hasDelayed = true;
     try {
-      await previous;
+      await batch.previous;
       for (let error = firstError; ; ) {
         if (error !== undefined) await this.#recover(batch, error);
-        for (let open = this.#undecided(entries); open; open = this.#undecided(entries)) {
-          const state = await this.member.awaitCommit(open.index);
-          if (state === "superseded") throw superseded(open);
-          if (state === "stopped") throw new ReplicationError("CLOSED", "the node has stopped");
-        }
+        await this.#settleAborts(batch, error);
+        while (this.#isLeaving) await member.pause(-Infinity);
         try {
-          const filtered = this.#deps.aborts.filter(entries);
-          return this.#onApplied(batch, await this.inner.applyBatch(filtered, reportProgress));
+          return this.#onApplied(batch, await this.#execute(batch));
         } catch (thrown) {
           error = thrown;
         }
       }
     } catch (error) {
-      if (!(error instanceof StateMachineError)) this.member.stop();
+      if (member.phase !== "stopped")
+        member.phase = error instanceof StateMachineError ? "lost" : "stopped";
       throw error;
     } finally {
       this.#delayed -= 1;
@@ -165,41 +208,76 @@ export class AbortingStateMachine extends ForwardingStateMachine {
 
   /** Returns once the batch can be submitted again. */
   async #recover({ entries, reportProgress }: Batch, error: unknown): Promise<void> {
-    if (!(error instanceof ReplicationError)) throw error;
-    const { message, details } = error;
-    const command = entries.find(({ index }) => index === details.index);
-    if (command !== undefined) this.member.onThrown(command);
     if (!isAbortable(error)) throw error;
+    const { message, details, cause } = error;
+    const command = entries.find(({ index }) => index === details.index);
     // The batch was only pipelined behind the one that threw.
     if (command === undefined) return;
-    const [state] = await Promise.all([
-      this.member.decide(command, message),
-      this.#rebuild(command, reportProgress),
-    ]);
-    if (state === "superseded") throw superseded(command);
-    if (state !== "aborted") {
-      const hint = `the command was not aborted, because a member may have applied it; ${details.hint}`;
-      throw new ReplicationError(
-        "STORAGE_FAILED",
-        message,
-        { ...details, hint },
-        { cause: error.cause },
-      );
+    const index = toLogIndex(command.index - 1);
+    this.member.evidence.applied = { index, term: this.#deps.log.termAt(index) ?? toTerm(0) };
+    this.#submitted = index;
+    const exception = { kind: exceptionKindOf(error), reason: JSON.stringify(details.exception) };
+    const deciding = this.member.decide(command, exception, reportProgress);
+    const rebuilding = this.#rebuild(reportProgress);
+    // Even if the rebuild fails, the abort spares the next start this exception.
+    await Promise.allSettled([deciding, rebuilding]);
+    const [state] = await Promise.all([deciding, rebuilding]);
+    if (state === "retry") return;
+    this.#logException("A command threw on this node, and is not aborted", error);
+    if (state === "overruled") throw this.#overruled(command.index);
+    const hint = `${this.undecided}; start the release that logged it, or one that applies it`;
+    throw new ReplicationError("STORAGE_FAILED", message, { ...details, hint }, { cause });
+  }
+
+  /** Waits until the aborts up to the batch's end are committed or truncated, and follows them. */
+  async #settleAborts({ entries, reportProgress }: Batch, error: unknown): Promise<void> {
+    const { member } = this;
+    const { aborts, clock } = this.#deps;
+    const startMs = clock.monotonicMs();
+    const upTo = (entries.at(-1) as Entry).index;
+    const applied = member.evidence.applied.index;
+    const isOpen = ({ marker }: LoggedAbort): boolean => !member.isCommitted(marker);
+    for (; aborts.pending(upTo).some(isOpen); await member.pause(startMs))
+      if (member.isSnapshotWaiting) throw this.#overruled(applied + 1);
+    const due = aborts.pending(upTo);
+    for (const abort of due) {
+      aborts.settle(abort);
+      if (isAbortable(error) && error.details.index === abort.index)
+        this.#logException("A command failed and changed nothing", error);
+      else if (abort.marker.index > applied) this.#reportIfAcknowledged(abort);
     }
     reportProgress?.();
-    const text = `[replication] A command failed and changed nothing: ${message}`;
-    this.#deps.logger.log("error", "command_failed", text, {
-      index: command.index,
-      stack: details.stack,
+    const executed = due.find(({ index }) => ABORT_RULES.mustUndo(index, this.#loaded, applied));
+    if (executed === undefined) return;
+    const text = "[replication] Undoing a command that threw on the leader, but not on this node";
+    this.#deps.logger.log("warn", "command_undone", text, { index: executed.index });
+    await this.#rebuild(reportProgress, executed.index);
+  }
+
+  #logException(summary: string, { message, details: { index, stack } }: ReplicationError): void {
+    const text = `[replication] ${summary}: ${message}`;
+    this.#deps.logger.log("error", "command_failed", text, { index, stack });
+  }
+
+  #reportIfAcknowledged({ index, marker }: LoggedAbort): void {
+    const { log, logger, appliedBeforeStart } = this.#deps;
+    if (index < log.firstIndex || log.termAt(index) === marker.term) return;
+    const [command] = log.read(index, index, 1);
+    if (!command || !this.member.evidence.mayHaveAcknowledged(command, appliedBeforeStart)) return;
+    const text = `[replication] This node applied entry ${index} as leader and may have acknowledged it, but it threw on the other members, which aborted it`;
+    logger.log("error", "acknowledged_command_aborted", text, {
+      index,
+      requestId: skipOf(command).request_id,
+      hint: "send the command again, and give each release its own NORNICDB_CLUSTER_RELEASE_ID",
     });
   }
 
-  async #rebuild(command: Entry, reportProgress: Batch["reportProgress"]): Promise<void> {
+  async #rebuild(reportProgress: Batch["reportProgress"], undone?: LogIndex): Promise<void> {
     this.#isRebuilding = true;
     try {
-      for (let next = await this.inner.rebuildAfterException?.(); next !== undefined; ) {
+      for (let next = await this.inner.rebuildAfterException?.([], undone); next !== undefined; ) {
         reportProgress?.();
-        next = await this.inner.rebuildAfterException?.(this.#read(next, command.index - 1));
+        next = await this.inner.rebuildAfterException?.(this.#readApplied(next));
       }
     } finally {
       this.#isRebuilding = false;
@@ -207,18 +285,21 @@ export class AbortingStateMachine extends ForwardingStateMachine {
   }
 
   /** @returns no entries if the log lacks them, which makes the state machine fail */
-  #read(from: Entry["index"], to: number): readonly Entry[] {
+  #readApplied(from: LogIndex): readonly Entry[] {
+    const { log, aborts, skips } = this.#deps;
     try {
-      return this.filter(this.#deps.log.read(from, to as Entry["index"], REPLAY_BYTES_MAX));
+      const entries = log.read(from, this.member.evidence.applied.index, REPLAY_BYTES_MAX);
+      return aborts.filter(skips.filter(entries), "settled");
     } catch (error) {
       if (error instanceof LogError) return [];
       throw error;
     }
   }
-}
 
-/** A snapshot is installed only between batches, so the waiting batch gives up the state. */
-function superseded({ index }: Entry): StateMachineError {
-  const message = `the command of entry ${index} threw, and the leader's log no longer holds the decision`;
-  return new StateMachineError("STORAGE_DAMAGED", message);
+  /** A snapshot is installed only between batches, so the waiting batch gives up the state. */
+  #overruled(index: number): StateMachineError {
+    this.isOverruled = true;
+    const message = `this node cannot repeat the leader's outcome of entry ${index}; if no member can send a snapshot, restart one with the release of that leader`;
+    return new StateMachineError("STORAGE_DAMAGED", message);
+  }
 }

@@ -1,25 +1,34 @@
 /**
  * SM-24: decides what becomes of a committed command that threw on this node.
  *
- * The node applies nothing further meanwhile. A follower is `waiting` for the leader's decision.
- * The leader is `waiting` until the members have reported and it has the proof below, and then
- * `proposing` an abort entry. The final states are `aborted`, once that entry is committed;
- * `stopped`, if the command may have been acknowledged; and `superseded`, if a snapshot will
- * replace the state anyway.
- *
  * Only the process that appended an entry acknowledges it, after it has applied the log up to
- * there. A retry is a later entry. So the command cannot have been acknowledged if, for each term
- * from the command's to the abort's, the process that led it threw at its first attempt. The leader
- * of any later term reaches the committed abort before an entry of its own.
+ * there. A retry is a later entry. A leader may therefore abort the command once every timeline from
+ * the command's on is *cleared*: its writer has not passed the command. Any later leader reaches the
+ * committed abort before an entry of its own.
+ *
+ * The node applies nothing meanwhile, and is in one of these states:
+ * - `waiting` for reports, or for the leader's decision;
+ * - `proposing` the abort, as leader;
+ * - `yielding` leadership to a member that has passed the command;
+ * - `undecided`, until a former leader returns or an operator acts.
+ *
+ * The wait ends with `retry`, which submits the command or its abort again, or with `overruled`, if
+ * a snapshot must replace the state.
  */
 import type { Position } from "../../base/index.js";
+import type { Timeline } from "../history/history.js";
 
 /** How long a leader waits for a member that has not reached the command. */
 export const MEMBER_WAIT_MS = 1_000;
-/** How long a leader waits for the reports of earlier leaders. */
+/** How long the members wait for a former leader's report before they report a problem. */
 const PROOF_WAIT_MS = 3_000;
 
-/** What a member tells the others. The field names are a wire format. */
+/** By timeline, an index after which its writer has acknowledged nothing, and never will. */
+export type Bounds = Readonly<Record<string, number>>;
+
+export const keyOf = ({ id, term, first }: Timeline): string => id ?? `${term}.${first}`;
+
+/** What a member sends to the others. This is a wire format; 0.6.0 lacks the optional fields. */
 export interface ApplyReport {
   readonly term: number;
   readonly leads: boolean;
@@ -27,25 +36,67 @@ export interface ApplyReport {
   readonly last: Position;
   /** The command at which the member waits or has stopped. */
   readonly thrown: Position | null;
-  /** The terms whose leader, this process or another, threw at its first attempt of `thrown`. */
+  /** The terms that are cleared for `thrown`. */
   readonly cleared: readonly number[];
   readonly stopped: boolean;
+  /** Whether an earlier process or a leader is known to have passed `thrown`. */
+  readonly passed?: boolean;
+  readonly learner?: boolean;
+  readonly bounds?: Bounds;
+}
+
+/**
+ * What an exception implies for other nodes. Only a `repeatable` one occurs wherever the code is
+ * equal. A `predicted` one occurred in a trial, and an `exhausted` one depends on a resource.
+ */
+export type ExceptionKind = "repeatable" | "predicted" | "exhausted";
+
+/** This process's failed attempt to apply a command. */
+export interface Attempt extends Position {
+  readonly kind: ExceptionKind;
+  /** The identity of this process's code. */
+  readonly codeId: string;
+}
+
+/** The protocol's decisions. The simulation replaces them to check that it would notice a mistake. */
+export const ABORT_RULES = {
+  /** Whether the timeline's writer must have thrown too. */
+  threwToo: ({ code }: Timeline, { index, kind, codeId }: Attempt): boolean =>
+    kind === "repeatable" && code?.id === codeId && code.applied < index,
+  /** Whether a node that loaded its state at `loaded` has itself executed the aborted command. */
+  mustUndo: (index: number, loaded: number, applied: number): boolean =>
+    loaded < index && index <= applied,
+};
+
+/**
+ * Returns the terms that this node can clear. A standalone node has several timelines in one term.
+ * @param own - the timelines that this process has written
+ */
+export function clearedTerms(
+  attempt: Attempt,
+  timelines: readonly Timeline[],
+  own: ReadonlySet<string>,
+  bounds: Bounds,
+): readonly number[] {
+  const terms = new Set(timelines.map(({ term }) => term));
+  for (const one of timelines) {
+    const isBounded = (bounds[keyOf(one)] ?? Infinity) < attempt.index;
+    if (!(isBounded || own.has(keyOf(one)) || ABORT_RULES.threwToo(one, attempt)))
+      terms.delete(one.term);
+  }
+  return [...terms];
 }
 
 /** What the reports about one command have established. */
 export interface Findings {
-  /** The terms whose leader has not acknowledged the command, and never will. */
   readonly cleared: ReadonlySet<number>;
-  /** The members that threw too, or cannot be reached. */
-  readonly heard: ReadonlySet<string>;
-  /** The last term in which a member had passed the command. */
-  readonly passedInTerm?: number;
+  /** Where each member stood at its last report. `absent`: it cannot be reached, or has failed. */
+  readonly members: ReadonlyMap<string, "threw" | "passed" | "behind" | "absent">;
+  /** Whether any process has passed the command. That outweighs every cleared term. */
+  readonly wasPassed: boolean;
   /** The end of the log of a leader that had passed it. An abort, if there is one, is not later. */
   readonly decidedBy?: Position;
-  readonly stoppedBy?: "leader" | "member";
 }
-
-export const NO_FINDINGS: Findings = { cleared: new Set(), heard: new Set() };
 
 /** @param report - undefined if the member cannot be reached */
 export function addReport(
@@ -54,57 +105,61 @@ export function addReport(
   member: string,
   report: ApplyReport | undefined,
 ): Findings {
-  const heard = new Set(before.heard).add(member);
-  if (report === undefined) return { ...before, heard };
-  const { thrown, applied, leads, last, term, stopped } = report;
+  const members = new Map(before.members);
+  if (report === undefined) return { ...before, members: members.set(member, "absent") };
+  const { thrown, applied, leads, last, stopped, passed = false, learner } = report;
   if (thrown?.index === command.index && thrown.term === command.term) {
     const cleared = new Set([...before.cleared, ...report.cleared]);
-    const stoppedBy = leads ? "leader" : (before.stoppedBy ?? "member");
-    return { ...before, heard, cleared, ...(stopped && { stoppedBy }) };
+    const wasPassed = before.wasPassed || passed;
+    return { ...before, members: members.set(member, "threw"), cleared, wasPassed };
   }
-  if (applied.index < command.index || applied.term < command.term)
-    return stopped ? { ...before, heard } : before;
+  // A learner cannot take over, so its outcome cannot stand.
+  if (learner || applied.index < command.index || applied.term < command.term)
+    return { ...before, members: members.set(member, stopped ? "absent" : "behind") };
+  members.set(member, stopped ? "absent" : "passed");
   // The first bound of a term is kept, because a follower may never reach the end of a growing log.
-  const isBound = leads && last.term > (before.decidedBy?.term ?? -1);
-  return { ...before, passedInTerm: term, ...(isBound && { decidedBy: last }) };
+  const isBound = leads && !stopped && last.term > (before.decidedBy?.term ?? -1);
+  return { ...before, members, wasPassed: true, ...(isBound && { decidedBy: last }) };
 }
 
 /** This node's view of the log and the cluster. */
 export interface Situation {
-  readonly abort: "none" | "logged" | "committed";
+  /** Whether the log has an abort of this command, or of one that this node has executed. */
+  readonly hasAbort: boolean;
   readonly isSnapshotWaiting: boolean;
-  readonly term: number;
-  readonly hasLeader: boolean;
-  /** For how long this node has led while it waits; undefined on a follower. */
-  readonly leadingMs: number | undefined;
-  /** The terms of the log from the command on, and the current one. */
-  readonly terms: readonly number[];
-  readonly hasPeers: boolean;
+  readonly leads: boolean;
+  readonly leaderId: string | null;
+  /** For how long this node has waited in the current term. Infinite on a standalone node. */
+  readonly waitedMs: number;
+  /** Whether this process has written the command and all later entries. */
+  readonly isOwn: boolean;
+  /** Whether all timelines are cleared. A follower disregards that of its leader. */
+  readonly isCleared: boolean;
   /** The members whose report the leader waits for. */
   readonly awaited: readonly string[];
   isCommitted(position: Position): boolean;
 }
 
-export type AbortState = "waiting" | "proposing" | "aborted" | "stopped" | "superseded";
+export type AbortState = "waiting" | "proposing" | "yielding" | "undecided" | "retry" | "overruled";
 
-/** The safety decision. The simulation replaces it to check that it would notice a mistake. */
-export const ABORT_RULES = {
-  isUnacknowledged: (terms: readonly number[], cleared: ReadonlySet<number>): boolean =>
-    terms.every((term) => cleared.has(term)),
-};
+export function stateOf({ kind }: Attempt, findings: Findings, now: Situation): AbortState {
+  const { members, wasPassed, decidedBy } = findings;
+  if (now.hasAbort) return "retry";
+  if (now.isSnapshotWaiting) return "overruled";
+  if (now.leads && now.isOwn) return "proposing";
+  const isOverruled = decidedBy !== undefined && now.isCommitted(decidedBy);
+  const mayAbort = now.isCleared && !wasPassed;
+  const isOverdue = now.waitedMs >= MEMBER_WAIT_MS;
+  // A trial proves nothing about another process, so the retry runs on the real state.
+  if (kind === "predicted" && !mayAbort && (now.leads || isOverruled || isOverdue)) return "retry";
+  if (isOverruled && !now.leads) return "overruled";
+  if (now.leads && [...members.values()].includes("passed")) return "yielding";
+  if (!now.leads && (mayAbort || members.get(now.leaderId ?? "") !== "threw")) return "waiting";
+  if (!mayAbort) return now.waitedMs < PROOF_WAIT_MS ? "waiting" : "undecided";
+  return isOverdue || lagging(findings, now.awaited).length === 0 ? "proposing" : "waiting";
+}
 
-export function stateOf(findings: Findings, now: Situation): AbortState {
-  if (now.abort === "committed") return "aborted";
-  if (now.isSnapshotWaiting) return "superseded";
-  if (now.abort === "logged") return "waiting";
-  const { cleared, heard, passedInTerm, decidedBy, stoppedBy } = findings;
-  if (decidedBy !== undefined && now.isCommitted(decidedBy)) return "stopped";
-  if (now.leadingMs === undefined)
-    return stoppedBy === "leader" || (stoppedBy && !now.hasLeader) ? "stopped" : "waiting";
-  // An abort would still be safe, but that member's readers have seen the command's effect.
-  if (passedInTerm === now.term) return "stopped";
-  if (!ABORT_RULES.isUnacknowledged(now.terms, cleared))
-    return now.hasPeers && now.leadingMs < PROOF_WAIT_MS ? "waiting" : "stopped";
-  const isComplete = now.awaited.every((member) => heard.has(member));
-  return isComplete || now.leadingMs >= MEMBER_WAIT_MS ? "proposing" : "waiting";
+/** The members that have not yet reported on the command. */
+export function lagging({ members }: Findings, among: readonly string[]): readonly string[] {
+  return among.filter((member) => (members.get(member) ?? "behind") === "behind");
 }

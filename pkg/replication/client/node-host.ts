@@ -8,7 +8,13 @@ import {
   ReplicationNode,
 } from "../driver/node.js";
 import type { WaitingCalls } from "../driver/tickets.js";
-import { type ErrorData, fromErrorData, ReplicationError, toErrorData } from "../errors.js";
+import {
+  applicationErrorsOf,
+  type ErrorData,
+  fromErrorData,
+  ReplicationError,
+  toErrorData,
+} from "../errors.js";
 import { listenError } from "../listen-error.js";
 import { unpackPayloads } from "../payload.js";
 import type { PeerCredentials } from "../peer-credentials.js";
@@ -200,7 +206,11 @@ export function toWriteResultData({ call, result: outcome }: ClientResult): Writ
   }
   return {
     call,
-    error: { code, message, details: replayed ? { replayed } : {} },
+    error: {
+      code,
+      message,
+      details: { ...(replayed && { replayed }), ...applicationErrorsOf(result) },
+    },
     isRejection: true,
   };
 }

@@ -4,6 +4,7 @@ import type { ReplicationLimits } from "../limits.js";
 import { unreservedBytes } from "../ports/disk-space.js";
 import type { StateMachine } from "../ports/index.js";
 import { type DiskCheck, FULL, lowDiskReason } from "./disk-conditions.js";
+import { isAbort } from "./effects.js";
 import type { Write } from "./tickets.js";
 
 /**
@@ -86,6 +87,7 @@ export class DiskMonitor {
     const fitting = writes.filter((write) => {
       const { payload } = write;
       const needed = DISK_BYTES_PER_BYTE * payload.byteLength;
+      if (needed > spare && hasSpaceToDelete && isAbort(write)) return true;
       if (needed <= spare || (hasSpaceToDelete && onlyDeletes?.(payload) === true)) {
         // DR-40: a forwarded write that is refused is retried if the response is lost.
         if (write.call === undefined && refused.length > 0) {

@@ -137,3 +137,10 @@ export interface Core<State, I, E> {
   /** @throws InvariantViolation if the state is inconsistent */
   assertInvariants(state: State): void;
 }
+
+const ABORT_PREFIX = new TextEncoder().encode('{"abort":');
+
+/** Whether the proposal aborts a command. A leader cannot finish applying its log without it. */
+export function isAbort({ kind, payload }: Pick<Proposal, "kind" | "payload">): boolean {
+  return kind === "marker" && ABORT_PREFIX.every((byte, at) => payload[at] === byte);
+}

@@ -72,6 +72,8 @@ export interface AbortHost {
   /** The other members. */
   members(): readonly NodeId[];
   request(to: NodeId, command: AdminCommand, timeoutMs: number): Promise<AdminResult>;
+  /** Transfers leadership, although this node has not applied its log. */
+  handOver(to: NodeId): void;
   /** Whether a received snapshot waits for the batches in flight to return. */
   isSnapshotWaiting(): boolean;
 }
@@ -143,6 +145,7 @@ export abstract class Mode<State, I, E> {
       applyNow: () => void this.host.withImmediateApply(async () => {}),
       members: () => [],
       request: async (to) => new ReplicationError("NOT_FOUND", `${to} is not a member`),
+      handOver: (to) => this.stepDown(to),
       isSnapshotWaiting: () => false,
     };
   }
@@ -214,7 +217,7 @@ export abstract class Mode<State, I, E> {
   setFenced(_isFenced: boolean): void {}
 
   /** Requests a leadership transfer because this leader's state machine is stalled. */
-  stepDown(): void {}
+  stepDown(_to?: NodeId): void {}
 
   /** DR-20: the sync in flight is overdue. The core's next `persisted` input ends that. */
   syncOverdue(): void {}

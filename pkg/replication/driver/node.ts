@@ -8,6 +8,7 @@ import {
 } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
 import type { Cancel, Clock, Metrics, Timers } from "../../runtime/index.js";
+import type { AbortingStateMachine } from "../abort/aborting-state-machine.js";
 import { ReplicationError } from "../errors.js";
 import { problem, problemIf } from "../health/catalogue.js";
 import type { HealthProblem } from "../health/problem.js";
@@ -79,6 +80,9 @@ export interface NodeDeps<State, I extends Kind, E extends Kind> extends DiskMon
   readonly historyGate?: HistoryGate | undefined;
   /** Detects a stalled state machine. If undefined, applies have no timeout. */
   readonly watchdog?: Pick<ApplyWatchdog, "stall"> | undefined;
+  readonly aborting?:
+    | Pick<AbortingStateMachine, "undecided" | "writeRefusal" | "leave">
+    | undefined;
   readonly suspects?: FailedRange | undefined;
   readonly setAside?: Pick<SetAside, "health"> | undefined;
   /** Creates the write gate. Without one, no locks exist and every write is admitted. */
@@ -542,7 +546,10 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       this.#archive.activate(() => this.#append(offered));
       return;
     }
-    const refused = this.#history?.leaderRefusal() ?? (this.#archive && refusalOf(this.#archive));
+    const refused =
+      this.#history?.leaderRefusal() ??
+      (this.#archive && refusalOf(this.#archive)) ??
+      this.#applyRefusal(offered);
     if (refused !== undefined) {
       for (const write of offered) write.onResult({ refused });
       return;
@@ -550,6 +557,13 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     const writes = offered.some(isFenced) ? admitByTerm(offered, this.#driver.view()) : offered;
     if (this.#gate === undefined) this.#appendAdmitted(writes);
     else this.#gate.admit(writes, (admitted) => this.#appendAdmitted(admitted));
+  }
+
+  /** Keeps commands out of the log while their callers could only get an unknown outcome. */
+  #applyRefusal(writes: readonly Write[]): ReplicationError | undefined {
+    const reason = this.#deps.aborting?.writeRefusal;
+    if (reason === undefined || writes.some(({ kind }) => kind !== undefined)) return undefined;
+    return new ReplicationError("NO_LEADER", reason);
   }
 
   #appendAdmitted(writes: readonly Write[]): void {
@@ -715,6 +729,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     const causes = [
       ["backup_not_owned", this.#archive?.writeRefusal()],
       ["sync_overdue", this.#syncs.overdue],
+      ["command_undecided", this.#deps.aborting?.undecided],
       ["apply_stalled", this.#gate?.stall ?? watchdog?.stall],
       ["state_lost", stateMachine.lost],
       ["repair_blocked", mode.defect()],
@@ -840,6 +855,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     }
     await closeAllInOrder([
       () => mode.leaving(),
+      () => this.#deps.aborting?.leave(),
       () => mode.close(),
       () => this.#archive?.stop(Math.max(ARCHIVE_EXTRA_MS, archiveUntilMs - clock.monotonicMs())),
       async () => this.#driver.end(),

@@ -1,6 +1,12 @@
 import { isSafeCount, type JsonValue } from "../../base/index.js";
 import type { WriteResult } from "../driver/tickets.js";
-import { ERROR_CODES, type ErrorData, fromErrorData, toErrorData } from "../errors.js";
+import {
+  applicationErrorsOf,
+  ERROR_CODES,
+  type ErrorData,
+  fromErrorData,
+  toErrorData,
+} from "../errors.js";
 import { type PackedPayloads, unpackPayloads } from "../payload.js";
 import {
   type ApplyResult,
@@ -155,6 +161,7 @@ function decodeWriteResult(item: PeerPayload, where: string): WriteResult {
         code: result.oneOf("code", ERROR_CODES),
         message: String(result.value("message") ?? ""),
         ...(result.value("applied") === true ? { applied: true } : {}),
+        ...applicationErrorsOf(fields.value("result")),
       };
   const durability = fields.oneOf("durability", DURABILITIES);
   return { result: applied, term: fields.term("term"), durability };

@@ -268,8 +268,8 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
     this.input({ kind: "sync_overdue" });
   }
 
-  override stepDown(): void {
-    this.submitRequest({ kind: "switchover", target: null, isApplyStalled: true }, () => {});
+  override stepDown(to?: NodeId): void {
+    this.submitRequest({ kind: "switchover", target: to ?? null, isApplyStalled: true }, () => {});
   }
 
   override stepped(): void {

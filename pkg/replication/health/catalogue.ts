@@ -35,13 +35,18 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
   node_failed: {
     ...UNREADY,
     state: "failed",
-    remedy: "stop the node, and run nornicctl doctor, which checks its files",
+    remedy:
+      "correct the cause that the log event node_failed names, and restart; or stop the node, and run nornicctl doctor",
   },
   backup_not_owned: {
     ...UNAVAILABLE,
     remedy: "send requests to the instance that owns the backup",
   },
   sync_overdue: { ...UNAVAILABLE, remedy: "check the disk" },
+  command_undecided: {
+    ...UNAVAILABLE,
+    remedy: "start a member with the release that logged the entry, or run nornicctl doctor",
+  },
   apply_stalled: {
     ...UNAVAILABLE,
     remedy: "check the disk, and look for a command that does not return",
@@ -136,7 +141,8 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
   state_field_missing: { ...NOTICE, remedy: "raise the version, and assign the fields in migrate" },
   command_failed: {
     ...NOTICE,
-    remedy: "correct the command; use context.reject for expected errors",
+    remedy:
+      "correct the command; for an expected error, call reject or declare its class in errors, and raise it before any change, because neither is undone",
   },
   sqlite_file_modified: { ...NOTICE, remedy: "open the file read-only, and run nornicctl verify" },
   sqlite_source_differs: { ...NOTICE, remedy: "stop the program that writes to the adopted file" },

@@ -3,6 +3,7 @@ export type ProblemCode =
   | "node_failed"
   | "backup_not_owned"
   | "sync_overdue"
+  | "command_undecided"
   | "apply_stalled"
   | "state_lost"
   | "repair_blocked"

@@ -10,13 +10,14 @@ const LOST_MAX = 1_024;
 export function encodeHistory({ origin, timelines, last }: History): JsonValue {
   return {
     origin: origin && { id: origin.id, first: origin.first, final: origin.isFinal },
-    timelines: timelines.map(({ first, term, id, writer, cause, lost }) => ({
+    timelines: timelines.map(({ first, term, id, writer, cause, lost, code }) => ({
       first,
       term,
       id,
       writer,
       cause,
       ...(lost && { lost }),
+      ...(code && { code: { id: code.id, applied: code.applied } }),
     })),
     last,
   };
@@ -43,6 +44,7 @@ function decodeOrigin(fields: PayloadFields): Origin {
 
 function decodeTimeline(value: PeerPayload): Timeline {
   const fields = new PayloadFields(value, "history.timelines");
+  const code = fields.value("code") === undefined ? undefined : fields.fields("code");
   return {
     first: fields.count("first"),
     term: fields.count("term"),
@@ -54,6 +56,7 @@ function decodeTimeline(value: PeerPayload): Timeline {
         .list("lost", LOST_MAX)
         .map((id) => new PayloadFields({ id }, "lost").nodeId("id")),
     }),
+    ...(code && { code: { id: code.text("id", ID_LENGTH_MAX), applied: code.count("applied") } }),
   };
 }
 

@@ -22,6 +22,14 @@ export interface Timeline {
   readonly cause: TimelineCause;
   /** The members that an operator declared lost, on the timeline of that recovery's entry. */
   readonly lost?: readonly string[];
+  /** Only for `defineStateMachine`. Releases up to 0.6.0 ignore it, and do not pass it on. */
+  readonly code?: WriterCode;
+}
+
+/** SM-24: the writer executes the entries after `applied` with the application code `id`. */
+export interface WriterCode {
+  readonly id: string;
+  readonly applied: number;
 }
 
 /** Identifies a database across all its timelines, like PostgreSQL's system identifier. */

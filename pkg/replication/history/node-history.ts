@@ -3,7 +3,13 @@ import type { Logger, Random } from "../../runtime/index.js";
 import type { FormatInfo } from "../ports/index.js";
 import type { HistoryConflict } from "../replicator.js";
 import type { BookmarkTimelines } from "./bookmarks.js";
-import { type History, historyUpTo, TIMELINES_MAX, type TimelineCause } from "./history.js";
+import {
+  type History,
+  historyUpTo,
+  TIMELINES_MAX,
+  type TimelineCause,
+  type WriterCode,
+} from "./history.js";
 import {
   HISTORY_FILE,
   type HistoryFile,
@@ -24,6 +30,8 @@ export interface NodeHistoryDeps extends HistoryLocation {
   readonly nodeId: NodeId;
   readonly log: LogShape;
   readonly level?: { readonly current: FormatInfo | undefined } | undefined;
+  /** Called with the id of each timeline that this node begins. */
+  readonly onTimeline?: (id: string) => WriterCode | undefined;
   readonly random: Random;
   readonly logger: Logger;
 }
@@ -96,7 +104,9 @@ export class NodeHistory {
     const isRecovered = newest?.cause === "unknown" && newest.first === first - 1;
     const before = (isRecovered ? timelines.at(-2)?.term : undefined) ?? log.last.term;
     const isRestore = beginsHistory({ term }, { ...log.last, term: before as Term });
-    const timeline = { first, term, id: this.#newId(), writer: nodeId };
+    const id = this.#newId();
+    const code = this.#deps.onTimeline?.(id);
+    const timeline = { first, term, id, writer: nodeId, ...(code && { code }) };
     const own: History = {
       origin: origin ?? { id: this.#newId(), first, isFinal: first <= FOUNDING_INDEX_MAX },
       timelines: [

@@ -120,6 +120,17 @@ export class OutcomeFiles {
     }
   }
 
+  removeFrom(index: number): void {
+    for (const first of this.segments())
+      if (first > index) this.#fileSystem.remove(this.#pathOf(first));
+    const file = this.openForWriting(index);
+    try {
+      file.truncate(offsetOf(index));
+    } finally {
+      file.close();
+    }
+  }
+
   /** The last index at which the state equalled the majority's, or was installed from a snapshot. */
   verifiedIndex(): number {
     return readMark(this.#fileSystem, `${this.directory}/verified`)?.[0] ?? 0;

@@ -73,11 +73,19 @@ export class OutcomeLog {
     if (recorded !== undefined) {
       if (!this.#hasReplayed) this.#attempt(() => this.#files.markReplayed());
       this.#hasReplayed = true;
-    }
+    } else if (!result.ok && result.exception) this.#forgetIfExecuted(entry.index);
     const expected = entry.outcome || recorded;
     if (expected !== undefined && !matchesOutcome(expected, result, effects))
       this.#reportChange(expected, outcome, result);
     if (recorded !== outcome) this.set(entry.index, checksum, outcome);
+  }
+
+  /** Removes the outcomes that were computed after a command which has since been aborted. */
+  #forgetIfExecuted(index: number): void {
+    if (this.#segmentOf(index).get(index) === undefined) return;
+    this.write();
+    this.close();
+    this.#attempt(() => this.#files.removeFrom(index));
   }
 
   /** Records an outcome without comparing it. */

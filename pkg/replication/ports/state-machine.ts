@@ -1,6 +1,6 @@
 import type { Awaitable, JsonValue, LogIndex, Position } from "../../base/index.js";
 import type { Method, Result } from "../../base/methods.js";
-import type { ErrorCode } from "../errors.js";
+import type { ApplicationError, ErrorCode } from "../errors.js";
 import type { ComparableContent } from "./content.js";
 import type { Entry } from "./entry.js";
 import type { FormatInfo } from "./format-level.js";
@@ -26,6 +26,9 @@ export type ApplyResult = {
       readonly applied?: true;
       /** With `applied`: an earlier entry applied it. `replayed` would make clients resubmit it. */
       readonly cached?: true;
+      /** Become the fields of these names in the caller's `ReplicationError`. */
+      readonly rejection?: ApplicationError;
+      readonly exception?: ApplicationError;
     }
 );
 
@@ -127,9 +130,13 @@ export interface StateMachine {
   /**
    * Internal to `defineStateMachine`: discards the partial change of a command that threw.
    * @param entries - the log from the index that the previous call returned
-   * @returns the next entry that it needs; undefined once the state precedes the command
+   * @param undone - begins a rebuild without this entry, which was executed and then aborted
+   * @returns the next entry that it needs; undefined once the state is complete
    */
-  rebuildAfterException?(entries?: readonly Entry[]): Awaitable<LogIndex | undefined>;
+  rebuildAfterException?(
+    entries?: readonly Entry[],
+    undone?: LogIndex,
+  ): Awaitable<LogIndex | undefined>;
   digest(): Awaitable<Digest>;
   /** Discards a cached digest. Called before a full verification. */
   invalidateDigest?(): Awaitable<void>;

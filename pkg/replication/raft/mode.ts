@@ -245,8 +245,8 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
     this.#leaderWrites.release();
   }
 
-  override stepDown(): void {
-    this.submitRequest({ kind: "step_down" }, () => {});
+  override stepDown(target?: NodeId): void {
+    this.submitRequest(target ? { kind: "transfer", target } : { kind: "step_down" }, () => {});
   }
 
   protected override routeCommand(command: AdminCommand, settle: SettleAdminCommand): void {

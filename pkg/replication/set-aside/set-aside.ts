@@ -30,6 +30,8 @@ import {
 const SCAN_INTERVAL_MS = 1_000;
 
 export interface SetAsideDeps {
+  /** Whether a lost state is an earlier state of the leader, and so needs no copy. */
+  readonly isOnlyBehind?: () => boolean;
   readonly directories: NodeDirectories;
   readonly origin: { readonly clusterId: string; readonly nodeId: string } & {
     readonly storage?: string | undefined;
@@ -111,6 +113,7 @@ export class SetAside {
    */
   async keepState(isLost: boolean): Promise<KeptCopy> {
     if (!isLost) return this.#copyState(false);
+    if (this.#deps.isOnlyBehind?.()) return [];
     this.#lostCopy ??= await this.#copyState(true);
     return this.#lostCopy;
   }

@@ -58,7 +58,9 @@ export async function* encodeSnapshot(
     hash.update(bytes);
     return bytes;
   };
-  const timelines = manifest.history?.timelines.slice(-MANIFEST_TIMELINES_MAX) ?? [];
+  const newest = manifest.history?.timelines.slice(-MANIFEST_TIMELINES_MAX) ?? [];
+  // A writer's code matters only for entries that are not applied yet.
+  const timelines = newest.map(({ code: _, ...timeline }) => timeline);
   const history = manifest.history && encodeHistory({ ...manifest.history, timelines });
   const json = Buffer.from(JSON.stringify({ ...manifest, history }));
   if (json.length > MANIFEST_BYTES_MAX) throw invalidSnapshot("its manifest is too long");

@@ -8,6 +8,8 @@ const USAGE_EVENTS = [
   "option_renamed",
   "setting_without_effect",
   "validate_ambiguous",
+  "state_returned",
+  "rebuilds_repeated",
 ];
 /**
  * Warnings that restarts, failovers and clients cause in a working deployment. If such a condition

@@ -122,6 +122,8 @@ export class Draft {
     };
     const proxy: object = new Proxy(copy, {
       get: (_, name) => {
+        // Code that tests for the built-in class, as a deep comparison does, would not accept a proxy.
+        if (name === Symbol.toStringTag) this.#spend(Infinity);
         if (name === "size") return copy.size + (changes ? source.size - loaded.size : 0);
         const member = Reflect.get(copy, name);
         const isMethod = typeof member === "function" && name !== "constructor";

@@ -10,6 +10,9 @@ const SHAPE_DEPTH_MAX = 4;
 /** The fields that commonly name a command. */
 const NAME_FIELDS: readonly string[] = ["op", "type", "kind"];
 
+export const EXPECTED_ERRORS_HINT =
+  "correct the exception that command_failed logs; an expected error needs no rebuild if you declare its class in errors or call reject, before any change";
+
 /**
  * SM-29: limits the rebuilds for exceptions that no trial predicts. A command is *suspect* if it has
  * the shape of one that threw. Suspects enter the log one at a time, and are refused while such
@@ -59,7 +62,7 @@ export class Quarantine {
       "the command was not sent: similar commands keep throwing, and each pauses all others",
       {
         retryAfterMs: Math.ceil(excessMs - this.#allowanceMs),
-        hint: "correct the exception that command_failed logs, or refuse such commands with validate or reject",
+        hint: EXPECTED_ERRORS_HINT,
       },
     );
   }

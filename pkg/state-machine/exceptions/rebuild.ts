@@ -1,8 +1,8 @@
 import { type Deferred, deferred, type LogIndex, toLogIndex } from "../../base/index.js";
 import type { OutcomeLog } from "../../replication/outcomes/outcome-log.js";
 import type { Entry } from "../../replication/ports/index.js";
-import type { AnyDefinition } from "../application-state.js";
-import type { InitialState } from "../initial-state.js";
+import type { AnyDefinition, ApplicationState } from "../application-state.js";
+import { hashIfPossible, type InitialState } from "../initial-state.js";
 import { MachineState } from "../machine-state.js";
 import { totalBytes } from "../snapshot-codec.js";
 import type { SnapshotStore } from "../snapshot-store.js";
@@ -23,6 +23,9 @@ export class Rebuild<State extends object> {
   readonly #initial: InitialState<State>;
   readonly #deps: RebuildDeps;
   readonly #thrownAt: LogIndex;
+  readonly #discarded: ApplicationState<State> | undefined;
+  /** The hash of the discarded state before the first entry was replayed. */
+  #discardedHash: number | undefined;
   #state: MachineState<State> | undefined;
 
   constructor(
@@ -30,7 +33,9 @@ export class Rebuild<State extends object> {
     initial: InitialState<State>,
     deps: RebuildDeps,
     thrownAt: LogIndex,
+    discarded: ApplicationState<State> | undefined,
   ) {
+    this.#discarded = discarded;
     this.#definition = definition;
     this.#initial = initial;
     this.#deps = deps;
@@ -55,6 +60,7 @@ export class Rebuild<State extends object> {
         `apply() threw at entry ${this.#thrownAt}, and the state cannot be rebuilt: the log after entry ${this.#state.position.index} is unreadable`,
       );
     }
+    if (entries.length > 0) this.#discardedHash ??= this.#hashDiscarded();
     for (const entry of entries) {
       const result = this.#state.apply(entry, reportProgress);
       if (result !== undefined) outcomes?.record(entry, result);
@@ -63,6 +69,17 @@ export class Rebuild<State extends object> {
     }
     outcomes?.write();
     const next = toLogIndex(this.#state.position.index + 1);
-    return next === this.#thrownAt ? this.#state : next;
+    if (next !== this.#thrownAt) return next;
+    if (this.#discardedHash === undefined || Object.is(this.#discardedHash, this.#hashDiscarded()))
+      return this.#state;
+    throw contractError(
+      "state cannot be rebuilt after an exception, because commands change an object that also exists outside it, such as a module constant; put a copy of it into the state",
+    );
+  }
+
+  /** SM-30: a replay that changes the discarded state has applied commands twice to a shared object. */
+  #hashDiscarded(): number | undefined {
+    this.#discarded?.invalidateHash();
+    return this.#discarded && hashIfPossible(this.#discarded);
   }
 }

@@ -1,8 +1,10 @@
+import { isPromiseLike } from "../../base/index.js";
 import type { Entry } from "../../replication/ports/index.js";
+import type { Clock } from "../../runtime/index.js";
 import type { AnyDefinition } from "../application-state.js";
 import { rejectionOf } from "../definition.js";
 import type { MachineState } from "../machine-state.js";
-import { CommandException } from "../user-error.js";
+import { CommandException, causesOf, refusePromise } from "../user-error.js";
 import { Draft } from "./draft.js";
 
 /** The unit of cost is one value that a draft copies. */
@@ -10,11 +12,13 @@ const TRIAL_COST = 20;
 const REBUILD_COST_MIN = 20_000;
 const REBUILT_BYTES_PER_COST = 20;
 const SITES_MAX = 1_000;
+/** The real state confirms the 4th refusal, then every 16th, 64th and 256th, and one a minute. */
+const CONFIRMATION = { factor: 4, intervalMax: 256, intervalMs: 60_000 } as const;
 
 /**
  * SM-27: after an exception, commands are first tried on a draft of the state. One that throws at
  * the same place has then changed nothing, and needs no rebuild. Trials end once they have cost
- * about as much as a rebuild without preventing one.
+ * about as much as a rebuild without preventing one, and for good once the real state contradicts one.
  */
 export class Trials<State extends object> {
   /** What trials may still cost. There are none unless it is positive. */
@@ -23,28 +27,71 @@ export class Trials<State extends object> {
   /** Where commands threw on the real state. Another exception may be an artefact of the draft. */
   readonly #sites = new Set<string>();
   #rebuildCost = 0;
+  readonly #clock: Clock;
+  /** The last entry that a trial refused. If it is submitted again, the real state decides. */
+  #refused: number | undefined;
+  #unconfirmed = { count: 0, countMax: CONFIRMATION.factor as number, sinceMs: 0 };
+  #isContradicted = false;
 
-  constructor(definition: AnyDefinition<State>) {
+  constructor(definition: AnyDefinition<State>, clock: Clock) {
     this.#definition = definition;
+    this.#clock = clock;
   }
 
-  /** @param bytes - the size of the snapshot and the entries from which the state was rebuilt */
-  onRebuilt(thrown: unknown, bytes: number): void {
+  /**
+   * @param bytes - the size of the snapshot and the entries from which the state was rebuilt
+   * @returns whether a trial now shows the entry's exception
+   */
+  onRebuilt(state: MachineState<State>, entry: Entry, thrown: unknown, bytes: number): boolean {
+    if (this.#isContradicted) return false;
     if (this.#sites.size === SITES_MAX) this.#sites.clear();
-    this.#sites.add(siteOf(thrown));
+    if (this.#sites.size === 0 || this.isConfirming(entry))
+      this.#unconfirmed.sinceMs = this.#clock.monotonicMs();
+    if (siteOf(thrown) !== "") this.#sites.add(sitesOf(thrown));
     this.#rebuildCost = REBUILD_COST_MIN + bytes / REBUILT_BYTES_PER_COST;
     this.budget = this.#rebuildCost;
+    return this.#try(state, entry) !== undefined;
   }
 
-  /** @returns the exception that applying the entry would throw, if the trial shows it */
+  /** @returns the entry's exception; undefined if the entry must run on the real state */
   run(state: MachineState<State>, entry: Entry): CommandException | undefined {
+    if (this.isConfirming(entry)) return undefined;
+    const exception = this.#try(state, entry);
+    if (exception === undefined) return undefined;
+    this.#refused = entry.index;
+    const { factor, intervalMax, intervalMs } = CONFIRMATION;
+    const { countMax, sinceMs } = this.#unconfirmed;
+    const isRecent = this.#clock.monotonicMs() - sinceMs < intervalMs;
+    if (++this.#unconfirmed.count < countMax && isRecent) return exception;
+    this.#unconfirmed = { count: 0, countMax: Math.min(intervalMax, factor * countMax), sinceMs };
+    return undefined;
+  }
+
+  isConfirming({ index }: Entry): boolean {
+    return index === this.#refused;
+  }
+
+  /** Call when the state is replaced, so that the last refusal no longer applies. */
+  onReplaced(): void {
+    this.#refused = undefined;
+  }
+
+  /** Call when an entry that was being confirmed has not thrown. */
+  onContradicted(): void {
+    this.#isContradicted = true;
+    this.budget = 0;
+  }
+
+  #try(state: MachineState<State>, entry: Entry): CommandException | undefined {
     const call = state.callOf(entry);
     if (call === undefined) return undefined;
     const draft = new Draft(this.budget - TRIAL_COST);
     try {
-      this.#definition.apply(draft.of(state.application.value), ...call);
+      const result = this.#definition.apply(draft.of(state.application.value), ...call);
+      if (isPromiseLike(result)) refusePromise(result);
     } catch (thrown) {
-      if (draft.budget >= 0 && !rejectionOf(thrown) && this.#isKnown(thrown)) {
+      const isException = draft.budget >= 0 && !rejectionOf(thrown, this.#definition.errors);
+      if (isException && this.#sites.has(sitesOf(thrown))) {
         this.budget = this.#rebuildCost;
         return new CommandException(thrown, entry.index);
       }
@@ -52,17 +99,10 @@ export class Trials<State extends object> {
     this.budget = draft.budget;
     return undefined;
   }
-
-  #isKnown(thrown: unknown): boolean {
-    const { name, message, cause } = Object(thrown);
-    // A proxy cannot be cloned and has no private fields, and the application may wrap that error.
-    const isArtefact = /clone|private|receiver|proxy/i.test(
-      `${name} ${message} ${Object(cause).message}`,
-    );
-    const site = siteOf(thrown);
-    return !isArtefact && site !== "" && this.#sites.has(site);
-  }
 }
+
+/** Includes the causes, because the application may wrap an error that only the draft causes. */
+const sitesOf = (thrown: unknown): string => causesOf(thrown).map(siteOf).join();
 
 /** The class and source position of an error; empty if it has none. */
 function siteOf(thrown: unknown): string {

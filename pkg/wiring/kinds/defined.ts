@@ -10,7 +10,6 @@ export const DEFINED_KIND: StateKind = {
     salvageReplay: NO_PRECONDITIONS,
   },
   runsUserCode: true,
-  abortsCommands: true,
   canBePreloaded: false,
   hasIncrementalDigest: false,
   isVersioned: true,

@@ -25,8 +25,8 @@ export interface KindTraits extends StoredKind {
   readonly runsUserCode: boolean;
   /** The format level from which a replay of the log no longer runs that code. */
   readonly replayLevel?: number | undefined;
-  /** True if a command that throws can be aborted, and the state rebuilt without it. */
-  readonly abortsCommands?: boolean;
+  /** The identity of the application's code. With it, a command that throws can be aborted. */
+  readonly codeId?: string;
   /** True if the state may have been filled before its first log entry. */
   readonly canBePreloaded: boolean;
   /** True if `digest` reads no data, so that the backup can record it with every segment. */

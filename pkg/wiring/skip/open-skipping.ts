@@ -1,7 +1,9 @@
 import { isNoSpace, once } from "../../base/index.js";
 import { AbortIndex } from "../../replication/abort/abort-index.js";
 import { AbortingStateMachine } from "../../replication/abort/aborting-state-machine.js";
+import { BoundFiles } from "../../replication/abort/bound-files.js";
 import { ReplicationError } from "../../replication/errors.js";
+import { OutcomeFiles } from "../../replication/outcomes/outcome-files.js";
 import type { LogStore, StateMachine } from "../../replication/ports/index.js";
 import {
   type FailedRange,
@@ -59,13 +61,24 @@ export async function openSkipping(
   const progress = new ProgressFile(fileSystem, directory, { applied, failed });
   const { skips } = member;
   let aborting: AbortingStateMachine | undefined;
-  if (kind.abortsCommands) {
+  if (kind.codeId !== undefined) {
     const aborts = new AbortIndex(log);
     // The backup may still have to archive entries that precede the snapshot.
     aborts.scan(setup.backup ? log.firstIndex : position.index + 1);
     aborting = new AbortingStateMachine(
       stateMachine,
-      { ...system, logger, log, aborts, skips },
+      {
+        ...system,
+        logger,
+        log,
+        aborts,
+        skips,
+        nodeId: setup.identity.nodeId,
+        codeId: kind.codeId,
+        files: new BoundFiles(fileSystem, directory),
+        outcomes: new OutcomeFiles(fileSystem, directory),
+        appliedBeforeStart: applied,
+      },
       position,
     );
   }

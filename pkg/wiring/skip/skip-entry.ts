@@ -1,6 +1,7 @@
 import { toLogIndex } from "../../base/index.js";
 import type { Config } from "../../config/index.js";
 import { IDENTITY_FILE, readIdentity } from "../../data-dir/identity.js";
+import { BoundFiles } from "../../replication/abort/bound-files.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { decodeLevel } from "../../replication/ports/format-level.js";
 import type { Entry } from "../../replication/ports/index.js";
@@ -22,6 +23,8 @@ export interface SkippedEntry {
   readonly entry: Entry;
   /** The members that did not confirm the decision. They learn it from the others. */
   readonly unconfirmed: readonly string[];
+  /** True if the nodes abort the entry themselves, with the later ones that throw. */
+  readonly isWaived?: true;
 }
 
 /**
@@ -58,6 +61,8 @@ export async function skipEntry(
       "run the command on a node that failed, with the index of its event node_failed or apply_stalled",
     );
   }
+  if (await waive(new BoundFiles(fileSystem, directory), index, options))
+    return { entry, unconfirmed: [], isWaived: true };
   const local = new SkipMember(fileSystem, directory);
   const skip = skipOf(entry);
   // Checked before connecting, which would displace the connections of a healthy node.
@@ -70,6 +75,22 @@ export async function skipEntry(
     entry,
     unconfirmed: await withMembers(deps, (members) => decideSkip(members, skip, options)),
   };
+}
+
+/**
+ * Declares that no former leader has acknowledged an undecided command, or any later entry.
+ * @returns false if the node has not waited at that entry
+ */
+async function waive(files: BoundFiles, index: number, { force }: SkipOptions): Promise<boolean> {
+  const { index: undecided, absent = [], bounds } = files.read("undecided") ?? {};
+  if (undecided !== index) return false;
+  if (absent.length > 0 && !force) {
+    const message = `nothing was skipped: ${absent.join(", ")} may have applied entry ${index}`;
+    const hint = "start those members; to accept the loss of the command, add --force";
+    throw new ReplicationError("NO_QUORUM", message, { hint });
+  }
+  await files.write("waived", { bounds: { ...files.read("waived")?.bounds, ...bounds } });
+  return true;
 }
 
 function runsApplicationCode({ kind, payload }: Entry): boolean {

@@ -3,6 +3,8 @@ import { encodeOutcomes, withOutcomes } from "../../../pkg/backup/entry-codec.js
 import { toLogIndex, toTerm } from "../../../pkg/base/index.js";
 import { refuseEarlierReleases, writeIdentity } from "../../../pkg/data-dir/identity.js";
 import { encodeAbort, toAborted } from "../../../pkg/replication/abort/abort-entry.js";
+import { BoundFiles } from "../../../pkg/replication/abort/bound-files.js";
+import { encodeHistory } from "../../../pkg/replication/history/codec.js";
 import { OutcomeLog } from "../../../pkg/replication/outcomes/outcome-log.js";
 import {
   decodeLevel,
@@ -110,5 +112,26 @@ it("an abort and the command that it leaves in a backup keep their bytes", () =>
     abort: encodeAbort({ index: 1, reason: "bug" }),
     command: toAborted(entry, "bug").payload,
     "first command": toAborted(first, "bug").payload,
+  });
+});
+
+it("a timeline's code identity and the stored bounds keep their bytes", async () => {
+  const time = new VirtualTime();
+  const disk = new SimDisk({ time, random: seededRandom(1) });
+  await time.run(disk.makeDirectory("/r/apply"), { ticksMax: 1_000 });
+  await time.run(new BoundFiles(disk, "/r").write("stopped", { bounds: { t: 4 } }), {
+    ticksMax: 1_000,
+  });
+  const timeline = {
+    first: 3,
+    term: 2,
+    id: "t",
+    writer: "a",
+    cause: "election",
+    code: { id: "c", applied: 1 },
+  } as const;
+  expectFixture("abort-evidence", {
+    history: JSON.stringify(encodeHistory({ origin: null, timelines: [timeline], last: 5 })),
+    bounds: Buffer.concat([...readChunks(disk, "/r/apply/stopped.json")]),
   });
 });

@@ -60,6 +60,32 @@ it("SM-12 nornicctl takes a cluster past a command that throws", async () => {
       .toEqual(["before", "after"]);
 });
 
+it("SM-31 one run of doctor resolves the commands of a lost leader with another release", async () => {
+  const [first, ...others] = await clusterEnvironments("raft");
+  const logger = recordingLogger([]);
+  const nodes = await Promise.all([
+    openStateMachine(store, { env: { ...first, NORNICDB_CLUSTER_RELEASE_ID: "old" } }, { logger }),
+    ...others.map((env) => openStateMachine(aborting, { env }, { logger })),
+  ]);
+  onTestFinished(async () => void (await Promise.allSettled(nodes.map((node) => node.close()))));
+  const [leader, survivor] = nodes;
+  await untilServing(nodes);
+  await survivor.apply(set("before"));
+  if (!leader.replicator.isLeader())
+    await leader.replicator.order("transfer leadership", { target: "a" });
+  await untilServing(nodes);
+  await Promise.allSettled([1, 2, 3].map((key) => leader.apply(set(key as never))));
+  await leader.close().catch(() => {});
+  await expect
+    .poll(async () => (await survivor.health()).problems[0]?.code, WAIT)
+    .toBe("command_undecided");
+  const { code, out, err } = await runNode([NORNICCTL, "doctor", "--yes"], others[0]);
+  expect(code, out + err).toBe(0);
+  await untilServing(nodes.slice(1));
+  await survivor.apply(set("after"));
+  expect(await survivor.read(({ values }) => [...values.keys()])).toEqual(["before", "after"]);
+});
+
 it("SM-12 a backup restores across a skipped entry and a migration", async () => {
   const backup = testDirectory();
   const NORNICDB_BACKUP_URL = pathToFileURL(backup).href;

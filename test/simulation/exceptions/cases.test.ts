@@ -9,6 +9,7 @@ import {
   set,
   store,
 } from "../../support/release-cluster.js";
+import { enableLags, lagging } from "./apply-lag.js";
 import { SHORT_LOG } from "./run.js";
 
 const POISON = set(5 as never);
@@ -44,7 +45,7 @@ describe.each(["standalone", "raft", "ha_standby"] as const)("in %s", (mode) => 
     expect(stopped(cluster)).toEqual([]);
   });
 
-  it("SM-27 a burst of exceptions costs one rebuild, and no other call", async () => {
+  it("SM-27 a burst of exceptions costs the leader one rebuild and two confirmations, and no other call", async () => {
     const cluster = await ReleaseCluster.of(mode, store);
     const node = cluster.node(cluster.names.at(-1) as string);
     const keys = Array.from({ length: 40 }, (_, at) => `k${at}`);
@@ -58,7 +59,7 @@ describe.each(["standalone", "raft", "ha_standby"] as const)("in %s", (mode) => 
       ),
     );
     expect(await cluster.read(keysOf)).toEqual(cluster.each(keys));
-    expect(loads).toHaveBeenCalledTimes(cluster.names.length);
+    expect(loads).toHaveBeenCalledTimes(3);
   });
 
   it(
@@ -87,6 +88,9 @@ describe.each(["standalone", "raft", "ha_standby"] as const)("in %s", (mode) => 
       expect(new Set(await cluster.run(Promise.all(writes)))).toEqual(new Set(["applied"]));
       expect([...codes].sort()).toEqual(["INVALID", "OVERLOADED"]);
       expect(slowLoad.mock.calls.length / cluster.names.length).toBeLessThan(15);
+      expect(cluster.lines.find(({ event }) => event === "rebuilds_repeated")?.message).toContain(
+        "declare its class in errors",
+      );
       await cluster.time.advance(4_000);
       await expect(cluster.apply(POISON)).rejects.toMatchObject(FAILED);
     },
@@ -143,31 +147,21 @@ it("SM-28 reports a nested field that a migration forgets, and none that a comma
   expect((await cluster.health("a")).reason).toMatch(/initial\(\): stats.count\. .*version: 3/);
 });
 
-it.each(["leader", "follower"])(
-  "SM-24 a %s that alone throws stops, and the others serve",
-  async (role) => {
-    const cluster = await ReleaseCluster.of("raft", (name) => (name === "a" ? store : fixed));
-    await cluster.lead(role === "leader" ? "a" : "b");
-    await cluster.run(cluster.node("c").apply(POISON));
-    await cluster.time.advance(1_000);
-    expect(stopped(cluster)).toEqual(["a"]);
-  },
-);
-
 it.each([
-  ["applied the command", fixed],
-  ["waits for an abort that is compacted", store],
-])("SM-26 a follower that %s while it was cut off gets a snapshot", async (_, release) => {
+  ["applied the command", fixed, "command_undone"],
+  ["waits for an abort that is compacted", store, "storage_lost"],
+])("SM-26 a follower that %s while it was cut off recovers", async (_, release, event) => {
   let onPoison = () => {};
   const apply: Release["apply"] = (state, command, context) => {
     if (command.key === POISON.key) onPoison();
     return release.apply(state, command, context);
   };
-  const cluster = await ReleaseCluster.of(
-    "raft",
-    (name) => (name === "c" ? { ...store, apply } : store),
-    release === store ? SHORT_LOG : {},
+  const cluster = new ReleaseCluster("raft", release === store ? SHORT_LOG : {});
+  onTestFinished(enableLags());
+  await cluster.boot((name) =>
+    name === "c" ? { ...store, apply } : lagging(store, cluster, name, 150),
   );
+  await cluster.settle();
   const cut = (isCut: boolean) => ["a", "b"].map((name) => cluster.partition("c", name, isCut));
   await cluster.lead("a");
   onPoison = () => cut(true);
@@ -179,7 +173,7 @@ it.each([
   cut(false);
   await cluster.time.advance(10_000);
   await cluster.verify();
-  expect(cluster.events("error")).toContain("storage_lost");
+  expect(cluster.lines.map((line) => line.event)).toContain(event);
   expect(await cluster.read(keysOf)).toEqual(cluster.each(["after"]));
   expect(stopped(cluster)).toEqual([]);
 });

@@ -1,33 +1,54 @@
 import { expect, it, onTestFinished, vi } from "vitest";
 import { ABORT_RULES } from "../../../pkg/replication/abort/core.js";
+import { RequestCache } from "../../../pkg/state-machine/request-cache.js";
 import { repeated, scaled } from "../../support/lane-sampling.js";
 import { ExceptionRun } from "./run.js";
 
 const FIRST = Number(process.env.SIM_SEED ?? 1);
-const COUNT = Number(process.env.SIM_COUNT ?? scaled(repeated(2, 100), 2_000));
-const EVENTS = ["command_failed", "node_failed", "snapshot_saved", "restored"];
+const COUNT = Number(process.env.SIM_COUNT ?? scaled(repeated(6, 100), 2_000));
+const EVENTS = ["command_failed", "waived", "rolled_back", "snapshot_saved", "restored"];
 
 it.each(["standalone", "raft", "ha_standby"] as const)(
-  "SM-24 in %s, the replicas equal a model that omits the failed calls",
+  "SM-24 in %s, the cluster keeps serving, and equals a model that omits the failed calls",
   async (mode) => {
     const seen = new Set<string>();
     for (let seed = FIRST; seed < FIRST + COUNT; seed += 1)
       for (const event of (await ExceptionRun.of(mode, seed)).events) seen.add(event);
-    if (COUNT >= 100) expect([...seen]).toEqual(expect.arrayContaining(EVENTS));
+    if (COUNT >= 2_000) expect([...seen]).toEqual(expect.arrayContaining(EVENTS));
   },
 );
 
-it.each(["raft", "ha_standby"] as const)(
-  "SM-24 in %s, the model finds a leader that aborts without proof",
-  async (mode) => {
-    const runSeed = (seed: number) =>
-      ExceptionRun.of(mode, seed, ["acknowledger"]).then(() => "", String);
-    const bug = vi.spyOn(ABORT_RULES, "isUnacknowledged").mockReturnValue(true);
-    onTestFinished(() => bug.mockRestore());
-    let seed = 1;
-    while (!/the acknowledged command .* is lost/.test(await runSeed(seed)))
-      expect(++seed).toBeLessThan(20);
-    bug.mockRestore();
-    expect(await runSeed(seed)).toBe("");
+const PLANTED_BUGS = [
+  {
+    bug: "survivors that need the lost leader's report",
+    fault: "leader",
+    plant: () => [vi.spyOn(ABORT_RULES, "threwToo").mockReturnValue(false)],
+    finding: /the cluster does not serve/,
   },
-);
+  {
+    bug: "a member that keeps its own outcome",
+    fault: "deployment",
+    plant: () => [
+      vi.spyOn(ABORT_RULES, "mustUndo").mockReturnValue(false),
+      vi.spyOn(RequestCache.prototype, "wasExecuted").mockReturnValue(false),
+    ],
+    finding: /the replicas differ|the failed call .* was applied|is lost or moved/,
+  },
+  {
+    bug: "survivors that disregard the leader's identity",
+    fault: "acknowledger",
+    plant: () => [vi.spyOn(ABORT_RULES, "threwToo").mockReturnValue(true)],
+    finding: /the acknowledged command .* is lost/,
+  },
+] as const;
+
+it.each(PLANTED_BUGS)("SM-24 the model finds $bug", async ({ fault, plant, finding }) => {
+  const runSeed = (seed: number) => ExceptionRun.of("raft", seed, [fault]).then(() => "", String);
+  const spies = plant();
+  const restore = () => void spies.map((spy) => spy.mockRestore());
+  onTestFinished(restore);
+  let seed = 1;
+  while (!finding.test(await runSeed(seed))) expect(++seed).toBeLessThan(40);
+  restore();
+  expect(await runSeed(seed)).toBe("");
+});

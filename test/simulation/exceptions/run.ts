@@ -1,10 +1,13 @@
 /** Commands that throw midway, under faults. The model is the list of calls without the failed ones. */
 import assert from "node:assert/strict";
+import { BoundFiles } from "../../../pkg/replication/abort/bound-files.js";
 import type { ReplicationError } from "../../../pkg/replication/errors.js";
 import type { Health } from "../../../pkg/replication/replicator.js";
 import { type SeededRandom, seededRandom } from "../../../pkg/simulation/index.js";
+import { skipEntry } from "../../../pkg/wiring/skip/skip-entry.js";
 import type { EmbeddedMode } from "../../harness/embedded-cluster.js";
 import { type Release, ReleaseCluster, type Store } from "../../support/release-cluster.js";
+import { enableLags, lagging } from "./apply-lag.js";
 import { stageRestore } from "./restore.js";
 
 export const SHORT_LOG = {
@@ -12,17 +15,42 @@ export const SHORT_LOG = {
   NORNICDB_CLUSTER_RAFT_TRAILING_LOGS: "2",
 };
 const BACKUP = { NORNICDB_BACKUP_URL: "file:///backup", NORNICDB_BACKUP_INTERVAL: "200ms" };
+const FAST_ELECTIONS = {
+  NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "500ms",
+  NORNICDB_CLUSTER_RAFT_LEADER_LEASE_TIMEOUT: "250ms",
+};
 const WAIT_MS_MAX = 30_000;
-/** `acknowledger`: the leader crashes as it acknowledges a command that throws on the others. */
-const FAULTS = ["none", "down", "follower", "partition", "leader", "acknowledger", "all"] as const;
-type Fault = (typeof FAULTS)[number];
+/**
+ * `deployment`: each node in turn gets a release that adds, keeps or corrects the bug.
+ * `acknowledger`: the leader crashes as it acknowledges a command that throws on the others.
+ */
+const FAULTS = [
+  "down",
+  "follower",
+  "partition",
+  "leader",
+  "leader",
+  "all",
+  "leader",
+  "deployment",
+  "deployment",
+  "acknowledger",
+] as const;
+export type Fault = (typeof FAULTS)[number];
+type Stop = "close" | "kill" | "power";
 
-/** A command's `value` lists the nodes on which it throws, and `op` is the round that fixes the bug. */
-const releaseOf = (name: string, round = 0): Release => ({
-  initial: () => ({ values: new Map() }),
-  apply({ values }, { op, key, value }) {
+/** What a release does with a bad command. The source text is equal, so this is also its release id. */
+const OTHER_RELEASES = ["accepts", "rejects", "rejects late", "throws too"] as const;
+type Behaviour = "throws" | (typeof OTHER_RELEASES)[number];
+
+const releaseOf = (behaviour: Behaviour): Release => ({
+  initial: () => ({ values: new Map(), migrations: [] }),
+  apply({ values, migrations }, { op, key }, { index, reject }) {
+    const effect = op === "bad" ? behaviour : op;
+    if (effect === "rejects late") migrations?.push(index);
+    if (effect.startsWith("rejects")) reject("CONFLICT", "a bad command");
     values.set(key, values.has(key) ? "twice" : "partial");
-    if (value.includes(name) && round < Number(op)) throw new TypeError("a bug");
+    if (effect.startsWith("throws")) throw new TypeError("a bug");
     if (values.get(key) === "partial") values.set(key, "whole");
     return values.size;
   },
@@ -43,7 +71,11 @@ export class ExceptionRun {
   readonly #seen = new Set<string>();
   readonly #random: SeededRandom;
   readonly #cluster: ReleaseCluster;
-  #round = 0;
+  readonly #releases = new Map<string, Behaviour>();
+  #other: Behaviour = "accepts";
+  /** Whether a crash has removed a leader's outcome, or the only code that repeats it. */
+  #mayWait = false;
+  #calls = 0;
 
   private constructor(cluster: ReleaseCluster, random: SeededRandom) {
     this.#cluster = cluster;
@@ -58,17 +90,18 @@ export class ExceptionRun {
   ): Promise<ExceptionRun> {
     const random = seededRandom(seed).fork("run");
     const hasBackup = seed % 5 === 1;
-    const ofPair = mode === "ha_standby" && { NORNICDB_CLUSTER_HA_SYNC_FALLBACK: "async:3s" };
-    const settings = { ...random.pick([{}, SHORT_LOG]), ...ofPair, ...(hasBackup && BACKUP) };
+    const ofPair = mode === "ha_standby" && { NORNICDB_CLUSTER_HA_SYNC_FALLBACK: "async:1s" };
+    const settings = {
+      ...random.pick([{}, SHORT_LOG]),
+      ...(mode === "raft" && FAST_ELECTIONS),
+      ...ofPair,
+      ...(hasBackup && BACKUP),
+    };
     const cluster = new ReleaseCluster(mode, settings, seed);
     const run = new ExceptionRun(cluster, random);
+    const disableLags = enableLags();
     try {
-      await cluster.boot(releaseOf);
-      await run.#until("the start", () => run.#isSettled());
-      for (const name of cluster.names)
-        cluster.host(name).disk.syncDelayMs = random.pick([0, 1, 5]);
-      await run.#runRound(faults);
-      if (seed % 7 === 2) await run.#runRound(faults);
+      await run.#run(random.pick(faults));
       if (hasBackup) await run.#restore();
     } catch (cause) {
       const log = cluster.lines
@@ -76,71 +109,149 @@ export class ExceptionRun {
         .slice(-20)
         .map(({ name, event, message }) => `${name} ${event} ${message}`);
       throw new Error(`seed ${seed}: ${cause}\n${log.join("\n")}`, { cause });
+    } finally {
+      disableLags();
     }
     for (const { event } of cluster.lines) run.events.add(event);
     return run;
   }
 
-  async #runRound(faults: readonly Fault[]): Promise<void> {
+  async #run(drawn: Fault): Promise<void> {
     const cluster = this.#cluster;
     const random = this.#random;
-    const { names, time, lines } = cluster;
-    const leader = cluster.leader();
-    const followers = cluster.followers();
-    const fault = random.pick<Fault>(names.length > 1 ? faults : ["none", "all"]);
-    const throwers = fault === "acknowledger" ? [] : this.#throwers();
-    const logged = lines.length;
-    if (fault === "down") {
-      await cluster.stop(followers[0]);
-      // A pair acknowledges this write once it has given up on its standby.
-      await this.#write("first", []);
-    }
-    const count = random.between(3, 10);
-    const answered = this.#acknowledged.size + this.#failed.size;
-    for (let at = 0; at < count; at += 1) {
-      this.#call(`${this.#round}.${at}`, random.chance(1, 3) || at === 1 ? throwers : []);
-      await time.advance(random.pick([0, 0, 1, 4]));
-    }
-    await time.advance(random.pick([0, 2, 8, 20, 60]));
-    await this.#inject(fault, leader, followers[0]);
-    await this.#startMissing();
-    await this.#until("a decision", () => this.#hasEnded());
-    const hasStopped = lines.slice(logged).some(({ event }) => event === "node_failed");
-    if (throwers === names && fault !== "leader" && fault !== "all") {
-      assert(!hasStopped, `a node stopped although all agree (${fault})`);
-      if (fault === "none" || fault === "down")
-        assert.equal(
-          this.#acknowledged.size + this.#failed.size,
-          answered + count,
-          "a call is open",
-        );
-    }
-    this.#round += 1;
-    // Corrected code is deployed on the nodes that have stopped, or on all.
-    const serving = await this.#serving();
-    const kept = this.#agree(serving) && random.chance(3, 4) ? serving : [];
-    for (const name of names)
-      if (!kept.some(({ nodeId }) => nodeId === name)) await cluster.stop(name);
-    await this.#startMissing();
+    const { names } = cluster;
+    const fault = names.length > 1 || drawn === "deployment" ? drawn : "all";
+    if (fault === "deployment") this.#other = random.pick(OTHER_RELEASES);
+    const addsBug = fault === "acknowledger" || (fault === "deployment" && random.chance(1, 3));
+    for (const name of names) this.#setRelease(name, addsBug ? this.#other : "throws");
+    await cluster.boot((name) => this.#releaseAt(name));
+    await this.#recover();
+    for (const name of names) cluster.host(name).disk.syncDelayMs = random.pick([0, 1, 5]);
+    if (fault === "deployment") await this.#deploy(addsBug ? "throws" : this.#other);
+    else if (fault === "acknowledger") await this.#loseAcknowledger();
+    else await this.#inject(fault);
+    await this.#write("good");
     await this.#compare();
+    const hasStopped = cluster.events("error").includes("node_failed");
+    assert(!hasStopped || (names.length === 1 && this.#mayWait), "a node has stopped");
+    assert(!cluster.events("error").includes("trial_contradicted"), "a trial was contradicted");
   }
 
-  /** Only a command that throws everywhere is usually aborted, so most rounds have those. */
-  #throwers(): readonly string[] {
-    const { names } = this.#cluster;
-    if (this.#random.chance(3, 4)) return names;
-    return this.#random.chance(2, 3) ? [this.#random.pick(names)] : this.#cluster.followers();
+  #setRelease(name: string, behaviour: Behaviour): void {
+    this.#releases.set(name, behaviour);
+    this.#cluster.setReleaseId(name, behaviour);
   }
 
-  #command(key: string, throwers: readonly string[]) {
-    if (throwers.length > 0) this.#throwing.add(key);
-    return { op: `${this.#round + 1}`, key, value: throwers.join() };
+  #releaseAt(name: string): Release {
+    const release = releaseOf(this.#releases.get(name) as Behaviour);
+    return lagging(release, this.#cluster, name, this.#random.pick([0, 0, 3, 15]));
+  }
+
+  /** Returns while calls are in flight. One burst in eight leaves a backlog. */
+  async #burst(): Promise<void> {
+    const random = this.#random;
+    const { time } = this.#cluster;
+    const isBacklog = random.chance(1, 8);
+    const count = isBacklog ? 12 : random.between(2, 5);
+    for (let at = 0; at < count; at += 1) {
+      this.#call(random.chance(1, 4) || at === 1 ? "bad" : "good");
+      if (!isBacklog) await time.advance(random.pick([0, 0, 1, 4]));
+    }
+    await time.advance(random.pick([0, 1, 2, 4, 8, 20]));
+  }
+
+  async #deploy(behaviour: Behaviour): Promise<void> {
+    const cluster = this.#cluster;
+    const { names } = cluster;
+    const first = this.#random.between(0, names.length - 1);
+    const stops = this.#random.pick<Stop[]>([["close"], ["close", "kill", "power"]]);
+    for (const name of [...names.slice(first), ...names.slice(0, first)]) {
+      const how = this.#random.pick(stops);
+      await this.#burst();
+      this.#mayWait = how !== "close" && behaviour.startsWith("throws");
+      await cluster.stop(name, how);
+      // No outcome is lost in a clean stop, so the survivors need neither this node nor its code.
+      if (how === "close" && this.#other === "throws too") await this.#expectService();
+      this.#setRelease(name, behaviour);
+      await this.#recover();
+    }
+  }
+
+  async #loseAcknowledger(): Promise<void> {
+    const cluster = this.#cluster;
+    for (const name of cluster.followers()) {
+      await cluster.stop(name, "close");
+      this.#setRelease(name, "throws");
+      await this.#recover();
+    }
+    await this.#write("bad");
+    await cluster.stop(cluster.leader(), this.#random.pick(["kill", "power"] as const));
+    const hasSuccessor = async () =>
+      (await this.#serving()).some(({ role }) => role === "leader" || role === "primary");
+    await this.#poll(8_000, hasSuccessor);
+    await cluster.time.advance(this.#random.pick([100, 1_200]));
+    await this.#recover();
+  }
+
+  /** Starts the stopped nodes, and acts as the operator if they have to wait for one. */
+  async #recover(): Promise<void> {
+    const cluster = this.#cluster;
+    const isWaiting = async (): Promise<boolean> =>
+      this.#nodes().length === 0 ||
+      (await this.#serving()).some(({ problems }) =>
+        problems?.some(({ code }) => code === "command_undecided"),
+      );
+    await this.#startMissing();
+    const startMs = cluster.time.monotonicMs();
+    const isLate = () => this.#nodes().length === 0 || cluster.time.monotonicMs() - startMs > 3_000;
+    await this.#until(
+      "the recovery",
+      async () => (await this.#isSettled()) || (isLate() && isWaiting()),
+    );
+    if (await this.#isSettled()) return;
+    assert(this.#mayWait, "the cluster does not serve, although no outcome is lost");
+    if (this.#other === "throws too") await this.#waive();
+    else {
+      this.events.add("rolled_back");
+      const name = this.#random.pick(cluster.names);
+      await cluster.stop(name);
+      this.#setRelease(name, this.#other);
+    }
+    await this.#startMissing();
+    await this.#until("the remedy", () => this.#isSettled());
+  }
+
+  /** Runs the step of `nornicctl doctor`, once. */
+  async #waive(): Promise<void> {
+    const cluster = this.#cluster;
+    for (const name of cluster.names) {
+      const { disk, config } = cluster.host(name);
+      const { index } = new BoundFiles(disk, config.cluster.dataDir).read("undecided") ?? {};
+      if (index === undefined) continue;
+      await cluster.run(skipEntry(cluster.system(name), config, index, { force: true, waitMs: 0 }));
+      this.events.add("waived");
+      return;
+    }
+  }
+
+  /** The running nodes must answer their calls, and acknowledge a new one. */
+  async #expectService(names?: string[]): Promise<void> {
+    if (this.#nodes().length === 0) return;
+    const serves = await this.#poll(WAIT_MS_MAX, () => this.#hasEnded(names));
+    assert(serves, "the cluster does not serve without the missing node");
+    await this.#write("good");
+  }
+
+  #command(op: string) {
+    const key = `k${++this.#calls}`;
+    if (op !== "good") this.#throwing.add(key);
+    return { op, key, value: "" };
   }
 
   /** Waits for the leader's acknowledgement. */
-  async #write(name: string, throwers: readonly string[]): Promise<void> {
+  async #write(op: string): Promise<void> {
     const cluster = this.#cluster;
-    const command = this.#command(`${this.#round}.${name}`, throwers);
+    const command = this.#command(op);
     const receipt = cluster.node(cluster.leader()).apply(command, { timeoutMs: WAIT_MS_MAX });
     this.#acknowledged.set(command.key, await cluster.run(receipt));
   }
@@ -150,8 +261,9 @@ export class ExceptionRun {
   }
 
   /** Sends a call and sometimes its retry, and reads and watches while they are applied. */
-  #call(key: string, throwers: readonly string[]): void {
-    const command = this.#command(key, throwers);
+  #call(op: string): void {
+    const command = this.#command(op);
+    const { key } = command;
     const attempts = this.#random.pick([1, 1, 2]);
     let failures = 0;
     for (let sent = 0; sent < attempts; sent += 1) {
@@ -162,7 +274,9 @@ export class ExceptionRun {
         .then(
           (receipt) => this.#acknowledged.set(key, receipt),
           ({ code }: ReplicationError) =>
-            code === "INVALID" && ++failures === attempts && this.#failed.add(key),
+            (code === "INVALID" || code === "CONFLICT") &&
+            ++failures === attempts &&
+            this.#failed.add(key),
         )
         .then(() => this.#open.delete(call));
     }
@@ -178,36 +292,42 @@ export class ExceptionRun {
     }
   }
 
-  async #inject(fault: Fault, leader: string, follower: string): Promise<void> {
+  /** All nodes run equal code. */
+  async #inject(fault: Fault): Promise<void> {
     const cluster = this.#cluster;
-    const cut = (isCut: boolean): void => {
-      for (const name of cluster.names)
-        if (name !== follower) cluster.partition(follower, name, isCut);
-    };
-    if (fault === "acknowledger") await this.#write("last", cluster.followers());
+    const leader = cluster.leader();
+    const [follower] = cluster.followers();
+    const others = cluster.names.filter((name) => name !== follower);
+    if (fault === "down") {
+      await cluster.stop(follower);
+      // A pair acknowledges this write once it has given up on its standby.
+      await this.#write("good");
+    }
+    await this.#burst();
     const victims: Partial<Record<Fault, string[]>> = {
       follower: [follower],
       leader: [leader],
-      acknowledger: [leader],
       all: cluster.names,
     };
     for (const name of victims[fault] ?? [])
-      await cluster.stop(name, this.#random.pick(["kill", "power"] as const));
-    if (fault === "partition") cut(true);
+      await cluster.stop(name, this.#random.pick<Stop>(["close", "kill", "power"]));
+    if (fault === "partition") for (const name of others) cluster.partition(follower, name);
     // The fault ends at once, or when the other nodes have finished without their peer.
-    const others = cluster.names.filter((name) => fault !== "partition" || name !== follower);
-    if (this.#random.chance(1, 3)) await cluster.time.advance(100);
-    else await this.#poll(8_000, () => this.#hasEnded(others));
+    if (fault !== "down" && this.#random.chance(1, 3)) await cluster.time.advance(100);
+    else await this.#expectService(fault === "partition" ? others : undefined);
+    if (fault === "down")
+      assert.equal(this.#acknowledged.size + this.#failed.size, this.#calls, "a call is open");
     // A node checks once a second whether to save a snapshot and compact its log.
     if (this.#random.chance(1, 4)) await cluster.time.advance(1_100);
-    if (fault === "partition") cut(false);
+    if (fault === "partition") for (const name of others) cluster.partition(follower, name, false);
+    await this.#recover();
   }
 
   async #startMissing(): Promise<void> {
     const cluster = this.#cluster;
     const start = (name: string): Promise<void> =>
       cluster
-        .open(name, releaseOf(name, this.#round))
+        .open(name, this.#releaseAt(name))
         .catch((error: Error) => assert.match(error.message, /a bug/));
     await cluster.run(Promise.all(cluster.names.filter((name) => !cluster.node(name)).map(start)));
   }
@@ -219,14 +339,16 @@ export class ExceptionRun {
     while (!(await condition())) {
       const waitedMs = time.monotonicMs() - startMs;
       if (waitedMs > timeoutMs) return false;
-      await time.advance(30 + waitedMs / 4);
+      await time.advance(50 + waitedMs / 3);
     }
     return true;
   }
 
   async #until(what: string, condition: () => Promise<boolean>): Promise<void> {
     if (await this.#poll(WAIT_MS_MAX, condition)) return;
-    assert.fail(`timed out waiting for ${what}: ${JSON.stringify(await this.#serving())}`);
+    assert.fail(
+      `timed out waiting for ${what}: ${(await this.#serving()).map(({ nodeId, role, appliedIndex, lastIndex, reason }) => `\n${nodeId} ${role} ${appliedIndex}/${lastIndex} ${reason}`)}`,
+    );
   }
 
   /** The health of the nodes that run and have not failed. */
@@ -236,20 +358,10 @@ export class ExceptionRun {
     return all.filter((health) => health !== undefined && health.state !== "failed");
   }
 
-  /** Whether these nodes have answered their calls and applied their log, or lack a quorum. */
+  /** Whether these nodes have answered their calls and applied their log. */
   async #hasEnded(names?: string[]): Promise<boolean> {
     const cluster = this.#cluster;
     const serving = await this.#serving(names);
-    if (2 * serving.length < cluster.names.length) return true;
-    // The remaining node of a pair cannot take over unless it is in sync.
-    const [first] = serving;
-    if (
-      names === undefined &&
-      serving.length === 1 &&
-      first?.role !== "primary" &&
-      first?.inSync === false
-    )
-      return true;
     const nodes: object[] = serving.map(({ nodeId }) => cluster.node(nodeId));
     if ([...this.#open].some(({ node }) => nodes.includes(node))) return false;
     return this.#agree(serving);
@@ -264,6 +376,7 @@ export class ExceptionRun {
   }
 
   async #isSettled(): Promise<boolean> {
+    if (this.#cluster.leader() === undefined) return false;
     const ready = (await this.#serving()).filter(
       ({ healthy, isLeader, inSync }) => healthy && (isLeader || inSync !== false),
     );
@@ -279,8 +392,11 @@ export class ExceptionRun {
     await this.#until("the recovery", () => this.#isSettled());
     const state = await this.#read(cluster, cluster.leader());
     this.#check(state);
-    for (const name of cluster.followers())
-      assert.deepEqual(await this.#read(cluster, name), state);
+    const copies = this.#nodes().map((node) =>
+      node.read((one) => structuredClone(one), { level: "ONE" }),
+    );
+    const [first, ...others] = await cluster.run(Promise.all(copies));
+    for (const other of others) assert.deepEqual(other, first, "the replicas differ");
   }
 
   /** @param position - the log index up to which the state must hold the acknowledged calls */
@@ -313,13 +429,13 @@ export class ExceptionRun {
     const expected = await this.#read(cluster, cluster.leader());
     const toEnd = this.#random.chance(1, 2);
     const { restored, position } = await stageRestore(cluster, this.#random, toEnd);
-    await restored.start("a", releaseOf("a", this.#round));
+    await restored.start("a", releaseOf(this.#other));
     const state = await this.#read(restored, "a");
     this.#check(state, position);
     assert.deepEqual(state, toEnd ? expected : expected.slice(0, state.length));
     // An earlier position may precede the entry that sets the format level.
     if (!toEnd && state.length === 0) return;
-    const thrown = restored.run(restored.node("a").apply(this.#command("restored", ["a"])));
+    const thrown = restored.run(restored.node("a").apply(this.#command("throws")));
     await assert.rejects(thrown, { code: "INVALID", outcome: "not_applied" });
     assert.deepEqual(await this.#read(restored, "a"), state);
     this.events.add("restored");

@@ -53,3 +53,26 @@ it("SM-30 a state that cannot be serialized is rebuilt only if initial() repeats
   const shared = await depositAndThrow("standalone", { initial: () => empty });
   expect((await shared.health("a")).reason).toContain("initial() returned another state");
 });
+
+it.each(["standalone", "raft"])(
+  "SM-30 a constant from migrate does not repeat commands in %s",
+  async (mode) => {
+    const empty = { balance: 0 };
+    const migrate = (state) => void Object.assign(state, { account: empty });
+    const cluster = await depositAndThrow(mode, { initial: () => ({}), version: 2, migrate });
+    expect(await balances(cluster)).toEqual(cluster.each(100));
+  },
+);
+
+it("SM-30 a constant that commands change stops the rebuild, and a new process has the right state", async () => {
+  const load = (empty = { balance: 0 }) => ({
+    initial: () => ({}),
+    apply: (state, amount) => apply(Object.assign(state, { account: empty }), amount),
+  });
+  const cluster = await ReleaseCluster.of("standalone", load());
+  await cluster.apply(100);
+  await expect(cluster.apply(-1)).rejects.toThrow();
+  expect((await cluster.health("a")).reason).toContain("such as a module constant");
+  await cluster.deploy(["a"], load(), "kill");
+  expect(await balances(cluster)).toEqual([100]);
+});

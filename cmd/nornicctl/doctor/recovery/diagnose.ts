@@ -11,6 +11,7 @@ import type { Finding } from "../finding.js";
 import { findNode, ownEndpoint } from "../own-node.js";
 import { examineNode, toFinding } from "../problems.js";
 import type { Context } from "./context.js";
+import { planUndecided } from "./failed-entry.js";
 import { chooseSide, type Plan, refusal } from "./plan.js";
 import { planRunning } from "./running.js";
 import { planStopped } from "./stopped.js";
@@ -44,6 +45,10 @@ async function assess(context: Context): Promise<Assessment> {
       hasData,
     };
   }
+  // An application need not have an admin port, and this plan uses only its files.
+  const hasEndpoint = (options.endpoint ?? ownEndpoint(loaded.config)) !== undefined;
+  const undecided = hasEndpoint || options.lost ? undefined : planUndecided(directories);
+  if (undecided !== undefined) return { plan: undecided, findings: [], hasData: true };
   const client = new Client({ ...options, endpoint: endpointOf(context) }, io.env);
   const { health, problems } = await examineNode(client);
   const { nodeId, stored } = peekIdentity(nodeFileSystem(), directories.replicationDir);

@@ -1,11 +1,29 @@
 import type { DataDirectories } from "../../../../pkg/data-dir/layout.js";
+import { BoundFiles } from "../../../../pkg/replication/abort/bound-files.js";
 import { readProgress } from "../../../../pkg/replication/skip/apply-progress.js";
 import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
+import { AFTER_WAIVER } from "../../commands/skip-entry.js";
 import { onFiles, type Plan } from "./plan.js";
 
+/** Plans for the commands that throw, and whose outcome on a former leader is unknown. */
+export function planUndecided({ replicationDir }: DataDirectories): Plan | undefined {
+  const { index, absent = [] } =
+    new BoundFiles(nodeFileSystem(), replicationDir).read("undecided") ?? {};
+  if (index === undefined) return undefined;
+  return {
+    problem: `the command of entry ${index} throws, and its outcome on a former leader is unknown`,
+    steps: [onFiles("skip-entry", `${index}`, ...(absent.length > 0 ? ["--force"] : []))],
+    loses:
+      "that command and the later ones that throw, even if they were acknowledged; to lose nothing, start a member with that leader's release instead",
+    next: AFTER_WAIVER,
+  };
+}
+
 /** Plans for an entry at which the application's state machine has failed or stalled. */
-export function planFailedEntry({ replicationDir }: DataDirectories): Plan | undefined {
-  const failed = readProgress(nodeFileSystem(), replicationDir)?.failed;
+export function planFailedEntry(directories: DataDirectories): Plan | undefined {
+  const undecided = planUndecided(directories);
+  if (undecided !== undefined) return undecided;
+  const failed = readProgress(nodeFileSystem(), directories.replicationDir)?.failed;
   if (failed === undefined) return undefined;
   const { from, to } = failed;
   if (from !== to) {

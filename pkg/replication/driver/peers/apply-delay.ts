@@ -5,6 +5,8 @@ import { CommitTimes, type ReplicaPosition } from "../../progress/index.js";
 /** A follower that gathers batches has shorter delays in normal operation. They count as 0. */
 const DELAY_MS_MIN = 200;
 const PROBE_INTERVAL_MS = 250;
+/** A lost state skips its entries at once, but is the worst choice for a successor. */
+const LOST_DELAY_MS = 3_600_000;
 
 /**
  * DR-23: measures how long this node's state machine has kept work waiting: the oldest committed
@@ -13,12 +15,12 @@ const PROBE_INTERVAL_MS = 250;
  */
 export class ApplyDelay {
   ms: number = 0;
-  readonly #machine: Pick<StateMachine, "getWALPosition">;
+  readonly #machine: Pick<StateMachine, "getWALPosition" | "lost">;
   #unapplied: CommitTimes | undefined;
   #probedMs: number = Number.NEGATIVE_INFINITY;
   #isProbing: boolean = false;
 
-  constructor(machine: Pick<StateMachine, "getWALPosition">) {
+  constructor(machine: Pick<StateMachine, "getWALPosition" | "lost">) {
     this.#machine = machine;
   }
 
@@ -34,6 +36,7 @@ export class ApplyDelay {
     const probeMs = this.#isProbing ? Math.round(nowMs - this.#probedMs) : 0;
     const ms = Math.max(probeMs, this.#unapplied?.behindMs(applied, nowMs) ?? 0);
     this.ms = ms < DELAY_MS_MIN ? 0 : ms;
+    if (this.#machine.lost !== undefined) this.ms = LOST_DELAY_MS;
   }
 
   async #probe(nowMs: number): Promise<void> {

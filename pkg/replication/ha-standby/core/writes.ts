@@ -2,7 +2,7 @@ import { setDiskConditions } from "../../core/applying.js";
 import { logWrites } from "../../core/log.js";
 import { note, refuse } from "../../core/turn.js";
 import { afterDiskCheck, diskFullReason } from "../../driver/disk-conditions.js";
-import type { Proposal } from "../../driver/effects.js";
+import { isAbort, type Proposal } from "../../driver/effects.js";
 import { advanceCommit, releaseReadyReads } from "./commit.js";
 import type { HaEffect, HaInput } from "./effects.js";
 import { startAutomaticSwitchover } from "./failover/admin-commands.js";
@@ -20,7 +20,7 @@ export type Refusal = Pick<Extract<HaEffect, { kind: "refuse" }>, "code" | "reas
 /** HA-6: appends the writes to the log, or refuses them without any effect. */
 export function onPropose(turn: Turn, input: Of<"propose">): void {
   if (input.proposals.length === 0) return;
-  const refusal = refusalOf(turn);
+  const refusal = refusalOf(turn, input.proposals.every(isAbort));
   if (refusal !== undefined) {
     const all = input.proposals.map((proposal) => proposal.ticket);
     refuse(turn, all, refusal.code, refusal.reason);
@@ -53,16 +53,20 @@ function refuseUnattainable(turn: Turn, proposals: readonly Proposal[]): readonl
   return proposals.filter((proposal) => !needsStandby(proposal));
 }
 
-/** Why this node cannot accept a write now; undefined if it can. */
-export function refusalOf(turn: Turn): Refusal | undefined {
+/**
+ * Why this node cannot accept a write now; undefined if it can.
+ * @param isDraining - a switchover or a stop waits for this write
+ */
+export function refusalOf(turn: Turn, isDraining = false): Refusal | undefined {
   const { s, options } = turn;
   if (s.phase === "starting") return { code: "NO_LEADER", reason: "the node is starting" };
-  if (s.phase === "stopping") return { code: "SHUTTING_DOWN", reason: "the node is stopping" };
+  if (s.phase === "stopping" && !isDraining)
+    return { code: "SHUTTING_DOWN", reason: "the node is stopping" };
   if (s.lead === null) return notPrimaryRefusal(turn);
   if (s.hard.commit < s.lead.readyIndex) {
     return { code: "NO_LEADER", reason: "the new primary does not accept writes yet" };
   }
-  if (s.lead.switchover !== null) {
+  if (s.lead.switchover !== null && !isDraining) {
     return {
       code: "NO_LEADER",
       reason: `a switchover to ${s.lead.switchover.target} is in progress`,

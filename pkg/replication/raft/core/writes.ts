@@ -2,6 +2,7 @@ import { setDiskConditions } from "../../core/applying.js";
 import { logWrites } from "../../core/log.js";
 import { leadershipOf, note, refuse, setLead } from "../../core/turn.js";
 import { afterDiskCheck, diskFullReason } from "../../driver/disk-conditions.js";
+import { isAbort } from "../../driver/effects.js";
 import { advanceCommit } from "./commit.js";
 import type { RaftEffect, RaftInput } from "./effects.js";
 import { replicateAll } from "./leadership.js";
@@ -14,7 +15,7 @@ type Refusal = Pick<Extract<RaftEffect, { kind: "refuse" }>, "code" | "reason">;
 /** RA-10, RA-12: appends writes in the current term, or refuses them with no effect. */
 export function onPropose(turn: Turn, { proposals }: Of<"propose">): void {
   if (proposals.length === 0) return;
-  const refusal = refusalOf(turn);
+  const refusal = refusalOf(turn, proposals.every(isAbort));
   if (refusal !== undefined) {
     const tickets = proposals.map((proposal) => proposal.ticket);
     refuse(turn, tickets, refusal.code, refusal.reason);
@@ -28,10 +29,12 @@ export function onPropose(turn: Turn, { proposals }: Of<"propose">): void {
   advanceCommit(turn);
 }
 
-function refusalOf(turn: Turn): Refusal | undefined {
+/** @param isDraining - a leader that stops without a successor waits for this write */
+function refusalOf(turn: Turn, isDraining: boolean): Refusal | undefined {
   const { s, rules } = turn;
   if (s.phase === "starting") return { code: "NO_LEADER", reason: "the node is starting" };
-  if (s.phase === "stopping") return { code: "SHUTTING_DOWN", reason: "the node is stopping" };
+  if (s.phase === "stopping" && !isDraining)
+    return { code: "SHUTTING_DOWN", reason: "the node is stopping" };
   if (s.lead === null) {
     return s.leader === null
       ? { code: "NO_LEADER", reason: "no leader is known" }

@@ -7,7 +7,15 @@ import {
   FULL,
   SPACE_AVAILABLE,
 } from "../../driver/disk-conditions.js";
-import type { Core, CoreView, Effect, Input, Proposal, Step } from "../../driver/effects.js";
+import {
+  type Core,
+  type CoreView,
+  type Effect,
+  type Input,
+  isAbort,
+  type Proposal,
+  type Step,
+} from "../../driver/effects.js";
 import { type Entry, encodeLevel } from "../../ports/index.js";
 import type { StandaloneInput } from "./inputs.js";
 import {
@@ -45,10 +53,9 @@ function onRecovered(state: StandaloneState, input: StandaloneInput): Standalone
 
 /** SA-3, SA-4: appends writes at the next indexes, or refuses them with no effect. */
 function onPropose(state: StandaloneState, input: Of<"propose">): StandaloneStep {
-  // A write that is being drained may need a marker to abort it.
-  const isDraining =
-    state.phase === "stopping" && input.proposals.every(({ kind }) => kind === "marker");
-  const refusal = isDraining ? undefined : refusalOf(state);
+  // A command that is being replayed or drained may need its abort.
+  const isExempt = state.phase !== "ready" && input.proposals.every(isAbort);
+  const refusal = isExempt ? undefined : refusalOf(state);
   if (refusal !== undefined) {
     const tickets = input.proposals.map((proposal) => proposal.ticket);
     return { state, effects: [{ kind: "refuse", tickets, ...refusal }] };
