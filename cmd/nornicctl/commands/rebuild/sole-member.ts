@@ -8,8 +8,10 @@ import type { Inventory } from "../../../../pkg/wiring/copies/inventory.js";
  */
 export async function wasSoleMember(
   { self, node, backup }: Inventory,
-  { raft }: Config,
+  { raft, region }: Config,
 ): Promise<boolean> {
+  // With a primary region, the nodes of the other regions are members too.
+  if (region.primary !== undefined && region.remotes.length > 0) return false;
   const history = backup.copies[0]?.history;
   if (!raft.bootstrap || !node.isEmpty || !history || !("lastConfig" in backup)) return false;
   const entry = await backup.lastConfig();
