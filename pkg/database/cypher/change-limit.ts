@@ -1,10 +1,11 @@
-import { STORAGE_LIMITS } from "../../storage/limits.js";
 import { CypherError } from "./errors.js";
 
 const IN_AUTOCOMMIT = "in autocommit mode (with a driver, session.run and not executeQuery)";
 
 export const SMALLER_BATCHES =
   "smaller batches (IN TRANSACTIONS OF … ROWS, or a procedure's batchSize)";
+
+const CHANGES_MAX_BELOW_LEVEL_11 = 100_000;
 
 /** The remedy for each kind of work that can exceed the limit. */
 export const SIZE_ADVICE = {
@@ -22,8 +23,8 @@ export class ChangeLimitError extends CypherError {
     work: keyof typeof SIZE_ADVICE,
   ) {
     const limit =
-      changesMax > STORAGE_LIMITS.operationsMax
-        ? `cannot fit its limit of ${STORAGE_LIMITS.commandBytesMax} bytes`
+      changesMax > CHANGES_MAX_BELOW_LEVEL_11
+        ? "cannot fit in one command"
         : "is the limit until nornicctl upgrade finish";
     const message = `The transaction changes more than ${changesMax} entities, which ${limit}. ${SIZE_ADVICE[work]}`;
     super("ArgumentError", "TooLarge", message, { phase: "runtime" });

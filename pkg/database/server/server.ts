@@ -197,21 +197,17 @@ async function openComponents(
   const shared = { importDir: config.importDir, budgets, tempFileBytesMax };
   const workers = createQueryPool({ path: storage.path, ...shared }, ports);
   opened.push(() => workers.close());
+  const readLevel = config.cluster.readConsistency;
+  const serviceDeps = { replicator, storage, readLevel, workers, transactions, ...ports };
   const service = createService({
-    replicator,
-    storage,
-    transactions,
-    ...ports,
+    ...serviceDeps,
     authentication: servesClients(config) ? authenticationOf(config) : { kind: "none" },
-    readLevel: config.cluster.readConsistency,
-    workers,
     memory: memory.requests,
     limits: memory.serviceLimits,
     ...nodeFilesOf(storage, { config, replicator, kind: STORED_GRAPH }),
     ...clusterDeps(config, replicator),
   });
-  const readLevel = config.cluster.readConsistency;
-  const sessionDeps = { replicator, storage, service, readLevel, workers, transactions, ...ports };
+  const sessionDeps = { ...serviceDeps, service };
   const queries = await openQueries({
     ...sessionDeps,
     ...shared,

@@ -15,7 +15,7 @@ const SETUP = "UNWIND range(1, 20000) AS i CREATE (:P {i: i})";
 const TOO_LARGE = [
   ["UNWIND range(1,12000) AS a UNWIND range(1,12000) AS b RETURN size(collect(b))", SETTING],
   ["UNWIND range(1,100) AS i RETURN size(collect(range(1,5000000)))", SETTING],
-  ["MATCH (a:P), (b:P) CREATE (a)-[:X]->(b)", /cannot fit its limit.*IN TRANSACTIONS/],
+  ["MATCH (a:P), (b:P) CREATE (a)-[:X]->(b)", /cannot fit in one command.*IN TRANSACTIONS/],
   ["MATCH (a:P), (b:P) RETURN a, b ORDER BY a.i + b.i", SETTING],
   ["MATCH (a:P), (b:P) RETURN size(collect({a: a, text: 'n' + b.i}))", SETTING],
 ] as const;

@@ -18,7 +18,7 @@ it("a transaction creates 156,000 entities, which as a list would not fit in a c
 
 it.each([
   [10, pairs(40_000), /more than 100000 entities.*upgrade finish.*IN TRANSACTIONS/],
-  [11, pairs(1_000_000), /cannot fit its limit of 16777216 bytes.*IN TRANSACTIONS/],
+  [11, pairs(1_000_000), /cannot fit in one command.*IN TRANSACTIONS/],
   [
     11,
     "UNWIND range(1, 300) AS i CREATE ({s: $s})",
