@@ -10,7 +10,7 @@ import { GatedNetwork } from "../../../cmd/testing/gated-network.js";
 import { loopbackAddresses, nodeEnvironment } from "../../../cmd/testing/launcher/index.js";
 import type { SqliteDatabase } from "../../../pkg/api/sqlite.js";
 import { sqliteFile } from "../../../pkg/data-dir/layout.js";
-import type { Network } from "../../../pkg/runtime/index.js";
+import type { Network, Stream } from "../../../pkg/runtime/index.js";
 import { sqlite } from "../../guarantees/drivers/sqlite.js";
 import { TestNode } from "../../guarantees/harness/node.js";
 import { repetition } from "../../support/lane-sampling.js";
@@ -73,8 +73,20 @@ async function deploy(mode: "raft" | "multi_region", sizes: readonly number[], h
     rmSync(home, { recursive: true });
   });
   const link = new GatedNetwork();
+  let unanswered: Stream[] | undefined;
+  // `doctor` does not dial through `link`, so eu answers no new connection while it runs.
+  const failOver = async (node: TestNode): Promise<string> => {
+    unanswered = [];
+    const output = await doctor(node, "--lost", "eu", "--yes");
+    for (const stream of unanswered) stream.destroy();
+    unanswered = undefined;
+    return output;
+  };
   const networkOf = ({ id, network }: TestNode): Network => ({
-    listen: (...args) => network.listen(...args),
+    listen: (address, options, accept) =>
+      network.listen(address, options, (stream) =>
+        unanswered && regions.eu.includes(id) ? unanswered.push(stream) : accept(stream),
+      ),
     connect(address, options) {
       const isToEu = regions.eu.some((one) => addressOf(one).endsWith(`:${address.port}`));
       return (isToEu === regions.eu.includes(id) ? network : link).connect(address, options);
@@ -91,7 +103,14 @@ async function deploy(mode: "raft" | "multi_region", sizes: readonly number[], h
     );
   await start(nodes);
   await ready(nodes);
-  return { nodes, link, start, old: nodes.slice(0, sizes[0]), survivors: nodes.slice(sizes[0]) };
+  return {
+    nodes,
+    link,
+    start,
+    failOver,
+    old: nodes.slice(0, sizes[0]),
+    survivors: nodes.slice(sizes[0]),
+  };
 }
 
 function ready(nodes: readonly TestNode[]): Promise<unknown> {
@@ -166,7 +185,7 @@ async function loseAndReturn(
   fate: string,
   isLossy: boolean,
 ): Promise<void> {
-  const { nodes, old, survivors, link, start } = await deploy("multi_region", sizes);
+  const { nodes, old, survivors, link, start, failOver } = await deploy("multi_region", sizes);
   const [us1] = survivors;
   const journal = new Journal();
   let endLoad = journal.load(old);
@@ -185,7 +204,7 @@ async function loseAndReturn(
   if (fate === "empty") for (const { dataDir } of old) rmSync(dataDir, { recursive: true });
 
   await us1.stop();
-  expect(await doctor(us1, "--lost", "eu", "--yes")).toMatch(/^exit 0\n.*first contact/s);
+  expect(await failOver(us1)).toMatch(/^exit 0\n.*first contact/s);
   await start([us1]);
   await expect.poll(() => votersOf(us1)).toEqual(["us1", "us2", "us3"].slice(0, sizes[1]));
   await ready(survivors);
@@ -234,7 +253,7 @@ it(
   "a failover adds the backup's later writes, and a second --lost removes the region",
   repetition(),
   async () => {
-    const { old, survivors, link, start } = await deploy("multi_region", [1, 3], true);
+    const { old, survivors, link, start, failOver } = await deploy("multi_region", [1, 3], true);
     const [us1] = survivors;
     const journal = new Journal();
     const isArchived = async ({ handle }: TestNode): Promise<boolean> => {
@@ -246,7 +265,7 @@ it(
     await journal.transfer(old[0]);
     await expect.poll(() => isArchived(old[0])).toBe(true);
     await us1.stop();
-    expect(await doctor(us1, "--lost", "eu", "--yes")).toMatch(/^exit 0\n.*rebuild/s);
+    expect(await failOver(us1)).toMatch(/^exit 0\n.*rebuild/s);
     await journal.transfer(old[0]);
     await start([us1]);
     await expect.poll(() => votersOf(us1)).toEqual(["us1", "us2", "us3"]);
@@ -263,13 +282,13 @@ it(
 );
 
 it("--keep undoes a mistaken failover", repetition(), async () => {
-  const { nodes, old, survivors, link, start } = await deploy("multi_region", [3, 1]);
+  const { nodes, old, survivors, link, start, failOver } = await deploy("multi_region", [3, 1]);
   const [[eu1], [us1]] = [old, survivors];
   const journal = new Journal();
   link.cut();
   await journal.transfer(eu1);
   await us1.stop();
-  expect(await doctor(us1, "--lost", "eu", "--yes")).toMatch(/^exit 0\n/);
+  expect(await failOver(us1)).toMatch(/^exit 0\n/);
   link.heal();
   await start([us1]);
   for (const node of old) await expect.poll(() => node.logged("node_superseded")).toHaveLength(1);

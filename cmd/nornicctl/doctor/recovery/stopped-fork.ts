@@ -34,23 +34,25 @@ export function planStoppedFork(
   };
 }
 
-/** The leaders that continue from a restore or a recovery, and lack entries of this node. */
+/** The peers that continue from a restore or a recovery, and lack entries of this node. */
 function forcedForks({ node, peers }: Inventory): HistoryConflict[] {
   const own = node.copies.find(({ kind }) => kind === "directory");
   return peers.flatMap(({ id, state, copies }) => {
     const theirs = copies.at(-1)?.history;
-    if (own === undefined || theirs === undefined || state !== "leader") return [];
+    if (own === undefined || theirs === undefined) return [];
     const { kind, common } = compareHistories(own.history, theirs);
     if (kind !== "forked" || Math.max(own.committed, own.lastWrite) <= common) return [];
-    if (forcedAfter(theirs, common).length === 0) return [];
     const superseded = HISTORY_RULES.supersededSide(own.history, theirs);
+    const peerLeads = state === "leader";
+    // A recovery supersedes this node even before its leader is elected.
+    if (superseded !== "own" && !(peerLeads && forcedAfter(theirs, common).length > 0)) return [];
     return {
       peer: id,
       relation: kind,
       commonIndex: common,
       ownIndex: own.history.last,
       peerIndex: theirs.last,
-      peerLeads: true,
+      peerLeads,
       ...(superseded && { superseded }),
     };
   });

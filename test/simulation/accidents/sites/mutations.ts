@@ -1,3 +1,4 @@
+import { HistoryKeeper } from "../../../../pkg/replication/driver/history-keeper.js";
 import { HISTORY_RULES, NodeHistory } from "../../../../pkg/replication/history/index.js";
 import { BOOTSTRAP_RULES } from "../../../../pkg/replication/raft/membership/discovery-plan.js";
 import type { Mutation } from "../mutations.js";
@@ -14,6 +15,13 @@ export const SITE_MUTATIONS: readonly Mutation[] = [
     configuration: "raft",
     seed: 2,
     plant: () => override(NodeHistory.prototype, { recordFence }),
+  },
+  // Forwarded requests bypass the refusal.
+  {
+    rule: "leaderRefusal",
+    configuration: "regions",
+    seed: 3,
+    plant: () => override(HistoryKeeper.prototype, { leaderRefusal: () => undefined }),
   },
   // The number of nodes decides, as between any other forked histories.
   {
