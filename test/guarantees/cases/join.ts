@@ -17,11 +17,13 @@ async function applicant(cluster: Cluster, driver: Driver, member: TestNode): Pr
   const { NORNICDB_DATA_DIR: _data, NORNICDB_CLUSTER_DATA_DIR: _log, ...env } = member.env;
   if (cluster.mode === "ha_standby")
     return cluster.newNode({ ...env, NORNICDB_CLUSTER_HA_ROLE: "standby" }, driver);
-  const mode = driver.kind.unsupported.multi_region ? "raft" : cluster.mode;
+  const hasPrimary = cluster.layout === "primary_region";
+  const mode = driver.kind.unsupported.multi_region && !hasPrimary ? "raft" : cluster.mode;
   const { NORNICDB_CLUSTER_REMOTE_REGIONS = "", NORNICDB_CLUSTER_BIND_ADDR = "" } = env;
   const settings = {
     ...(await raftSettings({ mode })),
     ...(mode === "multi_region" && { NORNICDB_CLUSTER_REMOTE_REGIONS }),
+    ...(hasPrimary && { NORNICDB_CLUSTER_PRIMARY_REGION: "eu" }),
     NORNICDB_CLUSTER_RAFT_JOIN: NORNICDB_CLUSTER_BIND_ADDR,
   };
   return cluster.newNode(settings, driver);

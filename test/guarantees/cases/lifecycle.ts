@@ -48,7 +48,8 @@ export const lifecycle: readonly Guarantee[] = [
     setup: THREADED,
     modes: REPLICATED_MODES,
     async run(cluster) {
-      const { driver, leader, follower, members, model } = cluster;
+      const { driver, leader, members, model } = cluster;
+      const follower = cluster.except(leader)[0] as TestNode;
       const runs: { readonly id: string; readonly task: Leadership }[] = [];
       const removers = members.map(({ id, handle }) =>
         handle.whileLeader((task) => runs.push({ id, task })),

@@ -101,13 +101,14 @@ export const options: readonly Guarantee[] = [
     title: "a write reaches the durability that it asks for, or is refused",
     setup: THREADED,
     async run(cluster) {
-      const { follower, mode } = cluster;
+      const { follower, layout } = cluster;
       const durability = {
         standalone: "local",
         ha_standby: "persisted",
         raft: "quorum",
         multi_region: "region",
-      }[mode];
+        primary_region: "quorum",
+      }[layout];
       const { receipt } = await cluster.put(follower, "durable", "1", { durability });
       expect(receipt.durability).toBe(durability);
       if (durability !== "region")

@@ -3,14 +3,19 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect } from "vitest";
-import { loopbackAddresses, nodeEnvironment } from "../../../cmd/testing/launcher/index.js";
+import {
+  loopback,
+  loopbackAddresses,
+  nodeEnvironment,
+} from "../../../cmd/testing/launcher/index.js";
 import { loadConfig, type Mode } from "../../../pkg/api/index.js";
 import { noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
 import { openWitness, type RunningWitness } from "../../../pkg/wiring/open-witness.js";
 import { type Environment, FAST_RECONNECT } from "../../harness/embedded-cluster.js";
 import { memoryVolume, type Volume } from "../../harness/faults/volumes.js";
+import { Links } from "../../scenario/links.js";
 import type { Content, Driver, Written } from "../drivers/driver.js";
-import type { Setup } from "./guarantee.js";
+import { type Layout, type Setup, THREADED } from "./guarantee.js";
 import { TestNode } from "./node.js";
 
 const MEMBERS: Readonly<Record<Mode, readonly string[]>> = {
@@ -26,10 +31,12 @@ const REMOTE = "remote";
 export class Cluster {
   readonly driver: Driver;
   readonly mode: Mode;
+  readonly layout: Layout;
+  readonly links = new Links();
   readonly home: string;
   /** The oracle: the acknowledged writes, applied to a plain object. */
   model: Content = {};
-  /** The nodes that share one log. */
+  /** The nodes that share one log. With a primary region, the last is the other region's learner. */
   readonly members: TestNode[] = [];
   /** The node of the second region, if there is one. */
   readonly #remotes: TestNode[] = [];
@@ -41,9 +48,10 @@ export class Cluster {
   #witness: RunningWitness | undefined;
   #names = 0;
 
-  constructor(driver: Driver, mode: Mode, setup: Setup) {
+  constructor(driver: Driver, layout: Layout, setup: Setup) {
     this.driver = driver;
-    this.mode = mode;
+    this.layout = layout;
+    this.mode = layout === "primary_region" ? "multi_region" : layout;
     this.#setup = setup;
     this.#volume = setup.volumeMib === undefined ? undefined : memoryVolume(setup.volumeMib);
     this.home = mkdtempSync(path.join(this.#volume?.directory ?? tmpdir(), "guarantees-"));
@@ -51,16 +59,21 @@ export class Cluster {
 
   async bootstrap(): Promise<void> {
     const { driver, mode, home } = this;
-    const { settings, hasBackup, hasOneRegion } = this.#setup;
+    const { settings, hasBackup, hasOneRegion, hasLinks } = this.#setup;
     const ids = MEMBERS[mode];
-    const remotes = mode === "multi_region" && !hasOneRegion ? [REMOTE] : [];
+    const hasPrimary = this.layout === "primary_region";
+    const remotes = hasPrimary || (mode === "multi_region" && !hasOneRegion) ? [REMOTE] : [];
     const addresses = await loopbackAddresses([...ids, ...remotes, WITNESS]);
+    const bound = new Map(addresses);
+    for (const id of hasLinks ? [...ids, ...remotes] : [])
+      addresses.set(id, loopback(await this.links.open(id, Number(bound.get(id)?.split(":")[1]))));
     const topology = {
       mode,
       voters: ids,
       members: ids,
       witness: WITNESS,
       regions: { eu: ids, us: remotes },
+      primaryRegion: hasPrimary ? "eu" : undefined,
       bootstrap: "once" as const,
     };
     const envOf = (id: string): Environment =>
@@ -68,6 +81,10 @@ export class Cluster {
     const create = (id: string): TestNode =>
       new TestNode(driver, {
         ...envOf(id),
+        ...(hasLinks && {
+          NORNICDB_CLUSTER_BIND_ADDR: bound.get(id) as string,
+          NORNICDB_CLUSTER_ADVERTISE_ADDR: addresses.get(id) as string,
+        }),
         NORNICDB_CLUSTER_THREADS: "single",
         NORNICDB_ADMIN_ADDR: "127.0.0.1:0",
         ...(mode === "ha_standby" && FAST_RECONNECT),
@@ -75,7 +92,7 @@ export class Cluster {
         ...settings,
       });
     this.members.push(...ids.map(create));
-    this.#remotes.push(...remotes.map(create));
+    (hasPrimary ? this.members : this.#remotes).push(...remotes.map(create));
     const secret = settings?.NORNICDB_CLUSTER_SECRET;
     if (mode === "ha_standby")
       this.#witnessEnv = { ...envOf(WITNESS), ...(secret && { NORNICDB_CLUSTER_SECRET: secret }) };
@@ -98,14 +115,15 @@ export class Cluster {
     return this.leaders[0] as TestNode;
   }
 
-  /** In `standalone`, the only node. */
+  /** In `standalone`, the only node. Cases on the default threads go through a remote learner. */
   get follower(): TestNode {
+    if (this.layout === "primary_region" && this.#setup === THREADED) return this.remote;
     return this.except(this.leader)[0] ?? this.leader;
   }
 
   /** The node of the second region. */
   get remote(): TestNode {
-    return this.#remotes[0] as TestNode;
+    return this.#replicas.find(({ id }) => id === REMOTE) as TestNode;
   }
 
   except(node: TestNode): readonly TestNode[] {
@@ -170,7 +188,9 @@ export class Cluster {
       if (!isLeader && inSync === false) return `${id} is not in sync`;
     }
     const { peers } = await this.leader.handle.health();
-    const full = peers.filter(({ role, healthy }) => healthy && /^(follower|sync_)/.test(role));
+    const full = peers.filter(
+      ({ id, role, healthy }) => healthy && (id === REMOTE || /^(follower|sync_)/.test(role)),
+    );
     return full.length === this.members.length - 1 ? undefined : JSON.stringify(peers);
   }
 
@@ -233,6 +253,7 @@ export class Cluster {
     await Promise.allSettled([...this.#replicas, ...this.#extras].map((node) => node.stop()));
     await this.stopWitness();
     rmSync(this.home, { recursive: true, force: true });
+    this.links.close();
     this.#volume?.destroy();
   }
 }

@@ -3,6 +3,9 @@ import type { Capability } from "../../../pkg/wiring/kinds/state-kind.js";
 import type { Environment } from "../../harness/embedded-cluster.js";
 import type { Cluster } from "./cluster.js";
 
+/** A mode, or `multi_region` with a primary region, which has every guarantee of `raft`. */
+export type Layout = Mode | "primary_region";
+
 export const RAFT_MODES: readonly Mode[] = ["raft", "multi_region"];
 export const REPLICATED_MODES: readonly Mode[] = ["ha_standby", ...RAFT_MODES];
 
@@ -12,6 +15,8 @@ export interface Setup {
   readonly hasBackup?: boolean;
   /** Omits the second region of `multi_region`, which would undo a rollback of the first. */
   readonly hasOneRegion?: boolean;
+  /** Connects the nodes through `cluster.links`, which can delay their messages. */
+  readonly hasLinks?: boolean;
   /** The only case of this setup starts the nodes itself. */
   readonly isUnstarted?: boolean;
   /** Puts all nodes on one volume of this size. */

@@ -6,13 +6,13 @@ import { GUARANTEES } from "../cases/index.js";
 import type { Driver } from "../drivers/driver.js";
 import { DRIVERS } from "../drivers/index.js";
 import { Cluster } from "./cluster.js";
-import type { Guarantee, Setup } from "./guarantee.js";
+import type { Guarantee, Layout, Setup } from "./guarantee.js";
 
 export interface Cell {
   /** `DRIVER/MODE/TOPIC`. */
   readonly path: string;
   readonly driver: Driver;
-  readonly mode: Mode;
+  readonly mode: Layout;
   readonly guarantee: Guarantee;
   readonly isInCi: boolean;
 }
@@ -28,6 +28,8 @@ const CI_MODES: Readonly<Record<string, readonly [Mode, ...Mode[]]>> = {
   ledger: ["raft"],
 };
 
+const CI_PRIMARY_REGION = /^(sqlite\/.*\/request-ids|own\/.*\/join)$/;
+
 /** The declared reason why a driver's kind does not run in a mode; undefined if it does. */
 export const unsupportedMode = ({ kind }: Driver, mode: Mode): string | undefined =>
   (kind.unsupported as Partial<Record<Mode, string>>)[mode];
@@ -37,9 +39,11 @@ export function cellsOf(driver: Driver, topic: string, guarantee: Guarantee): re
   const [preferred, ...more] = CI_MODES[driver.name] ?? ["raft"];
   const fallback = modes.length === 1 ? modes[0] : "raft";
   const inCi = [modes.includes(preferred) ? preferred : fallback, ...more];
-  return modes.map((mode) => {
+  const layouts: readonly Layout[] = modes.includes("raft") ? [...modes, "primary_region"] : modes;
+  return layouts.map((mode) => {
     const path = `${driver.name}/${mode}/${topic}`;
-    return { path, driver, mode, guarantee, isInCi: inCi.includes(mode) };
+    const isInCi = mode === "primary_region" ? CI_PRIMARY_REGION.test(path) : inCi.includes(mode);
+    return { path, driver, mode, guarantee, isInCi };
   });
 }
 
@@ -56,7 +60,7 @@ export function isSelected({ path, isInCi }: Cell): boolean {
 
 /** Defines a test for each cell of a driver. Those that are not selected count as skipped. */
 export function testGuarantees(driver: Driver, all: readonly Cell[] = CELLS): void {
-  for (const mode of MODES) {
+  for (const mode of [...MODES, "primary_region"]) {
     const cells = all.filter((cell) => cell.driver === driver && cell.mode === mode);
     for (const setup of new Set(cells.map(({ guarantee }) => guarantee.setup))) {
       const sharing = cells.filter(({ guarantee }) => guarantee.setup === setup);

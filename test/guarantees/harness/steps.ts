@@ -66,7 +66,7 @@ export async function restoredNode(
   ...command: readonly (string | number)[]
 ): Promise<TestNode> {
   // The data of a region opens only as a region.
-  const isRegion = cluster.mode === "multi_region";
+  const isRegion = cluster.layout === "multi_region";
   const node = cluster.newNode(isRegion ? await raftSettings(cluster) : {});
   await node.ctl(...command);
   if (isRegion) await node.ctl("recover", "--yes");
