@@ -28,7 +28,7 @@ const CI_MODES: Readonly<Record<string, readonly [Mode, ...Mode[]]>> = {
   ledger: ["raft"],
 };
 
-const CI_PRIMARY_REGION = /^(sqlite\/.*\/request-ids|own\/.*\/join)$/;
+const CI_PRIMARY_REGION = /^sqlite\/.*\/request-ids$/;
 
 /** The declared reason why a driver's kind does not run in a mode; undefined if it does. */
 export const unsupportedMode = ({ kind }: Driver, mode: Mode): string | undefined =>
