@@ -20,7 +20,14 @@ const own = {
 
 function reportOf(lastIndex: number, lastTerm: number | undefined, id = "database"): MemberReport {
   const indexes = { firstIndex: 1, lastIndex, commitIndex: 5, appliedIndex: 5 };
-  const health = { ...indexes, mode: "raft", nodeId: "b", leaderId: null, history: { id } };
+  const health = {
+    ...indexes,
+    mode: "raft",
+    nodeId: "b",
+    leaderId: null,
+    peers: [],
+    history: { id },
+  };
   return { seed: { address: "b" }, health, report: { lastTerm } } as MemberReport;
 }
 
