@@ -101,7 +101,7 @@ it("copies are plain files, and what cannot be replicated changes nothing", asyn
   const other = new sqlite3.Database(FILE);
   const directory = scratchDirectory();
   const files = ["a", "b", "c"].map((name) => path.join(directory, name));
-  await promised(other.backup(files[0]), "step", -1);
+  await promised(other.backup(files[0]).step(-1).step(1), "finish");
   await promised(other, "run", "VACUUM INTO ?", files[1]);
   const image = db.serialize();
   await db.backup(files[2], {
@@ -127,6 +127,8 @@ it("copies are plain files, and what cannot be replicated changes nothing", asyn
   }
   expect(() => db.loadExtension("vec")).toThrow(/loadExtension\(\) is not supported/);
   expect(() => other.on("change", () => {})).toThrow(/"change" is not supported/);
+  other.prepare("");
+  await promised(other, "close");
 
   db.exec("CREATE TABLE d (id INTEGER PRIMARY KEY, p REFERENCES d DEFERRABLE INITIALLY DEFERRED)");
   expect(() => db.exec("BEGIN; INSERT INTO d VALUES (1, 2); COMMIT")).toThrow(

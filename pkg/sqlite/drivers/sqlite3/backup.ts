@@ -65,6 +65,8 @@ export class Backup extends EventEmitter {
   step(pages: unknown, given?: unknown): this {
     if (typeof pages !== "number") throw new TypeError("Argument 0 must be an integer");
     this.#schedule(optionalCallback(given, 1), async () => {
+      // The usual loop steps while `idle`, and only then tests `completed`.
+      if (this.completed && given === undefined) return [];
       if (!this.#isActive) throw misuse("Backup is already finished");
       try {
         await this.#step(pages);

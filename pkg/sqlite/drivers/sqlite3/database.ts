@@ -35,6 +35,9 @@ export class ReplicatedDatabase extends EventEmitter {
       mode: { value: mode },
       [HANDLE]: { value: handle },
     });
+    this.on("removeListener", (event) => {
+      if (this.listenerCount(event as string) === 0) handle.events.delete(event);
+    });
     const isReadOnly =
       (mode & OPEN_READWRITE) === 0 || /^file:.*[?&](mode=ro|immutable=1)\b/.test(filename);
     const options = {
@@ -128,7 +131,10 @@ export class ReplicatedDatabase extends EventEmitter {
   configure(...args: unknown[]): this {
     const [option, value] = args;
     if (args.length < 2) throw new TypeError("Expected 2 arguments");
-    if (option === "trace" || option === "profile") return this;
+    if (option === "trace" || option === "profile") {
+      handleOf(this).events[value ? "add" : "delete"](option);
+      return this;
+    }
     if (option === "change")
       throw refused('the event "change"', "record the changes with a trigger");
     if (option === "limit")
@@ -168,7 +174,7 @@ export class ReplicatedDatabase extends EventEmitter {
   }
 
   override on(event: string | symbol, listener: Callback): this {
-    if (event === "change") this.configure(event, true);
+    if (event === "change" || event === "trace" || event === "profile") this.configure(event, true);
     return super.on(event, listener);
   }
 

@@ -18,6 +18,8 @@ export class Handle {
   readonly scheduler = new Scheduler();
   /** The statements and backups that prevent `close()`. */
   unfinished = 0;
+  /** Which of the events `trace` and `profile` are turned on. */
+  readonly events = new Set<unknown>();
   isClosing = false;
   opened: DriverConnection | undefined;
 
@@ -81,7 +83,7 @@ export class Handle {
   }
 
   #emit(event: string, build: () => unknown[]): void {
-    if (this.database.listenerCount(event) === 0) return;
+    if (!this.events.has(event)) return;
     const args = build();
     systemTimers.soon(() => this.database.emit(event, ...args));
   }

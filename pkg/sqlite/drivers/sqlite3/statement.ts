@@ -144,8 +144,10 @@ export class Statement extends EventEmitter {
     this.#values = this.#prepared?.plan.parameters.names.map(() => null) ?? [];
     this.#phase = "prepared";
     if (this.#isSingleUse) return undefined;
-    handle.unfinished += 1;
-    dropped.register(this, handle, this);
+    if (text !== undefined) {
+      handle.unfinished += 1;
+      dropped.register(this, handle, this);
+    }
     return this.#report(callback, null);
   }
 
