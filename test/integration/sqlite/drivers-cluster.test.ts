@@ -65,9 +65,20 @@ it("a commit without a response is resolved, and applied once", async () => {
   });
   const db = new sqlite3.Database(FILE);
   await promised(db, "exec", `${SCHEMA}; BEGIN; ${INCREMENT}`);
-  for (const sql of ["COMMIT", INCREMENT])
-    await Promise.all([others[0].suspend(2_000), promised(db, "run", sql)]);
-  for (let n = 2; n < 20; n += 1) {
+  const whileSuspended = async (sql: string) => {
+    const resumed = others[0].suspend(2_000);
+    return promised(db, "run", sql)
+      .then(
+        () => "applied",
+        ({ code }) => code,
+      )
+      .finally(() => resumed);
+  };
+  // The resumed primary may expire the idle transaction before it executes the commit.
+  const outcome = await whileSuspended("COMMIT");
+  expect(["applied", "SQLITE_ABORT"]).toContain(outcome);
+  expect(await whileSuspended(INCREMENT)).toBe("applied");
+  for (let n = outcome === "applied" ? 2 : 1; n < 20; n += 1) {
     expect(await promised(db, "get", "SELECT n FROM t")).toEqual({ n });
     await others[0].call("execute", INCREMENT);
   }
