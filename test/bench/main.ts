@@ -26,6 +26,7 @@ const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>>
   console: () => import("./console.js"),
   transfer: () => import("./transfer.js"),
   sqlite: () => import("./sqlite.js"),
+  "sqlite-drivers": () => import("./sqlite-drivers.js"),
   reads: () => import("./reads.js"),
   "libsql-writes": () => import("./libsql-writes.js"),
   page: () => import("./page.js"),

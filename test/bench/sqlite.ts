@@ -93,18 +93,20 @@ function subjectOf(name: string): string {
   return subject === "plain" ? "openSqlite" : subject;
 }
 
-/** Runs a case on the leader. `cpuCores` covers all three nodes. */
+/** Runs a case on the leader, unless it names a follower. `cpuCores` covers all three nodes. */
 async function measure(nodes: readonly ChildProcess[], name: string): Promise<Measured> {
   const ask = <T>(what: string) => Promise.all(nodes.map((node) => request<T>(node, what)));
-  const leader = nodes[(await ask("leads")).indexOf(true)] as ChildProcess;
+  const node = nodes[(await ask("leads")).indexOf(!name.startsWith("follower"))] as ChildProcess;
   await ask("cores");
-  const measured = await request<Measured>(leader, name);
+  const measured = await request<Measured>(node, name);
   return { ...measured, cpuCores: (await ask<number>("cores")).reduce((sum, one) => sum + one) };
 }
 
-export async function run(): Promise<void> {
+export const run = (): Promise<void> => compare("sqlite", CASES);
+
+export async function compare(benchmark: string, cases: typeof CASES): Promise<void> {
   const home = mkdtempSync(path.join(process.env.BENCH_DIR ?? tmpdir(), "nornic-bench-"));
-  const names = [...new Set(Object.entries(CASES).flat(2))].filter((name) => SELECTED.test(name));
+  const names = [...new Set(Object.entries(cases).flat(2))].filter((name) => SELECTED.test(name));
   const subjects = new Map<string, Subject | undefined>();
   try {
     for (const subject of new Set(names.map(subjectOf))) {
@@ -121,7 +123,7 @@ export async function run(): Promise<void> {
       }),
     );
     const rows = measured.flatMap((row) => {
-      const others = measured.filter(({ name }) => CASES[row.name]?.includes(name));
+      const others = measured.filter(({ name }) => cases[row.name]?.includes(name));
       if (others.length === 0) return row;
       return others.map(({ name, opsPerSecond }) => ({
         ...row,
@@ -134,7 +136,7 @@ export async function run(): Promise<void> {
         ? ["dqlite needs golang-go and golang-github-canonical-go-dqlite-dev"]
         : [];
     printTable("three Raft processes, 1 or 64 calls in flight, rows of 100 bytes", rows, notes);
-    saveResults("sqlite", rows);
+    saveResults(benchmark, rows);
   } finally {
     await Promise.all([...subjects.values()].map((subject) => subject?.stop()));
     rmSync(home, { recursive: true, force: true, maxRetries: 5 });

@@ -3,6 +3,7 @@
 import path from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
+import { promisify } from "node:util";
 import Database from "better-sqlite3";
 import { keyValue } from "../../../examples/key-value/key-value.js";
 import { closedLoop, type Measured } from "./closed-loop.js";
@@ -65,6 +66,39 @@ async function sqliteCases(): Promise<Cases> {
   };
 }
 
+async function driverCases(): Promise<Cases> {
+  const { startDrivers } = await built("own-sqlite-drivers");
+  let leads = false;
+  const log = (_level: string, event: string): void => {
+    if (event.startsWith("became_")) leads = event === "became_leader";
+  };
+  const drivers = startDrivers(env, { log }, () => true, "");
+  const db: Database.Database = new drivers.Database("app.db");
+  const other = new drivers.sqlite3.Database("app.db");
+  db.transaction(() => db.prepare("SELECT 1 FROM sqlite_schema").get() ?? db.exec(SCHEMA))();
+  const write = db.prepare(WRITE);
+  const read = db.prepare(READ);
+  const readRows = (length: number): unknown => Array.from({ length }, () => read.get(nextKey()));
+  const insertRows = db.transaction(() => Array.from({ length: 1_000 }, () => write.run(value)));
+  const inserts = (): Measured => {
+    const startMs = performance.now();
+    insertRows();
+    const p50Ms = performance.now() - startMs;
+    return { opsPerSecond: 1_000 / p50Ms, p50Ms, p99Ms: Number.NaN, cpuCores: 0 };
+  };
+  const run = promisify(other.run).bind(other);
+  return {
+    leads: () => leads,
+    read: () => reads(() => read.get(nextKey())),
+    write: () => closedLoop(1, () => nextTurn(write.run(value))),
+    "write, sqlite3": () => closedLoop(1, () => run(WRITE, value)),
+    "follower reads, 1": () => closedLoop(1, () => nextTurn(readRows(1))),
+    "follower reads, 20": () => closedLoop(1, () => nextTurn(readRows(20))),
+    "inserts, 1000": inserts,
+    "follower inserts, 1000": inserts,
+  };
+}
+
 async function keyValueCases(): Promise<Cases> {
   const { openStateMachine }: typeof import("../../../pkg/api/index.js") = await built("index");
   const store = await openStateMachine(keyValue, { env });
@@ -76,7 +110,11 @@ async function keyValueCases(): Promise<Cases> {
   };
 }
 
-const cases = await (kind === "key-value" ? keyValueCases() : sqliteCases());
+const cases = await (kind === "key-value"
+  ? keyValueCases()
+  : kind === "driver"
+    ? driverCases()
+    : sqliteCases());
 let sampler = cpuSampler();
 cases.cores = () => {
   const cores = sampler();
