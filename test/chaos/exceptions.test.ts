@@ -4,7 +4,6 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { expect, it, onTestFinished } from "vitest";
-import { freePorts } from "../../cmd/testing/launcher/index.js";
 import { mayOtherNodeServe } from "../../pkg/replication/errors.js";
 import { clusterEnvironments } from "../harness/embedded-cluster.js";
 import { logTail } from "../harness/node-logs.js";
@@ -19,16 +18,23 @@ const NODES = [0, 1, 2];
 
 it("SM-24 leader kills and a rolling correction need no operator while commands throw", async () => {
   const environments = await clusterEnvironments("raft");
-  const ports = await freePorts(NODES.length);
+  const pending = NODES.map(() => new Map<number, (result: unknown) => void>());
+  let calls = 0;
   const logs = NODES.map((at) => logTail(`node ${at}`));
   const children: ChildProcess[] = [];
   let phase = "loading";
+  const respond = (at: number, id: number, result: unknown = { failure: "COMMIT_UNKNOWN" }) => {
+    pending[at].get(id)?.(result);
+    pending[at].delete(id);
+  };
   const start = (at: number, release: string) => {
-    const env = { ...environments[at], PORT: `${ports[at]}`, NORNICDB_CLUSTER_RELEASE_ID: release };
+    const env = { ...environments[at], NORNICDB_CLUSTER_RELEASE_ID: release };
     children[at] = spawn(process.execPath, [MEMBER, bundleUrl("index")], {
       env,
-      stdio: ["ignore", "pipe", "inherit"],
+      stdio: ["ignore", "pipe", "inherit", "ipc"],
     });
+    children[at].on("message", ({ id, result }) => respond(at, id, result));
+    children[at].on("disconnect", () => [...pending[at].keys()].map((id) => respond(at, id)));
     createInterface({ input: children[at].stdout }).on("line", (line) => logs[at]([line]));
   };
   const stop = (at: number, signal: NodeJS.Signals) =>
@@ -37,10 +43,12 @@ it("SM-24 leader kills and a rolling correction need no operator while commands 
     phase = "ended";
     await Promise.all(NODES.map((at) => stop(at, "SIGKILL")));
   });
-  const call = (at: number, route: string, body = {}) =>
-    fetch(`http://127.0.0.1:${ports[at]}/${route}`, { method: "POST", body: JSON.stringify(body) })
-      .then((response) => response.json())
-      .catch(() => ({ failure: "COMMIT_UNKNOWN" }));
+  const call = (at: number, method: string, args = {}) =>
+    new Promise((resolve) => {
+      const id = ++calls;
+      pending[at].set(id, resolve);
+      children[at].send({ id, method, args }, (error) => error && respond(at, id));
+    });
   const leaderOf = async (nodes: number[]) => {
     const find = async () => {
       const all = await Promise.all(

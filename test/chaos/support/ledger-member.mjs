@@ -1,6 +1,4 @@
 // A node of the chaos test `exceptions`. Its argument is the URL of the library.
-import { createServer } from "node:http";
-import { json } from "node:stream/consumers";
 
 const { openStateMachine, reject } = await import(process.argv[2]);
 const isCorrected = process.env.NORNICDB_CLUSTER_RELEASE_ID === "corrected";
@@ -28,18 +26,17 @@ const log = (level, event, text) => level !== "debug" && console.log(new Date(),
 const logger = { log, child: () => logger };
 const node = await openStateMachine(ledger, { env: process.env, logger });
 
-const ROUTES = {
-  "/apply": ({ command, requestId }) => node.apply(command, { requestId }),
-  "/health": () => node.health(),
-  "/compact": () => node.replicator.compact({ timeoutMs: 60_000 }),
-  "/payments": () => node.read(({ payments }) => payments, { level: "LEADER" }),
+const METHODS = {
+  apply: ({ command, requestId }) => node.apply(command, { requestId }),
+  health: () => node.health(),
+  compact: () => node.replicator.compact({ timeoutMs: 60_000 }),
+  payments: () => node.read(({ payments }) => payments, { level: "LEADER" }),
 };
-createServer(async (request, response) => {
-  const result = await json(request)
-    .then(ROUTES[request.url])
-    .catch(({ code, rejection, exception }) => ({
-      failure: (rejection ?? exception)?.name ?? code,
-    }));
-  response.end(JSON.stringify(result));
-}).listen(Number(process.env.PORT), "127.0.0.1");
+process.on("message", async ({ id, method, args }) => {
+  const result = await METHODS[method](args).catch(({ code, rejection, exception }) => ({
+    failure: (rejection ?? exception)?.name ?? code,
+  }));
+  process.send({ id, result });
+});
+process.on("disconnect", () => process.exit());
 process.once("SIGTERM", () => node.close().then(() => process.exit()));
