@@ -20,6 +20,8 @@ const NO_DELAY: Delay = { latencyMs: 0, jitterPercent: 0 };
  * them later.
  */
 export class Links {
+  /** If set, a connection to a stopped node stays silent, as to a lost machine, instead of closing. */
+  hidesStoppedNodes = false;
   readonly #proxies = new Map<string, NodeProxy>();
   readonly #delays = new Map<string, Delay>();
   readonly #cuts = new Set<string>();
@@ -133,7 +135,9 @@ class NodeProxy {
     const outbound = connect({ port: this.#listenPort, host: HOST, noDelay: true });
     this.#track(outbound);
     inbound.on("close", () => outbound.destroy());
-    outbound.on("close", () => inbound.destroy());
+    outbound.on("close", () => {
+      if (!this.#links.hidesStoppedNodes || outbound.bytesRead > 0) inbound.destroy();
+    });
     const forward = new Pipe(this.#links, caller, this.#node, outbound);
     const backward = new Pipe(this.#links, this.#node, caller, inbound);
     this.#links.join(forward, outbound);

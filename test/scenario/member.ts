@@ -60,22 +60,24 @@ export class Member {
     this.#environment = { ...this.#environment, ...environment };
   }
 
+  get settings(): Record<string, string> {
+    const given = Object.entries({ ...FAST, ...this.#environment });
+    return {
+      ...Object.fromEntries(given.filter(([, value]) => value !== "")),
+      NORNICDB_CLUSTER_NODE_ID: this.id,
+      NORNICDB_CLUSTER_BIND_ADDR: `127.0.0.1:${this.#listenPort}`,
+      NORNICDB_CLUSTER_ADVERTISE_ADDR: this.address,
+      ...THREAD_SETTINGS,
+      NORNICDB_DATA_DIR: this.folder,
+      NORNICDB_CLUSTER_DATA_DIR: path.join(this.folder, "replication"),
+      NORNICDB_HTTP_ADDR: "127.0.0.1:0",
+      NORNICDB_BOLT_ENABLED: "false",
+    };
+  }
+
   /** @throws ReplicationError when the node refuses to start */
   async start(): Promise<void> {
-    const given = Object.entries({ ...FAST, ...this.#environment });
-    const { config } = program.loadConfig({
-      env: {
-        ...Object.fromEntries(given.filter(([, value]) => value !== "")),
-        NORNICDB_CLUSTER_NODE_ID: this.id,
-        NORNICDB_CLUSTER_BIND_ADDR: `127.0.0.1:${this.#listenPort}`,
-        NORNICDB_CLUSTER_ADVERTISE_ADDR: this.address,
-        ...THREAD_SETTINGS,
-        NORNICDB_DATA_DIR: this.folder,
-        NORNICDB_CLUSTER_DATA_DIR: path.join(this.folder, "replication"),
-        NORNICDB_HTTP_ADDR: "127.0.0.1:0",
-        NORNICDB_BOLT_ENABLED: "false",
-      },
-    });
+    const { config } = program.loadConfig({ env: this.settings });
     const start = config.witness ? program.startWitness : program.startServer;
     this.#server = await start(config, recordingLogger(this.lines, this.id));
   }

@@ -7,6 +7,7 @@ import { compacted } from "./compacted.js";
 import { config } from "./config.js";
 import { conflicts } from "./conflicts.js";
 import { cut } from "./cut.js";
+import { doctor } from "./doctor.js";
 import { end } from "./end.js";
 import { equal } from "./equal.js";
 import { heal } from "./heal.js";
@@ -45,6 +46,7 @@ export const COMMANDS: ReadonlyMap<string, Command> = new Map(
     config,
     conflicts,
     cut,
+    doctor,
     end,
     equal,
     heal,

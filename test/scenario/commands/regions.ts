@@ -6,9 +6,10 @@ import { environmentOf } from "./start.js";
 
 export const regions: Command = {
   usage:
-    "regions REGION=NODE,… … [strategy=S] [cross=M] [election=D] …: starts a Raft cluster per region, led by its first node",
+    "regions REGION=NODE,… … [primary=REGION] [strategy=S] [cross=M] [election=D] …: starts a Raft cluster per region, or one for all, led by its first node",
   async run(context, args) {
     const settings = environmentOf(args);
+    const primary = settings.NORNICDB_CLUSTER_PRIMARY_REGION;
     const all = args.rest().map(([name, nodes]) => ({ name, nodes }));
     const byRegion = Object.fromEntries(all.map(({ name, nodes }) => [name, nodes.split(",")]));
     await Promise.all(
@@ -23,12 +24,14 @@ export const regions: Command = {
           // Clears the list that a restarted node may have from an earlier command.
           NORNICDB_CLUSTER_REMOTE_REGIONS: "",
           ...modeEnvironment(topology, member.id, address),
+          ...(primary && { NORNICDB_CLUSTER_CROSS_REGION_BATCH_TIMEOUT: "" }),
           ...settings,
         });
       }
       await Promise.all(members.map((member) => member.start()));
     }
-    const leaders = all.map(({ nodes }) => nodes.split(",", 1)[0] as string);
+    const leading = all.filter(({ name }) => name === (primary ?? name));
+    const leaders = leading.map(({ nodes }) => nodes.split(",", 1)[0] as string);
     for (const id of leaders) await lead.run(context, new Arguments(id));
     for (const id of leaders) {
       await context.until(`${id} streams to every remote region`, async () => {
@@ -36,6 +39,8 @@ export const regions: Command = {
         return seen.every(({ state }: { readonly state: string }) => state === "streaming");
       });
     }
-    return all.map(({ name }, at) => `${leaders[at]} leads ${name}`).join(", ");
+    for (const id of primary ? Object.values(byRegion).flat() : [])
+      await context.until(`${id} has joined`, async () => (await context.health(id)).healthy);
+    return leading.map(({ name }, at) => `${leaders[at]} leads ${name}`).join(", ");
   },
 };
