@@ -1,16 +1,18 @@
 /** The error of a node's last start, which `doctor` could not reproduce as another process and user. */
 
 import { createHash } from "node:crypto";
-import { lstatSync, readFileSync, unlinkSync, writeFileSync } from "node:fs";
+import { existsSync, lstatSync, readFileSync, statSync, unlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { messageOf } from "../base/message-of.js";
-import { FILES } from "./layout.js";
+import { type DataDirectories, FILES } from "./layout.js";
 
 const MESSAGE_LENGTH_MAX = 4_000;
 const BYTES_MAX = 64 * 1024;
 
 export interface StartFailure {
+  /** The file of this record. */
+  readonly path: string;
   readonly message: string;
   /** The setting at fault. */
   readonly field: string | undefined;
@@ -59,9 +61,25 @@ export function clearStartFailure(dataDir: string): void {
   for (const path of pathsOf(dataDir)) attempt(() => unlinkSync(path));
 }
 
-export function readStartFailure(dataDir: string): StartFailure | undefined {
-  const found = pathsOf(dataDir).flatMap((path) => attempt(() => readRecord(path)));
-  return found.sort((a, b) => b.atMs - a.atMs)[0];
+/**
+ * Any user can create the record in the temporary directory. It therefore loses its hint, and counts
+ * only if the data directory belongs to that user, or belongs to root and holds no node yet.
+ */
+export function readStartFailure({
+  dataDir,
+  replicationDir,
+}: DataDirectories): StartFailure | undefined {
+  const [inside = [], outside = []] = pathsOf(dataDir).map((path) =>
+    attempt(() => readRecord(path)),
+  );
+  const [owner = 0] = attempt(() => statSync(dataDir).uid);
+  const holdsNode = [join(replicationDir, FILES.identity), join(dataDir, FILES.leases)].some(
+    existsSync,
+  );
+  const trusted = outside
+    .filter(({ uid }) => uid === owner || (owner === 0 && !holdsNode))
+    .map((record) => ({ ...record, hint: undefined }));
+  return [...inside, ...trusted].sort((a, b) => b.atMs - a.atMs)[0];
 }
 
 function readRecord(path: string): StartFailure {
@@ -69,6 +87,7 @@ function readRecord(path: string): StartFailure {
   if (!stats.isFile() || stats.size > BYTES_MAX) throw new Error(`${path} is not a record`);
   const { message, field, hint, gids = [] } = JSON.parse(readFileSync(path, "utf8"));
   return {
+    path,
     message: `${message}`,
     field,
     hint,

@@ -47,7 +47,7 @@ for (const driver of DRIVERS) {
       const env = { ...(await raftSettings({ mode })), NORNICDB_DATA_DIR: testDirectory() };
       const node = new TestNode(driver, env);
       await expectRefusal(node.start(), "INVALID", unsupportedMode(driver, mode));
-      expect(node.files().filter((file) => !file.startsWith("LOCK"))).toEqual([]);
+      expect(node.files().filter((file) => !/^(LOCK|start-failure\.json$)/.test(file))).toEqual([]);
     });
   }
 }

@@ -1,5 +1,6 @@
 import { statSync } from "node:fs";
 import type { Config } from "../../../pkg/config/index.js";
+import { directoriesIn } from "../../../pkg/data-dir/layout.js";
 import { readStartFailure, type StartFailure } from "../../../pkg/data-dir/start-failure.js";
 import { timeText } from "../output.js";
 import { show } from "../response-fields.js";
@@ -7,13 +8,13 @@ import { nearestExistingDirectory } from "./data.js";
 import type { Finding } from "./finding.js";
 
 /** Reports the error that the last start of a stopped node has recorded. */
-export function checkLastStart({ dataDir }: Config): Finding[] {
-  const failure = readStartFailure(dataDir);
+export function checkLastStart(config: Config): Finding[] {
+  const failure = readStartFailure(directoriesIn(config));
   if (failure === undefined) return [];
-  const { atMs, field, message, hint = "correct the cause" } = failure;
+  const { path, uid, atMs, field, message, hint = "correct the cause" } = failure;
   const cause = `${field === undefined ? "" : `${field}: `}${message.replaceAll("\n", "; ")}`;
-  const detail = show(`failed at ${timeText(atMs)}: ${cause}`);
-  const next = `${show(hint)}; then start the node, which clears this finding`;
+  const detail = show(`failed at ${timeText(atMs)}, as user ${uid}: ${cause}`);
+  const next = `${show(hint)}; then start the node, or remove ${path}`;
   return [{ name: "last start", status: "fail", detail, next }];
 }
 
@@ -23,7 +24,7 @@ export function checkLastStart({ dataDir }: Config): Finding[] {
  */
 export function checkOwner(config: Config): Finding[] {
   if (process.getuid === undefined) return [];
-  const failure = readStartFailure(config.dataDir);
+  const failure = readStartFailure(directoriesIn(config));
   const user = failure ?? secretOwner(config);
   if (user === undefined || user.uid === 0) return [];
   const directories = config.witness ? [config.dataDir] : [config.dataDir, config.cluster.dataDir];

@@ -160,6 +160,9 @@ it(
     );
     expect(await doctorOf(env, "--yes")).toMatch(/^exit 2\n.*last start .*EACCES.*chown -R 65534/s);
     expect(readdirSync(volume)).toEqual([]);
+    // A stranger's attempt to start says nothing about the node of another user.
+    chownSync(volume, 65533, 65533);
+    expect(await doctorOf(env)).not.toContain("last start");
     chownSync(volume, 65534, 65534);
     expect(await doctorOf(env, "--yes")).toMatch(/^exit 0\n.*step 1/s);
     expect(await doctorOf(env)).not.toContain("last start");
