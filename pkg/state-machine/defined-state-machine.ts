@@ -266,7 +266,9 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
 
   #beginRebuild(thrown?: unknown): void {
     const { position, application } = this.#state;
-    const discarded = thrown instanceof AsyncCommandError ? undefined : application;
+    // Hashing a large state twice would lengthen the pause by a third.
+    const isChecked = application.findings !== undefined || !this.#isLarge();
+    const discarded = isChecked && !(thrown instanceof AsyncCommandError) ? application : undefined;
     const next = toLogIndex(position.index + 1);
     this.#rebuild = new Rebuild(this.definition, this.#initial, this.#deps, next, discarded);
   }
