@@ -1,4 +1,5 @@
 import type { History as LogHistory, Relation } from "../../replication/history/index.js";
+import { supersededSide } from "../../replication/history/supersession.js";
 import type { TimelineDeps } from "../archive/timeline-writer.js";
 import { type Catalog, type History, isUnused } from "../catalog.js";
 import type { Identity, RestoredFrom } from "../identity.js";
@@ -255,6 +256,11 @@ export class Ownership {
     }
     if (writerOf(latest.identity) === writerOf(own)) return "displaced";
     const { appliedIndex, isLeader, term } = await source.status();
+    // HI-13: a recovery that has declared this node lost is no copy from which to reclaim.
+    if (supersededSide({ ...own.history, last: appliedIndex }, latest.identity.history) === "own") {
+      this.#hasYielded = true;
+      return "displaced";
+    }
     const other = classifyWriter(own, appliedIndex, latest.identity);
     if (term !== this.term || other !== "copy") {
       if (other === "predecessor" && isLeader) return "displaced";

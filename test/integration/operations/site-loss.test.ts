@@ -271,10 +271,12 @@ it(
     await expect.poll(() => votersOf(us1)).toEqual(["us1", "us2", "us3"]);
     expect(await journal.takeMissing(us1)).toEqual([2]);
     expect(await doctor(survivors[1], "--lost", "eu", "--yes")).toMatch(/^exit 0\n.*remove eu1/s);
+    await expect.poll(async () => (await old[0].handle.health()).backup?.state).toBe("failing");
     link.heal();
     await expect.poll(() => old[0].logged("node_superseded")).toHaveLength(1);
     await journal.verify(survivors);
     await expect.poll(() => isArchived(us1)).toBe(true);
+    expect(old[0].logged("backup_reclaimed")).toEqual([]);
     expect((await old[0].handle.health()).backup?.state).toBe(
       (await survivors[1].handle.health()).backup?.state,
     );

@@ -122,7 +122,10 @@ export function detach(turn: Turn, reason: string): void {
 export function onFence(turn: Turn, isFenced: boolean): void {
   const { s } = turn;
   s.fenced = isFenced;
-  if (isFenced) becomeFollower(turn, s.hard.term, null, "a recovery has replaced the membership");
+  // A former leader is responsible for the backup until its term ends.
+  const mayHaveLed = s.phase !== "starting" && s.hard.votedFor === turn.options.id;
+  const term = (s.hard.term + (mayHaveLed ? 1 : 0)) as Term;
+  if (isFenced) becomeFollower(turn, term, null, "a recovery has replaced the membership");
 }
 
 /** Records a valid message from the current leader (Raft paper, section 5.2). */
