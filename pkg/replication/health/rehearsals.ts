@@ -2,7 +2,7 @@ import { messageOf } from "../../base/message-of.js";
 import type { Clock } from "../../runtime/index.js";
 import type { HealthProblem } from "./problem.js";
 
-const INTERVAL_MS = 30_000;
+const INTERVAL_MS = 60_000;
 /** The interval after a failure. */
 const RETRY_MS = 5_000;
 /** `refresh` keeps a result that is younger than this, because the console polls for diagnostics. */

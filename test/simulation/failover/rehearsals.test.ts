@@ -12,7 +12,7 @@ import {
 } from "./deployments.js";
 
 /** One interval and one retry. */
-const DETECTION_MS = 37_000;
+const DETECTION_MS = 67_000;
 
 /** The problems of healthy nodes, as `host code subject`. */
 async function problems(nodes: ConfiguredNodes, hosts: string): Promise<string[]> {
