@@ -99,14 +99,15 @@ export class HistoryKeeper {
 
   /** HI-8, HI-14: why this node refuses a call of its own client. */
   clientRefusal(isLocalRead: boolean): ReplicationError | undefined {
-    return isLocalRead && !this.#deps.historyGate?.isSuperseded
-      ? undefined
-      : this.#isolationError();
+    const gate = this.#deps.historyGate;
+    return (isLocalRead ? gate?.isSuperseded : gate?.isIsolated)
+      ? this.#isolationError()
+      : undefined;
   }
 
   /** HI-15: why this node neither logs a write nor confirms a read, whichever node sent it. */
   leaderRefusal(): ReplicationError | undefined {
-    return this.#isolationError();
+    return this.#deps.historyGate?.isIsolated ? this.#isolationError() : undefined;
   }
 
   #isolationError(): ReplicationError | undefined {
