@@ -12,7 +12,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { NORNICD, ROOT } from "../harness/nornicd.js";
 import { NODE_PORT } from "../harness/peers/lab-proxies.js";
 import { requires } from "../harness/prerequisites.js";
-import { repeatUntil, until } from "../harness/until.js";
+import { until } from "../harness/until.js";
 import { startWriters, type Writer } from "./support/client-writers.js";
 import {
   BOLT_RECEIVE_TIMEOUT,
@@ -46,12 +46,6 @@ const SERVERS = {
       NORNICDB_SQL_ENABLED: "true",
       NORNICDB_SQL_ADDR: "0.0.0.0:5432",
     }),
-    async answers(node: RaftNode) {
-      return (
-        (await node.post("/query", { statement: "MATCH (p:Person) RETURN count(p)" })).status ===
-        200
-      );
-    },
     selectNames: 'SELECT name FROM people UNION ALL SELECT name FROM "Person"',
     async query(port: number, sql: string) {
       const client = new pg.Client(`postgresql://me@127.0.0.1:${port}`);
@@ -66,17 +60,6 @@ const SERVERS = {
       NORNICDB_HRANA_ADDR: `0.0.0.0:${NODE_PORT}`,
       NORNICDB_AUTH: CREDENTIALS,
     }),
-    async answers({ pool }: RaftNode) {
-      const { body } = await pool.request({
-        method: "POST",
-        path: "/v2/pipeline",
-        headers: { authorization: `Bearer ${CREDENTIALS}`, "content-type": "application/json" },
-        body: JSON.stringify({
-          requests: [{ type: "execute", stmt: { sql: "SELECT count(*) FROM people" } }],
-        }),
-      });
-      return (await body.json()).results?.[0].type === "ok";
-    },
     selectNames: "SELECT name FROM people",
     async query(port: number, sql: string) {
       const url = `http://127.0.0.1:${port}`;
@@ -147,7 +130,7 @@ it.for(["graph", "sqlite"] as const)(
   "%s: each client recovers as the table says, and no write is lost or repeated",
   requires("nginx", "haproxy", "ip", "namespaces"),
   async (kind) => {
-    const { answers, args, environment, query, selectNames, sqlPort } = SERVERS[kind];
+    const { args, environment, query, selectNames, sqlPort } = SERVERS[kind];
     await using lab = await NetworkLab.create(4);
     const { launcher, nodes } = await createNodes(
       IDS,
@@ -196,12 +179,7 @@ it.for(["graph", "sqlite"] as const)(
     expect(FAILURES).toEqual(Object.keys(inject));
 
     await restore();
-    // On a busy machine, the first SQL write can outlast the commit timeout.
-    await repeatUntil("the table exists", async () =>
-      onLeader("CREATE TABLE IF NOT EXISTS people (name text)").catch((error) => {
-        if (!error.message.includes("may or may not")) throw error;
-      }),
-    );
+    await onLeader("CREATE TABLE people (name text)");
     const first = await leaderOf(nodes);
     const clients = CLIENTS.filter(({ server }) => server === kind);
     const writers = await startWriters(lab, clients, `${lab.hosts[first.index].address}:7687`);
@@ -210,9 +188,6 @@ it.for(["graph", "sqlite"] as const)(
       const failedMs = performance.now();
       await inject[failure](await leaderOf(nodes));
       await leaderOf(nodes);
-      await Promise.all(
-        nodes.map((node) => node.server && until(`${node.id} answers`, () => answers(node))),
-      );
       const results = await Promise.all(
         writers.map((writer) => checkCell(writer, failure, failedMs)),
       );
