@@ -14,6 +14,7 @@ import { EMPTY_IMAGE, type Image, type Machine } from "./machine.js";
 import { MUTATIONS } from "./mutations.js";
 import { override } from "./override.js";
 import { runScenario } from "./run.js";
+import { SITE_MUTATIONS } from "./sites/mutations.js";
 import { World } from "./world.js";
 
 type Script = (
@@ -244,7 +245,10 @@ describe("identity checks that others cover in most runs", () => {
   });
 
   it("every rule has a mutation", () => {
-    const mutated = [...CASES.map(([rule]) => rule), ...MUTATIONS.map(({ rule }) => rule)];
+    const mutated = [
+      ...CASES.map(([rule]) => rule),
+      ...[...MUTATIONS, ...SITE_MUTATIONS].map(({ rule }) => rule),
+    ];
     expect(mutated).toEqual(
       expect.arrayContaining(Object.keys({ ...HISTORY_RULES, ...BOOTSTRAP_RULES })),
     );
