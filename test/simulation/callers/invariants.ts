@@ -1,6 +1,7 @@
 /** The promises of `Replicator` and of the manual, checked against what one caller saw. */
 
 import type { Deployment } from "../slowness/deployment.js";
+import { survives } from "../slowness/layout.js";
 import type { Call, Caller } from "./caller.js";
 import { ROLLING_RESTART } from "./faults.js";
 
@@ -46,14 +47,17 @@ function checkErrors(deployment: Deployment, { id, write, read }: Call): void {
 
 /**
  * A read does not fail where a write succeeds. It may time out beside a write that was late itself,
- * because only the read needs this node to catch up. It must time out if its node is cut off
- * between the two responses, and stays so for the whole timeout.
+ * because only the read needs this node to catch up. It must time out if its node, or one that its group
+ * cannot spare, is cut off between the two responses, and stays so for the whole timeout.
  */
 function checkReadAvailability(deployment: Deployment, { member }: Caller, call: Call): void {
   const { id, startMs, write, read } = call;
-  const { isolation } = deployment;
+  const { isolation, layout } = deployment;
   if (write?.value === undefined || read?.error === undefined || read.isOnStoppingNode) return;
-  const isCutOff = isolation?.host === member.name && startMs <= isolation.fromMs;
+  const isCutOff =
+    isolation !== undefined &&
+    startMs <= isolation.fromMs &&
+    (isolation.host === member.name || !survives(layout, member.group, isolation.host));
   const mayTimeOut = isCutOff || write.elapsedMs > TIMEOUT_MS / 2;
   if (mayTimeOut && read.elapsedMs >= TIMEOUT_MS - TOLERANCE_MS) return;
   const times = `the write took ${write.elapsedMs.toFixed(0)} ms, the read ${read.elapsedMs.toFixed(0)} ms`;
