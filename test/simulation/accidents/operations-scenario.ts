@@ -42,6 +42,23 @@ export async function operationsScenario(world: World): Promise<void> {
   if (oldFormat !== undefined) world.violate("old format", oldFormat);
 }
 
+/** Restarts a standby during its full sync, which few generated runs do. */
+export async function interruptedFullSync(world: World): Promise<void> {
+  const deployment = await Deployment.create(world, "own");
+  await requireWayOut(deployment);
+  const [primary] = deployment.leaders as [Machine];
+  const standby = deployment.machines.find((one) => one !== primary) as Machine;
+  await deployment.write(4);
+  await admin(primary, "compact");
+  const event = `event: ${world.random.pick(["snapshot_receiving", "snapshot_received"])}`;
+  world.tags.delete(event);
+  await rejoinNode(deployment, standby);
+  for (let ms = 0; ms < ELECTION_MS && !world.tags.has(event); ms += 1) await world.sleep(1);
+  await world.sleep(world.random.below(8));
+  await restart(deployment, standby);
+  await requireWayOut(deployment);
+}
+
 async function pauseAndWrite(deployment: Deployment): Promise<void> {
   const { world } = deployment;
   if (world.random.chance(1, 2)) await deployment.awaitLeaders(ELECTION_MS);

@@ -1,6 +1,7 @@
 import { expect, it } from "vitest";
 import { runsOf } from "../../support/lane-sampling.js";
 import { CONFIGURATIONS } from "./layout.js";
+import { interruptedFullSync } from "./operations-scenario.js";
 import { runOperationsSeed } from "./run.js";
 
 const FIRST = Number(process.env.SIM_SEED ?? 1);
@@ -25,7 +26,6 @@ it.each([
   ["raft", "command: member add", 1],
   ["raft", "fault: remove member", 14],
   ["pair-witness", "command: correct a setting", 3],
-  ["pair-witness", "event: snapshot_resumed", 1383],
   ["regions", "command: region readmit", 2],
   ["regions", "event: region_removed", 1099],
 ] as const)("%s recovers in a run with the %s", async (name, tag, first) => {
@@ -36,4 +36,14 @@ it.each([
     if (tags.has(tag)) return;
   }
   expect.fail("no such run in 500 seeds");
+});
+
+it("a standby that restarts during its full sync resumes it", async () => {
+  let resumed = 0;
+  for (let seed = 1; seed <= 20; seed += 1) {
+    const run = await runOperationsSeed("pair-witness", seed, undefined, interruptedFullSync);
+    expect(run.violations, `seed ${seed}`).toEqual([]);
+    if (run.tags.has("event: snapshot_resumed")) resumed += 1;
+  }
+  expect(resumed).toBeGreaterThan(0);
 });

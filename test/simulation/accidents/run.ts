@@ -47,9 +47,10 @@ export function runOperationsSeed(
   configuration: Configuration,
   seed: number,
   trace?: Trace,
+  scenario = operationsScenario,
 ): Promise<World> {
   const random = seededRandom(`operations-${configuration}-${seed}`);
   const layout = chooseLayout(configuration, random);
   trace?.(JSON.stringify(layout));
-  return runScenario(new World(layout, random, trace), operationsScenario);
+  return runScenario(new World(layout, random, trace), scenario);
 }
