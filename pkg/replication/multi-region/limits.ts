@@ -2,8 +2,7 @@
 export const REGION_STREAM_LIMITS = {
   /** Maximum changes per message, unless the configured batch size is larger. */
   messageChanges: 500,
-  /** A whole window arrives at once after an outage, and local requests wait while it is decoded. */
-  messageCharsMax: 262_144,
+  messageCharsMax: 1_048_576,
   /**
    * Maximum number of unacknowledged messages to one region, and of messages from one region
    * that wait to be applied.
@@ -40,8 +39,6 @@ export const REGION_STREAM_LIMITS = {
   /** One request of that transfer compares this many pages, or ends once this many entities differ. */
   deltaPagesMax: 32,
   deltaEntitiesMax: 256,
-  /** It also ends at this size. */
-  deltaCharsMax: 1_048_576,
   /** How long a readmission waits for this region to follow the other one's format level. */
   followMsMax: 3_000,
   /** The pages of entities that one periodic round compares with each region. */

@@ -42,7 +42,7 @@ export async function readDelta(
   access: Pick<StateReader, "local">,
   { range: { after: start, upTo }, pin, delta: { have, keys } }: DeltaQuery,
 ): Promise<{ readonly pages: readonly DeltaPage[] }> {
-  const { deltaPagesMax, deltaEntitiesMax, deltaCharsMax } = REGION_STREAM_LIMITS;
+  const { deltaPagesMax, deltaEntitiesMax, messageCharsMax } = REGION_STREAM_LIMITS;
   const wanted = new Set(keys);
   const isSent = ({ key, isCovered }: HashedEntity): boolean => !isCovered || wanted.has(key);
   const pages: DeltaPage[] = [];
@@ -53,7 +53,7 @@ export async function readDelta(
     const sent = page.entities.filter(isSent);
     count += sent.length;
     for (const { text } of sent) chars += text.length;
-    if (chars > deltaCharsMax && pages.length > 0) break;
+    if (chars > messageCharsMax && pages.length > 0) break;
     const digest = digestOf(page.entities.filter((entity) => !isSent(entity)));
     pages.push({ upTo: page.upTo, entities: sent.map(({ key, text }) => [key, text]), digest });
     if (count >= deltaEntitiesMax) break;
