@@ -109,7 +109,7 @@ it("ST-84 colliding creation batches of two regions merge like their lists", asy
 it.each([
   ["an update", { op: "put_node", id: "a" } as const],
   ["a vector", node("a", { v: Array(32).fill(0.5) })],
-  ["more bytes than a list may have", node("a", { s: "s".repeat(2 ** 24 - 40_000) })],
+  ["more bytes than a command may have", node("a", { s: "s".repeat(2 ** 24) })],
 ])("leaves operations with %s as a list", (_, operation) => {
   expect(encodeCreations([...filler("a"), operation])).toBeUndefined();
 });
