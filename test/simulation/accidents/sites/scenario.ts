@@ -221,16 +221,16 @@ async function returnSuperseded(sites: Sites, { old, survivors, fate }: Loss): P
 /** Only the two leaders are in contact, so the followers keep forwarding their calls. */
 async function returnRecovered(sites: Sites, { old, survivors }: Loss): Promise<void> {
   const { world } = sites;
-  const rival = [world.random.pick(old)];
+  const otherSide = [world.random.pick(old)];
   // A start completes any snapshot install that the crash has interrupted.
-  await sites.start(rival);
-  await failOver(sites, rival, namesOf(sites.except(rival)), 2);
-  await sites.untilServing(rival);
+  await sites.start(otherSide);
+  await failOver(sites, otherSide, namesOf(sites.except(otherSide)), 2);
+  await sites.untilServing(otherSide);
   const leaders = survivors.filter(({ isLeader }) => isLeader);
-  await connect(sites, rival, leaders);
+  await connect(sites, otherSide, leaders);
   await world.sleep(FENCE_MS);
   await expectFenced(sites, sites.nowMs, [0, 1, 2]);
-  await readmit(sites, rival, { keep: leaders[0].name });
+  await readmit(sites, otherSide, { keep: leaders[0].name });
 }
 
 async function converge(sites: Sites, { old }: Loss): Promise<void> {
