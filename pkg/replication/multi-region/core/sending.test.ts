@@ -106,6 +106,22 @@ test("MR-32 a batch is sent when full or timed out, within the window", () => {
   expect(kinds(node.taken({ eu: 1 }))).toEqual(["load"]);
 });
 
+test("MR-75 a stream resumes with one large message, and then opens its window", () => {
+  const node = CoreDriver.streaming({});
+  const loadLarge = (firstSeq: number) => {
+    const ticket = node.state.senders.get(US)?.loading?.ticket as number;
+    const run = { origin: EU, firstSeq, texts: ["x".repeat(OPTIONS.messageCharsMax)] };
+    return kinds(node.input({ kind: "loaded", region: US, ticket, run }));
+  };
+  node.see({ have: vector({ eu: 20 }) });
+  expect(loadLarge(1)).toEqual(["send"]);
+  node.taken({ eu: 1 });
+  expect(loadLarge(2)).toEqual(["send", "load"]);
+  node.reply({ kind: "gap", have: vector({ eu: 1 }), missing: vector({}) });
+  node.ticks(1);
+  expect(loadLarge(2)).toEqual(["send"]);
+});
+
 test("MR-32 loaded changes beyond the view are held back", () => {
   const node = CoreDriver.streaming({});
   const effects = node.see({ have: vector({ eu: 3 }) });

@@ -23,7 +23,7 @@ export function advanceSender(turn: Turn, region: RegionId): void {
     if (sender.inFlight.length === 0) sendMessage(turn, region, []);
     return;
   }
-  if (sender.inFlight.length >= options.windowMax) return;
+  if (isWindowFull(turn, sender)) return;
   if (sender.held !== null) {
     if (sender.inFlight.length === 0) advanceBlocked(turn, region, sender.held);
     return;
@@ -44,6 +44,17 @@ export function advanceSender(turn: Turn, region: RegionId): void {
     turn.rules.hasAdvanced(s.view.have, sender.reported)
   )
     sendMessage(turn, region, []);
+}
+
+/**
+ * MR-75: the window opens as changes are accepted, like TCP's slow start. Decoding a whole window of
+ * large messages at once would delay the receiver's own requests.
+ */
+function isWindowFull({ options }: Turn, { inFlight, acceptedChars }: Sender): boolean {
+  if (inFlight.length >= options.windowMax) return true;
+  let chars = 0;
+  for (const message of inFlight) chars += message.chars;
+  return 2 * chars > options.messageCharsMax + acceptedChars;
 }
 
 /**
@@ -155,7 +166,9 @@ function sendMessage(turn: Turn, region: RegionId, runs: readonly ChangesRun[]):
   const sender = senderOf(turn, region);
   const own = runs.find(({ origin }) => origin === self);
   const upTo = own === undefined ? sender.next : own.firstSeq + own.texts.length - 1;
-  const inFlight = [...sender.inFlight, { ticket, upTo, contains }];
+  let chars = 0;
+  for (const { texts } of runs) for (const text of texts) chars += text.length;
+  const inFlight = [...sender.inFlight, { ticket, upTo, contains, chars }];
   // The send position never decreases: the receiver may already have later changes, which an
   // earlier leader sent.
   const next = Math.max(sender.next, upTo);
@@ -210,7 +223,7 @@ export function onReply(
   if ("have" in answer && isAhead(turn, region, answer.have)) return;
   switch (answer.kind) {
     case "accepted":
-      setSender(turn, region, { inFlight });
+      setSender(turn, region, { inFlight, acceptedChars: sender.acceptedChars + sent.chars });
       onAccepted(turn, region, sent, answer);
       return;
     case "gap":
@@ -311,6 +324,7 @@ function rewind(turn: Turn, region: RegionId, have: Vector): void {
     position: have,
     next: turn.rules.resumeAt(seqOf(have, turn.options.self), next),
     inFlight: [],
+    acceptedChars: 0,
     loading: null,
   });
 }
@@ -324,6 +338,7 @@ function backOff(turn: Turn, region: RegionId, change: Partial<Sender>): void {
     position: null,
     lastPosition: null,
     inFlight: [],
+    acceptedChars: 0,
     loading: null,
     held: null,
     awaited: null,

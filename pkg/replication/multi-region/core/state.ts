@@ -25,6 +25,8 @@ export interface SentMessage {
    */
   readonly upTo: number;
   readonly contains: Vector;
+  /** The total length of its changes. */
+  readonly chars: number;
 }
 
 /** The state of the outgoing stream to one region. */
@@ -36,6 +38,8 @@ export interface Sender {
   /** The sequence number of the last change of this region that was sent to the receiver. */
   readonly next: number;
   readonly inFlight: readonly SentMessage[];
+  /** The total length of the changes that were accepted since the stream last resumed. */
+  readonly acceptedChars: number;
   /** The storage read in progress that fetches the next changes to send; null if there is none. */
   readonly loading: { readonly ticket: number; readonly origin: RegionId } | null;
   /** The timer tick before which nothing is sent to this region. */
@@ -123,6 +127,7 @@ export const NEW_SENDER: Sender = {
   lastPosition: null,
   next: 0,
   inFlight: [],
+  acceptedChars: 0,
   loading: null,
   retryAt: 0,
   failures: 0,
