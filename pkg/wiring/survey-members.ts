@@ -98,5 +98,5 @@ function refusalOf(error: unknown): string | undefined {
   if (code !== "DISCONNECTED") return message;
   if (details.dialFailedMs !== undefined && Object(error.cause).code !== "ECONNRESET")
     return undefined;
-  return "it closes the connection at once, as a member does after repeated wrong cluster secrets";
+  return "it closes the connection at once, as a member does after repeated wrong cluster secrets, or a TCP proxy whose target is down (stop such a proxy)";
 }
