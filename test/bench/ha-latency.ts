@@ -2,15 +2,15 @@ import path from "node:path";
 import { closedLoop, interleave, SECONDS, withRatios } from "./support/closed-loop.js";
 import { openLoop } from "./support/open-loop.js";
 import { type Library, openLibrary, openPair, type Pair, standbyLag } from "./support/pair.js";
-import { percentile, printTable, saveResults } from "./support/report.js";
+import { type Figures, percentile, printTable, saveResults } from "./support/report.js";
 
 /** A write rate per second that leaves every thread mostly idle. */
-const BELOW_SATURATION = 2_000;
-const ROUNDS = 7;
+const BELOW_SATURATION = Number(process.env.BENCH_RATE ?? 2_000);
+const ROUNDS = Number(process.env.BENCH_ROUNDS ?? 7);
 const LAG_SAMPLE_MS = 10;
 const DELAY_METRIC = "nornicdb_ha_append_to_sent_seconds";
 
-/** Measures the latency that asynchronous replication adds to a write. */
+/** Measures the latency that asynchronous replication adds, its sending delay and its lag. */
 export async function benchLatency(directory: string): Promise<void> {
   const standalone = await openLibrary({ NORNICDB_DATA_DIR: path.join(directory, "alone") });
   const pair = await openPair(path.join(directory, "async"), {
@@ -28,11 +28,14 @@ export async function benchLatency(directory: string): Promise<void> {
     );
     const [of, other] = rows.map(({ p50Ms, p99Ms }) => ({ p50Ms, p99Ms }));
     const percent = (a = 0, b = 1) => `${((a / b - 1) * 100).toFixed(1)} %`;
+    const lag = await lagUnderLoad(pair);
+    const sending = await appendToSent(pair.replicator);
     printTable("ha_standby, library: latency at the same load below saturation", rows, [
       `async costs ${percent(other?.p50Ms, of?.p50Ms)} at p50, ${percent(other?.p99Ms, of?.p99Ms)} at p99`,
-      ...(await lagUnderLoad(pair)),
+      `standby lag in entries at that load: ${lag.p50} at p50, ${lag.p99} at p99, ${lag.max} at most`,
+      `append to sent: at most ${sending.p50Ms} ms at p50 and ${sending.p99Ms} ms at p99, of ${sending.batches} batches`,
     ]);
-    saveResults("ha-latency", rows);
+    saveResults("ha-latency", [...rows, lag, sending]);
   } finally {
     await pair.close();
     await standalone.close();
@@ -40,7 +43,7 @@ export async function benchLatency(directory: string): Promise<void> {
 }
 
 /** Samples the standby's lag, as the primary reports it, under a steady write load. */
-async function lagUnderLoad({ replicator, write }: Pair): Promise<string[]> {
+async function lagUnderLoad({ replicator, write }: Pair): Promise<Figures> {
   const lags: number[] = [];
   let over = false;
   const sample = async () => {
@@ -54,11 +57,7 @@ async function lagUnderLoad({ replicator, write }: Pair): Promise<string[]> {
   over = true;
   await sampling;
   lags.sort((a, b) => a - b);
-  const lag = `${percentile(lags, 50)} at p50, ${percentile(lags, 99)} at p99, ${lags.at(-1)} at most`;
-  return [
-    `standby lag in entries at that load: ${lag} (${lags.length} samples)`,
-    `append to sent: ${await appendToSent(replicator)}`,
-  ];
+  return { name: "lag", p50: percentile(lags, 50), p99: percentile(lags, 99), max: lags.at(-1) };
 }
 
 interface HistogramValue {
@@ -67,15 +66,16 @@ interface HistogramValue {
   readonly value: number;
 }
 
-/** The histogram bucket that contains the p99 of the delay from append to send. */
-async function appendToSent(replicator: Pair["replicator"]): Promise<string> {
+/** The delay from append to send: the upper bounds of the buckets that contain p50 and p99. */
+async function appendToSent(replicator: Pair["replicator"]): Promise<Figures> {
   const { registry } = (await replicator.metrics()) as { readonly registry: unknown };
   const metrics = registry as { readonly name: string; readonly values: HistogramValue[] }[];
   const values = metrics.find(({ name }) => name === DELAY_METRIC)?.values ?? [];
   const buckets = values.filter(({ metricName }) => metricName?.endsWith("_bucket"));
   const total = Math.max(0, ...buckets.map(({ value }) => value));
-  const bound = buckets.find(({ value }) => value >= total * 0.99)?.labels.le;
-  return `p99 at most ${typeof bound === "number" ? `${bound * 1000} ms` : bound} of ${total} batches`;
+  const boundMs = (share: number): number =>
+    1_000 * Number(buckets.find(({ value }) => value >= total * share)?.labels.le);
+  return { name: "sending delay", p50Ms: boundMs(0.5), p99Ms: boundMs(0.99), batches: total };
 }
 
 const EVERY_SECOND = "1s";
@@ -97,7 +97,7 @@ export async function benchVerification(directory: string): Promise<void> {
           run: () => closedLoop(64, on.write),
         },
       ],
-      5,
+      ROUNDS,
     );
     const rated = withRatios(rows, ({ name }) => (name === base ? undefined : base));
     printTable("ha_standby, library as primary: replica verification", rated, [

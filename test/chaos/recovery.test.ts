@@ -2,6 +2,7 @@ import { availableParallelism } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, expect, it } from "vitest";
 import { type Environment, numberedIds, type Topology } from "../../cmd/testing/launcher/index.js";
+import { type Figures, saveResults } from "../bench/support/report.js";
 import { until, untilSucceeds } from "../harness/until.js";
 import { percentile } from "./support/leader-kills.js";
 import { createNodes, destroyNodes, type RaftNode } from "./support/raft-cluster.js";
@@ -69,7 +70,7 @@ const CASES: readonly Case[] = [
 
 /** Clients that create nodes, and switch to another server after any failure. */
 class Writers {
-  readonly acknowledged: string[] = [];
+  readonly acknowledged: { readonly id: string; readonly sentMs: number }[] = [];
   /** The latest send time among the acknowledged writes. */
   lastSentMs = 0;
   #isStopped = false;
@@ -92,7 +93,7 @@ class Writers {
       const commands = [{ op: "put_node", id }];
       const answer = await node.post("/commands", { commands }).catch(() => undefined);
       if (answer?.status === 200) {
-        this.acknowledged.push(id);
+        this.acknowledged.push({ id, sentMs });
         this.lastSentMs = Math.max(this.lastSentMs, sentMs);
       } else {
         target += 1;
@@ -110,7 +111,7 @@ function leaderOf(nodes: readonly RaftNode[]): Promise<RaftNode> {
   return untilSucceeds("a node leads", find, POLLS_MAX);
 }
 
-/** Injects the fault. @returns the write pause in milliseconds */
+/** Injects the fault. @returns the write pause in milliseconds, and when the processes had ended */
 async function interrupt(one: Case, nodes: readonly RaftNode[], writers: Writers) {
   const serving = writers.targets;
   const victims = one.fallback === undefined ? [await leaderOf(serving)] : serving;
@@ -131,10 +132,18 @@ async function interrupt(one: Case, nodes: readonly RaftNode[], writers: Writers
     return writers.lastSentMs < killedMs ? Infinity : performance.now() - faultMs;
   };
   const [pauseMs] = await Promise.all([resumed(), restart()]);
-  return pauseMs;
+  return { pauseMs, killedMs };
 }
 
-async function measure(one: Case): Promise<{ pauseMs: number; lost: number; total: number }> {
+interface Run {
+  readonly pauseMs: number;
+  /** The time from sending the oldest lost write to the kill; 0 if none was lost. */
+  readonly lostMs: number;
+  readonly lost: number;
+  readonly total: number;
+}
+
+async function measure(one: Case): Promise<Run> {
   const options = { connections: WRITERS + 2, environment: one.environment ?? {} };
   const all = await createNodes(numberedIds(one.nodes), one.topology, options);
   const { nodes } = all;
@@ -145,7 +154,7 @@ async function measure(one: Case): Promise<{ pauseMs: number; lost: number; tota
     writers = active;
     await until("writes are acknowledged", async () => active.acknowledged.length > 0, POLLS_MAX);
     await sleep(LOAD_MS);
-    const pauseMs = await interrupt(one, nodes, active);
+    const { pauseMs, killedMs } = await interrupt(one, nodes, active);
     await active.stop();
     const { status, body } = await (await leaderOf(active.targets)).post(
       "/query?consistency=LEADER",
@@ -155,18 +164,21 @@ async function measure(one: Case): Promise<{ pauseMs: number; lost: number; tota
     );
     expect(status).toBe(200);
     const stored = new Set(body.rows.flat());
-    const lost = active.acknowledged.filter((id) => !stored.has(id)).length;
-    return { pauseMs, lost, total: active.acknowledged.length };
+    const lost = active.acknowledged.filter(({ id }) => !stored.has(id));
+    const lostMs = Math.max(0, ...lost.map(({ sentMs }) => killedMs - sentMs));
+    return { pauseMs, lostMs, lost: lost.length, total: active.acknowledged.length };
   } finally {
     await Promise.all([writers?.stop(), destroyNodes(all)]);
   }
 }
 
 const table = [
-  "| mode | fault | write pause, median | longest | acknowledged writes lost, most in one run |",
-  "|---|---|---|---|---|",
+  "| mode | fault | write pause, median | longest | acknowledged writes lost, most in one run | age of the oldest |",
+  "|---|---|---|---|---|---|",
 ];
+const results: Figures[] = [];
 afterAll(() => {
+  if (process.env.BENCH_RESULTS !== undefined) saveResults("recovery", results);
   const method = `${ROUNDS} runs each, ${WRITERS} writers, ${availableParallelism()} cores, Node ${process.version}`;
   console.log(`${table.join("\n")}\n\n${method}`);
 });
@@ -179,8 +191,10 @@ it.each(CASES)(
     const pauses = runs.map(({ pauseMs }) => pauseMs);
     const seconds = (share: number) => `${(percentile(pauses, share) / 1_000).toFixed(2)} s`;
     const worst = runs.reduce((most, run) => (run.lost > most.lost ? run : most));
+    const rpoMs = Math.max(...runs.map(({ lostMs }) => lostMs));
+    results.push({ name: `${one.mode}, ${one.fault}`, rtoMs: Math.max(...pauses), rpoMs });
     table.push(
-      `| ${one.mode} | ${one.fault} | ${seconds(50)} | ${seconds(100)} | ${worst.lost} of ${worst.total} |`,
+      `| ${one.mode} | ${one.fault} | ${seconds(50)} | ${seconds(100)} | ${worst.lost} of ${worst.total} | ${Math.ceil(rpoMs)} ms |`,
     );
     expect(Math.max(...pauses)).toBeLessThan(Infinity);
     if (!one.mayLose) expect(worst.lost).toBe(0);

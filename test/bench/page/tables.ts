@@ -10,10 +10,15 @@ function table(head: Cells, rows: readonly Cells[]): string {
   return [line(head), `|${"---|".repeat(head.length)}`, ...rows.map(line)].join("\n");
 }
 
-function command({ variables }: Saved, benchmark: string): string {
-  const prefix = Object.entries(variables).map(([key, value]) => `${key}=${value} `);
-  return `\`\`\`sh\n${prefix.join("")}npm run bench -- ${benchmark}\n\`\`\`\n\n`;
-}
+const assignments = ({ variables }: Saved): string =>
+  Object.entries(variables)
+    .map(([key, value]) => `${key}=${value} `)
+    .join("");
+
+const shell = (...lines: string[]): string => `\`\`\`sh\n${lines.join("\n")}\n\`\`\`\n\n`;
+
+const command = (saved: Saved, benchmark: string): string =>
+  shell(`${assignments(saved)}npm run bench -- ${benchmark}`);
 
 interface Comparison {
   readonly file: string;
@@ -142,15 +147,65 @@ function reads(read: ReadSaved): string {
 function failover(read: ReadSaved): string {
   const saved = read("failover");
   const signals = ["SIGKILL", "SIGTERM", "SIGSTOP"];
-  const cell = (row: string): string =>
-    `${rounded(saved.figure(row, "pauseMs"))} ms; ${saved.figure(row, "failedWrites")}; ${saved.figure(row, "failedReads")}`;
-  const rows = ["raft", "pair", "etcd"].map((system) => [
-    system,
-    ...signals.map((signal) => cell(`${system}, ${signal}`)),
+  const rows = signals.flatMap((signal) =>
+    ["raft", "pair", "etcd"].map((system) => [
+      `\`${signal}\``,
+      system,
+      ...["pauseMs", "failedWrites", "failedReads"].map((field) =>
+        saved.figure(`${system}, ${signal}`, field),
+      ),
+    ]),
+  );
+  const head = ["signal", "system", "pause, ms", "failed writes", "failed reads"];
+  return command(saved, "failover") + table(head, rows);
+}
+
+/** Compares the design's targets for a pair with their results. */
+function targets(read: ReadSaved): string {
+  const latency = read("ha-latency");
+  const sync = read("ha-full-sync");
+  const verification = read("ha-verification");
+  const rate = latency.variables.BENCH_RATE ?? 2_000;
+  const medianMs = (kind: string): number => latency.figure(`${kind}, ${rate} writes/s`, "p50Ms");
+  const added = medianMs("async pair") / medianMs("standalone") - 1;
+  const delayMs = latency.figure("sending delay", "p99Ms");
+  const lag = latency.figure("lag", "p99");
+  const entries = Number(sync.variables.BENCH_ENTRIES ?? 1_000_000);
+  const syncS = sync.figure("full sync", "p50Ms") / 1_000;
+  const cost = 1 - verification.figure("semi_sync, 64 in flight, verified every second", "ratio");
+  const inMemory = read("ha-memory").figure("StateMachine, 64 in flight");
+  const graph = verification.figure("semi_sync, 64 in flight, no verification");
+  const met = (isMet: boolean): string => (isMet ? "yes" : "**no**");
+  const rows: Cells[] = [
+    ["median latency that `async` adds, %", "under 5", 100 * added, met(added < 0.05)],
+    ["sending delay at p99, upper bound in ms", "at most 10", delayMs, met(delayMs <= 10)],
+    ["standby's lag at p99, entries", "under 100", lag, met(lag < 100)],
+    ["writes per second, map in memory", "at least 10,000", inMemory, met(inMemory >= 10_000)],
+    ["writes per second, graph", "at least 10,000", graph, met(graph >= 10_000)],
+    [
+      `full synchronization of ${rounded(entries)} entries, s`,
+      "under 60 for 1,000,000",
+      syncS,
+      entries < 1_000_000 ? "not measured" : met(syncS < 60),
+    ],
+    ["throughput lost to verification every second, %", "no visible effect", 100 * cost, ""],
+  ];
+  const commands = Object.entries({ latency, sync, verification }).map(
+    ([name, saved]) => `${assignments(saved)}BENCH_CASES=${name} npm run bench -- ha`,
+  );
+  return shell(...commands) + table(["measure", "target", "result", "met"], rows);
+}
+
+/** Lists the worst write pause (RTO) and the age of the oldest lost write (RPO) of each case. */
+function recovery(read: ReadSaved): string {
+  const saved = read("recovery");
+  const rows = saved.rows.map(({ name }) => [
+    name,
+    ...["rtoMs", "rpoMs"].map((field) => saved.figure(name, field) / 1_000),
   ]);
   return (
-    command(saved, "failover") +
-    table(["system", ...signals.map((signal) => `\`${signal}\``)], rows)
+    shell(`${assignments(saved)}npm run chaos -- chaos/recovery.test`) +
+    table(["case", "RTO, s (target: under 10)", "RPO, s (target: under 1)"], rows)
   );
 }
 
@@ -224,6 +279,8 @@ export const BLOCKS: Readonly<Record<string, (read: ReadSaved) => string>> = {
   libsql,
   reads,
   failover,
+  targets,
+  recovery,
   deployment,
   exceptions,
   queries,

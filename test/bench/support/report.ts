@@ -83,7 +83,15 @@ export function printTable(
   process.stdout.write(`\n${lines.join("\n")}\n`);
 }
 
-const SAVED_VARIABLES = ["BENCH_ROUNDS", "BENCH_SECONDS", "BENCH_PEOPLE", "BENCH_MB"];
+const SAVED_VARIABLES = [
+  "BENCH_ROUNDS",
+  "BENCH_SECONDS",
+  "BENCH_PEOPLE",
+  "BENCH_MB",
+  "BENCH_RATE",
+  "BENCH_ENTRIES",
+  "CHAOS_ROUNDS",
+];
 
 const rounded = (_: string, value: unknown): unknown =>
   typeof value === "number" && !Number.isInteger(value) ? Number(value.toPrecision(5)) : value;
