@@ -155,7 +155,7 @@ function pathTo(last: Timeline, all: ReadonlyMap<string, Timeline>): Timeline[] 
 
 type Lineage = Pick<History, "id" | "end" | "identity" | "log">;
 
-/** The entries of a timeline without an identity are known by their terms alone. */
+/** Derives a timeline's log history from its identity, or without one from its entries' terms. */
 function lineageOf(timeline: Timeline, parent: Lineage | undefined): Lineage {
   const { id, identity, start, snapshots, segments } = timeline;
   const end = endOf(timeline);
@@ -189,7 +189,10 @@ export function historyOf(last: Timeline, all: ReadonlyMap<string, Timeline>): H
   };
 }
 
-/** A deposed leader may have merged across the fork. Such a segment counts up to the fork. */
+/**
+ * Returns the segments up to the fork. One that crosses the fork, as a deposed leader's merge can,
+ * is cut there.
+ */
 function segmentsUpTo(all: readonly Segment[], fork: number): Segment[] {
   const segments = all.filter(({ index }) => index <= fork);
   const cut = (segment: Segment): Segment => {
@@ -199,7 +202,10 @@ function segmentsUpTo(all: readonly Segment[], fork: number): Segment[] {
   return all.filter(({ first }) => first <= fork).map((one) => (one.index > fork ? cut(one) : one));
 }
 
-/** Histories with the same root come from one replicated log, so their terms are comparable. */
+/**
+ * Returns the id of the history's first timeline, or of that timeline's pruned parent. Histories
+ * with the same root come from one replicated log, so their terms are comparable.
+ */
 function rootOf({ timelines }: Pick<History, "timelines">): string {
   const { id, parent } = timelines[0] as Timeline;
   return parent ?? id;
@@ -210,7 +216,10 @@ const byAuthority = (a: Lineage, b: Lineage): number =>
   generationOf(b) - generationOf(a) || b.end.term - a.end.term;
 const byNewest = (a: Lineage, b: Lineage): number => (a.id < b.id ? 1 : -1);
 
-/** BK-2: the highest generation wins, and in it the highest term, whatever the clocks say. */
+/**
+ * Lists the histories that no other one contains, the current one first. BK-2: the highest
+ * generation wins, and in it the highest term, whatever the clocks say.
+ */
 function distinctHistories(timelines: readonly Timeline[]): History[] {
   const byId = new Map(timelines.map((timeline) => [timeline.id, timeline]));
   const lineages = new Map<string, Lineage>();
@@ -232,7 +241,10 @@ function distinctHistories(timelines: readonly Timeline[]): History[] {
   return inOrderOfSuccession(winners).flatMap((winner) => trees.get(rootOf(winner)) ?? []);
 }
 
-/** Histories without an identity keep the order of their release: the last written that has data. */
+/**
+ * Sorts the winning histories of all trees, the backup's owner first. Those without an identity
+ * are ordered as by the release that wrote them: by their last write, and unused ones last.
+ */
 function inOrderOfSuccession(winners: readonly History[]): History[] {
   const lastWritten = (one: History): number => (isUnused(one) ? 0 : one.end.timeMs);
   const identified = winners.filter(({ identity }) => identity !== undefined);
@@ -245,7 +257,10 @@ function inOrderOfSuccession(winners: readonly History[]): History[] {
   return successor ? [successor, ...all.filter((one) => one !== successor)] : all;
 }
 
-/** An earlier release asks for no admission, so its right is inferred from what it has written. */
+/**
+ * Whether `history`, written by a release without identities, has replaced `owner`. Such a release
+ * records no change of ownership, so this is inferred from its terms, positions and times.
+ */
 function succeedsWithoutIdentity(history: History, owner: History): boolean {
   const { id, timelines, end, identity } = history;
   if (history === owner || timelines.at(-1)?.identity !== undefined || isUnused(history))

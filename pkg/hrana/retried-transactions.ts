@@ -83,7 +83,7 @@ export class RetriedTransactions {
 
   async #resolveDoubt(call: Call, control: Control | undefined): Promise<boolean> {
     const rollsBack = control?.kind === "rollback";
-    // A later request has another id, so its lookup would wrongly report a rollback.
+    // Repeats the failure: a later request has another id, so its lookup would report a rollback.
     if (this.#lookupFailure !== undefined && !rollsBack) throw this.#lookupFailure;
     try {
       const isApplied = !rollsBack && call.ids?.mayCommit === true && (await this.#isApplied(call));
@@ -95,7 +95,10 @@ export class RetriedTransactions {
     }
   }
 
-  /** Takes the write lock, so an earlier attempt that held it has either committed or never will. */
+  /**
+   * Whether an earlier attempt has committed this transaction. The lookup takes the write lock, so
+   * an attempt that held the lock has either committed or never will.
+   */
   async #isApplied(call: Call): Promise<boolean> {
     if (this.#source === undefined) return false;
     const connection = this.#source.connect({ write: { requestId: this.#commitId(call) } });

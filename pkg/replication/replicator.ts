@@ -3,6 +3,51 @@ import type { Command } from "./command.js";
 import type { HealthProblem } from "./health/problem.js";
 import type { WriteRouting } from "./write-routing.js";
 
+/**
+ * A replicated state machine in any replication mode. Calls may be concurrent, and one caller's
+ * writes are applied in call order.
+ */
+export interface Replicator extends AsyncDisposable {
+  /** Recovers the log, replays it into the state machine, and starts serving. Call once. */
+  start(): Promise<void>;
+  /**
+   * Replicates one command and waits until the mode acknowledges it.
+   * @returns the write's log position, durability and result
+   * @throws ReplicationError with `outcome` `not_applied` (the write had no effect), or `unknown`
+   * (`COMMIT_UNKNOWN`: it may still take effect, so retry only with the same request id)
+   */
+  apply(command: Command, options?: WriteOptions): Promise<Receipt>;
+  /**
+   * Replicates several commands in order. Each is a separate entry that succeeds or fails
+   * independently. For atomicity, use one `batchWrite` command.
+   */
+  applyBatch(
+    commands: readonly Command[],
+    options?: WriteOptions,
+  ): Promise<readonly PromiseSettledResult<Receipt>[]>;
+  /**
+   * Read barrier: resolves when this node may serve a read at `level`.
+   * @returns the minimum position that the read must see
+   */
+  read(level: ReadLevel, options?: ReadOptions): Promise<Position>;
+  /**
+   * Returns the `timeline` for a bookmark of a receipt or read of this node; undefined if it is not
+   * known, or before an upgrade is finished.
+   */
+  timelineOf?(position: Position): string | undefined;
+  isLeader(): boolean;
+  leaderAddr(): string | null;
+  leaderId(): NodeId | null;
+  health(): Promise<Health>;
+  waitForLeader(timeoutMs: number): Promise<NodeId>;
+  mode(): Mode;
+  nodeId(): NodeId;
+  /** @returns a function that removes the listener */
+  onEvent(listener: (event: ReplicatorEvent) => void): () => void;
+  /** Refuses new writes, drains in-flight ones, flushes and closes. Idempotent. */
+  shutdown(): Promise<void>;
+}
+
 export const MODES = ["standalone", "ha_standby", "raft", "multi_region"] as const;
 export type Mode = (typeof MODES)[number];
 
@@ -362,51 +407,6 @@ export type ReplicatorEvent =
       readonly reason: string | null;
       readonly at: number;
     };
-
-/**
- * A replicated state machine in any replication mode. Calls may be concurrent, and one caller's
- * writes are applied in call order.
- */
-export interface Replicator extends AsyncDisposable {
-  /** Recovers the log, replays it into the state machine, and starts serving. Call once. */
-  start(): Promise<void>;
-  /**
-   * Replicates one command and waits until the mode acknowledges it.
-   * @returns the write's log position, durability and result
-   * @throws ReplicationError with `outcome` `not_applied` (the write had no effect), or `unknown`
-   * (`COMMIT_UNKNOWN`: it may still take effect, so retry only with the same request id)
-   */
-  apply(command: Command, options?: WriteOptions): Promise<Receipt>;
-  /**
-   * Replicates several commands in order. Each is a separate entry that succeeds or fails
-   * independently. For atomicity, use one `batchWrite` command.
-   */
-  applyBatch(
-    commands: readonly Command[],
-    options?: WriteOptions,
-  ): Promise<readonly PromiseSettledResult<Receipt>[]>;
-  /**
-   * Read barrier: resolves when this node may serve a read at `level`.
-   * @returns the minimum position that the read must see
-   */
-  read(level: ReadLevel, options?: ReadOptions): Promise<Position>;
-  /**
-   * Returns the `timeline` for a bookmark of a receipt or read of this node; undefined if it is not
-   * known, or before an upgrade is finished.
-   */
-  timelineOf?(position: Position): string | undefined;
-  isLeader(): boolean;
-  leaderAddr(): string | null;
-  leaderId(): NodeId | null;
-  health(): Promise<Health>;
-  waitForLeader(timeoutMs: number): Promise<NodeId>;
-  mode(): Mode;
-  nodeId(): NodeId;
-  /** @returns a function that removes the listener */
-  onEvent(listener: (event: ReplicatorEvent) => void): () => void;
-  /** Refuses new writes, drains in-flight ones, flushes and closes. Idempotent. */
-  shutdown(): Promise<void>;
-}
 
 export interface Divergence {
   /** The log index at which this node first learned of the difference. */

@@ -47,9 +47,10 @@ export async function findContinuation(
     if (snapshot === undefined) continue;
     if ("gap" in segmentsBetween(history, snapshot.index, last.index)) continue;
     const proof = history.segments.findLast((one) => one.commands > 0 && one.index <= last.index);
-    // A segment that is corrupt or has another key cannot be part of a restore.
+    // Skips a history whose last command differs, or is unreadable and so cannot be restored.
     if (!proof || (await compareLastCommand(proof, source, repository)) !== "same") continue;
-    // The snapshot may be in a later timeline without segments, and be the only one that is left.
+    // Chooses the later of the segment's and the snapshot's timelines: the only snapshot left may be
+    // in a timeline without segments.
     const parent = history.timelines.findLast(
       ({ segments, snapshots }) =>
         segments.some(({ name }) => name === last.name) || snapshots.includes(snapshot),
@@ -60,8 +61,8 @@ export async function findContinuation(
 }
 
 /**
- * BK-3: the end of the current history, for a node with a claim. It has restored or written that
- * state, so its log need not contain a command as proof.
+ * BK-3: continues from the end of the current history, for a node that has claimed the backup. That
+ * node has restored or written the state, so its log need not contain a command as proof.
  */
 export async function continuationOfClaim(
   { histories: [current] }: Catalog,
@@ -75,7 +76,7 @@ export async function continuationOfClaim(
   if (fork.index === 0 || compareHistories(own, log).common < fork.index) return undefined;
   if ((await source.termsAt([fork.index]))[0] !== fork.term) return undefined;
   if ("gap" in segmentsBetween(current, snapshot.index, fork.index)) return undefined;
-  // The key may have changed since.
+  // Checks that the snapshot is readable, because the encryption key may have changed.
   if ((await unlessUnreadable(repository.readOrigin(snapshot.name))) === undefined)
     return undefined;
   return { parent, fork, snapshot, proofFrom: (await source.status()).firstIndex };
