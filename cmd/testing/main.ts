@@ -7,11 +7,17 @@ import { EXIT } from "../exit-codes.js";
 import { startTestServer, type TestServer } from "./index.js";
 import { freePorts, isFree } from "./launcher/free-ports.js";
 
-const HELP = `usage: nornic-replication [options]
-       nornic-replication cluster …
+const HELP = `usage: nornic-replication cluster [options] [SCRIPT]
+       nornic-replication [options]
 
-Runs a local graph database for evaluation and tests, until Ctrl-C. Prints the Bolt URL for
-Neo4j drivers, then the HTTP URL.
+"cluster" runs your program as several nodes on this machine, in any mode, and injects faults.
+See cluster --help for its options.
+
+  nornic-replication cluster app.mjs       three Raft nodes, with PORT set to 8080, 8081 and 8082
+  nornic-replication cluster kill leader   in another terminal: cause a failover
+
+Without "cluster", it runs a local graph database for evaluation and tests, until Ctrl-C, and
+prints the Bolt URL for Neo4j drivers, then the HTTP URL.
 
   --data DIR        keep the data in DIR (default: a temporary directory, deleted on exit)
   --snapshot FILE   restore a file from "nornicctl snapshot save" before the start
@@ -20,8 +26,7 @@ Neo4j drivers, then the HTTP URL.
   --http-port PORT  default: 7474, or a free port if that is in use
   --version         print the version
 
-"cluster" runs nornicd or your own program in any mode, with faults; see cluster --help.
-Use nornicd in production.
+Both are for development. In production, run your own program or nornicd.
 `;
 
 /** After Ctrl-C, how long a start in progress may take to finish, so that it can be cleaned up. */

@@ -481,3 +481,15 @@ describe("loadConfig", () => {
     );
   });
 });
+
+it.each([
+  ["raft", "NORNICDB_CLUSTER_RAFT_PEERS"],
+  ["ha_standby", "NORNICDB_CLUSTER_HA_PEER_ADDR"],
+  ["multi_region", "NORNICDB_CLUSTER_REMOTE_REGIONS"],
+])("the mode %s without other settings first names the launcher and %s", (mode, peers) => {
+  const env = { NORNICDB_CLUSTER_MODE: mode };
+  const [first] = sentences(env).split("\n");
+  expect(first).toContain(`npx nornic-replication cluster --mode ${mode}`);
+  expect(first).toContain(peers);
+  expect(sentences({ ...env, NORNICDB_CLUSTER_NODE_ID: "n1" })).not.toContain("npx");
+});

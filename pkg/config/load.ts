@@ -110,6 +110,8 @@ export function loadConfig(options: LoadOptions = {}): LoadedConfig {
     const setting = environmentName("cluster.advertise_addr");
     sources.problems.push({ ...about("cluster.advertise_addr", sentence), setting });
   }
+  const hint = sources.problems.length > 0 ? setupHint(values["cluster.mode"], sources) : undefined;
+  if (hint !== undefined) sources.problems.unshift(about("cluster.mode", hint));
   if (sources.problems.length > 0) throw new ConfigError(sources.problems);
   const logDir =
     origins.get("cluster.data_dir")!.source === "default"
@@ -128,6 +130,27 @@ export function loadConfig(options: LoadOptions = {}): LoadedConfig {
     overrides: { ...overrides },
   });
   return { config, values, origins, warnings: sources.warnings };
+}
+
+const PEER_SETTINGS: Readonly<Record<string, SettingName>> = {
+  raft: "cluster.raft.peers",
+  ha_standby: "cluster.ha.peer_addr",
+  multi_region: "cluster.remote_regions",
+};
+
+/**
+ * Explains how to start a cluster if a replicated mode is the only cluster setting. The other
+ * problems then concern defaults that the user has never seen.
+ */
+function setupHint(mode: string, { given }: Sources): string | undefined {
+  const peers = PEER_SETTINGS[mode];
+  const clusterSettings = [...given.keys()].filter((name) => name.startsWith("cluster."));
+  if (peers === undefined || clusterSettings.length > 1) return undefined;
+  return (
+    `${mode} needs the addresses of this node and its peers. To try it on one machine, run ` +
+    `"npx nornic-replication cluster --mode ${mode} [SCRIPT]". To deploy it, set ` +
+    `${environmentName(peers)} and the settings below; see docs/operations/deploy.md`
+  );
 }
 
 function redact(setting: SettingName, given: string | null): string | null {

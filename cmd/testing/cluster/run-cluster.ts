@@ -110,8 +110,10 @@ async function watch(supervisor: Supervisor, display: Display, stop: AbortSignal
 /** A terminal has the addresses in its table. */
 function addressLines(nodes: readonly NodeInfo[]): string[] {
   if (process.stdout.isTTY) return [];
-  return nodes.flatMap(({ id, url, pid, bolt, sql }) =>
-    [url, `process ${pid}`, bolt, sql].flatMap((text) => (text ? [`${id} ${text}`] : [])),
+  return nodes.flatMap(({ id, url, port, pid, bolt, sql }) =>
+    [port && `PORT=${port}`, url, `process ${pid}`, bolt, sql].flatMap((text) =>
+      text ? [`${id} ${text}`] : [],
+    ),
   );
 }
 

@@ -685,11 +685,14 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
 
   /** DR-21: logs once, at startup or as soon as the node has found its cluster. */
   #logFaultTolerance(): void {
-    const { mode, logger } = this.#deps;
+    const { identity, mode, logger } = this.#deps;
     const tolerance = this.#hasLoggedTolerance ? undefined : mode.health().faultTolerance;
     if (tolerance === undefined) return;
     this.#hasLoggedTolerance = true;
-    const text = `This deployment survives ${tolerance.survives}`;
+    const text =
+      identity.mode === "standalone"
+        ? "Running as a single node, without a replica to fail over to"
+        : `This deployment survives ${tolerance.survives}`;
     if (tolerance.remedy === undefined) logger.log("info", "fault_tolerance", text);
     else logger.log("warn", "fault_tolerance_limited", `${text}; ${tolerance.remedy}`);
   }
