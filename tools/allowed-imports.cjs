@@ -70,7 +70,7 @@ module.exports = {
   "cmd/testing": `runtime runtime/node replication simulation config state-machine wiring
     database/server cmd/{exit-codes,nornicctl}`,
   "test/contract": "runtime runtime/node replication state-machine storage",
-  examples: "storage/index api",
+  examples: "api",
   // `.dependency-cruiser.cjs` narrows this to the files that work in a browser.
   console: "database/transfer",
   tools: "",

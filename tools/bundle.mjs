@@ -42,15 +42,10 @@ const threadsOf = (root) =>
     .filter((file) => /-(worker|command-rules)\.ts$/.test(file))
     .map((file) => ({ [path.basename(file, ".ts")]: path.join("pkg", file) }));
 
-/** Not published: examples, and programs that tests run. */
+/** Not published: programs that tests run. */
 const UNPUBLISHED = {
-  "own-world": "examples/world/main.ts",
-  "own-objects": "examples/objects/main.ts",
-  "own-files": "examples/files/main.ts",
-  "own-key-value": "examples/key-value/main.ts",
   "own-key-value-load": "test/harness/workloads/key-value-load.ts",
   "own-launcher": "cmd/testing/launcher/index.ts",
-  "own-people": "examples/people/main.ts",
   "own-server": "test/harness/server-program.ts",
   "own-sqlite-drivers": "test/support/sqlite/driver-bundle.ts",
   "own-transport-peer": "test/harness/peers/transport-peer-process.ts",
@@ -61,12 +56,9 @@ const PROGRAMS = {
   "cmd/nornicd/main.js": "nornicd",
   "cmd/nornicctl/main.js": "nornicctl",
   "cmd/testing/main.js": "nornic-replication",
-  "examples/world/main.js": "own-world",
-  "examples/objects/main.js": "own-objects",
-  "examples/files/main.js": "own-files",
-  "examples/key-value/main.js": "own-key-value",
-  "examples/people/main.js": "own-people",
 };
+
+const EXAMPLES = ["files", "key-value", "objects", "people", "world"];
 
 /** `dependencies` are installed beside the package, so that users can audit and update them. */
 const { dependencies } = createRequire(import.meta.url)("../package.json");
@@ -126,6 +118,7 @@ export async function bundle(root) {
     buildConsole(dist, root),
     buildS3Sdk(dist, root),
   ]);
+  await buildExamples(dist, root);
   const sources = [published, ...others].flatMap(({ metafile }) => Object.keys(metafile.inputs));
   writeFileSync(path.join(dist, "lib/LICENSES.txt"), licensesOf(root, sources));
   writeFileSync(path.join(dist, "lib/bom.cdx.json"), sbomOf(root, sources));
@@ -145,6 +138,21 @@ function wrapDynamicImports(root, { outputs }) {
       .replace(BANNER, '$& import { importInTurn } from "./import-in-turn.js";');
     writeFileSync(path.join(root, file), text);
   }
+}
+
+/** Compiles the TypeScript examples. They import the package by its name, as applications do. */
+function buildExamples(dist, root) {
+  return build({
+    absWorkingDir: root,
+    entryPoints: EXAMPLES.map((name) => `examples/${name}/main.ts`),
+    outdir: path.join(dist, "examples"),
+    bundle: true,
+    external: ["nornic-replication"],
+    format: "esm",
+    platform: "node",
+    target: "node20.19",
+    logLevel: "warning",
+  });
 }
 
 /** From its ES modules and minified, the AWS SDK has less than a third of its size. */

@@ -22,6 +22,12 @@ const OUTPUT = "dist/modules";
 /** Imports of files that are not transpiled, and therefore stay in the source tree. */
 const UNTRANSPILED = /^((?:import .*|\}) from )"(\.[^"]*\.(?:json|mjs|cjs))"/gm;
 
+/** Points an example's import of the package at the sources, so that tests need no build. */
+const withSourceImports = (source, code) =>
+  path.basename(path.resolve(source, "../..")) === "examples"
+    ? code.replace('from "nornic-replication"', 'from "../../pkg/api/index.js"')
+    : code;
+
 const filesIn = (folder) =>
   existsSync(folder)
     ? readdirSync(folder, { recursive: true }).map((file) => path.join(folder, file))
@@ -47,7 +53,10 @@ async function transpile(source, output) {
     define: text.includes("import.meta.url") ? { "import.meta.url": JSON.stringify(url) } : {},
     tsconfigRaw: { compilerOptions: { verbatimModuleSyntax: true } },
   });
-  const linked = code.replace(UNTRANSPILED, (_, head, file) => `${head}"${new URL(file, url)}"`);
+  const linked = withSourceImports(source, code).replace(
+    UNTRANSPILED,
+    (_, head, file) => `${head}"${new URL(file, url)}"`,
+  );
   mkdirSync(path.dirname(output), { recursive: true });
   writeFileSync(`${output}.map`, map);
   // A concurrent test run must not load a partial file.

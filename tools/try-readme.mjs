@@ -37,7 +37,9 @@ const PROGRAMS = {
 
 function readPrograms(root) {
   const readme = readFileSync(path.join(root, "README.md"), "utf8");
-  const blocks = [...readme.matchAll(/^```\w*\n(.*?)^```/gms)].map(([, text]) => text);
+  // try-examples.mjs runs the program of the first screen.
+  const sections = readme.slice(readme.indexOf("\n## "));
+  const blocks = [...sections.matchAll(/^```\w*\n(.*?)^```/gms)].map(([, text]) => text);
   const texts = blocks.filter((text) => /^import /m.test(text));
   const known = Object.keys(PROGRAMS);
   const calls = texts.map((text) => known.find((call) => text.includes(`${call}(`)));

@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { readdir, stat } from "node:fs/promises";
 import path from "node:path";
 import { parseArgs } from "node:util";
-import { openGraph, type PlainOperation } from "../../pkg/api/index.js";
+import { openGraph, type PlainOperation } from "nornic-replication";
 
 const BATCH = 1000;
 

@@ -1,4 +1,4 @@
-import { defineStateMachine } from "../../pkg/api/index.js";
+import { defineStateMachine } from "nornic-replication";
 
 export type Command =
   | { readonly op: "put"; readonly key: string; readonly value: string; readonly version?: number }

@@ -1,7 +1,7 @@
 import { createServer, type IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
-import { openStateMachine, ReplicationError } from "../../pkg/api/index.js";
+import { openStateMachine, ReplicationError } from "nornic-replication";
 import { type Command, keyValue } from "./key-value.js";
 
 const STATUS: Readonly<Record<string, number>> = {

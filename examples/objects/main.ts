@@ -1,7 +1,7 @@
 import { mkdirSync } from "node:fs";
 import path from "node:path";
 import { parseArgs } from "node:util";
-import { createReplicator, loadConfig, type Replicator } from "../../pkg/api/index.js";
+import { createReplicator, loadConfig, type Replicator } from "nornic-replication";
 import {
   encodeObjectOperation,
   type ObjectCatalogue,
@@ -9,7 +9,7 @@ import {
   type ObjectOperation,
   openObjectCatalogue,
   planEviction,
-} from "../../pkg/storage/index.js";
+} from "nornic-replication/storage";
 
 const HELP = `Runs a replicated object catalogue in this process.
   --folder PATH  directory for the log and the catalogue (default: ./data/objects)

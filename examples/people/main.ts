@@ -2,7 +2,7 @@
 // suggestions.
 import { createServer, type IncomingMessage } from "node:http";
 import { parseArgs } from "node:util";
-import { type ErrorCode, openGraph, ReplicationError } from "../../pkg/api/index.js";
+import { type ErrorCode, openGraph, ReplicationError } from "nornic-replication";
 
 const { values } = parseArgs({
   options: {

@@ -11,7 +11,7 @@ const accounts = sqliteTable("accounts", {
 });
 
 const db = await openSqlite({
-  env: process.env,
+  env: { NORNICDB_DATA_DIR: "./data/drizzle", ...process.env },
   migrations: [
     "CREATE TABLE accounts (id INTEGER PRIMARY KEY, owner TEXT, balance INTEGER CHECK (balance >= 0))",
   ],

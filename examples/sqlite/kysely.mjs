@@ -3,7 +3,7 @@ import * as kysely from "kysely";
 import { kyselyDialect, openSqlite } from "nornic-replication/sqlite";
 
 const db = await openSqlite({
-  env: process.env,
+  env: { NORNICDB_DATA_DIR: "./data/kysely", ...process.env },
   migrations: [
     "CREATE TABLE accounts (id INTEGER PRIMARY KEY, owner TEXT, balance INTEGER CHECK (balance >= 0))",
   ],

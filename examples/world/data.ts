@@ -41,7 +41,9 @@ function readJson<T>(file: string, packageName: string): T {
   try {
     return JSON.parse(readFileSync(require.resolve(file), "utf8")) as T;
   } catch (cause) {
-    throw new Error(`the package ${packageName} is missing: run npm install`, { cause });
+    throw new Error(`the package ${packageName} is missing: run npm install ${packageName}`, {
+      cause,
+    });
   }
 }
 
