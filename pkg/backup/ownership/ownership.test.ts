@@ -58,6 +58,14 @@ async function ownerBeside(other: Identity, log = ORIGINAL, changes: Partial<Own
   return owner;
 }
 
+async function unusedBackupOf(log: History): Promise<StagedBackup> {
+  const unused = await backupOf(identityOf(log));
+  const [segment = ""] = unused.names(/log-/);
+  unused.remove(/log-/);
+  await unused.repository.writePlain(segment.replace(/1$/, "0"), {});
+  return unused;
+}
+
 describe("BK-8 admission", () => {
   it.each([
     ["the same log", ORIGINAL, /^continuation/],
@@ -86,14 +94,23 @@ describe("BK-8 admission", () => {
   });
 
   it("of any database to a backup that is unused or has no snapshot", async () => {
-    const unused = await backupOf(identityOf({ ...ORIGINAL, last: 1 }));
-    const [segment = ""] = unused.names(/log-/);
-    unused.remove(/log-/);
-    await unused.repository.writePlain(segment.replace(/1$/, "0"), {});
+    const unused = await unusedBackupOf({ ...ORIGINAL, last: 1 });
     const incomplete = await backupOf(identityOf(ORIGINAL));
     incomplete.remove(/snapshot/);
     for (const backup of [unused, incomplete])
       expect(await admissionOf(nodeOf(backup, FOREIGN))).toBe("vacancy");
+  });
+
+  it.each([
+    ["a leader", true, ORIGINAL, 2, /^vacancy/],
+    ["a former leader", false, ORIGINAL, 2, /belongs to another history/],
+    ["a former leader without a successor", false, ORIGINAL, 1, /^vacancy/],
+    ["another database's former leader", false, FOREIGN, 2, /^vacancy/],
+  ])("of %s to an unused backup", async (_, isLeader, { origin }, term, expected) => {
+    const { timelines } = branch(ORIGINAL, 0, "election", { term });
+    const unused = await unusedBackupOf({ origin, timelines, last: 1 });
+    unused.status.isLeader = isLeader;
+    expect(await admissionOf(nodeOf(unused, ORIGINAL))).toMatch(expected);
   });
 
   it("of a node to its own timeline, although that has grown since it read its history", async () => {

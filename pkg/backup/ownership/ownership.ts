@@ -12,7 +12,7 @@ import type { Claimant } from "./handover.js";
 import { readmissionOf, timelinesOf } from "./handover-records.js";
 import { isRestoredFrom, relationTo } from "./relation.js";
 import { closeRequest, isRequested } from "./replacement.js";
-import { BACKUP_RULES } from "./rules.js";
+import { BACKUP_RULES, lastTermOf } from "./rules.js";
 import {
   classifyWriter,
   latestWriter,
@@ -179,9 +179,12 @@ export class Ownership {
     if (BACKUP_RULES.isFailover(own, current.log, relation)) return "continuation";
     if (await this.#isRestored(catalog, own, relation)) return "restore";
     if (BACKUP_RULES.continuesOwner(relation)) return "continuation";
-    if (catalog.histories.every(isUnused)) return "vacancy";
-    if (isSibling(current, own, relation, await this.#deps.source.status()))
-      this.#beginContest(current.identity, own);
+    const status = await this.#deps.source.status();
+    // A successor that has uploaded no write yet would take its former leader for a copy.
+    const isSucceeded =
+      !status.isLeader && relation.kind !== "foreign" && lastTermOf(current.log) > this.term;
+    if (!isSucceeded && catalog.histories.every(isUnused)) return "vacancy";
+    if (isSibling(current, own, relation, status)) this.#beginContest(current.identity, own);
     return this.#refuse(describe(relation, current), own);
   }
 
