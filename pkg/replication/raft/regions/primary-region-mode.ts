@@ -55,8 +55,18 @@ export class PrimaryRegionMode extends RaftMode {
   }
 
   protected override taskOf(command: AdminCommand): AdminTask | undefined {
-    if (command.action === "region status") return async () => regionStatus(this.host.health());
+    if (command.action === "region status") return () => this.#status(command);
     return super.taskOf(command);
+  }
+
+  /** Reports the leader's view. Just after a switchover, a request can still reach the former leader. */
+  async #status(command: AdminCommand): Promise<JsonValue> {
+    await this.waitForSuccessor(() => Boolean(this.host.state().lead?.transfer));
+    const { leader, lead } = this.host.state();
+    if (leader === null || lead !== null) return regionStatus(this.host.health());
+    const result = await this.admin.at(leader, command);
+    if (result instanceof ReplicationError) throw result;
+    return result;
   }
 
   protected override submitCommand(command: AdminCommand, settle: SettleAdminCommand): void {
