@@ -124,8 +124,10 @@ export class NodeHistory {
     const { origin, timelines, last } = this.current();
     const first = last + 1;
     const timeline = { first, term, id: this.#newId(), writer: this.#deps.nodeId, lost };
+    // A survivor without an entry of its leader must not found another database, which fences nobody.
+    const learned = this.#stored.followed?.origin ?? null;
     const own: History = {
-      origin,
+      origin: origin ?? (learned && { ...learned, first }),
       timelines: [...timelines.slice(1 - TIMELINES_MAX), { ...timeline, cause: "unknown" }],
       last: first,
     };

@@ -1,9 +1,11 @@
 import type { LoadedConfig } from "../../../../pkg/config/index.js";
+import { hasQuorum } from "../../../../pkg/replication/quorum/index.js";
 import { allMembers, type Membership } from "../../../../pkg/replication/raft/core/membership.js";
 import { type Declaration, newestInLog } from "../../../../pkg/replication/raft/force-recovery.js";
 import { extendLog } from "../../../../pkg/wiring/copies/extend-log.js";
 import type { NodeSystem } from "../../../../pkg/wiring/node-system.js";
-import { usageError } from "../../failure.js";
+import { EXIT } from "../../../exit-codes.js";
+import { Failure, usageError } from "../../failure.js";
 import { expandRegions, requireKnown } from "./lost-names.js";
 import { withStoppedMember } from "./stopped-member.js";
 
@@ -40,6 +42,20 @@ export function declareLost(
       );
     if (yes && source !== undefined)
       await extendLog(member, source, { system, config: loaded.config });
-    return { lost, membership: newestInLog(member.log)?.membership ?? stored };
+    const newest = newestInLog(member.log);
+    const isCopied = newest !== undefined && newest.index > member.info.last.index;
+    if (isCopied && hasQuorum(newest.membership, ({ id }) => !lost.includes(id)))
+      throw needlessRecovery();
+    return { lost, membership: newest?.membership ?? stored };
   });
+}
+
+/** The survivors may have elected a leader since the plan was made, and a recovery would fork from it. */
+function needlessRecovery(): Failure {
+  return new Failure(
+    EXIT.failed,
+    "CONFLICT",
+    "the node was not recovered: the copied entries change the membership, so that the survivors have a quorum",
+    "start the node; if no leader is elected, run nornicctl doctor again",
+  );
 }

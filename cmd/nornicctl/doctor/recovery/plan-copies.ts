@@ -149,7 +149,9 @@ function adviseWithoutChoice(incident: Incident, best: Selection): Advice | unde
   const leader = leaderOn(incident, best);
   const hasStrays = best.copies.some((copy) => hasStrayed(copy, best.target));
   if (lost.length > 0 && canStart(incident) && (leader !== undefined || hasQuorum(incident)))
-    return { next: `the others have a leader or a quorum: ${START}, and run doctor again` };
+    return {
+      next: `the others have a leader or a quorum: ${START}, and run doctor again${leader ? "" : referToVoter(incident)}`,
+    };
   if (best.conflicting.length > 0) return undefined;
   const repair = lost.length === 0 && !hasStrays ? repairInPlace(incident, best) : undefined;
   if (repair !== undefined) return repair;
@@ -158,6 +160,22 @@ function adviseWithoutChoice(incident: Incident, best: Selection): Advice | unde
     hasQuorum(incident) && peers.every(({ id, state }) => state !== "silent" || lost.includes(id));
   if (node.defect === undefined || hasStrays || !willElect) return undefined;
   return { next: "no other node leads yet; run doctor on the others, then again here" };
+}
+
+/**
+ * Names the voter with the newest log, unless its log is this node's. After an interrupted
+ * membership change, that voter may need another quorum than this node's log shows.
+ */
+function referToVoter({ self, node, peers, quorums, lost }: Incident): string {
+  const own = { id: self, copies: node.copies };
+  const termOf = ({ timelines }: History): number => timelines.at(-1)?.term ?? 0;
+  const [newest] = [own, ...peers.filter(({ state }) => state === "data")]
+    .filter(({ id }) => quorums.flat().includes(id))
+    .map(({ id, copies }) => ({ id, log: endOf(copies) }))
+    .sort((a, b) => termOf(b.log) - termOf(a.log) || b.log.last - a.log.last);
+  if (newest === undefined || compareHistories(newest.log, endOf(own.copies)).kind === "equal")
+    return "";
+  return `; if they elect no leader, stop ${newest.id}, and run there: nornicctl doctor --lost ${lost.join()}`;
 }
 
 /** A leader that lacks writes of this node is about to fork from it, so neither side is a default. */

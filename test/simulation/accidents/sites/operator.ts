@@ -19,11 +19,15 @@ async function doctor(
   await machine.stop(world.random.pick(STOPS));
   machine.disk.syncDelayMs = 2;
   const system = machine.spawn();
-  const plan = await planOf(machine, system, flags);
+  let plan = await planOf(machine, system, flags);
   const run = async (): Promise<void> => {
     for (const step of plan?.steps ?? []) {
       world.tags.add(`step: ${step.args.filter((arg) => !/\d/.test(arg)).join(" ")}`);
-      await runStep(machine, system, step);
+      await runStep(machine, system, step).catch((error) => {
+        if (!error.next?.startsWith("start the node")) throw error;
+        world.tags.add("the copied entries made a recovery needless");
+        plan = { problem: error.message, next: error.next };
+      });
     }
   };
   await Promise.race([run(), ...(failsAfterMs === undefined ? [] : [world.sleep(failsAfterMs)])]);

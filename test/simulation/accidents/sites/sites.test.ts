@@ -20,6 +20,14 @@ it.each(SITE_CONFIGURATIONS)(
   },
 );
 
+it.each([
+  ["a survivor that has only the bootstrap entry", "raft", 834],
+  ["a learner whose membership the voters have not received", "regions", 261],
+  ["a node that has missed the end of a switchover", "regions", 980],
+] as const)("HI-13 a failover succeeds from %s", async (_, configuration, seed) => {
+  expect((await runSitesSeed(configuration, seed)).violations).toEqual([]);
+});
+
 it.each(SITE_MUTATIONS)(
   "removing $rule lets a fenced side answer",
   async ({ plant, configuration, seed: first }) => {
