@@ -58,6 +58,8 @@ export const SQLITE_LIMITS = {
   statementMsMax: 3_600_000,
   /** How long a stopping leader waits for the commit of another node's transaction. */
   drainLockMs: 1_500,
+  /** How long an executed commit waits for its primary to renew the lease. */
+  pausedCommitMs: 1_000,
   /** How long an idle transaction keeps the write lock, without and with others waiting. */
   idleMs: 60_000,
   contendedIdleMs: 5_000,

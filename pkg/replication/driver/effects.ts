@@ -102,6 +102,8 @@ export interface CoreView {
   readonly state: Health["state"];
   readonly reason: string | null;
   readonly isLeader: boolean;
+  /** In a pair: whether this node is primary and may acknowledge writes. */
+  readonly authority?: boolean;
   /** The leader known to this node. Undefined in standalone mode. */
   readonly leaderId?: NodeId | null;
   /**

@@ -70,6 +70,33 @@ describe("the write lock", () => {
   });
 });
 
+describe("a commit that a primary has executed in a pause", () => {
+  const paused = () => {
+    const gate = locked();
+    gate.admit(COMMIT);
+    gate.changeView({ role: "primary", authority: false });
+    expect(gate.executed()).toEqual([]);
+    return gate;
+  };
+
+  it("WG-3 is appended after the renewal", () => {
+    expect(paused().changeView({ authority: true })).toEqual(["append commit"]);
+  });
+
+  it("is left to the protocol if the pause lasts", () => {
+    const gate = paused();
+    expect(gate.after(SQLITE_LIMITS.pausedCommitMs - 1, "lock")).toEqual([]);
+    expect(gate.after(1, "lock")).toEqual(["append commit"]);
+  });
+
+  it("WG-3 is refused in a new term, and frees the writer", () => {
+    const gate = paused();
+    expect(gate.changeView({ term: 2, authority: true })).toContain("commit: NO_LEADER");
+    expect(gate.log).toEqual([]);
+    expect(gate.admit("a")).toEqual(["execute a"]);
+  });
+});
+
 describe("a rollback", () => {
   it("of a waiter ends its wait, and leaves the lock with the holder", () => {
     const gate = locked();
@@ -107,6 +134,14 @@ describe("the holder", () => {
     gate.statement("tx");
     expect(gate.after(idleMs, "lock")).toEqual([]);
     expect(gate.status()).toMatchObject({ holder: { idleMs: 0 } });
+  });
+
+  it("is not idle while its commit waits for the log", () => {
+    const gate = locked();
+    gate.lastIndex += 1;
+    gate.admit(COMMIT);
+    expect(gate.after(idleMs, "lock")).toEqual([]);
+    expect(gate.apply()).toEqual(["execute commit"]);
   });
 
   it("yields to a write if its node is silent", () => {

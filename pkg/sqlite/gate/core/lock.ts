@@ -60,11 +60,15 @@ export function refuseWaiter(
 }
 
 export function rollBack(step: GateStep, id: string): void {
-  const { waiters, holder, queue } = step.state;
+  const { waiters, holder } = step.state;
   const waiter = waiters.get(id);
   if (waiter) refuseWaiter(step, waiter, lostTransaction("its connection was closed"));
   // A commit whose client has timed out may still be queued.
-  if (holder?.request.id === id && !queue.some((one) => one.transaction === id)) discard(step);
+  if (holder?.request.id === id && !hasQueuedCommit(step, holder)) discard(step);
+}
+
+function hasQueuedCommit({ state }: GateStep, { request }: Holder): boolean {
+  return state.queue.some((one) => one.transaction === request.id);
 }
 
 /**
@@ -81,7 +85,7 @@ export function passesLock({ write, transaction }: Queued, holder: Holder): bool
 export function expire(step: GateStep): void {
   const { state, nowMs } = step;
   const { holder, totals } = state;
-  if (holder !== undefined && state.writer.name === "idle") {
+  if (holder !== undefined && state.writer.name === "idle" && !hasQueuedCommit(step, holder)) {
     holder.isContended ||= state.waiters.size > 0 || state.queue.some(isCommand);
     if (hasExpired(step, holder)) {
       totals.expirations += 1;

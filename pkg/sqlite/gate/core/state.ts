@@ -102,6 +102,8 @@ export interface GateState {
   /** A refused write makes the rest of its group stale, so writes then go one by one for a while. */
   ungroupedUntilMs: number;
   hasLockTimer: boolean;
+  /** The writer's response to a commit, until the primary can append it or `untilMs` has passed. */
+  pausedCommit: { readonly executed: ExecutedGroup; readonly untilMs: number } | undefined;
   readonly totals: { grants: number; expirations: number; timeouts: number };
 }
 
@@ -197,6 +199,7 @@ export function initialState(): GateState {
     pace: "normal",
     ungroupedUntilMs: 0,
     hasLockTimer: false,
+    pausedCommit: undefined,
     totals: { grants: 0, expirations: 0, timeouts: 0 },
   };
 }

@@ -30,6 +30,7 @@ export function stepGate(step: GateStep, input: GateInput): void {
   }
   state.term = view.term;
   handle(step, input);
+  if (state.pausedCommit !== undefined) resumeCommit(step, state.pausedCommit);
   if (input.kind === "result" && input.flight.unanswered > 0) return;
   retireFlights(step);
   if (state.writer.name === "idle" && isLogApplied(step)) startNext(step);
@@ -51,6 +52,11 @@ function handle(step: GateStep, input: GateInput): void {
       break;
     }
     case "executed":
+      if (isCommitPaused(step)) {
+        const untilMs = step.nowMs + SQLITE_LIMITS.pausedCommitMs;
+        step.state.pausedCommit = { executed: input.executed, untilMs };
+      } else onWriterResponse(step, input);
+      break;
     case "served":
     case "writer_failed":
       onWriterResponse(step, input);
@@ -85,6 +91,23 @@ function admit(step: GateStep, writes: readonly GatedWrite[]): void {
     if (state.lifecycle.name === "running" || endsLock) state.queue.push(one);
     else refuse(step, [one], stopping());
   }
+}
+
+/**
+ * WG-3: whether the holder's commit would be refused because the primary is renewing its lease. Any
+ * other write is then sent and executed again, but the execution of a commit has ended its transaction.
+ */
+function isCommitPaused({ state, view }: GateStep): boolean {
+  return state.holder !== undefined && view.authority === false;
+}
+
+function resumeCommit(
+  step: GateStep,
+  { executed, untilMs }: NonNullable<GateStep["state"]["pausedCommit"]>,
+): void {
+  if (isCommitPaused(step) && step.nowMs < untilMs) return;
+  step.state.pausedCommit = undefined;
+  onWriterResponse(step, { kind: "executed", executed });
 }
 
 function onWriterResponse(
