@@ -47,7 +47,7 @@ export function storedTables(connection: Connection): StoredTable[] {
   return storedTableNames(connection).map((name) => describeTable(connection, name));
 }
 
-export function storedTableNames(connection: Connection): string[] {
+function storedTableNames(connection: Connection): string[] {
   return selectColumn<string>(
     connection,
     `SELECT name FROM main.sqlite_schema

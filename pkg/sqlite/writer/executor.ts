@@ -80,6 +80,8 @@ export class Executor {
   #level = EXECUTE_FIRST_LEVEL;
   #hasChangedFlags = false;
   #hasTemporaries = false;
+  /** It stays true, because a rollback can restore dropped guards. */
+  #mayHaveClockGuards = false;
 
   constructor(connection: Connection) {
     this.#connection = connection;
@@ -99,8 +101,11 @@ export class Executor {
     if (this.#schema === undefined) {
       const schema = new SchemaInfo(this.#connection, this.#lastSchema);
       this.#lastSchema = schema;
-      dropClockGuards(this.#connection);
-      createClockGuards(this.#connection, schema.objects, this.#level);
+      this.#mayHaveClockGuards ||= schema.objects.some((one) => one.clockChecks.length > 0);
+      if (this.#mayHaveClockGuards) {
+        dropClockGuards(this.#connection);
+        createClockGuards(this.#connection, schema.objects, this.#level);
+      }
       this.#schema = schema;
     }
     return this.#schema;
@@ -262,7 +267,7 @@ export class Executor {
     if (isDdl) {
       this.#hasTemporaries ||= info.createsTemporary;
       this.invalidateSchema();
-      dropClockGuards(this.#connection);
+      if (this.#mayHaveClockGuards) dropClockGuards(this.#connection);
     }
     this.functions.forbidsClock = info.forbidsClock;
     if (info.maintenance === "optimize" || info.maintenance === "incremental_vacuum")
@@ -346,6 +351,7 @@ export class Executor {
 
   /** Restoring `changes()` writes that many rows. Between DDL statements, `schema` may not load. */
   #anyObjectCallsChanges(): boolean {
+    if (this.#schema !== undefined && !this.#hasTemporaries) return this.#schema.callsChanges;
     const definitions = selectColumn<string>(this.#connection, MENTIONS_CHANGES);
     return definitions.some((sql) => callsChanges(tokenize(sql)));
   }

@@ -5,7 +5,6 @@ import {
   ROWID_MAX,
   type SchemaObject,
   schemaObjects,
-  storedTableNames,
 } from "../catalog.js";
 import type { Connection, Statement } from "../connection.js";
 import { notReplicable } from "../errors.js";
@@ -46,7 +45,7 @@ export class SchemaInfo {
       return same?.tableName === one.tableName ? same : analyze(connection, one);
     });
     this.hasAutoincrement = this.objects.some((one) => one.hasAutoincrement);
-    this.hasVirtualTables = this.objects.some(({ tokens }) => tokens[1]?.word === "virtual");
+    this.hasVirtualTables = this.objects.some(isVirtual);
     this.hasDeferredKeys = this.objects.some((one) => one.hasDeferredKeys);
     this.callsChanges = this.objects.some((one) => one.callsChanges);
     this.usesFail = this.objects.some((one) => one.usesFail);
@@ -75,10 +74,9 @@ export class SchemaInfo {
   }
 
   #tablesWithoutAutoincrement(): string[] {
-    const others = new Set(
-      this.objects.filter((one) => one.hasAutoincrement).map(({ name }) => name),
-    );
-    return storedTableNames(this.#connection).filter((name) => !others.has(name));
+    return this.objects
+      .filter((one) => one.type === "table" && !one.hasAutoincrement && !isVirtual(one))
+      .map(({ name }) => name);
   }
 
   #probe(name: string): Statement | undefined {
@@ -89,6 +87,10 @@ export class SchemaInfo {
     }
     return this.#probes.get(name);
   }
+}
+
+function isVirtual({ tokens }: ParsedObject): boolean {
+  return tokens[1]?.word === "virtual";
 }
 
 function analyze(connection: Connection, object: SchemaObject): AnalyzedObject {
