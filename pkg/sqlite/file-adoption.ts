@@ -7,7 +7,7 @@ import { removeDatabase } from "./files.js";
 import { SQLITE_LIMITS } from "./limits.js";
 import { readMetadata } from "./metadata.js";
 import { agreeOnSource } from "./source-agreement.js";
-import { markerOf, writeMarker } from "./source-marker.js";
+import { checkMarkerWritable, markerOf, writeMarker } from "./source-marker.js";
 import { NO_SOURCE } from "./source-survey.js";
 import { isAdoptable } from "./writer/adopt.js";
 
@@ -23,12 +23,14 @@ export class FileAdoption extends Adoption {
   override async prepare(): Promise<void> {
     const file = this.#file;
     if (existsSync(markerOf(file))) this.survey.own = { checksum: null, marker: markerOf(file) };
-    else if (hasBytes(file) && (await this.deps.read(isNew))) await this.copySource(file);
-    else this.survey.own = NO_SOURCE;
+    else if (hasBytes(file) && (await this.deps.read(isNew))) {
+      checkMarkerWritable(file);
+      await this.copySource(file);
+    } else this.survey.own = NO_SOURCE;
   }
 
   override async run(): Promise<void> {
-    const { read, logger } = this.deps;
+    const { read } = this.deps;
     const file = this.#file;
     while (await read(isNew)) await this.#tryToStart();
     if (this.source !== undefined) await removeDatabase(this.source.copy);
@@ -41,7 +43,7 @@ export class FileAdoption extends Adoption {
         `${file} was not adopted, because the cluster already has another database: to keep that database, move the file away or create ${markerOf(file)}; to adopt the file, start all members on new data directories`,
       );
     }
-    if (!identity.isEmpty) writeMarker(file, logger);
+    if (!identity.isEmpty) writeMarker(file);
   }
 
   override checkRefusal(): void {

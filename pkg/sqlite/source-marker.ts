@@ -3,7 +3,7 @@
 import * as fs from "node:fs";
 import { dirname } from "node:path";
 import { messageOf } from "../base/message-of.js";
-import type { Logger } from "../runtime/index.js";
+import { invalid } from "./errors.js";
 
 const TEXT = `nornic-replication has adopted the database file beside this marker.
 That file is stale: the current data is in the data directories of the cluster.
@@ -12,8 +12,19 @@ While this marker exists, a cluster without data does not adopt the file again.
 
 export const markerOf = (file: string): string => `${file}.adopted`;
 
-/** Writes the marker durably. A read-only directory causes a warning at every start. */
-export function writeMarker(file: string, logger: Logger): void {
+/** Refuses an adoption whose marker could not be created afterwards. */
+export function checkMarkerWritable(file: string): void {
+  try {
+    fs.rmdirSync(fs.mkdtempSync(markerOf(file)));
+  } catch (error) {
+    throw invalid(
+      `${file} was not adopted, because its marker cannot be created (${messageOf(error)}): make the directory writable for the first start`,
+    );
+  }
+}
+
+/** Writes the marker durably. */
+export function writeMarker(file: string): void {
   const marker = markerOf(file);
   try {
     fs.writeFileSync(marker, TEXT, { flush: true });
@@ -25,9 +36,8 @@ export function writeMarker(file: string, logger: Logger): void {
       fs.closeSync(directory);
     }
   } catch (error) {
-    const text = `[sqlite] ${marker} cannot be written, so a cluster that loses its disks would adopt the stale file again: ${messageOf(error)}`;
-    logger.log("warn", "sqlite_marker_missing", text, {
-      hint: "create the marker as an empty file",
-    });
+    throw invalid(
+      `${file} is adopted, but without its marker a cluster that loses its disks would adopt the stale file again (${messageOf(error)}): create ${marker}, or move the file away`,
+    );
   }
 }

@@ -257,6 +257,8 @@ function replacePragma(
 function pragmaRemedy(name: string): string {
   if (isConnectionPragma(name))
     return "all calls share this connection; set it on one from connect()";
+  if (name === "secure_delete")
+    return "deleted data remains in the log, in snapshots and in backups; remove the pragma, and encrypt their storage";
   if (name !== "writable_schema") return "the node manages the file and its connections";
   return "run the script on a plain file (sqlite3 new.db < dump.sql), and start a new database from that file with nornicd sqlite --from new.db";
 }

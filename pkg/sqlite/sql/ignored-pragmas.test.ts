@@ -25,15 +25,16 @@ it("refuses only those of SQLite's pragmas that would change a result", () => {
     ["schema_version", "short_column_names"].filter((one) => NAMES.includes(one)),
   );
   const whenOn =
-    /^(case_sensitive_like|count_changes|full_column_names|max_page_count|reverse_unordered_selects|schema_version|writable_schema)$/;
+    /^(case_sensitive_like|count_changes|full_column_names|max_page_count|reverse_unordered_selects|schema_version|secure_delete|writable_schema)$/;
   expect(refused(" = 2")).toEqual(NAMES.filter((name) => whenOn.test(name)));
   expect(() => classify("PRAGMA key = 'secret'")).toThrow("PRAGMA key");
+  for (const pragma of ["secure_delete = FAST", "main.secure_delete(on)"])
+    expect(() => classify(`PRAGMA ${pragma}`)).toThrow(/secure_delete.*remains in the log/);
 });
 
 it.each([
   "auto_vacuum = INCREMENTAL",
   "analysis_limit = 400",
-  "secure_delete = FAST",
   "trusted_schema = OFF",
   "automatic_index = OFF",
   "cell_size_check = ON",

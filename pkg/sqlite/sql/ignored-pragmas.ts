@@ -9,7 +9,7 @@ import { REPORTING_PRAGMAS } from "./local-state.js";
 export const IGNORED_PRAGMAS_LEVEL = 11;
 
 /** SQLite returns the value in force when one of these is set. */
-const ECHOED = /^(analysis_limit|secure_delete|(soft|hard)_heap_limit)$/;
+const ECHOED = /^(analysis_limit|(soft|hard)_heap_limit)$/;
 /** Pragmas that change results or stored data unless they are off. */
 const ONLY_OFF =
   /^(case_sensitive_like|count_changes|full_column_names|reverse_unordered_selects|writable_schema)$/;
@@ -25,6 +25,7 @@ export function ignoredPragma(name: string, argument: string | undefined): strin
   const inForce = (value: number): string => `SELECT ${value} AS ${name}`;
   if (!/^[a-z_]\w*$/.test(name) || isConnectionPragma(name)) return undefined;
   if (name === "schema_version" || ENCRYPTION.test(name)) return undefined;
+  if (name === "secure_delete") return undefined;
   if (ECHOED.test(name)) return inForce(0);
   if (name === "max_page_count") {
     const pages = Number(argument);
