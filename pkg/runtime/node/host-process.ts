@@ -22,6 +22,12 @@ export function beforeProcessExit(stop: () => void): void {
     };
   };
   process.on("exit", onExit);
+  // Some frameworks remove all listeners of the process when they shut down.
+  const { removeAllListeners } = process;
+  process.removeAllListeners = (...args) => {
+    removeAllListeners.apply(process, args);
+    return process.listeners("exit").includes(onExit) ? process : process.on("exit", onExit);
+  };
   process.on("newListener", (event: string | symbol, listener: unknown) => {
     if (event === "exit" && listener !== onExit)
       process.nextTick(() => process.off("exit", onExit).on("exit", onExit));

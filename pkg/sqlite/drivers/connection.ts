@@ -2,6 +2,7 @@ import type { ColumnDefinition, Statement } from "../connection.js";
 import { unwrap } from "../remote/protocol.js";
 import type { ConnectionResult } from "../session/types.js";
 import { bindValues } from "../sql/parameters.js";
+import { StatementCache } from "../sql/statement-cache.js";
 import type { SqlParam } from "../values.js";
 import { vacuumInto } from "./copies.js";
 import { LocalReader } from "./local-reader.js";
@@ -49,6 +50,8 @@ export class DriverConnection {
   readonly functions = new OwnFunctions();
   readonly #handle: number;
   readonly #isReadOnly: boolean;
+  /** What the leader has compiled since the last statement that can change the schema. */
+  readonly #described = new StatementCache<Compiled>();
   /** What the open transaction has changed, and the local reader therefore lacks. */
   #changed: "nothing" | "rows" | "schema" = "nothing";
   /** The schema was read under the write lock, so that no other connection can change it. */
@@ -85,7 +88,11 @@ export class DriverConnection {
    */
   *compile(plan: Plan, isRepeated = false): Steps<Compiled> {
     if (!plan.needsSchema) return compileWithoutSchema(plan.sql);
-    if (this.#changed === "schema") return yield* this.#compileOnLeader(plan);
+    if (this.#changed === "schema")
+      return (
+        this.#described.get(plan.sql) ??
+        this.#described.add(plan.sql, yield* this.#compileOnLeader(plan))
+      );
     const prepare = (): Statement => this.reader.prepare(plan.localSql ?? plan.sql);
     yield* this.node.file.enterForSchema();
     try {
@@ -146,6 +153,7 @@ export class DriverConnection {
     const [sql, params] = bindValues(plan.sql, plan.parameters, values);
     const original = sql === plan.sql ? undefined : yield* this.compile(plan);
     const names = original?.reader ? original.columns() : undefined;
+    if (plan.kind === "ddl" || plan.kind === "control") this.#described.clear();
     const response = yield* call("execute", this.#handle, sql, params);
     if (plan.kind === "ddl" && response.failure === undefined) this.#changed = "schema";
     else if (plan.kind === "dml" && this.#changed === "nothing") this.#changed = "rows";

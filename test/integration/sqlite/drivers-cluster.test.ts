@@ -1,7 +1,11 @@
 /** The drivers on several nodes, and across the loss of a leader. */
 
+import { pathToFileURL } from "node:url";
+import RealDatabase from "better-sqlite3";
 import { expect, it } from "vitest";
 import { clusterEnvironments } from "../../harness/embedded-cluster.js";
+import { requires } from "../../harness/prerequisites.js";
+import { buildReleased } from "../../harness/released.js";
 import { driversOn, driversOnFollower, FILE, promised } from "../../support/sqlite/drivers.js";
 
 const SCHEMA = "CREATE TABLE t AS SELECT 0 AS n";
@@ -65,21 +69,59 @@ it("a commit without a response is resolved, and applied once", async () => {
   });
   const db = new sqlite3.Database(FILE);
   await promised(db, "exec", `${SCHEMA}; BEGIN; ${INCREMENT}`);
-  const whileSuspended = async (sql: string) => {
-    const resumed = others[0].suspend(2_000);
-    return promised(db, "run", sql)
-      .then(
-        () => "applied",
-        ({ code }) => code,
-      )
-      .finally(() => resumed);
-  };
-  // The resumed primary may expire the idle transaction before it executes the commit.
-  const outcome = await whileSuspended("COMMIT");
-  expect(["applied", "SQLITE_ABORT"]).toContain(outcome);
-  expect(await whileSuspended(INCREMENT)).toBe("applied");
-  for (let n = outcome === "applied" ? 2 : 1; n < 20; n += 1) {
+  for (const sql of ["COMMIT", INCREMENT])
+    await Promise.all([others[0].suspend(2_000), promised(db, "run", sql)]);
+  for (let n = 2; n < 20; n += 1) {
     expect(await promised(db, "get", "SELECT n FROM t")).toEqual({ n });
     await others[0].call("execute", INCREMENT);
   }
+});
+
+it("handles, statements and functions outlive a snapshot that replaces the file", async () => {
+  const { Database, sqlite3, node, others } = await driversOnFollower("raft");
+  const db = new Database(FILE).exec(`${SCHEMA}; CREATE TABLE u AS SELECT 1 AS v UNION SELECT 2`);
+  const sum = db
+    .function("twice", (v) => 2 * v)
+    .prepare("SELECT twice(sum(v)) FROM u")
+    .pluck();
+  const second = new sqlite3.Database(FILE).prepare("SELECT sum(v) AS v FROM u");
+  expect(await promised(second, "all")).toEqual([{ v: 3 }]);
+  const rows = new Database(FILE).prepare("SELECT v FROM u").iterate();
+  rows.next();
+  const reader = new Database(FILE, { readonly: true }).exec("BEGIN");
+  expect(counter(reader)).toBe(0);
+
+  // The node repairs a write of another program with a snapshot.
+  new RealDatabase(node.file.path).exec("UPDATE u SET v = 10").close();
+  const verified = others[0].call("keepReplica", "a");
+  let increments = 0;
+  while (sum.get() !== 6) {
+    // This loop never returns to the event loop, so the recall must reach a blocked thread.
+    db.exec(INCREMENT);
+    increments += 1;
+    expect(counter(db)).toBe(increments);
+    expect(increments).toBeLessThan(3_000);
+  }
+  await verified;
+  expect(() => rows.next()).toThrow(expect.objectContaining({ code: "SQLITE_ABORT" }));
+  expect(() => counter(reader)).toThrow(LOST);
+  expect(counter(reader.exec("ROLLBACK"))).toBe(increments);
+  expect(await promised(second, "all")).toEqual([{ v: 3 }]);
+  expect(await others[0].call("query", "SELECT n FROM t")).toEqual([{ n: increments }]);
+});
+
+it("the drivers work under a leader that runs 0.6.0", requires("history"), async () => {
+  const program = new URL("../../lib/sqlite.js", pathToFileURL(await buildReleased("5328f304")));
+  const { Database, sqlite3, others } = await driversOnFollower("raft", {}, program.href);
+  const db = new Database(FILE).exec("PRAGMA auto_vacuum = INCREMENTAL");
+  db.transaction(() => {
+    db.exec(`${SCHEMA}; PRAGMA analysis_limit = 400`);
+    expect(db.prepare(`${INCREMENT} RETURNING n`).get()).toEqual({ n: 1 });
+    expect(() => db.prepare("SELECT * FROM t").columns()).toThrow("upgrade the leader");
+  })();
+  const script = `BEGIN; ALTER TABLE t ADD s; ${INCREMENT}, s = "text"; COMMIT; ${INCREMENT}`;
+  await promised(new sqlite3.Database(FILE), "exec", script);
+  expect(counter(db)).toBe(3);
+  expect(await others[0].call("query", "SELECT * FROM t")).toEqual([{ n: 3, s: "text" }]);
+  expect(await others[0].call("verify")).toMatchObject({ result: "equal" });
 });

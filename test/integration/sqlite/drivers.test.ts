@@ -2,6 +2,7 @@
 
 import path from "node:path";
 import RealDatabase from "better-sqlite3";
+import { DataTypes, Sequelize } from "sequelize";
 import { expect, it } from "vitest";
 import { clusterEnvironments } from "../../harness/embedded-cluster.js";
 import { scratchDirectory } from "../../support/sqlite/cluster.js";
@@ -150,4 +151,35 @@ it("a subclass opens both kinds of file, and reads its writes during an iteratio
     }
   }
   for (const file of [FILE, ":memory:"]) expect(new Store(file).copyRows()).toEqual([[1], [1, 2]]);
+});
+
+it("Sequelize receives the ids of a bulk insert, however a bundler names the classes", async () => {
+  const { sqlite3 } = await start();
+  const sequelize = new Sequelize({
+    dialect: "sqlite",
+    storage: FILE,
+    dialectModule: sqlite3,
+    logging: false,
+  });
+  const notes = await sequelize.define("note", { text: DataTypes.TEXT }).sync();
+  expect(await notes.bulkCreate([{ text: "a" }, { text: "b" }])).toMatchObject([
+    { id: 1 },
+    { id: 2 },
+  ]);
+  await sequelize.close();
+});
+
+it("prepare() follows each schema change of a transaction, and each rollback", async () => {
+  const { db } = await start();
+  const names = (script: string) =>
+    db
+      .exec(script)
+      .prepare("SELECT * FROM t")
+      .columns()
+      .map(({ name }) => name)
+      .join();
+  expect(names("BEGIN; ALTER TABLE t ADD a")).toBe("v,a");
+  expect(names("SAVEPOINT s; ALTER TABLE t ADD b")).toBe("v,a,b");
+  expect(names("ROLLBACK TO s")).toBe("v,a");
+  expect(names("ROLLBACK; BEGIN; CREATE TABLE u (v)")).toBe("v");
 });

@@ -117,6 +117,36 @@ it("warns if the file is never opened, and opens no file without the setting", a
   });
 });
 
+it("AF-2 adopts no file whose marker cannot be written", async () => {
+  const app = project({ "app.cjs": OPEN + PRINT }, "old");
+  // Permissions do not restrict root, but the length of a name does.
+  const name = "n".repeat(250);
+  fs.renameSync(app.at("app.db"), app.at(name));
+  fs.symlinkSync(name, app.at("app.db"));
+  expect(await app.run({ NORNICDB_SQLITE_FILE: name })).toMatchObject({
+    exit: 1,
+    err: expect.stringMatching(/was not adopted.*marker.*writable/),
+  });
+  fs.rmSync(app.at("app.db"));
+  expect(await app.run()).toEqual({ exit: 0, out: "rows \n", err: "" });
+});
+
+it("lets a transaction return a promise only if the application's own driver does", async () => {
+  const app = project({
+    "app.cjs": `${OPEN} for (const one of [db, require("./better-sqlite3/lib")("app.db")]) {
+      try { one.transaction(async () => one.exec("INSERT INTO t VALUES (1)"))(); }
+      catch (error) { console.log(error.name); }
+    } ${PRINT}`,
+  });
+  // Like the older versions of the package, this copy does not examine the result.
+  fs.mkdirSync(app.at("better-sqlite3/lib"), { recursive: true });
+  fs.writeFileSync(
+    app.at("better-sqlite3/lib/index.js"),
+    `module.exports = class extends require("better-sqlite3") { transaction(body) { return body; } };`,
+  );
+  expect(await app.run()).toEqual({ exit: 0, out: "TypeError\nrows 1\n", err: "" });
+});
+
 it("serves the child of a launcher, and refuses a second process and a worker", async () => {
   const app = project({
     "launcher.cjs": `require("child_process").fork("app.cjs");`,
@@ -139,6 +169,11 @@ it.each([
     "a handler that writes",
     `process.on("SIGTERM", () => setTimeout(() => process.exit(db.prepare("INSERT INTO t VALUES (1), (2)").run().changes), 50));`,
     2,
+  ],
+  [
+    "a handler that removes every listener of the process",
+    `process.on("SIGTERM", () => process.removeAllListeners().exit(4));`,
+    4,
   ],
   [
     "a handler that raises it again if it is the only one",

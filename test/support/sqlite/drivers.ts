@@ -24,9 +24,13 @@ export function driversOn(env: Environment) {
 }
 
 /** Returns the drivers of a follower or standby. The other nodes are processes, and the first leads. */
-export async function driversOnFollower(mode: EmbeddedMode, settings?: Environment) {
+export async function driversOnFollower(
+  mode: EmbeddedMode,
+  settings?: Environment,
+  bundle?: string,
+) {
   const envs = await clusterEnvironments(mode, settings);
-  const others = envs.slice(0, -1).map((env) => new SqliteProcess(env, {}));
+  const others = envs.slice(0, -1).map((env) => new SqliteProcess(env, {}, bundle));
   const drivers = driversOn(envs.at(-1) as Environment);
   await Promise.all(others.map((one) => one.call("ready")));
   if (mode === "raft" && !(await others[0]?.call("isLeader")))

@@ -17,11 +17,14 @@ export class SqliteProcess {
   readonly file: string;
   readonly lines: LogLine[] = [];
   readonly #definition: SqliteDefinition;
+  readonly #bundle: string;
   readonly #pending = new Map<number, Deferred<unknown>>();
   #child: ChildProcess | undefined;
   #calls = 0;
 
-  constructor(env: Environment, definition: SqliteDefinition) {
+  /** @param bundle - the URL of the module that exports `openSqlite` */
+  constructor(env: Environment, definition: SqliteDefinition, bundle = bundleUrl("sqlite")) {
+    this.#bundle = bundle;
     this.env = env;
     this.file = path.join(`${env.NORNICDB_DATA_DIR}`, "sqlite/main.db");
     this.#definition = definition;
@@ -30,7 +33,7 @@ export class SqliteProcess {
   }
 
   start(): void {
-    this.#child = fork(PROGRAM, [JSON.stringify(this.#definition), bundleUrl("sqlite")], {
+    this.#child = fork(PROGRAM, [JSON.stringify(this.#definition), this.#bundle], {
       env: this.env,
       execArgv: [],
       serialization: "advanced",

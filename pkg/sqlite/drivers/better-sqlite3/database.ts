@@ -65,7 +65,7 @@ export class ReplicatedDatabase {
       return await backUp(handle.connection, destination.trim(), options);
     } catch (error) {
       if (!handle.isOpen) handle.checkUsable();
-      throw toDriverError(error, handle.errorClass);
+      throw toDriverError(error, handle.original.errorClass);
     }
   }
 
@@ -93,7 +93,7 @@ export class ReplicatedDatabase {
       "loadExtension()",
       "keep the data that needs the extension in another file",
     );
-    throw toDriverError(refusal, this.#handle.errorClass);
+    throw toDriverError(refusal, this.#handle.original.errorClass);
   }
 
   defaultSafeIntegers(...args: unknown[]): object {

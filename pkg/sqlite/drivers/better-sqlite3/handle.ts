@@ -7,8 +7,7 @@ import { failureOf } from "../errors.js";
 import type { Plan } from "../plan.js";
 import type { Steps } from "../protocol.js";
 import { expandedSql } from "../scratch.js";
-
-export type ErrorClass = new (message: string, code: string) => Error;
+import type { ErrorClass, Original } from "./original.js";
 
 /** The state that a database shares with its statements and iterators. */
 export class Handle {
@@ -21,7 +20,7 @@ export class Handle {
 
   constructor(
     readonly connection: DriverConnection,
-    readonly errorClass: ErrorClass,
+    readonly original: Original,
     readonly verbose: ((sql: string) => void) | undefined,
   ) {}
 
@@ -41,7 +40,7 @@ export class Handle {
     try {
       return work();
     } catch (error) {
-      throw toDriverError(error, this.errorClass);
+      throw toDriverError(error, this.original.errorClass);
     } finally {
       this.isBusy = false;
     }

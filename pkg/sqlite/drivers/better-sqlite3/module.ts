@@ -4,7 +4,8 @@ import { cannotOpen } from "../errors.js";
 import type { NodeOf } from "../node.js";
 import { booleanOption, optionsOf } from "./arguments.js";
 import { ReplicatedDatabase } from "./database.js";
-import { type ErrorClass, Handle, toDriverError } from "./handle.js";
+import { Handle, toDriverError } from "./handle.js";
+import { describeOriginal, type Original } from "./original.js";
 
 type Constructor = typeof NativeDatabase;
 type Methods = Record<string, (...args: unknown[]) => unknown>;
@@ -22,11 +23,12 @@ export function betterSqlite3Module(
 ): Constructor {
   // In a bundle, `NativeDatabase` is a proxy that ignores `new.target`.
   const base = real.prototype.constructor as Constructor;
+  const original = describeOriginal(real);
   function Database(this: object, filename?: unknown, options?: unknown): object {
     const target = new.target ?? Database;
     const self: object = new.target ? this : Object.create(Database.prototype);
     const isReplicated =
-      typeof filename === "string" && open(self, filename, options, nodeOf, real.SqliteError);
+      typeof filename === "string" && open(self, filename, options, nodeOf, original);
     return isReplicated ? self : Reflect.construct(base, [filename, options], target);
   }
   Object.setPrototypeOf(Database.prototype, base.prototype);
@@ -51,13 +53,13 @@ function open(
   name: string,
   given: unknown,
   nodeOf: NodeOf,
-  errorClass: ErrorClass,
+  original: Original,
 ): boolean {
   const attempt = <T>(work: () => T): T => {
     try {
       return work();
     } catch (error) {
-      throw toDriverError(cannotOpen(error), errorClass);
+      throw toDriverError(cannotOpen(error), original.errorClass);
     }
   };
   const node = attempt(() => nodeOf(name.trim()));
@@ -77,7 +79,7 @@ function open(
   const connection = attempt(() => node.block(steps));
   const handle = new Handle(
     connection,
-    errorClass,
+    original,
     (options.verbose ?? undefined) as Handle["verbose"],
   );
   const getters = {

@@ -24,7 +24,7 @@ export function transactionOf(
       run(isNested ? `SAVEPOINT ${SAVEPOINT}` : begin);
       try {
         const result = Reflect.apply(body, this, args);
-        if (typeof Object(result).then === "function")
+        if (typeof Object(result).then === "function" && !handle.original.allowsPromises())
           throw new TypeError("Transaction function cannot return a promise");
         run(isNested ? `RELEASE ${SAVEPOINT}` : "COMMIT");
         return result;

@@ -30,7 +30,8 @@ export function sqlite3Module(nodeOf: NodeOf, loadReal: () => unknown): Sqlite3M
     own: unknown,
     claim: (args: unknown[]) => unknown[] | undefined,
   ): Class => {
-    const { prototype } = own as Class;
+    // A bundler may rename the class, and Sequelize reads the ids of a bulk insert only from a `Statement`.
+    const { prototype } = Object.defineProperty(own as Class, "name", { value: name });
     function Either(...args: unknown[]): object {
       if (!new.target) throw new TypeError("Class constructors cannot be invoked without 'new'");
       const claimed = claim(args);
