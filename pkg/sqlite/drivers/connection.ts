@@ -32,6 +32,7 @@ export interface Execution<T> {
   convert(result: ConnectionResult): T;
 }
 
+const WRITE: Compiled = { reader: false, readonly: false, columns: () => [] };
 const NO_RESULT: ConnectionResult = { changes: 0, lastInsertRowid: 0n, columns: [], rows: [] };
 
 /** Closes the connections of handles that the application has dropped, as the real drivers do. */
@@ -50,8 +51,8 @@ export class DriverConnection {
   readonly functions = new OwnFunctions();
   readonly #handle: number;
   readonly #isReadOnly: boolean;
-  /** What the leader has compiled since the last statement that can change the schema. */
-  readonly #described = new StatementCache<Compiled>();
+  /** Writes, and statements that the leader has compiled, until this handle may change the schema. */
+  readonly #compiled = new StatementCache<Compiled>();
   /** What the open transaction has changed, and the local reader therefore lacks. */
   #changed: "nothing" | "rows" | "schema" = "nothing";
   /** The schema was read under the write lock, so that no other connection can change it. */
@@ -88,11 +89,15 @@ export class DriverConnection {
    */
   *compile(plan: Plan, isRepeated = false): Steps<Compiled> {
     if (!plan.needsSchema) return compileWithoutSchema(plan.sql);
+    const known = this.#compiled.get(plan.sql);
+    if (known !== undefined) return known;
     if (this.#changed === "schema")
-      return (
-        this.#described.get(plan.sql) ??
-        this.#described.add(plan.sql, yield* this.#compileOnLeader(plan))
-      );
+      return this.#compiled.add(plan.sql, yield* this.#compileOnLeader(plan));
+    const compiled = yield* this.#compileLocally(plan, isRepeated);
+    return plan.kind === "dml" && !compiled.reader ? this.#compiled.add(plan.sql, WRITE) : compiled;
+  }
+
+  *#compileLocally(plan: Plan, isRepeated: boolean): Steps<Compiled> {
     const prepare = (): Statement => this.reader.prepare(plan.localSql ?? plan.sql);
     yield* this.node.file.enterForSchema();
     try {
@@ -153,7 +158,7 @@ export class DriverConnection {
     const [sql, params] = bindValues(plan.sql, plan.parameters, values);
     const original = sql === plan.sql ? undefined : yield* this.compile(plan);
     const names = original?.reader ? original.columns() : undefined;
-    if (plan.kind === "ddl" || plan.kind === "control") this.#described.clear();
+    if (plan.kind === "ddl" || plan.kind === "control") this.#compiled.clear();
     const response = yield* call("execute", this.#handle, sql, params);
     if (plan.kind === "ddl" && response.failure === undefined) this.#changed = "schema";
     else if (plan.kind === "dml" && this.#changed === "nothing") this.#changed = "rows";
@@ -167,6 +172,7 @@ export class DriverConnection {
     if (response.state.transaction !== "locked") {
       // Even a failed write, or a read on the leader, may have seen data that this node lacks.
       this.node.file.onWrite(this.#changed === "schema");
+      if (this.#changed === "schema") this.#compiled.clear();
       if (response.state.transaction !== "failed") this.#changed = "nothing";
       this.#hasLockedSchema = false;
     }
