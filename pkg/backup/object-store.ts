@@ -40,6 +40,10 @@ export interface ObjectStore {
   delete(name: string): Promise<void>;
   /** Removes what the uploads of crashed processes, begun before `beforeMs`, have left behind. */
   removeIncomplete(beforeMs: number): Promise<void>;
+  /** Rejects if a process that started now could not write to the store. Stores no object. */
+  rehearse?(): Promise<void>;
+  /** Returns a value that changes with the contents of the store's credential files. */
+  credentialsDigest?(): string;
   /** Aborts the requests in flight. */
   close(): void;
 }

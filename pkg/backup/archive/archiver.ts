@@ -14,6 +14,7 @@ import { TimelineReservation } from "./reservation.js";
 import { Rounds } from "./rounds.js";
 import { SnapshotSource } from "./snapshot-source.js";
 import type { SourceStatus, WritePermit } from "./source.js";
+import { StoreRehearsal } from "./store-rehearsal.js";
 import { TimelineBroken } from "./timeline-writer.js";
 import { permitOf, type RoundFailure } from "./write-permit.js";
 
@@ -32,6 +33,7 @@ const ATTEMPTS_MAX = 10;
 export class Archiver {
   readonly #rounds: Rounds;
   readonly #observer = new Observer();
+  readonly #rehearsal: StoreRehearsal;
   readonly #snapshots: SnapshotSource;
   readonly #leftBehind: LeftBehindReport;
   /** Set if an instance on an empty disk may replace this node. */
@@ -55,12 +57,15 @@ export class Archiver {
     const { repository, schedule, claimant, clock, timers } = deps;
     this.#deps = { ...deps, repository: schedule.appendOnly ? repository.writeOnce() : repository };
     this.#observeAtMs = clock.monotonicMs() + BACKUP_LIMITS.probeMs;
+    this.#rehearsal = new StoreRehearsal(repository.store, clock);
     this.#snapshots = new SnapshotSource(deps);
     this.#leftBehind = new LeftBehindReport(deps);
     this.#handover = claimant && new Handover(this.#deps, claimant);
     this.#rounds = new Rounds(timers, async () => {
       const beganMs = clock.monotonicMs();
       await this.#run(false);
+      if (this.#failure === undefined && !this.#rounds.isStopped)
+        void this.#rehearsal.tick(this.#phase.name === "passive" ? "follower" : "leader");
       return this.#pauseAfter(clock.monotonicMs() - beganMs);
     });
   }
@@ -373,7 +378,7 @@ export class Archiver {
       (isUnanswered ? this.#permit()?.refusal : undefined);
     this.#deps.source.report({
       isActive,
-      followerWarning: this.#observer.warning,
+      rehearsalWarning: (isActive ? undefined : this.#observer.warning) ?? this.#rehearsal.warning,
       permit,
       hasClaim: this.#handover?.state.claim !== undefined,
       needsSnapshot: status && (timeline?.needsSnapshot(status) ?? reservation?.isBehind(status)),

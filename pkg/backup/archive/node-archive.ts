@@ -177,7 +177,7 @@ export class NodeArchive implements LogArchive, ArchiveSource {
       ageMs: isResponsible ? Math.max(0, clock.wallMs() - this.#completeAtMs) : null,
       snapshotAtMs,
       warnings: [...this.#deps.warnings, ...(progress?.warnings ?? []), ...leftBehind].concat(
-        (!isResponsible && this.#progress?.followerWarning) || [],
+        (error === null && this.#progress?.rehearsalWarning) || [],
       ),
       ...(leftBehind.length > 0 && { leftBehind }),
       ...(isResponsible && { ownership, ...(replaceWith && { replaceWith }) }),

@@ -49,8 +49,8 @@ export interface WritePermit extends Pick<BackupHealth, "ownership" | "replaceWi
 export interface ArchiveProgress {
   /** False while another node is responsible for the backup. */
   readonly isActive: boolean;
-  /** Why this node could not take that responsibility over. */
-  readonly followerWarning?: string | undefined;
+  /** Why this node could not continue the backup after a restart or failover. */
+  readonly rehearsalWarning?: string | undefined;
   readonly timeline: string | null;
   /** The last archived entry. */
   readonly archived: Point | null;

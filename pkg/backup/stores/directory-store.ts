@@ -1,5 +1,16 @@
 import { createReadStream } from "node:fs";
-import { mkdir, open, readdir, rename, rm, rmdir, stat, statfs } from "node:fs/promises";
+import {
+  access,
+  constants,
+  mkdir,
+  open,
+  readdir,
+  rename,
+  rm,
+  rmdir,
+  stat,
+  statfs,
+} from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { messageOf } from "../../base/message-of.js";
@@ -127,14 +138,28 @@ export class DirectoryStore implements ObjectStore {
         if (uid !== 0) await handle.chown(uid, gid).catch(() => {});
       }
       for await (const part of body) {
-        const { bavail, bsize } = await statfs(this.#root);
-        if (bavail * bsize - part.length < this.#freeBytesMin)
-          throw new Error(`its volume has only ${bavail * bsize} bytes free`);
+        await this.#checkSpace(part.length);
         await handle.writeFile(part);
       }
       await handle.datasync();
     } finally {
       await handle.close();
+    }
+  }
+
+  async #checkSpace(bytes: number): Promise<void> {
+    const { bavail, bsize } = await statfs(this.#root);
+    if (bavail * bsize - bytes < this.#freeBytesMin)
+      throw new Error(`its volume has only ${bavail * bsize} bytes free`);
+  }
+
+  async rehearse(): Promise<void> {
+    try {
+      await access(this.#root, constants.W_OK);
+      await this.#checkSpace(0);
+    } catch (error) {
+      // The first upload creates the directory.
+      if (codeOf(error) !== "ENOENT") throw this.#unavailable(error);
     }
   }
 

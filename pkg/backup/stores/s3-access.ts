@@ -9,6 +9,8 @@ export interface S3Access {
   readonly secretAccessKeyFile?: string | null | undefined;
   /** PEM certificates that are trusted besides those built into Node.js. */
   readonly ca?: string | undefined;
+  /** The file from which the start has read a part of `ca`. */
+  readonly caFile?: string | null | undefined;
   readonly proxy?: string | undefined;
   readonly addressing?: "path" | "virtual" | undefined;
   readonly serverSideEncryption?: "AES256" | "aws:kms" | "aws:kms:dsse" | null | undefined;

@@ -5,6 +5,7 @@ import { isInRange, type NameRange, type ObjectStore, type StoredObject } from "
 import type { S3Access } from "./s3-access.js";
 import { S3Connection, type S3Deps } from "./s3-connection.js";
 import { codeOf, InvalidResponse, isTransient, statusOf } from "./s3-errors.js";
+import { REHEARSAL_NAME, S3Rehearsal } from "./s3-rehearsal.js";
 
 /** The size of upload parts and of download ranges. S3 requires parts of at least 5 MiB. */
 const PART_BYTES = 8 * 1024 * 1024;
@@ -48,6 +49,7 @@ export class S3Store implements ObjectStore {
   readonly #prefix: string;
   readonly #sdk: S3Deps["sdk"];
   readonly #connection: S3Connection;
+  readonly #rehearsal: S3Rehearsal;
 
   constructor(url: string, access: S3Access, deps: S3Deps) {
     const [bucket = "", ...path] = url.slice("s3://".length).split("/").filter(Boolean);
@@ -57,6 +59,7 @@ export class S3Store implements ObjectStore {
     this.#prefix = path.map((part) => `${part}/`).join("");
     this.#sdk = deps.sdk;
     this.#connection = new S3Connection(url, access, deps);
+    this.#rehearsal = new S3Rehearsal(url, access, deps, this.#newObject(REHEARSAL_NAME));
   }
 
   #address(name: string): Omit<Upload, "UploadId"> {
@@ -176,7 +179,9 @@ export class S3Store implements ObjectStore {
 
   async #abort(upload: Upload): Promise<void> {
     await this.#connection.request((s3, options) =>
-      s3.send(new this.#sdk.AbortMultipartUploadCommand(upload), options),
+      s3.send(new this.#sdk.AbortMultipartUploadCommand(upload), options).catch((error) => {
+        if (statusOf(error) !== 404) throw error;
+      }),
     );
   }
 
@@ -233,11 +238,21 @@ export class S3Store implements ObjectStore {
     for (const { Key = "", UploadId = "" } of page?.Uploads ?? []) {
       // The name's time is used, because some services do not report when an upload began.
       const own = Key.startsWith(this.#prefix) && parseName(Key.slice(this.#prefix.length));
-      if (own && own.timeMs < beforeMs) await this.#abort({ Bucket: this.#bucket, Key, UploadId });
+      if ((own && own.timeMs < beforeMs) || Key === this.#prefix + REHEARSAL_NAME)
+        await this.#abort({ Bucket: this.#bucket, Key, UploadId });
     }
   }
 
+  rehearse(): Promise<void> {
+    return this.#rehearsal.run();
+  }
+
+  credentialsDigest(): string {
+    return this.#rehearsal.credentialsDigest();
+  }
+
   close(): void {
+    this.#rehearsal.close();
     this.#connection.close();
   }
 }

@@ -97,6 +97,7 @@ function toS3Access(s3: Config["backup"]["s3"]): StoreLocation["s3"] {
     endpoint: required(s3.endpoint, "NORNICDB_BACKUP_S3_ENDPOINT"),
     region: s3.region,
     ca: trustedCertificates(s3.caFile ?? null),
+    caFile: s3.caFile,
     proxy: proxyOf(s3),
     addressing: s3.addressing,
     serverSideEncryption: s3.serverSideEncryption,

@@ -11,8 +11,7 @@ export function sharedSettingsOf(
   { mode, ha, region, backup }: Config,
   resolves: boolean,
 ): SettingValues {
-  // The members may mount one backup directory at different paths.
-  const common = { "backup.url": backup.url === null ? "unset" : "set" };
+  const common = backupSettingsOf(backup);
   if (mode === "ha_standby") {
     return {
       ...common,
@@ -33,5 +32,17 @@ export function sharedSettingsOf(
     "cluster.cross_region_kept_changes": `${region.keptChangesMax}`,
     "cluster.region_clock_drift": `${region.clockDriftMs}ms`,
     "cluster.tombstone_retention": `${region.tombstoneMs}ms`,
+  };
+}
+
+function backupSettingsOf(backup: Config["backup"]): SettingValues {
+  if (backup.url === null) return { "backup.url": "unset" };
+  return {
+    // The members may mount one backup directory at different paths.
+    "backup.url": "set",
+    "backup.retention": `${backup.retentionMs / 1_000}s`,
+    "backup.retain_snapshots": `${backup.snapshotsMin}`,
+    "backup.append_only": `${backup.appendOnly === true}`,
+    "backup.restore_if_empty": `${backup.restoreIfEmpty === true}`,
   };
 }

@@ -127,6 +127,18 @@ describe("a backup in an S3 bucket", requires("seaweedfs"), () => {
     },
   );
 
+  it("BK-30 a rehearsal leaves no object or upload, also after a failed abort", async () => {
+    const store = storeAt(`${BUCKET}/rehearsed`, { retryTimeoutMs: 1 });
+    proxy.faultOf = (request) => (request.startsWith("DELETE") ? "throttle" : undefined);
+    for (const _ of [1, 2]) await expect(store.rehearse()).rejects.toThrow("503");
+    expect(count(/^POST/)).toBe(1);
+    expect(await openUploads()).toContain("rehearsed");
+    proxy.faultOf = () => undefined;
+    await store.rehearse();
+    expect(await openUploads()).not.toContain("rehearsed");
+    expect(await store.list()).toEqual([]);
+  });
+
   it("lists more than one page, and nothing from a longer prefix", async () => {
     const names = Array.from({ length: 1_010 }, (_, at) => `t${at % 3}/object-${at}`);
     const { client } = server;

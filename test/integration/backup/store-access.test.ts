@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { chownSync, readdirSync, statSync, writeFileSync } from "node:fs";
+import { chownSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { createServer as createProxy } from "node:http";
 import { createServer } from "node:https";
 import { type AddressInfo, connect, type Server } from "node:net";
@@ -14,6 +14,7 @@ import { systemRandom, systemTimers } from "../../../pkg/runtime/node/index.js";
 import { toBackupAccess } from "../../../pkg/wiring/backup/backup-setup.js";
 import { testDirectory } from "../../harness/access.js";
 import { issueCertificate, makeAuthority } from "../../harness/certificates.js";
+import { memoryVolume } from "../../harness/faults/volumes.js";
 import { requires } from "../../harness/prerequisites.js";
 
 async function listen(server: Server): Promise<number> {
@@ -43,7 +44,7 @@ it("reaches a bucket with a private CA, directly and through a proxy", async () 
       client.pipe(connect(port, "127.0.0.1").on("error", () => {})).pipe(client);
     }),
   );
-  const list = async (more: object) => {
+  const open = (more: object) => {
     const env = {
       NORNICDB_BACKUP_S3_ENDPOINT: `https://127.0.0.1:${port}`,
       NORNICDB_BACKUP_S3_ACCESS_KEY_ID: "id",
@@ -52,7 +53,10 @@ it("reaches a bucket with a private CA, directly and through a proxy", async () 
       ...more,
     };
     const { location } = toBackupAccess(loadConfig({ env }).config, "s3://bucket/p");
-    const store = await openStore(location, systemTimers, systemRandom);
+    return openStore(location, systemTimers, systemRandom);
+  };
+  const list = async (more: object) => {
+    const store = await open(more);
     return store
       .list()
       .catch(({ hint }) => hint)
@@ -70,6 +74,16 @@ it("reaches a bucket with a private CA, directly and through a proxy", async () 
   vi.stubEnv("AWS_CA_BUNDLE", ca);
   expect(await through("ann:wrong")).toBe("check NORNICDB_BACKUP_S3_PROXY");
   expect([await through("ann:p%40ss"), tunnels]).toEqual([[], [`127.0.0.1:${port}`]]);
+
+  const running = await open({ NORNICDB_BACKUP_S3_CA_FILE: ca });
+  onTestFinished(() => running.close());
+  await running.rehearse();
+  writeFileSync(ca, (await makeAuthority("another")).cert);
+  expect(await running.list()).toEqual([]);
+  await expect(running.rehearse()).rejects.toThrow("certificate");
+  expect(await list({ NORNICDB_BACKUP_S3_CA_FILE: ca })).toContain("NORNICDB_BACKUP_S3_CA_FILE");
+  rmSync(ca);
+  await expect(running.rehearse()).rejects.toThrow("ca_file cannot be read");
 });
 
 function directoryStore(root: string, record = testDirectory()) {
@@ -101,5 +115,19 @@ it.each([".", "main", "nornic/main"])(
     await put().finally(() => execFileSync("umount", [mount]));
     await expect(put()).rejects.toMatchObject({ hint: expect.stringContaining("mount the") });
     expect(readdirSync(mount)).toEqual([]);
+  },
+);
+
+it(
+  "BK-30 a rehearsal fails on a read-only volume, as an upload does",
+  requires("namespaces"),
+  async () => {
+    const volume = memoryVolume(1);
+    onTestFinished(() => volume.destroy());
+    const store = await directoryStore(volume.directory);
+    await store.rehearse();
+    execFileSync("mount", ["-o", "remount,ro", volume.directory]);
+    await expect(store.rehearse()).rejects.toThrow("EROFS");
+    await expect(store.put("writer", Readable.from([]))).rejects.toThrow("EROFS");
   },
 );

@@ -86,7 +86,12 @@ it("a follower notices that it has another key or location than the leader", asy
   const observer = new Observer();
   const source = { history: () => ({ timelines: [] }) };
   const warningWith = async (own: string | undefined, bucket = shared) => {
-    const deps = { source, repository: bucket.repository(), readKey: () => own };
+    const deps = {
+      source,
+      clock: shared.time,
+      repository: bucket.repository(),
+      readKey: () => own,
+    };
     for (let round = 0; round < 2; round += 1) await observer.observe(deps);
     return observer.warning;
   };
@@ -94,6 +99,30 @@ it("a follower notices that it has another key or location than the leader", asy
   expect(await warningWith(key)).toBeUndefined();
   expect(await warningWith(undefined)).toMatch(/no key is set/);
   expect(await warningWith(key, new SharedBucket("standalone", 2))).toMatch(/is empty here/);
+});
+
+it("BK-30 a follower distinguishes an idle backup from a copy that receives no uploads", async () => {
+  const { shared, node } = await open();
+  const repository = shared.repository();
+  await shared.time.advance(70_000);
+  const { history } = (await repository.catalog()).histories[0].identity;
+  const deps = {
+    source: { history: () => history },
+    clock: shared.time,
+    schedule: { intervalMs: 500 },
+    repository,
+  };
+  const observer = new Observer();
+  const warningAfter = async (minutes: number) => {
+    for (let round = 0; round < 2 * minutes; round += 1) {
+      await shared.time.advance(30_000);
+      await observer.observe(deps);
+    }
+    return observer.warning;
+  };
+  expect(await warningAfter(7)).toBeUndefined();
+  node.kill();
+  expect(await warningAfter(7)).toContain("uploads do not arrive");
 });
 
 it.each([
