@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { VERSION } from "../../base/version.js";
+import { isActiveActive } from "../../config/config.js";
 import type { Config } from "../../config/index.js";
 import type { Gauge, Metrics } from "../../runtime/index.js";
 import { expiryOf, toCertificates } from "../../runtime/node/certificates.js";
@@ -17,7 +18,7 @@ export class ProcessGauges {
    * describes the certificates in use.
    */
   constructor(config: Config, nodeId: string, metrics: Metrics) {
-    const { cluster, dataDir, region, mode, witness } = config;
+    const { cluster, dataDir, region, witness } = config;
     // A witness has no WAL directory.
     this.#directories = witness ? { data: dataDir } : { data: dataDir, log: cluster.dataDir };
     const labels = ["cluster_id", "node_id", "region", "version"];
@@ -29,7 +30,8 @@ export class ProcessGauges {
     info.set(1, {
       cluster_id: cluster.clusterId,
       node_id: nodeId,
-      region: (mode === "multi_region" && region.id) || "",
+      // The alerts expect one leader for each value.
+      region: (isActiveActive(config) && region.id) || "",
       version: VERSION,
     });
     this.#free = metrics.gauge("nornicdb_disk_free_bytes", "Free bytes on the directory's volume", [
