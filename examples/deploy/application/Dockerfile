@@ -1,6 +1,9 @@
 # An application that embeds a node. Build it in your project; see docs/operations/deploy.md.
+# Use the Node.js version that wrote package-lock.json, which selects the version of better-sqlite3.
+ARG NODE_VERSION=24
+
 # The full image has the compiler that better-sqlite3 needs if it finds no prebuilt binary.
-FROM node:24-bookworm AS build
+FROM node:${NODE_VERSION}-bookworm AS build
 WORKDIR /app
 COPY . .
 RUN npm ci --no-audit --no-fund \
@@ -8,7 +11,7 @@ RUN npm ci --no-audit --no-fund \
  && npm prune --no-audit --no-fund --omit=dev \
  && install -d -m 0700 /data
 
-FROM node:24-bookworm-slim
+FROM node:${NODE_VERSION}-bookworm-slim
 WORKDIR /app
 COPY --from=build /app /app
 COPY --from=build --chown=10001:10001 /data /data
