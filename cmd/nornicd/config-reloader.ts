@@ -7,6 +7,7 @@ import {
 } from "../../pkg/config/index.js";
 import type { HealthProblem } from "../../pkg/replication/health/problem.js";
 import type { Logger, Timers } from "../../pkg/runtime/index.js";
+import type { ConfigFileCheck } from "../../pkg/wiring/settings/config-file-check.js";
 import {
   afterReload,
   changedFiles,
@@ -24,6 +25,7 @@ export interface ConfigReloaderDeps {
   readonly started: LoadedConfig;
   /** The files as they were before the start. */
   readonly digests: SecretDigests;
+  readonly configFile: ConfigFileCheck;
   readonly timers: Timers;
   readonly logger: Logger;
   /** Applies the settings atomically: on rejection nothing has changed. */
@@ -46,7 +48,7 @@ export class ConfigReloader {
   }
 
   problems(): readonly HealthProblem[] {
-    return this.#watcher?.problems() ?? [];
+    return [...(this.#watcher?.problems() ?? []), ...this.#deps.configFile.problems()];
   }
 
   close(): void {
@@ -81,6 +83,7 @@ export class ConfigReloader {
       this.#last = now;
       this.#files = files;
       this.#watch(files);
+      this.#deps.configFile.onReloaded();
       for (const warning of now.warnings)
         logger.log("warn", "configuration_doubtful", renderProblems([warning]));
       const changed = [...new Set([...live, ...renewed])].sort();

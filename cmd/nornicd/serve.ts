@@ -11,7 +11,8 @@ import { ReplicationError } from "../../pkg/replication/errors.js";
 import type { Logger } from "../../pkg/runtime/index.js";
 import { pinoLogger, prettyFormat } from "../../pkg/runtime/node/logger.js";
 import { tuneV8 } from "../../pkg/runtime/node/thread-limits.js";
-import { systemTimers } from "../../pkg/runtime/node/time.js";
+import { systemClock, systemTimers } from "../../pkg/runtime/node/time.js";
+import { ConfigFileCheck } from "../../pkg/wiring/settings/config-file-check.js";
 import { secretDigests } from "../../pkg/wiring/settings/secret-files.js";
 import { withFilesChecked } from "../check-files.js";
 import { EXIT } from "../exit-codes.js";
@@ -43,7 +44,10 @@ export async function serve(load: () => LoadedConfig, open = start): Promise<nev
     logger.log("warn", "configuration_doubtful", renderProblems([warning]));
   const signalled = onceSignalled(logger);
   process.on("SIGHUP", () => {}); // the default action would terminate the process
-  const digests = secretDigests(config);
+  const files = {
+    digests: secretDigests(config),
+    configFile: new ConfigFileCheck(config, systemClock),
+  };
   const server = await open(started, logger).catch((error: unknown) => {
     logger.log("error", "start_failed", describeError(error));
     recordStartFailure(config.dataDir, error);
@@ -57,7 +61,7 @@ export async function serve(load: () => LoadedConfig, open = start): Promise<nev
   const reloader = new ConfigReloader({
     load: () => withFilesChecked(load()),
     started,
-    digests,
+    ...files,
     timers: systemTimers,
     logger,
     apply: async (next) => {

@@ -1,7 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { planOfBudget } from "../../pkg/admin/memory/process-budget.js";
 import { deferred } from "../../pkg/base/index.js";
-import { DEFAULT_HRANA_ADDRESS } from "../../pkg/config/address.js";
 import { type Config, formatHostPort, type LoadedConfig } from "../../pkg/config/index.js";
 import type { RunningServer } from "../../pkg/database/server/index.js";
 import { ReplicationError } from "../../pkg/replication/errors.js";
@@ -13,6 +12,8 @@ import { warnOfUnused } from "../../pkg/wiring/settings/config-sources.js";
 import { openInThisThread } from "../../pkg/wiring/sqlite/open-in-this-thread.js";
 import { packConfig } from "../../pkg/wiring/sqlite/thread-messages.js";
 
+/** The port of libSQL's own server. */
+const DEFAULT_ADDRESS = { host: "127.0.0.1", port: 8080 };
 const UNUSED =
   /^(import_dir|read_cache_bytes|http\.(enabled|(advertise_)?addr)|(bolt|sql)\.|query\.(?!timeout|slow_threshold))/;
 
@@ -28,7 +29,7 @@ export async function startSqlite(
   if (plan !== undefined) setProcessMemoryPlan(plan);
   const failed = deferred<string>();
   const node = await openInThisThread(
-    { hrana: { address: DEFAULT_HRANA_ADDRESS }, ...config },
+    { hrana: { address: DEFAULT_ADDRESS }, ...config },
     { from, baseline: undefined, migrations: [], transactions: {}, version: 1 },
     {
       logger,

@@ -57,6 +57,3 @@ export function isLoopback(host: string): boolean {
     ? new URL(`http://[${host}]`).hostname === "[::1]"
     : false;
 }
-
-/** The default of `nornicd sqlite`, which is the port of libSQL's own server. */
-export const DEFAULT_HRANA_ADDRESS: HostPort = { host: "127.0.0.1", port: 8080 };

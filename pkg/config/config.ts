@@ -205,6 +205,8 @@ export interface Config {
   readonly setAsideMaxBytes?: number | undefined;
   /** The admin listener; absent unless `admin.addr` is set. */
   readonly admin?: EndpointConfig | undefined;
+  /** The absolute path of the configuration file; absent unless one was read from the disk. */
+  readonly configFile?: string | undefined;
   /** The path that the SQLite drivers replace; absent unless `sqlite_file` is set. */
   readonly sqliteFile?: string | undefined;
   /** The listener for libSQL clients; absent unless `hrana.addr` is set. */
@@ -250,6 +252,7 @@ export interface Config {
 export interface Derived {
   readonly advertise: HostPort;
   readonly logDir: string;
+  readonly configFile: string | undefined;
 }
 
 function endpoint(v: Values, program: "http" | "bolt" | "sql"): EndpointConfig {
@@ -357,6 +360,7 @@ function fromValues(v: Values, derived: Derived): Config {
     changeHistoryBytes: v.change_history_bytes ?? undefined,
     setAsideMaxBytes: v.set_aside_max_bytes,
     ...adminConfig(v),
+    ...(derived.configFile && { configFile: derived.configFile }),
     ...(v.sqlite_file && { sqliteFile: v.sqlite_file }),
     ...(v["hrana.addr"] && { hrana: { address: v["hrana.addr"] } }),
     http: httpConfig(v),

@@ -26,7 +26,12 @@ export interface LoadOptions {
    */
   readonly flags?: Readonly<Record<string, string | undefined>>;
   /** The YAML file's contents, and its path for error messages. */
-  readonly file?: { readonly text: string; readonly path: string };
+  readonly file?: {
+    readonly text: string;
+    readonly path: string;
+    /** If set, a node reports later changes of the file at this path. */
+    readonly absolutePath?: string;
+  };
   /** Values set in code, keyed by setting name: `{ "cluster.mode": "raft" }`. */
   readonly overrides?: { readonly [Name in SettingName]?: OptionValue };
   /**
@@ -120,6 +125,7 @@ export function loadConfig(options: LoadOptions = {}): LoadedConfig {
   const config = buildConfig(values, {
     advertise: advertise ?? values["cluster.bind_addr"],
     logDir,
+    configFile: options.file?.absolutePath,
   });
   // Copies, because an application may change its environment between two nodes.
   const { env, flags, overrides } = options;
@@ -163,11 +169,11 @@ function unknown(setting: string, known: readonly string[], what: string): Probl
   return { setting, given: null, allowed: null, nearest, sentence };
 }
 
-function isSection(path: string): boolean {
+export function isSection(path: string): boolean {
   return SETTING_NAMES.some((name) => name.startsWith(`${path}.`));
 }
 
-function isSettingName(text: string): text is SettingName {
+export function isSettingName(text: string): text is SettingName {
   return (SETTING_NAMES as readonly string[]).includes(text);
 }
 

@@ -43,6 +43,8 @@ export const FILES = {
   /** The volume on which the backup directory was last seen. */
   backupVolume: "backup-volume.json",
   startFailure: "start-failure.json",
+  healthRequest: "health-request.tmp",
+  healthResponse: "health-response.tmp",
   /** The records of a witness. */
   leases: "leases",
   restoreStage: "restoring.tmp",

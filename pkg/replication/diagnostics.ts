@@ -9,6 +9,8 @@ import type { RoundSummary } from "./verification/verification.js";
 export const DIAGNOSTICS_ACTION = "account";
 /** The admin action that requests the diagnostics of all members. */
 export const CLUSTER_DIAGNOSTICS_ACTION = "accounts";
+/** The topic on which a node asks its own client for the problems of its secret and configuration files. */
+export const FILE_PROBLEMS_TOPIC = "file problems";
 
 /** A node's self-report for troubleshooting. */
 export interface NodeDiagnostics {

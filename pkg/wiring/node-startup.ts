@@ -4,14 +4,17 @@ import type { Config } from "../config/index.js";
 import { loadOrCreateIdentity, type StoredIdentity } from "../data-dir/identity.js";
 import { PENDING_RESTORE } from "../data-dir/layout.js";
 import { describeFailure } from "../replication/client/node-host.js";
-import { reportStateProblems } from "../replication/client/state-problems.js";
+import { fileProblemsOf, reportStateProblems } from "../replication/client/state-problems.js";
+import { FILE_PROBLEMS_TOPIC } from "../replication/diagnostics.js";
 import type { FromNode, NodeChannel, OpenChannel, ReplicatorClient } from "../replication/index.js";
 import type { StateMachine } from "../replication/ports/index.js";
-import type { Logger } from "../runtime/index.js";
+import type { Cancel, Logger } from "../runtime/index.js";
+import { serveHealthRequests } from "./health-requests.js";
 import { checkStateKind } from "./kinds/check-kind.js";
 import type { StateKind } from "./kinds/state-kind.js";
 import { toPeerCredentials } from "./modes/node-setup.js";
 import type { NodeSystem } from "./node-system.js";
+import { ConfigFileCheck } from "./settings/config-file-check.js";
 import {
   type SecretDigests,
   type SecretWatcher,
@@ -35,6 +38,7 @@ export class NodeStartup {
   readonly #deps: StartupDeps;
   #admin: AdminListener | undefined;
   #watcher: SecretWatcher | undefined;
+  #stopHealthRequests: Cancel | undefined;
 
   constructor(deps: StartupDeps) {
     this.#deps = deps;
@@ -50,7 +54,10 @@ export class NodeStartup {
     deliver: (message: FromNode) => void,
     openNode: (identity: StoredIdentity) => Promise<OpenChannel>,
   ): NodeChannel {
-    const digests = secretDigests(this.#deps.config);
+    const { config, system, hasServer } = this.#deps;
+    const digests = secretDigests(config);
+    if (!hasServer && config.configFile !== undefined)
+      reportStateProblems(replicator, new ConfigFileCheck(config, system.clock).problems);
     let channel: NodeChannel | undefined;
     const onMessage = (message: FromNode): void => {
       deliver(message);
@@ -76,6 +83,7 @@ export class NodeStartup {
       close: () =>
         closeAllInOrder([
           () => this.#watcher?.close(),
+          () => this.#stopHealthRequests?.(),
           () => channel?.close(),
           () => this.#admin?.close(),
         ]),
@@ -85,6 +93,9 @@ export class NodeStartup {
   #onStarted(replicator: ReplicatorClient, digests: SecretDigests): void {
     const { config, system, logger, hasServer } = this.#deps;
     this.#admin?.onStarted();
+    replicator.memberCalls.serve(FILE_PROBLEMS_TOPIC, () => fileProblemsOf(replicator));
+    if (config.admin === undefined && !(hasServer && config.http.enabled))
+      this.#stopHealthRequests = serveHealthRequests(config.cluster.dataDir, replicator, system);
     if (hasServer) return;
     this.#watcher = watchSecretFiles(config, { ...system, logger, digests }, async () => {
       const apply = this.#admin?.prepareReload();

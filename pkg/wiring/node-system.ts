@@ -5,7 +5,7 @@ import type { Clock, FileSystem, HttpClient, Network, Random, Timers } from "../
 import { nodeFileSystem } from "../runtime/node/file-system.js";
 import { nodeNetwork } from "../runtime/node/network.js";
 import { systemRandom } from "../runtime/node/random.js";
-import { systemClock, systemTimers } from "../runtime/node/time.js";
+import { repeatInBackground, systemClock, systemTimers } from "../runtime/node/time.js";
 
 /** A node's interfaces to the operating system. Simulations substitute their own. */
 export interface NodeSystem {
@@ -19,6 +19,8 @@ export interface NodeSystem {
   readonly backupStore?: ObjectStore | undefined;
   /** Replaces the HTTP client that connects to etcd. */
   readonly etcdClient?: HttpClient | undefined;
+  /** Polls for the requests of `doctor`. Absent in a simulation, which no other process examines. */
+  readonly repeatInBackground?: typeof repeatInBackground | undefined;
   readonly hooks?: SimulationHooks | undefined;
 }
 
@@ -37,4 +39,5 @@ export const nodeSystem = (): NodeSystem => ({
   random: systemRandom,
   fileSystem: nodeFileSystem(),
   network: nodeNetwork(),
+  repeatInBackground,
 });

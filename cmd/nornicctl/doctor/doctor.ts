@@ -9,11 +9,11 @@ import { isRunning } from "./data.js";
 import type { Finding } from "./finding.js";
 import { checkLastStart, checkOwner } from "./last-start.js";
 import { withServerName } from "./own-node.js";
-import { examineLibsqlNode, examineWitness } from "./probed-nodes.js";
 import type { Context, DoctorOptions } from "./recovery/context.js";
 import { type Assessment, diagnose } from "./recovery/diagnose.js";
 import { execute, type RunCommand } from "./recovery/execute.js";
 import { type Plan, planText, refusal } from "./recovery/plan.js";
+import { examineWitness } from "./witness.js";
 
 /** Checks a node and its machine, and plans its recovery. With `yes`, executes the plan. */
 export async function doctor(
@@ -30,14 +30,12 @@ export async function doctor(
     // A plan would create files that the node cannot open.
     if (ofOwner.some(({ status }) => status === "fail")) return report(findings);
   }
-  const probed =
-    (await examineWitness(config, options.endpoint)) ??
-    (options.endpoint === undefined ? await examineLibsqlNode(config) : undefined);
-  if (probed === undefined)
+  const ofWitness = await examineWitness(config, options.endpoint);
+  if (ofWitness === undefined)
     return recover({ options: withServerName(options, config), loaded, io }, findings, run);
   if ((options.lost ?? options.keep) !== undefined)
-    throw refusal("--lost and --keep do not apply to this node", "run doctor on a member");
-  return report([...findings, ...probed]);
+    throw refusal("--lost and --keep do not apply to a witness", "run doctor on a member");
+  return report([...findings, ...ofWitness]);
 }
 
 /** Adds the diagnosis to the findings, and prints or executes its plan. */

@@ -5,6 +5,7 @@ import {
   formatHostPort,
   type HostPort,
   isWildcard,
+  type LoadedConfig,
 } from "../../../pkg/config/index.js";
 import { peekIdentity } from "../../../pkg/data-dir/identity.js";
 import { FILES } from "../../../pkg/data-dir/layout.js";
@@ -22,13 +23,24 @@ export function mayHold({ cluster }: Config, { name }: Pick<StoredKind, "name">)
   return (peekIdentity(nodeFileSystem(), cluster.dataDir).state ?? name) === name;
 }
 
+/** Whether the settings ask for this listener of the graph, which an application otherwise omits. */
+export function namesListener(
+  { config, origins }: LoadedConfig,
+  name: "http" | "bolt" | "sql",
+): boolean {
+  const isNamed = (["enabled", "addr"] as const).some(
+    (key) => (origins.get(`${name}.${key}`)?.source ?? "default") !== "default",
+  );
+  return isNamed && config[name].enabled && mayHold(config, STORED_GRAPH);
+}
+
 /** Recognizes a witness that was started with `--witness`, and so lacks the setting. */
 export function holdsLeases({ dataDir, cluster }: Config): boolean {
   return existsSync(join(dataDir, FILES.leases)) && !existsSync(cluster.dataDir);
 }
 
 /** The URL of a local listener; undefined without a fixed port. */
-export function localUrl({ clientTls }: Config, address: HostPort): string | undefined {
+function localUrl({ clientTls }: Config, address: HostPort): string | undefined {
   if (address.port === 0) return undefined;
   const host = isWildcard(address.host) ? "127.0.0.1" : address.host;
   return `http${clientTls.enabled ? "s" : ""}://${formatHostPort({ ...address, host })}`;

@@ -1,9 +1,9 @@
 import { once } from "node:events";
 import { createServer } from "node:net";
 import { formatHostPort, type HostPort, type LoadedConfig } from "../../../pkg/config/index.js";
-import { STORED_GRAPH, STORED_SQLITE } from "../../../pkg/data-dir/stored-kinds.js";
+import { STORED_SQLITE } from "../../../pkg/data-dir/stored-kinds.js";
 import type { Finding } from "./finding.js";
-import { mayHold, ownEndpoint, runningNodeId } from "./own-node.js";
+import { mayHold, namesListener, ownEndpoint, runningNodeId } from "./own-node.js";
 
 /**
  * Checks that each configured port is free, or is held by a running node.
@@ -21,18 +21,12 @@ export async function checkPorts(loaded: LoadedConfig, owner?: string): Promise<
  * The addresses on which this kind of node listens. HTTP and Bolt count only if the settings name
  * them, because an application does not open them by default. A server's start records a busy one.
  */
-function addressesOf({
-  config,
-  origins,
-}: LoadedConfig): Record<string, HostPort | false | undefined> {
+function addressesOf(loaded: LoadedConfig): Record<string, HostPort | false | undefined> {
+  const { config } = loaded;
   const { http, admin, hrana, cluster, mode, witness } = config;
   if (witness) return { http: http.enabled && http.address, cluster: cluster.bind };
-  const ofGraph = (name: "http" | "bolt" | "sql"): HostPort | false => {
-    const isNamed = (["enabled", "addr"] as const).some(
-      (key) => (origins.get(`${name}.${key}`)?.source ?? "default") !== "default",
-    );
-    return isNamed && config[name].enabled && mayHold(config, STORED_GRAPH) && config[name].address;
-  };
+  const ofGraph = (name: "http" | "bolt" | "sql"): HostPort | false =>
+    namesListener(loaded, name) && config[name].address;
   return {
     http: ofGraph("http"),
     bolt: ofGraph("bolt"),

@@ -38,11 +38,14 @@ async function withMembers(
   try {
     const diagnostics = Object.values(await client.json("/admin/accounts"));
     const reports = diagnostics.flatMap((one) => object(one).health ?? []) as Health[];
-    return clusterProblems(
-      own,
-      reports.filter(({ nodeId }) => nodeId !== own.nodeId),
-      members,
-    );
+    // The request has repeated the rehearsals, which may have found more on this node too.
+    const known = problemsOf(own);
+    const found = reports
+      .filter(({ nodeId }) => nodeId === own.nodeId)
+      .flatMap(({ problems = [] }) => problems)
+      .filter(({ code }) => !known.some((one) => one.code === code));
+    const others = reports.filter(({ nodeId }) => nodeId !== own.nodeId);
+    return clusterProblems({ ...own, problems: [...known, ...found] }, others, members);
   } catch (error) {
     if (!(error instanceof Failure)) throw error;
     const cause = `the other members were not examined: ${error.message}`;

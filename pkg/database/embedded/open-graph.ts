@@ -5,8 +5,9 @@ import { closeAllInOrder } from "../../base/index.js";
 import { type Config, formatHostPort, loadConfig } from "../../config/index.js";
 import { STRING, strict } from "../../replication/options/rules.js";
 import type { WithAnyLogger } from "../../runtime/index.js";
-import { systemTimers } from "../../runtime/node/time.js";
+import { systemClock, systemTimers } from "../../runtime/node/time.js";
 import type { CreateReplicatorOptions } from "../../wiring/replicator-options.js";
+import { ConfigFileCheck } from "../../wiring/settings/config-file-check.js";
 import {
   type ConfigSources,
   loadSources,
@@ -100,6 +101,7 @@ async function open(options: Arguments, afterClose: readonly (() => void)[]): Pr
   const { startServer } = await import("../server/server.js");
   const conversions = await import("./conversions.js");
   const digests = secretDigests(config);
+  const configFile = new ConfigFileCheck(config, systemClock);
   const server = await startServer(config, logger, {
     metrics,
     limits,
@@ -111,6 +113,7 @@ async function open(options: Arguments, afterClose: readonly (() => void)[]): Pr
     server.reload(config),
   );
   server.reportProblems?.(watcher.problems);
+  server.reportProblems?.(configFile.problems);
   const close = () => closeAllInOrder([() => watcher.close(), () => server.close(), ...afterClose]);
   return new Graph({ ...server, conversions, close, logger, timers: systemTimers });
 }

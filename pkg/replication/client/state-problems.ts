@@ -15,3 +15,10 @@ export function stateProblemsOf(replicator: object): readonly HealthProblem[] {
   const found = sources.get(replicator)?.flatMap((source) => source()) ?? [];
   return [...new Map(found.map((one) => [one.message, one])).values()];
 }
+
+/** The problems of the files that the next start reads, which `doctor` shows on every member. */
+export function fileProblemsOf(replicator: object): readonly HealthProblem[] {
+  return stateProblemsOf(replicator).filter(
+    ({ code }) => code === "secret_not_loaded" || code === "settings_changed",
+  );
+}

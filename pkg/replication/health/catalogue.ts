@@ -161,6 +161,10 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
     ...WARNING,
     remedy: "upgrade every node, then run nornicctl upgrade finish",
   },
+  settings_changed: {
+    ...WARNING,
+    remedy: "run nornicctl config check; then undo the change, or apply it to one node at a time",
+  },
   rejoin_pending: { ...WARNING, remedy: "restart the node" },
 };
 

@@ -63,6 +63,7 @@ export type ProblemCode =
   | "writes_left_behind"
   | "clock_skew"
   | "protection_inactive"
+  | "settings_changed"
   | "rejoin_pending";
 
 /** A `nornicctl` command that resolves a problem. */

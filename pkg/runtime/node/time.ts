@@ -4,7 +4,8 @@ import type { Cancel, Clock, Timers } from "../time.js";
 const NODE_DELAY_MS_MAX = 2 ** 31 - 1;
 
 // Captured at import, so that an application's test with fake timers does not stop replication.
-const { setTimeout, clearTimeout, setImmediate, clearImmediate } = globalThis;
+const { setTimeout, clearTimeout, setImmediate, clearImmediate, setInterval, clearInterval } =
+  globalThis;
 const { nextTick: onNextTick } = process;
 const now = performance.now.bind(performance);
 
@@ -41,6 +42,13 @@ export const systemTimers: Timers = {
     return () => clearImmediate(handle);
   },
 };
+
+/** Calls `run` periodically, without keeping the process alive. */
+export function repeatInBackground(intervalMs: number, run: () => void): Cancel {
+  const handle = setInterval(run, intervalMs);
+  handle.unref?.();
+  return () => clearInterval(handle);
+}
 
 /** Lets the event loop handle pending I/O. */
 export function nextTurn(): Promise<void> {

@@ -1,4 +1,5 @@
 import { networkInterfaces } from "node:os";
+import { resolve } from "node:path";
 import {
   type LoadedConfig,
   type LoadOptions,
@@ -22,7 +23,10 @@ export function loadSettings(sources: SettingsSources = {}): LoadedConfig {
   const { env = {}, flags } = options;
   const named = given ?? readEnvironment(env).variables.get("NORNICDB_CONFIG");
   const setting = flags === undefined ? "NORNICDB_CONFIG" : "--config";
-  const file = typeof named === "string" ? { path: named, text: readText(named, setting) } : named;
+  const file =
+    typeof named === "string"
+      ? { path: named, absolutePath: resolve(named), text: readText(named, setting) }
+      : named;
   const interfaces = options.interfaces ?? externalAddresses();
   return loadConfig({ ...options, ...(file && { file }), interfaces });
 }

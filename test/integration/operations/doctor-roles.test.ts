@@ -114,6 +114,23 @@ it("wait trusts a private authority, and ends with the cause without it", async 
   });
 });
 
+it("a server reports the changes of its configuration file that a reload has not applied", async () => {
+  const env = {
+    NORNICDB_DATA_DIR: testDirectory(),
+    NORNICDB_HTTP_ADDR: await freeAddress(),
+    NORNICDB_CONFIG: fileOf("scrub_interval: 1h"),
+  };
+  const server = await serve(env);
+  const health = async () => (await fetch(`${server.url}/health`)).text();
+  const edit = (text: string) => writeFileSync(env.NORNICDB_CONFIG, text);
+  edit("scrub_interval: 2h\ntls: {min_version: '1.3'}");
+  await expect.poll(health).toContain("not in effect: scrub_interval, tls.min_version");
+  server.process.kill("SIGHUP");
+  await expect.poll(health).toContain('not in effect: scrub_interval"');
+  edit("# A comment.\nscrub_interval: 1h\ntls: {min_version: '1.3'}\nlog: {level: warn}");
+  await expect.poll(health).not.toContain("settings_changed");
+});
+
 it("a stopped application is not judged by the ports of the graph's server", async () => {
   const env = { NORNICDB_DATA_DIR: testDirectory() };
   await (await openApplication(env)).close();
@@ -135,7 +152,7 @@ it("a failed start is reported until a start succeeds, which a second process do
   const node = await serve(env, "sqlite");
   expect((await runNornicd(["sqlite"], env)).err).toContain("locked");
   await run(["wait", "--endpoint", node.url]);
-  expect(await doctorOf(env)).toMatch(/^exit 0\n.*is ready/s);
+  expect(await doctorOf(env)).toMatch(/^exit 0\n.*\nok +running node/s);
   await node.kill("SIGTERM");
   expect(await doctorOf(env)).toMatch(/^exit 0\n.*no recovery is needed/s);
 });

@@ -2,13 +2,15 @@ import { existsSync } from "node:fs";
 import { peekIdentity } from "../../../../pkg/data-dir/identity.js";
 import { walDirectory } from "../../../../pkg/data-dir/layout.js";
 import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
+import { systemTimers } from "../../../../pkg/runtime/node/time.js";
+import { requestProblems } from "../../../../pkg/wiring/health-requests.js";
 import { Client } from "../../client.js";
 import { toFailure } from "../../failure.js";
 import { show } from "../../response-fields.js";
 import { directoriesOf } from "../../settings.js";
 import { isLocked } from "../data.js";
 import type { Finding } from "../finding.js";
-import { findNode, ownEndpoint } from "../own-node.js";
+import { findNode, namesListener, ownEndpoint, runningNodeId } from "../own-node.js";
 import { examineNode, toFinding } from "../problems.js";
 import type { Context } from "./context.js";
 import { planUndecided } from "./failed-entry.js";
@@ -49,6 +51,8 @@ async function assess(context: Context): Promise<Assessment> {
   const hasEndpoint = (options.endpoint ?? ownEndpoint(loaded.config)) !== undefined;
   const undecided = hasEndpoint || options.lost ? undefined : planUndecided(directories);
   if (undecided !== undefined) return { plan: undecided, findings: [], hasData: true };
+  const findings = await examineWithoutListener(context);
+  if (findings !== undefined) return { plan: undefined, findings, hasData: true };
   const client = new Client({ ...options, endpoint: endpointOf(context) }, io.env);
   const { health, problems } = await examineNode(client);
   const { nodeId, stored } = peekIdentity(nodeFileSystem(), directories.replicationDir);
@@ -58,6 +62,26 @@ async function assess(context: Context): Promise<Assessment> {
     throw refusal(`${client.endpoint} is not the node in ${directories.dataDir}`, NAME_ENDPOINT);
   const plan = await planRunning({ ...context, client, health, problems, isLocal });
   return { plan, findings: problems.map(toFinding), hasData: true };
+}
+
+/** Asks a running node through its directory. Undefined if it has a listener, or does not respond. */
+async function examineWithoutListener({
+  options,
+  loaded,
+}: Context): Promise<Finding[] | undefined> {
+  const { config } = loaded;
+  if ((options.endpoint ?? options.lost ?? options.keep) !== undefined) return undefined;
+  if (config.admin !== undefined || namesListener(loaded, "http")) return undefined;
+  const { replicationDir } = directoriesOf(loaded);
+  // The graph's server listens at a default address.
+  const listening = await runningNodeId(ownEndpoint(config));
+  if (listening === peekIdentity(nodeFileSystem(), replicationDir).nodeId) return undefined;
+  const findings = (await requestProblems(replicationDir, systemTimers))?.map(toFinding);
+  if (findings === undefined) return undefined;
+  const node = { name: "running node", detail: "was examined through its data directory" };
+  if (findings.length === 0) return [{ ...node, status: "ok" }];
+  const next = "for a recovery plan, set admin.addr or stop the node";
+  return [{ ...node, status: "warn", next }, ...findings];
 }
 
 /** Reports a node at the configured address that has not locked the directory. No plan acts on it. */

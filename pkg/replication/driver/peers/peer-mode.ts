@@ -7,6 +7,7 @@ import type { Candidate } from "../../core/takeover.js";
 import {
   CLUSTER_DIAGNOSTICS_ACTION,
   DIAGNOSTICS_ACTION,
+  FILE_PROBLEMS_TOPIC,
   type NodeDiagnostics,
   toClusterDiagnostics,
 } from "../../diagnostics.js";
@@ -16,7 +17,9 @@ import type { Router, RouterDeps } from "../../forwarding/index.js";
 import { problemIf } from "../../health/catalogue.js";
 import { problemsOf } from "../../health/earlier-releases.js";
 import { handshakeRehearsal } from "../../health/handshake-rehearsal.js";
+import type { HealthProblem } from "../../health/problem.js";
 import { type Rehearsal, Rehearsals } from "../../health/rehearsals.js";
+import { withProblems } from "../../health/verdict.js";
 import { LOG_HISTORY_ACTION } from "../../history/index.js";
 import {
   type ContentCheck,
@@ -115,6 +118,8 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
   readonly #staleness: StalenessBound | undefined;
   readonly #rehearsals: Rehearsals;
   readonly #catchUp = new CatchUp();
+  /** The problems of this node's secret and configuration files, as its client last gave them. */
+  #fileProblems: readonly HealthProblem[] = [];
   /** The addresses at which this node serves clients, as its application last gave them. */
   #frontEnds: AdminCommand["args"] = {};
   /** Set while this node has no connection of its own to the leader. */
@@ -625,8 +630,17 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
     const { timers, timing } = this.#deps;
     return new Promise((resolve, reject) => {
       const cancel = timers.after(Math.min(REHEARSAL_WAIT_MS, timing.callTimeoutMs / 4), resolve);
-      this.#rehearsals.refresh().then(resolve, reject).finally(cancel);
+      Promise.all([this.#rehearsals.refresh(), this.#refreshFileProblems()])
+        .then(() => resolve(), reject)
+        .finally(cancel);
     });
+  }
+
+  async #refreshFileProblems(): Promise<void> {
+    const request = { topic: FILE_PROBLEMS_TOPIC, body: "{}" };
+    // The client does not serve the topic before it has started.
+    const response = await this.host.serveMember(request).catch(() => undefined);
+    if (typeof response === "string") this.#fileProblems = JSON.parse(response);
   }
 
   /** The format levels of the clusters that replicate from this one, which an upgrade waits for. */
@@ -705,7 +719,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
     const { lastRound } = this.verification;
     return {
       at: this.#deps.clock.wallMs(),
-      health: host.health(),
+      health: withProblems(host.health(), this.#fileProblems),
       failovers: failovers.list(),
       pace: host.latencyHistory(),
       ...(lastRound && { verification: lastRound }),

@@ -1,0 +1,31 @@
+import type { Config } from "../../../pkg/config/index.js";
+import { ownReport } from "../health-reports.js";
+import { object, show } from "../response-fields.js";
+import { isRunning } from "./data.js";
+import type { Finding } from "./finding.js";
+import { ownEndpoint, probeJson } from "./own-node.js";
+import { toFinding } from "./problems.js";
+
+/** @returns undefined if neither the settings nor `--endpoint` name a witness */
+export async function examineWitness(
+  config: Config,
+  given: string | undefined,
+): Promise<Finding[] | undefined> {
+  const name = "witness";
+  if (given === undefined && !config.witness) return undefined;
+  if (given === undefined && !isRunning(config))
+    return [{ name, status: "warn", detail: "is not running", next: "start it" }];
+  const endpoint = given ?? ownEndpoint(config);
+  if (endpoint === undefined) {
+    const next = "run doctor on the pair's nodes, which test their witness";
+    return [{ name, status: "warn", detail: "is running, without a fixed HTTP port", next }];
+  }
+  const own = object((await probeJson(endpoint, "/health")).witness);
+  if (own.node_id !== undefined) {
+    const detail = `${show(own.node_id)} is running; clusters: ${show(own.clusters)}`;
+    return [{ name, status: "ok", detail }, ...(ownReport(own).problems ?? []).map(toFinding)];
+  }
+  if (!config.witness) return undefined;
+  const next = "pass its HTTP address with --endpoint, or restart it";
+  return [{ name, status: "unknown", detail: `does not respond at ${endpoint}`, next }];
+}

@@ -1,0 +1,89 @@
+/**
+ * Lets `doctor` examine a node that has no admin listener. `doctor` creates a file in the replication
+ * directory; the node writes its problems to a second file, and then removes the first.
+ */
+
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { FILES } from "../data-dir/layout.js";
+import { CLUSTER_DIAGNOSTICS_ACTION, type NodeDiagnostics } from "../replication/diagnostics.js";
+import { clusterProblems } from "../replication/health/cluster.js";
+import type { HealthProblem } from "../replication/health/problem.js";
+import type { ReplicatorClient } from "../replication/index.js";
+import { type Cancel, delay, type Timers } from "../runtime/time.js";
+import type { NodeSystem } from "./node-system.js";
+
+const NODE_POLL_MS = 2_000;
+const CALLER_POLL_MS = 100;
+const MEMBERS_TIMEOUT_MS = 8_000;
+const RESPONSE_TIMEOUT_MS = MEMBERS_TIMEOUT_MS + 2 * NODE_POLL_MS;
+
+/** Responds to each request until it is cancelled. */
+export function serveHealthRequests(
+  replicationDir: string,
+  replicator: ReplicatorClient,
+  { repeatInBackground }: NodeSystem,
+): Cancel {
+  const request = join(replicationDir, FILES.healthRequest);
+  let isResponding = false;
+  const respond = async (): Promise<void> => {
+    isResponding = true;
+    try {
+      const text = JSON.stringify(await problemsOfMembers(replicator));
+      writeFileSync(join(replicationDir, FILES.healthResponse), text, { mode: 0o600 });
+      rmSync(request, { force: true });
+    } catch {
+      // The caller reports that the node has not responded.
+    }
+    isResponding = false;
+  };
+  const poll = (): void => {
+    if (!isResponding && existsSync(request)) void respond();
+  };
+  return repeatInBackground?.(NODE_POLL_MS, poll) ?? (() => {});
+}
+
+async function problemsOfMembers(replicator: ReplicatorClient): Promise<readonly HealthProblem[]> {
+  const own = await replicator.health();
+  const members = own.peers.map(({ id }) => id);
+  if (members.length === 0) return own.problems ?? [];
+  // A member without a report counts as not examined.
+  const diagnostics = await replicator
+    .order(CLUSTER_DIAGNOSTICS_ACTION, {}, { timeoutMs: MEMBERS_TIMEOUT_MS })
+    .catch(() => ({}));
+  const reports = Object.values<Partial<NodeDiagnostics>>(Object(diagnostics)).flatMap(
+    ({ health }) => health ?? [],
+  );
+  const others = reports.filter(({ nodeId }) => nodeId !== own.nodeId);
+  // The request has repeated this node's rehearsals.
+  return clusterProblems(await replicator.health(), others, members);
+}
+
+/**
+ * Returns the problems of the running node and its members, or undefined if it does not respond.
+ * @throws Error if the caller cannot write to the directory
+ */
+export async function requestProblems(
+  replicationDir: string,
+  timers: Timers,
+): Promise<readonly HealthProblem[] | undefined> {
+  const request = join(replicationDir, FILES.healthRequest);
+  const response = join(replicationDir, FILES.healthResponse);
+  const removeFiles = (): void => {
+    for (const file of [response, request]) rmSync(file, { force: true });
+  };
+  removeFiles();
+  try {
+    for (let waitedMs = 0; waitedMs < RESPONSE_TIMEOUT_MS; waitedMs += CALLER_POLL_MS) {
+      if (!existsSync(request)) {
+        if (existsSync(response)) return JSON.parse(readFileSync(response, "utf8"));
+        // This also repeats a request whose response another caller has taken.
+        writeFileSync(request, "", { flag: "wx" });
+      }
+      await delay(timers, CALLER_POLL_MS);
+    }
+    return undefined;
+  } finally {
+    removeFiles();
+  }
+}
