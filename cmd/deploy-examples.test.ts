@@ -1,66 +1,19 @@
-import { readFileSync } from "node:fs";
 import path from "node:path";
-import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
-import { parse, parseAllDocuments } from "yaml";
+import { parse } from "yaml";
 import { formatHostPort } from "../pkg/config/index.js";
 import { loadSettings } from "../pkg/wiring/settings/load-settings.js";
-
-const FILES = path.resolve(path.dirname(fileURLToPath(import.meta.url)), "../examples/deploy");
-const read = (name: string) => readFileSync(path.join(FILES, name), "utf8");
-
-const SECRETS: Readonly<Record<string, string>> = {
-  NORNICDB_AUTH: "ops:0123456789abcdef",
-  NORNICDB_TOKEN: "ops:0123456789abcdef",
-  NORNICDB_CLUSTER_SECRET: "0123456789abcdef0123456789abcdef",
-};
-/** The environment that the image sets. */
-const IMAGE = Object.fromEntries(
-  [...read("Dockerfile").matchAll(/(NORNICDB_\w+)=(\S+)/g)].map(([, name, value]) => [name, value]),
-) as Record<string, string>;
-
-interface Variable {
-  readonly name: string;
-  readonly value?: string;
-  readonly valueFrom?: { readonly fieldRef?: { readonly fieldPath: string } };
-}
-
-function composeNodes(): readonly Record<string, string>[] {
-  const { services } = parse(read("compose.yaml"), { merge: true }) as {
-    readonly services: Record<string, { readonly environment: Record<string, string> }>;
-  };
-  return Object.values(services).map(({ environment }) => ({ ...environment, ...SECRETS }));
-}
-
-const CONFIG_MAPS: Readonly<Record<string, object>> = {
-  "nornicdb-backup": {
-    NORNICDB_BACKUP_URL: "s3://backups/nornicdb",
-    NORNICDB_BACKUP_S3_ENDPOINT: "http://127.0.0.1:8333",
-  },
-};
-const NAMESPACE = "databases";
-const STATEFUL_SET = parseAllDocuments(read("kubernetes.yaml"))
-  .map((document) => document.toJS())
-  .find(({ kind }) => kind === "StatefulSet").spec;
-const CONTAINER = STATEFUL_SET.template.spec.containers[0];
-
-/** As the kubelet does it: `$(NAME)` expands to a variable defined earlier in the list. */
-function kubernetesNodes(container = CONTAINER): readonly Record<string, string>[] {
-  return Array.from({ length: STATEFUL_SET.replicas }, (_, at) => {
-    const fields: Record<string, string> = {
-      "metadata.name": `nornicdb-${at}`,
-      "metadata.namespace": NAMESPACE,
-    };
-    const env: Record<string, string> = { ...CONFIG_MAPS[container.envFrom[0].configMapRef.name] };
-    for (const { name, value, valueFrom } of container.env as readonly Variable[]) {
-      const expanded = value?.replace(/\$\((\w+)\)/g, (text, other) => env[other] ?? text);
-      env[name] = (expanded ??
-        SECRETS[name] ??
-        fields[valueFrom?.fieldRef?.fieldPath ?? ""]) as string;
-    }
-    return env;
-  });
-}
+import {
+  CONTAINER,
+  composeNodes,
+  FILES,
+  IMAGE,
+  kubernetesNodes,
+  NAMESPACE,
+  read,
+  STATEFUL_SET,
+  TLS_CONTAINER,
+} from "../test/support/deploy-examples.js";
 
 describe("examples/deploy", () => {
   it.each([
@@ -111,10 +64,7 @@ describe("examples/deploy", () => {
   });
 
   it("kubernetes.yaml with TLS points nornicctl at HTTPS", () => {
-    const { spec } = parseAllDocuments(read("kubernetes.yaml").replaceAll("#tls ", ""))
-      .at(-1)!
-      .toJS();
-    const env = { ...IMAGE, ...kubernetesNodes(spec.template.spec.containers[0])[0] };
+    const env = { ...IMAGE, ...kubernetesNodes(TLS_CONTAINER)[0] };
     const { config, warnings } = loadSettings({ env, flags: {} });
     expect([config.clientTls.enabled, warnings.length]).toEqual([true, 1]);
     expect(env.NORNICDB_ENDPOINT).toBe(`https://${formatHostPort(config.http.advertise!)}`);

@@ -115,6 +115,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       await prometheus.waitForAlerts("killed", [
         `NornicNodeDown: killed-${first.id} is down`,
         `NornicMemberAway: ${first.id} of killed is unreachable from its peers`,
+        "NornicDegradedProblem: killed-* may not survive the next failure: member_down",
       ]);
       await second.kill();
       await prometheus.waitForAlerts("killed", [

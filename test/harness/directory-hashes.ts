@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, statSync } from "node:fs";
 import path from "node:path";
 
 /** Locks, SQLite's shared-memory index and the error of a failed start hold no data. */
-const TRANSIENT = /(LOCK|\.lock)(\.kernel)?$|-shm$|start-failure\.json$/;
+const TRANSIENT = /(LOCK|\.lock)(\.kernel)?$|-shm$|(^|[\\/])start-failure\.json$/;
 
 /** The SHA-256 of every data file below `folder`, by relative path. */
 export function directoryHashes(folder: string): Record<string, string> {

@@ -1,5 +1,8 @@
 import { expect } from "vitest";
+import { Client } from "../../cmd/nornicctl/client.js";
 import { run } from "../support/nornicctl.js";
+import { expectNoAlert } from "./alerts.js";
+import { requires } from "./prerequisites.js";
 
 /** The exit code of `doctor`, followed by its output. */
 export async function doctorOf(env: Record<string, string>, ...args: string[]): Promise<string> {
@@ -7,14 +10,31 @@ export async function doctorOf(env: Record<string, string>, ...args: string[]): 
   return `exit ${exit}\n${err}${out}`;
 }
 
-/** Waits until no node has a problem that would raise an alert. Each must then pass `doctor`. */
-export async function expectHealthy(
-  nodes: readonly { readonly url: string; readonly env: Record<string, string> }[],
-): Promise<void> {
-  const problemsAt = async ({ url }: { url: string }) => {
-    const { replication, witness } = await (await fetch(`${url}/health`)).json();
+export interface DeployedNode {
+  /** The listener with its health checks and metrics. */
+  readonly url: string;
+  /** The variables and flags of `nornicctl` on its machine. */
+  readonly env: Record<string, string>;
+  readonly args?: readonly string[];
+}
+
+/**
+ * Waits until no node has a problem. Each must then pass `doctor` and, where promtool is installed,
+ * as in CI, raise none of the shipped alerts.
+ */
+export async function expectHealthy(nodes: readonly DeployedNode[]): Promise<void> {
+  const clients = nodes.map(({ url, env }) => new Client({ endpoint: url }, env));
+  const get = (route: string) =>
+    Promise.all(clients.map(async (client) => (await client.send(route, {})).text()));
+  const problemsIn = (text: string) => {
+    const { replication, witness } = JSON.parse(text);
     return (replication ?? witness).problems;
   };
-  await expect.poll(async () => (await Promise.all(nodes.map(problemsAt))).flat()).toEqual([]);
-  for (const { env } of nodes) expect(await doctorOf(env)).toMatch(/^exit 0\n/);
+  await expect
+    .poll(async () => (await get("/health")).flatMap(problemsIn), { interval: 250 })
+    .toEqual([]);
+  const earlier = await get("/metrics");
+  for (const { env, args = [] } of nodes) expect(await doctorOf(env, ...args)).toMatch(/^exit 0\n/);
+  if (requires("promtool").skip) return;
+  await expectNoAlert((await get("/metrics")).map((later, at) => [earlier[at], later]));
 }

@@ -12,7 +12,7 @@ import type { CodeBlock } from "../harness/runbooks/markdown.js";
 import { linkedProject, saveFiles } from "../harness/runbooks/project.js";
 import { Runbook } from "../harness/runbooks/runbook.js";
 import { until } from "../harness/until.js";
-import { doctorOf } from "../harness/verdicts.js";
+import { expectHealthy } from "../harness/verdicts.js";
 
 const IDS = ["n1", "n2", "n3"];
 const SHOWN_TIME = "2026-03-01T14:05:00Z";
@@ -115,10 +115,12 @@ it("the tutorial's program is deployed behind a proxy, replaces a disk and resto
   expect(await sell("1B")).toEqual({ sold: 2 });
   await untilArchived(await untilAllVote(machines));
   const NORNICDB_TOKEN = readFileSync(path.join(cwd, "tokens"), "utf8").trim().split(" ")[2];
-  for (const id of IDS) {
-    const NORNICDB_CONFIG = machines.localize(id, "/etc/nornic/nornicd.yaml");
-    expect(await doctorOf({ NORNICDB_CONFIG, NORNICDB_TOKEN })).toMatch(/^exit 0\n/);
-  }
+  await expectHealthy(
+    IDS.map((id) => ({
+      url: machines.node(id).url,
+      env: { NORNICDB_CONFIG: machines.localize(id, "/etc/nornic/nornicd.yaml"), NORNICDB_TOKEN },
+    })),
+  );
   const time = new Date().toISOString();
   expect(await sell("1C")).toEqual({ sold: 3 });
   await untilArchived(await untilAllVote(machines));

@@ -5,6 +5,7 @@ import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
 import { LAUNCHER } from "../harness/nornicd.js";
 import { inTerminal, linkedProject, saveFiles } from "../harness/runbooks/project.js";
 import { installPrograms, Runbook } from "../harness/runbooks/runbook.js";
+import { expectHealthy } from "../harness/verdicts.js";
 
 const PAGE = "docs/tutorial.md";
 const SECTIONS = [
@@ -55,6 +56,9 @@ it.each(SECTIONS)("the tutorial: $title", async ({ title, nodes, programs, goal 
   for (const port of own) await launcher.waitFor(` | listening on port ${port}`);
   expect(launcher.output()).not.toContain("NORNICDB_ADMIN_ADDR=");
   expect(launcher.output()).toContain(`Console: http://127.0.0.1:${admin[0]}/\n`);
+  const env = { NORNICDB_DATA_DIR: path.join(cwd, "data"), NORNICDB_HTTP_ENABLED: "false" };
+  const urls = admin.map((port) => `http://127.0.0.1:${port}`);
+  await expectHealthy(urls.map((url) => ({ url, env, args: ["--endpoint", url] })));
 
   let commands = 1;
   let afterThree = "";

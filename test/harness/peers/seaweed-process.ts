@@ -10,6 +10,7 @@ import { untilSucceeds } from "../until.js";
 export const BUCKET = "backups";
 const CREDENTIALS = { accessKeyId: "nornic", secretAccessKey: "a secret of the tests" };
 export const KEYS = [CREDENTIALS, { accessKeyId: "rotated", secretAccessKey: "another secret" }];
+export const READER_KEY = { accessKeyId: "reader", secretAccessKey: "a third secret" };
 const SERVICES = ["s3", "master", "volume", "filer"] as const;
 
 /** A SeaweedFS server on loopback, with one bucket and signature checks. */
@@ -22,12 +23,19 @@ export class SeaweedProcess {
     const folder = this.#folder;
     this.port = ports[0] as number;
     const config = path.join(folder, "s3.json");
-    const credentials = KEYS.map((key) => ({
-      accessKey: key.accessKeyId,
-      secretKey: key.secretAccessKey,
-    }));
-    const identity = { name: "tests", credentials, actions: ["Admin"] };
-    writeFileSync(config, JSON.stringify({ identities: [identity] }));
+    const identity = (name: string, keys: typeof KEYS, ...actions: string[]) => ({
+      name,
+      credentials: keys.map((key) => ({
+        accessKey: key.accessKeyId,
+        secretKey: key.secretAccessKey,
+      })),
+      actions,
+    });
+    const identities = [
+      identity("tests", KEYS, "Admin"),
+      identity("reader", [READER_KEY], "Read", "List"),
+    ];
+    writeFileSync(config, JSON.stringify({ identities }));
     const flags = [
       ...SERVICES.flatMap((service, at) => [
         `-${service}.port=${ports[2 * at]}`,

@@ -8,6 +8,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { parse } from "yaml";
 import { freePorts } from "../../../cmd/testing/launcher/free-ports.js";
 import { PROBLEM_KINDS } from "../../../pkg/replication/health/catalogue.js";
+import { expectNoAlert } from "../../harness/alerts.js";
 import { httpRequest } from "../../harness/http-request.js";
 import { type Nornicd, ROOT, startNornicd } from "../../harness/nornicd.js";
 import { requires } from "../../harness/prerequisites.js";
@@ -120,6 +121,12 @@ describe("examples/monitoring", () => {
       'nornicdb_problems{code="arbiter_unreachable",severity="degraded"} 1',
     );
   });
+
+  it("the metrics of a node without its arbiter raise alerts", requires("promtool"), () =>
+    expect(expectNoAlert(scrapes.map((one) => [one, one]))).rejects.toThrow(
+      /NornicArbiterUnreachable.*NornicDegradedProblem/s,
+    ),
+  );
 
   it("promtool accepts the metrics of every mode", requires("promtool"), () => {
     for (const input of scrapes) {

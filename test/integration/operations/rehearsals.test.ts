@@ -1,13 +1,11 @@
-/** Breaks a certificate or etcd, reads the verdict, and then really restarts or fails over. */
+/** Breaks a certificate or etcd, reads the verdict, and then really restarts, fails over and restores. */
 
 import { writeFileSync } from "node:fs";
 import { describe, expect, it, onTestFinished } from "vitest";
-import type { Mode } from "../../../pkg/api/index.js";
 import { openArbiter } from "../../../pkg/replication/arbiter/index.js";
 import type { TlsOptions } from "../../../pkg/runtime/index.js";
 import { nodeHttpClient, systemTimers } from "../../../pkg/runtime/node/index.js";
-import { defined } from "../../guarantees/drivers/defined.js";
-import { Cluster } from "../../guarantees/harness/cluster.js";
+import type { Cluster } from "../../guarantees/harness/cluster.js";
 import type { TestNode } from "../../guarantees/harness/node.js";
 import {
   type CertificateTraits,
@@ -16,25 +14,8 @@ import {
 } from "../../harness/certificates.js";
 import { EtcdProcess } from "../../harness/peers/etcd-process.js";
 import { requires } from "../../harness/prerequisites.js";
-import { doctorOf } from "../../harness/verdicts.js";
 import { repeated, repetition } from "../../support/lane-sampling.js";
-
-async function prepare(mode: Mode, settings = {}): Promise<Cluster> {
-  const cluster = new Cluster(defined, mode, { isUnstarted: true, settings });
-  onTestFinished(() => cluster.destroy());
-  await cluster.bootstrap();
-  return cluster;
-}
-
-const doctor = (node: TestNode) =>
-  doctorOf({ ...node.env, NORNICDB_ADMIN_ADDR: new URL(node.replicator.adminUrl()!).host });
-
-async function problemsOf(...nodes: readonly TestNode[]): Promise<string> {
-  const reports = await Promise.all(nodes.map(({ handle }) => handle.health()));
-  return reports
-    .flatMap(({ problems = [] }) => problems.map((one) => `${one.code}: ${one.cause}`))
-    .join("\n");
-}
+import { doctor, expectSurvival, prepare, problemsOf } from "./rehearsed-events.js";
 
 describe("a renewed certificate", async () => {
   const authority = await makeAuthority("ours");
@@ -107,6 +88,7 @@ describe("a renewed certificate", async () => {
       install(follower, await issue(follower.id));
       await expect.poll(() => problemsOf(follower)).toMatch(verdict);
       expect(await doctor(follower)).toMatch(/^exit 2\n/);
+      expect(await doctor(leader)).toMatch(verdict);
       expect(await follower.httpStatus("/readyz")).toBe(200);
       await cluster.put(follower);
 
@@ -114,19 +96,28 @@ describe("a renewed certificate", async () => {
       await follower.start();
       await expect.poll(() => problemsOf(leader, follower)).toMatch(/member_refused.*cert/);
       install(follower, await issueCertificate(authority, follower.id));
-      await cluster.converge();
+      await expectSurvival(cluster);
     },
   );
 
-  it("without a defect passes, and so does a restart of every node", repetition(), async () => {
+  it("without a defect passes, and so do the events", repetition(), async () => {
     const cluster = await deploy();
     for (const node of cluster.members) install(node, await issueCertificate(authority, node.id));
     for (const node of cluster.members)
       await expect.poll(() => node.logged("reloaded")).toHaveLength(1);
-    expect(await doctor(cluster.follower)).toMatch(/^exit 0\n/);
-    await cluster.put(cluster.follower);
-    await cluster.stop();
-    await cluster.converge();
+    await expectSurvival(cluster);
+  });
+
+  it("with another key is reported before the restart fails", repetition(), async () => {
+    const cluster = await deploy();
+    const { follower } = cluster;
+    const valid = await issueCertificate(authority, follower.id);
+    install(follower, { ...valid, key: other.key });
+    await expect.poll(() => problemsOf(follower)).toContain("secret_not_loaded");
+    await follower.stop();
+    await expect(follower.start()).rejects.toThrow(/key/i);
+    install(follower, valid);
+    await expectSurvival(cluster);
   });
 });
 
@@ -135,8 +126,8 @@ describe("etcd", requires("etcd"), () => {
     const etcd = await EtcdProcess.start();
     onTestFinished(() => etcd.close());
     const [address] = etcd.addresses;
-    const post = async (route: string, body: object) => {
-      const options = { method: "POST", body: JSON.stringify(body) };
+    const post = async (route: string, body: object, headers = {}) => {
+      const options = { method: "POST", headers, body: JSON.stringify(body) };
       const response = await fetch(`http://${address}/v3/${route}`, options);
       expect(response.status, route).toBe(200);
       return response.json();
@@ -171,7 +162,7 @@ describe("etcd", requires("etcd"), () => {
     await alarm("ACTIVATE");
     await expectPredicted(cluster, "database space exceeded");
     await alarm("DEACTIVATE");
-    await cluster.converge();
+    await expectSurvival(cluster);
   });
 
   it(
@@ -196,6 +187,37 @@ describe("etcd", requires("etcd"), () => {
       Object.assign(cluster.members[1].env, { NORNICDB_CLUSTER_HA_ARBITER_AUTH: "reader:secret" });
       await cluster.start();
       await expectPredicted(cluster, "permission denied");
+      await cluster.stop();
+      Object.assign(cluster.members[1].env, { NORNICDB_CLUSTER_HA_ARBITER_AUTH: "root:secret" });
+      await expectSurvival(cluster);
+    },
+  );
+
+  it(
+    "AR-34 with a changed password is reported before the restart fails",
+    repetition(),
+    async () => {
+      const { post, settings } = await startEtcd();
+      const user = { name: "root", password: "secret" };
+      await post("auth/user/add", user);
+      await post("auth/user/grant", { user: "root", role: "root" });
+      await post("auth/enable", {});
+      const cluster = await prepare("ha_standby", {
+        ...settings,
+        NORNICDB_CLUSTER_HA_ARBITER_AUTH: "root:secret",
+      });
+      await cluster.start();
+      const { token } = await post("auth/authenticate", user);
+      await post("auth/user/changepw", { ...user, password: "new" }, { authorization: token });
+      await expect
+        .poll(() => doctor(cluster.follower), { interval: 2_000 })
+        .toMatch(/^exit 2\n.*arbiter_un.*authentication failed/s);
+      await cluster.stop();
+      for (const node of cluster.members) await node.start();
+      await expect.poll(() => problemsOf(...cluster.members)).toContain("promotion_blocked");
+      await cluster.stop();
+      for (const { env } of cluster.members) env.NORNICDB_CLUSTER_HA_ARBITER_AUTH = "root:new";
+      await expectSurvival(cluster);
     },
   );
 
