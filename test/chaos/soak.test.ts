@@ -4,10 +4,13 @@ import { expect, it } from "vitest";
 import { STORAGE_LIMITS } from "../../pkg/storage/limits.js";
 import { type SeededRandom, seededRandom } from "../support/index.js";
 import { verify } from "./support/final-check.js";
+import { ChaosPair, type SyncMode } from "./support/ha-pair.js";
 import { bytesUnder, ChaosCluster, type RaftNode } from "./support/raft-cluster.js";
 import { SoakClients } from "./support/soak-clients.js";
 
 const MINUTES = Number(process.env.CHAOS_MINUTES ?? 30);
+/** Selects a pair with a witness, instead of Raft. */
+const SYNC_MODE = process.env.CHAOS_SYNC_MODE as SyncMode | undefined;
 const NODES = Number(process.env.CHAOS_NODES ?? 3);
 const CLIENTS = Number(process.env.CHAOS_CLIENTS ?? 64);
 const WARM_UP_WRITES = Number(
@@ -26,11 +29,14 @@ const RESOURCES = {
   "disk, MiB": (node: RaftNode) => bytesUnder(node.dataDir) / MIB,
 };
 
-/** The first node is never restarted, so that a leak in it accumulates for the whole run. */
+/** The first Raft node is never restarted, so that a leak in it accumulates for the whole run. */
+const staysUp = ({ index }: RaftNode): boolean => SYNC_MODE === undefined && index === 0;
+
 async function injectFault(cluster: ChaosCluster, random: SeededRandom): Promise<void> {
   const node = random.chance(1, 2) ? await cluster.leader() : random.pick(cluster.nodes);
-  const signal =
-    node.index === 0 ? "SIGSTOP" : random.pick(["SIGKILL", "SIGTERM", "SIGSTOP"] as const);
+  const signal = staysUp(node)
+    ? "SIGSTOP"
+    : random.pick(["SIGKILL", "SIGTERM", "SIGSTOP"] as const);
   if (signal === "SIGSTOP") node.pause();
   else await node.kill(signal);
   await sleep(OUTAGE_MS);
@@ -38,15 +44,18 @@ async function injectFault(cluster: ChaosCluster, random: SeededRandom): Promise
   else await node.start();
 }
 
-/** As in a deployment, each node stops when the previous one is ready. The first one stays up. */
+/** As in a deployment, each node stops when the previous one is ready. */
 async function restartInTurn(cluster: ChaosCluster): Promise<void> {
-  for (const node of cluster.nodes.slice(1)) {
+  for (const node of cluster.nodes.filter((one) => !staysUp(one))) {
     await node.kill("SIGTERM");
     await node.start();
     await expect
       .poll(async () => (await fetch(`${node.server?.url}/readyz`)).status, { timeout: 60_000 })
       .toBe(200);
   }
+  if (!(cluster instanceof ChaosPair)) return;
+  await cluster.arbiter?.kill();
+  await cluster.arbiter?.start();
 }
 
 /** The highest value of any node, in each third of the run. */
@@ -81,11 +90,14 @@ async function soak(cluster: ChaosCluster, clients: SoakClients): Promise<number
 }
 
 const timeout = DURATION_MS + 1_800_000;
+const subject = SYNC_MODE ? `a ${SYNC_MODE} pair` : `${NODES} nodes`;
 
-it(`${MINUTES} minutes of load and faults on ${NODES} nodes lose nothing`, {
+it(`${MINUTES} minutes of load and faults on ${subject} lose nothing`, {
   timeout,
 }, async () => {
-  await using cluster = await ChaosCluster.start({ nodes: NODES });
+  await using cluster = SYNC_MODE
+    ? await ChaosPair.open({ arbiter: "witness", syncMode: SYNC_MODE })
+    : await ChaosCluster.start({ nodes: NODES });
   const clients = new SoakClients(cluster.nodes, CLIENTS);
   const faults = await soak(cluster, clients).finally(() => clients.stop());
   console.log(`${clients.writes} writes, ${clients.reads} reads, ${faults} faults`);
