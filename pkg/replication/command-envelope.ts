@@ -256,7 +256,7 @@ function decodeBase64(text: unknown): Buffer | ReplicationError {
   return data;
 }
 
-function parseObject(text: string): Fields | undefined {
+export function parseObject(text: string): Fields | undefined {
   try {
     const value: unknown = JSON.parse(text);
     const isObject = typeof value === "object" && value !== null && !Array.isArray(value);

@@ -65,6 +65,7 @@ export async function openQueryFixture({
   inline,
   overrides,
   level,
+  isColumnar = true,
 }: {
   importDir?: string | null;
   /** Enables the store's deferred background work, as on a real node. */
@@ -76,6 +77,8 @@ export async function openQueryFixture({
   overrides?: Partial<QueriesParts>;
   /** The format level that the first write selects. Default: the newest. */
   level?: number;
+  /** If false, every write passes through a write set and is logged as a list of operations. */
+  isColumnar?: boolean;
 } = {}) {
   const folder = mkdtempSync(join(tmpdir(), "query-"));
   const node = await startNode(folder, timers, level);
@@ -95,16 +98,25 @@ export async function openQueryFixture({
       "data" in writes ? expandCreations(JSON.parse(`${writes.data}`).ops) : writes;
     if (refuse(operations)) throw new ReplicationError("VERSION_MISMATCH", "refused by the test");
     const receipt =
-      "data" in writes
+      "data" in writes && isColumnar
         ? await service.writeCreations(writes, options)
-        : (await service.write(writes, { ...options, isQuery: true })).receipt;
+        : (await service.write(operations, { ...options, isQuery: true })).receipt;
     entries.push(operations);
     if (!dropsResponse) return receipt;
     dropsResponse = false;
     throw new ReplicationError("COMMIT_UNKNOWN", "response dropped by the test");
   };
 
-  const host = new LocalHost({ ...PORTS, snapshots, memory, importDir, procedures, checkpoint });
+  const disabledRules = isColumnar ? [] : (["columnar-create"] as const);
+  const host = new LocalHost({
+    ...PORTS,
+    snapshots,
+    memory,
+    importDir,
+    procedures,
+    checkpoint,
+    disabledRules,
+  });
   const queries = new Queries({
     ...PORTS,
     host,

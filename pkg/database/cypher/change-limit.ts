@@ -5,8 +5,6 @@ const IN_AUTOCOMMIT = "in autocommit mode (with a driver, session.run and not ex
 export const SMALLER_BATCHES =
   "smaller batches (IN TRANSACTIONS OF … ROWS, or a procedure's batchSize)";
 
-const CHANGES_MAX_BELOW_LEVEL_11 = 100_000;
-
 /** The remedy for each kind of work that can exceed the limit. */
 export const SIZE_ADVICE = {
   write: `Use CALL { … } IN TRANSACTIONS, ${IN_AUTOCOMMIT}`,
@@ -21,11 +19,11 @@ export class ChangeLimitError extends CypherError {
   constructor(
     readonly changesMax: number,
     work: keyof typeof SIZE_ADVICE,
+    readonly awaitsUpgrade = false,
   ) {
-    const limit =
-      changesMax > CHANGES_MAX_BELOW_LEVEL_11
-        ? "cannot fit in one command"
-        : "is the limit until nornicctl upgrade finish";
+    const limit = awaitsUpgrade
+      ? "is the limit until nornicctl upgrade finish"
+      : "cannot fit in one command";
     const message = `The transaction changes more than ${changesMax} entities, which ${limit}. ${SIZE_ADVICE[work]}`;
     super("ArgumentError", "TooLarge", message, { phase: "runtime" });
   }

@@ -39,6 +39,8 @@ export interface QueryContext {
   readonly memory?: QueryMemory | undefined;
   /** The most entities that the transaction may change. */
   readonly changesMax?: number | undefined;
+  /** A higher format level would raise `changesMax`. */
+  readonly limitAwaitsUpgrade?: boolean | undefined;
   /** Rows of a CSV file. Absent: LOAD CSV is refused. */
   readonly readCsv?: (url: string, options: CsvOptions) => Iterable<Value>;
   /**

@@ -6,6 +6,7 @@ import { type Cursor, END, PAUSE } from "./executor/cursor.js";
 import { type CommitFailure, ExecutionState } from "./executor/state.js";
 import { refuseDangling } from "./executor/writes.js";
 import { located } from "./failures.js";
+import type { CreationColumns } from "./graph/creation-columns.js";
 import type { Statement } from "./parser/ast.js";
 import { explain, type PlanStep } from "./planner/explain.js";
 import { runtimeLimitError } from "./runtime-limits.js";
@@ -54,6 +55,20 @@ export class Execution {
   /** The estimated memory of what the statement has added to the write set. */
   get writtenBytes(): number {
     return this.#run.written.bytes;
+  }
+
+  /**
+   * Lets a columnar CREATE of at least this many entities bypass an empty write set. The caller must
+   * then call `takeCreations` at the end.
+   */
+  allowColumns(entitiesMin: number): void {
+    this.#run.columnarMin = entitiesMin;
+  }
+
+  takeCreations(): CreationColumns | undefined {
+    const { creations } = this.#run;
+    this.#run.creations = undefined;
+    return creations;
   }
 
   get counters(): Readonly<Counters> {

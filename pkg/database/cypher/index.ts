@@ -28,6 +28,7 @@ export { CypherEngine, PreparedQuery } from "./engine.js";
 export { CypherError, type ErrorKind } from "./errors.js";
 export { Execution } from "./execution.js";
 export type { CompiledPlan } from "./executor/compile-plan.js";
+export type { CreationColumns } from "./graph/creation-columns.js";
 export type { EdgeEntry, Entries, NodeEntry } from "./graph/entries.js";
 export type { SavedWriteSet } from "./graph/saved-write-set.js";
 export { WriteSet } from "./graph/write-set.js";

@@ -1,5 +1,7 @@
 /** Converts between the JavaScript values of `Graph` and the forms that the database uses. */
 
+import { isPlainObject } from "../../base/built-ins.js";
+import type { JsonObject } from "../../base/index.js";
 import { ReplicationError } from "../../replication/index.js";
 import type {
   GraphEdge,
@@ -9,7 +11,7 @@ import type {
   PropertyValue,
 } from "../../storage/index.js";
 import type { ValueMap } from "../../storage/values/index.js";
-import { fromPlain } from "../../storage/values/plain.js";
+import { copyIfStored, fromPlain } from "../../storage/values/plain.js";
 import { storedName, toStoredMap } from "../../storage/values/stored.js";
 import { withStoredNames } from "../../storage/values/stored-names.js";
 import { isReadOnlyRequest } from "../service/access-mode.js";
@@ -110,6 +112,7 @@ const isEquality = (
   condition: StoredCondition,
 ): condition is StoredCondition & { readonly value: PropertyValue } => "value" in condition;
 
-export function toStored(parameters: Parameters) {
-  return toStoredMap(fromPlain(parameters, "parameters") as ValueMap);
+export function toStored(parameters: Parameters): JsonObject {
+  const copy = isPlainObject(Object(parameters)) ? copyIfStored(parameters) : undefined;
+  return (copy as JsonObject) ?? toStoredMap(fromPlain(parameters, "parameters") as ValueMap);
 }

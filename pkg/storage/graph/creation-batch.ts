@@ -6,19 +6,26 @@
 
 import type { JsonValue } from "../../base/index.js";
 import { CommandType } from "../../replication/command.js";
-import { type Fields, invalid } from "../../replication/command-envelope.js";
-import { LEVEL_NEWEST } from "../apply/format-level.js";
+import {
+  asText,
+  type Envelope,
+  type Fields,
+  invalid,
+  parseObject,
+} from "../../replication/command-envelope.js";
+import { isFeatureEnabled, LEVEL_NEWEST } from "../apply/format-level.js";
 import { operationsMaxAt, STORAGE_LIMITS } from "../limits.js";
 import { mayBeFloats } from "../packed-floats.js";
-import { ABSENT, type Creation, isCreation } from "./creations.js";
+import {
+  ABSENT,
+  type Creation,
+  type CreationRows,
+  type CreationShape,
+  isCreation,
+  widthOf,
+} from "./creations.js";
 import type { Operation } from "./graph.js";
-
-/** What many entities have in common. It has either `labels` or `type`. */
-interface Shape {
-  readonly labels?: readonly string[];
-  readonly type?: string;
-  readonly keys: readonly string[];
-}
+import { areValidCreations } from "./validate.js";
 
 /** A command whose result is an empty list. */
 export interface CreationBatch {
@@ -45,11 +52,9 @@ export function encodeCreations(operations: readonly Operation[]): CreationBatch
   if (operations.length < CREATION_BATCH_MIN) return undefined;
   const shapes = new ShapeTable();
   const values: JsonValue[] = [];
-  let repeatedBytes = 0;
   for (const operation of operations) {
     if (!isCreation(operation) || "intent" in operation) return undefined;
-    const { position, shape, bytes } = shapes.of(operation);
-    repeatedBytes += OPERATION_BYTES + bytes;
+    const { position, shape } = shapes.of(operation);
     values.push(position, operation.id);
     if (operation.op === "put_edge") values.push(operation.from, operation.to);
     for (const key of shape.keys) {
@@ -58,17 +63,30 @@ export function encodeCreations(operations: readonly Operation[]): CreationBatch
       values.push(value);
     }
   }
-  const data = Buffer.from(JSON.stringify({ ops: { shapes: shapes.list(), values } }));
-  const listBytes = data.length + repeatedBytes;
+  return encodeCreationRows({ shapes: shapes.list(), values });
+}
+
+/**
+ * @param rows - validated
+ * @returns undefined if they may be too large
+ */
+export function encodeCreationRows({ shapes, values }: CreationRows): CreationBatch | undefined {
+  const data = Buffer.from(JSON.stringify({ ops: { shapes, values } }));
+  const shapeBytes = shapes.map((shape) => Buffer.byteLength(JSON.stringify(shape)));
+  let listBytes = data.length;
+  let length = 0;
+  for (let at = 0; at < values.length; at += widthOf(shapes[values[at] as number]!)) {
+    listBytes += OPERATION_BYTES + shapeBytes[values[at] as number]!;
+    length += 1;
+  }
   if (data.length > STORAGE_LIMITS.commandBytesMax || listBytes > CREATION_LIST_BYTES_MAX)
     return undefined;
-  return { type: CommandType.batchWrite, data, length: operations.length, listBytes };
+  return { type: CommandType.batchWrite, data, length, listBytes };
 }
 
 interface NumberedShape {
-  readonly shape: Shape;
+  readonly shape: CreationShape;
   readonly position: number;
-  readonly bytes: number;
 }
 
 class ShapeTable {
@@ -77,29 +95,45 @@ class ShapeTable {
 
   of(creation: Creation): NumberedShape {
     const keys = Object.keys(creation.properties ?? {});
-    const shape: Shape =
+    const shape: CreationShape =
       creation.op === "put_edge"
         ? { type: creation.type, keys }
         : { labels: creation.labels ?? NONE, keys };
     if (this.#last !== undefined && isSameShape(this.#last.shape, shape)) return this.#last;
     const text = JSON.stringify(shape);
     const position = this.#byText.size;
-    this.#last = this.#byText.get(text) ?? { shape, position, bytes: Buffer.byteLength(text) };
+    this.#last = this.#byText.get(text) ?? { shape, position };
     this.#byText.set(text, this.#last);
     return this.#last;
   }
 
-  list(): readonly Shape[] {
+  list(): readonly CreationShape[] {
     return [...this.#byText.values()].map(({ shape }) => shape);
   }
 }
 
-function isSameShape(a: Shape, b: Shape): boolean {
+function isSameShape(a: CreationShape, b: CreationShape): boolean {
   return a.type === b.type && isSameList(a.keys, b.keys) && isSameList(a.labels, b.labels);
 }
 
 function isSameList(a: readonly string[] = NONE, b: readonly string[] = NONE): boolean {
   return a.length === b.length && a.every((item, at) => item === b[at]);
+}
+
+const PREFIX = Buffer.from('{"ops":{"shapes":');
+
+/** Decodes a valid creation batch without expanding it. @returns undefined for any other command */
+export function readCreationRows(
+  { type, data, refusal }: Envelope,
+  level: number,
+): CreationRows | undefined {
+  if (refusal !== undefined || type !== CommandType.batchWrite) return undefined;
+  for (let at = 0; at < PREFIX.length; at += 1) if (data[at] !== PREFIX[at]) return undefined;
+  if (!isFeatureEnabled("creationBatches", level)) return undefined;
+  const { shapes, values } = Object(parseObject(asText(data))?.ops);
+  if (!Array.isArray(shapes) || !Array.isArray(values) || !shapes.every(isShape)) return undefined;
+  const rows = { shapes, values };
+  return areValidCreations(rows, level) ? rows : undefined;
 }
 
 /** Whether the field `ops` of a command is in the compact form. */
@@ -145,7 +179,7 @@ export function expandCreations(
   return operations;
 }
 
-function isShape(value: unknown): value is Shape {
+function isShape(value: unknown): value is CreationShape {
   const { labels, type, keys } = Object(value);
   return (
     (labels === undefined) !== (type === undefined) &&

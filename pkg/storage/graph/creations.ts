@@ -1,5 +1,30 @@
+import type { JsonValue } from "../../base/index.js";
 import { SLICE_STEPS, type Slices } from "../apply/slices.js";
 import type { Operation, Precondition } from "./graph.js";
+
+/** What many entities have in common. It has either `labels` or `type`. */
+export interface CreationShape {
+  readonly labels?: readonly string[];
+  readonly type?: string;
+  readonly keys: readonly string[];
+}
+
+/** The content of a creation batch. Each entity is a row of consecutive `values`. */
+export interface CreationRows {
+  readonly shapes: readonly CreationShape[];
+  readonly values: readonly JsonValue[];
+}
+
+/** The offset of the first property in a row, after its shape, its id and a relationship's ends. */
+export const firstValueOf = ({ type }: CreationShape): number => (type === undefined ? 2 : 4);
+
+export const widthOf = (shape: CreationShape): number => firstValueOf(shape) + shape.keys.length;
+
+export function countRows({ shapes, values }: CreationRows): number {
+  let count = 0;
+  for (let at = 0; at < values.length; at += widthOf(shapes[values[at] as number]!)) count += 1;
+  return count;
+}
 
 export interface IdProbe {
   /** Whether an entity has one of the ids. */

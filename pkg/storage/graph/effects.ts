@@ -59,7 +59,7 @@ export function resultsText(results: readonly OperationResult[]): string {
   return listText(parts.chunks());
 }
 
-function listText(items: readonly string[]): string {
+export function listText(items: readonly string[]): string {
   return `[${items.reduce((text, item) => (text === "" ? item : `${text},${item}`), "")}]`;
 }
 
@@ -69,7 +69,7 @@ const CHUNK_CHARS = 16 * 1024;
  * The items of a JSON array, joined in chunks. Until then each item is a tree of a dozen strings,
  * which every minor garbage collection would copy.
  */
-class JsonList {
+export class JsonList {
   readonly #texts: string[] = [];
   #joined = 0;
   #chars = 0;
@@ -102,10 +102,10 @@ function charsAtLeast({ nodes, edges }: WriteSet): number {
   return chars;
 }
 
-function nodeEffect(node: NodeRecord, created: boolean): string {
+export function nodeEffect(node: Omit<NodeRecord, "hash">, created: boolean): string {
   return `{"kind":"node_put","node":{"id":"${escaped(node.id)}","labels":${node.labels},"properties":${node.properties},"version":${node.version}},"created":${created}}`;
 }
 
-function edgeEffect(edge: EdgeRecord, created: boolean): string {
+export function edgeEffect(edge: Omit<EdgeRecord, "hash">, created: boolean): string {
   return `{"kind":"edge_put","edge":{"id":"${escaped(edge.id)}","from":"${escaped(edge.from)}","to":"${escaped(edge.to)}","type":"${escaped(edge.type)}","properties":${edge.properties},"version":${edge.version}},"created":${created}}`;
 }

@@ -18,7 +18,10 @@ import { readRows } from "../tables/row-rules.js";
 import type { RowStore } from "../tables/row-store.js";
 import { isUserCommand, readUserCommand } from "../users/user-rules.js";
 import { applyOperations, writeSetTooLarge } from "./apply-operations.js";
+import { ColumnarBatch, type ColumnarView, isColumnarView } from "./columnar-apply.js";
 import { type DecodedCommand, readCommand } from "./commands.js";
+import { readCreationRows } from "./creation-batch.js";
+import { type CreationRows, countRows } from "./creations.js";
 import { effectsText, resultsText } from "./effects.js";
 import type { OperationResult } from "./graph.js";
 import type { EdgeRecord, IndexRecord, NodeRecord } from "./records.js";
@@ -86,6 +89,11 @@ export class GraphRules implements StateRules {
       return readRows(this.#rows, envelope.data, this.level);
     if (this.#rows !== undefined && isUserCommand(envelope, this.level))
       return readUserCommand(this.#rows, envelope.data, this.level);
+    const store = this.#store;
+    if (isColumnarView(store)) {
+      const rows = readCreationRows(envelope, this.level);
+      if (rows !== undefined) return this.#columnarCommand(store, rows, envelope);
+    }
     const command = readCommand(envelope, this.level);
     const { operations } = command;
     return {
@@ -96,6 +104,37 @@ export class GraphRules implements StateRules {
           ? { cost: operations.length, prepare: (index) => this.#prepareInSlices(command, index) }
           : undefined,
     };
+  }
+
+  #columnarCommand(store: ColumnarView, rows: CreationRows, envelope: Envelope): ParsedCommand {
+    const cost = countRows(rows);
+    const prepare = (index: number): Slices<PreparedSlices> =>
+      this.#prepareColumnar(new ColumnarBatch(store, rows, index), envelope, index);
+    return {
+      cost: () => cost,
+      prepare: (index) => {
+        const prepared = runToCompletion(prepare(index));
+        return { ...prepared, commit: (digest) => runToCompletion(prepared.commit(digest)) };
+      },
+      sliced: () => ({ cost, prepare }),
+    };
+  }
+
+  *#prepareColumnar(
+    batch: ColumnarBatch,
+    envelope: Envelope,
+    version: number,
+  ): Slices<PreparedSlices> {
+    const effects = yield* batch.check();
+    if (effects === undefined)
+      return yield* this.#prepareInSlices(readCommand(envelope, this.level), version);
+    const commit = (digest: DigestSums): Slices =>
+      batch.write(
+        (after) => this.#commitNode(after.id, { before: undefined, after }, digest),
+        (after) => this.#commitEdge(after.id, { before: undefined, after }, digest),
+        this.#store.batchInserts?.bind(this.#store),
+      );
+    return { outcome: { ok: true, value: [] }, valueText: "[]", effects, commit };
   }
 
   /** Evaluates a command into a write set, whose records get `version`. Commits nothing. */

@@ -10,8 +10,9 @@ import {
 } from "../apply/format-level.js";
 import { isSearchIndexType } from "../index/index-config.js";
 import { DEFINITION_TYPES, extensionProblem, SEARCH_FIELDS } from "../index/schema-definition.js";
-import { STORAGE_LIMITS } from "../limits.js";
+import { operationsMaxAt, STORAGE_LIMITS } from "../limits.js";
 import { CommandSizeError } from "./command-size-error.js";
+import { type CreationRows, type CreationShape, firstValueOf, widthOf } from "./creations.js";
 import type { Operation, Precondition, Properties } from "./graph.js";
 import { OPERATION_FIELDS } from "./operation-fields.js";
 import { isPlainMap, plainCreationChars } from "./plain-creation.js";
@@ -65,6 +66,45 @@ export function inspectOperations(input: unknown): {
   const budget = { chars, level: LEVEL_NEWEST, needs: LEVEL_FIRST };
   const operations = checkOperations(input, budget);
   return { operations, level: budget.needs };
+}
+
+/**
+ * Validates a creation batch, with its names checked once per shape.
+ * @returns true only if `validateOperations` accepts its operations
+ */
+export function areValidCreations({ shapes, values }: CreationRows, level: number): boolean {
+  const budget: Budget = { chars: STORAGE_LIMITS.commandBytesMax, level, needs: level };
+  const path: string[] = [];
+  let count = 0;
+  try {
+    const chars = shapes.map((shape) => checkShape(shape, level));
+    for (let at = 0; at < values.length; count += 1) {
+      const position = values[at] as number;
+      const shape = Number.isInteger(position) ? shapes[position] : undefined;
+      if (shape === undefined) return false;
+      budget.chars -= chars[position]!;
+      const idsEnd = at + firstValueOf(shape);
+      const end = at + widthOf(shape);
+      for (at += 1; at < idsEnd; at += 1) checkId(values[at], UNNAMED, "id", budget);
+      for (; at < end; at += 1) checkValue(values[at], UNNAMED, path, 0, budget);
+    }
+  } catch (error) {
+    if (error instanceof ReplicationError) return false;
+    throw error;
+  }
+  return count > 0 && count <= operationsMaxAt(level);
+}
+
+const UNNAMED: At = (field) => field;
+
+/** @returns the characters that the names count toward the size of the command, for each entity */
+function checkShape({ labels, type, keys }: CreationShape, level: number): number {
+  const budget: Budget = { chars: STORAGE_LIMITS.commandBytesMax, level, needs: level };
+  if (type === undefined) checkLabels(labels, UNNAMED, budget);
+  else checkName(type, UNNAMED, "type", budget);
+  if (new Set(keys).size < keys.length) throw invalid("keys", "must be distinct");
+  checkProperties(Object.fromEntries(keys.map((key) => [key, null])), UNNAMED, budget);
+  return STORAGE_LIMITS.commandBytesMax - budget.chars;
 }
 
 /** Records the use of a feature. On false, the caller must reject the command. */

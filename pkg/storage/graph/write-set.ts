@@ -20,6 +20,8 @@ export interface GraphView extends IdProbe {
   definitions(): readonly IndexRecord[];
   /** Up to `limit` ids of entities with this key in a named index or constraint, ascending. */
   idsWithKey(definition: IndexRecord, key: string, limit: number): readonly string[];
+  /** Whether an entity has one of these keys in a named index or constraint. */
+  hasAnyKey?(definition: IndexRecord, keys: readonly string[]): boolean;
   /** True if an existing index proves that the data satisfies a new constraint, saving a scan. */
   isProvenByIndex(constraint: IndexRecord): boolean;
   /** Nodes with the label and an id greater than `after`, ordered by id. */
@@ -194,7 +196,7 @@ function set<R>(
 }
 
 /** An upper bound on the JSON overhead of a changed record's effect. */
-const RECORD_OVERHEAD_CHARS = 150;
+export const RECORD_OVERHEAD_CHARS = 150;
 
 function nodeChars({ id, labels, properties }: NodeRecord): number {
   return id.length + labels.length + properties.length;

@@ -17,11 +17,11 @@ it("the page cache is large only while large entries arrive", async () => {
   expect(kib()).toBe(WRITE_CACHE_KIB);
   for (let batch = 0; batch < 3; batch += 1) {
     cache.onBatch(batchOf(100_000));
-    await time.advance(2_000);
+    await time.advance(7_000);
     expect(kib()).toBeGreaterThan(10 * WRITE_CACHE_KIB);
   }
   cache.onBatch(batchOf(1_000));
-  await time.advance(2_000);
+  await time.advance(7_000);
   expect(kib()).toBe(WRITE_CACHE_KIB);
   expect(changes).toEqual([true, false]);
 });
@@ -36,14 +36,14 @@ it("in a large store, the cache and the commit interval grow with the transactio
     const kib = -(connection.pragma("cache_size", { simple: true }) as number);
     return [kib >> 10, Math.round(cache.commitIntervalMs / 100) / 10];
   };
-  expect(afterBatch(400_000)).toEqual([48, 1]);
+  expect(afterBatch(400_000)).toEqual([48, 2.4]);
   cache.onCommit();
-  expect(afterBatch(400_000)).toEqual([48, 1]);
-  expect(afterBatch(400_000)).toEqual([76, 1.6]);
-  expect(afterBatch(4_000_000)).toEqual([96, 2]);
-  await time.advance(4_000);
+  expect(afterBatch(400_000)).toEqual([48, 2.4]);
+  expect(afterBatch(400_000)).toEqual([76, 4.8]);
+  expect(afterBatch(4_000_000)).toEqual([96, 6]);
+  await time.advance(11_000);
   cache.onCommit();
-  expect(afterBatch(400_000)).toEqual([48, 1]);
+  expect(afterBatch(400_000)).toEqual([48, 2.4]);
   connection.close();
 });
 
@@ -54,11 +54,11 @@ it("a load keeps its caches through slow batches and commits, but not through sm
   const write = async (bytes: number) => {
     const entries = [{ payload: new Uint8Array(bytes) } as Entry];
     cache.onBatch(entries);
-    await time.advance(2_000);
+    await time.advance(7_000);
     cache.onApplied(entries);
-    await time.advance(2_000);
+    await time.advance(7_000);
     cache.onCommit();
-    await time.advance(2_000);
+    await time.advance(7_000);
   };
   for (let batch = 0; batch < 10; batch += 1) await write(100_000);
   expect(changes).toEqual([true]);

@@ -15,10 +15,15 @@ const CACHE_BYTES_MAX = 384 * MIB;
 const INDEX_SHARE = 1 / 3;
 /** A relationship of 80 bytes changes two such pages. */
 const PAGE_BYTES_PER_ENTRY_BYTE = 100;
-/** At the smallest cache. Reads are not delayed by this interval, because they force a commit. */
+/** In a small store. Reads are not delayed by this interval, because they force a commit. */
 const COMMIT_INTERVAL_MS = 1_000;
-/** The cache shrinks this long after the last large entry was applied or committed. */
-const QUIET_MS = 3_000;
+/** The interval grows so that commits rewrite at most this many bytes of indexes per second. */
+const REWRITTEN_BYTES_PER_INTERVAL = 16 * MIB;
+/**
+ * The cache shrinks this long after the last large entry was applied or committed. The statement
+ * between two entries takes seconds while it fills the read cache.
+ */
+const QUIET_MS = 10_000;
 
 export function hasBulkEntry(entries: readonly Entry[]): boolean {
   return entries.some(({ payload }) => payload.length >= BULK_ENTRY_BYTES);
@@ -31,6 +36,8 @@ export class BulkCache {
   readonly #onChange: (isLoading: boolean) => void;
   #cancelShrink: Cancel | undefined;
   #cacheBytes = 0;
+  /** The most bytes of cached index pages that a transaction of this load may have changed. */
+  #changedBytes = 0;
   #transactionBytes = 0;
 
   /** @param timers - without them each batch is committed, and the cache keeps its size */
@@ -44,9 +51,9 @@ export class BulkCache {
     this.#timers = timers;
   }
 
-  /** How long a transaction with large entries may last. It grows with the cache. */
+  /** How long a transaction with large entries may last. It grows with the cost of a commit. */
   get commitIntervalMs(): number {
-    return COMMIT_INTERVAL_MS * Math.max(1, this.#cacheBytes / CACHE_BYTES_MIN);
+    return COMMIT_INTERVAL_MS * Math.max(1, this.#changedBytes / REWRITTEN_BYTES_PER_INTERVAL);
   }
 
   onBatch(entries: readonly Entry[]): void {
@@ -77,6 +84,7 @@ export class BulkCache {
     this.#cancelShrink = this.#timers?.after(QUIET_MS, () => {
       this.#cancelShrink = undefined;
       this.#cacheBytes = 0;
+      this.#changedBytes = 0;
       this.#onChange(false);
       this.#connection.exec(`PRAGMA cache_size = -${WRITE_CACHE_KIB}`);
     });
@@ -94,6 +102,7 @@ export class BulkCache {
       processMemoryPlan()?.bulkCacheBytes ?? Infinity,
       CACHE_BYTES_MAX,
     );
+    this.#changedBytes = Math.max(this.#changedBytes, Math.min(changedBytes, bytes));
     if (bytes <= this.#cacheBytes) return;
     this.#cacheBytes = bytes;
     this.#connection.exec(`PRAGMA cache_size = -${Math.floor(bytes / 1024)}`);

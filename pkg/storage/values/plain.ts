@@ -1,4 +1,5 @@
 import { isMap as isAnyMap, isDate, isPlainObject } from "../../base/built-ins.js";
+import type { JsonValue } from "../../base/index.js";
 import { ValueError } from "./error.js";
 import { Float, integer } from "./numbers.js";
 import { PointValue } from "./point.js";
@@ -91,6 +92,34 @@ export function fromPlain(plain: unknown, path = "the parameter", depth = 0): Va
     default:
       throw new ValueError("TYPE", `${path} is a ${typeof plain}, which is not a supported type`);
   }
+}
+
+/**
+ * Computes `toStored(fromPlain(plain))` without the maps in between, for JSON without reserved keys.
+ * @returns undefined for any other value
+ */
+export function copyIfStored(plain: unknown, depth = 0): JsonValue | undefined {
+  if (typeof plain === "string" || typeof plain === "boolean") return plain;
+  if (typeof plain === "number") return Number.isFinite(plain) ? plain + 0 : undefined;
+  if (plain === null || plain === undefined) return null;
+  if (typeof plain !== "object" || depth >= NESTED_MAX) return undefined;
+  if (Array.isArray(plain)) {
+    const list: JsonValue[] = [];
+    for (const item of plain) {
+      const copy = copyIfStored(item, depth + 1);
+      if (copy === undefined) return undefined;
+      list.push(copy);
+    }
+    return list;
+  }
+  if (!isPlainObject(plain)) return undefined;
+  const map: Record<string, JsonValue> = {};
+  for (const key of Object.keys(plain)) {
+    const copy = copyIfStored((plain as Record<string, unknown>)[key], depth + 1);
+    if (copy === undefined || key[0] === "$" || key === "__proto__") return undefined;
+    map[key] = copy;
+  }
+  return map;
 }
 
 function fromObject(plain: object, path: string, depth: number): Value {

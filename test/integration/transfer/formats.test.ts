@@ -374,6 +374,17 @@ describe("Cypher scripts", () => {
     },
   );
 
+  it("run a statement in autocommit if it fits in a command only without the checkpoint", async () => {
+    // A list of operations repeats these names for each node, and has 18 MB.
+    const properties = [..."abcdefghij"].map((name) => `${name}${"語".repeat(85)}: i`);
+    const script = `UNWIND range(1, 7000) AS i CREATE (:Wide {${properties}});\nCREATE (:After);`;
+    await node.graph.import(node.file("wide.cypher", script));
+    const { records } = await node.graph.query(
+      "RETURN COUNT { (:Wide) } AS wide, COUNT { () } AS nodes",
+    );
+    expect(records).toEqual([{ wide: 7000, nodes: 7001 }]);
+  });
+
   it("stop at a failing statement, and resume there once it is corrected", async () => {
     const script = (first: string, third: string) =>
       node.file(

@@ -2,6 +2,7 @@ import type { Key } from "../../../storage/keyed-graph.js";
 import { float, type Value } from "../../../storage/values/index.js";
 import { ChangeLimitError } from "../change-limit.js";
 import type { Counters, QueryContext } from "../context.js";
+import type { CreationColumns } from "../graph/creation-columns.js";
 import { GraphView, type PropertyColumn } from "../graph/graph-view.js";
 import type { WriteSet } from "../graph/write-set.js";
 import { CYPHER_LIMITS } from "../limits.js";
@@ -58,6 +59,9 @@ export class ExecutionState {
   commitWanted = false;
   /** Why that commit did not happen. */
   commitFailure: CommitFailure | undefined;
+  /** The entities from which a columnar CREATE fills `creations` instead of the write set. */
+  columnarMin = Infinity;
+  creations: CreationColumns | undefined;
   /** Nodes deleted without DETACH. None may have relationships at the end. */
   deletedNodes: Key[] = [];
   /** The items that expressions have compared or hashed without counting a step for each. */
@@ -134,7 +138,11 @@ export class ExecutionState {
     const { changesMax = Infinity } = this.context;
     const created = this.#deletes ? 0 : nodes.createdCount + edges.createdCount + creating;
     if (nodes.storedCount + edges.storedCount + created + deleting <= changesMax) return;
-    throw new ChangeLimitError(changesMax, this.#deletes ? "delete" : "write");
+    throw new ChangeLimitError(
+      changesMax,
+      this.#deletes ? "delete" : "write",
+      this.context.limitAwaitsUpgrade,
+    );
   }
 
   close(): void {

@@ -2,10 +2,13 @@ import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import type { EntityKind, Key } from "../../../storage/keyed-graph.js";
 import { type EdgeValue, Float, type Value, type ValueMap } from "../../../storage/values/index.js";
 import { runtimeError } from "../errors.js";
+import type { CreationColumns } from "../graph/creation-columns.js";
 import type { EdgeEntry, NodeEntry } from "../graph/entries.js";
 import { Neighbors } from "../graph/neighbors.js";
 import type { WriteRole } from "../graph/write-roles.js";
+import { labelSet } from "../graph/write-set.js";
 import type { Adjacency } from "../planner/plan.js";
+import type { EdgeContent, NodeContent } from "./merged-ids.js";
 import { withoutNulls } from "./property-values.js";
 import type { ExecutionState } from "./state.js";
 
@@ -45,6 +48,34 @@ export function createEdge(
   run.counters.propertiesSet += value.properties.size;
   account(run, value.properties);
   return entry;
+}
+
+/**
+ * Like `createNode` and `createEdge`, into columns. It is charged the same memory, because a later
+ * statement moves the columns to the write set.
+ * @returns the entity's key
+ */
+export function appendEntity(
+  id: string,
+  content: NodeContent | (EdgeContent & Record<"source" | "target", Key>),
+  { nodes, edges, endKeys, endIds }: CreationColumns,
+  run: ExecutionState,
+): Key {
+  const properties = withoutNulls(content.properties);
+  run.counters.propertiesSet += properties.size;
+  account(run, properties);
+  if ("labels" in content) {
+    const labels = labelSet(content.labels);
+    run.counters.nodesCreated += 1;
+    run.counters.labelsAdded += labels.length;
+    nodes.add(id, labels, properties);
+    return -nodes.ids.length;
+  }
+  run.counters.relationshipsCreated += 1;
+  edges.add(id, [content.type], properties);
+  endKeys.push(content.source, content.target);
+  endIds.push(content.from, content.to);
+  return -edges.ids.length;
 }
 
 /** Undefined for an entity that has been deleted. */

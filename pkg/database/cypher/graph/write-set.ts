@@ -234,8 +234,7 @@ export class WriteSet {
   // ---- writing ----
 
   createNode(id: string, labels: readonly string[], properties: ValueMap): NodeEntry {
-    const sorted = labels.length < 2 ? labels : [...new Set(labels)].sort(compareUtf8);
-    const value = new NodeValue(id, sorted, properties);
+    const value = new NodeValue(id, labelSet(labels), properties);
     return this.#writeNode({
       key: this.#newKey(),
       base: undefined,
@@ -420,6 +419,10 @@ export class WriteSet {
     if (!this.#readSet.has(key)) this.#readSet.set(key, { version });
   }
 }
+
+/** Sorts labels, and removes duplicates. */
+export const labelSet = (labels: readonly string[]): readonly string[] =>
+  labels.length < 2 ? labels : [...new Set(labels)].sort(compareUtf8);
 
 function relabeled(
   labels: readonly string[],

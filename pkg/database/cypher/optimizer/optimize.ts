@@ -6,6 +6,7 @@ import { hasEffects, slotsIn, transform } from "../planner/traversal.js";
 import { automaticIndex } from "./automatic-index.js";
 import { BATCH_RULES, inBatches } from "./batches.js";
 import { bidirectionalSearch } from "./bidirectional-search.js";
+import { columnarCreate } from "./columnar-create.js";
 import { countDegree } from "./count-degree.js";
 import { countStore } from "./count-store.js";
 import { deferProjection } from "./defer-projection.js";
@@ -65,6 +66,7 @@ export const RULE_NAMES = [
   "normalize-expressions",
   "count-degree",
   "automatic-index",
+  "columnar-create",
   ...BATCH_RULES,
 ] as const;
 
@@ -124,8 +126,9 @@ export function optimize(
   const planned = planPipeline(logical, { runs: 1, isInWrite: false, outer: () => [] });
   const plan = disabled.has("automatic-index") ? planned : automaticIndex(planned);
   const counted = disabled.has("count-degree") ? plan : countDegree(plan);
-  if (disabled.has("batches")) return counted;
-  return inBatches(counted, {
+  const marked = disabled.has("columnar-create") ? counted : columnarCreate(counted);
+  if (disabled.has("batches")) return marked;
+  return inBatches(marked, {
     uses: (rule) => !disabled.has(rule),
     relationships: () => model.count("edge"),
   });

@@ -457,7 +457,7 @@ type ClauseStep =
       readonly inspected: readonly Variable[] | undefined;
       readonly at: number;
     } & Subquery)
-  | ({ readonly op: "create" } & Creations)
+  | ({ readonly op: "create"; readonly isColumnar?: boolean } & Creations)
   | ({
       readonly op: "merge";
       /** Volatile values, evaluated once so that the match and the creation agree. */

@@ -54,7 +54,7 @@ export function takenIds(writeSet: WriteSet, source: () => QuerySource): TakenId
       const { epoch, nodes, edges } = writeSet;
       const gap = gaps[kind];
       if (gap?.epoch === epoch && gap.after < number && number < gap.before)
-        return (kind === "node" ? nodes : edges).byId.has(id);
+        return !writeSet.isClean && (kind === "node" ? nodes : edges).byId.has(id);
       lookups += 1;
       if (lookups % SINGLE_LOOKUPS_MAX === 0) {
         const page = { after: id, limit: 1 };

@@ -10,10 +10,10 @@ import type {
   SchemaDefinition,
 } from "../../../storage/index.js";
 import { operationsMaxAt } from "../../../storage/limits.js";
-import { fromStoredMap } from "../../../storage/values/index.js";
 import { ChangeLimitError } from "../../cypher/change-limit.js";
 import {
   type CompiledPlan,
+  type CreationColumns,
   CsvReads,
   type CypherEngine,
   CypherError,
@@ -26,10 +26,12 @@ import {
 import type { LockSet } from "../../txn/index.js";
 import { RetainedMemory } from "../retained-memory.js";
 import { catalogOf } from "./catalog.js";
+import { constrainedEntries, encodeColumns } from "./columnar-writes.js";
 import { statementConstraints } from "./constrained-entities.js";
 import { type DatabaseName, serverCatalog } from "./databases.js";
 import { derivedIds, freshIds, mergeIdentityOf, takenIds } from "./entity-ids.js";
 import { csvReader } from "./load-csv.js";
+import { parametersOf } from "./parameter-tables.js";
 import { findWrongType } from "./property-type-check.js";
 import type {
   Batch,
@@ -81,6 +83,8 @@ class Attempt {
   /** The keys of the derived ids that a MERGE tried. */
   readonly skipped: Set<string>;
   writeSet: WriteSet | undefined;
+  /** What the latest statement has created, if that is all of the writes and not in `writeSet`. */
+  columns: CreationColumns | undefined;
   writtenBytes = 0;
   /** The `statementConstraints` at the latest statement that wrote. */
   constraints: readonly SchemaDefinition[] = [];
@@ -103,6 +107,17 @@ class Attempt {
 
   get schema(): Operation[] {
     return this.statements.flatMap(({ schema }) => schema);
+  }
+
+  /** The written entities, as far as locks and constraints need them. */
+  entries(writeSet: WriteSet): Entries {
+    return this.columns ? constrainedEntries(this.columns, this.constraints) : writeSet.entries;
+  }
+
+  /** Moves the columns to the write set, where statements can read and change them. */
+  materialize(): void {
+    this.columns?.copyTo(this.writeSet as WriteSet);
+    this.columns = undefined;
   }
 
   withoutDropped(definitions: readonly SchemaDefinition[]): readonly SchemaDefinition[] {
@@ -151,6 +166,7 @@ export class HostedTransaction {
   save(): SavedTransaction {
     const { all: statements, writeSet, locks, uniqueCheck, skipped } = this.#attempt;
     if (this.#start.isStatement || this.#start.readOnly) return { statements };
+    this.#attempt.materialize();
     return {
       statements,
       writeSet: writeSet?.save(),
@@ -207,25 +223,40 @@ export class HostedTransaction {
 
   /** @param withLocks - false if the statements have taken their locks already */
   changes(withLocks = this.#start.isStatement): Changes {
-    const { writeSet, skipped, schema, all } = this.#attempt;
+    const { operations, creations } = this.#writes();
+    const { writeSet, columns, constraints, all } = this.#attempt;
+    const locks = withLocks && writeSet ? this.#locksOf(this.#attempt.entries(writeSet)) : {};
+    const reads = this.#start.isolation === "serializable" ? this.#reads?.keys : undefined;
+    const snapshot = this.#latestSnapshot().position;
+    if (creations === undefined) return { snapshot, locks, operations, creations, reads };
+    const isRelationshipLoad =
+      (columns?.nodes.ids.length ?? writeSet?.entries.nodes.size) === 0 &&
+      constraints.every(({ entity }) => entity === undefined) &&
+      all.every(({ text }) => !this.#deps.engine.prepare(text).mayReadRelationships);
+    return { snapshot, locks, operations, creations, reads, isRelationshipLoad };
+  }
+
+  #writes(): Pick<Changes, "operations" | "creations"> {
+    const { writeSet, columns, skipped, schema, all } = this.#attempt;
+    const isAlone = columns !== undefined && schema.length + skipped.size === 0;
+    const encoded = isAlone ? encodeColumns(columns, this.#level) : undefined;
+    if (encoded !== undefined) return { operations: [], creations: encoded };
+    this.#attempt.materialize();
     const mode = all.find(({ writeMode }) => writeMode)?.writeMode;
     // Indexes and constraints come first, so that they apply to the transaction's own writes.
     const operations = schema.concat(writeSet ? toOperations(writeSet, skipped, mode) : []);
     const changesMax = operationsMaxAt(this.#level);
-    if (operations.length > changesMax) throw new ChangeLimitError(changesMax, "write");
-    const locks = withLocks && writeSet ? this.#locksOf(writeSet.entries) : {};
-    const reads = this.#start.isolation === "serializable" ? this.#reads?.keys : undefined;
-    const snapshot = this.#latestSnapshot().position;
+    if (operations.length > changesMax)
+      throw new ChangeLimitError(changesMax, "write", this.#limitAwaitsUpgrade);
     const creations =
       mode?.isFinal && this.#allowsCreationBatches
         ? toCreationBatch(operations, this.#level)
         : undefined;
-    if (creations === undefined) return { snapshot, locks, operations, creations, reads };
-    const isRelationshipLoad =
-      writeSet?.entries.nodes.size === 0 &&
-      this.#attempt.constraints.every(({ entity }) => entity === undefined) &&
-      all.every(({ text }) => !this.#deps.engine.prepare(text).mayReadRelationships);
-    return { snapshot, locks, operations: [], creations, reads, isRelationshipLoad };
+    return { operations: creations === undefined ? operations : [], creations };
+  }
+
+  get #limitAwaitsUpgrade(): boolean {
+    return !isFeatureEnabled("largeCommands", this.#level);
   }
 
   /** @param earlierPlans - those of the statements that ran elsewhere, if that was in this thread */
@@ -300,6 +331,7 @@ export class HostedTransaction {
     const attempt = this.#attempt;
     const source = this.#openSnapshot();
     const tracking = !readOnly && !isStatement;
+    attempt.materialize();
     attempt.writeSet?.rebase(source);
     if (attempt.writeSet === undefined) {
       const { resumed } = attempt;
@@ -319,10 +351,11 @@ export class HostedTransaction {
     const database = this.#databaseOf(prepared);
     const csv = new CsvReads();
     const context = this.#context(statement, database, writeSet, wait, { terminated, csv });
-    const onFinish = (): readonly Notice[] => {
+    const onFinish = (columns: CreationColumns | undefined): readonly Notice[] => {
+      if (columns !== undefined) attempt.columns = columns;
       // The lookups for warnings are not part of the read set.
       const notices = prepared.notices(
-        { isClean: writeSet.isClean, ...this.#latestSnapshot() },
+        { isClean: writeSet.isClean && columns === undefined, ...this.#latestSnapshot() },
         csv,
       );
       // The snapshot of a write stays open for its constraint check.
@@ -339,6 +372,7 @@ export class HostedTransaction {
       pendingSchema,
       plan,
       onFinish,
+      allowsColumns: this.#allowsCreationBatches && statement.writeMode?.isFinal === true,
       snapshots: this.#keepsSnapshot ? undefined : snapshots,
     };
     const run = new StatementRun(deps);
@@ -365,16 +399,16 @@ export class HostedTransaction {
     if (run.type === "r") return { intent: { snapshot, locks: {} } };
     try {
       if (this.#start.isStatement) return { intent: this.changes() };
-      const { uniqueCheck, constraints } = this.#attempt;
+      const { uniqueCheck, constraints, columns } = this.#attempt;
       const writeSet = this.#attempt.writeSet as WriteSet;
-      const latest = writeSet.latestEntries();
+      const all = this.#attempt.entries(writeSet);
+      const latest = columns === undefined ? writeSet.latestEntries() : all;
       const inForce = this.#attempt.withoutDropped(constraints);
       return {
         intent: { snapshot, locks: this.#locksOf(latest) },
         isStale: hasStaleWrite(writeSet, latest),
         violation:
-          findWrongType(inForce, latest) ??
-          uniqueCheck.findViolation(inForce, latest, writeSet.entries, source),
+          findWrongType(inForce, latest) ?? uniqueCheck.findViolation(inForce, latest, all, source),
       };
     } finally {
       if (!run.isBatch) this.#releaseSnapshot();
@@ -382,8 +416,8 @@ export class HostedTransaction {
   }
 
   #locksOf(written: Entries): LockSet {
-    const { locks, writeSet, constraints } = this.#attempt;
-    return locks.of(written, writeSet?.entries ?? written, constraints);
+    const { locks, writeSet, constraints, columns } = this.#attempt;
+    return locks.of(written, writeSet?.entries ?? written, constraints, columns?.storedEnds());
   }
 
   /** Under READ COMMITTED each statement has its own snapshot, and so has each batch. */
@@ -424,7 +458,7 @@ export class HostedTransaction {
     const described = server && { ...serverCatalog(server), database };
     return {
       writeSet,
-      parameters: fromStoredMap(statement.parameters),
+      parameters: parametersOf(statement),
       clock: {
         statement: nanos(nowMs),
         transaction: nanos(this.#start.startedMs),
@@ -433,6 +467,7 @@ export class HostedTransaction {
       random,
       memory: this.#deps.memory,
       changesMax: operationsMaxAt(this.#level),
+      limitAwaitsUpgrade: this.#limitAwaitsUpgrade,
       newId: freshIds(
         takenIds(writeSet, () => this.#latestSnapshot().source),
         random,

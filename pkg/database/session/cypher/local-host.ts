@@ -12,6 +12,7 @@ import {
   CypherEngine,
   CypherError,
   type Procedure,
+  type RuleName,
   runtimeLimitError,
 } from "../../cypher/index.js";
 import { TOKENS_MAX } from "../token-limit.js";
@@ -45,6 +46,8 @@ export interface LocalHostParts {
   readonly importDir: string | null;
   /** In addition to the built-in procedures. */
   readonly procedures?: readonly Procedure[] | undefined;
+  /** Optimizer rules that are not applied. */
+  readonly disabledRules?: readonly RuleName[] | undefined;
   /** Called regularly by a running statement. It may call this host for other transactions. */
   readonly checkpoint?: (() => void) | undefined;
   /** Creates the result of a call that needs further time slices. */
@@ -72,7 +75,11 @@ export class LocalHost implements QueryHost {
     this.#parts = parts;
     this.#deps = {
       ...parts,
-      engine: new CypherEngine({ procedures, tokensMax: TOKENS_MAX }),
+      engine: new CypherEngine({
+        procedures,
+        disabledRules: parts.disabledRules ?? [],
+        tokensMax: TOKENS_MAX,
+      }),
       checkpoint: parts.checkpoint ?? (() => {}),
     };
   }

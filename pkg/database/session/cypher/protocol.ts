@@ -1,4 +1,4 @@
-import type { Awaitable, JsonObject, Position } from "../../../base/index.js";
+import type { Awaitable, JsonObject, JsonValue, Position } from "../../../base/index.js";
 import type { CreationBatch } from "../../../storage/graph/creation-batch.js";
 import type { Operation, SchemaDefinition } from "../../../storage/index.js";
 import type { JsonFormat, PackStreamFormat } from "../../../storage/values/index.js";
@@ -20,9 +20,19 @@ export type RowFormat =
   | { readonly kind: "json"; readonly jsonFormat: JsonFormat }
   | ({ readonly kind: "packstream" } & PackStreamFormat);
 
+/** A parameter that is a list of maps with the same keys. */
+export interface ParameterTable {
+  readonly name: string;
+  readonly keys: readonly string[];
+  /** For each map, one value for each key. */
+  readonly values: readonly JsonValue[];
+}
+
 export interface StatementText {
   readonly text: string;
   readonly parameters: JsonObject;
+  /** They replace the parameters of the same names. */
+  readonly tables?: readonly ParameterTable[];
   readonly format: RowFormat;
 }
 

@@ -1,7 +1,8 @@
 import type { Clock } from "../../../runtime/index.js";
+import { CREATION_BATCH_MIN } from "../../../storage/graph/creation-batch.js";
 import type { GraphSnapshots, Operation } from "../../../storage/index.js";
 import type { SnapshotHolder } from "../../../storage/sqlite/connection-memory.js";
-import type { CompiledPlan } from "../../cypher/index.js";
+import type { CompiledPlan, CreationColumns } from "../../cypher/index.js";
 import {
   CypherError,
   type Execution,
@@ -38,7 +39,9 @@ interface StatementRunDeps {
   readonly context: QueryContext;
   readonly clock: Clock;
   /** Called when the last row has been computed. Returns the statement's warnings. */
-  onFinish(): readonly Notice[];
+  onFinish(columns: CreationColumns | undefined): readonly Notice[];
+  /** Whether the transaction can commit a creation batch. */
+  readonly allowsColumns: boolean;
   /** Undefined if the snapshot belongs to the transaction. */
   readonly snapshots: Pick<GraphSnapshots, "admit"> | undefined;
   readonly wait: StatementWait;
@@ -82,6 +85,7 @@ export class StatementRun {
         this.#changeSchema(prepared.commandWith(context) as SchemaCommand);
       this.#finish();
     }
+    if (deps.allowsColumns) this.#execution?.allowColumns(CREATION_BATCH_MIN);
   }
 
   #changeSchema(command: SchemaCommand): void {
@@ -245,7 +249,7 @@ export class StatementRun {
     const counters = this.#execution?.counters ?? NO_SUMMARY.counters;
     this.#summary = {
       counters: changesSchema ? { ...counters, ...this.#schemaCounters } : counters,
-      notices: this.#deps.onFinish(),
+      notices: this.#deps.onFinish(this.#execution?.takeCreations()),
       plan,
       mode,
     };

@@ -3,6 +3,7 @@ import { ReplicationError } from "../../../replication/index.js";
 import type { Arguments, Lease, Method, Result } from "../../../threads/index.js";
 import { TransactionError } from "../../txn/index.js";
 import type { QueryEngines, QueryPool } from "../query-pool.js";
+import { withTables } from "./parameter-tables.js";
 import type { QueryHost, TransactionStart } from "./protocol.js";
 
 type Engine = QueryEngines["cypher"];
@@ -19,6 +20,7 @@ export class ThreadHost implements QueryHost {
 
   async run(...args: Arguments<Engine, "run">): Promise<Result<Engine, "run">> {
     this.#begin(args[0], args[2]);
+    args[1] = withTables(args[1]);
     return this.#call("run", args);
   }
 

@@ -5,7 +5,7 @@ import {
   type EdgeValue,
   type NodeValue,
   plainName,
-  storedText,
+  toStored,
   type Value,
 } from "../../../storage/values/index.js";
 import type { Entries } from "../../cypher/index.js";
@@ -24,7 +24,7 @@ export type SavedHolders = readonly (readonly [key: string, id: string])[];
 /** More than one entity holds a unique value only after a merge between regions. */
 const HOLDERS_MAX = 64;
 
-export const normalized = (value: Value): string => valueKey(JSON.parse(storedText(value)));
+export const normalized = (value: Value): string => valueKey(toStored(value));
 
 /** @returns undefined if the constraint requires no unique value of the entity */
 export function uniqueValue(

@@ -5,7 +5,7 @@ import {
   type EdgeValue,
   NodeValue,
   plainName,
-  storedText,
+  toStored,
   type Value,
 } from "../../../storage/values/index.js";
 import type { EdgeEntry, Entries, NodeEntry } from "../../cypher/index.js";
@@ -65,8 +65,14 @@ export class WriteLocks {
   /**
    * The locks for some of a transaction's writes. Keys are sorted, which avoids most deadlocks.
    * @param all - the whole write set
+   * @param storedEnds - the stored nodes that gain relationships, if the entries do not show them all
    */
-  of(written: Entries, all: Entries, constraints: readonly SchemaDefinition[]): LockSet {
+  of(
+    written: Entries,
+    all: Entries,
+    constraints: readonly SchemaDefinition[],
+    storedEnds?: string[],
+  ): LockSet {
     const locks = new Map<LockMode, Set<string>>();
     const add: AddLock = (mode, key) => {
       const keys = locks.get(mode);
@@ -94,7 +100,7 @@ export class WriteLocks {
         for (const end of [value.from, value.to].filter(isStored)) add("exclusive", nodeKey(end));
     }
     // Comparing concatenated keys would flatten each of them first.
-    const shared = inLockOrder([...ends].filter(isStored)).map(existenceKey);
+    const shared = inLockOrder(storedEnds ?? [...ends].filter(isStored)).map(existenceKey);
     const sorted = [...locks].map(([mode, keys]) => [mode, inLockOrder([...keys])]);
     return Object.fromEntries(shared.length === 0 ? sorted : [...sorted, ["access share", shared]]);
   }
@@ -124,7 +130,7 @@ function lockUniqueValues(
     if (unique === undefined) continue;
     add("exclusive", unique.key);
     // A write outside a transaction knows no constraints: it waits for a locked property value.
-    const last = JSON.parse(storedText(unique.values.at(-1) as Value));
+    const last = toStored(unique.values.at(-1) as Value);
     add("share", predicate(constraint.properties.at(-1) as string, last));
   }
 }

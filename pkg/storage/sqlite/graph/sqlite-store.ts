@@ -53,6 +53,8 @@ const anyIdIn = (table: string): string =>
 const HAS_ANY = { nodes: anyIdIn("nodes"), edges: anyIdIn("edges") } as const;
 const IDS_WITH_KEY = `SELECT node_id FROM index_entries WHERE index_id = ? AND value_key = ?
   ORDER BY node_id ${limitedBy("?")}`;
+const HAS_ANY_KEY = `SELECT 1 FROM json_each(?) j CROSS JOIN index_entries e
+  ON e.index_id = ? AND e.value_key = j.value LIMIT 1`;
 const END_KEYS_BYTES = 8 * 1024 * 1024;
 /** About 1.4 million generated ids. */
 const LOAD_END_KEYS_BYTES = 72 * 1024 * 1024;
@@ -253,6 +255,12 @@ export class SqliteStore implements GraphStore {
   idsWithKey(definition: IndexRecord, key: string, limit: number): readonly string[] {
     const index = this.#indexes.get(indexId(definition));
     return this.#prepared(IDS_WITH_KEY).pluck().all(index?.id, key, limit) as string[];
+  }
+
+  hasAnyKey(definition: IndexRecord, keys: readonly string[]): boolean {
+    if (keys.length === 0) return false;
+    const index = this.#indexes.get(indexId(definition));
+    return this.#prepared(HAS_ANY_KEY).get(JSON.stringify(keys), index?.id) !== undefined;
   }
 
   isProvenByIndex(constraint: IndexRecord): boolean {

@@ -7,9 +7,10 @@ import {
 } from "../../../../storage/values/index.js";
 import { runtimeError } from "../../errors.js";
 import { noSingleType } from "../../failures.js";
+import { CreationColumns } from "../../graph/creation-columns.js";
 import type { Creation, Creations, StepOf, Variable } from "../../planner/plan.js";
 import type { Compiler, Live } from "../compiler.js";
-import { type Operator, ROW } from "../cursor.js";
+import { drain, generated, type Operator, PAUSE, ROW } from "../cursor.js";
 import { compileLabelList } from "../expressions/entities.js";
 import {
   describePattern,
@@ -19,9 +20,9 @@ import {
   placeholderId,
 } from "../merged-ids.js";
 import { checkedProperties, withoutNulls } from "../property-values.js";
-import { eagerly } from "../row-buffer.js";
+import { eagerly, RowBuffer } from "../row-buffer.js";
 import type { ExecutionState, Row } from "../state.js";
-import { createEdge, createNode } from "../writes.js";
+import { appendEntity, createEdge, createNode } from "../writes.js";
 
 type Create = (row: Row, run: ExecutionState) => void;
 
@@ -35,6 +36,7 @@ interface Element {
 
 export function compileCreate(step: StepOf<"create">, c: Compiler, live: Live): Operator {
   const create = compileCreations(step, c, false);
+  if (step.isColumnar) return columnar(create, step.entities.length, live);
   return eagerly(
     live,
     function* (run) {
@@ -43,6 +45,33 @@ export function compileCreate(step: StepOf<"create">, c: Compiler, live: Live): 
     },
     (run, rows) => run.checkChanges(rows * step.entities.length),
   );
+}
+
+/**
+ * A CREATE whose entities nothing reads, so its input rows are also its result. They go to columns if
+ * they are many, and the transaction has written nothing else.
+ */
+function columnar(create: Create, entitiesPerRow: number, live: Live): Operator {
+  const variables = live.before();
+  return generated(function* (input, run) {
+    const rows = new RowBuffer(variables, run);
+    try {
+      yield* drain(input, () => {
+        rows.push();
+        run.checkChanges(rows.count * entitiesPerRow);
+      });
+      if (rows.count * entitiesPerRow >= run.columnarMin && run.writeSet.isClean)
+        run.creations = new CreationColumns();
+      for (let index = 0; index < rows.count; index += 1) {
+        if (run.isDue()) yield PAUSE;
+        rows.restore(index);
+        create(run.row, run);
+      }
+      yield* rows.replay();
+    } finally {
+      rows.clear();
+    }
+  });
 }
 
 /** Creates the entities of a pattern, and binds their variables and its paths. */
@@ -63,6 +92,10 @@ export function compileCreations(
       const content = contentOf(row, run);
       const id =
         (isMerge && mergedId(content, places?.[at], run)) || run.context.newId(creation.kind);
+      if (run.creations !== undefined) {
+        row[creation.variable.slot] = appendEntity(id, content, run.creations, run);
+        continue;
+      }
       const { key, value } =
         "labels" in content
           ? createNode(id, content.labels, content.properties, run)
@@ -117,13 +150,17 @@ function compileEdge(edge: Creation & { kind: "edge" }, c: Compiler): Element["c
   return (row, run) => {
     const source = endKey(edge.from, at, run);
     const target = endKey(edge.to, at, run);
-    const from = run.graph.id("node", source);
-    const to = run.graph.id("node", target);
+    const from = endId(source, run);
+    const to = endId(target, run);
     const types = typesOf(row, run);
     const properties = propertiesOf(row, run);
     if (types.length !== 1) throw noSingleType(at);
     return { type: types[0] as string, from, to, source, target, properties, isUndirected };
   };
+}
+
+function endId(key: Key, { creations, graph }: ExecutionState): string {
+  return creations !== undefined && key < 0 ? creations.nodes.ids[~key]! : graph.id("node", key);
 }
 
 function edgeValue(id: string, { type, from, to, properties }: EdgeContent): EdgeValue {
