@@ -28,6 +28,28 @@ export function boltFeatures(route: CurrentRoute): void {
     await reader.close();
   });
 
+  it("Bolt: a load in managed transactions arrives on another node", async () => {
+    const { session } = await connect();
+    const label = unique("B");
+    const rows = Array.from({ length: 300 }, (_, k) => ({ k, v: [null, "é", k, [true]][k % 4] }));
+    for (const clauses of [
+      `CREATE (:${label} {k: r.k, v: r.v})`,
+      `MATCH (a:${label} {k: r.k}) CREATE (a)-[:R {v: r.v}]->(a)`,
+    ])
+      await session.executeWrite((transaction) =>
+        transaction.run(`UNWIND $rows AS r ${clauses}`, { rows }),
+      );
+    const { driver } = await connect(route().other);
+    const reader = driver.session({ bookmarks: session.lastBookmarks() });
+    onTestFinished(() => reader.close());
+    const { records } = await reader.run(
+      `MATCH (a:${label})-[r]->(a) RETURN a.k, a.v, r.v ORDER BY a.k`,
+    );
+    expect(records.map((record) => [...record.values()])).toEqual(
+      rows.map(({ k, v }) => [k, v, v]),
+    );
+  });
+
   it("Bolt: a routing driver writes and reads", async () => {
     const { host } = new URL((await clientsOf(route()).http("GET", "/")).body.bolt_direct);
     const driver = neo4j.driver(`neo4j://${host}`, neo4j.auth.basic(...ROOT_USER));
