@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { selectCases } from "./support/builds.js";
 import { replicatorSubjects, spawnMember, startMembers } from "./support/members.js";
 import { printTable, saveResults } from "./support/report.js";
-import { compareInRounds, type Deployment } from "./support/rounds.js";
+import { compareInRounds, type Deployment, IS_COLD } from "./support/rounds.js";
 
 const SMALL = [{ width: 1 }, { width: 64 }, { width: 1024 }];
 const ALL = [...SMALL, { width: 16, bytes: 65_536 }];
@@ -48,6 +48,6 @@ export async function run(): Promise<void> {
       loads,
     );
     printTable(`Three Raft processes: ${kind}`, rows);
-    saveResults(file, rows);
+    saveResults(IS_COLD ? `${file}-cold` : file, rows);
   }
 }

@@ -10,6 +10,9 @@ const WARM_UP = [
   { width: 1, writes: 10_000 },
 ];
 
+/** Measures only the first load, directly after the start. */
+export const IS_COLD = process.env.BENCH_COLD === "1";
+
 export interface Deployment {
   /** Measures with `width` writes in flight, by default of 256 bytes. */
   measure(width: number, bytes?: number): Promise<Measured>;
@@ -52,8 +55,8 @@ export async function compareInRounds(
       if (deployment !== undefined) running.push({ ...subject, ...deployment });
       else process.stderr.write(`${subject.name} is not installed: see test/bench/README.md\n`);
     }
-    await Promise.all(running.map((one) => warmUp(one, one.isNative)));
-    for (const { width, bytes } of loads) {
+    if (!IS_COLD) await Promise.all(running.map((one) => warmUp(one, one.isNative)));
+    for (const { width, bytes } of IS_COLD ? loads.slice(0, 1) : loads) {
       const cases = running.map(({ name, measure }) => ({
         name,
         run: () => measure(width, bytes),
