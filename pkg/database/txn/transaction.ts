@@ -3,7 +3,7 @@ import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import { type ReadLevel, type Receipt, ReplicationError } from "../../replication/index.js";
 import { TransactionError } from "./errors.js";
 import { TXN_LIMITS } from "./limits.js";
-import type { LockSet } from "./locks/lock-modes.js";
+import { countLocks, type LockSet } from "./locks/lock-modes.js";
 import type { AcquireOptions, LockOwner } from "./locks/lock-owner.js";
 import type { Propose } from "./locks/lock-service.js";
 import { type AcquireRequest, type Change, type CommitClaim, NO_SNAPSHOT } from "./protocol.js";
@@ -183,7 +183,7 @@ export class Transaction {
     options: AcquireOptions,
     { retry }: Pick<Statement<Execution>, "retry">,
   ): Promise<Again | undefined> {
-    if (Object.values(locks).every((keys) => !keys?.length)) return undefined;
+    if (countLocks(locks) === 0) return undefined;
     const owner = await this.#ownerOfLocks();
     const missing = owner.missing(locks);
     if (missing.length === 0) return undefined;

@@ -86,6 +86,8 @@ export const FEATURE_LEVELS = {
   expiringResults: 9,
   /** A command is bounded by its size, and may have more than `STORAGE_LIMITS.operationsMax` operations. */
   largeCommands: 11,
+  /** The claim of a commit may have `locks.packed`, which an earlier leader would ignore. */
+  packedLocks: 11,
 } as const;
 
 export type LevelFeature = keyof typeof FEATURE_LEVELS;

@@ -5,9 +5,10 @@ import { Entries } from "../../../test/contract/entries.js";
 import { closeAll, exchange, pair } from "../../../test/support/crdt.js";
 import { createMemoryStorage, openSqliteStorage } from "../../api/storage.js";
 import { NO_POSITION } from "../../base/index.js";
+import { decodeEnvelope } from "../../replication/command-envelope.js";
 import { VERSION_GUARDS } from "../apply/version-guards.js";
 import { decodeCommand, encodeOperations } from "./commands.js";
-import { CREATION_BATCH_MIN, encodeCreations } from "./creation-batch.js";
+import { CREATION_BATCH_MIN, encodeCreations, readCreationRows } from "./creation-batch.js";
 import { ABSENT } from "./creations.js";
 import type { Operation } from "./graph.js";
 import { inspectOperations } from "./validate.js";
@@ -121,6 +122,10 @@ it.each([
   { shapes: SHAPES, values: [1, "a", 1] },
   { shapes: SHAPES, values: ["length", "a", 1] },
   { shapes: SHAPES, values: [0, 5, 1] },
+  { shapes: SHAPES, values: [0, "a\n", 1] },
+  { shapes: [{ type: "", keys: [] }], values: [0, "a", "b", "c"] },
+  { shapes: [{ type: "T", keys: [] }], values: [0, "a", "b", "\ud800"] },
+  { shapes: [{ labels: [], keys: [""] }], values: [0, "a", 1] },
   { shapes: [null], values: [0, "a"] },
   { shapes: [{ labels: null, keys: [] }], values: [0, "a"] },
   { shapes: [{ labels: [], type: "T", keys: [] }], values: [0, "a", "b", "c"] },
@@ -128,6 +133,7 @@ it.each([
 ])("ST-10 refuses %j", (ops) => {
   const { payload } = new Entries().plain({ type: 7, data: Buffer.from(JSON.stringify({ ops })) });
   expect(decodeCommand(payload, 8).refusal?.code).toBe("INVALID");
+  expect(readCreationRows(decodeEnvelope(payload), 8)).toBeUndefined();
 });
 
 it("is shown as a list in a salvage file, and replayed unchanged", () => {

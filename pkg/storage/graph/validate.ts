@@ -70,9 +70,14 @@ export function inspectOperations(input: unknown): {
 
 /**
  * Validates a creation batch, with its names checked once per shape.
+ * @param hasValidIds - its ids are known to be stored or generated ones
  * @returns true only if `validateOperations` accepts its operations
  */
-export function areValidCreations({ shapes, values }: CreationRows, level: number): boolean {
+export function areValidCreations(
+  { shapes, values }: CreationRows,
+  level: number,
+  hasValidIds = false,
+): boolean {
   const budget: Budget = { chars: STORAGE_LIMITS.commandBytesMax, level, needs: level };
   const path: string[] = [];
   let count = 0;
@@ -85,14 +90,17 @@ export function areValidCreations({ shapes, values }: CreationRows, level: numbe
       budget.chars -= chars[position]!;
       const idsEnd = at + firstValueOf(shape);
       const end = at + widthOf(shape);
-      for (at += 1; at < idsEnd; at += 1) checkId(values[at], UNNAMED, "id", budget);
+      for (at += 1; at < idsEnd; at += 1) {
+        if (hasValidIds) budget.chars -= (values[at] as string).length;
+        else checkId(values[at], UNNAMED, "id", budget);
+      }
       for (; at < end; at += 1) checkValue(values[at], UNNAMED, path, 0, budget);
     }
   } catch (error) {
     if (error instanceof ReplicationError) return false;
     throw error;
   }
-  return count > 0 && count <= operationsMaxAt(level);
+  return budget.chars >= 0 && count > 0 && count <= operationsMaxAt(level);
 }
 
 const UNNAMED: At = (field) => field;

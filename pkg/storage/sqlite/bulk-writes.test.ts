@@ -36,14 +36,14 @@ it("in a large store, the cache and the commit interval grow with the transactio
     const kib = -(connection.pragma("cache_size", { simple: true }) as number);
     return [kib >> 10, Math.round(cache.commitIntervalMs / 100) / 10];
   };
-  expect(afterBatch(400_000)).toEqual([48, 2.4]);
+  expect(afterBatch(400_000)).toEqual([48, 4.8]);
   cache.onCommit();
-  expect(afterBatch(400_000)).toEqual([48, 2.4]);
-  expect(afterBatch(400_000)).toEqual([76, 4.8]);
-  expect(afterBatch(4_000_000)).toEqual([96, 6]);
+  expect(afterBatch(400_000)).toEqual([48, 4.8]);
+  expect(afterBatch(400_000)).toEqual([76, 9.5]);
+  expect(afterBatch(4_000_000)).toEqual([96, 12]);
   await time.advance(11_000);
   cache.onCommit();
-  expect(afterBatch(400_000)).toEqual([48, 2.4]);
+  expect(afterBatch(400_000)).toEqual([48, 4.8]);
   connection.close();
 });
 

@@ -18,7 +18,9 @@ const PAGE_BYTES_PER_ENTRY_BYTE = 100;
 /** In a small store. Reads are not delayed by this interval, because they force a commit. */
 const COMMIT_INTERVAL_MS = 1_000;
 /** The interval grows so that commits rewrite at most this many bytes of indexes per second. */
-const REWRITTEN_BYTES_PER_INTERVAL = 16 * MIB;
+const REWRITTEN_BYTES_PER_INTERVAL = 8 * MIB;
+/** Bounds the work that a restart repeats after a crash during a load. */
+const COMMIT_INTERVAL_MS_MAX = 30_000;
 /**
  * The cache shrinks this long after the last large entry was applied or committed. The statement
  * between two entries takes seconds while it fills the read cache.
@@ -53,7 +55,8 @@ export class BulkCache {
 
   /** How long a transaction with large entries may last. It grows with the cost of a commit. */
   get commitIntervalMs(): number {
-    return COMMIT_INTERVAL_MS * Math.max(1, this.#changedBytes / REWRITTEN_BYTES_PER_INTERVAL);
+    const intervals = Math.max(1, this.#changedBytes / REWRITTEN_BYTES_PER_INTERVAL);
+    return Math.min(intervals * COMMIT_INTERVAL_MS, COMMIT_INTERVAL_MS_MAX);
   }
 
   onBatch(entries: readonly Entry[]): void {

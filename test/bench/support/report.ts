@@ -84,6 +84,7 @@ export function printTable(
 }
 
 const SAVED_VARIABLES = [
+  "BENCH_COLD",
   "BENCH_ROUNDS",
   "BENCH_SECONDS",
   "BENCH_PEOPLE",

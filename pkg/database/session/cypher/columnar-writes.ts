@@ -22,22 +22,29 @@ export function encodeColumns(columns: CreationColumns, level: number): Creation
     ...nodes.shapes.map(({ names, keys }) => ({ labels: names, keys: keys.map(storedName) })),
     ...edges.shapes.map(({ names, keys }) => ({ type: names[0]!, keys: keys.map(storedName) })),
   ];
-  const values: JsonValue[] = [];
+  const values = new Array<JsonValue>(
+    2 * columns.length + endIds.length + nodes.values.length + edges.values.length,
+  );
+  let next = 0;
   for (const table of [nodes, edges]) {
     const firstShape = table === nodes ? 0 : nodes.shapes.length;
     for (let row = 0, at = 0; row < table.ids.length; row += 1) {
       const position = firstShape + table.shapeOf[row]!;
-      values.push(position, table.ids[row]!);
-      if (table === edges) values.push(endIds[2 * row]!, endIds[2 * row + 1]!);
+      values[next++] = position;
+      values[next++] = table.ids[row]!;
+      if (table === edges) {
+        values[next++] = endIds[2 * row]!;
+        values[next++] = endIds[2 * row + 1]!;
+      }
       for (const end = at + shapes[position]!.keys.length; at < end; at += 1) {
         const value = toStored(table.values[at] as Value);
         if (mayBeFloats(value)) return undefined;
-        values.push(value);
+        values[next++] = value;
       }
     }
   }
   const rows = { shapes, values };
-  return areValidCreations(rows, level) ? encodeCreationRows(rows) : undefined;
+  return areValidCreations(rows, level, true) ? encodeCreationRows(rows) : undefined;
 }
 
 const NONE: ReadonlyMap<string, never> = new Map<string, never>();

@@ -417,7 +417,13 @@ export class HostedTransaction {
 
   #locksOf(written: Entries): LockSet {
     const { locks, writeSet, constraints, columns } = this.#attempt;
-    return locks.of(written, writeSet?.entries ?? written, constraints, columns?.storedEnds());
+    return locks.of(
+      written,
+      writeSet?.entries ?? written,
+      constraints,
+      this.#level,
+      columns?.storedEnds(),
+    );
   }
 
   /** Under READ COMMITTED each statement has its own snapshot, and so has each batch. */

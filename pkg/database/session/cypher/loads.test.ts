@@ -14,7 +14,7 @@ async function open(level: number) {
   return db;
 }
 
-describe.each([7, 8])("a load at format level %i", (level) => {
+describe.each([7, 8, 11])("a load at format level %i", (level) => {
   it("ST-84 commits creation batches only from level 8, and keeps the types", async () => {
     const db = await open(level);
     const batches = vi.spyOn(db.service, "writeCreations");
@@ -24,7 +24,7 @@ describe.each([7, 8])("a load at format level %i", (level) => {
     await explicit.commit();
     await db.rows(`UNWIND range(601, 1300) AS k
       CALL (k) { MERGE (:P {k: k}) } IN TRANSACTIONS OF 300 ROWS`);
-    expect(batches).toHaveBeenCalledTimes(level === 8 ? 4 : 0);
+    expect(batches).toHaveBeenCalledTimes(level >= 8 ? 4 : 0);
     expect(await db.rows(COUNTS)).toEqual([[1300, 599]]);
     expect(await db.rows("MATCH (p:P {k: 7}) RETURN p.f / 2, p.d.day")).toEqual([[3.5, 2]]);
   });
@@ -56,6 +56,19 @@ describe.each([7, 8])("a load at format level %i", (level) => {
     await loading;
     expect(await db.rows(COUNTS)).toEqual([[599, 597]]);
   });
+});
+
+it.each([10, 11])("the claim of a load at format level %i has its released form", async (level) => {
+  const db = await open(level);
+  await db.rows(NODES);
+  const ids = (await db.rows("MATCH (p:P) RETURN elementId(p)")).flat().sort();
+  const batches = vi.spyOn(db.service, "writeCreations");
+  await db.rows(EDGES);
+  expect(batches.mock.lastCall[1].claim.locks).toEqual(
+    level === 10
+      ? { "access share": ids.map((id) => `x:${id}`) }
+      : { packed: { prefix: "x:", suffixes: ids.join("\n"), count: 600 } },
+  );
 });
 
 it("a load skips the stored ids within its range", async () => {

@@ -1,4 +1,5 @@
 import { hash } from "node:crypto";
+import { isFeatureEnabled } from "../../../storage/apply/format-level.js";
 import { edgeKey, nodeKey } from "../../../storage/graph/command-keys.js";
 import type { SchemaDefinition } from "../../../storage/index.js";
 import {
@@ -11,6 +12,7 @@ import {
 import type { EdgeEntry, Entries, NodeEntry } from "../../cypher/index.js";
 import { existenceKey, GRAPH_PREDICATES } from "../../txn/coordinator/graph-footprint.js";
 import type { LockMode, LockSet } from "../../txn/index.js";
+import { packKeys } from "../../txn/locks/lock-modes.js";
 import { baseValue } from "./constrained-entities.js";
 import { normalized, uniqueValue } from "./unique-values.js";
 
@@ -71,6 +73,7 @@ export class WriteLocks {
     written: Entries,
     all: Entries,
     constraints: readonly SchemaDefinition[],
+    level: number,
     storedEnds?: string[],
   ): LockSet {
     const locks = new Map<LockMode, Set<string>>();
@@ -100,12 +103,16 @@ export class WriteLocks {
         for (const end of [value.from, value.to].filter(isStored)) add("exclusive", nodeKey(end));
     }
     // Comparing concatenated keys would flatten each of them first.
-    const shared = inLockOrder(storedEnds ?? [...ends].filter(isStored)).map(existenceKey);
+    const shared = inLockOrder(storedEnds ?? [...ends].filter(isStored));
     const sorted = [...locks].map(([mode, keys]) => [mode, inLockOrder([...keys])]);
-    return Object.fromEntries(shared.length === 0 ? sorted : [...sorted, ["access share", shared]]);
+    if (shared.length >= PACKED_KEYS_MIN && isFeatureEnabled("packedLocks", level))
+      return { ...Object.fromEntries(sorted), packed: packKeys(existenceKey(""), shared) };
+    if (shared.length > 0) sorted.push(["access share", shared.map(existenceKey)]);
+    return Object.fromEntries(sorted);
   }
 }
 
+const PACKED_KEYS_MIN = 256;
 /** Sorting more keys costs more than the deadlocks, which the lock manager resolves by yielding. */
 const SORTED_KEYS_MAX = 4_096;
 

@@ -16,7 +16,23 @@ export const LOCK_MODES = [
 export type LockMode = (typeof LOCK_MODES)[number];
 
 /** Lock keys, grouped by mode. */
-export type LockSet = { readonly [Mode in LockMode]?: readonly string[] };
+export type LockSet = { readonly [Mode in LockMode]?: readonly string[] } & {
+  /** Further locks, in the mode `access share`. Needs format level 11. */
+  readonly packed?: PackedKeys;
+};
+
+/** Many keys in one string, which crosses threads and stays in the commit history at little cost. */
+interface PackedKeys {
+  readonly prefix: string;
+  /** The rest of each key, separated by line feeds. */
+  readonly suffixes: string;
+  readonly count: number;
+}
+
+/** @param suffixes - at least one, and none with a line feed */
+export function packKeys(prefix: string, suffixes: readonly string[]): PackedKeys {
+  return { prefix, suffixes: suffixes.join("\n"), count: suffixes.length };
+}
 
 export interface Lock {
   readonly key: string;
@@ -48,12 +64,16 @@ export const conflictsWith = (mode: LockMode, modes: number): boolean =>
 /** Flattens a lock set. Weaker modes come first, so table locks precede row locks. */
 export function listLocks(locks: LockSet): Lock[] {
   const list: Lock[] = [];
+  const { packed } = locks;
+  if (packed !== undefined)
+    for (const suffix of packed.suffixes.split("\n"))
+      list.push({ key: packed.prefix + suffix, mode: "access share" });
   for (const mode of LOCK_MODES) for (const key of locks[mode] ?? []) list.push({ key, mode });
   return list;
 }
 
 export function countLocks(locks: LockSet): number {
-  let count = 0;
+  let count = locks.packed?.count ?? 0;
   for (const mode of LOCK_MODES) count += locks[mode]?.length ?? 0;
   return count;
 }

@@ -168,7 +168,18 @@ export class SqliteStore implements GraphStore {
   }
 
   hasAny(table: "nodes" | "edges", ids: readonly string[]): boolean {
-    return ids.length > 0 && this.#prepared(HAS_ANY[table]).get(JSON.stringify(ids)) !== undefined;
+    if (ids.length === 0 || this.#isRangeEmpty(table, ids)) return false;
+    return this.#prepared(HAS_ANY[table]).get(JSON.stringify(ids)) !== undefined;
+  }
+
+  /** Proves with one lookup that ascending ids are new, as generated ones usually are. */
+  #isRangeEmpty(table: "nodes" | "edges", ids: readonly string[]): boolean {
+    const bounds = [ids[0] as string, ids.at(-1) as string];
+    // JavaScript and SQLite agree on the order of two strings if one of them is ASCII.
+    if (!bounds.every((id) => /^[ -~]+$/.test(id))) return false;
+    for (let at = 1; at < ids.length; at += 1) if (ids[at]! < ids[at - 1]!) return false;
+    const sql = `SELECT 1 FROM ${table} WHERE id BETWEEN ? AND ? LIMIT 1`;
+    return this.#prepared(sql).get(...bounds) === undefined;
   }
 
   /** An edge does not depend on its ends' content, so each end is read and verified only once. */

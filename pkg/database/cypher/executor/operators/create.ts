@@ -36,7 +36,7 @@ interface Element {
 
 export function compileCreate(step: StepOf<"create">, c: Compiler, live: Live): Operator {
   const create = compileCreations(step, c, false);
-  if (step.isColumnar) return columnar(create, step.entities.length, live);
+  if (step.isColumnar) return columnar(create, step, live);
   return eagerly(
     live,
     function* (run) {
@@ -51,14 +51,22 @@ export function compileCreate(step: StepOf<"create">, c: Compiler, live: Live): 
  * A CREATE whose entities nothing reads, so its input rows are also its result. They go to columns if
  * they are many, and the transaction has written nothing else.
  */
-function columnar(create: Create, entitiesPerRow: number, live: Live): Operator {
+function columnar(create: Create, { entities }: Creations, live: Live): Operator {
   const variables = live.before();
+  const entitiesPerRow = entities.length;
+  const ends = new Set(
+    entities.flatMap((one) => (one.kind === "edge" ? [one.from.slot, one.to.slot] : [])),
+  );
+  const end = variables.find(({ slot, holds }) => holds === "node" && ends.has(slot));
   return generated(function* (input, run) {
     const rows = new RowBuffer(variables, run);
     try {
       yield* drain(input, () => {
         rows.push();
         run.checkChanges(rows.count * entitiesPerRow);
+        // Reads one id early, so that the pages which the input adds to the read cache have ids too.
+        if (rows.count === 2 && end !== undefined && run.row[end.slot] !== null)
+          run.graph.id("node", run.row[end.slot] as Key);
       });
       if (rows.count * entitiesPerRow >= run.columnarMin && run.writeSet.isClean)
         run.creations = new CreationColumns();
