@@ -91,10 +91,19 @@ export interface Prepared {
   readonly outcome: Outcome;
   /** JSON array of the changed records, for the change stream; `[]` if the command was rejected. */
   readonly effects: string;
+  /** Replaces `effects`, and is serialized only when its row is written or extended. */
+  readonly lazyEffects?: LazyEffects;
   /** The result of a successful command as JSON, if it has already been serialized. */
   readonly valueText?: string;
   /** Writes the changes to the store, and updates the record counts and the digest. */
   commit(digest: DigestSums): void;
+}
+
+export interface LazyEffects {
+  /** An estimate of the length of `text`. */
+  readonly length: number;
+  /** Reads nothing from the store. */
+  text(): string;
 }
 
 export interface PreparedSlices extends Omit<Prepared, "commit"> {
@@ -211,6 +220,11 @@ export class StateEngine<Rules extends StateRules = StateRules> {
 
   get position(): Position {
     return this.#position;
+  }
+
+  /** The size of the effects that `flushRow` would write, in characters. */
+  get bufferedChars(): number {
+    return this.#pending.chars;
   }
 
   get counts(): Counts {
@@ -405,7 +419,8 @@ export class StateEngine<Rules extends StateRules = StateRules> {
     const { requestId, timestampMs, refusal, data } = envelope;
     this.#endStage(data.length);
     const prepared = refusal === undefined ? command.prepare(index) : refusedCommand(refusal);
-    const { outcome, effects } = prepared;
+    const { outcome } = prepared;
+    const effects = prepared.lazyEffects ?? prepared.effects;
     // Flush the buffer first if it would grow too large: one command's JSON alone can approach
     // JavaScript's maximum string length.
     if (this.#pending.chars + effects.length > ROW_CHARS_MAX) this.flushRow();
@@ -506,19 +521,24 @@ class RowBuilder {
   #requests = "";
   #results = "";
   #effects = "";
+  /** Those of the last command, which follow `#effects`. */
+  #lazyEffects: LazyEffects | undefined;
   count = 0;
   firstIndex = Number.POSITIVE_INFINITY;
   #lastIndex = 0;
   chars = 0;
 
-  add(envelope: Envelope, index: number, outcome: string, effects: string): void {
+  add(envelope: Envelope, index: number, outcome: string, effects: string | LazyEffects): void {
     const { requestId, timestampMs } = envelope;
     if (this.count === 0) this.firstIndex = index;
     this.#lastIndex = index;
     const before = this.count === 0 ? "[" : ",";
     this.#requests += `${before}${index},${timestampMs},${quoted(requestId)}`;
     this.#results += before + outcome;
-    this.#effects += before + effects;
+    this.#effects += (this.#lazyEffects?.text() ?? "") + before;
+    this.#lazyEffects = undefined;
+    if (typeof effects === "string") this.#effects += effects;
+    else this.#lazyEffects = effects;
     this.count += 1;
     this.chars += effects.length;
   }
@@ -530,11 +550,12 @@ class RowBuilder {
       lastIndex: this.#lastIndex,
       requests: `${this.#requests}]`,
       results: `${this.#results}]`,
-      effects: `${this.#effects}]`,
+      effects: `${this.#effects}${this.#lazyEffects?.text() ?? ""}]`,
     };
     this.#requests = "";
     this.#results = "";
     this.#effects = "";
+    this.#lazyEffects = undefined;
     this.firstIndex = Number.POSITIVE_INFINITY;
     this.count = 0;
     this.chars = 0;

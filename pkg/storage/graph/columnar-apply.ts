@@ -6,6 +6,7 @@
 
 import type { JsonValue } from "../../base/index.js";
 import { inSlices, SLICE_STEPS, type Slices } from "../apply/slices.js";
+import type { LazyEffects } from "../apply/state-engine.js";
 import { canonicalText, labelsText, quoted } from "../canonical.js";
 import { isConstraint, isOnRelationships } from "../index/definitions.js";
 import { evaluate } from "../index/membership.js";
@@ -20,7 +21,7 @@ import {
   type ResolvedEdge,
   resolvedEdge,
 } from "./records.js";
-import { type GraphView, RECORD_OVERHEAD_CHARS } from "./write-set.js";
+import { edgeChars, type GraphView, nodeChars, RECORD_OVERHEAD_CHARS } from "./write-set.js";
 
 export type ColumnarView = Required<
   Pick<GraphView, "definitions" | "endKey" | "hasAny" | "hasAnyKey">
@@ -54,7 +55,6 @@ interface Layout {
 class CheckedRows {
   /** The offset of each in the batch's values. */
   readonly offsets: number[] = [];
-  readonly effects = new JsonList();
   readonly ids: string[] = [];
   /** The number of ids that have been looked up in the store. */
   #probed = 0;
@@ -94,7 +94,7 @@ export class ColumnarBatch {
   readonly #edges = new CheckedRows();
   /** For each relationship, the keys of its source and target; 0 for a node of this batch. */
   readonly #endKeys: number[] = [];
-  /** An upper bound of `WriteSet.chars` for the same operations. */
+  /** Equals `WriteSet.chars` for the same operations. */
   #chars = 0;
 
   /** @param rows - validated */
@@ -110,13 +110,20 @@ export class ColumnarBatch {
   }
 
   /** Changes nothing. @returns the effects; undefined if the batch may be refused */
-  *check(): Slices<string | undefined> {
+  *check(): Slices<LazyEffects | undefined> {
     for (let at: number | undefined = 0; at < this.#values.length; ) {
       at = this.#checkSlice(at);
       if (at === undefined || this.#collides()) return undefined;
       yield;
     }
-    return listText([...this.#nodes.effects.chunks(), ...this.#edges.effects.chunks()]);
+    return { length: this.#chars, text: () => this.#effectsText() };
+  }
+
+  #effectsText(): string {
+    const effects = new JsonList();
+    for (const at of this.#nodes.offsets) effects.push(nodeEffect(this.#nodeAt(at), true));
+    for (const at of this.#edges.offsets) effects.push(edgeEffect(this.#edgeAt(at), true));
+    return listText(effects.chunks());
   }
 
   /**
@@ -153,14 +160,11 @@ export class ColumnarBatch {
       if (rows === this.#edges && !(this.#resolveEnd(at + 2) && this.#resolveEnd(at + 3)))
         return undefined;
       if (constraints.length > 0 && !this.#satisfiesConstraints(at)) return undefined;
-      const effect =
-        rows === this.#nodes
-          ? nodeEffect(this.#nodeAt(at), true)
-          : edgeEffect(this.#edgeAt(at), true);
-      this.#chars += RECORD_OVERHEAD_CHARS + effect.length;
+      const chars =
+        rows === this.#nodes ? nodeChars(this.#nodeAt(at)) : edgeChars(this.#edgeAt(at));
+      this.#chars += RECORD_OVERHEAD_CHARS + chars;
       const { commandBytesMax, changedCharsMax } = STORAGE_LIMITS;
-      if (effect.length > commandBytesMax || this.#chars > changedCharsMax) return undefined;
-      rows.effects.push(effect);
+      if (chars > commandBytesMax || this.#chars > changedCharsMax) return undefined;
       at += widthOf(shape);
     }
     return at;

@@ -125,8 +125,8 @@ export class GraphRules implements StateRules {
     envelope: Envelope,
     version: number,
   ): Slices<PreparedSlices> {
-    const effects = yield* batch.check();
-    if (effects === undefined)
+    const lazyEffects = yield* batch.check();
+    if (lazyEffects === undefined)
       return yield* this.#prepareInSlices(readCommand(envelope, this.level), version);
     const commit = (digest: DigestSums): Slices =>
       batch.write(
@@ -134,7 +134,13 @@ export class GraphRules implements StateRules {
         (after) => this.#commitEdge(after.id, { before: undefined, after }, digest),
         this.#store.batchInserts?.bind(this.#store),
       );
-    return { outcome: { ok: true, value: [] }, valueText: "[]", effects, commit };
+    return {
+      outcome: { ok: true, value: [] },
+      valueText: "[]",
+      effects: "[]",
+      lazyEffects,
+      commit,
+    };
   }
 
   /** Evaluates a command into a write set, whose records get `version`. Commits nothing. */

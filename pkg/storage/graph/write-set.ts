@@ -198,7 +198,7 @@ function set<R>(
 /** An upper bound on the JSON overhead of a changed record's effect. */
 export const RECORD_OVERHEAD_CHARS = 150;
 
-function nodeChars({ id, labels, properties }: NodeRecord): number {
+export function nodeChars({ id, labels, properties }: Omit<NodeRecord, "hash">): number {
   return id.length + labels.length + properties.length;
 }
 
@@ -214,6 +214,6 @@ export function upToChars(edges: Iterable<EdgeRecord>, charsMax: number): readon
   return taken;
 }
 
-function edgeChars({ id, from, to, type, properties }: EdgeRecord): number {
+export function edgeChars({ id, from, to, type, properties }: Omit<EdgeRecord, "hash">): number {
   return id.length + from.length + to.length + type.length + properties.length;
 }

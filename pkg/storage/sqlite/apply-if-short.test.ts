@@ -7,8 +7,12 @@ import { VirtualTime } from "../../../test/support/index.js";
 import { type Entry, encodeLevel } from "../../replication/ports/index.js";
 import { silentLogger } from "../../runtime/index.js";
 import { runToCompletion, SLICE_STEPS } from "../apply/slices.js";
+import { encodeOperations } from "../graph/commands.js";
+import { encodeCreations } from "../graph/creation-batch.js";
 import type { Operation } from "../graph/graph.js";
 import type { GraphRules } from "../graph/graph-rules.js";
+import { readChanges } from "./applied-rows.js";
+import { withWriteConnection } from "./connection.js";
 import { graphModel } from "./graph/graph-model.js";
 import { openWriter, type SqliteWriter, type WriterOptions } from "./sqlite-writer.js";
 
@@ -155,6 +159,27 @@ it("ST-79 a full disk between slices rolls back the whole batch", () => {
   expect(nodes).toBeGreaterThan(SLICE_STEPS);
   expect(small.digest()).toEqual(before);
   expect(small.rules.counts.nodes).toBe(1);
+});
+
+it("ST-84 the effects of creation batches are stored in order, before or with their commit", async () => {
+  const effectsOf = async (encode: typeof encodeOperations | typeof encodeCreations) => {
+    const time = new VirtualTime();
+    const file = path.join(folder, `${writers.length}.db`);
+    const timed = open({ timers: time, path: file });
+    const log = new Entries();
+    timed.applyBatch([log.level(8)]);
+    for (const [at, count] of [300, 300, 1, 5_000, 300].entries()) {
+      const operations = puts(count, 10_000 * at).map((put) => ({ ...put, if: { exists: false } }));
+      timed.applyBatch([log.plain(encode(operations) ?? encodeOperations(operations))]);
+      await time.advance(5);
+    }
+    timed.commit();
+    const changes = withWriteConnection(file, (connection) => readChanges(connection, 100, 0, 10));
+    return changes.map(({ effects }) => JSON.stringify(effects));
+  };
+  const expected = await effectsOf(encodeOperations);
+  expect(expected).toHaveLength(5);
+  expect(await effectsOf(encodeCreations)).toEqual(expected);
 });
 
 it("ST-79 an operation that may touch many records cannot be sliced", () => {

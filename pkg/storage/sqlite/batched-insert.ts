@@ -3,6 +3,12 @@ import type { Connection, Statement } from "./connection.js";
 /** Rows per statement. Larger statements were no faster. */
 const ROWS = 25;
 
+/** Its array is reused, because emptying one frees its memory. */
+interface RowBuffer {
+  readonly values: unknown[];
+  used: number;
+}
+
 /** Inserts into one table. Inside `batch`, multi-row statements save a third of the cost per row. */
 export class BatchedInsert {
   readonly #connection: Connection;
@@ -10,8 +16,8 @@ export class BatchedInsert {
   readonly #columns: number;
   readonly #one: Statement;
   #many: Statement | undefined;
-  /** Values of the rows not inserted yet; undefined outside `batch`. */
-  #buffer: unknown[] | undefined;
+  /** Rows not inserted yet; undefined outside `batch`. */
+  #buffer: RowBuffer | undefined;
 
   constructor(
     connection: Connection,
@@ -28,11 +34,15 @@ export class BatchedInsert {
 
   add(...values: readonly unknown[]): void {
     const buffer = this.#buffer;
-    if (buffer === undefined) this.#one.run(...values);
-    else if (buffer.push(...values) === ROWS * this.#columns) {
+    if (buffer === undefined) {
+      this.#one.run(...values);
+      return;
+    }
+    for (let at = 0; at < values.length; at += 1) buffer.values[buffer.used++] = values[at];
+    if (buffer.used === ROWS * this.#columns) {
       this.#many ??= this.#connection.prepare(`${this.#insert} ${this.#placeholders(ROWS)}`);
-      this.#many.run(...buffer);
-      buffer.length = 0;
+      this.#many.run(...buffer.values);
+      buffer.used = 0;
     }
   }
 
@@ -41,15 +51,15 @@ export class BatchedInsert {
    * because they may not be inserted until it returns.
    */
   batch(body: () => void): void {
-    const buffer: unknown[] = [];
+    const buffer: RowBuffer = { values: [], used: 0 };
     this.#buffer = buffer;
     try {
       body();
     } finally {
       this.#buffer = undefined;
     }
-    for (let at = 0; at < buffer.length; at += this.#columns) {
-      this.#one.run(...buffer.slice(at, at + this.#columns));
+    for (let at = 0; at < buffer.used; at += this.#columns) {
+      this.#one.run(...buffer.values.slice(at, at + this.#columns));
     }
   }
 

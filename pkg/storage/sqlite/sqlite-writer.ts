@@ -74,6 +74,9 @@ export interface WriterOptions<Rules extends StateRules> extends CheckpointOptio
 const COMMIT_INTERVAL_MS = 100;
 /** Maximum number of entries in one transaction. */
 const COMMIT_ENTRIES_MAX = 16_384;
+/** Effects of this size are written shortly after their batch, while its client prepares the next. */
+const LARGE_EFFECTS_CHARS = 512 * 1024;
+const LARGE_EFFECTS_DELAY_MS = 2;
 /** Retry interval for index backfill while disk space is low. */
 const LOW_SPACE_RETRY_MS = 5_000;
 /** Maximum delay between a commit and its `fdatasync`. */
@@ -133,6 +136,7 @@ export class SqliteWriter<Rules extends StateRules> {
   #uncommitted = 0;
   #isDrivenByLog = false;
   #cancelCommit: Cancel | undefined;
+  #cancelEffects: Cancel | undefined;
   #cancelSync: Cancel | undefined;
   #cancelWork: Cancel | undefined;
   #syncing: Promise<void> | undefined;
@@ -297,6 +301,8 @@ export class SqliteWriter<Rules extends StateRules> {
     else {
       const delayMs = hasBulkEntry(entries) ? this.#bulkCache.commitIntervalMs : COMMIT_INTERVAL_MS;
       this.#cancelCommit ??= timers.after(delayMs, () => this.#onCommitDue());
+      if (this.#engine.bufferedChars >= LARGE_EFFECTS_CHARS)
+        this.#cancelEffects ??= timers.after(LARGE_EFFECTS_DELAY_MS, () => this.#onEffectsDue());
     }
     return results;
   }
@@ -478,6 +484,7 @@ export class SqliteWriter<Rules extends StateRules> {
 
   #cancelTimers(): void {
     this.#cancelCommit?.();
+    this.#cancelEffects?.();
     this.#cancelSync?.();
     this.#cancelWork?.();
     this.#bulkCache.close();
@@ -494,6 +501,16 @@ export class SqliteWriter<Rules extends StateRules> {
     if (this.#isSlicing) return;
     try {
       this.commit();
+    } catch (error) {
+      this.#failure = error;
+    }
+  }
+
+  #onEffectsDue(): void {
+    this.#cancelEffects = undefined;
+    if (this.#isSlicing || !this.#connection.inTransaction) return;
+    try {
+      this.#inTransaction(() => this.#engine.flushRow());
     } catch (error) {
       this.#failure = error;
     }

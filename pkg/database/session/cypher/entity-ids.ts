@@ -22,16 +22,32 @@ export function freshIds(
 ): QueryContext["newId"] {
   let next = firstId ?? 0;
   let end = firstId === undefined ? 0 : firstId + RANGE_IDS;
+  const decimal = decimalWriter();
   return (kind) => {
     for (;;) {
       if (next === end) {
         next = ID_FIRST + Math.floor(random() * (ID_END - RANGE_IDS - ID_FIRST));
         end = next + RANGE_IDS;
       }
-      const id = String(next);
+      const id = decimal(next);
       next += 1;
       if (!taken.isTaken(kind, id, next - 1)) return id;
     }
+  };
+}
+
+const LAST_DIGITS = Array.from({ length: 100 }, (_, number) => String(number).padStart(2, "0"));
+
+/** Like `String`, which is slow for large integers. Consecutive ones share their leading digits. */
+function decimalWriter(): (id: number) => string {
+  let first = -Infinity;
+  let leading = "";
+  return (id) => {
+    if (id >= first && id < first + 100 && leading !== "") return leading + LAST_DIGITS[id - first];
+    const text = String(id);
+    first = id - (id % 100);
+    leading = text.slice(0, -2);
+    return text;
   };
 }
 
