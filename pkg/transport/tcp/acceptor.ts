@@ -42,7 +42,13 @@ export class Acceptor {
       tls: this.#context.tls,
       handshakeTimeoutMs:
         this.#context.limits.acceptTimeoutMs ?? this.#context.limits.handshakeTimeoutMs,
-      onRefused: (reason: string, remote: string) => this.#context.rejected("tls", remote, reason),
+      // The alert on refused peers ignores timeouts, which a busy peer's rehearsal can cause.
+      onRefused: (reason: string, remote: string) =>
+        this.#context.rejected(
+          reason === "ERR_TLS_HANDSHAKE_TIMEOUT" ? "handshake_timeout" : "tls",
+          remote,
+          reason,
+        ),
     };
     const at = this.#listener?.address ?? listen;
     const listener = await network.listen(at, options, (stream) => this.#onStream(stream));

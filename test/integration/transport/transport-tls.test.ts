@@ -135,6 +135,15 @@ describe("mutual TLS between two processes", () => {
     expect((await untilRejected(server, "tls")).handled).toBe(0);
   });
 
+  it("a slow TLS handshake counts as a timeout, which raises no alert", async () => {
+    const server = await start({ nodeId: "b", tls: b });
+    const socket = connect(server.port, "127.0.0.1").on("error", () => {});
+    closing.push(async () => void socket.destroy());
+    await expect
+      .poll(async () => (await server.state()).rejected)
+      .toEqual({ handshake_timeout: 1 });
+  });
+
   it("TR-30 a TLS server rejects a plaintext client, and a plaintext server a TLS client (FC-165)", async () => {
     const secret = Buffer.alloc(32, 5);
     const covered = await start({ nodeId: "b", tls: b, secret });
