@@ -168,7 +168,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       ]);
     });
 
-    it("a standby is frozen; later the primary is killed", async () => {
+    it("a standby is frozen; later the primary is killed", async ({ expect }) => {
       await using pair = await pairOf("lost");
       const load = under(() => pair.running());
       const primary = await pair.leader();
