@@ -4,6 +4,7 @@
  */
 
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { FILES } from "../data-dir/layout.js";
 import { CLUSTER_DIAGNOSTICS_ACTION, type NodeDiagnostics } from "../replication/diagnostics.js";
@@ -13,34 +14,38 @@ import type { ReplicatorClient } from "../replication/index.js";
 import { type Cancel, delay, type Timers } from "../runtime/time.js";
 import type { NodeSystem } from "./node-system.js";
 
-const NODE_POLL_MS = 2_000;
 const CALLER_POLL_MS = 100;
 const MEMBERS_TIMEOUT_MS = 8_000;
-const RESPONSE_TIMEOUT_MS = MEMBERS_TIMEOUT_MS + 2 * NODE_POLL_MS;
+const RESPONSE_TIMEOUT_MS = 12_000;
 
 /** Responds to each request until it is cancelled. */
 export function serveHealthRequests(
   replicationDir: string,
   replicator: ReplicatorClient,
-  { repeatInBackground }: NodeSystem,
+  { watchDirectory }: NodeSystem,
 ): Cancel {
   const request = join(replicationDir, FILES.healthRequest);
+  const response = join(replicationDir, FILES.healthResponse);
   let isResponding = false;
   const respond = async (): Promise<void> => {
     isResponding = true;
     try {
       const text = JSON.stringify(await problemsOfMembers(replicator));
-      writeFileSync(join(replicationDir, FILES.healthResponse), text, { mode: 0o600 });
+      writeFileSync(response, text, { mode: 0o600 });
       rmSync(request, { force: true });
     } catch {
-      // The caller reports that the node has not responded.
+      // The caller repeats the request. Leaving it would let the failed write trigger the watch again.
+      for (const file of [response, request]) await rm(file).catch(() => {});
     }
     isResponding = false;
   };
-  const poll = (): void => {
+  const check = (): void => {
     if (!isResponding && existsSync(request)) void respond();
   };
-  return repeatInBackground?.(NODE_POLL_MS, poll) ?? (() => {});
+  if (watchDirectory === undefined) return () => {};
+  // A request may have arrived during the start.
+  check();
+  return watchDirectory(replicationDir, check);
 }
 
 async function problemsOfMembers(replicator: ReplicatorClient): Promise<readonly HealthProblem[]> {

@@ -5,7 +5,8 @@ import type { Clock, FileSystem, HttpClient, Network, Random, Timers } from "../
 import { nodeFileSystem } from "../runtime/node/file-system.js";
 import { nodeNetwork } from "../runtime/node/network.js";
 import { systemRandom } from "../runtime/node/random.js";
-import { repeatInBackground, systemClock, systemTimers } from "../runtime/node/time.js";
+import { systemClock, systemTimers } from "../runtime/node/time.js";
+import { watchDirectory } from "../runtime/node/watch-directory.js";
 
 /** A node's interfaces to the operating system. Simulations substitute their own. */
 export interface NodeSystem {
@@ -19,8 +20,8 @@ export interface NodeSystem {
   readonly backupStore?: ObjectStore | undefined;
   /** Replaces the HTTP client that connects to etcd. */
   readonly etcdClient?: HttpClient | undefined;
-  /** Polls for the requests of `doctor`. Absent in a simulation, which no other process examines. */
-  readonly repeatInBackground?: typeof repeatInBackground | undefined;
+  /** Notices the requests of `doctor`. Absent in a simulation, which no other process examines. */
+  readonly watchDirectory?: typeof watchDirectory | undefined;
   readonly hooks?: SimulationHooks | undefined;
 }
 
@@ -39,5 +40,5 @@ export const nodeSystem = (): NodeSystem => ({
   random: systemRandom,
   fileSystem: nodeFileSystem(),
   network: nodeNetwork(),
-  repeatInBackground,
+  watchDirectory,
 });
