@@ -55,7 +55,10 @@ export class PageView<P extends Page> {
     const isBulk =
       (this.#buffered.size >= BULK_PAGES && !this.#hasEvicted) || number === this.#lastBuilt + 1;
     const isCheap = isBulk || (isCurrent && !this.#cache.isFull);
-    const isDue = count >= (isCheap ? missesToCache : missesToBuffer) && this.#builds < buildsMax;
+    const isDue =
+      count >= (isCheap ? missesToCache : missesToBuffer) &&
+      this.#builds < buildsMax &&
+      this.#cache.takeBuild();
     misses[number] = isDue ? 0 : count;
     if (!isDue) return false;
     this.#lastBuilt = number;

@@ -19,7 +19,7 @@ import { KeyedNodes } from "../sqlite/graph/keyed-records.js";
 import { numericId, parseStoredMap } from "../values/index.js";
 import { CachedSeeks } from "./cached-seeks.js";
 import { Page } from "./page.js";
-import type { CacheTuning } from "./read-cache.js";
+import { type CacheTuning, LOW_LATENCY_TUNING } from "./read-cache.js";
 
 const VALUES: readonly JsonValue[] = [
   0,
@@ -206,6 +206,25 @@ describe("the read cache", () => {
       (_, at): Operation => ({ op: "put_edge", id: `e${at}`, from: "n0", to: `n${at}`, type: "U" }),
     ),
   ];
+
+  it("point reads fill a cold cache at a bounded pace, and in the end completely", async () => {
+    const { snapshots, apply } = await openStore(2 ** 24, { ...LOW_LATENCY_TUNING, pageSize: 2 });
+    await apply(...chain(400));
+    const builds = vi.spyOn(KeyedNodes.prototype, "visit");
+    const reads = vi.spyOn(KeyedNodes.prototype, "record");
+    const readEach = (rounds: number) => {
+      for (const spy of [builds, reads]) spy.mockClear();
+      for (let at = 0; at < 400 * rounds; at += 1) {
+        const snapshot = snapshots.open();
+        snapshot.source.keyed.nodes.column("p").get(1 + (at % 400));
+        snapshot.close();
+      }
+      return { builds: builds.mock.calls.length, reads: reads.mock.calls.length };
+    };
+    expect(readEach(2).builds).toBeLessThan(100);
+    readEach(12);
+    expect(readEach(1)).toEqual({ builds: 0, reads: 0 });
+  });
 
   it("RC-2 a write patches the cache and does not discard it", async () => {
     const { snapshots, apply } = await openStore(2 ** 24, { pageSize: 16, missesToCache: 1 });

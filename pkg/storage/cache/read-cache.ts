@@ -19,6 +19,8 @@ export interface CacheTuning {
   readonly bufferBytes: number;
   /** Pages of one table that a snapshot builds at most. */
   readonly buildsMax: number;
+  /** Paces the builds of all tables to one in this many snapshots, on average. Default: no pacing. */
+  readonly snapshotsPerBuild?: number;
   /** Building a page cannot be interrupted, so nodes with more relationships are not cached. */
   readonly pageLinksMax: number;
   /** If more keys have changed since the last snapshot, the cache is emptied instead of patched. */
@@ -42,10 +44,13 @@ export const LOW_LATENCY_TUNING: CacheTuning = {
   missesToBuffer: 64,
   bufferBytes: 0,
   buildsMax: 1,
+  snapshotsPerBuild: 16,
   pageLinksMax: 4_096,
   patchesMax: 1_024,
 };
 
+/** Builds that need not wait for `snapshotsPerBuild`, so that a small graph is cached at once. */
+const BURST_BUILDS = 8;
 /** Data that is needed for the first time evicts nothing that this many recent snapshots have read. */
 const RECENT_SNAPSHOTS = 16;
 /** A column with more bytes per key holds strings or lists, and saves few reads for its size. */
@@ -117,6 +122,8 @@ export class ReadCache {
   readonly #slots = new Map<Page, Slot>();
   /** The changes up to this commit are unknown. */
   #floor = 0;
+  /** The value of `clock` up to which snapshots have been spent on builds. */
+  #spentUntil = -Infinity;
 
   constructor(budget: ByteBudget = byteBudget(0), tuning: Partial<CacheTuning> = {}) {
     this.#budget = budget;
@@ -143,6 +150,18 @@ export class ReadCache {
   /** The commit since which a page has not changed. Only snapshots from then on may build it. */
   validFrom(table: PageTable<Page>, number: number): number {
     return Math.max(this.#floor, table.changedAt[number] ?? 0);
+  }
+
+  /**
+   * Counts a build if the pace allows one now. A page costs as much as several point queries, so
+   * without pacing they would be slower with a cold cache than with none.
+   */
+  takeBuild(): boolean {
+    const { snapshotsPerBuild = 0 } = this.tuning;
+    const from = Math.max(this.#spentUntil, this.clock - BURST_BUILDS * snapshotsPerBuild);
+    if (from + snapshotsPerBuild > this.clock) return false;
+    this.#spentUntil = from + snapshotsPerBuild;
+    return true;
   }
 
   /** Caches a page, or accounts for its growth. @returns false if it is not cached afterwards */
