@@ -12,7 +12,7 @@ export class ExecutionInterrupted extends Error {
   /** The sequence values that the next execution reuses. */
   drawn: Drawn = {};
 
-  constructor(readonly need: SqlNeed) {
+  constructor(public need: SqlNeed) {
     super(`the statement needs its session: ${need.kind}`);
   }
 }

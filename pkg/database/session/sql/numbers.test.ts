@@ -76,3 +76,12 @@ it("SQ-13 reserves sequence values again after a restore", async () => {
   supply.forget();
   expect(await draw(1)).toEqual([500]);
 });
+
+it.each([
+  [0, 32n],
+  [32, 968n],
+])("after %i values, an INSERT of 1,000 rows reserves %i more", async (drawn, reserved) => {
+  const { supply } = sequence().node();
+  const [next, end] = new BigInt64Array(await supply.of({ counter, rows: 1_000 }, drawn));
+  expect(end - next).toBe(reserved);
+});

@@ -155,7 +155,9 @@ export class NumberSupply {
       Atomics.store(block, END, ENDED);
     }
     if (Atomics.load(block, NEXT) < Atomics.load(block, END)) return shared;
-    const count = Math.min(Math.max(BLOCK_MIN, drawn), BLOCK_MAX);
+    // Each refill compiles a long VALUES list again, so its remaining rows get one block.
+    const remaining = drawn < BLOCK_MIN ? 0 : (need.rows ?? 0) - drawn;
+    const count = Math.min(Math.max(BLOCK_MIN, drawn, remaining), BLOCK_MAX);
     const reserving =
       this.#reserving.get(sequence) ??
       this.#refill(need, block, count).finally(() => this.#reserving.delete(sequence));

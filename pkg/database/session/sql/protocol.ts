@@ -214,6 +214,8 @@ export interface SqlFailure {
 /** The node has no values of a sequence left, or `setval` restarts it. */
 export interface SequenceNeed {
   readonly counter: Counter;
+  /** The rows of an INSERT with a VALUES list, each of which is likely to take a value. */
+  readonly rows?: number;
   readonly restart?: { readonly next: bigint; readonly isCalled: boolean } | undefined;
 }
 

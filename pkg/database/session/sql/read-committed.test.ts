@@ -1,6 +1,7 @@
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { openAuthenticated, settle } from "../../../../test/support/sql/bare-connection.js";
 import { openSqlFixture, type SqlFixture } from "../../../../test/support/sql/sql-fixture.js";
+import { SqlHost } from "./sql-host.js";
 
 let room: SqlFixture;
 beforeAll(async () => {
@@ -187,6 +188,16 @@ describe("concurrent transactions on one node", () => {
     await settle();
     expect([other.heard(), await other.say("rollback")]).toEqual(["E23505", "C"]);
     expect(state()).toBe("1|10 2|20 3|30 4|41 5|50");
+  });
+
+  it("request the serial values of a VALUES list with its length", async () => {
+    const [one, other] = await both();
+    const writes = vi.spyOn(SqlHost.prototype, "write");
+    onTestFinished(() => writes.mockRestore());
+    await one.say("create table wide (id serial primary key, n int)");
+    await other.say(`insert into wide (n) values ${Array(100).fill("(1)")}`);
+    expect(room.show("select count(*), min(id), max(id) from wide")).toBe("100|1|100");
+    expect(writes.mock.results.map(({ value }) => value.need?.rows)).toContain(100);
   });
 
   it("SQ-13 alter a table only after its writers have finished", async () => {

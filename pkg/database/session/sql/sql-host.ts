@@ -263,7 +263,13 @@ export class SqlHost {
         numbers.validate(view.reader.rows);
       }
     } catch (error) {
-      if (error instanceof ExecutionInterrupted) error.drawn = numbers.drawn;
+      if (!(error instanceof ExecutionInterrupted)) throw error;
+      error.drawn = numbers.drawn;
+      if (error.need.kind === "sequence") {
+        const command = this.#plans.commandOf(request.statement);
+        if (command.kind === "insert" && command.rows?.body.kind === "values")
+          error.need = { ...error.need, rows: command.rows.body.rows.length };
+      }
       throw error;
     }
   }
