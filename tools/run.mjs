@@ -4,9 +4,11 @@ import { spawnSync } from "node:child_process";
 import {
   copyFileSync,
   existsSync,
+  mkdirSync,
   readdirSync,
   readFileSync,
   statSync,
+  symlinkSync,
   writeFileSync,
 } from "node:fs";
 import path from "node:path";
@@ -205,6 +207,10 @@ async function runSteps(steps, args, results, openWorkspace) {
 
 async function runBench(args) {
   runTool("native-tsc", ["-p", "tsconfig.bench.json"]);
+  // The examples import this package by name, which resolves against the copied manifest.
+  const link = at("dist/bench/dist/lib");
+  mkdirSync(at("dist/bench/dist"), { recursive: true });
+  if (!existsSync(link)) symlinkSync("../../lib", link, "junction");
   await runBuilt("bench/test/bench/main.js", args);
 }
 

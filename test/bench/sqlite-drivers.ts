@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { compare } from "./sqlite.js";
-import { median } from "./support/report.js";
+import { type Figures, median } from "./support/report.js";
 
 const STARTS = 5;
 const CASES = {
@@ -17,8 +17,8 @@ const CASES = {
   "driver follower inserts, 1000": [],
 };
 
-/** Prints the time and the memory of a process up to its first write, on a single node. */
-function measureStart(name: string, flags: readonly string[]): void {
+/** Measures the time and the memory of a process up to its first write, on a single node. */
+function measureStart(name: string, flags: readonly string[]): Figures {
   const home = mkdtempSync(path.join(process.env.BENCH_DIR ?? tmpdir(), "nornic-bench-"));
   const env = {
     NORNICDB_DATA_DIR: path.join(home, "data"),
@@ -32,15 +32,17 @@ function measureStart(name: string, flags: readonly string[]): void {
         execFileSync(process.execPath, [...flags, "-e", program], { env, encoding: "utf8" }),
       ),
     );
-    const [ms, mib] = [0, 1].map((at) => Math.round(median(runs.map((one) => one[at]))));
+    const [ms = 0, mib = 0] = [0, 1].map((at) => Math.round(median(runs.map((one) => one[at]))));
     process.stdout.write(`start, ${name}: ${ms} ms, ${mib} MiB\n`);
+    return { name: `start, ${name}`, ms, mib };
   } finally {
     rmSync(home, { recursive: true, force: true });
   }
 }
 
 export async function run(): Promise<void> {
-  await compare("sqlite-drivers", CASES);
-  measureStart("plain", []);
-  measureStart("replicated", ["--import", "./dist/lib/register.js"]);
+  await compare("sqlite-drivers", CASES, [
+    measureStart("plain", []),
+    measureStart("replicated", ["--import", "./dist/lib/register.js"]),
+  ]);
 }

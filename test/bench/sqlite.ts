@@ -10,7 +10,7 @@ import { buildReleased } from "../harness/released.js";
 import { PREVIOUS_RELEASE } from "../harness/released-files.js";
 import { interleave, type Measured } from "./support/closed-loop.js";
 import { spawnMember, startMembers } from "./support/members.js";
-import { printTable, saveResults } from "./support/report.js";
+import { type Figures, printTable, saveResults } from "./support/report.js";
 
 const VOTERS = ["a", "b", "c"];
 /** Each case is `SUBJECT OPERATION, PARAMETER`, and is compared with the cases that it lists. */
@@ -104,7 +104,12 @@ async function measure(nodes: readonly ChildProcess[], name: string): Promise<Me
 
 export const run = (): Promise<void> => compare("sqlite", CASES);
 
-export async function compare(benchmark: string, cases: typeof CASES): Promise<void> {
+/** @param further - saved with the measured rows */
+export async function compare(
+  benchmark: string,
+  cases: typeof CASES,
+  further: readonly Figures[] = [],
+): Promise<void> {
   const home = mkdtempSync(path.join(process.env.BENCH_DIR ?? tmpdir(), "nornic-bench-"));
   const names = [...new Set(Object.entries(cases).flat(2))].filter((name) => SELECTED.test(name));
   const subjects = new Map<string, Subject | undefined>();
@@ -136,7 +141,7 @@ export async function compare(benchmark: string, cases: typeof CASES): Promise<v
         ? ["dqlite needs golang-go and golang-github-canonical-go-dqlite-dev"]
         : [];
     printTable("three Raft processes, 1 or 64 calls in flight, rows of 100 bytes", rows, notes);
-    saveResults(benchmark, rows);
+    saveResults(benchmark, [...rows, ...further]);
   } finally {
     await Promise.all([...subjects.values()].map((subject) => subject?.stop()));
     rmSync(home, { recursive: true, force: true, maxRetries: 5 });

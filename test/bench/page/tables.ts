@@ -117,6 +117,51 @@ function libsql(read: ReadSaved): string {
   );
 }
 
+function drivers(read: ReadSaved): string {
+  const saved = read("sqlite-drivers");
+  const ms = (row: string): number => 1_000 / saved.figure(row);
+  const compared = (title: string, row: string, otherTitle: string, other: string): Cells => [
+    title,
+    ms(row),
+    otherTitle,
+    (ms(row) / ms(other)).toFixed(2),
+  ];
+  const added = (field: string): string =>
+    rounded(saved.figure("start, replicated", field) - saved.figure("start, plain", field));
+  const times = table(
+    ["work", "ms", "relative to", "ratio"],
+    [
+      compared("a point read on the leader", "driver read", "plain better-sqlite3", "plain read"),
+      compared(
+        "20 reads in a row on a follower",
+        "driver follower reads, 20",
+        "one read",
+        "driver follower reads, 1",
+      ),
+      compared(
+        "a write with `better-sqlite3`",
+        "driver write",
+        "`db.execute`",
+        "openSqlite write, 1",
+      ),
+      compared(
+        "a write with `sqlite3`",
+        "driver write, sqlite3",
+        "`db.execute`",
+        "openSqlite write, 1",
+      ),
+      ["a transaction of 1,000 inserts on the leader", ms("driver inserts, 1000"), "", ""],
+      compared(
+        "that transaction on a follower",
+        "driver follower inserts, 1000",
+        "the leader",
+        "driver inserts, 1000",
+      ),
+    ],
+  );
+  return `${command(saved, "sqlite-drivers")}${times}\n\nOn a single node, the preload adds ${added("ms")} ms and ${added("mib")} MiB up to the first write.`;
+}
+
 function reads(read: ReadSaved): string {
   const saved = read("reads");
   const latency = (title: string, row: string): Cells => [
@@ -277,6 +322,7 @@ export const BLOCKS: Readonly<Record<string, (read: ReadSaved) => string>> = {
   pair: (read) => writes(read, PAIR),
   sqlite: (read) => writes(read, SQLITE),
   libsql,
+  drivers,
   reads,
   failover,
   targets,
