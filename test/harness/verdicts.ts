@@ -33,6 +33,10 @@ export async function expectHealthy(nodes: readonly DeployedNode[]): Promise<voi
   await expect
     .poll(async () => (await get("/health")).flatMap(problemsIn), { interval: 250 })
     .toEqual([]);
+  // The gauge is sampled, so it can still show a problem of the start.
+  await expect
+    .poll(async () => (await get("/metrics")).join("\n"), { interval: 250 })
+    .not.toMatch(/^nornicdb_problems\{.*\} [1-9]/m);
   const earlier = await get("/metrics");
   for (const { env, args = [] } of nodes) expect(await doctorOf(env, ...args)).toMatch(/^exit 0\n/);
   if (requires("promtool").skip) return;
