@@ -33,12 +33,15 @@ export async function expectHealthy(nodes: readonly DeployedNode[]): Promise<voi
   await expect
     .poll(async () => (await get("/health")).flatMap(problemsIn), { interval: 250 })
     .toEqual([]);
-  // The gauge is sampled, so it can still show a problem of the start.
-  await expect
-    .poll(async () => (await get("/metrics")).join("\n"), { interval: 250 })
-    .not.toMatch(/^nornicdb_problems\{.*\} [1-9]/m);
   const earlier = await get("/metrics");
   for (const { env, args = [] } of nodes) expect(await doctorOf(env, ...args)).toMatch(/^exit 0\n/);
   if (requires("promtool").skip) return;
-  await expectNoAlert((await get("/metrics")).map((later, at) => [earlier[at], later]));
+  // One scrape stands for ten minutes, so a brief problem of a new cluster must have ended.
+  let later: string[] = [];
+  const scrape = async (): Promise<string> => {
+    later = await get("/metrics");
+    return later.join("\n");
+  };
+  await expect.poll(scrape, { interval: 250 }).not.toMatch(/^nornicdb_problems\{/m);
+  await expectNoAlert(later.map((one, at) => [earlier[at], one]));
 }
