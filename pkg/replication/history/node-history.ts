@@ -124,7 +124,7 @@ export class NodeHistory {
     const { origin, timelines, last } = this.current();
     const first = last + 1;
     const timeline = { first, term, id: this.#newId(), writer: this.#deps.nodeId, lost };
-    // A survivor without an entry of its leader must not found another database, which fences nobody.
+    // If the log has no origin yet, use the leader's: a foreign history would fence no lost member.
     const learned = this.#stored.followed?.origin ?? null;
     const own: History = {
       origin: origin ?? (learned && { ...learned, first }),
