@@ -62,7 +62,14 @@ export class HaPair extends LocalCluster {
     return healthOf(this.node(id).url);
   }
 
-  /** Waits until the standby is in sync and has no lag. */
+  /** Waits until the standby has the primary's whole log on its disk, which only the primary knows. */
+  replicates(primary: string): Promise<true> {
+    return until(`the log of ${primary} is replicated`, async () => {
+      return (await this.health(primary)).peers[0]?.lag === 0;
+    });
+  }
+
+  /** Waits until the standby is in sync, and has applied the entries that it knows of. */
   streams(id: string): Promise<Health> {
     return until(`${id} is streaming`, async () => {
       const health = await this.health(id);

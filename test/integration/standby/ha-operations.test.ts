@@ -117,8 +117,7 @@ describe("operating a pair", () => {
     };
     const names = ["app", "other"];
     for (const name of names) await cypher("a", `CREATE USER ${name} SET PASSWORD 'password0'`);
-    const { applied_index: shared } = await pair.health("a");
-    await until("b has the users", async () => (await pair.health("b")).applied_index >= shared);
+    await pair.replicates("a");
     await pair.kill("b");
     for (const name of names) await cypher("a", `ALTER USER ${name} SET PASSWORD 'password1'`);
     await pair.kill("a");
@@ -139,7 +138,7 @@ describe("operating a pair", () => {
     const startMs = Date.now();
     await running({ environment: { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" }, witness: true });
     await pair.write("a", "both");
-    await pair.streams("b");
+    await pair.replicates("a");
     await pair.kill("b");
     for (let n = 0; n < 3; n += 1) await pair.write("a", `lost${n}`);
     await pair.kill("a");

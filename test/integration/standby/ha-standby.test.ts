@@ -142,7 +142,7 @@ describe("a pair of processes", () => {
     async (mode) => {
       await running({ witness: true, environment: { NORNICDB_CLUSTER_HA_SYNC_MODE: mode } });
       const ids = await written("a", 50, "x");
-      if (mode === "async") await pair.streams("b");
+      if (mode === "async") await pair.replicates("a");
       await pair.kill("a");
       const next = await until("b is primary", async () => {
         const health = await pair.health("b");
@@ -168,7 +168,7 @@ describe("a pair of processes", () => {
   it("HB-30, HB-31 salvages, shows and replays the writes that only the killed primary had (FC-085, FC-091)", async () => {
     await running({ witness: true, environment: { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" } });
     await written("a", 5, "both");
-    await pair.streams("b");
+    await pair.replicates("a");
     await pair.kill("b");
     const lost = await written("a", 7, "lost");
     await pair.kill("a");
@@ -204,7 +204,7 @@ describe("a pair of processes", () => {
   it("HB-3, HB-21 a primary frozen past its lease acknowledges no write itself when it resumes, and becomes a standby (FC-086, FC-088, FC-101)", async () => {
     await running({ witness: true, environment: { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" } });
     const ids = await written("a", 10, "x");
-    await pair.streams("b");
+    await pair.replicates("a");
     const frozen = pair.node("a").process;
     frozen.kill("SIGSTOP");
     // This request queues in the frozen process's socket, and is the first one handled when it
@@ -218,6 +218,7 @@ describe("a pair of processes", () => {
       expect([status, body.receipt.term], text).toEqual([201, (await pair.health("b")).term]);
       expect(await pair.has("b", "late")).toBe(true);
     }
+    await pair.replicates("b");
     await pair.streams("a");
     expect(await pair.health("a")).toMatchObject({ role: "standby", leader_id: "b" });
     await expectAll("a", [...ids, ...more]);
