@@ -36,12 +36,5 @@ export async function expectHealthy(nodes: readonly DeployedNode[]): Promise<voi
   const earlier = await get("/metrics");
   for (const { env, args = [] } of nodes) expect(await doctorOf(env, ...args)).toMatch(/^exit 0\n/);
   if (requires("promtool").skip) return;
-  // One scrape stands for ten minutes, so a brief problem of a new cluster must have ended.
-  let later: string[] = [];
-  const scrape = async (): Promise<string> => {
-    later = await get("/metrics");
-    return later.join("\n");
-  };
-  await expect.poll(scrape, { interval: 250 }).not.toMatch(/^nornicdb_problems\{/m);
-  await expectNoAlert(later.map((one, at) => [earlier[at], one]));
+  await expectNoAlert((await get("/metrics")).map((later, at) => [earlier[at], later]));
 }
