@@ -17,6 +17,12 @@ export interface CheckpointOptions {
 /** Size of the -wal file, in pages, that triggers a checkpoint. */
 const WAL_PAGES_TARGET = 16_384;
 /**
+ * The size that triggers a checkpoint if at least `NEW_PAGES_SHARE` of the pages extend the store.
+ * Waiting longer saves few writes then, and the writer must sync every page that was copied.
+ */
+const WAL_PAGES_GROWING = 4_096;
+const NEW_PAGES_SHARE = 1 / 3;
+/**
  * If at most this many -wal pages remain to be checkpointed, the writer does so itself instead of
  * using another thread. No write can then intervene, so the -wal file can be reset.
  */
@@ -38,6 +44,12 @@ const TRUNCATE_DELAY_MS = 1_000;
 const CLOSE_BUSY_TIMEOUT_MS = 1_000;
 /** Free space that a checkpoint must leave, so that the node can still start. */
 const CHECKPOINT_RESERVE_BYTES = 1024 * 1024;
+
+/** The pages in the -wal file, and how many of them have been copied to the database. */
+interface WalStatus {
+  readonly log: number;
+  readonly checkpointed: number;
+}
 
 /** Bounds the size of the writer's -wal file, and tracks whether disk space is low. */
 export class Checkpointer {
@@ -71,13 +83,13 @@ export class Checkpointer {
     this.#tolerateFullDisk(() => {
       this.#isLowOnSpace = this.#freeBytes() < LOW_SPACE_BYTES;
       if (this.#isShrinking) this.#truncate();
-      const now = this.#walStatus.get() as { readonly log: number; readonly checkpointed: number };
+      const now = this.#walStatus.get() as WalStatus;
       if (this.#isLowOnSpace) {
         if (now.log >= WAL_PAGES_SMALL) this.#truncate();
         else if (now.log > 0) this.#truncateLater();
         return;
       }
-      if (now.log < WAL_PAGES_TARGET) return;
+      if (!this.#isDue(now)) return;
       const rest = now.log - now.checkpointed;
       const request = this.#options.requestCheckpoint;
       if (request !== undefined && rest > WAL_PAGES_SMALL && now.log < WAL_PAGES_MAX) request();
@@ -121,6 +133,12 @@ export class Checkpointer {
   close(): void {
     this.#cancelTruncate?.();
     this.#cancelTruncate = undefined;
+  }
+
+  #isDue({ log, checkpointed }: WalStatus): boolean {
+    if (log < WAL_PAGES_GROWING) return false;
+    if (log >= WAL_PAGES_TARGET || checkpointed > 0) return true;
+    return this.#growthBytes() >= NEW_PAGES_SHARE * log * this.#pragma("page_size");
   }
 
   /** A full disk is not an error for a checkpoint: committed data stays in the -wal file. */
@@ -169,9 +187,14 @@ export class Checkpointer {
 
   /** Whether the disk has enough free space for the database to grow by a checkpoint. */
   #hasSpaceForCheckpoint(): boolean {
-    const sizeBytes = this.#pragma("page_count") * this.#pragma("page_size");
-    const growth = Math.max(0, sizeBytes - statSync(this.#options.path).size);
+    const growth = this.#growthBytes();
     return growth === 0 || growth + CHECKPOINT_RESERVE_BYTES <= this.#freeBytes();
+  }
+
+  /** By how much a checkpoint would extend the database file. */
+  #growthBytes(): number {
+    const sizeBytes = this.#pragma("page_count") * this.#pragma("page_size");
+    return Math.max(0, sizeBytes - statSync(this.#options.path).size);
   }
 
   #freeBytes(): number {
