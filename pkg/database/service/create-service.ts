@@ -22,6 +22,7 @@ import { KEY_REUSED } from "../../state-machine/idempotency-cache.js";
 import { CLAIM_MARKER } from "../../storage/apply/claim-marker.js";
 import { LEVEL_FIRST } from "../../storage/apply/format-level.js";
 import { edgeKey, nodeKey } from "../../storage/graph/command-keys.js";
+import { CommandSizeError } from "../../storage/graph/command-size-error.js";
 import { encodePackedOperations, encodeValidated } from "../../storage/graph/commands.js";
 import { type CreationBatch, encodeCreations } from "../../storage/graph/creation-batch.js";
 import { mayHaveFloats } from "../../storage/graph/packed-operations.js";
@@ -309,16 +310,19 @@ class NodeService extends NodeAdminService implements Service {
       await checkChangeMemory(valid, storage, timers, this.memory);
     const form = formOf(options);
     const packs = mayHaveFloats(valid) && (await this.allows("packedVectors"));
-    // A query's first write to an empty store arrives as a list, which may not fit in a command.
-    const isLargeCommit = options.isQuery && valid.length > STORAGE_LIMITS.operationsMax;
-    const mayBatch =
-      (options.omitsResults || isLargeCommit) &&
-      form === "plain" &&
-      (await this.allows("creationBatches"));
-    const batch = mayBatch ? encodeCreations(valid) : undefined;
+    const toBatch = async (): Promise<CreationBatch | undefined> =>
+      form === "plain" && (await this.allows("creationBatches")) ? encodeCreations(valid) : undefined;
+    const batch = options.omitsResults && (await toBatch());
     if (batch) return batch;
-    const encoded = (packs && encodePackedOperations(valid, form)) || encodeValidated(valid, form);
-    return withId(encoded, requestId);
+    try {
+      const list = (packs && encodePackedOperations(valid, form)) || encodeValidated(valid, form);
+      return withId(list, requestId);
+    } catch (error) {
+      // A query's first write to an empty store arrives as a list, which may not fit in a command.
+      const compact = error instanceof CommandSizeError && options.isQuery && (await toBatch());
+      if (compact) return compact;
+      throw error;
+    }
   }
 
   #submit(

@@ -16,6 +16,13 @@ it("a transaction creates 156,000 entities, which as a list would not fit in a c
   expect(await rows(COUNTS)).toEqual([[104_000, 52_000]]);
 }, 120_000);
 
+it("a first write of few entities is accepted too, if only their list is too large", async () => {
+  const rows = await open(11);
+  const labels = Array.from({ length: 16 }, (_, at) => `:L${at}${"x".repeat(120)}`).join("");
+  await rows(`UNWIND range(1, 8300) AS i CREATE (${labels})`);
+  expect(await rows(COUNTS)).toEqual([[8_300, 0]]);
+}, 120_000);
+
 it.each([
   [10, pairs(40_000), /more than 100000 entities.*upgrade finish.*IN TRANSACTIONS/],
   [11, pairs(1_000_000), /cannot fit in one command.*IN TRANSACTIONS/],
