@@ -11,14 +11,12 @@ import {
   type SettingName,
 } from "../pkg/config/index.js";
 import { readText } from "../pkg/config/read-text.js";
-import { expiryOf, toCertificates } from "../pkg/runtime/node/certificates.js";
+import { expiryOf, type Purpose, servesPurpose, toCertificates } from "../pkg/runtime/node/certificates.js";
 
 const DAY_MS = 86_400_000;
 /** Warn about certificates that expire within this many days. */
 const EXPIRY_WARNING_DAYS = 30;
 
-const PURPOSE_OIDS = { serverAuth: "1.3.6.1.5.5.7.3.1", clientAuth: "1.3.6.1.5.5.7.3.2" } as const;
-type Purpose = keyof typeof PURPOSE_OIDS;
 
 type Report = (setting: SettingName, sentence: string, warning?: true) => void;
 
@@ -110,8 +108,7 @@ function checkOwn(
   const own = certificatesIn(certFile, certName, report)?.[0];
   if (own !== undefined) checkDates(own, certName, certFile, report, waived);
   for (const purpose of purposes) {
-    // `keyUsage` is the extended key usage. A certificate without one serves any purpose.
-    if (own?.keyUsage?.includes(PURPOSE_OIDS[purpose]) !== false) continue;
+    if (own === undefined || servesPurpose(own, purpose)) continue;
     const text = `the certificate in ${certFile} will be rejected: its extendedKeyUsage lacks ${purpose}`;
     report(certName, text, true);
   }

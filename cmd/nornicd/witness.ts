@@ -4,7 +4,7 @@ import { PROBLEMS } from "../../pkg/admin/http/problem.js";
 import { problemsBody } from "../../pkg/admin/http/routes/health-body.js";
 import { Access } from "../../pkg/admin/listeners/access.js";
 import { authenticationOf } from "../../pkg/admin/listeners/authentication.js";
-import { clientTlsOf } from "../../pkg/admin/listeners/client-tls.js";
+import { clientTlsOf, renewedClientTls } from "../../pkg/admin/listeners/client-tls.js";
 import { HttpPort } from "../../pkg/admin/listeners/http-port.js";
 import { originPolicyOf } from "../../pkg/admin/listeners/origin-policy.js";
 import { type ProbedNode, parseTarget, probe } from "../../pkg/admin/listeners/probes.js";
@@ -59,9 +59,10 @@ export async function startWitness(config: Config, logger: Logger): Promise<Runn
       "http",
     );
     const pages: Pages = { witness, metricsText, access, problems: () => [] };
+    let tls = config.http.enabled ? clientTlsOf(config) : undefined;
     const port = config.http.enabled
       ? new HttpPort(
-          { ...deps, limits: LIMITS, tls: clientTlsOf(config) },
+          { ...deps, limits: LIMITS, tls },
           (request, response) => void serve(pages, request, response),
         )
       : undefined;
@@ -83,11 +84,12 @@ export async function startWitness(config: Config, logger: Logger): Promise<Runn
       clusterAddress: formatHostPort(witness.address),
       failed: witness.failed,
       reload: async (next) => {
-        const tls = clientTlsOf(next);
+        const renewed = renewedClientTls(next, tls);
         const policy = authenticationOf(next);
         await witness.renew(next);
         access.reload(policy);
-        port?.reloadTls(tls);
+        port?.reloadTls(renewed);
+ tls = renewed;
         gauges.readCertificates(next);
       },
       reportProblems: (source) => {

@@ -10,7 +10,7 @@ import { clusterDeps } from "./cluster-deps.js";
 import { FrontEndAddresses } from "./front-end-addresses.js";
 import type { AdminExtension } from "./http/admin-server.js";
 import { authenticationOf } from "./listeners/authentication.js";
-import { checkClientTls, clientTlsOf } from "./listeners/client-tls.js";
+import { clientTlsOf, renewedClientTls } from "./listeners/client-tls.js";
 import { listenAdmin } from "./listeners/listen-http.js";
 import { RequestMemory } from "./memory/request-memory.js";
 import { Monitoring } from "./monitoring/monitoring.js";
@@ -45,7 +45,7 @@ export interface AdminListener {
 /** Opens the admin listener of a replicator that runs without the database's server. */
 export async function openAdminListener(node: AdminListenerDeps): Promise<AdminListener> {
   const { config, nodeId, replicator, logger } = node;
-  const tls = clientTlsOf(config);
+  let tls = clientTlsOf(config);
   const monitoring = new Monitoring();
   const deps = {
     nodeId,
@@ -84,11 +84,11 @@ export async function openAdminListener(node: AdminListenerDeps): Promise<AdminL
       },
       prepareReload() {
         const policy = authenticationOf(config);
-        const renewed = clientTlsOf(config);
-        checkClientTls(renewed);
+        const renewed = renewedClientTls(config, tls);
         return () => {
           service.authenticator.reload(policy);
           if (renewed !== undefined) http?.reloadTls(renewed);
+ tls = renewed;
           monitor.gauges.readCertificates(config);
         };
       },

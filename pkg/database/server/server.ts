@@ -3,7 +3,7 @@ import { FrontEndAddresses } from "../../admin/front-end-addresses.js";
 import type { ListenerDeps } from "../../admin/http/listener.js";
 import { advertised, publicUrl } from "../../admin/listeners/advertised.js";
 import { authenticationOf } from "../../admin/listeners/authentication.js";
-import { type ClientTls, checkClientTls, clientTlsOf } from "../../admin/listeners/client-tls.js";
+import { type ClientTls, checkClientTls, clientTlsOf, renewedClientTls } from "../../admin/listeners/client-tls.js";
 import { type HttpListener, listenAdmin, listenHttp } from "../../admin/listeners/listen-http.js";
 import type { Monitoring } from "../../admin/monitoring/monitoring.js";
 import { closeAllInOrder, type NodeId, once } from "../../base/index.js";
@@ -89,7 +89,7 @@ export async function startServer(
   try {
     const components = await openComponents(node, monitoring, { plan, ownsProcess }, opened);
     if (servesClients(config)) components.service.watchUsers();
-    const tls = servesClients(config) ? clientTlsOf(config) : undefined;
+    let tls = servesClients(config) ? clientTlsOf(config) : undefined;
     const bolt = await startBolt(config, { ...components, tls }, logger, options);
     if (bolt !== null) opened.push(() => bolt.close());
     const sql = config.sql.enabled ? await listenSql(config, { ...components, logger, tls }) : null;
@@ -113,12 +113,13 @@ export async function startServer(
       clusterAddress: isClustered ? formatHostPort(config.cluster.advertise) : null,
       reload: async (next) => {
         checkCredentials(next);
-        const renewed = tls && clientTlsOf(next);
+        const renewed = tls && renewedClientTls(next, tls);
         const policy = servesClients(config) ? authenticationOf(next) : undefined;
         if (isClustered) await replicator.renew(toPeerCredentials(next));
         if (policy) components.service.authenticator.reload(policy);
         if (renewed !== undefined)
           for (const one of [http, admin, bolt, sql]) one?.reloadTls(renewed);
+ tls = renewed ?? tls;
         components.monitor?.gauges.readCertificates(next);
       },
       reportProblems: (source) => reportStateProblems(replicator, source),

@@ -12,3 +12,10 @@ export function toCertificates(text: string): readonly X509Certificate[] {
 
 /** Expiry as Unix time in milliseconds. */
 export const expiryOf = (certificate: X509Certificate): number => Date.parse(certificate.validTo);
+
+const PURPOSE_OIDS = { serverAuth: "1.3.6.1.5.5.7.3.1", clientAuth: "1.3.6.1.5.5.7.3.2" } as const;
+export type Purpose = keyof typeof PURPOSE_OIDS;
+
+/** Tests the extended key usage. A certificate without one serves any purpose. */
+export const servesPurpose = (certificate: X509Certificate, purpose: Purpose): boolean =>
+  certificate.keyUsage?.includes(PURPOSE_OIDS[purpose]) !== false;

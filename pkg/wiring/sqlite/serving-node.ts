@@ -1,6 +1,6 @@
 import { SERVICE_LIMITS } from "../../admin/limits.js";
 import { authenticationOf } from "../../admin/listeners/authentication.js";
-import { clientTlsOf } from "../../admin/listeners/client-tls.js";
+import { clientTlsOf, renewedClientTls } from "../../admin/listeners/client-tls.js";
 import { originPolicyOf } from "../../admin/listeners/origin-policy.js";
 import type { MemoryMonitor } from "../../admin/memory/memory-monitor.js";
 import { monitorProcess, planOfBudget } from "../../admin/memory/process-budget.js";
@@ -73,7 +73,7 @@ export class ServingNode extends SqliteNode {
       const hint = "set NORNICDB_AUTH or NORNICDB_AUTH_TOKENS_FILE, or listen on 127.0.0.1";
       throw new ReplicationError("INVALID", message, { field: "NORNICDB_HRANA_ADDR", hint });
     }
-    const tls = clientTlsOf(config);
+    let tls = clientTlsOf(config);
     const program = threadProgram("sqlite-reader-worker", import.meta.url);
     // In an application, the budget limits the listener and its readers, but not the process.
     const ofProcess = processMemoryPlan();
@@ -108,9 +108,11 @@ export class ServingNode extends SqliteNode {
     this.listener = server;
     this.hranaUrl = url;
     const logger = this.#deps.logger.child({ component: "hrana" });
-    this.#watcher = watchSecretFiles(config, { ...this.#deps, logger, digests }, () =>
-      server.reload(authenticationOf(config), clientTlsOf(config)),
-    );
+    this.#watcher = watchSecretFiles(config, { ...this.#deps, logger, digests }, () => {
+      const renewed = renewedClientTls(config, tls);
+      server.reload(authenticationOf(config), renewed);
+      tls = renewed;
+    });
     reportStateProblems(this.#deps.replicator, this.#watcher.problems);
     logger.log("info", "hrana_listening", "The listener for libSQL clients is open", {
       url,
