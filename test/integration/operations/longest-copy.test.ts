@@ -215,6 +215,9 @@ it("recovers a cluster whose logs are all corrupt, also with settings that name 
   const cluster = await deploy("raft");
   const [a, ...others] = cluster.members as Three;
   const requestId = await writeAndArchive(cluster);
+  const { commitIndex } = await cluster.leader.handle.health();
+  for (const { handle } of cluster.members)
+    await expect.poll(async () => (await handle.health()).durableIndex).toBeGreaterThanOrEqual(commitIndex);
   await cluster.crash();
   for (const { dataDir } of cluster.members) corruptRecord(dataDir, requestId);
   const job = { NORNICDB_CLUSTER_RAFT_PEERS: "", NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "false" };

@@ -210,7 +210,7 @@ describe.each(["raft", "ha_standby"] as const)(
       expect(await totals(db)).toEqual(ACKNOWLEDGED);
       const admin = leader.replicator as RaftReplicator;
       await untilPeersFollow(() => admin.health());
-      await admin.transferLeadership(db.replicator.nodeId());
+      await admin.transferLeadership({ target: db.replicator.nodeId() });
       // A new primary refuses writes until the old one responds as its standby.
       await until("it leads", async () => db.replicator.isLeader());
       await untilServing([db]);

@@ -157,7 +157,7 @@ describe("a pair of processes", () => {
       await pair.leads("b");
       expect(await pair.health("a")).toMatchObject({ role: "standby", leader_id: "b" });
       const more = await written("b", 20, "y");
-      await until("they are there", () => pair.has("a", "y19"));
+      for (const id of more) await until(`a has ${id}`, () => pair.has("a", id));
       await expectAll("a", [...ids, ...more]);
       expect(await pair.has("a", "y0", "QUORUM")).toBe(true);
       const verified = await nornicctl("b", "verify");

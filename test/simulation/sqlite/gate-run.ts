@@ -129,7 +129,7 @@ async function injectFault(cluster: SqliteCluster, workload: Workload): Promise<
   else {
     await Promise.allSettled([admin().transferLeadership()]);
     await delay(cluster.time, 50);
-    await Promise.allSettled([admin(cluster.leader).transferLeadership(victim.name)]);
+    await Promise.allSettled([admin(cluster.leader).transferLeadership({ target: victim.name })]);
   }
 }
 
