@@ -130,6 +130,18 @@ describe.each(MIXED)("a cluster with a member on %s", requires("history"), (rele
       expect(await cluster.leader()).toBe(leader);
     });
 
+    it("a bulk load through any member reaches all of them", async () => {
+      const label = `Bulk_${leader}`;
+      const members = clients.slice(0, IDS.length);
+      const load = `UNWIND range(1, 300) AS k CREATE (:${label} {k: k})-[:R {k: 2 * k}]->({k: -k})`;
+      for (const { bolt } of members) await runCypher(bolt, load);
+      await catchUp(cluster);
+      const read = `MATCH (a:${label})-[r]->(b) RETURN a.k AS k, r.k, b.k, count(*) ORDER BY k`;
+      const keys = Array.from({ length: 300 }, (_, at) => at + 1);
+      for (const { bolt } of members)
+        expect(await runCypher(bolt, read)).toEqual(keys.map((k) => [k, 2 * k, -k, IDS.length]));
+    });
+
     it("every Cypher transfer takes effect exactly once", async () => {
       const label = `Account_${leader}`;
       const create = `UNWIND [${ACCOUNTS}] AS id CREATE (:${label} {id: id, balance: 0})`;
