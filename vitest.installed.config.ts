@@ -5,6 +5,7 @@ export default defineConfig({
   test: {
     include: ["test/installed/*.test.ts", "test/integration/tutorial-docs.test.ts"],
     reporters: ["default", "./tools/summary-reporter.mjs"],
+    expect: { poll: { timeout: 60_000 } },
     testTimeout: 600_000,
     hookTimeout: 120_000,
     fileParallelism: false,

@@ -105,7 +105,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
   });
 
   // The slowest cases come first.
-  describe.concurrent("each fault fires its own alerts and no others", () => {
+  describe.concurrent("each fault fires its own alerts, and no others except those by severity", () => {
     it("one of three members is killed, then a second", async () => {
       await using cluster = await three("killed");
       const load = under(() => cluster.running());
@@ -228,7 +228,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       await prometheus.waitForAlerts(
         "behind",
         [`NornicNodeBehind: behind-${follower.id} has * entries to apply: its reads are stale`],
-        [`NornicNotReady: behind-${follower.id} is not ready: the check storage fails`],
+        ["storage", "log"].map((check) => `NornicNotReady: behind-${follower.id} is not ready: the check ${check} fails`),
       );
       await stop();
     });

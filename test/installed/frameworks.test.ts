@@ -7,6 +7,7 @@ import { testDirectory } from "../harness/access.js";
 import { ROOT } from "../harness/nornicd.js";
 import { inTerminal, POLLS_MAX, saveFiles } from "../harness/runbooks/project.js";
 import { until } from "../harness/until.js";
+import { expectHealthy } from "../harness/verdicts.js";
 
 const cwd = process.env.INSTALLED_PROJECT as string;
 const at = (file: string): string => path.join(cwd, file);
@@ -103,6 +104,11 @@ it.each([1, 3])(
       await run("npx pm2 reload visits --parallel 1");
       await waitForMembers();
       expect(await post()).toBe(2);
+      const members = Array.from({ length: count }, (_, n) => {
+        const url = `http://127.0.0.1:${7474 + n}`;
+        return { url, env: { NORNICDB_DATA_DIR: at(`data/n${n}`) }, args: ["--endpoint", url] };
+      });
+      await expectHealthy(members);
       await run("npx pm2 jlist > processes.json");
       const processes = JSON.parse(readFileSync(at("processes.json"), "utf8"));
       expect(processes.map(({ pm2_env }) => [pm2_env.status, pm2_env.restart_time])).toEqual(

@@ -6,6 +6,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { freePorts, spawnServer } from "../../../cmd/testing/launcher/index.js";
 import { testDirectory } from "../../harness/access.js";
 import { issueCertificate, makeAuthority } from "../../harness/certificates.js";
+import { httpRequest } from "../../harness/http-request.js";
 import { NORNICD, ROOT } from "../../harness/nornicd.js";
 import { KEYS, SeaweedProcess } from "../../harness/peers/seaweed-process.js";
 import { requires } from "../../harness/prerequisites.js";
@@ -111,6 +112,27 @@ it("the guide's primary region", async () => {
     [1, 2, 3].map((n) => onMachine(region + n, yaml.replace(/(?<=(addr|node_id): ..)1/g, `${n}`))),
   );
   await expectHealthy(await deploy(nodes));
+});
+
+it("a node that restores at start, before and after a redeployment", repetition(), async () => {
+  const NORNICDB_BACKUP_URL = `file://${testDirectory()}/main`;
+  for (const status of [201, 200]) {
+    const env = { NORNICDB_BACKUP_URL, NORNICDB_BACKUP_RESTORE_IF_EMPTY: "true" };
+    const [node] = await deploy([inContainer({ ...env, NORNICDB_CLUSTER_NODE_ID: "n1" })]);
+    expect(await httpRequest(`${node.url}/nodes/ada`, "PUT", {})).toMatchObject({ status });
+    await expectHealthy([node]);
+  }
+});
+
+it("a SQLite server with an admin listener", repetition(), async () => {
+  const address = `127.0.0.1:${await freePorts(1)}`;
+  const env = {
+    NORNICDB_DATA_DIR: testDirectory(),
+    NORNICDB_HRANA_ADDR: "127.0.0.1:0",
+    NORNICDB_ADMIN_ADDR: address,
+  };
+  await serve(env, "sqlite");
+  await expectHealthy([{ url: `http://${address}`, env }]);
 });
 
 it("SQLite servers without an admin listener", repetition(), async () => {

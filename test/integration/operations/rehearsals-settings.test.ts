@@ -17,6 +17,7 @@ const TOKEN = "token-of-the-operator";
 const FILES = {
   NORNICDB_CONFIG: "scrub_interval: 1h",
   NORNICDB_CLUSTER_SECRET_FILE: "the secret of this cluster",
+  NORNICDB_CLUSTER_PREVIOUS_SECRET_FILE: "the former secret of this cluster",
   NORNICDB_AUTH_TOKENS_FILE: `admin ops ${TOKEN}`,
   NORNICDB_BACKUP_ENCRYPTION_KEY_FILE: "k".repeat(32),
 };
@@ -28,6 +29,7 @@ const FILE_DEFECTS = [
   ["NORNICDB_CONFIG", null, /settings_changed.*missing/],
   ["NORNICDB_CLUSTER_SECRET_FILE", "short", /secret_not_loaded.*secret_file/],
   ["NORNICDB_CLUSTER_SECRET_FILE", null, /secret_not_loaded.*missing/],
+  ["NORNICDB_CLUSTER_PREVIOUS_SECRET_FILE", "short", /secret_not_loaded.*previous_secret_file/],
   ["NORNICDB_AUTH_TOKENS_FILE", "invalid", /secret_not_loaded.*auth_tokens_file/],
   ["NORNICDB_BACKUP_ENCRYPTION_KEY_FILE", null, /secret_not_loaded.*encryption_key_file/],
 ] as const;
@@ -54,6 +56,21 @@ for (const [at, [name, text, verdict]] of FILE_DEFECTS.entries())
       await expectSurvival(cluster);
     },
   );
+
+it("another secret on one member is reported before the failover fails", repetition(), async () => {
+  const cluster = await prepare("raft");
+  const valid = FILES.NORNICDB_CLUSTER_SECRET_FILE;
+  addFiles(cluster, { NORNICDB_CLUSTER_SECRET_FILE: valid });
+  await cluster.start();
+  const { leader, follower } = cluster;
+  writeFileSync(follower.env.NORNICDB_CLUSTER_SECRET_FILE, "the secret of another cluster");
+  await expect.poll(() => problemsOf(leader)).toMatch(/member_refused.*secret/);
+  await loseLeader(cluster);
+  await expect(follower.read({ level: "LEADER" })).rejects.toThrow();
+  expect(cluster.leaders).toEqual([]);
+  writeFileSync(follower.env.NORNICDB_CLUSTER_SECRET_FILE, valid);
+  await expectSurvival(cluster);
+});
 
 it("doctor examines members that have no admin listener", async () => {
   const cluster = await prepare("raft");

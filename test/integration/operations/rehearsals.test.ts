@@ -86,7 +86,8 @@ describe("a renewed certificate", async () => {
       const cluster = await deploy();
       const { leader, follower } = cluster;
       install(follower, await issue(follower.id));
-      await expect.poll(() => problemsOf(follower)).toMatch(verdict);
+      // The timeout ends before the first periodic rehearsal, so the reload must start one.
+      await expect.poll(() => problemsOf(follower), { timeout: 40_000 }).toMatch(verdict);
       expect(await doctor(follower)).toMatch(/^exit 2\n/);
       expect(await doctor(leader)).toMatch(verdict);
       expect(await follower.httpStatus("/readyz")).toBe(200);
@@ -99,6 +100,20 @@ describe("a renewed certificate", async () => {
       await expectSurvival(cluster);
     },
   );
+
+  it("that expires in use is reported before the restart fails", repetition(), async () => {
+    const cluster = await deploy();
+    const { leader, follower } = cluster;
+    install(follower, await having({ notAfterDate: new Date(Date.now() + 15_000) })(follower.id));
+    await expect.poll(() => follower.logged("reloaded")).toHaveLength(1);
+    await expect.poll(() => doctor(leader), { interval: 2_000 }).toMatch(/handshake_failed.*expired/i);
+    await cluster.put(follower);
+    await follower.stop();
+    await follower.start();
+    await expect.poll(() => problemsOf(leader, follower)).toMatch(/member_refused.*cert/);
+    install(follower, await issueCertificate(authority, follower.id));
+    await expectSurvival(cluster);
+  });
 
   it("without a defect passes, and so do the events", repetition(), async () => {
     const cluster = await deploy();

@@ -66,6 +66,31 @@ it("DR-50 a firewall that keeps open connections is reported until it is correct
   expect(await problems(nodes, "ab")).toEqual([]);
 });
 
+it("DR-50 a firewall that stays in place fails the failover after a restart", async () => {
+  const nodes = await startPair();
+  nodes.network.setLink("b", "w", { refuse: true });
+  await nodes.time.advance(DETECTION_MS);
+  expect(await problems(nodes, "ab")).toEqual(["b arbiter_unusable"]);
+  await nodes.start(["b"], pairSettings({ HA_ROLE: "standby" }));
+  await nodes.time.advance(6_000);
+  expect(await writeAfterLossOfA(nodes)).not.toBe("ok");
+});
+
+it.each([
+  ["sync_mode", {}, { HA_SYNC_MODE: "sync" }],
+  ["sync_fallback", { HA_SYNC_MODE: "sync", HA_SYNC_FALLBACK: "async:2s" }, { HA_SYNC_MODE: "sync" }],
+  ["arbiter", {}, { HA_ARBITER: "peer" }],
+  ["partition_policy", { HA_ARBITER: "peer", HA_PARTITION_POLICY: "availability" }, { HA_ARBITER: "peer" }],
+])("a standby with another %s reports it before the failover fails", async (name, ofPair, own) => {
+  const nodes = await startPair(ofPair);
+  await nodes.start(["b"], pairSettings({ ...own, HA_ROLE: "standby" }));
+  await nodes.time.advance(12_000);
+  expect((await nodes.health("b")).problems).toContainEqual(
+    expect.objectContaining({ code: "settings_differ", cause: expect.stringContaining(name) }),
+  );
+  expect(await writeAfterLossOfA(nodes)).not.toBe("ok");
+});
+
 it("a stopped member is reported only by the leader, which logs its failed health check", async () => {
   const nodes = await startRaft();
   nodes.kill("c");
