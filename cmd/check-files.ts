@@ -11,12 +11,16 @@ import {
   type SettingName,
 } from "../pkg/config/index.js";
 import { readText } from "../pkg/config/read-text.js";
-import { expiryOf, type Purpose, servesPurpose, toCertificates } from "../pkg/runtime/node/certificates.js";
+import {
+  expiryOf,
+  type Purpose,
+  servesPurpose,
+  toCertificates,
+} from "../pkg/runtime/node/certificates.js";
 
 const DAY_MS = 86_400_000;
 /** Warn about certificates that expire within this many days. */
 const EXPIRY_WARNING_DAYS = 30;
-
 
 type Report = (setting: SettingName, sentence: string, warning?: true) => void;
 

@@ -89,7 +89,7 @@ export async function startWitness(config: Config, logger: Logger): Promise<Runn
         await witness.renew(next);
         access.reload(policy);
         port?.reloadTls(renewed);
- tls = renewed;
+        tls = renewed;
         gauges.readCertificates(next);
       },
       reportProblems: (source) => {

@@ -88,7 +88,7 @@ export async function openAdminListener(node: AdminListenerDeps): Promise<AdminL
         return () => {
           service.authenticator.reload(policy);
           if (renewed !== undefined) http?.reloadTls(renewed);
- tls = renewed;
+          tls = renewed;
           monitor.gauges.readCertificates(config);
         };
       },

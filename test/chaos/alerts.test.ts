@@ -228,7 +228,9 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       await prometheus.waitForAlerts(
         "behind",
         [`NornicNodeBehind: behind-${follower.id} has * entries to apply: its reads are stale`],
-        ["storage", "log"].map((check) => `NornicNotReady: behind-${follower.id} is not ready: the check ${check} fails`),
+        ["storage", "log"].map(
+          (check) => `NornicNotReady: behind-${follower.id} is not ready: the check ${check} fails`,
+        ),
       );
       await stop();
     });

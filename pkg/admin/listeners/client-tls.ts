@@ -33,7 +33,10 @@ export function checkClientTls(tls: ClientTls | undefined): void {
  * Reads the TLS files for a reload.
  * @throws if they are unusable, or if clients would reject their certificate but not the current one
  */
-export function renewedClientTls(config: Config, current: ClientTls | undefined): ClientTls | undefined {
+export function renewedClientTls(
+  config: Config,
+  current: ClientTls | undefined,
+): ClientTls | undefined {
   const next = clientTlsOf(config);
   checkClientTls(next);
   const defect = next && current && !defectOf(current) && defectOf(next);

@@ -3,7 +3,12 @@ import { FrontEndAddresses } from "../../admin/front-end-addresses.js";
 import type { ListenerDeps } from "../../admin/http/listener.js";
 import { advertised, publicUrl } from "../../admin/listeners/advertised.js";
 import { authenticationOf } from "../../admin/listeners/authentication.js";
-import { type ClientTls, checkClientTls, clientTlsOf, renewedClientTls } from "../../admin/listeners/client-tls.js";
+import {
+  type ClientTls,
+  checkClientTls,
+  clientTlsOf,
+  renewedClientTls,
+} from "../../admin/listeners/client-tls.js";
 import { type HttpListener, listenAdmin, listenHttp } from "../../admin/listeners/listen-http.js";
 import type { Monitoring } from "../../admin/monitoring/monitoring.js";
 import { closeAllInOrder, type NodeId, once } from "../../base/index.js";
@@ -119,7 +124,7 @@ export async function startServer(
         if (policy) components.service.authenticator.reload(policy);
         if (renewed !== undefined)
           for (const one of [http, admin, bolt, sql]) one?.reloadTls(renewed);
- tls = renewed ?? tls;
+        tls = renewed ?? tls;
         components.monitor?.gauges.readCertificates(next);
       },
       reportProblems: (source) => reportStateProblems(replicator, source),

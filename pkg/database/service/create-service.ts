@@ -311,7 +311,9 @@ class NodeService extends NodeAdminService implements Service {
     const form = formOf(options);
     const packs = mayHaveFloats(valid) && (await this.allows("packedVectors"));
     const toBatch = async (): Promise<CreationBatch | undefined> =>
-      form === "plain" && (await this.allows("creationBatches")) ? encodeCreations(valid) : undefined;
+      form === "plain" && (await this.allows("creationBatches"))
+        ? encodeCreations(valid)
+        : undefined;
     const batch = options.omitsResults && (await toBatch());
     if (batch) return batch;
     try {

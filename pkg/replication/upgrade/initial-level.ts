@@ -178,7 +178,10 @@ export class InitialLevel {
 }
 
 /** Whether the log is complete, and holds neither a command nor a format level up to `end`. */
-export function isNewLog(log: Pick<LogStore, "base" | "last" | "read">, end: LogIndex = log.last.index): boolean {
+export function isNewLog(
+  log: Pick<LogStore, "base" | "last" | "read">,
+  end: LogIndex = log.last.index,
+): boolean {
   if (log.base.index > 0 || end > log.last.index) return false;
   for (let next = 1; next <= end; ) {
     const entries = log.read(next as LogIndex, end, SCAN_BYTES);

@@ -217,7 +217,9 @@ it("recovers a cluster whose logs are all corrupt, also with settings that name 
   const requestId = await writeAndArchive(cluster);
   const { commitIndex } = await cluster.leader.handle.health();
   for (const { handle } of cluster.members)
-    await expect.poll(async () => (await handle.health()).durableIndex).toBeGreaterThanOrEqual(commitIndex);
+    await expect
+      .poll(async () => (await handle.health()).durableIndex)
+      .toBeGreaterThanOrEqual(commitIndex);
   await cluster.crash();
   for (const { dataDir } of cluster.members) corruptRecord(dataDir, requestId);
   const job = { NORNICDB_CLUSTER_RAFT_PEERS: "", NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "false" };

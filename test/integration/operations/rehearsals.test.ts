@@ -106,7 +106,9 @@ describe("a renewed certificate", async () => {
     const { leader, follower } = cluster;
     install(follower, await having({ notAfterDate: new Date(Date.now() + 15_000) })(follower.id));
     await expect.poll(() => follower.logged("reloaded")).toHaveLength(1);
-    await expect.poll(() => doctor(leader), { interval: 2_000 }).toMatch(/handshake_failed.*expired/i);
+    await expect
+      .poll(() => doctor(leader), { interval: 2_000 })
+      .toMatch(/handshake_failed.*expired/i);
     await cluster.put(follower);
     await follower.stop();
     await follower.start();

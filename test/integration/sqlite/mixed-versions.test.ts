@@ -24,7 +24,8 @@ it("VF-23 keeps the values of a leader whose SQLite version is in the minority",
   const [newer] = nodes;
   await Promise.all(nodes.map((node) => node.call("ready")));
   const leader = await leaderOf(nodes);
-  if (leader !== newer) await leader.call("transferLeadership", { target: await newer.call("nodeId") });
+  if (leader !== newer)
+    await leader.call("transferLeadership", { target: await newer.call("nodeId") });
   await leaderOf([newer]);
   const after = await newer.call("execute", "INSERT INTO t VALUES (pi())", [], PATIENT);
   expect(await newer.call("verify")).toMatchObject({ result: "equal" });

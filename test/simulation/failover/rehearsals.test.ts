@@ -78,9 +78,17 @@ it("DR-50 a firewall that stays in place fails the failover after a restart", as
 
 it.each([
   ["sync_mode", {}, { HA_SYNC_MODE: "sync" }],
-  ["sync_fallback", { HA_SYNC_MODE: "sync", HA_SYNC_FALLBACK: "async:2s" }, { HA_SYNC_MODE: "sync" }],
+  [
+    "sync_fallback",
+    { HA_SYNC_MODE: "sync", HA_SYNC_FALLBACK: "async:2s" },
+    { HA_SYNC_MODE: "sync" },
+  ],
   ["arbiter", {}, { HA_ARBITER: "peer" }],
-  ["partition_policy", { HA_ARBITER: "peer", HA_PARTITION_POLICY: "availability" }, { HA_ARBITER: "peer" }],
+  [
+    "partition_policy",
+    { HA_ARBITER: "peer", HA_PARTITION_POLICY: "availability" },
+    { HA_ARBITER: "peer" },
+  ],
 ])("a standby with another %s reports it before the failover fails", async (name, ofPair, own) => {
   const nodes = await startPair(ofPair);
   await nodes.start(["b"], pairSettings({ ...own, HA_ROLE: "standby" }));

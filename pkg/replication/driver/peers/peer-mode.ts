@@ -418,7 +418,9 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
     if (this.initialLevel.isUndecided || this.initialLevel.isChoosing) return true;
     // The chosen level may be logged but not yet applied.
     const { level, log } = this.#deps;
-    return level?.current?.level !== level?.current?.newest && isNewLog(log, this.host.applied().index);
+    return (
+      level?.current?.level !== level?.current?.newest && isNewLog(log, this.host.applied().index)
+    );
   }
 
   /** The dependencies of the router that are the same in every mode. */
