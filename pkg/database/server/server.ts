@@ -117,7 +117,6 @@ export async function startServer(
       nodeId: replicator.nodeId(),
       clusterAddress: isClustered ? formatHostPort(config.cluster.advertise) : null,
       reload: async (next) => {
-        checkCredentials(next);
         const renewed = tls && renewedClientTls(next, tls);
         const policy = servesClients(config) ? authenticationOf(next) : undefined;
         if (isClustered) await replicator.renew(toPeerCredentials(next));
