@@ -6,6 +6,7 @@ import type { Arbiter } from "../ports/index.js";
 export function arbiterRehearsal(arbiter: Arbiter, primaryEpoch: number): Rehearsal {
   return {
     key: "arbiter",
+    isCostly: arbiter.isRehearsalCostly === true,
     async run(): Promise<void> {
       const record = await arbiter.rehearse?.();
       if (record === undefined || record.epoch >= primaryEpoch) return;

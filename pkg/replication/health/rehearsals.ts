@@ -12,6 +12,8 @@ const FRESH_MS = { passed: 5_000, failed: 1_000 } as const;
 export interface Rehearsal {
   /** Identifies it across rounds. */
   readonly key: string;
+  /** While nothing fails, every second periodic round omits it. */
+  readonly isCostly?: boolean;
   /** Rejects with an error whose code is `REFUSED` if the other side has responded with a refusal. */
   run(): Promise<unknown>;
   problemOf(cause: string): HealthProblem;
@@ -43,6 +45,7 @@ export class Rehearsals {
   readonly #running = new Map<string, Promise<void>>();
   #roundMs: number;
   #reloads = 0;
+  #isCostlyDue = true;
   #isClosed = false;
 
   constructor(deps: RehearsalsDeps) {
@@ -57,7 +60,9 @@ export class Rehearsals {
   tick(nowMs: number): void {
     const isReloaded = this.#reloads !== this.#deps.reloads() && this.#running.size === 0;
     const intervalMs = this.#failures.size > 0 ? RETRY_MS : INTERVAL_MS;
-    if (isReloaded || nowMs - this.#roundMs >= intervalMs) this.#startRound();
+    if (isReloaded) this.#startRound();
+    else if (nowMs - this.#roundMs >= intervalMs)
+      this.#startRound(this.#isCostlyDue || this.#failures.size > 0);
   }
 
   /** Resolves when the results are recent. */
@@ -71,8 +76,9 @@ export class Rehearsals {
     this.#isClosed = true;
   }
 
-  #startRound(): void {
+  #startRound(includesCostly = true): void {
     if (this.#isClosed) return;
+    this.#isCostlyDue = !includesCostly;
     const { clock, list, ownProblems, reloads } = this.#deps;
     this.#roundMs = clock.monotonicMs();
     if (this.#running.size === 0) this.#reloads = reloads();
@@ -82,7 +88,7 @@ export class Rehearsals {
       if (!due.some((one) => one.key === key)) this.#failures.delete(key);
     for (const rehearsal of due) {
       const { key } = rehearsal;
-      if (this.#running.has(key)) continue;
+      if (this.#running.has(key) || (rehearsal.isCostly && !includesCostly)) continue;
       this.#running.set(
         key,
         this.#run(rehearsal).finally(() => this.#running.delete(key)),

@@ -103,6 +103,8 @@ export interface Arbiter {
    * record. It changes neither the record nor the lease.
    */
   rehearse?(): Promise<LeaseRecord>;
+  /** Whether `rehearse` is a large share of the arbiter's work, and should run less often. */
+  readonly isRehearsalCostly?: boolean;
   /**
    * Calls back with the initial record and then on each change. Best effort: changes may be skipped
    * or delayed, so callers must still poll.

@@ -119,6 +119,21 @@ it("DR-50 a witness with a full disk is reported before the failover fails", asy
   expect((await nodes.health("b")).reason).toContain("the disk of the witness is full");
 });
 
+it("DR-50 a working witness is tested every two minutes, and a failing one every 5 s", async () => {
+  const nodes = await startPair();
+  const { disk } = nodes.witness;
+  const { capacityBytes } = disk;
+  await nodes.time.advance(DETECTION_MS);
+  disk.capacityBytes = 1;
+  await nodes.time.advance(60_000);
+  expect(await problems(nodes, "ab")).toEqual([]);
+  await nodes.time.advance(60_000);
+  expect(await problems(nodes, "ab")).toEqual(["a arbiter_unusable", "b arbiter_unusable"]);
+  disk.capacityBytes = capacityBytes;
+  await nodes.time.advance(6_000);
+  expect(await problems(nodes, "ab")).toEqual([]);
+});
+
 it("a standby with another witness than its primary reports it", async () => {
   const nodes = await startPair();
   const settings = pairSettings({ HA_ROLE: "standby", HA_ARBITER_ADDR: "x:7688" });

@@ -38,6 +38,7 @@ export interface WitnessArbiterDeps {
  * connection's handshake identifies it.
  */
 export class WitnessArbiter implements Arbiter {
+  readonly isRehearsalCostly = true;
   readonly #deps: WitnessArbiterDeps;
   readonly #connection: PeerConnection;
   readonly #watches = new Set<RecordWatch>();
