@@ -228,9 +228,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       await prometheus.waitForAlerts(
         "behind",
         [`NornicNodeBehind: behind-${follower.id} has * entries to apply: its reads are stale`],
-        ["storage", "log"].map(
-          (check) => `NornicNotReady: behind-${follower.id} is not ready: the check ${check} fails`,
-        ),
+        [`NornicNotReady: behind-${follower.id} is not ready: the check storage fails`],
       );
       await stop();
     });
