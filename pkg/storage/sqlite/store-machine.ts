@@ -79,7 +79,8 @@ export class StoreMachine<Rules extends StateRules, Reader> implements StateMach
     });
     const view = new ContentView(model, path, timers?.soon.bind(timers));
     this.#view = view;
-    const pace = timers && scrubPace({ clock, timers, isUrgent: () => isWalNearLimit(path) });
+    const pace =
+      timers && scrubPace({ clock, timers, isUrgent: () => isWalNearLimit(path, reserveBytes) });
     this.#scrubView = new ContentView(model, path, pace);
     this.content = {
       fix: () => {
@@ -91,7 +92,7 @@ export class StoreMachine<Rules extends StateRules, Reader> implements StateMach
       repair: (records, proof) => this.#writer.repair(records, proof),
       check: () => {
         this.#commit();
-        return this.#scrubView.check();
+        return this.#scrubView.check(reserveBytes);
       },
       mend: (found) => this.#writer.mend(found),
     };

@@ -35,7 +35,7 @@ const scrubView = new ContentView(
   scrubPace({
     clock: systemClock,
     timers: systemTimers,
-    isUrgent: () => isWalNearLimit(settings.path),
+    isUrgent: () => isWalNearLimit(settings.path, settings.diskReserveBytes),
   }),
 );
 
@@ -79,7 +79,7 @@ const handlers = {
   fix: (): Position => view.fix(),
   inspect: (query: ContentQuery) => view.inspect(query),
   unfix: () => view.close(),
-  check: () => scrubView.check(),
+  check: () => scrubView.check(settings.diskReserveBytes),
   /** Closes all connections. The next call reopens them. */
   release: () => {
     view.close();

@@ -61,11 +61,11 @@ export class ContentView {
    * Verifies all data in a snapshot of its own.
    * @throws StateMachineError `STORAGE_FULL` if the snapshot makes the -wal file grow too large
    */
-  async check(): Promise<ContentCheck> {
+  async check(diskReserveBytes?: number): Promise<ContentCheck> {
     this.fix();
     const connection = this.#opened();
     const pause = this.#pauseOn(connection);
-    const checkWalGrowth = walGrowthGuard(this.#path);
+    const checkWalGrowth = walGrowthGuard(this.#path, diskReserveBytes);
     try {
       return await checkStore(connection, this.#model, () => pause().then(checkWalGrowth));
     } finally {

@@ -1,7 +1,8 @@
 import { mkdtempSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { expect, it, onTestFinished } from "vitest";
-import { isWalNearLimit, scrubPace } from "./scrub-pace.js";
+import { freeBytes } from "../../../runtime/node/volume.js";
+import { isWalNearLimit, scrubPace, walGrowthGuard } from "./scrub-pace.js";
 
 /** The share of the time that a scrub of 100 equal steps is busy. */
 function busyShare(stepMs: number, isUrgent: boolean): number {
@@ -24,19 +25,51 @@ it.each([1, 10, 100])("DR-10 a scrub with steps of %i ms uses a fifth of a core"
   expect(busyShare(stepMs, false)).toBe(0.2);
 });
 
-it("a scrub hurries once the -wal file has reached half of its limit", () => {
+it("a long pause ends when the scrub becomes urgent", () => {
+  let nowMs = 0;
+  const after = (ms, run) => {
+    nowMs += ms;
+    run();
+  };
+  const clock = { monotonicMs: () => nowMs };
+  const next = scrubPace({ clock, timers: { after }, isUrgent: () => nowMs > 1_060 });
+  nowMs = 1_000;
+  const resumed = [];
+  next(() => resumed.push(nowMs));
+  expect(resumed).toEqual([1_075]);
+});
+
+/** Makes a sparse file, which takes no disk space. */
+function resize(file: string, mib: number): void {
+  writeFileSync(file, "");
+  truncateSync(file, mib * 2 ** 20);
+}
+
+/** Returns a path, and a disk reserve that leaves 100 GiB of spare space on any volume. */
+function store() {
   const directory = mkdtempSync(`${tmpdir()}/scrub-pace-`);
   onTestFinished(() => rmSync(directory, { recursive: true }));
-  const path = `${directory}/graph.db`;
-  const resize = (file: string, mib: number) => {
-    writeFileSync(file, "");
-    truncateSync(file, mib * 2 ** 20);
-  };
+  return { path: `${directory}/graph.db`, ample: freeBytes(directory) - 100 * 2 ** 30 };
+}
+
+it("ST-120 a scrub does not count the disk reserve as space for the -wal file", () => {
+  const { path, ample } = store();
+  resize(`${path}-wal`, 4);
+  const [roomy, full] = [ample, Infinity].map((reserve) => walGrowthGuard(path, reserve));
+  expect(full).not.toThrow();
+  resize(`${path}-wal`, 5);
+  expect(roomy).not.toThrow();
+  expect(full).toThrow("grow beyond 4 MiB");
+  expect([ample, Infinity].map((reserve) => isWalNearLimit(path, reserve))).toEqual([false, true]);
+});
+
+it("a scrub hurries once the -wal file has reached half of its limit", () => {
+  const { path, ample } = store();
   resize(path, 100);
-  expect(isWalNearLimit(path)).toBe(false);
+  expect(isWalNearLimit(path, ample)).toBe(false);
   resize(`${path}-wal`, 300);
-  expect(isWalNearLimit(path)).toBe(false);
+  expect(isWalNearLimit(path, ample)).toBe(false);
   resize(`${path}-wal`, 310);
-  expect(isWalNearLimit(path)).toBe(true);
+  expect(isWalNearLimit(path, ample)).toBe(true);
   expect(busyShare(16, true)).toBe(0.8);
 });
