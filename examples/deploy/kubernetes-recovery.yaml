@@ -19,7 +19,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: nornicctl
-          image: registry.example/nornicdb:0.6.0
+          image: registry.example/nornicdb:0.7.0
           command: [sh, -c, "nornicctl __COMMAND__"]
           # The backup's URL, endpoint, region and access key id.
           envFrom:
