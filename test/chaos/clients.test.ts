@@ -3,7 +3,7 @@
  * an installation, named by `INSTALLED_PROJECT`.
  */
 
-import { readdirSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createClient } from "@libsql/client/http";
@@ -124,6 +124,15 @@ it("the table has every proxy file, and recommends only clients that always reco
   for (const { expected, isRecommended } of CLIENTS)
     for (const cell of Object.values(expected))
       expect(isRecommended ? SERVED : [...SERVED, "stalls", "reopen"]).toContain(cell);
+});
+
+it.for([
+  "examples/proxies/haproxy.cfg",
+  "examples/proxies/sqlite-haproxy.cfg",
+  "docs/operations/deploy.md",
+])("%s sets tcp-ut on each server, because HAProxy 2.6 does not inherit it", (file) => {
+  const servers = readFileSync(path.join(ROOT, file), "utf8").match(/^ +server n\d .*/gm);
+  expect(servers.filter((line) => !line.includes(" tcp-ut "))).toEqual([]);
 });
 
 it.for(["graph", "sqlite"] as const)(
