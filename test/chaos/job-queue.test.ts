@@ -20,7 +20,9 @@ const installed = path.join(app, "node_modules/nornic-replication");
 /** Unpacks the package. Its dependencies are the checkout's, which spares a compilation. */
 beforeAll(() => {
   const pack = ["pack", "--json", "--ignore-scripts", "--pack-destination", app];
-  const [{ filename }] = JSON.parse(execFileSync("npm", pack, { cwd: ROOT, encoding: "utf8" }));
+  const [{ filename }] = Object.values(
+    JSON.parse(execFileSync("npm", pack, { cwd: ROOT, encoding: "utf8" })),
+  );
   mkdirSync(installed, { recursive: true });
   execFileSync("tar", ["xf", path.join(app, filename), "--strip-components=1", "-C", installed]);
   const { dependencies } = JSON.parse(readFileSync(path.join(installed, "package.json"), "utf8"));
