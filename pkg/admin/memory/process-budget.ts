@@ -47,7 +47,7 @@ export function monitorProcess(
   { clock, timers }: Pick<RuntimeDeps, "clock" | "timers">,
   onPressure: (isUnderPressure: boolean) => void = () => {},
 ): MemoryMonitor {
-  collectOnRequest();
+  collectOnRequest(trimAllocator);
   const collect = (): Promise<void> => collectAllThreads().then(trimAllocator);
   return new MemoryMonitor({
     budgetBytes,

@@ -1,10 +1,11 @@
 import { type MessagePort, workerData } from "node:worker_threads";
 import { collectOnRequest } from "../../runtime/node/garbage-collection.js";
+import { trimAllocator } from "../../runtime/node/trim-allocator.js";
 import type { WriterWorkerData } from "../../storage/index.js";
 import { serveSharedWriter } from "../../storage/threads/serve-shared-writer.js";
 import type { ReplicationSetup } from "../../wiring/worker-messages.js";
 
-collectOnRequest();
+collectOnRequest(trimAllocator);
 
 /**
  * Entry point of the worker thread that runs the state machine and, once the node starts, the

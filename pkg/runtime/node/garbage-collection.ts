@@ -50,8 +50,11 @@ export function collectThisThread(): void {
   gc({ type: "minor" });
 }
 
-/** Makes the calling thread take part in the collections that other threads start. */
-export function collectOnRequest(): void {
+/**
+ * Makes the calling thread take part in the collections that other threads start.
+ * @param trim - returns the freed memory to the kernel, which the requesting thread may do too early
+ */
+export function collectOnRequest(trim?: () => void): void {
   if (processMemoryPlan() === undefined) return;
   const channel = new BroadcastChannel(CHANNEL);
   channel.onmessage = (event) => {
@@ -60,6 +63,7 @@ export function collectOnRequest(): void {
     if (sentNs < collectedNs) return;
     Atomics.add(active, 0, 1);
     collectThisThread();
+    trim?.();
     Atomics.sub(active, 0, 1);
   };
   channel.unref();

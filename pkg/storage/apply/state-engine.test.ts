@@ -114,5 +114,5 @@ test("reports the stages of a large command, so that their garbage can be collec
   engine.onLargeStage = (bytes) => stages.push(`${bytes >> 20} MiB`);
   const put = (t: string) => log.command([{ op: "put_node", id: "n", properties: { t } }]);
   engine.apply([put("x".repeat(5 << 20)), put("small")]);
-  expect(stages.join()).toBe("5 MiB,prepare,5 MiB,commit,5 MiB,history,prepare,commit");
+  expect(stages.join()).toBe("5 MiB,prepare,5 MiB,commit,5 MiB,history,5 MiB,prepare,commit");
 });

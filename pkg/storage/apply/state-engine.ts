@@ -180,7 +180,8 @@ const HISTORIES_MAX = 16;
 const ROW_COMMANDS_MIN = 16;
 /** Buffered effects of more characters are written in the middle of a batch. */
 const ROW_CHARS_MAX = 4 * 1024 * 1024;
-const LARGE_COMMAND_BYTES = 4 * 1024 * 1024;
+/** From this size, garbage is collected between the stages of a command. */
+export const LARGE_COMMAND_BYTES = 4 * 1024 * 1024;
 
 /**
  * The apply loop shared by all state machines. It enforces log order, deduplicates requests,
@@ -431,7 +432,10 @@ export class StateEngine<Rules extends StateRules = StateRules> {
     this.#endStage(effects.length);
     if (outcome.ok) prepared.commit(this.#digest);
     this.#endStage(effects.length);
-    if (this.#pending.chars > ROW_CHARS_MAX) this.flushRow();
+    if (this.#pending.chars > ROW_CHARS_MAX) {
+      this.flushRow();
+      this.#endStage(effects.length);
+    }
     this.#requests.advance(index, timestampMs);
     if (requestId !== "") this.#requests.add(requestId, index);
     if (outcome.ok) return { index, replayed: false, ok: true, value: outcome.value };

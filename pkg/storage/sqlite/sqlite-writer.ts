@@ -13,10 +13,9 @@ import {
 } from "../../replication/ports/index.js";
 import type { ReclaimedSpace } from "../../replication/ports/state-machine.js";
 import type { Cancel, Timers } from "../../runtime/index.js";
+import { freeCommandGarbage } from "../../runtime/node/command-garbage.js";
 import { nodeFileSystem } from "../../runtime/node/file-system.js";
-import { collectIfTight } from "../../runtime/node/garbage-collection.js";
 import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.js";
-import { trimAllocator } from "../../runtime/node/trim-allocator.js";
 import { fileBytes } from "../../state-machine/sqlite-file/file-size.js";
 import { OpenFiles } from "../../state-machine/sqlite-file/open-files.js";
 import { isFeatureEnabled } from "../apply/format-level.js";
@@ -85,8 +84,6 @@ const SYNC_INTERVAL_MS = 1_000;
 const PRUNE_FRACTION = 0.05;
 /** A larger step would delay the heartbeats of a thread that also runs replication. */
 const PRUNE_ENTRIES_MAX = 500;
-/** The copies that the writer makes of a large value, in JavaScript and in SQLite. */
-const COMMAND_COPIES = 10;
 
 /**
  * Opens the writer. On corruption, tries a local repair and retries once.
@@ -167,7 +164,7 @@ export class SqliteWriter<Rules extends StateRules> {
       const { rules } = this.#store;
       const seed = this.#connection.prepare("SELECT random() & 4294967295").pluck().get() as number;
       this.#engine = new StateEngine(rules, this.#rows, identity.rememberedRequestsMax, seed);
-      this.#engine.onLargeStage = freeGarbage;
+      this.#engine.onLargeStage = freeCommandGarbage;
       this.#beginTransaction = this.#connection.prepare("BEGIN IMMEDIATE");
       this.#commit = this.#connection.prepare("COMMIT");
       this.#checkpointer = new Checkpointer(this.#connection, options, (error) => {
@@ -674,10 +671,6 @@ export class SqliteWriter<Rules extends StateRules> {
     const pageSize = this.#pragma("page_size");
     this.#connection.pragma(`max_page_count = ${Math.floor(sizeBytesMax / pageSize)}`);
   }
-}
-
-function freeGarbage(commandBytes: number): void {
-  if (collectIfTight(COMMAND_COPIES * commandBytes)) trimAllocator();
 }
 
 async function syncWal(path: string): Promise<void> {
