@@ -12,16 +12,13 @@ export { VERSION_GUARDS as guards } from "../../storage/apply/version-guards.js"
 export { encodeRegionOperation } from "../../storage/crdt/codec/region-commands.js";
 export { keysOfCommand as keysOf } from "../../storage/graph/command-keys.js";
 
-const RULES: CommandRules = {
-  ...STORAGE_COMMAND_RULES,
-  /** Also frees the decoded copies of a large command, before the log and the writer make theirs. */
-  locksOf(payload) {
-    const locks = STORAGE_COMMAND_RULES.locksOf(payload);
-    if (payload.length >= LARGE_COMMAND_BYTES) freeCommandGarbage(payload.length);
-    return locks;
-  },
+/** Also frees the decoded copies of a large command, before the log and the writer make theirs. */
+const locksOf: CommandRules["locksOf"] = (payload) => {
+  const locks = STORAGE_COMMAND_RULES.locksOf(payload);
+  if (payload.length >= LARGE_COMMAND_BYTES) freeCommandGarbage(payload.length);
+  return locks;
 };
 
 export function openGate(host: GateHost, clock: Clock): WriteGate {
-  return new LeaderGate(host, RULES, clock);
+  return new LeaderGate(host, { ...STORAGE_COMMAND_RULES, locksOf }, clock);
 }
