@@ -34,10 +34,11 @@ export function encodeRejection({ code, message, fields }: Rejection): Required<
 export function encodeAborted(reason: Buffer): Required<Outcome> {
   const fields = envelopeFields(reason);
   const summary = fields ? `apply() threw ${fields.name}: ${fields.message}` : `${reason}`;
+  const { suspect: _, ...exception } = fields ?? { name: "Error", message: summary };
   return {
     kind: OutcomeKind.rejected,
     text: `INVALID:the command was not applied: ${summary}`,
-    error: JSON.stringify({ exception: fields ?? { name: "Error", message: summary } }),
+    error: JSON.stringify({ exception }),
   };
 }
 

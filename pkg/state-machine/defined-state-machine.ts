@@ -200,8 +200,10 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
         if (predicted !== undefined) throw predicted;
         const unmigrated = state.isMigratedBy(entry) ? this.#captureUnmigrated() : undefined;
         const result = state.apply(entry, reportProgress);
-        if (isTried && this.#trials.isConfirming(entry) && state.lastAborted?.index !== entry.index)
-          this.#endTrials(entry);
+        const aborted = state.lastAborted?.index === entry.index ? state.lastAborted : undefined;
+        if (isTried && this.#trials.isConfirming(entry) && !aborted) this.#endTrials(entry);
+        if (aborted && resumed?.command.index !== entry.index)
+          this.quarantine.onSkipped(aborted.reason, aborted.timestampMs);
         if (unmigrated !== undefined) {
           this.#unmigrated.set(state.format.version, unmigrated);
           void this.#inBackground(() => this.#saveUnmigrated());
@@ -224,17 +226,16 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
         this.#failure = error as Error;
         throw error;
       }
-      if (error !== predicted) {
-        this.#beginRebuild(error.cause);
-        this.quarantine.onException(state.callOf(command)?.[0]);
-      }
+      const isReal = error !== predicted;
+      if (isReal) this.#beginRebuild(error.cause);
+      const fields = isReal ? this.quarantine.onException(state.callOf(command)?.[0]) : undefined;
       const kind = isExhaustion(error.cause) ? "exhausted" : "repeatable";
       const done = [...(resumed?.results ?? []), ...results];
       this.#interrupted = {
         first: batch[0]?.index,
         results: done,
         command,
-        error: toAbortable(error, error === predicted ? "predicted" : kind),
+        error: toAbortable(error, isReal ? kind : "predicted", fields),
       };
       this.#deps.outcomes?.write();
       this.feed.publish(entries.slice(0, count), results);

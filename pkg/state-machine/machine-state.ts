@@ -82,7 +82,9 @@ export class MachineState<State extends object> {
   /** The fields of `initial()` that commands had removed when the snapshot was taken. */
   readonly removedFields: readonly string[];
   /** The last aborted command since the snapshot. */
-  lastAborted: { readonly timestampMs: number; readonly index: LogIndex } | undefined;
+  lastAborted:
+    | { readonly timestampMs: number; readonly index: LogIndex; readonly reason: Buffer }
+    | undefined;
   readonly #definition: AnyDefinition<State>;
   readonly #requests: RequestCache;
   #application: ApplicationState<State>;
@@ -204,7 +206,7 @@ export class MachineState<State extends object> {
 
   #rejectAborted(index: LogIndex, { data, timestampMs }: DecodedEntry): Outcome {
     if (this.#format.level < ABORT_LEVEL) return NOT_A_COMMAND;
-    this.lastAborted = { timestampMs, index };
+    this.lastAborted = { timestampMs, index, reason: data };
     return encodeAborted(data);
   }
 

@@ -41,10 +41,23 @@ export function toAborted(entry: Entry, reason: string): Entry {
   return { ...entry, payload: encodeLevel(level, replaceCommand(command, aborted), rules) };
 }
 
-/** Marks the exception of a command after which the state machine can resume its batch. */
-export function toAbortable(error: ReplicationError, kind: ExceptionKind): ReplicationError {
+/**
+ * Marks the exception of a command after which the state machine can resume its batch.
+ * @param fields - are added to the reason of the abort
+ */
+export function toAbortable(
+  error: ReplicationError,
+  kind: ExceptionKind,
+  fields?: object,
+): ReplicationError {
   const { code, message, details, cause } = error;
-  return new ReplicationError(code, message, { ...details, verdict: THROWN + kind }, { cause });
+  const exception = details.exception && { ...details.exception, ...fields };
+  return new ReplicationError(
+    code,
+    message,
+    { ...details, exception, verdict: THROWN + kind },
+    { cause },
+  );
 }
 
 export function isAbortable(error: unknown): error is ReplicationError {

@@ -62,39 +62,40 @@ describe.each(["standalone", "raft", "ha_standby"] as const)("in %s", (mode) => 
     expect(loads).toHaveBeenCalledTimes(3);
   });
 
-  it(
-    "SM-29 a stream of exceptions that no trial predicts fails no other command",
-    repetition(mode === "ha_standby"),
-    async () => {
-      const apply: Release["apply"] = (state, ...call) => {
-        structuredClone(state);
-        return store.apply(state, ...call);
-      };
-      const cluster = await ReleaseCluster.of(mode, { ...store, apply });
-      const { load } = SnapshotStore.prototype;
-      const slowLoad = vi.spyOn(SnapshotStore.prototype, "load");
-      slowLoad.mockImplementation(function (this: SnapshotStore) {
-        return delay(cluster.time, 500).then(() => load.call(this));
+  it("SM-29 a stream of exceptions that no trial predicts fails no other command", async () => {
+    const apply: Release["apply"] = (state, ...call) => {
+      structuredClone(state);
+      return store.apply(state, ...call);
+    };
+    const cluster = await ReleaseCluster.of(mode, { ...store, apply });
+    const { load } = SnapshotStore.prototype;
+    const slowLoad = vi.spyOn(SnapshotStore.prototype, "load");
+    slowLoad.mockImplementation(function (this: SnapshotStore) {
+      return delay(cluster.time, 500).then(() => load.call(this));
+    });
+    onTestFinished(() => slowLoad.mockRestore());
+    const writes: Promise<unknown>[] = [];
+    const codes = new Set<string>();
+    const fields = new Set<string>();
+    for (let at = 0; at < 60; at += 1) {
+      const node = cluster.node(cluster.names[at % cluster.names.length] as string);
+      node.apply(POISON).catch(({ code, exception = {} }) => {
+        codes.add(code);
+        for (const name of Object.keys(exception)) fields.add(name);
       });
-      onTestFinished(() => slowLoad.mockRestore());
-      const writes: Promise<unknown>[] = [];
-      const codes = new Set<string>();
-      for (let at = 0; at < 60; at += 1) {
-        const node = cluster.node(cluster.names[at % cluster.names.length] as string);
-        node.apply(POISON).catch(({ code }) => codes.add(code));
-        writes.push(node.apply(set(`k${at}`)).then(() => "applied", String));
-        await cluster.time.advance(100);
-      }
-      expect(new Set(await cluster.run(Promise.all(writes)))).toEqual(new Set(["applied"]));
-      expect([...codes].sort()).toEqual(["INVALID", "OVERLOADED"]);
-      expect(slowLoad.mock.calls.length / cluster.names.length).toBeLessThan(15);
-      expect(cluster.lines.find(({ event }) => event === "rebuilds_repeated")?.message).toContain(
-        "declare its class in errors",
-      );
-      await cluster.time.advance(4_000);
-      await expect(cluster.apply(POISON)).rejects.toMatchObject(FAILED);
-    },
-  );
+      writes.push(node.apply(set(`k${at}`)).then(() => "applied", String));
+      await cluster.time.advance(100);
+    }
+    expect(new Set(await cluster.run(Promise.all(writes)))).toEqual(new Set(["applied"]));
+    expect([...codes].sort()).toEqual(["INVALID", "OVERLOADED"]);
+    expect([...fields]).toEqual(["name", "message"]);
+    expect(slowLoad.mock.calls.length / cluster.names.length).toBeLessThan(15);
+    expect(cluster.lines.find(({ event }) => event === "rebuilds_repeated")?.message).toContain(
+      "declare its class in errors",
+    );
+    await cluster.time.advance(4_000);
+    await expect(cluster.apply(POISON)).rejects.toMatchObject(FAILED);
+  });
 
   it("SM-24 a leader that closes with such a command in flight stops no node", async () => {
     const cluster = await ReleaseCluster.of(mode, store);
