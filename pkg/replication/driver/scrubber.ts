@@ -95,7 +95,8 @@ export class Scrubber {
     const reason = messageOf(error);
     if (error instanceof StateMachineError && error.code === "STORAGE_FULL") {
       const text = "[storage] A scrub was postponed to limit the use of disk space";
-      const hint = "expected during a bulk load; the next scrub starts at the usual interval";
+      const hint =
+        "expected during a bulk load or on a nearly full disk; the next scrub starts at the usual interval";
       logger.log("warn", "storage_check_postponed", text, { reason, hint });
       return;
     }

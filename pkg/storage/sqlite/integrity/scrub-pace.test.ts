@@ -25,14 +25,17 @@ it.each([1, 10, 100])("DR-10 a scrub with steps of %i ms uses a fifth of a core"
   expect(busyShare(stepMs, false)).toBe(0.2);
 });
 
-it("a long pause ends when the scrub becomes urgent", () => {
+it.each([
+  ["the scrub becomes urgent", () => true],
+  ["its files cannot be examined", () => freeBytes("")],
+])("a long pause ends when %s", (_, later) => {
   let nowMs = 0;
   const after = (ms, run) => {
     nowMs += ms;
     run();
   };
   const clock = { monotonicMs: () => nowMs };
-  const next = scrubPace({ clock, timers: { after }, isUrgent: () => nowMs > 1_060 });
+  const next = scrubPace({ clock, timers: { after }, isUrgent: () => nowMs > 1_060 && later() });
   nowMs = 1_000;
   const resumed = [];
   next(() => resumed.push(nowMs));

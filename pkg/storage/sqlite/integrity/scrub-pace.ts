@@ -29,10 +29,18 @@ export interface ScrubPaceDeps {
 export function scrubPace({ clock, timers, isUrgent }: ScrubPaceDeps): (run: () => void) => void {
   const nowMs = (): number => clock?.monotonicMs() ?? 0;
   let startedMs = nowMs();
+  const mayWait = (): boolean => {
+    try {
+      return !isUrgent();
+    } catch {
+      // An error in a timer would end the thread. The scrub's next step reports it instead.
+      return false;
+    }
+  };
   const pause = (ms: number, run: () => void): void => {
     const sliceMs = Math.min(ms, URGENCY_POLL_MS);
     timers.after(sliceMs, () => {
-      if (ms > sliceMs && !isUrgent()) return pause(ms - sliceMs, run);
+      if (ms > sliceMs && mayWait()) return pause(ms - sliceMs, run);
       startedMs = nowMs();
       run();
     });
