@@ -282,8 +282,8 @@ export class Archiver {
     const isHolder = (): boolean => "timeline" in handover.state.phase;
     for (let attempt = 1; ; attempt += 1) {
       const beganMs = clock.monotonicMs();
-      const wasReserved = this.#phase.name === "reserved";
       if (!isHolder() && this.#phase.name !== "opening") this.#enter({ name: "opening" });
+      const wasReserved = this.#phase.name === "reserved";
       if (attempt > ATTEMPTS_MAX) throw new Error("other instances claim it at the same time");
       if (this.#phase.name === "opening") {
         await handover.input({ kind: "abandoned" });

@@ -171,6 +171,22 @@ it.each([2, 3, 5, 25, 43])("BK-24 two successors settle on a slow store (%i)", a
   await expectNoLoss();
 });
 
+it("BK-24 two successors settle although their requests take equally long", async () => {
+  for (let seed = 1; seed <= 40; seed += 1) {
+    const { platform, time, accepts } = await open(CURRENT, seed);
+    const successors = [platform.add(), platform.add()];
+    for (const one of successors) Object.assign(one, { latencyMs: 60, hasJitter: false });
+    await platform.run(Promise.all(successors.map((one) => one.deploy())));
+    await time.advance(20_000);
+    expect(
+      successors.flatMap(({ events }) => events),
+      `seed ${seed}`,
+    ).not.toContain("backup_failed");
+    const results = [await accepts(successors[0]!), await accepts(successors[1]!)];
+    expect(results.sort(), `seed ${seed}`).toEqual([false, true]);
+  }
+});
+
 it("BK-23 BK-27 a takeover from an owner whose key was refused for hours is reported by both", async () => {
   const { platform, time, owner, deploy, accepts } = await open();
   await time.advance(2_000);

@@ -41,6 +41,8 @@ export class Instance {
   version: Version;
   phase: "restoring" | "starting" | "serving" | "stopping" | "stopped" | "discarded" = "restoring";
   latencyMs = 20;
+  /** Without jitter, every request takes the whole latency. */
+  hasJitter = true;
   outage = { pattern: /./, untilMs: 0 };
   trap: Trap | undefined;
   stalledUntilMs = 0;
@@ -206,10 +208,11 @@ export class Instance {
     const { BackupError } = this.version;
     const unavailable = () => new BackupError("BACKUP_UNAVAILABLE", "access denied", "retry");
     let lostResponse: string | undefined;
+    const drawLatencyMs = () => (this.hasJitter ? random.below(this.latencyMs) : this.latencyMs);
     const intercept = async (phase: string, request: string): Promise<void> => {
       if (phase === "response") {
         if (request.startsWith("PUT")) world.onStored(this, request.slice(4));
-        await delay(timers, random.below(this.latencyMs));
+        await delay(timers, drawLatencyMs());
         if (request !== lostResponse) return;
         lostResponse = undefined;
         throw unavailable();
@@ -228,7 +231,7 @@ export class Instance {
       }
       // The delay of a read's request is equivalent to that of the previous response.
       if (fault.endsWith("stall")) await delay(time, stallMs);
-      else if (request.startsWith("PUT")) await delay(time, random.below(this.latencyMs));
+      else if (request.startsWith("PUT")) await delay(time, drawLatencyMs());
     };
     const missing = new BackupError("BACKUP_MISSING", "an object is missing", "");
     return bucket.connect(intercept, () => missing);
