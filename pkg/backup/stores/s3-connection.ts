@@ -3,7 +3,7 @@ import { delay, type Random, type Timers } from "../../runtime/index.js";
 import { BackupError } from "../errors.js";
 import type { S3Access } from "./s3-access.js";
 import { s3Agent } from "./s3-agent.js";
-import { RotatingKey } from "./s3-credentials.js";
+import { type KeyPair, RotatingKey } from "./s3-credentials.js";
 import {
   hintFor,
   isClockSkewed,
@@ -52,6 +52,8 @@ export class S3Connection {
   readonly #settings: Sdk.S3ClientConfig & { readonly ignoreCache: boolean };
   #client: Sdk.S3Client;
   readonly #key: RotatingKey | undefined;
+  /** The pair with which `#client` signs. */
+  #pair: KeyPair | undefined;
   /** Attempts, and the delays between them. */
   readonly #inFlight = new Set<AbortController>();
   #isClosed = false;
@@ -65,16 +67,11 @@ export class S3Connection {
     this.#url = url;
     this.#access = access;
     this.#deps = deps;
-    const key =
-      accessKeyId && secretAccessKey
-        ? new RotatingKey({ accessKeyId, secretAccessKey }, access)
-        : undefined;
-    this.#key = key;
+    if (accessKeyId && secretAccessKey) this.#pair = { accessKeyId, secretAccessKey, version: 0 };
+    this.#key = this.#pair && new RotatingKey(this.#pair, access);
     this.#settings = {
       endpoint,
       region,
-      // The SDK caches credentials until they expire.
-      ...(key && { credentials: async () => ({ ...key.current, expiration: new Date(0) }) }),
       ...((access.ca || access.proxy) && { requestHandler: { httpsAgent: s3Agent(access) } }),
       forcePathStyle: addressing !== "virtual",
       // The SDK's retries cover neither the body of a response nor its validation.
@@ -90,7 +87,7 @@ export class S3Connection {
       // By default, the SDK reads the shared credentials and configuration files once per process.
       ignoreCache: true,
     };
-    this.#client = new deps.sdk.S3Client(this.#settings);
+    this.#client = this.#newClient({});
   }
 
   /**
@@ -134,14 +131,23 @@ export class S3Connection {
   async #withEitherKey<T>(timeoutMs: number, send: Send<T>): Promise<T> {
     const key = this.#key;
     if (key === undefined) return this.#withCredentialChain(timeoutMs, send);
-    for (let isFirst = true; ; isFirst = false) {
-      const pair = key.reload();
+    const refused: KeyPair[] = [];
+    for (let pair = key.reload(); ; ) {
+      // A client has one pair. The SDK signs asynchronously, so a pair that could change meanwhile
+      // would be credited with the response to another.
+      if (pair !== this.#pair) {
+        this.#pair = pair;
+        this.#replaceClient();
+      }
       try {
         const result = await this.#attempt(timeoutMs, send);
         key.onAccepted(pair);
         return result;
       } catch (error) {
-        if (!(refusesCredentials(error) && key.onRefused(pair) && isFirst)) throw error;
+        refused.push(pair);
+        const next = refusesCredentials(error) ? key.onRefused(refused) : undefined;
+        if (next === undefined) throw error;
+        pair = next;
       }
     }
   }
@@ -157,13 +163,19 @@ export class S3Connection {
     } catch (error) {
       if (!refusesCredentials(error)) throw error;
     }
-    if (client === this.#client) {
-      // The clients share their connections, so other requests continue.
-      const { requestHandler, systemClockOffset } = client.config;
-      const settings = { ...this.#settings, requestHandler, systemClockOffset };
-      this.#client = new this.#deps.sdk.S3Client(settings);
-    }
+    if (client === this.#client) this.#replaceClient();
     return this.#attempt(timeoutMs, send);
+  }
+
+  /** Creates a client that shares the connections of the last one, so other requests continue. */
+  #replaceClient(): void {
+    const { requestHandler, systemClockOffset } = this.#client.config;
+    this.#client = this.#newClient({ requestHandler, systemClockOffset });
+  }
+
+  #newClient(inherited: Sdk.S3ClientConfig): Sdk.S3Client {
+    const credentials = this.#pair && { credentials: { ...this.#pair } };
+    return new this.#deps.sdk.S3Client({ ...this.#settings, ...inherited, ...credentials });
   }
 
   async #pause(delayMs: number): Promise<void> {

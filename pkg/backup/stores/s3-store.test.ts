@@ -176,3 +176,28 @@ it("repeats an unanswered download within a stop's time", async () => {
   expect(String(await buffer(store.get("writer")))).toBe("x");
   expect([requests, time.monotonicMs() < 4_000]).toEqual([3, true]);
 });
+
+it("BK-26 overlapping requests keep the accepted key while the files hold a wrong one", async () => {
+  const folder = mkdtempSync(`${tmpdir()}/s3-key-`);
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const accessKeyIdFile = `${folder}/id`;
+  let onRequest = () => {};
+  const { store } = await open(
+    ({ headers }, reply) => {
+      onRequest();
+      if (headers.authorization?.includes("Credential=a/")) return reply.end(page(LAST));
+      return reply.writeHead(403).end(errorOf("InvalidAccessKeyId"));
+    },
+    { accessKeyIdFile },
+  );
+  // The file changes after a request has chosen its key, and before the SDK signs the request.
+  for (let round = 0; round < 5; round += 1) {
+    const lists = [store.list()];
+    writeFileSync(accessKeyIdFile, `mistyped-${round}`);
+    onRequest = () => lists.length < 6 && lists.push(store.list());
+    lists.push(store.list());
+    await Promise.allSettled(lists);
+    onRequest = () => {};
+    expect((await Promise.all(lists)).flat()).toEqual([]);
+  }
+});
