@@ -5,6 +5,7 @@ import { appendSkips, formatSkips, NO_REASON, NOT_SELECTED } from "./skipped-tes
 import { writeTimes } from "./test-times.mjs";
 
 const SLOWEST_FILES = 10;
+const ERROR_CHARACTERS = 2_000;
 
 /** Returns the test, the suites around it from the inside out, and its file. */
 const scopesOf = (task) => (task.type === "module" ? [task] : [task, ...scopesOf(task.parent)]);
@@ -45,6 +46,17 @@ const skipsIn = ({ name, module }) =>
 
 // biome-ignore lint/style/noDefaultExport: vitest loads the default export of a reporter
 export default class SummaryReporter {
+  /** Prints the start of each error at once. vitest prints errors only when the whole run ends. */
+  onTestCaseResult(test) {
+    const { state, errors } = test.result();
+    if (state !== "failed") return;
+    const place = `${path.relative(".", test.module.moduleId)}: ${test.fullName}`;
+    for (const { stack, message, diff = "" } of errors) {
+      const parts = [stack ?? message, diff].map((text) => `${text}`.slice(0, ERROR_CHARACTERS));
+      process.stdout.write(`Failure in ${place}\n${parts.join("\n")}\n`);
+    }
+  }
+
   onTestRunEnd(modules) {
     if (modules.length === 0) return;
     const files = modules.map((module) => ({ name: path.relative(".", module.moduleId), module }));
