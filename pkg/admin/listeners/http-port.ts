@@ -7,7 +7,7 @@ import { OpenSockets } from "../http/open-sockets.js";
 import { bind } from "./bind.js";
 import { type EncodeError, handleClientError, NOT_ENCRYPTED } from "./client-errors.js";
 import { type ClientTls, tlsOptions } from "./client-tls.js";
-import { limitPipelining } from "./pipelining.js";
+import { PipeliningLimit } from "./pipelining.js";
 
 const DRAIN_STEP_MS = 20;
 
@@ -28,12 +28,19 @@ export class HttpPort {
 
   constructor(deps: HttpPortDeps, serve: RequestListener) {
     const { limits, tls } = deps;
-    const listener = limitPipelining(limits.pipelinedRequestsMax, serve);
+    // Node.js's own responses to a missing Host and an unknown Expect would bypass this limit.
+    const pipelining = new PipeliningLimit(limits.pipelinedRequestsMax);
+    const listener = pipelining.wrap((request, response) => {
+      const lacksHost = request.httpVersion === "1.1" && request.headers.host === undefined;
+      if (lacksHost) response.writeHead(400, { connection: "close" }).end();
+      else serve(request, response);
+    });
     const options: ServerOptions = {
       headersTimeout: limits.headersTimeoutMs,
       requestTimeout: limits.requestTimeoutMs,
       keepAliveTimeout: limits.keepAliveTimeoutMs,
       connectionsCheckingInterval: Math.min(5000, limits.headersTimeoutMs),
+      requireHostHeader: false,
       noDelay: true,
       keepAlive: true,
     };
@@ -45,6 +52,10 @@ export class HttpPort {
     this.server = server;
     this.sockets = new OpenSockets(server);
     this.#deps = deps;
+    server.on(
+      "checkExpectation",
+      pipelining.wrap((_, response) => response.writeHead(417).end()),
+    );
     server.on("clientError", (error: NodeJS.ErrnoException, socket: Socket) => {
       const writable = error.code === NOT_ENCRYPTED ? this.sockets.underlying(socket) : socket;
       handleClientError(error, writable, deps.encodeError);
