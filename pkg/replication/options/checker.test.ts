@@ -1,8 +1,9 @@
 import { expect, it } from "vitest";
 import type { Logger } from "../../runtime/index.js";
+import { TRANSFER_OPTIONS } from "../client/cluster-replicator.js";
 import { READ_OPTIONS, WRITE_OPTIONS } from "./call-options.js";
 
-const CHECKERS = { read: READ_OPTIONS, write: WRITE_OPTIONS };
+const CHECKERS = { read: READ_OPTIONS, write: WRITE_OPTIONS, transfer: TRANSFER_OPTIONS };
 
 function checkTwice(call: string, given: unknown) {
   const warnings: string[] = [];
@@ -29,6 +30,7 @@ it.each([
   ["read", { after: "" }, {}],
   ["read", { after: false }, {}],
   ["read", "leader", { level: "LEADER" }],
+  ["transfer", "n2", { target: "n2" }],
   ["read", { after: "nb1:10:2" }, { after: { index: 36, term: 2 } }],
   ["read", { after: { index: "3", term: 2n } }, { after: { index: 3, term: 2 } }],
   ["read", { after: [] }, { after: { index: 0, term: 0 } }],

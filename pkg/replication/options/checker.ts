@@ -84,6 +84,7 @@ export class OptionChecker<Options extends object> {
     const timeoutMs =
       typeof given === "number" ? this.#rules.get("timeoutMs")?.parse(given) : undefined;
     if (timeoutMs !== undefined) return { timeoutMs } as Options;
+    if (typeof given === "string" && this.#rules.has("target")) return { target: given } as Options;
     const problem = `must be an object with some of ${this.#publicNames.join(", ")}`;
     const mayBeRequestId = typeof given === "string" && this.#rules.has("requestId");
     if (mayBeRequestId) throw this.#toError("options", problem);
