@@ -2,13 +2,25 @@ import path from "node:path";
 import type { Graph, PlainNode, ReplicatorHandle } from "../../../pkg/api/index.js";
 import { encodeCanonicalOperations as encode } from "../../../pkg/api/storage.js";
 import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
+import type { Page } from "../../../pkg/storage/graph/graph.js";
 import { SingleThreadStorage } from "../../../pkg/storage/sqlite/single-storage.js";
 import { type Content, type Driver, stallApply } from "./driver.js";
 
-const ALL = { limit: 1_000 };
+interface Query {
+  readonly limit: number;
+  readonly cursor: string | undefined;
+}
 
-const toContent = (nodes: readonly PlainNode[]): Content =>
-  Object.fromEntries(nodes.map(({ id, properties }) => [id, String(properties.value)]));
+async function readPages(find: (query: Query) => Promise<Page<PlainNode>>): Promise<Content> {
+  const nodes: PlainNode[] = [];
+  let cursor: string | undefined;
+  do {
+    const page = await find({ limit: 1_000, cursor });
+    nodes.push(...page.items);
+    cursor = page.cursor;
+  } while (cursor !== undefined);
+  return Object.fromEntries(nodes.map(({ id, properties }) => [id, String(properties.value)]));
+}
 
 export const graph: Driver<Graph> = {
   name: "graph",
@@ -22,7 +34,7 @@ export const graph: Driver<Graph> = {
   insert: (node, key, value, options) =>
     node.put(key, { properties: { value }, if: { exists: false } }, options),
   remove: (node, key) => node.delete(key),
-  read: async (node, options) => toContent((await node.find(ALL, options)).items),
+  read: (node, options) => readPages((query) => node.find(query, options)),
   stall: async (_, dataDir) =>
     stallApply(SingleThreadStorage.prototype, (store) => path.dirname(store.path) === dataDir),
 };
@@ -45,7 +57,7 @@ export const replicator: Driver<ReplicatorHandle> = {
   remove: (node, id) => node.replicator.apply(encode([{ op: "delete_node", id }])),
   async read(node, options) {
     const position = await node.replicator.read(options);
-    return toContent((await node.storage.findNodes(ALL, position)).items);
+    return readPages((query) => node.storage.findNodes(query, position));
   },
   stall: async (node) => stallApply(node.storage),
 };
