@@ -9,6 +9,7 @@ import type { ConnectionMemory } from "../connection-memory.js";
 import { SqliteSource } from "../graph/sqlite-source.js";
 import { PROPERTIES, propertiesSql } from "../graph/stored-properties.js";
 import { labelKey } from "../graph/tokens.js";
+import { PreparedStatements } from "./prepared-statements.js";
 import { RowOverlay } from "./row-overlay.js";
 
 type SqlValue = bigint | number | string | Uint8Array | null;
@@ -57,8 +58,6 @@ export interface SqlRows {
   close(): void;
 }
 
-/** Size limit of the prepared statement cache. */
-const PREPARED_MAX = 200;
 /** `temp_store` value that lets large sorts spill to disk. */
 const TEMPORARY_FILES = 1;
 
@@ -69,7 +68,7 @@ const TEMPORARY_FILES = 1;
 export class SqlReader {
   readonly #connection: Connection;
   readonly #memory: ConnectionMemory | undefined;
-  readonly #prepared = new Map<string, Statement>();
+  readonly #prepared: PreparedStatements;
   readonly #open = new Set<SqlRows>();
   readonly #begin: Statement;
   readonly #commit: Statement;
@@ -85,6 +84,7 @@ export class SqlReader {
     this.#connection = openConnection(path, "read");
     this.#connection.pragma("query_only = 1");
     this.#connection.pragma(`temp_store = ${TEMPORARY_FILES}`);
+    this.#prepared = new PreparedStatements(this.#connection);
     this.#begin = this.#connection.prepare("BEGIN");
     this.#commit = this.#connection.prepare("COMMIT");
     this.#source = new SqliteSource(this.#connection);
@@ -118,6 +118,7 @@ export class SqlReader {
    */
   rest(): void {
     for (const rows of [...this.#open]) rows.close();
+    this.#prepared.dropLarge();
     if (this.#connection.inTransaction) this.#commit.run();
   }
 
@@ -133,7 +134,7 @@ export class SqlReader {
    */
   query(sql: string, parameters: Readonly<Record<string, SqlValue>>): SqlRows {
     return guardRead(() => {
-      const statement = this.#statement(sql);
+      const statement = this.#prepared.get(sql);
       const iterator = statement.iterate(parameters) as IterableIterator<readonly SqlValue[]>;
       const rows: SqlRows = {
         next: () => guardRead(() => iterator.next().value as readonly SqlValue[] | undefined),
@@ -149,7 +150,7 @@ export class SqlReader {
 
   /** Runs a statement to its end. For a few rows this is much cheaper than a cursor. */
   all(sql: string, parameters: Readonly<Record<string, SqlValue>>): (readonly SqlValue[])[] {
-    return guardRead(() => this.#statement(sql).all(parameters) as (readonly SqlValue[])[]);
+    return guardRead(() => this.#prepared.get(sql).all(parameters) as (readonly SqlValue[])[]);
   }
 
   /**
@@ -186,16 +187,6 @@ export class SqlReader {
     this.#memory?.release();
     this.end();
     this.#connection.close();
-  }
-
-  /** Returns a cached statement, or a new one if the cached one has an open cursor. */
-  #statement(sql: string): Statement {
-    const known = this.#prepared.get(sql);
-    if (known !== undefined && !known.busy) return known;
-    const statement = this.#connection.prepare(sql).raw().safeIntegers() as Statement;
-    if (this.#prepared.size >= PREPARED_MAX) this.#prepared.clear();
-    this.#prepared.set(sql, statement);
-    return statement;
   }
 
   #extend({ functions, aggregates, tables, watch }: SqlExtensions): void {
