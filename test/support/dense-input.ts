@@ -20,6 +20,8 @@ const KEPT_CHARS = 1_500;
 
 export const fill = (unit: string, bytes: number): string => unit.repeat(bytes / unit.length);
 export const binary = (text: string): Buffer => Buffer.from(text, "latin1");
+/** Shortens a response. In that of a batch, a null for each skipped step follows the error. */
+const endOf = (text: string): string => text.replaceAll("null,", "").slice(-KEPT_CHARS);
 const credentials = (sender: Sender) =>
   sender === "anonymous" ? {} : { authorization: `Bearer ${tokenOf(sender)}` };
 
@@ -44,7 +46,7 @@ export function http(
     sent.on("response", (response) => {
       let text = "";
       response.on("data", (chunk) => {
-        text = (text + chunk).slice(-KEPT_CHARS);
+        text = endOf(text + chunk);
       });
       response.on("error", reject).on("end", () => resolve(`${response.statusCode} ${text}`));
     });
@@ -109,8 +111,7 @@ export function webSocket(
   return new Promise<string>((resolve) => {
     socket.on("close", (code, reason) => resolve(`closed with ${code}: ${reason}`));
     socket.on("message", (data: Buffer) => {
-      if (data.includes(`"request_id":${requests.length},`))
-        resolve(String(data).slice(-KEPT_CHARS));
+      if (data.includes(`"request_id":${requests.length},`)) resolve(endOf(String(data)));
     });
   }).finally(() => socket.terminate());
 }

@@ -5,8 +5,11 @@
  */
 
 import { createHash } from "node:crypto";
+import { once } from "node:events";
 import { mkdtempSync, writeFileSync } from "node:fs";
+import { connect } from "node:net";
 import { tmpdir } from "node:os";
+import { text as readText } from "node:stream/consumers";
 import { afterAll, beforeEach, describe, expect, it, vi } from "vitest";
 import {
   LocalCluster,
@@ -20,6 +23,7 @@ import { untilOk } from "../../harness/readiness.js";
 import {
   fill,
   http,
+  httpHead,
   postgres,
   ROLES,
   type Sender,
@@ -66,6 +70,7 @@ async function startNodes(isSqlite: boolean, budgetBytes: number) {
       NORNICDB_AUTH_TOKENS_FILE: `${directory}/tokens`,
       NORNICDB_CLUSTER_SECRET: "0123456789abcdef0123456789abcdef",
       NORNICDB_CLUSTER_RAFT_COMMIT_TIMEOUT: "60s",
+      ...(IDS.length > 1 && { NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "5s" }),
       NORNICDB_MEMORY_BYTES: String(budgetBytes),
       // Node.js chooses this heap limit in a container of the smallest budget.
       NODE_OPTIONS: "--max-old-space-size=128",
@@ -121,7 +126,9 @@ describe.each([
 
   async function checkNodes(): Promise<void> {
     for (const id of IDS) {
-      expect(await http(nodes.target("admin", "anonymous", id), "GET /livez")).toMatch(/^200/);
+      // A follower may still be applying a large entry, in the thread that the probe tests.
+      const isLive = () => http(nodes.target("admin", "anonymous", id), "GET /livez");
+      await expect.poll(isLive).toMatch(/^200/);
       expect(nodes.cluster.log(id)).not.toMatch(/out of memory|_unexpected|bolt_failed/i);
     }
   }
@@ -152,6 +159,41 @@ describe.each([
     it("runs an ordinary script whose text, once for each statement, would exceed the heap", async () => {
       const script = `SET application_name = 'a'; /* ${fill("x", 1_000)} */`.repeat(600);
       expect(await nodes.sql(`${script} SELECT 1`)).toContain("SELECT 1");
+    });
+
+    it.each([
+      ["valid requests", "host: 127.0.0.1\r\n"],
+      ["requests without a host", ""],
+      ["unknown expectations", "host: a\r\nexpect: b\r\n"],
+    ])("survives pipelined %s from many clients that arrive at once", async (_, headers) => {
+      const target = nodes.target("http", "anonymous", IDS[0]);
+      const sockets = Array.from({ length: 100 }, () => connect(target.port, "127.0.0.1"));
+      const closed = sockets.map(
+        (socket) => new Promise((resolve) => socket.on("error", () => {}).on("close", resolve)),
+      );
+      for (const socket of sockets) socket.write(httpHead(target, "GET /livez"));
+      await Promise.all(sockets.map((socket) => once(socket, "data")));
+      const last = httpHead(target, "GET /livez", { connection: "close" });
+      const text = fill(`GET /readyz HTTP/1.1\r\n${headers}\r\n`, 60_000) + last;
+      const child = nodes.cluster.node(IDS[0]).process;
+      child.kill("SIGSTOP");
+      for (const socket of sockets) socket.write(text);
+      child.kill("SIGCONT");
+      await Promise.all(closed);
+      await checkNodes();
+    });
+
+    it("answers a long pipeline completely and in order", async () => {
+      const target = nodes.target("http", "anonymous");
+      const round = [
+        httpHead(target, "GET /livez"),
+        httpHead(target, "GET /nothing"),
+        httpHead(target, "GET /livez", { expect: "more" }),
+      ];
+      const socket = connect(target.port, "127.0.0.1");
+      socket.write(`${round.join("").repeat(200)}GET /livez HTTP/1.1\r\n\r\n`);
+      const statuses = (await readText(socket)).match(/(?<=HTTP.1.1 )\d+ /g);
+      expect(statuses?.join("")).toBe(`${"200 404 417 ".repeat(200)}400 `);
     });
 
     it("directs a client of Neo4j's other paths to those that it serves", async () => {
