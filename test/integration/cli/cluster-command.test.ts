@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import neo4j, { type Driver } from "neo4j-driver";
-import { afterAll, expect, it } from "vitest";
+import { afterAll, expect, it, onTestFinished } from "vitest";
 import { freePorts } from "../../../cmd/testing/launcher/free-ports.js";
 import { rowsOf } from "../../harness/cypher-server.js";
 import { httpRequest } from "../../harness/http-request.js";
@@ -14,11 +14,7 @@ import { until } from "../../harness/until.js";
 import { repeated, scaled } from "../../support/lane-sampling.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "cluster-command-"));
-const stops: (() => Promise<unknown>)[] = [];
-afterAll(async () => {
-  for (const stop of stops) await stop();
-  rmSync(folder, { recursive: true });
-});
+afterAll(() => rmSync(folder, { recursive: true }));
 
 /** Ephemeral ports, because other tests run clusters concurrently. */
 const FREE = ["--http-port", "0", "--bolt-port", "0"];
@@ -36,11 +32,22 @@ function launch(args: readonly string[], environment: Record<string, string> = {
     });
   }
   const exited = once(child, "close").then(([code]) => code as number | null);
-  stops.push(async () => {
+  onTestFinished(async () => {
     child.kill("SIGTERM");
     await exited;
   });
   return { child, exited, out: () => out };
+}
+
+/** Launches a cluster and waits until its nodes listen, which takes long on a loaded machine. */
+async function start(args: readonly string[], environment?: Record<string, string>) {
+  const launcher = launch(args, environment);
+  const { child, exited, out } = launcher;
+  while (!/^\w+ process \d+$/m.test(out())) {
+    await Promise.race([once(child.stdout, "data"), exited]);
+    expect(child.exitCode ?? child.signalCode, out()).toBeNull();
+  }
+  return launcher;
 }
 
 /** Runs a subcommand on the cluster in `dataDir`. */
@@ -59,7 +66,7 @@ const pidOf = (id: string, out: string) =>
 it("the local cluster and a driver seeded with its leader survive a kill of that leader; it exits with 0 and restarts on its data", async () => {
   const ports = (await freePorts(3)).join(",");
   const args = ["--data-dir", folder, ...FREE, "--cluster-port", ports];
-  const cluster = launch(args);
+  const cluster = await start(args);
   await until("a node leads", async () => / leader term /.test(cluster.out()));
   const nodes = urls(cluster.out());
   expect(nodes.map(({ id }) => id)).toEqual(["n1", "n2", "n3"]);
@@ -86,7 +93,7 @@ it("the local cluster and a driver seeded with its leader survive a kill of that
   expect(await cluster.exited).toBe(0);
   expect(cluster.out()).toContain("all nodes are stopped");
 
-  const again = launch(args);
+  const again = await start(args);
   await until("a node leads", async () => / leader term /.test(again.out()));
   const [node] = urls(again.out());
   for (const id of ["before", "after"]) {
@@ -110,10 +117,10 @@ it("the local cluster and a driver seeded with its leader survive a kill of that
 it("each node of the local cluster serves SQL on its own port", async () => {
   const ports = (await freePorts(2)).join();
   const args = ["--data-dir", path.join(folder, "sql"), "--nodes", "2", ...FREE];
-  const cluster = launch([...args, "--cluster-port", ports, "--sql-port", "0"], {
+  const cluster = await start([...args, "--cluster-port", ports, "--sql-port", "0"], {
     NORNICDB_SQL_ENABLED: "true",
   });
-  await until("n2 reports", async () => /^n2 \w+ term/m.test(cluster.out()), 2_000);
+  await until("n2 reports", async () => /^n2 \w+ term/m.test(cluster.out()));
   const addresses = cluster.out().match(/(?<=^n\d )postgresql:\S+$/gm);
   expect(new Set(addresses).size).toBe(2);
   cluster.child.kill("SIGTERM");
@@ -124,7 +131,7 @@ it("a fourth node joins the local cluster", async () => {
   const ports = await freePorts(4);
   const args = ["--data-dir", path.join(folder, "join"), ...FREE, "--cluster-port"];
   const three = launch([...args, ports.slice(0, 3).join()]);
-  const fourth = launch([...args, ports.join(), "--join", "4"]);
+  const fourth = await start([...args, ports.join(), "--join", "4"]);
   await until("n4 votes", async () => /^n4 follower term \d+ ready$/m.test(fourth.out()));
   const nodes = urls(fourth.out());
   expect(nodes.map(({ id }) => id)).toEqual(["n4"]);
@@ -139,7 +146,7 @@ it("a fourth node joins the local cluster", async () => {
 it("the local pair fails over through its witness when the primary is killed", async () => {
   const ports = (await freePorts(3)).join(",");
   const args = ["--data-dir", path.join(folder, "pair"), ...FREE, "--cluster-port", ports];
-  const pair = launch(args, { NORNICDB_CLUSTER_MODE: "ha_standby" });
+  const pair = await start(args, { NORNICDB_CLUSTER_MODE: "ha_standby" });
   await until("n1 is primary", async () => /^n1 primary term/m.test(pair.out()));
   const [first, second] = urls(pair.out());
   await untilOk(`${second?.url}/sync`);
@@ -184,7 +191,7 @@ it("two regions replicate their writes to each other", async () => {
   const ports = (await freePorts(2)).join(",");
   const own = path.join(folder, "regions");
   const args = ["--mode", "multi_region", "--data-dir", own, ...FREE];
-  const regions = launch([...args, "--cluster-port", ports]);
+  const regions = await start([...args, "--cluster-port", ports]);
   const find = (id: string) => new RegExp(`^${id} (http:\\S+)$`, "m").exec(regions.out())?.[1];
   const eu = await until("there is an address", async () => find("eu1"));
   const us = await until("there is an address", async () => find("us1"));
@@ -204,13 +211,13 @@ it("an import of cities keeps a correct counter per country on every node, despi
 
   const ports = (await freePorts(3)).join(",");
   const args = ["--data-dir", path.join(folder, "cities"), ...FREE, "--cluster-port", ports];
-  const cluster = launch(args, { NORNICDB_IMPORT_DIR: folder });
+  const cluster = await start(args, { NORNICDB_IMPORT_DIR: folder });
   await until("a node leads", async () => / leader term /.test(cluster.out()));
   const address = /^n1 bolt:\/\/(\S+)$/m.exec(cluster.out())?.[1];
   const [importer, visitor] = [1, 2].map(() =>
     neo4j.driver(`neo4j://${address}`, undefined, { disableLosslessIntegers: true }),
   ) as [Driver, Driver];
-  stops.push(() => Promise.all([importer.close(), visitor.close()]));
+  onTestFinished(() => Promise.all([importer.close(), visitor.close()]));
   await importer.executeQuery("CREATE CONSTRAINT FOR (c:Country) REQUIRE c.code IS UNIQUE");
   await importer.executeQuery(
     "UNWIND $codes AS code CREATE (:Country {code: code, cities: 0, visits: 0})",

@@ -72,6 +72,10 @@ export async function loseLeader({ leader }: Cluster): Promise<void> {
 /** Requires a healthy verdict, and then that a restart of every node, a failover and a restore lose nothing. */
 export async function expectSurvival(cluster: Cluster): Promise<void> {
   await cluster.converge();
+  // A pending first upload becomes a problem after a while, so it could appear between two checks.
+  await expect
+    .poll(async () => (await cluster.leader.handle.health()).backup?.state)
+    .toBe("archiving");
   await expectHealthy(cluster.members.map(deployed));
   for (const node of cluster.members) {
     await cluster.put(node);

@@ -121,6 +121,10 @@ describe("further deployments", repetition(), () => {
       });
       try {
         await all[1]!.rows("UNWIND range(1, 60000) AS i CREATE (:Large {i: i})");
+        // A statement begins with a read, and the default timeout of a read does not grow.
+        const read = { statement: "RETURN 1" };
+        const caughtUp = await all[1]!.http("POST", "/query?consistency=LEADER&timeout=60s", read);
+        expect(caughtUp.status, caughtUp.text).toBe(200);
         await all[1]!.rows("MATCH (n:Large) SET n.i = n.i + 1");
       } finally {
         isDone = true;

@@ -75,7 +75,8 @@ describe("two processes", () => {
   });
 
   it("TR-24 answers urgent requests while 64 chunks of 1 MiB cross the bulk lane (FC-027, FC-178)", async () => {
-    const { a } = await pair({ ...sealed, limits: {} });
+    // The sender encodes all chunks in one turn, during which it cannot answer pings.
+    const { a } = await pair({ ...sealed, limits: { pingIntervalMs: 20_000 } });
     const bulk = a.burst({
       count: 64,
       inFlight: 64,
