@@ -1,8 +1,12 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { expect } from "vitest";
 import { Client } from "../../cmd/nornicctl/client.js";
 import { run } from "../support/nornicctl.js";
 import { expectNoAlert } from "./alerts.js";
 import { requires } from "./prerequisites.js";
+
+/** Several refresh intervals, and far less than the minute for which an alert on a gauge waits. */
+const GAUGE_REFRESH_MS = 5_000;
 
 /** The exit code of `doctor`, followed by its output. */
 export async function doctorOf(env: Record<string, string>, ...args: string[]): Promise<string> {
@@ -36,5 +40,9 @@ export async function expectHealthy(nodes: readonly DeployedNode[]): Promise<voi
   const earlier = await get("/metrics");
   for (const { env, args = [] } of nodes) expect(await doctorOf(env, ...args)).toMatch(/^exit 0\n/);
   if (requires("promtool").skip) return;
-  await expectNoAlert((await get("/metrics")).map((later, at) => [earlier[at], later]));
+  // Some gauges are refreshed only once a second, so they can lag behind the health report. A counter
+  // that has grown fails every attempt.
+  const check = async () =>
+    expectNoAlert((await get("/metrics")).map((later, at) => [earlier[at], later]));
+  await check().catch(() => sleep(GAUGE_REFRESH_MS).then(check));
 }
