@@ -20,9 +20,23 @@ export const WIDE_THREAD_LIMITS: Readonly<ResourceLimits> = { maxYoungGeneration
  */
 export const MERGE_THREAD_LIMITS: Readonly<ResourceLimits> = { maxYoungGenerationSizeMb: 48 };
 
-/** The heap limit of the calling thread. `--max-old-space-size` applies to workers too. */
+/** The part of the young generation that counts toward the heap limit: its size in Node.js 20. */
+const YOUNG_GENERATION_MIB_MAX = 48;
+
+/** The value of `--max-old-space-size`, which applies to workers too. Infinite without the flag. */
+const OLD_GENERATION_MIB = ((): number => {
+  const flags = [process.env.NODE_OPTIONS, ...process.execArgv].join(" ");
+  const last = [...flags.matchAll(/--max[-_]old[-_]space[-_]size=(\d+)/g)].at(-1);
+  return Number(last?.[1]) || Infinity;
+})();
+
+/**
+ * The heap limit of the calling thread. V8's own figure includes the young generation, which cannot
+ * hold live data for long, and in Node.js 24 has 192 MiB however small the old generation is.
+ */
 export function heapLimitBytes(): number {
-  return getHeapStatistics().heap_size_limit;
+  const usableBytes = (OLD_GENERATION_MIB + YOUNG_GENERATION_MIB_MAX) * 1024 * 1024;
+  return Math.min(getHeapStatistics().heap_size_limit, usableBytes);
 }
 
 /**
