@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { appendFileSync, readdirSync, rmSync, statSync } from "node:fs";
 import path from "node:path";
 import { pathToFileURL } from "node:url";
 import Database from "better-sqlite3";
@@ -30,8 +30,8 @@ const OPTIONS = { ...requires("namespaces"), timeout: 600_000 };
 
 const largeValue = (): string => randomBytes(3 * 2 ** 17).toString("base64");
 const volumeOf = (node: TestNode): string => path.dirname(node.dataDir);
-const storeBytes = ({ dataDir, driver }: TestNode): number =>
-  statSync(path.join(dataDir, driver.kind.storeFile as string)).size;
+const storeBytes = ({ dataDir, driver }: TestNode, suffix = ""): number =>
+  statSync(path.join(dataDir, `${driver.kind.storeFile}${suffix}`)).size;
 
 async function open(driver: Driver, mode: Mode, volumeMib: number): Promise<Cluster> {
   const settings = {
@@ -193,7 +193,12 @@ describe.each([sqlite, graph] as Driver[])("$name on disks that are 70 % full", 
       for (let count = 0; count < 8; count += 1) await cluster.put(node, undefined, largeValue());
       await node.admin("reclaim");
       const ballast = path.join(volumeOf(node), "ballast");
-      writeFileSync(ballast, new Uint8Array(freeBytes(volumeOf(node)) - 3 * MIB));
+      const fillUp = () =>
+        appendFileSync(ballast, new Uint8Array(Math.max(0, freeBytes(volumeOf(node)) - 3 * MIB)));
+      fillUp();
+      // If the first scrub has kept the -wal file from being truncated, its space is freed only now.
+      await expect.poll(() => storeBytes(node, "-wal")).toBeLessThan(MIB);
+      fillUp();
       const snapshot = cluster.newPath();
       await node.admin("snapshot", "save", snapshot);
       await expectRestored(cluster, cluster.model, "snapshot", "restore", snapshot);
