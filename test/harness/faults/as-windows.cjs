@@ -38,4 +38,6 @@ fs.promises.open = async (path, ...rest) => {
   return handle;
 };
 syncBuiltinESMExports();
+// better-sqlite3 13 chooses its binary by the platform, when it opens its first database.
+require("better-sqlite3")(":memory:").close();
 Object.defineProperty(process, "platform", { value: process.env.IMITATED_PLATFORM ?? "win32" });
