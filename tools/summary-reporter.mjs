@@ -51,8 +51,10 @@ export default class SummaryReporter {
     const { state, errors } = test.result();
     if (state !== "failed") return;
     const place = `${path.relative(".", test.module.moduleId)}: ${test.fullName}`;
-    for (const { stack, message, diff = "" } of errors) {
-      const parts = [stack ?? message, diff].map((text) => `${text}`.slice(0, ERROR_CHARACTERS));
+    for (const { message, stack = "", diff = "" } of errors) {
+      // The stack of a timeout lacks its message.
+      const cause = stack.includes(message) ? stack : `${message}\n${stack}`;
+      const parts = [cause, diff].map((text) => `${text}`.slice(0, ERROR_CHARACTERS));
       process.stdout.write(`Failure in ${place}\n${parts.join("\n")}\n`);
     }
   }
