@@ -14,7 +14,8 @@ import {
 
 const IS_LINUX = process.platform === "linux";
 const DESCRIPTORS = IS_LINUX ? "/proc/self/fd" : "/dev/fd";
-const SQLITE_PREFIX = "/etilqs_";
+/** SQLite's prefix, or how Linux shows a file without a name (`O_TMPFILE`), as of SQLite 3.54. */
+const TEMPORARY_NAME = /\/etilqs_|\/#\d+ \(deleted\)$/;
 const TMPFS_MAGIC = 0x01021994;
 
 function orUndefined<T>(read: () => T): T | undefined {
@@ -35,7 +36,7 @@ export function temporaryFileBytes(): number {
 }
 
 function sizeIfTemporary(descriptor: string): number {
-  if (IS_LINUX && !readlinkSync(`${DESCRIPTORS}/${descriptor}`).includes(SQLITE_PREFIX)) return 0;
+  if (IS_LINUX && !TEMPORARY_NAME.test(readlinkSync(`${DESCRIPTORS}/${descriptor}`))) return 0;
   const stats = fstatSync(Number(descriptor));
   return stats.isFile() && stats.nlink === 0 ? stats.size : 0;
 }
