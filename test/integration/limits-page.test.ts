@@ -3,6 +3,7 @@ import { expect, it } from "vitest";
 import { USER_LIMITS as users } from "../../pkg/admin/auth/principal.js";
 import { HTTP_LIMITS as http } from "../../pkg/admin/http/limits.js";
 import { SERVICE_LIMITS as service } from "../../pkg/admin/limits.js";
+import { RUNNING_MAX } from "../../pkg/admin/listeners/pipelining.js";
 import { CYPHER_LIMITS as cypher } from "../../pkg/database/cypher/limits.js";
 import { BOLT_LIMITS as bolt } from "../../pkg/database/frontend/bolt/limits.js";
 import { POSTGRES_LIMITS as postgres } from "../../pkg/database/frontend/postgres/limits.js";
@@ -155,8 +156,8 @@ const SECTIONS: Readonly<Record<string, readonly Row[]>> = {
     ],
     [
       "pipelined HTTP requests per listener",
-      count(http.pipelinedRequestsMax),
-      "the connection with the most is closed",
+      `${count(http.pipelinedRequestsMax)}, of which ${RUNNING_MAX} per connection run at once`,
+      "the connection with the most is closed; in a burst of twice that number, so is each that sends more",
     ],
     ["HTTP connections", count(http.connectionsMax), "the new one is closed"],
     ["Bolt connections", count(bolt.connectionsMax), "the new one is closed"],

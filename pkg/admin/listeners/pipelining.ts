@@ -2,7 +2,7 @@ import type { IncomingMessage, RequestListener, ServerResponse } from "node:http
 import type { Socket } from "node:net";
 
 /** The queued requests of a connection that run at once. They keep running if it is closed. */
-const RUNNING_MAX = 64;
+export const RUNNING_MAX = 64;
 
 interface Queue {
   length: number;
