@@ -304,9 +304,8 @@ function queries(read: ReadSaved): string {
     [`${title}, first`, ...pair(small, group, "firstMs"), ...pair(large, group, "firstMs")],
     [`${title}, repeated`, ...pair(small, group), ...pair(large, group)],
   ]);
-  for (const total of ["peak memory, MiB", "on disk, MiB"])
+  for (const total of ["peak memory, MiB", "on disk, MiB", "load, s"])
     rows.push([total, ...pair(small, total), ...pair(large, total)]);
-  rows.push(["load, s", ...pair(small, "load, s"), "", ""]);
   return (
     command(large, "queries") +
     table(["work", "100,000 people", "LadybugDB", "1,000,000 people", "LadybugDB"], rows)
