@@ -10,7 +10,7 @@ function open() {
 
 const text = (number: number, chars: number) => `SELECT ${number}, '${"x".repeat(chars)}'`;
 
-it("keeps a large statement only until it is told to drop it", () => {
+it("dropLarge evicts the large statements, and keeps the small ones", () => {
   const cache = open();
   const texts = [text(0, 10), text(0, 100_000)];
   const first = texts.map((sql) => cache.get(sql));
