@@ -5,6 +5,8 @@ import type { RequestMemory, TransferQueues } from "./request-memory.js";
 
 /** The measured peak of a request exceeds its live data by the garbage that no thread has collected. */
 const WITH_GARBAGE = 1.4;
+/** The parts in which a request arrives, and the buffer that joins them. */
+const INPUT_COPIES = 2;
 const NOT_EXECUTED = "the request was not executed";
 
 /**
@@ -38,7 +40,11 @@ export class Reservation {
       timeoutMs,
       MEMORY_LIMITS.transferMs,
     );
-    return reserving?.then((isReserved) => this.#check(isReserved, NOT_EXECUTED));
+    return reserving?.then(async (isReserved) => {
+      this.#check(isReserved, NOT_EXECUTED);
+      // Collect garbage before reading, because a request that is then refused never does.
+      if (bytes > MEMORY_LIMITS.mediumBytes) await this.#memory.makeRoom(INPUT_COPIES * bytesMax);
+    });
   }
 
   /**
