@@ -36,6 +36,9 @@ import { contains } from "./planner/traversal.js";
 import type { Procedure } from "./procedure.js";
 import { mayReadRelationships } from "./relationship-reads.js";
 
+/** A longer query stays cached only until a garbage collection. */
+const RETAINED_CHARS_MAX = 64 * 1024;
+
 export interface EngineOptions {
   /** Additional procedures that queries can invoke with `CALL name(…)`. */
   readonly procedures?: Iterable<Procedure>;
@@ -53,7 +56,7 @@ export class CypherEngine {
   readonly #binder: Binder;
   readonly #disabledRules: ReadonlySet<RuleName>;
   /** The cache of prepared queries by query text, least recently used first. */
-  readonly #prepared = new Map<string, PreparedQuery>();
+  readonly #prepared = new Map<string, PreparedQuery | WeakRef<PreparedQuery>>();
   #cachedChars = 0;
   readonly #tokensMax: number;
 
@@ -71,11 +74,15 @@ export class CypherEngine {
    * @throws CypherError with its position in the query
    */
   prepare(text: string): PreparedQuery {
-    const known = this.#prepared.get(text);
-    if (known !== undefined) {
+    const entry = this.#prepared.get(text);
+    if (entry !== undefined) {
       this.#prepared.delete(text);
-      this.#prepared.set(text, known);
-      return known;
+      const known = entry instanceof PreparedQuery ? entry : entry.deref();
+      if (known !== undefined) {
+        this.#prepared.set(text, entry);
+        return known;
+      }
+      this.#cachedChars -= text.length;
     }
     this.#evictFor(text);
     const prepared = new PreparedQuery(
@@ -86,7 +93,7 @@ export class CypherEngine {
     );
     // The text of a user command may hold a password, which must not stay in memory.
     if (prepared.userCommand !== undefined) return prepared;
-    this.#prepared.set(text, prepared);
+    this.#prepared.set(text, text.length > RETAINED_CHARS_MAX ? new WeakRef(prepared) : prepared);
     this.#cachedChars += text.length;
     return prepared;
   }

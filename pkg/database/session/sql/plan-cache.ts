@@ -21,6 +21,7 @@ import {
 import { isBoundedPlan } from "./bounded-plans.js";
 import type { Catalogs } from "./catalogs.js";
 import { ExecutionInterrupted } from "./errors.js";
+import { SQL_LIMITS } from "./limits.js";
 import type { SqlArguments, SqlColumn, SqlStatement } from "./protocol.js";
 import { tableKey } from "./statement-locks.js";
 import { isDml, parseCommands, StatementCache } from "./statements.js";
@@ -35,14 +36,22 @@ export interface Plan {
   readonly tablesRead: readonly string[];
 }
 
+interface Parsed {
+  readonly text: string;
+  readonly commands: { deref(): readonly Command[] | undefined };
+}
+
 /** Parses and compiles the statements of one worker, and caches both results. */
 export class PlanCache {
   readonly #catalogs: Catalogs;
   readonly #isInline: boolean;
   readonly #commands = new StatementCache<readonly Command[]>();
   readonly #plans = new StatementCache<Plan>();
-  /** A query string that is too long to cache usually has many statements, which run in a row. */
-  #last: { readonly text: string; readonly commands: readonly Command[] } | undefined;
+  /**
+   * The last query string, which may be too long to cache. A script is kept, because its statements
+   * run in a row. A single statement is held weakly, so that a collection frees its syntax tree.
+   */
+  #last: Parsed | undefined;
 
   /** @param isInline - interrupt every execution whose plan is not bounded */
   constructor(catalogs: Catalogs, isInline: boolean) {
@@ -51,13 +60,15 @@ export class PlanCache {
   }
 
   commands(text: string): readonly Command[] {
-    const known = this.#last?.text === text ? this.#last.commands : this.#commands.get(text);
+    const isLast = this.#last?.text === text;
+    const known = this.#commands.get(text) ?? (isLast ? this.#last?.commands.deref() : undefined);
     if (known !== undefined) return known;
     // Frees the previous tree before the next is built.
     this.#last = undefined;
     const commands = parseCommands(text);
     this.#commands.set(text, commands);
-    this.#last = { text, commands };
+    const isWeak = commands.length === 1 && text.length > SQL_LIMITS.cachedCharsMax;
+    this.#last = { text, commands: isWeak ? new WeakRef(commands) : { deref: () => commands } };
     return commands;
   }
 
