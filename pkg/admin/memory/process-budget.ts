@@ -69,3 +69,9 @@ export function hasMeasuredRoom(bytes: number, triggerBytes: number): boolean {
   trimAllocator();
   return anonymousBytes() + bytes <= ROOM_UP_TO * (processMemoryPlan()?.budgetBytes ?? Infinity);
 }
+
+/** Returns how much the process can grow, after a collection if this much would hardly fit. */
+export function measureRoom(wantedBytes: number): number {
+  if (collectIfTight(wantedBytes)) trimAllocator();
+  return (processMemoryPlan()?.budgetBytes ?? Infinity) - anonymousBytes();
+}

@@ -1,5 +1,5 @@
 import { type Command, isDdl, parseStatements, type WriteCommand } from "../../sql/index.js";
-import { TOKENS_MAX } from "../token-limit.js";
+import { sqlTokensMax, TOKENS_MAX } from "../token-limit.js";
 import { SQL_LIMITS } from "./limits.js";
 import type { SqlAction, SqlStatement } from "./protocol.js";
 
@@ -9,7 +9,7 @@ export const isDml = (command: Command): command is WriteCommand =>
 const OTHER_WRITES: readonly Command["kind"][] = ["call", "notify", "copy-in"];
 
 export const parseCommands = (text: string): readonly Command[] =>
-  parseStatements(text, { tokensMax: TOKENS_MAX }).map(({ command }) => command);
+  parseStatements(text, { tokensMax: sqlTokensMax(text.length) }).map(({ command }) => command);
 
 /** Classifies the commands of a query string, without consulting the catalog. */
 export const toStatements = (commands: readonly Command[], text: string): readonly SqlStatement[] =>
