@@ -84,7 +84,9 @@ const SQL: Texts = {
   semicolons: (n) => `SELECT 1${fill(";", n)}`,
   rows: (n) => `INSERT INTO t (v) VALUES ${fill("(1),", n)}(1)`,
   "computed rows": (n) => `INSERT INTO t (v) VALUES ${fill("(1+1),", n)}(1)`,
-  "a deleted list": (n) => `DELETE FROM t WHERE v IN (${fill("1,", n)}1)`,
+  // Deletes one row, so that its memory does not depend on how many the cases above inserted.
+  "a deleted list": (n) =>
+    `DELETE FROM t WHERE id = (SELECT id FROM t WHERE v = 1 LIMIT 1) AND v IN (${fill("1,", n)}1)`,
 };
 
 /** What every HTTP listener answers without credentials. */
