@@ -40,7 +40,7 @@ import {
   SQLITE_CASES,
 } from "./dense-cases.js";
 
-vi.setConfig({ testTimeout: 300_000, hookTimeout: 120_000 });
+vi.setConfig({ testTimeout: repeated(300_000, 600_000), hookTimeout: 120_000 });
 
 const IDS = numberedIds(repeated(1, 2));
 const SENDERS = repeated<readonly Sender[]>(["anonymous", "admin"], ["anonymous", ...ROLES]);
