@@ -21,6 +21,8 @@ export const ARBITER_LIMITS = {
   recordBytesMax: 65_536,
   /** Maximum number of compare-and-swap attempts per change of the lease record in etcd. */
   attemptsMax: 8,
+  /** Shortest timeout of a login to etcd, which hashes the password with bcrypt. */
+  loginMs: 5_000,
   /** Maximum size of an etcd response. */
   answerBytesMax: 1_048_576,
 } as const;

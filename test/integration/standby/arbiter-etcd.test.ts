@@ -1,6 +1,6 @@
 import { createServer, type ServerResponse } from "node:http";
 import { type AddressInfo, createServer as createTcpServer } from "node:net";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest";
 import { type NodeId, parseNodeId, toTerm } from "../../../pkg/base/index.js";
 import { type EtcdLogin, openArbiter } from "../../../pkg/replication/arbiter/index.js";
 import type { Arbiter, Transport } from "../../../pkg/replication/ports/index.js";
@@ -34,11 +34,12 @@ function etcdArbiter(
   clusterId: string,
   addresses: readonly string[],
   access: Access = {},
+  http = nodeHttpClient(),
 ): Arbiter {
   const settings = { kind: "etcd" as const, clusterId, addresses, leaseTtlMs: 6_000, ...access };
   const arbiter = openArbiter(settings, {
     transport: noTransport,
-    http: nodeHttpClient(),
+    http,
     timers: systemTimers,
   });
   open.push(arbiter);
@@ -122,6 +123,38 @@ describe("three members of etcd", requires("etcd"), () => {
 });
 
 describe("etcd with authentication", requires("etcd"), () => {
+  async function countingLogins() {
+    const etcd = await EtcdProcess.start();
+    onTestFinished(() => etcd.close());
+    await enableLogin(etcd.addresses[0] as string);
+    const http = nodeHttpClient();
+    const { calls } = vi.spyOn(http, "send").mock;
+    const watches = vi.spyOn(http, "follow").mock.calls;
+    const login = { user: "pairs", password: "secret" };
+    const arbiter = etcdArbiter("counted", etcd.addresses, { login }, http);
+    const logins = () => calls.filter(([{ url }]) => url.endsWith("/authenticate")).length;
+    return { etcd, arbiter, logins, watches };
+  }
+
+  it("shares one slow login among calls that time out, and then uses its token", async () => {
+    const { etcd, arbiter, logins } = await countingLogins();
+    etcd.signalMember(0, "SIGSTOP");
+    const reads = await Promise.allSettled([arbiter.read(), arbiter.read()]);
+    etcd.signalMember(0, "SIGCONT");
+    expect(reads.map(({ status }) => status)).toEqual(["rejected", "rejected"]);
+    await expect.poll(() => arbiter.read()).toMatchObject({ holder: null });
+    expect(logins()).toBe(1);
+  });
+
+  it("keeps its token when a change ends a watch", async () => {
+    const { arbiter, logins, watches } = await countingLogins();
+    onTestFinished(arbiter.watch(() => {}));
+    await expect.poll(() => watches.length).toBe(1);
+    expect((await arbiter.acquire(ask)).ok).toBe(true);
+    await expect.poll(() => watches.length).toBeGreaterThan(1);
+    expect(logins()).toBe(1);
+  });
+
   it("requests a token, and a new one after a restart; a wrong password is refused", async () => {
     const etcd = await EtcdProcess.start();
     try {

@@ -1,5 +1,4 @@
 import { messageOf } from "../../../base/message-of.js";
-import type { Timers } from "../../../runtime/index.js";
 import type {
   AcquireRequest,
   Arbiter,
@@ -32,7 +31,6 @@ export interface EtcdArbiterDeps extends Omit<EtcdGatewayDeps, "timeoutMs"> {
   readonly timeoutMs: number;
   /** Delay before a failed watch is restarted. */
   readonly retryMs: number;
-  readonly timers: Timers;
 }
 
 /**

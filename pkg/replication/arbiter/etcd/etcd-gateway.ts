@@ -1,5 +1,5 @@
 import { messageOf } from "../../../base/message-of.js";
-import type { HttpClient, TlsOptions } from "../../../runtime/index.js";
+import type { HttpClient, Timers, TlsOptions } from "../../../runtime/index.js";
 import { ArbiterError, type ArbiterErrorCode } from "../../ports/index.js";
 import { ARBITER_LIMITS } from "../limits.js";
 
@@ -10,6 +10,7 @@ export interface EtcdLogin {
 
 export interface EtcdGatewayDeps {
   readonly http: HttpClient;
+  readonly timers: Timers;
   /** `host:port` of the client port of each member. */
   readonly addresses: readonly string[];
   /** Enables HTTPS. */
@@ -105,6 +106,8 @@ export class EtcdGateway {
   readonly #deps: EtcdGatewayDeps;
   #memberIndex = 0;
   #token: string | undefined;
+  /** The unanswered login request to each member. */
+  readonly #logins = new Map<number, Promise<string>>();
 
   constructor(deps: EtcdGatewayDeps) {
     this.#deps = deps;
@@ -187,7 +190,7 @@ export class EtcdGateway {
         if (listOf(events).length > 0) onChange();
       });
     } catch (error) {
-      this.#token = undefined;
+      if (!signal.aborted) this.#token = undefined;
       throw error;
     }
   }
@@ -198,16 +201,40 @@ export class EtcdGateway {
       return await this.#send(path, body, token);
     } catch (error) {
       if (token === undefined || !isStaleToken(error)) throw error;
-      this.#token = undefined;
+      if (this.#token === token) this.#token = undefined;
       return this.#send(path, body, await this.#login());
     }
   }
 
+  /**
+   * Returns the token, and logs in if there is none. Callers share one login, which outlasts their
+   * timeouts: etcd hashes the password even for an abandoned request, so retries would overload it.
+   */
   async #login(): Promise<string | undefined> {
-    const { login } = this.#deps;
+    const { login, timers, timeoutMs, isNewConnection } = this.#deps;
     if (login === undefined || this.#token !== undefined) return this.#token;
-    const body = { name: login.user, password: login.password };
-    const { token } = await this.#send("auth/authenticate", body, undefined);
+    const member = this.#memberIndex;
+    const pending =
+      this.#logins.get(member) ??
+      this.#authenticate(login).finally(() => this.#logins.delete(member));
+    this.#logins.set(member, pending);
+    // A rehearsal's session has no later call that could use the token.
+    if (isNewConnection) return pending;
+    return new Promise((resolve, reject) => {
+      const cancel = timers.after(timeoutMs, () => {
+        const address = this.#deps.addresses[member];
+        reject(new ArbiterError("UNREACHABLE", `etcd at ${address}: no response to the login yet`));
+      });
+      pending.then(resolve, reject).finally(cancel);
+    });
+  }
+
+  async #authenticate({ user, password }: EtcdLogin): Promise<string> {
+    const { token } = await this.#send("auth/authenticate", { name: user, password }, undefined, {
+      timeoutMs: Math.max(this.#deps.timeoutMs, ARBITER_LIMITS.loginMs),
+      // A dead pooled connection would block all callers for that long.
+      isNewConnection: true,
+    });
     this.#token = requiredString(token, "auth/authenticate: token");
     return this.#token;
   }
@@ -226,8 +253,13 @@ export class EtcdGateway {
     };
   }
 
-  async #send(path: string, body: object, token: string | undefined): Promise<ResponseBody> {
-    const request = this.#request(path, body, token);
+  async #send(
+    path: string,
+    body: object,
+    token: string | undefined,
+    options?: Pick<EtcdGatewayDeps, "timeoutMs" | "isNewConnection">,
+  ): Promise<ResponseBody> {
+    const request = { ...this.#request(path, body, token), ...options };
     const response = await this.#deps.http.send(request).catch((cause: unknown) => {
       const detail = messageOf(cause);
       // A gRPC-only port responds in HTTP/2, which fails to parse as HTTP/1.1.
