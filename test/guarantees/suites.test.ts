@@ -76,6 +76,8 @@ const SWITCHOVERS: Guarantee = {
       const switchOver = async (): Promise<void> => {
         for (let round = 0; round < repeated(1, 10); round += 1) {
           expect(await remote.admin("region", "promote")).toBe("us is now the primary region\n");
+          // The old leader steps down before it hears from the new one.
+          await expect.poll(async () => (await leader.handle.health()).leaderId).toBe(remote.id);
           expect(await leader.admin("region", "status")).toMatch(/^eu +streaming +\d of 3/m);
           await retry(leader);
           expect(await remote.admin("region", "promote", "eu")).toContain("eu is now");
