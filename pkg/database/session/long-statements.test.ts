@@ -1,6 +1,6 @@
-import { setImmediate } from "node:timers/promises";
 import { expect, it } from "vitest";
 import { collectThisThread } from "../../runtime/node/garbage-collection.js";
+import { nextTurn } from "../../runtime/node/time.js";
 import { CypherEngine } from "../cypher/index.js";
 import { PlanCache } from "./sql/plan-cache.js";
 
@@ -16,7 +16,7 @@ it.each([
   ["keeps a long SQL script", () => plans.commands(`SELECT ${LONG}; SELECT 2`), true],
 ])("a garbage collection %s", async (_, parse: () => object, isKept) => {
   const parsed = new WeakRef(parse());
-  await setImmediate();
+  await nextTurn();
   collectThisThread();
   expect(parsed.deref() !== undefined).toBe(isKept);
   expect(parse()).toBeDefined();
