@@ -1,6 +1,7 @@
 import { availableParallelism } from "node:os";
 import { defineConfig } from "vitest/config";
 import type { ProjectConfig } from "vitest/node";
+import { patternsOfPart } from "./tools/integration-parts.mjs";
 import { nativeSources } from "./tools/native-sources.mjs";
 import { laneExceptions, PROJECT_FILES } from "./tools/test-lanes.js";
 import { RecordedSequencer } from "./tools/test-sequencer.mjs";
@@ -72,7 +73,10 @@ const LANES = {
   slow: [
     project("unit", { include: slowUnits, execArgv: COMPILER_FLAGS }),
     simulations({ exclude: quickSimulations }),
-    project("integration", { exclude: quickIntegration }),
+    project("integration", {
+      include: patternsOfPart(PROJECT_FILES.integration, process.env.INTEGRATION_PART),
+      exclude: quickIntegration,
+    }),
     project("compat"),
     project("guarantees"),
     ...scenarios,

@@ -3,6 +3,7 @@ import { readdirSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import path from "node:path";
 import { SHORT_CHAOS } from "./chaos-sizes.mjs";
+import { INTEGRATION_PARTS } from "./integration-parts.mjs";
 
 /**
  * @typedef {object} Step
@@ -76,7 +77,9 @@ export function releaseSteps(root, isFull) {
     isBackground: step.isBackground && !isFull,
   });
   return [
-    ...CHECK_STEPS.filter(({ name }) => name !== "package").map(atScale),
+    ...CHECK_STEPS.filter(({ name }) => name !== "package")
+      .map(atScale)
+      .flatMap((step) => (step.name === "integration" ? integrationSteps(step) : [step])),
     atScale(serverTests("scenario-threads")),
     installed("package", sized("--node 20,26 --modes raft", "--node 20,22,24,26 --from file,git")),
     installed("tutorial", "--node 24 --from file,git --tutorial"),
@@ -92,6 +95,14 @@ export function releaseSteps(root, isFull) {
     { name: "schedules", command: `run schedules -- --count ${sized(1, 25)}` },
     ...chaosSteps(root, sized(SHORT_CHAOS, {})),
   ];
+}
+
+function integrationSteps(whole) {
+  return INTEGRATION_PARTS.map((part) => ({
+    ...whole,
+    name: `${whole.name}/${part}`,
+    environment: { ...whole.environment, INTEGRATION_PART: part },
+  }));
 }
 
 function chaosSteps(root, sizes) {

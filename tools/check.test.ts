@@ -137,3 +137,16 @@ it("the short release check has every step, and sets only sizes that the chaos t
     ).toEqual([]);
   }
 });
+
+it("the parts of the release check have every slow integration file once", async () => {
+  const { releaseSteps } = await import(path.join(ROOT, "tools/check-steps.mjs"));
+  const args = [toolScript(ROOT, "vitest"), "list", "--filesOnly", "--project=integration"];
+  const files = (environment = {}) => {
+    const env = { ...process.env, LANE: "slow", ...environment };
+    return execFileSync(process.execPath, args, { cwd: ROOT, env, encoding: "utf8" }).match(
+      /\S+\.test\.ts/g,
+    );
+  };
+  const parts = releaseSteps(ROOT, false).filter(({ name }) => name.startsWith("integration"));
+  expect(parts.flatMap(({ environment }) => files(environment)).sort()).toEqual(files().sort());
+});
