@@ -92,6 +92,7 @@ export class S3Connection {
 
   /**
    * Runs an idempotent request, and retries transient failures with exponential backoff and jitter.
+   * If `send` resolves, its key counts as accepted (BK-26), so `send` must not catch a refusal.
    * @throws BackupError
    */
   async request<T>(send: Send<T>, options: RequestOptions = {}): Promise<T> {

@@ -177,10 +177,45 @@ it("repeats an unanswered download within a stop's time", async () => {
   expect([requests, time.monotonicMs() < 4_000]).toEqual([3, true]);
 });
 
-it("BK-26 overlapping requests keep the accepted key while the files hold a wrong one", async () => {
+function keyFile() {
   const folder = mkdtempSync(`${tmpdir()}/s3-key-`);
   onTestFinished(() => rmSync(folder, { recursive: true }));
-  const accessKeyIdFile = `${folder}/id`;
+  return `${folder}/id`;
+}
+
+it.each([
+  ["allows", 200],
+  ["forbids", 403],
+  ["does not implement", 501],
+])(
+  "BK-26 a cleanup keeps the accepted key if the service %s listing uploads",
+  async (_, status) => {
+    const accessKeyIdFile = keyFile();
+    const { store } = await open(
+      ({ headers, url }, reply) => {
+        const isCleanup = url?.includes("uploads");
+        if (isCleanup && status !== 200) return reply.writeHead(status).end(errorOf("Refused"));
+        if (!headers.authorization?.includes("Credential=a/"))
+          return reply.writeHead(403).end(errorOf("InvalidAccessKeyId"));
+        return reply.end(isCleanup ? "<ListMultipartUploadsResult/>" : page(LAST));
+      },
+      { accessKeyIdFile },
+    );
+    writeFileSync(accessKeyIdFile, "mistyped");
+    await store.removeIncomplete(0);
+    expect(await store.list()).toEqual([]);
+  },
+);
+
+it("a cleanup fails while the service is unavailable", async () => {
+  const { store } = await open((_, reply) => reply.writeHead(503).end(errorOf("SlowDown")), {
+    failsFast: true,
+  });
+  await expect(store.removeIncomplete(0)).rejects.toMatchObject({ code: "BACKUP_UNAVAILABLE" });
+});
+
+it("BK-26 overlapping requests keep the accepted key while the files hold a wrong one", async () => {
+  const accessKeyIdFile = keyFile();
   let onRequest = () => {};
   const { store } = await open(
     ({ headers }, reply) => {

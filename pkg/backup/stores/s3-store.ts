@@ -229,12 +229,12 @@ export class S3Store implements ObjectStore {
   /** Aborts one page of old multipart uploads. Not every service or policy allows listing them. */
   async removeIncomplete(beforeMs: number): Promise<void> {
     const input = { Bucket: this.#bucket, Prefix: this.#prefix };
-    const page = await this.#connection.request((s3, options) =>
-      s3.send(new this.#sdk.ListMultipartUploadsCommand(input), options).catch((error) => {
-        if (isTransient(error)) throw error;
+    const page = await this.#connection
+      .request((s3, options) => s3.send(new this.#sdk.ListMultipartUploadsCommand(input), options))
+      .catch((error: Error) => {
+        if (isTransient(error.cause)) throw error;
         return undefined;
-      }),
-    );
+      });
     for (const { Key = "", UploadId = "" } of page?.Uploads ?? []) {
       // The name's time is used, because some services do not report when an upload began.
       const own = Key.startsWith(this.#prefix) && parseName(Key.slice(this.#prefix.length));
