@@ -72,6 +72,19 @@ async function contentOf(storage) {
   };
 }
 
+/** A summary comes with the last batch of rows. Elapsed time decides whether that is the first. */
+async function locksAndSummaries(...spies) {
+  const calls = spies
+    .flatMap(({ mock }) =>
+      mock.results.map(({ value }, at) => [mock.invocationCallOrder[at], value]),
+    )
+    .sort(([a], [b]) => a - b);
+  return (await Promise.all(calls.map(([, answer]) => answer)))
+    .flatMap(({ value }) => [value?.intent?.locks, (value?.first ?? value)?.summary])
+    .filter(Boolean)
+    .map((part) => JSON.stringify(part));
+}
+
 /** Returns all that the scenario's clients saw, the locks and counters of its statements, and the store. */
 async function observe(seed: number, isColumnar: boolean, scenario) {
   const db = await openQueryFixture({ isColumnar, overrides: { random: seededRandom(seed) } });
@@ -79,15 +92,14 @@ async function observe(seed: number, isColumnar: boolean, scenario) {
   const applied = vi.spyOn(db.storage, "applyBatch");
   for (const text of SCHEMA) await db.rows(text);
   const runs = vi.spyOn(db.host, "run");
+  const fetches = vi.spyOn(db.host, "fetch");
   const spies = [
     vi.spyOn(EntityColumns.prototype, "add"),
     vi.spyOn(CreationColumns.prototype, "copyTo"),
     vi.spyOn(ColumnarBatch.prototype, "write"),
   ];
   const results = await scenario(db, seededRandom(seed));
-  const statements = (await Promise.all(runs.mock.results.map(({ value }) => value))).map(
-    ({ value }) => JSON.stringify([value?.intent?.locks, value?.first?.summary]),
-  );
+  const statements = await locksAndSummaries(runs, fetches);
   const [appended, materialized, written] = spies.map(({ mock }) => mock.calls.length);
   const log = applied.mock.calls.flatMap(([entries]) => entries);
   vi.restoreAllMocks();
