@@ -22,7 +22,16 @@ interface Request {
   readonly active: Int32Array;
 }
 
-let gc: ((options?: { readonly type: "minor" }) => void) | undefined;
+let gc: ((options?: { readonly type: string; readonly flavor?: string }) => void) | undefined;
+
+/**
+ * Runs a full collection that returns the emptied pages to the kernel. From V8 12 (Node.js 22), an
+ * ordinary one keeps them in a pool for each thread. V8 11 takes any options for a minor collection.
+ */
+function collectAndRelease(collect: NonNullable<typeof gc>): void {
+  if (Number.parseInt(process.versions.v8, 10) < 12) collect();
+  else collect({ type: "major", flavor: "last-resort" });
+}
 
 /** Keeps an allocation at the end of this thread's arena. */
 const pinned: Buffer[] = [];
@@ -45,7 +54,7 @@ export function collectThisThread(): void {
   if (gc === undefined) setFlagsFromString("--expose-gc");
   gc ??= runInNewContext("gc") as NonNullable<typeof gc>;
   pinEndOfArena();
-  gc();
+  collectAndRelease(gc);
   // Dead buffers are freed in the background; the next collection waits for that.
   gc({ type: "minor" });
 }
