@@ -1,4 +1,4 @@
-import { hasMeasuredRoom } from "../../admin/memory/process-budget.js";
+import { hasMeasuredRoom, measureRoom } from "../../admin/memory/process-budget.js";
 import type { ByteBudget, MemoryPlan } from "../../base/index.js";
 
 const MIB = 1024 * 1024;
@@ -8,6 +8,19 @@ const MEASURE_EVERY = 1 / 128;
 const STATEMENT_ROOM = 1 / 7;
 /** A collection must free this much beyond its trigger, or each step would cause another. */
 const HYSTERESIS = 1 / 24;
+
+/** A smaller write set is not worth a measurement. */
+const LARGE_WRITE_SET_BYTES = 4 * MIB;
+/** The copies of a write set that the worker and the session's thread make to build its command. */
+const WRITE_SET_COPIES = 6;
+
+/**
+ * Collects garbage if the process has too little room to build the command of a write set. Call it
+ * in the worker, before the write set leaves it: the commit measures only once the command exists.
+ */
+export function makeRoomForCommand(writeSetBytes: number): void {
+  if (writeSetBytes >= LARGE_WRITE_SET_BYTES) measureRoom(WRITE_SET_COPIES * writeSetBytes);
+}
 
 /**
  * Checks a worker's growth against the measured memory of the process. A busy worker does not return

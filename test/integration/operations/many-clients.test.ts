@@ -38,7 +38,7 @@ import {
 } from "../../harness/query-clients.js";
 import { until } from "../../harness/until.js";
 import { bytesOf, HANDSHAKE, MANIFEST_CHOICE } from "../../support/bolt/bare-connection.js";
-import { scaled } from "../../support/lane-sampling.js";
+import { repeated, scaled } from "../../support/lane-sampling.js";
 import { requests, STARTUP } from "../../support/sql/bare-connection.js";
 
 vi.setConfig({ testTimeout: 150_000, hookTimeout: 120_000 });
@@ -433,6 +433,19 @@ describe("memory is reserved before it is used", () => {
     expect((await count()) - before).toBe(
       INSERTED_ROWS * outcomes.filter((code) => code === "ok").length,
     );
+    await released();
+  });
+
+  const createNodes =
+    "UNWIND range(1, $count) AS n CREATE (:Large {text: $text + toString(n)}) RETURN count(*)";
+
+  // Each write starts among the garbage of the previous one, while the backup copies that one.
+  it.each([
+    ["SQL in autocommit", () => sql.query(insertRows())],
+    ["SQL transactions", () => sql.query(`BEGIN; ${insertRows()}; COMMIT`)],
+    ["Cypher", () => driver.executeQuery(createNodes, { count: neo4j.int(500), text: TEXT })],
+  ])("serves consecutive writes of 10 MB: %s", async (_kind, write) => {
+    for (let count = 0; count < repeated(2, 8); count += 1) await write();
     await released();
   });
 });

@@ -24,6 +24,7 @@ import {
   WriteSet,
 } from "../../cypher/index.js";
 import type { LockSet } from "../../txn/index.js";
+import { makeRoomForCommand } from "../measured-room.js";
 import { RetainedMemory } from "../retained-memory.js";
 import { catalogOf } from "./catalog.js";
 import { constrainedEntries, encodeColumns } from "./columnar-writes.js";
@@ -223,6 +224,7 @@ export class HostedTransaction {
 
   /** @param withLocks - false if the statements have taken their locks already */
   changes(withLocks = this.#start.isStatement): Changes {
+    if (this.#memory.isReserved) makeRoomForCommand(this.#attempt.writtenBytes);
     const { operations, creations } = this.#writes();
     const { writeSet, columns, constraints, all } = this.#attempt;
     const locks = withLocks && writeSet ? this.#locksOf(this.#attempt.entries(writeSet)) : {};

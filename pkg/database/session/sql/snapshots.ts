@@ -1,5 +1,6 @@
 import type { RowOverlay } from "../../../storage/index.js";
 import { admitSnapshot, idleConnectionsMax } from "../../../storage/sqlite/connection-memory.js";
+import { makeRoomForCommand } from "../measured-room.js";
 import { RetainedMemory } from "../retained-memory.js";
 import type { Catalogs } from "./catalogs.js";
 import { dataRestored } from "./errors.js";
@@ -68,6 +69,13 @@ export class Snapshots {
     const transaction = this.#resolve(ref);
     keepAccepted(transaction, ref);
     return transaction.view.reader.rows;
+  }
+
+  /** Reads all accepted writes of the transaction back into memory. */
+  writesToCommit(ref: TransactionRef): BufferedWrites {
+    const overlay = this.overlayOf(ref);
+    makeRoomForCommand(this.#resolve(ref).acceptedBytes);
+    return overlay.all();
   }
 
   releaseSavepoint(ref: TransactionRef, number: number): void {

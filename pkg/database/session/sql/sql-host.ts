@@ -12,6 +12,7 @@ import {
   SqlError,
   typeInfo,
 } from "../../sql/index.js";
+import { makeRoomForCommand } from "../measured-room.js";
 import { RetainedMemory } from "../retained-memory.js";
 import { CallReplay } from "./call-replay.js";
 import { Catalogs } from "./catalogs.js";
@@ -113,15 +114,19 @@ export class SqlHost {
       if (transaction !== undefined) this.#snapshots.propose(transaction, id, writes);
       const cursor = new Cursor(messages);
       const command = (!isInBlock && commandOf(writes)) || null;
+      const bytes = command === null ? 0 : writeSetBytes(writes);
       const memory = new RetainedMemory(this.#parts.memory?.writeSets);
       try {
-        if (command !== null) memory.growTo(COMMAND_COPIES * writeSetBytes(writes));
+        memory.growTo(COMMAND_COPIES * bytes);
         if (!cursor.isSmall) cursor.retain(this.#parts.memory?.results);
       } catch (error) {
         memory.release();
         throw error;
       }
-      if (memory.isReserved) this.#commands.set(id, memory);
+      if (memory.isReserved) {
+        this.#commands.set(id, memory);
+        makeRoomForCommand(bytes);
+      }
       if (!cursor.isSmall) this.#cursors.set(id, { cursor, view: undefined, environment, cancel });
       return {
         ...STABLE_SHAPE,
@@ -162,7 +167,7 @@ export class SqlHost {
 
   /** The transaction's whole write set; null if it is empty. */
   changes(transaction: TransactionRef): SqlAnswer<RowCommand | null> {
-    return answer(() => commandOf(this.#snapshots.overlayOf(transaction).all()) ?? null);
+    return answer(() => commandOf(this.#snapshots.writesToCommit(transaction)) ?? null);
   }
 
   /** @param number - unique within the transaction */
