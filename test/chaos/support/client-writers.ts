@@ -67,7 +67,7 @@ export async function startWriters(
   const project = createProject(clients.some(({ server }) => server === "sqlite"));
   const proxies = [...new Set(clients.flatMap(({ proxy }) => proxy ?? []))];
   const portOf = (proxy: string) => 8080 + proxies.indexOf(proxy);
-  for (const proxy of proxies) spawnLabProxy(lab, proxy, portOf(proxy));
+  await Promise.all(proxies.map((proxy) => spawnLabProxy(lab, proxy, portOf(proxy))));
   const shared = await startProcess(lab, project);
   return Promise.all(
     clients.map(async (client, at) => {

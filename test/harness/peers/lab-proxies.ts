@@ -24,7 +24,7 @@ function readConfiguration(source: string): string {
  * @param source - a configuration file, or a page with an HAProxy block
  * @param port - where it listens, on its host's loopback interface
  */
-export function spawnLabProxy(lab: NetworkLab, source: string, port: number): void {
+export async function spawnLabProxy(lab: NetworkLab, source: string, port: number): Promise<void> {
   let servers = 0;
   const text = readConfiguration(source)
     .replace(/(?<=(bind|listen) 127\.0\.0\.1:)\d+/, `${port}`)
@@ -48,6 +48,11 @@ export function spawnLabProxy(lab: NetworkLab, source: string, port: number): vo
     await proxy.kill("SIGTERM");
     if (task.result?.state === "fail") console.log([source, ...log.slice(-20)].join("\n"));
   });
+  // HAProxy uses every server until its first check, which then ends the sessions on followers.
+  if (/httpchk GET \/leader\n.* shutdown-sessions/.test(text))
+    await until(`${source} has found the leader`, async () =>
+      log.some((line) => line.includes(" 1 active and 0 backup servers left")),
+    );
 }
 
 /** Starts an HTTP proxy, and returns a URL that reaches it from outside the lab. */
@@ -56,7 +61,7 @@ export async function startLabProxy(
   source: string,
   port: number,
 ): Promise<string> {
-  spawnLabProxy(lab, source, port);
+  await spawnLabProxy(lab, source, port);
   const url = `http://127.0.0.1:${await lab.forward(lab.hosts.length - 1, port)}`;
   await until(`${source} has a node`, async () => (await fetch(`${url}/readyz`)).ok);
   return url;
