@@ -1,4 +1,4 @@
-import { readdirSync } from "node:fs";
+import { readdirSync, statSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it } from "vitest";
 import { STORAGE_LIMITS } from "../../pkg/storage/limits.js";
@@ -28,6 +28,16 @@ const RESOURCES = {
   "file handles": (node: RaftNode) => readdirSync(`/proc/${node.server?.process.pid}/fd`).length,
   "disk, MiB": (node: RaftNode) => bytesUnder(node.dataDir) / MIB,
 };
+
+/** The parts of the disk use, which show what has grown. A scrub enlarges the -wal file for a while. */
+const DISK_PARTS = {
+  "store, MiB": (node: RaftNode) => fileMib(`${node.dataDir}/graph.db`),
+  "-wal file, MiB": (node: RaftNode) => fileMib(`${node.dataDir}/graph.db-wal`),
+  "log, MiB": (node: RaftNode) => node.logBytes() / MIB,
+};
+
+const fileMib = (file: string): number =>
+  (statSync(file, { throwIfNoEntry: false })?.size ?? 0) / MIB;
 
 /** The first Raft node is never restarted, so that a leak in it accumulates for the whole run. */
 const staysUp = ({ index }: RaftNode): boolean => SYNC_MODE === undefined && index === 0;
@@ -59,7 +69,11 @@ async function restartInTurn(cluster: ChaosCluster): Promise<void> {
 }
 
 /** The highest value of any node, in each third of the run. */
-const peaks = Object.entries(RESOURCES).map(([name, read]) => ({ name, read, thirds: [0, 0, 0] }));
+const peaks = Object.entries({ ...RESOURCES, ...DISK_PARTS }).map(([name, read]) => ({
+  name,
+  read,
+  thirds: [0, 0, 0],
+}));
 
 /** Memory and disk grow until the idempotency cache and the change stream retain their maximum. */
 async function fillRetention(clients: SoakClients): Promise<void> {
@@ -115,7 +129,7 @@ it(`${MINUTES} minutes of load and faults on ${subject} lose nothing`, {
 it("resources in the last third stay within 10 % of their peaks in the middle third", () => {
   for (const { name, thirds } of peaks)
     console.log(`${name}: ${thirds.map(Math.round).join(", ")}`);
-  for (const { name, thirds } of peaks) {
+  for (const { name, thirds } of peaks.filter((one) => one.name in RESOURCES)) {
     expect(thirds[2], name).toBeGreaterThan(0);
     expect(thirds[2], name).toBeLessThanOrEqual(GROWTH_MAX * (thirds[1] as number));
   }
