@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createReplicator } from "../../pkg/api/create-replicator.js";
-import type { JsonValue } from "../../pkg/base/index.js";
+import type { ByteBudget, JsonValue } from "../../pkg/base/index.js";
 import { loadConfig } from "../../pkg/config/index.js";
 import type { Procedure } from "../../pkg/database/cypher/index.js";
 import { createService } from "../../pkg/database/service/index.js";
@@ -66,6 +66,7 @@ export async function openQueryFixture({
   overrides,
   level,
   isColumnar = true,
+  writeSets,
 }: {
   importDir?: string | null;
   /** Enables the store's deferred background work, as on a real node. */
@@ -79,6 +80,8 @@ export async function openQueryFixture({
   level?: number;
   /** If false, every write passes through a write set and is logged as a list of operations. */
   isColumnar?: boolean;
+  /** The memory for write sets, as on a node with a memory budget. */
+  writeSets?: ByteBudget;
 } = {}) {
   const folder = mkdtempSync(join(tmpdir(), "query-"));
   const node = await startNode(folder, timers, level);
@@ -111,7 +114,7 @@ export async function openQueryFixture({
   const host = new LocalHost({
     ...PORTS,
     snapshots,
-    memory,
+    memory: { ...memory, writeSets },
     importDir,
     procedures,
     checkpoint,
