@@ -106,6 +106,19 @@ describe("operating a pair", () => {
     });
   });
 
+  it("without an arbiter, a sync primary continues alone after a fallback and a promotion", async () => {
+    await running({ environment: { NORNICDB_CLUSTER_HA_SYNC_MODE: "sync" } });
+    await pair.leads("a");
+    expect((await pair.write("a", "before")).status).toBe(201);
+    await pair.kill("b");
+    await pair.kill("a");
+    await pair.launch("a", { environment: { NORNICDB_CLUSTER_HA_SYNC_FALLBACK: "async:0s" } });
+    expect((await pair.write("a", "refused")).body).toMatchObject({ outcome: "not_applied" });
+    await forcePromotion((...args) => nornicctl("a", ...args));
+    expect((await pair.write("a", "after")).body.receipt).toMatchObject({ durability: "local" });
+    expect([await pair.has("a", "before"), await pair.has("a", "refused")]).toEqual([true, false]);
+  });
+
   it("HB-32 a salvage replay does not overwrite a user that has changed since", async () => {
     await running({ environment: { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" }, witness: true });
     const cypher = async (at: string, statement: string) => {
