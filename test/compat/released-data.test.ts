@@ -1,11 +1,14 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { execFile } from "node:child_process";
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
+import { promisify } from "node:util";
 import { afterAll, describe, expect, it, onTestFinished } from "vitest";
+import { nodeEnvironment } from "../../cmd/testing/launcher/index.js";
 import type { Transaction } from "../../pkg/api/sqlite.js";
 import { httpRequest } from "../harness/http-request.js";
 import { openStateMachine } from "../harness/library.js";
-import { NORNICCTL, startNornicd } from "../harness/nornicd.js";
+import { NORNICCTL, ROOT, startNornicd } from "../harness/nornicd.js";
 import {
   RELEASE_LEVELS,
   releasedFile,
@@ -162,8 +165,8 @@ describe.each(releasesFrom("689cf09"))("SQLite transactions of %s are intact", (
   });
 });
 
-describe.each(releasesFrom("5328f304"))("the log of %s", (release) => {
-  const unpack = (name: string) => unpackReleased(release, name, newDirectory());
+describe("the log of 5328f304", () => {
+  const unpack = (name: string) => unpackReleased("5328f304", name, newDirectory());
 
   describe.each([
     ["in a data directory", async (name: string) => unpack(name)],
@@ -188,5 +191,60 @@ describe.each(releasesFrom("5328f304"))("the log of %s", (release) => {
         { rowid: 4, word: "d" },
       ]);
     });
+  });
+});
+
+describe("data written by 2ebc1935 opens intact", () => {
+  const unpack = (name: string) => unpackReleased("2ebc1935", name, newDirectory());
+
+  async function expectUnderPreload(cwd: string, settings: Record<string, string> = {}) {
+    mkdirSync(path.join(cwd, "node_modules"));
+    symlinkSync(ROOT, path.join(cwd, "node_modules/nornic-replication"));
+    const driver = "node_modules/better-sqlite3";
+    symlinkSync(path.join(ROOT, driver), path.join(cwd, driver));
+    const program = `const db = require("better-sqlite3")("app.db");
+      console.log(JSON.stringify([
+        "SELECT * FROM notes ORDER BY id",
+        "SELECT * FROM tags ORDER BY rowid",
+        "SELECT rowid FROM words('b*')",
+        "PRAGMA user_version",
+      ].map((sql) => db.prepare(sql).all())));`;
+    writeFileSync(path.join(cwd, "app.cjs"), program);
+    const args = ["--import", "nornic-replication/register", "app.cjs"];
+    const env = { ...process.env, NORNICDB_SQLITE_FILE: "./app.db", ...settings };
+    const { stdout } = await promisify(execFile)(process.execPath, args, { cwd, env });
+    expect(JSON.parse(stdout)).toEqual(releasedJson("2ebc1935", "preload"));
+  }
+
+  it("the directory of a killed application under the preload", () =>
+    expectUnderPreload(unpack("preload")));
+
+  it("the continuous backup of that application", async () => {
+    const dataDir = await restore(unpack("preload-backup"));
+    await expectUnderPreload(newDirectory(), { NORNICDB_DATA_DIR: dataDir });
+  });
+
+  it("SQLite in two regions, after a switchover", async () => {
+    const regions = { eu: ["eu1"], us: ["us1"] };
+    const topology = { mode: "multi_region", regions, primaryRegion: "eu" } as const;
+    // The stored membership has these addresses.
+    const address = (id: string) => `127.0.0.1:${id === "eu1" ? 21761 : 21762}`;
+    const openMember = (id: string) =>
+      open({ env: nodeEnvironment(topology, id, unpack(`primary-region-${id}`), address) });
+    const [eu, us] = await Promise.all([openMember("eu1"), openMember("us1")]);
+    const seats = "SELECT n FROM seats ORDER BY n";
+    for (const db of [eu, us]) {
+      expect(await db.query(seats)).toEqual([{ n: 1 }, { n: 2 }]);
+      expect(await db.replicator.health()).toMatchObject({ primaryRegion: "us" });
+    }
+    await eu.execute("INSERT INTO seats VALUES (3)");
+    expect(await us.query(seats)).toEqual([{ n: 1 }, { n: 2 }, { n: 3 }]);
+  });
+
+  it("the backup of a transaction of 110,000 nodes", async () => {
+    const url = await start(await restore(unpack("large-transaction-backup")));
+    const statement = "MATCH (m:Many) RETURN sum(m.n)";
+    const { body } = await httpRequest(`${url}/query`, "POST", { statement });
+    expect(body.rows).toEqual([[6_050_055_000]]);
   });
 });

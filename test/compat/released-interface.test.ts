@@ -38,7 +38,10 @@ const missing = (kind: string, isThere: (...words: string[]) => boolean) => {
 
 const UNKNOWN_KEY = /is not a known/;
 const PACKAGE = JSON.parse(readFileSync(path.join(ROOT, "package.json"), "utf8"));
-const load = (entry: string) => import(path.join(ROOT, PACKAGE.exports[entry].default));
+function load(entry: string) {
+  const target = PACKAGE.exports[entry].default;
+  return import(path.join(ROOT, target.default ?? target));
+}
 
 const folder = mkdtempSync(path.join(tmpdir(), "released-interface-"));
 let node: Nornicd;

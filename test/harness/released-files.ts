@@ -12,6 +12,7 @@ export const RELEASES = [
   "37652fb",
   "689cf09",
   "5328f304",
+  "2ebc1935",
 ] as const;
 export type Release = (typeof RELEASES)[number];
 
@@ -26,8 +27,8 @@ export const RELEASE_LEVELS: Readonly<Record<Release, number>> = {
   "37652fb": 8,
   "689cf09": 9,
   "5328f304": 10,
+  "2ebc1935": 11,
 };
-export const PREVIOUS_LEVEL = RELEASE_LEVELS[PREVIOUS_RELEASE];
 
 export const releasesFrom = (first: Release): readonly Release[] =>
   RELEASES.slice(RELEASES.indexOf(first));
