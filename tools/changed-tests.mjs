@@ -1,9 +1,14 @@
-// Selects the tests for `npm run check -- --changed`. Tests of real servers run the bundles, so the
+// Selects the tests for `--changed` and `--resume`. Tests of real servers run the bundles, so the
 // import graph cannot tell which sources they use; a table of areas does.
+import { existsSync } from "node:fs";
+import path from "node:path";
 import { run } from "./programs.mjs";
+import { testDependents } from "./test-dependents.mjs";
 
 const under = (folder, names) => names.split(" ").map((name) => `${folder}/${name}`);
+const LINKS = "integration/docs.test.ts";
 const MANUAL = ["docs.test.ts", "test/integration/library/"];
+const PACKAGE = ["tools/packaging.test.ts", "tools/try-package.mjs"];
 const QUERIES = [
   "pkg/database/",
   ...under("test", "guarantees/graph scenario/ support/"),
@@ -13,35 +18,82 @@ const QUERIES = [
   ...under("test/integration", "transactions/ transfer/"),
 ];
 
+/** The folders of the library, in the reading order of pkg/replication/README.md. */
+const LIBRARY_FOLDERS = [
+  ...under("pkg", "base/ runtime/ replication/ wal/ transport/ simulation/ config/ backup/"),
+  ...under("pkg", "data-dir/ threads/ state-machine/ sqlite/ admin/ hrana/ wiring/"),
+];
+/** The library's unit tests, and the simulations and guarantees. */
+export const LIBRARY = [
+  ...LIBRARY_FOLDERS,
+  ...under("test", "contract/ compat/formats/ simulation/ guarantees/"),
+];
+const SQLITE = ["sqlite", "hrana", "test/compat/", "test/integration/library/"];
+const PROGRAMS = ["cmd/", "docs.test.ts", ...under("test/integration", "cli/ operations/")];
+/** Every test runs through these, or on their output. */
+const SHARED = [
+  "cmd/testing/launcher/",
+  ...under("tools", "run.mjs bundle.mjs common-js.mjs load-on-demand.mjs native-sources.mjs"),
+  ...under("tools", "precompile/ programs.mjs sqlite-binary.mjs"),
+];
+
 /**
  * Path prefixes, each with vitest's filters for the tests of that area. The first match applies.
- * A file outside these areas, such as a replication core or a harness, can affect every test.
+ * A file outside these areas, such as package.json, can affect every test.
  * @type {[prefix: string, filters: string[]][]}
  */
 export const AREAS = [
+  ["README.md", [LINKS, ...PACKAGE]],
   ["docs/", MANUAL],
+  ["examples/", [...MANUAL, ...PACKAGE]],
+  ["schema/", ["pkg/config/"]],
   ["console/", ["console/"]],
   ["pkg/database/transfer/", ["/transfer/", "import-docs", "previous-release-files"]],
   ["pkg/database/", QUERIES],
   ["pkg/storage/", [...QUERIES, "storage", "region", "test/compat/", "test/guarantees/"]],
   ["pkg/hrana/", ["sqlite", "hrana"]],
-  ["pkg/sqlite/", ["sqlite", "hrana", "test/compat/", "test/integration/library/"]],
+  ["pkg/sqlite/", SQLITE],
+  ["pkg/wiring/sqlite/", SQLITE],
   ["pkg/backup/", ["backup/", "test/guarantees/", "test/compat/released-"]],
-  ["cmd/nornicctl/", ["cmd/", "docs.test.ts", ...under("test/integration", "cli/ operations/")]],
-  ["test/bench/", ["test/support/deployment-"]],
+  // These have few tests that run without a process.
+  ["pkg/wiring/", [...LIBRARY, "test/integration/library/"]],
+  ["pkg/admin/", [...LIBRARY, "test/integration/library/"]],
+  ["pkg/api/", ["pkg/api/", "/library/", "test/compat/released-", "test/types/", ...PACKAGE]],
+  ...LIBRARY_FOLDERS.map((folder) => [folder, LIBRARY]),
+  ["cmd/testing/", ["cmd/testing/", "published-simulator", "test/integration/library/"]],
+  ["cmd/", PROGRAMS],
+  ["test/bench/", ["test/support/deployment-", "benchmark-docs"]],
+  ["test/compat/released/", ["test/compat/"]],
+  ["test/scenario/", ["test/scenario/"]],
+  ["test/simulation/counted-work/", ["counted-work"]],
+  ["test/types/", ["test/types/"]],
+  ...[".ci/", ".github/", "biome.json", "knip.json"].map((prefix) => [prefix, [PACKAGE[0]]]),
+  ["tools/", ["tools/"]],
 ];
 
 /**
  * @param {readonly string[]} files - the changed paths
+ * @param {string} root - the checkout
  * @returns {string[] | undefined} vitest's filters, or undefined if all tests must run
  */
-export function filtersFor(files) {
-  const filters = files.map((file) => {
-    if (file.endsWith(".test.ts")) return [file];
-    if (file.endsWith(".md") && !file.startsWith("docs/")) return ["integration/docs.test.ts"];
-    return AREAS.find(([prefix]) => file.startsWith(prefix))?.[1];
-  });
+export function filtersFor(files, root) {
+  const dependentsOf = testDependents(root);
+  const filters = files.map((file) => filtersOfFile(file, root, dependentsOf));
   return filters.includes(undefined) ? undefined : [...new Set(["tools/tidy/", ...filters.flat()])];
+}
+
+function filtersOfFile(file, root, dependentsOf) {
+  if (file.endsWith(".test.ts")) return [file];
+  const isNote = file.endsWith(".md") && !/^(docs\/|examples\/|README)/.test(file);
+  if (isNote) return [LINKS];
+  if (SHARED.some((prefix) => file.startsWith(prefix))) return undefined;
+  const area = AREAS.find(([prefix]) => file.startsWith(prefix))?.[1];
+  if (!/^(docs|examples|test)\//.test(file)) return area;
+  const dependents = dependentsOf(file);
+  if (area !== undefined) return [...area, ...(dependents ?? [])];
+  // No test names the file, so one reads it by a computed path.
+  if (dependents?.length === 0 && existsSync(path.join(root, file))) return undefined;
+  return dependents;
 }
 
 /** The files that have changed since this branch left `revision`, including uncommitted ones. */

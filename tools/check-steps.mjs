@@ -16,6 +16,8 @@ import { INTEGRATION_PARTS } from "./integration-parts.mjs";
  *   that other steps leave idle
  * @property {boolean} [isExclusive] - measures real time, so it waits for the background steps
  * @property {boolean} [isDivisible] - runs many files, of which a shard or a change selects a part
+ * @property {string[]} [files] - the tests or programs of a step that is not divisible. It runs
+ *   whole after a change that selects one of them
  * @property {boolean} [isAlwaysAffected] - runs whole after any change
  */
 
@@ -37,7 +39,15 @@ const serverTests = (name) => ({
   environment: { TEST_PRECOMPILED: "1" },
 });
 
-const installed = (name, args) => ({ name, command: `run package -- ${args}` });
+const installed = (name, args, files = ["tools/try-package.mjs"]) => ({
+  name,
+  command: `run package -- ${args}`,
+  files,
+});
+
+const TUTORIAL = ["modes", "failover"].map((name) => `test/installed/tutorial-${name}.test.ts`);
+const FRAMEWORKS = ["test/installed/frameworks.test.ts"];
+const CLIENTS = ["test/chaos/clients.test.ts"];
 
 /** @type {Step[]} */
 export const CHECK_STEPS = [
@@ -54,10 +64,8 @@ export const CHECK_STEPS = [
 ];
 
 /** Instrumenting all tests takes longer than CI, so the short run measures only these packages. */
-const SHORT_COVERAGE = ["pkg/wal/", "pkg/config/"].flatMap((folder) => [
-  folder,
-  `--coverage.include=${folder}**/*.ts`,
-]);
+const COVERED = ["pkg/wal/", "pkg/config/"];
+const SHORT_COVERAGE = COVERED.flatMap((folder) => [folder, `--coverage.include=${folder}**/*.ts`]);
 
 /**
  * @param {string} root - the checkout
@@ -69,6 +77,7 @@ export function releaseSteps(root, isFull) {
   const simulated = (name, command) => ({
     name,
     command: `run ${command} --count ${sized(10, 2000)}`,
+    files: [`test/simulation/${command.split(" ")[0]}/main.ts`],
     isBackground: !isFull,
   });
   const atScale = (step) => ({
@@ -77,22 +86,27 @@ export function releaseSteps(root, isFull) {
     isBackground: step.isBackground && !isFull,
   });
   return [
+    { name: "times", command: "run times -- --verify", isAlwaysAffected: true },
     ...CHECK_STEPS.filter(({ name }) => name !== "package")
       .map(atScale)
       .flatMap((step) => (step.name === "integration" ? integrationSteps(step) : [step])),
     atScale(serverTests("scenario-threads")),
     installed("package", sized("--node 20,26 --modes raft", "--node 20,22,24,26 --from file,git")),
-    installed("tutorial", "--node 24 --from file,git --tutorial"),
-    installed("frameworks", `--node ${sized("20", "20,22,24,26")} --frameworks`),
-    { ...installed("clients", "--node 24 --clients"), isExclusive: true },
+    installed("tutorial", "--node 24 --from file,git --tutorial", TUTORIAL),
+    installed("frameworks", `--node ${sized("20", "20,22,24,26")} --frameworks`, FRAMEWORKS),
+    { ...installed("clients", "--node 24 --clients", CLIENTS), isExclusive: true },
     installed("clone", `--from clone ${sized("--node 22 --tests pkg/wal", "--node 26")}`),
-    { name: "coverage", command: "run coverage", flags: sized(SHORT_COVERAGE, []) },
+    { name: "coverage", command: "run coverage", flags: sized(SHORT_COVERAGE, []), files: COVERED },
     simulated("accidents", "accidents --"),
     simulated("operations", "accidents -- --operations"),
     simulated("sites", "accidents -- --sites"),
     simulated("slowness", "slowness --"),
     simulated("callers", "slowness -- --callers"),
-    { name: "schedules", command: `run schedules -- --count ${sized(1, 25)}` },
+    {
+      name: "schedules",
+      command: `run schedules -- --count ${sized(1, 25)}`,
+      files: ["test/support/schedules/main.ts"],
+    },
     ...chaosSteps(root, sized(SHORT_CHAOS, {})),
   ];
 }
@@ -116,6 +130,7 @@ function chaosSteps(root, sizes) {
       name: `chaos/${name}`,
       command: "run chaos",
       flags: [`test/chaos/${name}.test.ts`, ...(only ? ["-t", only] : [])],
+      files: [`test/chaos/${name}.test.ts`],
       filterReason: "a further chaos case: needs release-check --full",
       environment: Object.fromEntries(variables),
       isExclusive: true,

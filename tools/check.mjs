@@ -1,7 +1,6 @@
 // Runs named steps, and continues after a failure. Ends with the result and the time of each step,
 // the skipped tests by reason, the failed tests, and the line `N passed, N failed, N skipped`.
-import { spawn, spawnSync } from "node:child_process";
-import { createHash } from "node:crypto";
+import { spawn } from "node:child_process";
 import { once } from "node:events";
 import {
   closeSync,
@@ -15,16 +14,15 @@ import {
 import os from "node:os";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
+import { filesBetween, snapshotTree } from "./checkout-trees.mjs";
 import { npmCommand } from "./programs.mjs";
-import { selectSteps } from "./select-steps.mjs";
+import { affectedBy, selectSteps } from "./select-steps.mjs";
 import { formatSkips, NO_REASON, NOT_SELECTED, readSkips } from "./skipped-tests.mjs";
-import { recordTimes } from "./test-times.mjs";
 
 const SUMMARY_REPORTER = fileURLToPath(new URL("./summary-reporter.mjs", import.meta.url));
 const REPORTERS = ["default", "json", SUMMARY_REPORTER].map((name) => `--reporter=${name}`);
 const EXIT_USAGE = 64;
-const USAGE =
-  "Options: --list, --resume, --changed, --since REVISION, --shard INDEX/COUNT, --record";
+const USAGE = "Options: --list, --resume, --changed, --since REVISION, --shard INDEX/COUNT";
 
 const print = (line) => process.stdout.write(`${line}\n`);
 const readJson = (file) => (existsSync(file) ? JSON.parse(readFileSync(file, "utf8")) : undefined);
@@ -61,9 +59,9 @@ export async function check(all, args, { root, results, openWorkspace }) {
     return 0;
   }
   const startMs = performance.now();
-  const revision = revisionOf(root);
+  const tree = snapshotTree(root);
   const workspace = openWorkspace?.() ?? { cwd: root, env: process.env };
-  const run = { workspace, results, revision, resumes: options.resume };
+  const run = { root, workspace, results, tree, resumes: options.resume };
   const foreground = steps.filter((step) => !step.isBackground || steps.length === 1);
   const background = steps.filter((step) => !foreground.includes(step));
   const outcomes = new Map();
@@ -75,8 +73,6 @@ export async function check(all, args, { root, results, openWorkspace }) {
     outcomes.set(step, await outcomeOf({ ...step, isBackground: false }, run));
   }
   await backgroundDone;
-  const times = steps.map(({ name }) => path.join(results, name, "times.tsv"));
-  if (options.record) recordTimes(root, times);
   print(`\nFinished after ${secondsSince(startMs)} s. The time of each file is in ${results}.`);
   workspace.close?.([...outcomes.values()].every(({ failed }) => failed === 0));
   return summarize(steps.map((step) => outcomes.get(step)));
@@ -87,38 +83,58 @@ function summarize(outcomes) {
   const skips = outcomes.flatMap((outcome) => outcome.skips);
   for (const line of formatSkips(skips)) print(line);
   for (const { failures } of outcomes) for (const name of failures) print(`FAILED ${name}`);
-  const sum = (key) => outcomes.reduce((total, outcome) => total + outcome[key], 0);
-  print(`${sum("passed")} passed, ${sum("failed")} failed, ${skips.length} skipped`);
-  return sum("failed") === 0 ? 0 : 1;
+  const sum = (counts) => counts.reduce((total, count) => total + count, 0);
+  const passed = sum(outcomes.flatMap(({ passedByFile }) => Object.values(passedByFile)));
+  const failed = sum(outcomes.map((outcome) => outcome.failed));
+  print(`${passed} passed, ${failed} failed, ${skips.length} skipped`);
+  return failed === 0 ? 0 : 1;
 }
 
-/** Identifies the commit and the uncommitted changes. Undefined outside a git repository. */
-function revisionOf(root) {
-  const git = (args, input) => spawnSync("git", args, { cwd: root, input, maxBuffer: 2 ** 28 });
-  const commit = git(["rev-parse", "HEAD"]);
-  if (commit.status !== 0) return undefined;
-  const untracked = git(["ls-files", "--others", "--exclude-standard"]).stdout;
-  return createHash("sha256")
-    .update(commit.stdout)
-    .update(git(["diff", "HEAD"]).stdout)
-    .update(git(["hash-object", "--stdin-paths"], untracked).stdout)
-    .digest("hex");
-}
-
-async function outcomeOf(step, { workspace, results, revision, resumes }) {
+/**
+ * Runs a step. If it has passed before and the check resumes, only the tests that later changes
+ * select run, and their results replace the earlier ones.
+ */
+async function outcomeOf(step, { root, workspace, results, tree, resumes }) {
   const folder = path.join(results, step.name);
-  const record = path.join(folder, "outcome.json");
-  const earlier = resumes && revision !== undefined ? readJson(record) : undefined;
+  const record = path.join(folder, "passed.json");
   // A shard, or the tests of a change, must not count for the whole step.
-  const selection = step.flags?.join(" ");
-  if (earlier?.failed === 0 && earlier.revision === revision && earlier.selection === selection)
+  const selection = JSON.stringify([step.command, step.flags, step.environment]);
+  const earlier = resumes ? readJson(record) : undefined;
+  const isComparable = earlier?.selection === selection;
+  const changed = isComparable ? filesBetween(root, earlier.tree, tree) : undefined;
+  const [repeated] = changed === undefined ? [step] : repeatedPart(step, changed, root);
+  if (repeated === undefined)
     return { ...earlier, summary: `${earlier.summary}, in an earlier run` };
-  rmSync(folder, { recursive: true, force: true });
-  mkdirSync(folder, { recursive: true });
-  const outcome = await runStep(step, workspace, folder);
-  writeFileSync(record, JSON.stringify({ ...outcome, revision, selection }));
+  const isWhole = repeated === step;
+  // The record outlives a failed repetition, so the next one again covers all changes since it.
+  const output = isWhole ? folder : path.join(folder, "repeated");
+  rmSync(output, { recursive: true, force: true });
+  mkdirSync(output, { recursive: true });
+  const latest = await runStep(repeated, workspace, output);
+  const outcome = isWhole ? latest : combine(earlier, latest, changed);
+  if (outcome.failed === 0) writeFileSync(record, JSON.stringify({ ...outcome, tree, selection }));
   print(`== ${outcome.summary}`);
   return outcome;
+}
+
+function repeatedPart(step, changed, root) {
+  if (changed.length === 0) return [];
+  // vitest divides the selected files, so the shard of a selection is not a part of the same shard.
+  const isNarrowed = step.flags?.includes("--passWithNoTests");
+  return isNarrowed ? [step] : affectedBy(changed, [step], root);
+}
+
+/** A changed test file that did not run again was deleted, or has moved to another step. */
+function combine(earlier, latest, changed) {
+  const isKept = (file) => !(file in latest.passedByFile || changed.includes(file));
+  const kept = Object.entries(earlier.passedByFile).filter(([file]) => isKept(file));
+  const files = Object.keys(latest.passedByFile).length;
+  return {
+    ...latest,
+    passedByFile: { ...Object.fromEntries(kept), ...latest.passedByFile },
+    skips: [...earlier.skips.filter(({ file }) => isKept(file)), ...latest.skips],
+    summary: `${latest.summary}, repeating ${files} of ${files + kept.length} files`,
+  };
 }
 
 /** A foreground step streams its output. That of a background step is printed when it ends. */
@@ -158,7 +174,7 @@ async function runStep(step, { cwd, env: inherited }, folder) {
   const unexplained = skips
     .filter(({ reason }) => reason === NO_REASON)
     .map(({ file, title }) => `${file}: ${title}: ${NO_REASON}`);
-  const counts = countTests(tests, isEmpty || unexplained.length > 0 ? 1 : status);
+  const counts = countTests(tests, isEmpty || unexplained.length > 0 ? 1 : status, cwd);
   const summary = `${label}: ${counts.failed === 0 ? "ok" : "failed"} after ${secondsSince(startMs)} s`;
   return { ...counts, summary, skips, failures: [...failedTests(tests, cwd), ...unexplained] };
 }
@@ -175,9 +191,15 @@ function failedTests(report, root) {
 }
 
 /** @param report - vitest's JSON report, if the step wrote one @param status - the step's exit code */
-function countTests(report, status) {
+function countTests(report, status, root) {
+  const passedByFile = {};
+  for (const { name, assertionResults } of report?.testResults ?? []) {
+    const file = path.relative(root, name);
+    const passed = assertionResults.filter((test) => test.status === "passed");
+    passedByFile[file] = (passedByFile[file] ?? 0) + passed.length;
+  }
   return {
-    passed: report?.numPassedTests ?? 0,
+    passedByFile,
     // A step can fail without a failed test, for example on a load error or a type error.
     failed: Math.max(report?.numFailedTests ?? 0, status === 0 ? 0 : 1),
   };

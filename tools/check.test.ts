@@ -1,12 +1,12 @@
 import { execFileSync } from "node:child_process";
-import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { expect, it, vi } from "vitest";
 import { testDirectory } from "../test/harness/access.js";
 import { requires } from "../test/harness/prerequisites.js";
 import { toolScript } from "./programs.mjs";
 import { copyCheckout } from "./temporary-checkout.mjs";
-import { recordedTimes } from "./test-times.mjs";
+import { readTimes, recordedTimes, timesCommand, writeTimes } from "./test-times.mjs";
 import { ROOT } from "./tidy/sources.js";
 
 const { check } = await import(path.join(ROOT, "tools/check.mjs"));
@@ -16,27 +16,35 @@ const STEPS = [
   { name: "group/second", command: "run --silent pass", isBackground: true },
 ];
 
-/** A repository whose two scripts record that they ran. */
-function checkout() {
+/** A repository whose scripts `fail` and `pass` record that they ran. */
+function checkout(steps = STEPS) {
   const root = testDirectory();
   const results = testDirectory();
   const log = path.join(results, "log");
-  const scripts = { fail: `echo fail >> ${log} && exit 3`, pass: `echo pass >> ${log}` };
+  const scripts = {
+    fail: `echo fail >> ${log} && exit 3`,
+    pass: `echo pass >> ${log}`,
+    test: `node "${toolScript(ROOT, "vitest")}" run --globals > /dev/null 2>&1`,
+  };
   writeFileSync(path.join(root, "package.json"), JSON.stringify({ scripts }));
   const settings = ["user.name=test", "user.email=test@localhost", "commit.gpgsign=false"];
   const git = (...args: string[]) =>
     execFileSync("git", [...settings.flatMap((one) => ["-c", one]), ...args], { cwd: root });
   git("init", "--quiet");
   git("commit", "--allow-empty", "--message=Start");
+  const write = (file: string, text: string) => {
+    mkdirSync(path.dirname(path.join(root, file)), { recursive: true });
+    writeFileSync(path.join(root, file), text);
+  };
   const run = async (...args: string[]) => {
     writeFileSync(log, "");
-    const write = vi.spyOn(process.stdout, "write").mockReturnValue(true);
-    const code = await check(STEPS, args, { root, results });
-    const out = write.mock.calls.join("");
-    write.mockRestore();
+    const stdout = vi.spyOn(process.stdout, "write").mockReturnValue(true);
+    const code = await check(steps, args, { root, results });
+    const out = stdout.mock.calls.join("");
+    stdout.mockRestore();
     return { code, out, ran: readFileSync(log, "utf8").match(/\w+/g)?.sort() ?? [] };
   };
-  return { root, run, git };
+  return { root, results, log, run, git, write };
 }
 
 it(
@@ -56,6 +64,84 @@ it(
     expect(await run("--resume", "group")).toMatchObject({ code: 0, ran: ["pass"] });
   },
 );
+
+it(
+  "a resumed check repeats only the tests that later changes select",
+  requires("git"),
+  async () => {
+    const { log, run, git, write } = checkout([
+      { name: "tests", command: "test --silent", flags: [], isDivisible: true },
+      { name: "chaos", command: "run --silent pass", files: ["test/chaos/kill.test.ts"] },
+    ]);
+    const testOf = (name: string, value = true) =>
+      `import fs from "node:fs";
+    it("runs", () => { fs.appendFileSync("${log}", "${name} "); expect(${value}).toBe(true); });`;
+    write(".gitignore", "node_modules");
+    write("test/docs.test.ts", testOf("docs"));
+    write("pkg/wal/wal.test.ts", testOf("wal"));
+    const passed = { code: 0, out: expect.stringMatching(/\n2 passed, 0 failed, 0 skipped\n$/) };
+    expect(await run()).toMatchObject({ ...passed, ran: ["docs", "pass", "wal"] });
+    expect(git("diff", "--cached", "--name-only").toString()).toBe("");
+
+    git("add", ".");
+    git("commit", "--message=Commit what has passed");
+    expect(await run("--resume")).toMatchObject({ ...passed, ran: [] });
+
+    write("docs/page.md", "edited");
+    write("test/docs.test.ts", testOf("docs", false));
+    expect(await run("--resume")).toMatchObject({ code: 1, ran: ["docs"] });
+    write("test/docs.test.ts", testOf("docs"));
+    expect(await run("--resume")).toMatchObject({ ...passed, ran: ["docs"] });
+    expect(await run("--resume")).toMatchObject({ ...passed, ran: [] });
+
+    write("test/chaos/kill.test.ts", "");
+    expect(await run("chaos", "--resume")).toMatchObject({ code: 0, ran: ["pass"] });
+  },
+);
+
+it("a run of the changed tests does not count for a whole step", requires("git"), async () => {
+  const step = { name: "a", command: "run --silent pass", flags: [], isDivisible: true };
+  const { run, git, write } = checkout([step]);
+  git("add", ".");
+  git("commit", "--message=Add the scripts");
+  write("docs/page.md", "edited");
+  await run("--changed");
+  expect((await run("--resume")).ran).toContain("pass");
+});
+
+it("the times of a check are merged, and a file without a time is reported", () => {
+  const { root, results, write } = checkout();
+  const names = ["pkg/kept", "pkg/measured", "test/new", "test/chaos/kill"];
+  for (const name of names) write(`${name}.test.ts`, "");
+  const timesOf = (cpu: number, ...files: string[]) =>
+    files.map((name) => [`${name}.test.ts`, { cpu, seconds: 1 }]);
+  write("tools/test-times.tsv", "");
+  const recorded = timesOf(1, "pkg/deleted", "pkg/kept", "pkg/measured");
+  writeTimes(path.join(root, "tools/test-times.tsv"), recorded);
+  vi.spyOn(process.stdout, "write").mockReturnValue(true);
+  const error = vi.spyOn(process.stderr, "write").mockReturnValue(true);
+  expect(timesCommand(root, ["--verify"])).toBe(1);
+  expect(error.mock.calls.join("")).toMatch(/no time for:\n {2}test\/new.test.ts\nOn an idle/);
+
+  mkdirSync(path.join(results, "unit"));
+  writeTimes(path.join(results, "unit/times.tsv"), timesOf(2, "pkg/measured", "test/new"));
+  expect(timesCommand(root, [results])).toBe(0);
+  expect([...recordedTimes(root)]).toEqual([
+    ...timesOf(1, "pkg/kept"),
+    ...timesOf(2, "pkg/measured", "test/new"),
+  ]);
+  expect(timesCommand(root, ["--verify"])).toBe(0);
+  expect(timesCommand(root, [path.join(results, "mistyped")])).toBe(1);
+});
+
+it("a file that fails, or lacks a prerequisite, is not measured", async () => {
+  const { results, run, write } = checkout([{ name: "a", command: "test --silent", flags: [] }]);
+  write("passes.test.js", 'it("a", () => {}); it("b", (t) => t.skip("needs TEST_SCALE=full"));');
+  write("fails.test.js", 'it("a", () => { throw new Error("wrong"); });');
+  write("skips.test.js", 'it("a", () => {}); it("b", (t) => t.skip("needs psql"));');
+  await run();
+  expect([...readTimes(path.join(results, "a/times.tsv")).keys()]).toEqual(["passes.test.js"]);
+});
 
 it("steps are listed, and an unknown step is rejected", requires("git"), async () => {
   const { run } = checkout();

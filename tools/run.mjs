@@ -20,6 +20,7 @@ import { npmCommand, run as runCaptured, toolScript } from "./programs.mjs";
 import { keepPublicDeclarations } from "./public-declarations.mjs";
 import { SQLITE_FOLDER, sqliteCommands } from "./sqlite-binary.mjs";
 import { temporaryCheckout } from "./temporary-checkout.mjs";
+import { timesCommand } from "./test-times.mjs";
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), "..");
 const at = (...parts) => path.join(root, ...parts);
@@ -172,6 +173,9 @@ const COMMANDS = {
     const openWorkspace = () => temporaryCheckout(root, RELEASE_NODE);
     return runSteps(releaseSteps(root, isFull), rest, results, openWorkspace);
   },
+  times: async (args) => {
+    process.exitCode = timesCommand(root, args);
+  },
   api: async () => {
     buildTypes();
     (await import("./api-pages.mjs")).writeApiPages(root);
@@ -260,8 +264,8 @@ if (name === "prepare") {
   // `prepare` also runs in an installation without dev dependencies, where nothing can be built.
   if (!existsSync(at("node_modules/esbuild"))) process.exit(0);
   await build();
-} else if (name !== "release-check") {
-  // The release check installs and builds a copy instead.
+} else if (name !== "release-check" && name !== "times") {
+  // The release check installs and builds a copy instead, and `times` needs no build.
   install();
   installSqlite();
   await build();

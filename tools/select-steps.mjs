@@ -5,7 +5,6 @@ import { changedFiles, filtersFor } from "./changed-tests.mjs";
 const OPTIONS = {
   list: { type: "boolean" },
   resume: { type: "boolean" },
-  record: { type: "boolean" },
   changed: { type: "boolean" },
   since: { type: "string" },
   shard: { type: "string" },
@@ -34,17 +33,24 @@ export function selectSteps(all, args, root) {
     (step) => positionals.length === 0 || positionals.some((word) => selects(word, step)),
   );
   if (values.changed || values.since !== undefined)
-    steps = affectedBy(changedFiles(root, values.since ?? "HEAD"), steps);
+    steps = affectedBy(changedFiles(root, values.since ?? "HEAD"), steps, root);
   if (values.shard !== undefined) steps = shardOf(steps, values.shard);
   return { ...values, steps };
 }
 
-function affectedBy(files, steps) {
-  const filters = filtersFor(files);
+/**
+ * Narrows each step to the tests that the changed files select, and omits a step that has none.
+ * @param {readonly string[]} files @param {import("./check-steps.mjs").Step[]} steps
+ * @param {string} root - the checkout
+ */
+export function affectedBy(files, steps, root) {
+  const filters = filtersFor(files, root);
   if (filters === undefined) return steps;
   return steps.flatMap((step) => {
     if (step.isAlwaysAffected) return [step];
-    return step.isDivisible ? [withFlags(step, filters)] : [];
+    if (step.isDivisible) return [withFlags(step, filters)];
+    const isSelected = (file) => filters.some((filter) => file.includes(filter));
+    return step.files?.some(isSelected) ? [step] : [];
   });
 }
 

@@ -1,5 +1,5 @@
 // A vitest reporter that ends a run with the slowest files and the skipped tests, by reason.
-// It writes the time of every file to `TEST_TIMES` and the skips to `TEST_SKIPS`, if those are set.
+// It writes the times of the files to `TEST_TIMES` and the skips to `TEST_SKIPS`, if those are set.
 import path from "node:path";
 import { appendSkips, formatSkips, NO_REASON, NOT_SELECTED } from "./skipped-tests.mjs";
 import { writeTimes } from "./test-times.mjs";
@@ -44,6 +44,10 @@ const skipsIn = ({ name, module }) =>
     reason: skipReasonOf(test),
   }));
 
+/** A failure or a missing prerequisite changes a file's time, which could then change its lane. */
+const isMeasured = (file) =>
+  file.module.ok() && !skipsIn(file).some(({ reason }) => /^needs (?!TEST_SCALE)/.test(reason));
+
 // biome-ignore lint/style/noDefaultExport: vitest loads the default export of a reporter
 export default class SummaryReporter {
   /** Prints the start of each error at once. vitest prints errors only when the whole run ends. */
@@ -63,7 +67,8 @@ export default class SummaryReporter {
     if (modules.length === 0) return;
     const files = modules.map((module) => ({ name: path.relative(".", module.moduleId), module }));
     const times = timesOf(files);
-    if (process.env.TEST_TIMES) writeTimes(process.env.TEST_TIMES, times);
+    if (process.env.TEST_TIMES)
+      writeTimes(process.env.TEST_TIMES, timesOf(files.filter(isMeasured)));
     const skips = files.flatMap(skipsIn);
     if (process.env.TEST_SKIPS) appendSkips(process.env.TEST_SKIPS, skips);
     const timing = files.length > 1 ? [...slowestFiles(times), ""] : [];

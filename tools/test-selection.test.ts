@@ -1,11 +1,12 @@
-import { existsSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { describe, expect, it } from "vitest";
+import { testDirectory } from "../test/harness/access.js";
 import { REPETITIONS } from "../test/harness/repetitions.js";
 import { repetitionsAmong } from "../test/harness/skip-repetitions.js";
-import { AREAS, filtersFor } from "./changed-tests.mjs";
-import { CHECK_STEPS } from "./check-steps.mjs";
-import { selectSteps } from "./select-steps.mjs";
+import { AREAS, filtersFor, LIBRARY } from "./changed-tests.mjs";
+import { CHECK_STEPS, releaseSteps } from "./check-steps.mjs";
+import { affectedBy, selectSteps } from "./select-steps.mjs";
 import { RecordedSequencer } from "./test-sequencer.mjs";
 import { balancedShards } from "./test-times.mjs";
 import { ROOT, readSources } from "./tidy/sources.js";
@@ -45,20 +46,99 @@ describe("shards", () => {
 });
 
 describe("a change", () => {
+  const RELEASE_STEPS = releaseSteps(ROOT, false);
+  const selectedBy = (file: string) => {
+    const filters = filtersFor([file], ROOT);
+    return FILES.filter((test) => filters.some((filter) => test.includes(filter)));
+  };
+
   it("selects the tests of its area, and the changed tests", () => {
-    const filters = filtersFor(["pkg/hrana/http.ts", "pkg/wal/format.test.ts"]);
+    const filters = filtersFor(["pkg/hrana/http.ts", "pkg/wal/format.test.ts"], ROOT);
     expect(filters).toEqual(["tools/tidy/", "sqlite", "hrana", "pkg/wal/format.test.ts"]);
   });
 
-  it.each(["pkg/wal/format.ts", "test/harness/until.ts", "package.json"])(
-    "of %s selects every test",
-    (file) => expect(filtersFor(["docs/tutorial.md", file])).toBeUndefined(),
+  it.each(["replication", "wal", "wiring", "admin"])(
+    "in pkg/%s selects the library's tests, and not those of the database",
+    (folder) => {
+      const tests = selectedBy(`pkg/${folder}/any.ts`);
+      expect(tests).toContain("pkg/wal/segmented-log.test.ts");
+      expect(tests).toContain("test/simulation/callers/staleness.test.ts");
+      expect(tests).toContain("test/guarantees/sqlite.test.ts");
+      expect(tests.filter((test) => /^pkg\/(database|storage)\//.test(test))).toEqual([]);
+    },
   );
+
+  it.each(["test/harness/nornicd.ts", "tools/bundle.mjs", "package.json"])(
+    "of %s selects every test",
+    (file) => expect(filtersFor(["docs/tutorial.md", file], ROOT)).toBeUndefined(),
+  );
+
+  describe("of shared test code", () => {
+    const checkout = {
+      "vitest.config.ts": 'setupFiles: ["test/harness/setup.ts"]',
+      "test/harness/setup.ts": 'import "./global.js";',
+      "test/harness/global.ts": "",
+      "test/harness/cluster.ts": 'import "../support/model.js"; new URL("./node.mjs", url);',
+      "test/harness/node.mjs": "",
+      "test/support/model.ts": "",
+      "test/support/computed.json": "",
+      "test/a/cluster.test.ts": 'import "../harness/cluster.js"; import "../harness/global.js";',
+      "test/a/model.ts": "",
+      "test/a/other.test.ts": 'import "./model.js"; read("docs/page.md");',
+      "pkg/b/unit.test.ts": 'import {\n  x,\n} from "../../test/support/model.js";',
+    };
+    function filtersOf(file: string) {
+      const root = testDirectory();
+      for (const [name, text] of Object.entries(checkout)) {
+        mkdirSync(path.dirname(path.join(root, name)), { recursive: true });
+        writeFileSync(path.join(root, name), text);
+      }
+      return filtersFor([file], root)?.slice(1).sort();
+    }
+
+    it.each([
+      ["test/support/model.ts", ["pkg/b/unit.test.ts", "test/a/cluster.test.ts"]],
+      ["test/harness/node.mjs", ["test/a/cluster.test.ts"]],
+      ["test/support/deleted.ts", []],
+      ["docs/page.md", expect.arrayContaining(["test/a/other.test.ts"])],
+    ])("selects the tests that use %s", (file, tests) => expect(filtersOf(file)).toEqual(tests));
+
+    it.each([
+      ["a setup file imports it", "test/harness/global.ts"],
+      ["no test names it", "test/support/computed.json"],
+    ])("selects every test if %s", (_, file) => expect(filtersOf(file)).toBeUndefined());
+  });
+
+  it.each([
+    ["docs/architecture/wal.md", []],
+    ["README.md", ["package", "clone"]],
+    ["docs/tutorial.md", ["tutorial"]],
+    ["test/chaos/ha-pause.test.ts", ["chaos/ha-pause"]],
+  ])("of %s repeats these undivided steps of a release: %j", (file, names) => {
+    const steps = affectedBy([file], RELEASE_STEPS, ROOT);
+    const undivided = steps.filter((step) => !step.isDivisible && !step.isAlwaysAffected);
+    expect(undivided.map(({ name }) => name)).toEqual(names);
+  });
+
+  it("can select every step of a release", () => {
+    const undivided = RELEASE_STEPS.filter((step) => !step.isDivisible && !step.isAlwaysAffected);
+    const files = undivided.flatMap((step) => step.files ?? [`the files of ${step.name}`]);
+    expect(files.filter((file) => !existsSync(path.join(ROOT, file)))).toEqual([]);
+  });
 
   it("has no area or filter that matches nothing", () => {
     expect(AREAS.filter(([prefix]) => !existsSync(path.join(ROOT, prefix)))).toEqual([]);
+    const runnable = [...FILES, ...RELEASE_STEPS.flatMap((step) => step.files ?? [])];
     const filters = AREAS.flatMap(([, list]) => list);
-    expect(filters.filter((part) => !FILES.some((file) => file.includes(part)))).toEqual([]);
+    expect(filters.filter((part) => !runnable.some((file) => file.includes(part)))).toEqual([]);
+  });
+
+  it("in the library selects the folders that its README lists, in that order", () => {
+    const readme = readFileSync(path.join(ROOT, "pkg/replication/README.md"), "utf8");
+    const [section] = readme.split("## The library and its tests")[1].split("\n## ");
+    expect(section.match(/(?<=\[)(pkg|test)\/[\w/-]+(?=\])/g).map((name) => `${name}/`)).toEqual(
+      LIBRARY,
+    );
   });
 });
 

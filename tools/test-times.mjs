@@ -1,5 +1,5 @@
 // The recorded cost of each test file. Lanes, order and shards are derived from it.
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import path from "node:path";
 
 const RECORD = "tools/test-times.tsv";
@@ -26,14 +26,58 @@ export function writeTimes(file, times) {
 /** @param {string} root - the checkout */
 export const recordedTimes = (root) => readTimes(path.join(root, RECORD));
 
+/** The files of `folder` and its subfolders, relative to it, with `/`. */
+const filesIn = (folder) =>
+  existsSync(folder)
+    ? readdirSync(folder, { recursive: true }).map((file) => file.replaceAll(path.sep, "/"))
+    : [];
+
 /**
- * Merges measurements into the record, and drops the test files that no longer exist.
- * @param {string} root - the checkout @param {string[]} files - written by `writeTimes`
+ * Merges the measurements of checks into the record, and drops the test files that no longer exist.
+ * @param {string} root - the checkout @param {string[]} folders - the results of `npm run check`
+ * @returns {number} the number of files that were measured
  */
-export function recordTimes(root, files) {
-  const times = new Map([recordedTimes(root), ...files.map(readTimes)].flatMap((one) => [...one]));
+export function recordTimes(root, folders) {
+  const files = folders.flatMap((folder) =>
+    filesIn(folder)
+      .filter((file) => path.basename(file) === "times.tsv")
+      .map((file) => path.join(folder, file)),
+  );
+  const oldestFirst = files.toSorted((a, b) => statSync(a).mtimeMs - statSync(b).mtimeMs);
+  const measured = new Map(oldestFirst.flatMap((file) => [...readTimes(file)]));
+  const times = new Map([...recordedTimes(root), ...measured]);
   const existing = [...times].filter(([name]) => existsSync(path.join(root, name)));
   writeTimes(path.join(root, RECORD), existing);
+  return measured.size;
+}
+
+/** The test files of `npm run check` that have no recorded time. @param {string} root */
+export function unrecordedFiles(root) {
+  const times = recordedTimes(root);
+  return ["pkg", "cmd", "console", "tools", "test"]
+    .flatMap((folder) => filesIn(path.join(root, folder)).map((file) => `${folder}/${file}`))
+    .filter((file) => file.endsWith(".test.ts") && !/^test\/(chaos|installed)\//.test(file))
+    .filter((file) => !times.has(file));
+}
+
+/**
+ * Runs `npm run times`.
+ * @param {string} root - the checkout
+ * @param {string[]} args - `--verify`, or the folders of results; by default `dist/check`
+ * @returns {number} the exit code
+ */
+export function timesCommand(root, args) {
+  if (args[0] !== "--verify") {
+    const folders = args.length > 0 ? args : [path.join(root, "dist/check")];
+    const count = recordTimes(root, folders);
+    process.stdout.write(`Recorded the times of ${count} files from ${folders.join(", ")}\n`);
+    if (count === 0) return 1;
+  }
+  const missing = unrecordedFiles(root);
+  if (missing.length === 0) return 0;
+  const remedy = "On an idle machine, run `npm run check`, then `npm run times`.";
+  process.stderr.write(`${RECORD} has no time for:\n  ${missing.join("\n  ")}\n${remedy}\n`);
+  return 1;
 }
 
 /**
