@@ -1,5 +1,6 @@
 import type { JsonValue, Position } from "../base/index.js";
 import type { AdminAction } from "../replication/admin/commands.js";
+import type { ApplicationStatus } from "../replication/client/application-status.js";
 import type { Health, ReplicatorEvent } from "../replication/index.js";
 import type { ConflictEvent } from "../replication/ports/conflict-events.js";
 import type { SnapshotReader } from "../replication/ports/index.js";
@@ -84,6 +85,8 @@ export interface AdminService {
   onEvent(listener: (event: ServiceEvent) => void): () => void;
 
   health(): Promise<Health>;
+  /** Undefined unless the node hosts an unmodified application. */
+  application(): ApplicationStatus | undefined;
   /**
    * The leader's health report, which covers all members. Falls back to this node's if the leader
    * does not respond.

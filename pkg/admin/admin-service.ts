@@ -2,6 +2,7 @@ import type { JsonValue, Position } from "../base/index.js";
 import { messageOf } from "../base/message-of.js";
 import type { AdminAction } from "../replication/admin/commands.js";
 import { sendAdminCommand } from "../replication/admin/send.js";
+import { type ApplicationStatus, applicationOf } from "../replication/client/application-status.js";
 import type { ReplicatorClient } from "../replication/client/replicator-client.js";
 import { withProblems } from "../replication/health/verdict.js";
 import {
@@ -131,6 +132,10 @@ export class NodeAdminService implements AdminService {
 
   async health(): Promise<Health> {
     return withProblems(await this.#deps.replicator.health(), workerProblems(this.#deps));
+  }
+
+  application(): ApplicationStatus | undefined {
+    return applicationOf(this.#deps.replicator);
   }
 
   async clusterHealth(): Promise<Health> {

@@ -1,6 +1,7 @@
 /** The probes for orchestrators and load balancers, which every HTTP listener answers alike. */
 
 import { parse } from "node:querystring";
+import type { ApplicationStatus } from "../../replication/client/application-status.js";
 import { problemsOf } from "../../replication/health/earlier-releases.js";
 import { failureOf } from "../../replication/health/verdict.js";
 import type { Health } from "../../replication/index.js";
@@ -17,6 +18,7 @@ export interface ProbedNode {
   checks(names: readonly CheckName[]): Promise<readonly CheckResult[]>;
   /** Absent on a witness, which has no role. */
   health?(): Promise<Health>;
+  application?(): ApplicationStatus | undefined;
 }
 
 export interface ProbeResult {
@@ -26,8 +28,17 @@ export interface ProbeResult {
 }
 
 /** A node without a leader or without disk space still serves local reads. */
-const serves = (health: Health): boolean =>
-  health.state !== "stopping" && failureOf("log", problemsOf(health)) === undefined;
+function serves(health: Health): boolean {
+  const problems = problemsOf(health);
+  return health.state !== "stopping" && !failureOf("log", problems) && !failureOf("loop", problems);
+}
+
+/** A program that manages its node runs on every member, and reports no status. */
+function servesApplication(health: Health, _query: Query, node: ProbedNode): boolean {
+  const { state = "running" } = node.application?.() ?? {};
+  return state === "running" && serves(health);
+}
+
 const leads = ({ isLeader, state }: Health): boolean => isLeader && state === "ready";
 
 function follows(health: Health, query: Query): boolean {
@@ -36,11 +47,12 @@ function follows(health: Health, query: Query): boolean {
   return hasLeader && serves(health) && health.lagEntries <= (lagMax ?? Infinity);
 }
 
-const ROLE_PROBES = new Map<string, (health: Health, query: Query) => boolean>([
+const ROLE_PROBES = new Map<string, (health: Health, query: Query, node: ProbedNode) => boolean>([
   ["/primary", leads],
   ["/leader", leads],
   ["/replica", follows],
   ["/read-only", serves],
+  ["/serving", servesApplication],
   ["/sync", (health) => serves(health) && !health.isLeader && health.inSync === true],
 ]);
 
@@ -70,7 +82,11 @@ export async function probe(
   const { role, state, reason, lagEntries } = health;
   if (matches === undefined)
     return result(state !== "starting" && state !== "failed", redacted({ state, reason }));
-  return result(matches(health, query) && !isClosing, { role, state, lag_entries: lagEntries });
+  return result(matches(health, query, node) && !isClosing, {
+    role,
+    state,
+    lag_entries: lagEntries,
+  });
 }
 
 /** Probes need no credentials, so their reasons quote no data. */

@@ -78,8 +78,9 @@ export function resultsOf(
   names: readonly CheckName[],
   problems: readonly HealthProblem[],
 ): readonly CheckResult[] {
+  const unresponsive = problems.find(({ code }) => code === "node_unresponsive");
   return names.map((name) => {
-    const unexamined = needsReport(name) ? failureOf("loop", problems) : undefined;
+    const unexamined = needsReport(name) ? unresponsive : undefined;
     const failure = unexamined ?? failureOf(name, problems);
     return { name, ok: failure === undefined, reason: failure?.message ?? null };
   });

@@ -1,6 +1,14 @@
 import { diagnosisText, type HealthProblem, type ProblemCode, type Remedy } from "./problem.js";
 
-export const CHECK_NAMES = ["loop", "storage", "log", "disk", "leader", "queries"] as const;
+export const CHECK_NAMES = [
+  "loop",
+  "storage",
+  "log",
+  "disk",
+  "leader",
+  "queries",
+  "application",
+] as const;
 export type CheckName = (typeof CHECK_NAMES)[number];
 
 interface ProblemKind {
@@ -103,6 +111,21 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
   },
   storage_unresponsive: { ...CRITICAL, check: "storage", remedy: "check the disk" },
   queries_stuck: { ...CRITICAL, check: "queries", remedy: "restart the node" },
+  application_blocked: {
+    ...CRITICAL,
+    check: "loop",
+    remedy: "look for an endless loop or a slow query, and restart the application",
+  },
+  application_failed: {
+    ...CRITICAL,
+    check: "application",
+    remedy: "correct the error that the command printed",
+  },
+  application_starting: {
+    ...CRITICAL,
+    check: "application",
+    remedy: "if this persists, check the application's output, and that it listens on PORT",
+  },
   unclassified: {
     ...CRITICAL,
     remedy: "if this persists, stop the node and run nornicctl doctor, which checks its files",

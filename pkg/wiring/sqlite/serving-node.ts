@@ -10,6 +10,7 @@ import type { Config } from "../../config/index.js";
 import type { HranaNode } from "../../hrana/context.js";
 import { limitsWithin } from "../../hrana/limits.js";
 import { HranaServer } from "../../hrana/server.js";
+import { applicationOf } from "../../replication/client/application-status.js";
 import { reportStateProblems } from "../../replication/client/state-problems.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { explainAddressError } from "../../replication/listen-error.js";
@@ -132,7 +133,11 @@ export class ServingNode extends SqliteNode {
     };
     return {
       source: { connect: (options) => this.connectWith(reads, options) },
-      probed: { health: () => replicator.health(), checks: (names) => runChecks(names, sources) },
+      probed: {
+        health: () => replicator.health(),
+        checks: (names) => runChecks(names, sources),
+        application: () => applicationOf(replicator),
+      },
       isStarting: () => this.#isStarting,
       flagStore: new ReplicatedFlags(this.#deps, (changes) => this.writeClientFlags(changes)),
       members: mode === "standalone" ? undefined : replicator,

@@ -223,7 +223,7 @@ describe("a server", () => {
   it("/readyz?verbose lists its checks, serves each one separately, and rejects an unknown one", async () => {
     const { text } = await httpRequest(`${url}/readyz?verbose`);
     expect(text).toBe(
-      "[+] loop ok\n[+] storage ok\n[+] log ok\n[+] disk ok\n[+] leader ok\n[+] queries ok\n",
+      "[+] loop ok\n[+] storage ok\n[+] log ok\n[+] disk ok\n[+] leader ok\n[+] queries ok\n[+] application ok\n",
     );
     expect((await httpRequest(`${url}/readyz/log`)).status).toBe(200);
     const unknown = await httpRequest(`${url}/readyz/lgo`);

@@ -37,6 +37,7 @@ const PROBES: readonly (readonly [
     { lag: { type: "integer", minimum: 0 } },
   ],
   ["/read-only", "200 on a node that serves reads"],
+  ["/serving", "200 on a node that serves reads, and whose application accepts requests"],
   ["/sync", "200 on a standby that has every acknowledged write"],
 ];
 

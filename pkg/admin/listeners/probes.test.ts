@@ -1,0 +1,46 @@
+import { describe, expect, it } from "vitest";
+import {
+  type ApplicationStatus,
+  applicationOf,
+  reportApplication,
+} from "../../replication/client/application-status.js";
+import { stateProblemsOf } from "../../replication/client/state-problems.js";
+import { withProblems } from "../../replication/health/verdict.js";
+import { systemTimers } from "../../runtime/node/time.js";
+import { runChecks } from "../monitoring/health-checks.js";
+import { probe } from "./probes.js";
+
+const READY = { state: "ready", isLeader: true, leaderId: "n1", lagMs: 0, problems: [] };
+
+async function failingProbes(status: ApplicationStatus | undefined) {
+  const replicator = { health: async () => withProblems(READY, stateProblemsOf(replicator)) };
+  if (status) reportApplication(replicator, () => status);
+  const sources = {
+    replicator,
+    storage: { getWALPosition: () => 0 },
+    timers: systemTimers,
+    limits: { checkTimeoutMs: 60_000 },
+  };
+  const node = {
+    health: replicator.health,
+    checks: (names) => runChecks(names, sources),
+    application: () => applicationOf(replicator),
+  };
+  const failing = [];
+  for (const path of ["/livez", "/startupz", "/readyz", "/readyz/log", "/read-only", "/serving"])
+    if ((await probe(node, path, {}, false)).status !== 200) failing.push(path);
+  return failing;
+}
+
+describe("the probes of a member with an application", () => {
+  it.each([
+    [undefined, []],
+    [{ state: "running", blockedMs: 4_999 }, []],
+    [{ state: "idle" }, ["/serving"]],
+    [{ state: "starting", cause: "it does not listen" }, ["/readyz", "/serving"]],
+    [{ state: "failed", cause: "it exited with 1" }, ["/readyz", "/serving"]],
+    [{ state: "running", blockedMs: 5_000 }, ["/livez", "/readyz", "/read-only", "/serving"]],
+  ])("with the status %j, these fail: %j", async (status, expected) => {
+    expect(await failingProbes(status)).toEqual(expected);
+  });
+});
