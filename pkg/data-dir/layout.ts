@@ -23,6 +23,7 @@ export function directoriesIn(config: {
 export const FILES = {
   doctorSnapshot: "doctor.snapshot",
   identity: "node.json",
+  lock: "LOCK",
   wal: "wal",
   /** This empty node must not bootstrap a cluster or a pair. */
   rejoining: "rejoining",
@@ -105,7 +106,7 @@ export async function openDirectories(
   }
   const lock = await withSettingHint("NORNICDB_DATA_DIR", async () => {
     await fileSystem.makeDirectory(dataDir);
-    return fileSystem.lock(path.join(dataDir, "LOCK"));
+    return fileSystem.lock(path.join(dataDir, FILES.lock));
   });
   const obstacle = lockObstacle(dataDir);
   if (obstacle !== undefined) {

@@ -1,5 +1,5 @@
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
-import type { ResourceLimits } from "node:worker_threads";
+import { getEnvironmentData, type ResourceLimits, setEnvironmentData } from "node:worker_threads";
 
 /**
  * Default heap limits of a worker thread. Its objects live for one batch of commands, so a larger
@@ -23,12 +23,18 @@ export const MERGE_THREAD_LIMITS: Readonly<ResourceLimits> = { maxYoungGeneratio
 /** The part of the young generation that counts toward the heap limit: its size in Node.js 20. */
 const YOUNG_GENERATION_MIB_MAX = 48;
 
+const OLD_GENERATION_KEY = "nornic-replication:old-generation";
+
 /** The value of `--max-old-space-size`, which applies to workers too. Infinite without the flag. */
 const OLD_GENERATION_MIB = ((): number => {
+  // A thread may have other options than its process.
+  const inherited = getEnvironmentData(OLD_GENERATION_KEY);
+  if (typeof inherited === "number") return inherited;
   const flags = [process.env.NODE_OPTIONS, ...process.execArgv].join(" ");
   const last = [...flags.matchAll(/--max[-_]old[-_]space[-_]size=(\d+)/g)].at(-1);
   return Number(last?.[1]) || Infinity;
 })();
+setEnvironmentData(OLD_GENERATION_KEY, OLD_GENERATION_MIB);
 
 /**
  * The heap limit of the calling thread. V8's own figure includes the young generation, which cannot

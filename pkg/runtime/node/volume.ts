@@ -81,10 +81,8 @@ export function obstacleAmong(mounts: string, path: string): string | undefined 
   let [longest, obstacle]: [number, string | undefined] = [0, undefined];
   const directory = `${path}/`;
   for (const line of mounts.split("\n")) {
-    const [left, right] = line.split(" - ");
-    const point = left
-      ?.split(" ")[4]
-      ?.replace(/\\(\d{3})/g, (_, code) => String.fromCharCode(Number.parseInt(code, 8)));
+    const [, right] = line.split(" - ");
+    const point = mountPointOf(line);
     const [type, , options] = right?.split(" ") ?? [];
     if (point === undefined || type === undefined || point.length < longest) continue;
     if (!directory.startsWith(point === "/" ? point : `${point}/`)) continue;
@@ -94,6 +92,19 @@ export function obstacleAmong(mounts: string, path: string): string | undefined 
     obstacle = off !== undefined ? `${type} with ${off}` : isLocal ? type : undefined;
   }
   return obstacle;
+}
+
+/** @param path - without symbolic links */
+export function isMountPoint(path: string): boolean {
+  return readMounts()
+    .split("\n")
+    .some((line) => mountPointOf(line) === path);
+}
+
+function mountPointOf(line: string): string | undefined {
+  return line
+    .split(" ")[4]
+    ?.replace(/\\(\d{3})/g, (_, code) => String.fromCharCode(Number.parseInt(code, 8)));
 }
 
 function readMounts(): string {

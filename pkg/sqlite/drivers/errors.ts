@@ -36,7 +36,7 @@ export function cannotOpen(error: unknown): SqliteError {
   );
 }
 
-function withHint(error: Error): string {
+export function withHint(error: Error): string {
   const hint = error instanceof ReplicationError ? error.details.hint : undefined;
   return hint === undefined ? error.message : `${error.message} (${hint})`;
 }

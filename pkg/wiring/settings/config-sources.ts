@@ -29,6 +29,7 @@ import { warningLogger } from "../../runtime/node/warning-logger.js";
 import { configForKind } from "../kinds/check-kind.js";
 import type { StateKind } from "../kinds/state-kind.js";
 import type { CreateReplicatorOptions } from "../replicator-options.js";
+import { checkDataDir } from "./check-data-dir.js";
 import { loadSettings, type SettingsSources } from "./load-settings.js";
 
 /** Where an embedded node takes its settings from. `dataDir` and `settings` override `env`. */
@@ -113,6 +114,7 @@ export function readArguments<Own extends object>(
   Object.assign(rules, settledRules(given));
   const fallback = toLogger(given.logger) ?? warningLogger();
   const options = new OptionChecker<NodeArguments & Own>(rules, optionError).check(given, fallback);
+  if (options.dataDir !== undefined) checkDataDir(options.dataDir, options.dataDir !== source);
   const logger = toLogger(options.logger) ?? fallback;
   return { ...options, logger, limits: withoutUndefined(LIMITS.check(options.limits, logger)) };
 }

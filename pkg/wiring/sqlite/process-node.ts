@@ -6,18 +6,19 @@ import { isMainThread } from "node:worker_threads";
 import type { Config, LoadedConfig } from "../../config/index.js";
 import type { Logger } from "../../runtime/index.js";
 import {
+  beforeEndingSignal,
   beforeProcessExit,
-  exitOnSigterm,
   writeStandardError,
 } from "../../runtime/node/host-process.js";
 import { pinoLogger } from "../../runtime/node/logger.js";
 import { warningLogger } from "../../runtime/node/warning-logger.js";
 import { checkDefinition } from "../../sqlite/definition.js";
+import { withHint } from "../../sqlite/drivers/errors.js";
 import type { DriverNode } from "../../sqlite/drivers/node.js";
 import { SQLITE_KIND } from "../kinds/sqlite.js";
+import { loadApplicationSettings } from "../settings/application-settings.js";
 import { toConfig } from "../settings/config-sources.js";
-import { loadSettings } from "../settings/load-settings.js";
-import { fromStartDirectory } from "./preload/start-directory.js";
+import { fromStartDirectory, START_DIRECTORY } from "./preload/start-directory.js";
 import { recordOtherOpen, recordReplicatedOpen } from "./preload/unopened-file.js";
 import { isSamePath, pathOf, replicatedFile } from "./replicated-path.js";
 import { startDriverNode } from "./start-driver-node.js";
@@ -51,11 +52,13 @@ export function nodeOf(filename: string): DriverNode | undefined {
 }
 
 function start(file: string): DriverNode {
+  const loaded = loadApplicationSettings({ env: process.env }, START_DIRECTORY);
+  const logger = loggerOf(loaded);
+  if (loaded.dataDirWarning) logger.log("warn", "configuration_doubtful", loaded.dataDirWarning);
   // `toConfig` would report the log level as unused.
   const { NORNICDB_LOG_LEVEL: _level, ...env } = process.env;
-  const loaded = loadSettings({ env: process.env });
-  const logger = loggerOf(loaded);
-  const config = forNode(toConfig({ env, logger }, SQLITE_KIND));
+  const settings = { data_dir: loaded.config.dataDir };
+  const config = forNode(toConfig({ env, settings, logger }, SQLITE_KIND));
   const definition = { ...checkDefinition({ from: file }), isApplicationFile: true };
   const started = startDriverNode(config, definition, {
     logger,
@@ -63,10 +66,19 @@ function start(file: string): DriverNode {
     // Until then the thread may be blocked, and only the default action of a signal can end it.
     onReady() {
       createPlaceholder(file);
-      exitOnSigterm(() => started.closeBlocking());
+      beforeEndingSignal(stop);
     },
   });
-  beforeProcessExit(() => started.closeBlocking());
+  const stop = (): boolean => {
+    try {
+      started.closeBlocking();
+      return true;
+    } catch (error) {
+      writeStandardError(`nornic-replication: The stop failed: ${withHint(error as Error)}\n`);
+      return false;
+    }
+  };
+  beforeProcessExit(stop);
   return started.node;
 }
 

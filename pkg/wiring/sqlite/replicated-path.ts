@@ -1,13 +1,10 @@
 /** Decides whether a name that an application opens is the file in the setting `sqlite_file`. */
 
-import { readlinkSync, realpathSync } from "node:fs";
 import path from "node:path";
 import { unescape as percentDecode } from "node:querystring";
+import { canonicalPath } from "../../runtime/node/canonical-path.js";
 import { loadSettings } from "../settings/load-settings.js";
 import { fromStartDirectory } from "./preload/start-directory.js";
-
-/** Linux's limit, which also ends a cycle. */
-const LINKS_MAX = 40;
 
 let configured: string | undefined;
 
@@ -30,23 +27,5 @@ export function pathOf(filename: string): string | undefined {
 }
 
 export function isSamePath(a: string, b: string): boolean {
-  return path.relative(canonical(a), canonical(b)) === "";
-}
-
-/** Resolves symbolic links, also if the file or its directories do not exist. */
-function canonical(file: string, links = 0): string {
-  const real = attempt(() => realpathSync.native(file));
-  if (real !== undefined || path.dirname(file) === file) return real ?? file;
-  const directory = canonical(path.dirname(file), links);
-  const target = links < LINKS_MAX ? attempt(() => readlinkSync(file)) : undefined;
-  if (target === undefined) return path.join(directory, path.basename(file));
-  return canonical(path.resolve(directory, target), links + 1);
-}
-
-function attempt(read: () => string): string | undefined {
-  try {
-    return read();
-  } catch {
-    return undefined;
-  }
+  return path.relative(canonicalPath(a), canonicalPath(b)) === "";
 }

@@ -5,6 +5,7 @@ import { sqliteFile } from "../../data-dir/layout.js";
 import { WIDE_THREAD_LIMITS } from "../../runtime/node/thread-limits.js";
 import { startThread, threadProgram } from "../../runtime/node/threads.js";
 import { systemClock } from "../../runtime/node/time.js";
+import { withoutPreloads } from "../../runtime/node/without-preloads.js";
 import { blockingChannel } from "../../sqlite/blocking-port.js";
 import type { CheckedDefinition } from "../../sqlite/definition.js";
 import { DriverNode } from "../../sqlite/drivers/node.js";
@@ -32,6 +33,7 @@ export function startDriverNode(
     channel: other,
   };
   const worker = startThread(threadProgram("sqlite-driver-worker", import.meta.url), {
+    ...withoutPreloads(),
     name: "sqlite node",
     workerData,
     transferList: [other.port],

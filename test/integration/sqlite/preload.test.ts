@@ -15,7 +15,13 @@ import { open, scratchDirectory } from "../../support/sqlite/cluster.js";
 const PRELOAD = ["--import", "nornic-replication/register"];
 const OPEN = `const db = require("better-sqlite3")("app.db"); db.exec("CREATE TABLE IF NOT EXISTS t (v)");`;
 const PRINT = `console.log("rows", db.prepare("SELECT v FROM t").pluck().all().join());`;
-const SERVE = `${OPEN} ${PRINT} setInterval(() => {}, 1000);`;
+const SERVE_OPEN = `${PRINT} setInterval(() => {}, 1000);`;
+const SERVE = `${OPEN} ${SERVE_OPEN}`;
+
+const backedUp = () => ({
+  NORNICDB_BACKUP_URL: `file://${fs.mkdtempSync(path.join(scratchDirectory(), "backup"))}`,
+  NORNICDB_BACKUP_RESTORE_IF_EMPTY: "true",
+});
 
 /** The directory of an application that has installed this package. */
 function project(files: Record<string, string>, row?: string) {
@@ -38,8 +44,8 @@ function project(files: Record<string, string>, row?: string) {
       exit: signal ?? code,
       ...output,
     }));
-    const stop = () => {
-      child.kill();
+    const stop = (signal?: NodeJS.Signals) => {
+      child.kill(signal);
       return exited;
     };
     onTestFinished(async () => void (await stop()));
@@ -76,7 +82,7 @@ it("AF-2 adopts the file once, leaves it unchanged, and exits after the applicat
     out: "rows old,last,last\n",
     err: expect.stringContaining("sqlite_source_differs"),
   });
-  fs.rmSync(app.at("data"), { recursive: true });
+  fs.rmSync(app.at("app.db.nornic"), { recursive: true });
   expect(await app.run()).toMatchObject({
     exit: 1,
     err: expect.stringContaining("was adopted before"),
@@ -123,7 +129,7 @@ it("AF-2 adopts no file whose marker cannot be written", async () => {
   const name = "n".repeat(250);
   fs.renameSync(app.at("app.db"), app.at(name));
   fs.symlinkSync(name, app.at("app.db"));
-  expect(await app.run({ NORNICDB_SQLITE_FILE: name })).toMatchObject({
+  expect(await app.run({ NORNICDB_SQLITE_FILE: name, NORNICDB_DATA_DIR: "d" })).toMatchObject({
     exit: 1,
     err: expect.stringMatching(/was not adopted.*marker.*writable/),
   });
@@ -189,6 +195,86 @@ it.each([
   expect(await app.stop()).toMatchObject({
     exit,
     err: expect.stringMatching(/"event":"stopping"/),
+  });
+});
+
+it.each(["SIGINT", "SIGHUP", "SIGUSR2"] as const)(
+  "completes the backup before %s ends the process",
+  async (signal) => {
+    const env = { ...backedUp(), NORNICDB_BACKUP_INTERVAL: "60s" };
+    const files = {
+      "app.cjs": `${OPEN} if (process.env.V) db.exec("INSERT INTO t VALUES (1)"); ${SERVE_OPEN}`,
+    };
+    const first = project(files).start({ ...env, V: "1" });
+    await first.prints("rows 1");
+    expect(await first.stop(signal)).toMatchObject({ exit: signal });
+    await project(files).start(env).prints("rows 1");
+  },
+);
+
+it.each([
+  ["no handler", ""],
+  ["a handler that exits with 0", `process.on("SIGTERM", () => process.exit(0));`],
+  [
+    "a handler that adds an exit listener",
+    `process.on("SIGTERM", () => process.on("exit", () => {}).exit(0));`,
+  ],
+])("fails the exit if the backup lacks writes at SIGTERM with %s", async (_title, handler) => {
+  const env = { ...backedUp(), NORNICDB_BACKUP_INTERVAL: "60s" };
+  const breakBackup = `const fs = require("fs"), at = new URL(process.env.NORNICDB_BACKUP_URL);
+    fs.renameSync(at, at.pathname + "-away"); fs.writeFileSync(at, "");`;
+  const program = `${OPEN} ${handler} ${breakBackup} db.exec("INSERT INTO t VALUES (1)"); ${SERVE_OPEN}`;
+  const app = project({ "app.cjs": program }).start(env);
+  await app.prints("rows 1");
+  const { exit, err } = await app.stop();
+  expect(exit).toBe(1);
+  expect(err).toMatch(/^nornic-replication: The stop failed: .*backup/m);
+  expect(err).not.toMatch(/^\s+at /m);
+});
+
+it("keeps the data beside the file, so that it survives the release's directory", async () => {
+  const volume = scratchDirectory();
+  const env = { NORNICDB_SQLITE_FILE: path.join(volume, "app.db") };
+  const program = `${OPEN} db.exec("INSERT INTO t VALUES (1)"); ${PRINT}`;
+  const release = () => {
+    const app = project({ "app.cjs": program });
+    fs.symlinkSync(env.NORNICDB_SQLITE_FILE, app.at("app.db"));
+    return app;
+  };
+  expect(await release().run(env)).toEqual({ exit: 0, out: "rows 1\n", err: "" });
+  // This one names the link, and has a directory `data` for its own use.
+  const second = release();
+  fs.mkdirSync(second.at("data"));
+  expect(await second.run()).toEqual({ exit: 0, out: "rows 1,1\n", err: "" });
+  expect(fs.readdirSync(second.at("data"))).toEqual([]);
+});
+
+it("keeps ./data as the default where it exists, and warns unless the file is in it", async () => {
+  const program = `require("better-sqlite3")(process.env.NORNICDB_SQLITE_FILE).exec("CREATE TABLE IF NOT EXISTS t (v)")`;
+  for (const [file, err] of [
+    ["app.db", /NORNICDB_DATA_DIR: is not set, so the data of .*app.db is in .*data,/],
+    ["data/app.db", /^$/],
+  ] as const) {
+    const app = project({ "app.cjs": program });
+    fs.mkdirSync(app.at("data"));
+    const run = () => app.run({ NORNICDB_SQLITE_FILE: file });
+    expect(await run()).toMatchObject({ exit: 0, err: expect.stringMatching(err) });
+    expect(fs.existsSync(app.at(`${file}.nornic`))).toBe(false);
+    fs.cpSync(app.at("data/sqlite"), app.at(`${file}.nornic/sqlite`), { recursive: true });
+    expect(await run()).toMatchObject({ exit: 1, err: expect.stringMatching(/both .* hold a/) });
+  }
+});
+
+it.each([
+  ["an option", ["--require", "./agent.cjs"], ""],
+  ["NODE_OPTIONS", ["--max-old-space-size=300"], "--import ./agent.cjs"],
+])("runs another preload from %s only once", async (_title, flags, NODE_OPTIONS) => {
+  const agent = `require("fs").writeFileSync("ran", "", { flag: "wx" });`;
+  const app = project({ "app.cjs": OPEN + PRINT, "agent.cjs": agent });
+  expect(await app.run({ NODE_OPTIONS }, [...flags, ...PRELOAD, "app.cjs"])).toEqual({
+    exit: 0,
+    out: "rows \n",
+    err: "",
   });
 });
 

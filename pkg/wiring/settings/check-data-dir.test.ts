@@ -1,0 +1,31 @@
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import path from "node:path";
+import { expect, it, onTestFinished } from "vitest";
+import { openSqlite } from "../open-sqlite.js";
+import { readArguments } from "./config-sources.js";
+
+function scratch() {
+  const directory = mkdtempSync(path.join(tmpdir(), "data-dir-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  return (name: string) => path.join(directory, name);
+}
+
+it("refuses the argument of a plain driver, and creates nothing", async () => {
+  const at = scratch();
+  for (const source of [":memory:", { dataDir: at(":memory:") }, "file:a?mode=memory"])
+    await expect(openSqlite(source)).rejects.toThrow(/on disk.*mkdtempSync/);
+  for (const source of [at("app.db"), at("app.SQLite3"), "file:app"])
+    await expect(openSqlite(source)).rejects.toThrow(/looks like a file.*from: FILE/);
+  expect(readdirSync(at("."))).toEqual([]);
+});
+
+it("accepts such a name for a directory that holds a node, or that is passed as one", () => {
+  const at = scratch();
+  expect(readArguments({ dataDir: at("new.db") }, {}, {}).dataDir).toBe(at("new.db"));
+  for (const dataDir of [at(":memory:"), at("app.db")]) {
+    mkdirSync(dataDir);
+    writeFileSync(path.join(dataDir, "LOCK"), "");
+    expect(readArguments(dataDir, {}, {}).dataDir).toBe(dataDir);
+  }
+});
