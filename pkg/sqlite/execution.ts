@@ -65,6 +65,8 @@ export interface Execution {
   readonly checksum?: number;
   /** The command needs its own SQLite transaction. */
   readonly isolated?: true | undefined;
+  /** The command has changed nothing. Only the leader's rule for a nearly full disk reads this. */
+  readonly unchanged?: true | undefined;
   readonly transcript?: Transcript | undefined;
   /** The encoded return value that goes with the transcript. */
   readonly result?: string | undefined;

@@ -1,3 +1,4 @@
+import { ReplicationError } from "../errors.js";
 import { problemIf } from "../health/catalogue.js";
 import type { HealthProblem } from "../health/problem.js";
 
@@ -49,6 +50,12 @@ export function diskProblems(conditions: DiskConditions): HealthProblem[] {
 
 export function lowDiskReason(refusesDeletes: boolean): string {
   return refusesDeletes ? NEARLY_FULL_WITHOUT_DELETES : NEARLY_FULL;
+}
+
+/** Whether a write was refused for lack of space. The cores and older peers send only these texts. */
+export function isDiskRefusal(error: unknown): boolean {
+  if (!(error instanceof ReplicationError) || error.code !== "OVERLOADED") return false;
+  return [FULL, NEARLY_FULL, NEARLY_FULL_WITHOUT_DELETES].includes(error.message);
 }
 
 export function afterDiskCheck(conditions: DiskConditions, check: DiskCheck): DiskConditions {

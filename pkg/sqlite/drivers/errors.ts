@@ -1,3 +1,4 @@
+import { isDiskRefusal } from "../../replication/driver/disk-conditions.js";
 import { type ErrorCode, isTransientCode, ReplicationError } from "../../replication/errors.js";
 import { fromRejection, SqliteError, sqliteCodeOf } from "../errors.js";
 
@@ -24,9 +25,14 @@ export function failureOf(thrown: unknown): DriverFailure {
     // Libraries recognize a lock conflict by SQLite's text.
     return { code, message: error.message.replace(/^(database is locked).*/, "$1") };
   }
-  const code = CODES[error.code] ?? (isTransientCode(error.code) ? "SQLITE_BUSY" : "SQLITE_ERROR");
+  const code = codeOf(error);
   const message = error.code === "INVALID" ? withHint(error) : `${error.code}: ${withHint(error)}`;
   return { code, message, extra: { outcome: error.outcome, cause: error } };
+}
+
+function codeOf(error: ReplicationError): string {
+  if (isDiskRefusal(error)) return "SQLITE_FULL";
+  return CODES[error.code] ?? (isTransientCode(error.code) ? "SQLITE_BUSY" : "SQLITE_ERROR");
 }
 
 export function cannotOpen(error: unknown): SqliteError {

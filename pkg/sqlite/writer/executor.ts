@@ -50,6 +50,7 @@ interface Prepared {
   readonly checkRowids: (() => void) | undefined;
 }
 
+const CONDITIONAL_DDL = /\bif\s+(not\s+)?exists\b/i;
 const FLAGS = Object.keys(FLAG_DEFAULTS) as Flag[];
 /** A virtual table precedes its shadow tables, and other tables precede those that they reference. */
 const TEMPORARIES = `SELECT type, name FROM temp.sqlite_schema
@@ -64,6 +65,8 @@ export class Executor {
   session: Session = { lastInsertRowid: 0n, changes: 0 };
   /** Consecutive attempts of `releaseFreedPages` that a reader or a full disk has prevented. */
   failedTruncations = 0;
+  /** Counts the statements that may have changed the file. */
+  changeCount = 0;
   readonly #connection: Connection;
   readonly #prepared = new StatementCache<Prepared>();
   readonly #savepoint: Statement;
@@ -251,11 +254,27 @@ export class Executor {
   /** The caller rolls back if it throws. */
   run(info: StatementInfo, params: SqlParams, form?: ResultForm): PackedResult {
     try {
-      return this.#run(info, params, form);
+      const version = CONDITIONAL_DDL.test(info.sql) ? this.#schemaVersion() : undefined;
+      const result = this.#run(info, params, form);
+      if (this.#mayHaveChanged(info, result[0], version)) this.changeCount += 1;
+      return result;
     } catch (error) {
       if (!this.#isInMemory || sqliteCodeOf(error) !== "SQLITE_FULL") throw error;
       throw new SqliteError("SQLITE_FULL", "an AUTOINCREMENT sequence is exhausted");
     }
+  }
+
+  #mayHaveChanged(info: StatementInfo, changes: number, version: unknown): boolean {
+    const { kind, sql, maintenance } = info;
+    // `#maintain` counts it.
+    if (maintenance === "optimize") return false;
+    if (kind === "dml") return changes > 0 || this.schema.mayTriggerWithoutChanges(sql);
+    if (kind === "ddl") return version === undefined || version !== this.#schemaVersion();
+    return kind !== "select" && !this.functions.isLocalRead;
+  }
+
+  #schemaVersion(): unknown {
+    return this.#connection.pragma("schema_version", { simple: true });
   }
 
   #run(info: StatementInfo, given: SqlParams, form: ResultForm | undefined): PackedResult {
@@ -324,7 +343,7 @@ export class Executor {
   }
 
   #maintain({ sql, maintenance }: StatementInfo): PackedResult {
-    if (maintenance === "optimize") optimize(this.#connection);
+    if (maintenance === "optimize") this.changeCount += Number(optimize(this.#connection));
     else {
       // A prepared statement would stop after the first page.
       this.#connection.exec(sql);

@@ -66,10 +66,11 @@ export function truncateFiles(connection: Connection): boolean {
 }
 
 /** SQLite's `PRAGMA optimize` depends on the connection's past queries and on the page layout. */
-export function optimize(connection: Connection): void {
+export function optimize(connection: Connection): boolean {
   const stale = storedTables(connection).filter(({ name }) => hasStaleStatistics(connection, name));
   for (const { name } of stale) connection.exec(`ANALYZE main.${quoteName(name)}`);
   if (stale.length > 0) publishStatistics(connection);
+  return stale.length > 0;
 }
 
 /** Other connections load statistics only when the schema has changed. */

@@ -73,6 +73,16 @@ export class SchemaInfo {
     };
   }
 
+  /** Whether a statement that counts no changed row may still have run a trigger. */
+  mayTriggerWithoutChanges(sql: string): boolean {
+    return this.objects.some(
+      ({ type, tokens, tableName }) =>
+        type === "trigger" &&
+        !tokens.some(({ word }) => word === "after") &&
+        tokenize(sql).some(({ name }) => name === tableName.toLowerCase()),
+    );
+  }
+
   #tablesWithoutAutoincrement(): string[] {
     return this.objects
       .filter((one) => one.type === "table" && !one.hasAutoincrement && !isVirtual(one))

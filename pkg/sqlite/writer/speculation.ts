@@ -93,6 +93,8 @@ export class Speculation {
   #parts: readonly Entry[] = [];
   #hasDeferredKeys = false;
   #mayBeStale = false;
+  /** `Executor.changeCount` before the current command or interactive transaction. */
+  #changeCount = 0;
 
   constructor(applier: Applier, clock: Clock, random: Pick<Random, "bytes">) {
     this.#applier = applier;
@@ -178,6 +180,7 @@ export class Speculation {
     const { metadata, executor } = this.#applier;
     checkNoUpload({ ...metadata }, this.#clock.wallMs());
     this.#start();
+    this.#changeCount = executor.changeCount;
     const { commandIndex } = metadata;
     const recording = this.#newRecording(state);
     this.#transaction = { id, recording, commandIndex, shared: executor.session };
@@ -241,6 +244,7 @@ export class Speculation {
     const { executor } = this.#applier;
     const { entry, command, base } = proposal;
     const { body } = command;
+    if (!this.isLocked) this.#changeCount = executor.changeCount;
     const batch = batchOf(body);
     const recording = body[0] === "call" || batch ? this.#newRecording(batch?.state) : undefined;
     const isAlone = body[0] !== "call" && !changesOnlyRows(body);
@@ -348,13 +352,16 @@ export class Speculation {
   #succeed(proposal: Proposal, result: string, effects: Effects): Executed {
     const { entry, decoded, command, base, timeMs } = proposal;
     const { checksum, isIsolated, transcript, chars = 0 } = effects;
-    this.#applier.executor.endCommand();
+    const { executor } = this.#applier;
+    executor.endCommand();
+    const isUnchanged = executor.changeCount === this.#changeCount && command.body[0] !== "migrate";
     const execution: Execution = {
       index: entry.index,
       base,
       timeMs,
       checksum,
       isolated: isIsolated || undefined,
+      unchanged: isUnchanged || undefined,
       transcript,
       result: transcript && result,
     };
@@ -421,6 +428,7 @@ function toRolledBack(
     index: entry.index,
     base,
     checksum: 0,
+    unchanged: true as const,
     transcript,
     result: stringify(outcome),
   };
