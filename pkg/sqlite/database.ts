@@ -38,6 +38,7 @@ import { Sender } from "./sender.js";
 import { ReplicatedConnection } from "./session/connection.js";
 import type { ConnectionDeps, WithReaders } from "./session/deps.js";
 import { runTransaction, TRANSACTION_OPTIONS } from "./session/interactive.js";
+import { OuterWrites } from "./session/outer-writes.js";
 import type { Readers } from "./session/readers.js";
 import type {
   ConnectionOptions,
@@ -78,6 +79,7 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
   readonly #setup: Setup;
   readonly #connectionDeps: ConnectionDeps;
   readonly #watchers: Watchers;
+  readonly #outerWrites: OuterWrites;
   readonly #ready = deferred();
   /** Calls that wait for the setup, in call order. Undefined once it has succeeded. */
   #waiting: Set<() => void> | undefined = new Set();
@@ -94,6 +96,7 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
     this.path = machine.file;
     this.#deps = deps;
     this.#sender = new Sender(replicator, header);
+    this.#outerWrites = new OuterWrites(deps.timers);
     this.#setup = new Setup({ ...deps, sender: this.#sender });
     this.#watchers = new Watchers(replicator, machine.feed, deps.logger);
     this.#connectionDeps = {
@@ -277,6 +280,7 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
     if (typeof name === "function")
       return runTransaction(
         this,
+        this.#outerWrites,
         name,
         TRANSACTION_OPTIONS.check(args ?? given, this.#deps.logger),
       );
@@ -347,7 +351,9 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
     options: CommandOptions,
   ): Promise<WriteReceipt & { readonly result: T }> {
     const data = this.#sender.encode(body);
-    return this.#afterSetup(options, (left) => this.#sender.send<T>(data, left));
+    return this.#outerWrites.write(options, () =>
+      this.#afterSetup(options, (left) => this.#sender.send<T>(data, left)),
+    );
   }
 
   async #runSetup(prepared: Promise<void>): Promise<void> {

@@ -66,6 +66,10 @@ export const SQLITE_LIMITS = {
   /** A transaction whose node is silent for this long yields the lock to a waiting write. */
   silentMs: 3_000,
   keepaliveMs: 500,
+  /** The rolled-back transactions whose cause the gate remembers. */
+  lossesKept: 100,
+  /** How long a write from a transaction's callback, but not through `tx`, waits for an idle one. */
+  outerWriteMs: 10_000,
   transcriptCharsMax: 128 * MIB,
   /** The statements of a function are held in the writer's heap, and logged in parts. */
   functionCharsMax: 1024 * MIB,

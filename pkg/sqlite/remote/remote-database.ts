@@ -22,6 +22,7 @@ import {
 } from "../arguments.js";
 import { fencedWrites, type TransactionBody } from "../database.js";
 import { runTransaction, TRANSACTION_OPTIONS } from "../session/interactive.js";
+import { OuterWrites } from "../session/outer-writes.js";
 import type { ConnectionOptions, TransactionConnection } from "../session/types.js";
 import type { InteractiveWrites, SqliteHandle, WriteReceipt } from "../types.js";
 import { checkParams, parse, stringify } from "../values.js";
@@ -46,6 +47,7 @@ export class RemoteDatabase extends BaseNode<InteractiveWrites> implements Sqlit
   readonly #client: NodeClient;
   readonly #queries: LocalQueries | undefined;
   readonly #logger: Logger;
+  readonly #outerWrites: OuterWrites;
 
   constructor(deps: RemoteDeps) {
     super(deps);
@@ -53,6 +55,7 @@ export class RemoteDatabase extends BaseNode<InteractiveWrites> implements Sqlit
     this.#client = deps.client;
     this.#queries = deps.queries;
     this.#logger = deps.logger;
+    this.#outerWrites = new OuterWrites(deps.timers);
   }
 
   get version(): number {
@@ -72,13 +75,13 @@ export class RemoteDatabase extends BaseNode<InteractiveWrites> implements Sqlit
 
   readonly execute: SqliteHandle["execute"] = async (sql, params, given) => {
     const options = EXECUTE_OPTIONS.copy(given, this.#logger);
-    return this.#client.call(DATABASE, "execute", sql, checkParams(params), options);
+    return this.#write("execute", [sql, checkParams(params)], options);
   };
 
   readonly batch: SqliteHandle["batch"] = async (statements, given) => {
     const options = EXECUTE_OPTIONS.copy(given, this.#logger);
     const checked = checkStatements(statements).map(([sql, params]) => ({ sql, params }));
-    return this.#client.call(DATABASE, "batch", checked, options);
+    return this.#write("batch", [checked], options);
   };
 
   readonly watch: SqliteHandle["watch"] = (options = {}) =>
@@ -90,14 +93,19 @@ export class RemoteDatabase extends BaseNode<InteractiveWrites> implements Sqlit
     options?: CommandOptions,
   ): Promise<WriteReceipt & { readonly result: T }> {
     if (typeof body !== "function")
-      return this.#client.call(
-        DATABASE,
+      return this.#write(
         "transaction",
-        body,
-        checkValue(args),
+        [body, checkValue(args)],
         WRITE_OPTIONS.copy(options, this.#logger),
       );
-    return runTransaction(this, body, TRANSACTION_OPTIONS.check(args ?? options, this.#logger));
+    const checked = TRANSACTION_OPTIONS.check(args ?? options, this.#logger);
+    return runTransaction(this, this.#outerWrites, body, checked);
+  }
+
+  #write<T>(method: string, args: readonly unknown[], options: CommandOptions): Promise<T> {
+    return this.#outerWrites.write(options, () =>
+      this.#client.call<T>(DATABASE, method, ...args, options),
+    );
   }
 
   connect(options?: ConnectionOptions): TransactionConnection {

@@ -1,14 +1,18 @@
+import { deferred } from "../../base/index.js";
 import { READ_RULES, WRITE_RULES } from "../../replication/options/call-options.js";
 import { OptionChecker } from "../../replication/options/checker.js";
 import { oneOf } from "../../replication/options/rules.js";
 import { narrowed, type StatementResult, unpackResult } from "../command.js";
 import { invalid } from "../errors.js";
+import { classify } from "../sql/classify.js";
 import { isOn } from "../sql/fixed-pragmas.js";
 import type { InteractiveTransaction, TransactionOptions, WriteReceipt } from "../types.js";
 import { checkParams, type SqlParams } from "../values.js";
 import { parseControl } from "./control.js";
-import type { ConnectionOptions, TransactionConnection } from "./types.js";
+import type { Enclosing, OuterWrites } from "./outer-writes.js";
+import type { ConnectionOptions, TransactionConnection, TransactionMode } from "./types.js";
 
+type Source = { connect(options: ConnectionOptions): TransactionConnection };
 type Callback<T> = (tx: InteractiveTransaction) => T | PromiseLike<T>;
 
 export const TRANSACTION_OPTIONS = new OptionChecker<TransactionOptions>({
@@ -18,8 +22,19 @@ export const TRANSACTION_OPTIONS = new OptionChecker<TransactionOptions>({
 });
 
 /** Commits when the callback resolves, and rolls back when it rejects. */
-export async function runTransaction<T>(
-  source: { connect(options: ConnectionOptions): TransactionConnection },
+export function runTransaction<T>(
+  source: Source,
+  outerWrites: OuterWrites,
+  callback: Callback<T>,
+  options: TransactionOptions,
+): Promise<WriteReceipt & { readonly result: T }> {
+  const run = () => runCallback(source, outerWrites, callback, options);
+  return (options.mode ?? "immediate") === "immediate" ? outerWrites.write(options, run) : run();
+}
+
+async function runCallback<T>(
+  source: Source,
+  outerWrites: OuterWrites,
   callback: Callback<T>,
   { mode = "immediate", level, after, maxLagEntries, ...write }: TransactionOptions,
 ): Promise<WriteReceipt & { readonly result: T }> {
@@ -28,28 +43,51 @@ export async function runTransaction<T>(
     throw invalid('the transaction did not begin: requestId needs the mode "immediate"');
   const read = { level, after, maxLagEntries, timeoutMs, signal };
   const connection = source.connect({ read, write });
+  const scope = new TransactionScope(connection, mode);
   try {
     const isDuplicate = await connection.begin(mode);
-    const scope = new TransactionScope(connection);
-    const result = isDuplicate ? undefined : await callback(scope.handle(0));
+    const result = isDuplicate
+      ? undefined
+      : await outerWrites.run(scope, () => callback(scope.handle(0)));
     await scope.finish();
     // Only a retry needs the result in the log. Without one, it can be any value.
     const receipt = await connection.commit(requestId === undefined ? undefined : result);
     return { ...receipt, result: (isDuplicate ? receipt.result : result) as T };
   } finally {
     await connection.close();
+    scope.onEnded();
   }
 }
 
 /** Keeps the callback's statements from running after the transaction has ended. */
-class TransactionScope {
+class TransactionScope implements Enclosing {
+  holdsLock: boolean;
   readonly #connection: TransactionConnection;
+  readonly #mode: TransactionMode;
+  readonly #closed = deferred();
+  #statements = 0;
+  #running = 0;
   #lastCall: Promise<unknown> = Promise.resolve();
   #ended: unknown;
   #depth = 0;
 
-  constructor(connection: TransactionConnection) {
+  constructor(connection: TransactionConnection, mode: TransactionMode) {
     this.#connection = connection;
+    this.#mode = mode;
+    this.holdsLock = mode === "immediate";
+  }
+
+  get activity(): number | undefined {
+    return this.#running > 0 ? undefined : this.#statements;
+  }
+
+  get ended(): Promise<void> {
+    return this.#closed.promise;
+  }
+
+  onEnded(): void {
+    this.holdsLock = false;
+    this.#closed.resolve();
   }
 
   handle(depth: number): InteractiveTransaction {
@@ -95,16 +133,24 @@ class TransactionScope {
   async #execute<R>(sql: string, given?: SqlParams): Promise<StatementResult<R>> {
     const params = checkParams(given);
     checkAllowed(sql);
-    const { changes, lastInsertRowid, columns, rows } = await this.#inOrder(() =>
-      this.#connection.execute(sql, params),
-    );
+    const { changes, lastInsertRowid, columns, rows } = await this.#inOrder(() => {
+      if (this.#mode === "deferred" && parseControl(sql) === undefined)
+        this.holdsLock ||= !classify(sql).isReadOnly;
+      return this.#connection.execute(sql, params);
+    });
     const names = columns.map(({ name }) => name);
     return unpackResult(narrowed([changes, lastInsertRowid, names, rows]));
   }
 
   #inOrder<T>(call: () => Promise<T>): Promise<T> {
     const result = this.#lastCall.then(() => (this.#ended ? Promise.reject(this.#ended) : call()));
-    this.#lastCall = result.catch((error: unknown) => {
+    this.#statements += 1;
+    this.#running += 1;
+    const settle = (): void => {
+      this.#running -= 1;
+    };
+    this.#lastCall = result.then(settle, (error: unknown) => {
+      settle();
       if (this.#connection.isAutocommit) this.#ended ??= error;
     });
     return result;
