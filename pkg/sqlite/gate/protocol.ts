@@ -87,9 +87,8 @@ export function lockedError(): ReplicationError {
   );
 }
 
-export function lostTransaction(
-  cause = "the leader changed, or it was idle for too long",
-): ReplicationError {
+/** @param cause - the gate replaces the default if it has ended the transaction itself */
+export function lostTransaction(cause = "the leader changed"): ReplicationError {
   return new ReplicationError(
     "CONFLICT",
     `SQLITE_ABORT_ROLLBACK: the transaction was rolled back (${cause}): run it again`,

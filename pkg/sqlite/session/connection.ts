@@ -44,7 +44,10 @@ interface OpenTransaction {
   readonly savepoints: string[];
   snapshot?: ReadSnapshot | undefined;
   leader?: LeaderTransaction | undefined;
-  /** Why it was lost. Until it is ended, statements fail, so that none commits by itself. */
+  /**
+   * Why it was lost. Until it is ended, statements fail, so that none commits by itself. Savepoints
+   * still work, so that each level of a nested transaction can unwind.
+   */
   failure?: unknown;
 }
 
@@ -62,6 +65,8 @@ export class ReplicatedConnection implements ListenerConnection {
   #isClosed = false;
   /** SQLite would have kept that transaction open, so its client may still send ROLLBACK. */
   #hasFailedCommit = false;
+  /** The savepoint whose release was that commit. */
+  #failedSavepoint: string | undefined;
 
   constructor(deps: ConnectionDeps, options: ConnectionOptions) {
     this.#deps = deps;
@@ -169,7 +174,13 @@ export class ReplicatedConnection implements ListenerConnection {
     this.#pragmas.isQueryOnly = saved.isQueryOnly;
     this.#pragmas.set("busy_timeout", String(saved.busyMs));
     this.#hasFailedCommit = saved.hasFailedCommit;
-    if (failure !== undefined) this.#open = { mode: "deferred", savepoints: [], failure };
+    if (failure !== undefined) this.reopen(failure);
+  }
+
+  /** Puts the connection into a lost transaction, in place of the one whose commit has failed. */
+  reopen(failure: Error): void {
+    const savepoints = this.#failedSavepoint === undefined ? [] : [this.#failedSavepoint];
+    this.#open = { mode: savepoints.length > 0 ? "savepoint" : "deferred", savepoints, failure };
   }
 
   async close(): Promise<void> {
@@ -188,10 +199,7 @@ export class ReplicatedConnection implements ListenerConnection {
         if (thrown instanceof FailedStatement) this.#session = thrown.session;
         const error = toSqliteError(thrown);
         if (this.#open?.leader?.hasEnded) this.#end();
-        if (this.#open !== undefined && sqliteCodeOf(error) === "SQLITE_ABORT_ROLLBACK") {
-          this.#open.failure = error;
-          this.#open.leader?.end();
-        }
+        this.#recordLoss(error);
         throw error;
       }
     });
@@ -201,11 +209,19 @@ export class ReplicatedConnection implements ListenerConnection {
     return result;
   }
 
+  /** @returns whether the error says that the open transaction was lost */
+  #recordLoss(error: unknown): boolean {
+    if (this.#open === undefined || sqliteCodeOf(error) !== "SQLITE_ABORT_ROLLBACK") return false;
+    this.#open.failure = error;
+    this.#open.leader?.end();
+    return true;
+  }
+
   async #execute(sql: string, params: SqlParams, requestId?: string): Promise<PackedResult> {
     const control = parseControl(sql);
-    if (control?.kind === "rollback to") this.#restartIfLost(control.name);
-    const ends = control?.kind === "commit" || control?.kind === "rollback";
-    if (this.#open?.failure !== undefined && !ends) throw this.#open.failure;
+    const mayUnwind =
+      control !== undefined && control.kind !== "begin" && control.kind !== "pragma";
+    if (this.#open?.failure !== undefined && !mayUnwind) throw this.#open.failure;
     const [changes, , names = [], rows = [], types = []] = await (control
       ? this.#control(control, requestId)
       : this.#run(classify(sql), params, requestId));
@@ -214,8 +230,10 @@ export class ReplicatedConnection implements ListenerConnection {
 
   /** Begins a lost transaction again if it is rolled back to the savepoint that began it. */
   #restartIfLost(name: string): void {
-    if (!this.hasFailed || this.#open?.mode !== "savepoint") return;
-    if (this.#open.savepoints.lastIndexOf(name) !== 0) return;
+    const open = this.#open;
+    const isOutermost = open?.mode === "savepoint" && open.savepoints.lastIndexOf(name) === 0;
+    if (open === undefined ? this.#failedSavepoint !== name : !this.hasFailed || !isOutermost)
+      return;
     this.#end();
     this.#open = { mode: "savepoint", savepoints: [name] };
   }
@@ -375,6 +393,7 @@ export class ReplicatedConnection implements ListenerConnection {
     } catch (error) {
       this.#end();
       this.#hasFailedCommit = true;
+      if (open.mode === "savepoint") this.#failedSavepoint = open.savepoints[0];
       throw error;
     }
   }
@@ -385,14 +404,25 @@ export class ReplicatedConnection implements ListenerConnection {
     requestId?: string,
   ): Promise<void> {
     if (kind === "savepoint") this.#open ??= { mode: "savepoint", savepoints: [] };
-    const { savepoints = [], leader, mode } = this.#open ?? {};
+    if (kind === "rollback to") this.#restartIfLost(name);
+    const { savepoints = [], mode, failure } = this.#open ?? {};
     const at = kind === "savepoint" ? savepoints.length : savepoints.lastIndexOf(name);
-    if (at < 0) throw misuse(`no such savepoint: ${name}`);
+    if (at < 0) throw failure ?? misuse(`no such savepoint: ${name}`);
     if (kind === "release" && at === 0 && mode === "savepoint")
       await this.#commitStatement(requestId);
-    else await leader?.execute("control", `${kind.toUpperCase()} s${at}`);
+    else if (failure === undefined) await this.#sendSavepoint(`${kind.toUpperCase()} s${at}`);
     savepoints.length = at;
     if (kind !== "release") savepoints.push(name);
+    if (kind === "rollback to") this.#restartIfLost(name);
+  }
+
+  /** If the transaction turns out to be lost, its next statement or its commit reports that. */
+  async #sendSavepoint(sql: string): Promise<void> {
+    try {
+      await this.#open?.leader?.execute("control", sql);
+    } catch (error) {
+      if (!this.#recordLoss(toSqliteError(error))) throw error;
+    }
   }
 
   async #pragma(pragma: Pragma): Promise<PackedResult> {
@@ -428,6 +458,7 @@ export class ReplicatedConnection implements ListenerConnection {
     this.#open?.snapshot?.release();
     this.#open = undefined;
     this.#hasFailedCommit = false;
+    this.#failedSavepoint = undefined;
     this.#pragmas.toggled.delete("defer_foreign_keys");
   }
 }

@@ -25,7 +25,10 @@ it("instances serialize their transactions, and an explicit LEADER shares no bar
 
   const others = nodes.map(({ sqlite3 }) => new sqlite3.Database(FILE).configure("busyTimeout", 0));
   handles[0].exec("BEGIN");
-  expect(() => handles[1].exec("BEGIN")).toThrow("database is locked");
+  // A plain BEGIN never fails, and a reader needs no lock.
+  expect(counter(handles[1].exec("BEGIN"))).toBe(30);
+  expect(() => handles[1].exec(INCREMENT)).toThrow("database is locked");
+  handles[1].exec("ROLLBACK");
   await promised(others[1], "run", "BEGIN");
   handles[0].exec("COMMIT");
   await promised(others[1].configure("busyTimeout", 60_000), "exec", `${INCREMENT}; ROLLBACK`);
@@ -61,6 +64,27 @@ it("a handle outlives its leader, and no statement of a lost transaction takes e
   others[0].start();
   await promised(second, "run", INCREMENT);
   expect(counter(db)).toBe(2);
+});
+
+it("every level of a lost transaction unwinds, and none of them commits", async () => {
+  const [holder, other] = (await clusterEnvironments("raft")).map(driversOn);
+  const db = new holder.Database(FILE).exec(SCHEMA);
+  // The leader takes the lock from an idle holder.
+  const waiter = new other.Database(FILE, { timeout: 60_000 });
+  db.exec(`BEGIN; ${INCREMENT}; SAVEPOINT a`);
+  waiter.exec("UPDATE t SET n = 10");
+  db.exec("SAVEPOINT b");
+  expect(() => db.exec(INCREMENT)).toThrow("idle for 4 s while another write waited");
+  db.exec("ROLLBACK TO b; RELEASE b; SAVEPOINT c; RELEASE c; ROLLBACK TO a; RELEASE a");
+  for (const sql of ["RELEASE a", INCREMENT, "COMMIT"]) expect(() => db.exec(sql)).toThrow(LOST);
+  expect(counter(db.exec(`ROLLBACK; ${INCREMENT}`))).toBe(11);
+
+  db.exec("CREATE TABLE d (id INTEGER PRIMARY KEY, p REFERENCES d DEFERRABLE INITIALLY DEFERRED)");
+  expect(() => db.exec("SAVEPOINT a; INSERT INTO d VALUES (1, 2); RELEASE a")).toThrow(
+    "FOREIGN KEY",
+  );
+  db.exec(`ROLLBACK TO a; RELEASE a; ${INCREMENT}`);
+  expect([db.inTransaction, counter(db)]).toEqual([false, 12]);
 });
 
 it("a commit without a response is resolved, and applied once", async () => {

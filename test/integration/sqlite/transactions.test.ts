@@ -188,7 +188,11 @@ it("isolates connections, and takes the lock from an idle one", async () => {
     db.transaction((tx) => tx.execute("DELETE FROM n"), { mode: "read" }),
   ).rejects.toThrow("readonly");
   await db.execute("UPDATE n SET v = v + 10", [], PATIENT);
-  await expect(one.execute("COMMIT")).rejects.toMatchObject({ code: "SQLITE_ABORT_ROLLBACK" });
+  await expect(one.execute("COMMIT")).rejects.toMatchObject({
+    code: "SQLITE_ABORT_ROLLBACK",
+    message:
+      "the transaction was rolled back (it was idle for 4 s while another write waited): run it again",
+  });
   expect(await read(one)).toBe(11n);
 });
 

@@ -1,3 +1,4 @@
+import { isDiskRefusal } from "../../../replication/driver/disk-conditions.js";
 import { fromRejection, sqliteCodeOf } from "../../errors.js";
 import { lostTransaction } from "../../gate/protocol.js";
 import { toFailure } from "../../remote/protocol.js";
@@ -74,6 +75,7 @@ export class DriverSession implements LockHolder {
     }
   }
 
+  /** Waits for the other handles of the thread if the statement needs the lock, and then runs it. */
   async #execute(sql: string, params: SqlParams): Promise<ConnectionResult> {
     const { isAutocommit, hasFailed } = this.#connection;
     const { isQueryOnly, busyMs } = this.#connection.save();
@@ -84,8 +86,9 @@ export class DriverSession implements LockHolder {
     if (control === undefined) this.#early &&= writes ? undefined : { hasRead: true };
     if (!isReadOnly && !isQueryOnly && !hasFailed && this.#lock.holder !== this) {
       if (mode === "deferred" && this.#lock.holder === undefined) return this.#beginWithLock();
-      if (writes || mode === "immediate")
-        await this.#lock.acquire(writes && isAutocommit ? undefined : this, busyMs, isBlocking);
+      // A write in autocommit waits for the lock, but does not keep it.
+      const nextHolder = writes && isAutocommit ? undefined : this;
+      if (writes || mode === "immediate") await this.#lock.acquire(nextHolder, busyMs, isBlocking);
     }
     try {
       return await this.#run(sql, params);
@@ -101,9 +104,9 @@ export class DriverSession implements LockHolder {
       const result = await this.#run("BEGIN IMMEDIATE", []);
       this.#early = { hasRead: false };
       return result;
-    } catch (error) {
-      if (this.#options.isBlocking) throw error;
-      // A plain BEGIN cannot fail in SQLite, so programs queue their statements behind it unchecked.
+    } catch {
+      // A plain BEGIN cannot fail in SQLite, and libraries do not recover if it does. The first
+      // statement that needs the lock or the cluster reports the cause.
       return this.#run("BEGIN", []);
     }
   }
@@ -120,11 +123,9 @@ export class DriverSession implements LockHolder {
 
   /** A failed commit ends the transaction, also after errors with which SQLite keeps it open. */
   #commitError(error: unknown): unknown {
-    if (isRefusal(error)) return lostTransaction(error.message);
-    if (sqliteCodeOf(error) === "SQLITE_CONSTRAINT_FOREIGNKEY") {
-      const failure = fromRejection(lostTransaction("its commit violated a foreign key"));
-      this.#connection.restore(this.#connection.save(), failure);
-    }
+    if (isRefusal(error) && !isDiskRefusal(error)) return lostTransaction(error.message);
+    if (sqliteCodeOf(error) === "SQLITE_CONSTRAINT_FOREIGNKEY")
+      this.#connection.reopen(fromRejection(lostTransaction("its commit violated a foreign key")));
     return error;
   }
 

@@ -8,7 +8,7 @@ import type { GatedWrite } from "../../../replication/driver/write-gate.js";
 import { ReplicationError } from "../../../replication/errors.js";
 import { NOT_EXECUTED, STALE, withoutEffect } from "../../execution.js";
 import { SQLITE_LIMITS } from "../../limits.js";
-import { lockWaitMs, notLeading, type WriteClaim } from "../protocol.js";
+import { lockWaitMs, lostTransaction, notLeading, type WriteClaim } from "../protocol.js";
 import type { ExecutedGroup, Flight, GateStep, Queued, WriterPhase } from "./state.js";
 
 export function toQueued(
@@ -146,9 +146,22 @@ export function onResult(step: GateStep, flight: Flight, at: number, result: Wri
   flight.mayBeStale ||= isRefused || isStale;
   if (member === undefined) return;
   if (isStale) requeue(step, flight, member);
-  else step.effects.push({ kind: "settle", write: member.write, result });
+  else
+    step.effects.push({
+      kind: "settle",
+      write: member.write,
+      result: withCause(step, member, result),
+    });
   if (isRefused && isCommand(member)) refuseLater(step, member, result.refused);
   if (flight.unanswered === 0) gather(step, flight.members.length);
+}
+
+/** The writer rejects the commit of a lost transaction, but only the gate knows why it was lost. */
+function withCause({ state }: GateStep, { transaction }: Queued, given: WriteResult): WriteResult {
+  const cause = transaction === undefined ? undefined : state.losses.get(transaction);
+  if (cause === undefined || "refused" in given || given.result.ok) return given;
+  if (given.result.message !== lostTransaction().message) return given;
+  return { ...given, result: { ...given.result, message: lostTransaction(cause).message } };
 }
 
 /** The sender's node resends a write after these errors, and a queued one must not overtake it. */

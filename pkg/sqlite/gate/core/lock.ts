@@ -45,7 +45,10 @@ export function serve(
 }
 
 /** Rolls back whatever the writer has executed and the log does not have, and frees the lock. */
-export function discard({ state, effects }: GateStep): void {
+export function discard({ state, effects }: GateStep, cause?: string): void {
+  const { holder, losses } = state;
+  if (holder !== undefined && cause !== undefined) losses.set(holder.request.id, cause);
+  if (losses.size > SQLITE_LIMITS.lossesKept) losses.delete(losses.keys().next().value as string);
   state.holder = undefined;
   effects.push({ kind: "discard" });
 }
@@ -64,7 +67,8 @@ export function rollBack(step: GateStep, id: string): void {
   const waiter = waiters.get(id);
   if (waiter) refuseWaiter(step, waiter, lostTransaction("its connection was closed"));
   // A commit whose client has timed out may still be queued.
-  if (holder?.request.id === id && !hasQueuedCommit(step, holder)) discard(step);
+  if (holder?.request.id === id && !hasQueuedCommit(step, holder))
+    discard(step, "its connection or an administrator ended it");
 }
 
 function hasQueuedCommit({ state }: GateStep, { request }: Holder): boolean {
@@ -87,9 +91,10 @@ export function expire(step: GateStep): void {
   const { holder, totals } = state;
   if (holder !== undefined && state.writer.name === "idle" && !hasQueuedCommit(step, holder)) {
     holder.isContended ||= state.waiters.size > 0 || state.queue.some(isCommand);
-    if (hasExpired(step, holder)) {
+    const cause = expiryOf(step, holder);
+    if (cause !== undefined) {
       totals.expirations += 1;
-      discard(step);
+      discard(step, cause);
       return;
     }
   }
@@ -109,14 +114,20 @@ function deadlineOf({ deadlineMs, arrivedMs, keepalive }: Queued, { grantedMs }:
   return keepalive === undefined ? deadlineMs : deadlineMs + Math.max(0, grantedMs - arrivedMs);
 }
 
-/** WG-5: a contended holder expires before the default wait of a write ends. */
-function hasExpired({ nowMs, options }: GateStep, holder: Holder): boolean {
+/**
+ * WG-5: a contended holder expires before the default wait of a write ends.
+ * @returns the cause, if the holder has expired
+ */
+function expiryOf({ nowMs, options }: GateStep, holder: Holder): string | undefined {
   const { idleMs, contendedIdleMs, silentMs } = SQLITE_LIMITS;
   const { isContended, heardMs, activeMs, request } = holder;
-  if (isContended && nowMs - heardMs >= silentMs) return true;
+  if (isContended && nowMs - heardMs >= silentMs)
+    return `its node was silent for ${silentMs / 1_000} s while another write waited`;
   const defaultWaitMs = lockWaitMs(options.commitTimeoutMs);
   const limitMs = isContended ? Math.min(contendedIdleMs, lockWaitMs(defaultWaitMs)) : idleMs;
-  return nowMs - activeMs >= Math.max(limitMs, request.timeoutMs);
+  const allowedMs = Math.max(limitMs, request.timeoutMs);
+  if (nowMs - activeMs < allowedMs) return undefined;
+  return `it was idle for ${allowedMs / 1_000} s${isContended ? " while another write waited" : ""}`;
 }
 
 export function lockStatus({ state, nowMs }: GateStep): LockStatus {

@@ -15,7 +15,8 @@ export function onRequest(
   const { state, view, nowMs } = step;
   const { holder, waiters } = state;
   if ("sql" in request) {
-    if (holder?.request.id !== request.id || state.writer.name !== "idle") return lostTransaction();
+    if (holder?.request.id !== request.id || state.writer.name !== "idle")
+      return lostTransaction(state.losses.get(request.id));
     holder.heardMs = nowMs;
     holder.statements += 1;
     serve(step, ticket, request);

@@ -59,7 +59,7 @@ export function failCall(
   call: Extract<WriterPhase, { readonly name: "executing" | "serving" }>,
   error: Error,
 ): void {
-  discard(step);
+  discard(step, error.message);
   if (call.name === "serving")
     step.effects.push({ kind: "respond", ticket: call.ticket, response: error });
   else if (error instanceof ReplicationError) {

@@ -95,6 +95,8 @@ export interface GateState {
   appendedMs: number;
   holder: Holder | undefined;
   readonly waiters: Map<string, Waiter>;
+  /** Why the gate took the lock from its latest former holders, by their ids. */
+  readonly losses: Map<string, string>;
   /** Transactions and groups alternate, so that neither starves. */
   turn: "lock" | "group";
   /** `backlogged`: the last group left writes in the queue. `gathering`: the next waits for more. */
@@ -195,6 +197,7 @@ export function initialState(): GateState {
     appendedMs: 0,
     holder: undefined,
     waiters: new Map(),
+    losses: new Map(),
     turn: "group",
     pace: "normal",
     ungroupedUntilMs: 0,

@@ -140,7 +140,7 @@ function startNext(step: GateStep): void {
     const at = queue.findIndex((one) => passesLock(one, holder));
     if (at >= 0) execute(step, queue.splice(at, 1));
     if (at >= 0 || lifecycle.name !== "draining" || nowMs < lifecycle.lockUntilMs) return;
-    discard(step);
+    discard(step, "the leader stopped");
   }
   if (state.waiters.size > 0 && (state.turn === "lock" || queue.length === 0)) {
     state.turn = "group";
