@@ -91,6 +91,21 @@ describe.each(repeated(LAYOUTS.slice(0, 2), LAYOUTS))("$mode", (layout) => {
     }),
   );
 
+  it("DR-25 a follower whose link from the leader slows down stops serving", () =>
+    run(async (on) => {
+      const { deployment, leader } = on;
+      const reader = on.followers[0] as Member;
+      // Small steps keep the gaps between heartbeats below the election timeout.
+      const slowDown = async (): Promise<void> => {
+        for (let ms = 100; ms <= 800; ms += 100) {
+          deployment.network.setLink(leader.name, reader.name, { delayMsMin: ms, delayMsMax: ms });
+          await deployment.sleep(300);
+        }
+      };
+      await Promise.all([slowDown(), watch(on, leader, reader, 5_000)]);
+      deployment.network.setLink(leader.name, reader.name, { delayMsMin: 1, delayMsMax: 1 });
+    }));
+
   it("DR-25 a connected follower that does not apply stops serving", () =>
     run(async (on) => {
       const reader = on.followers[0] as Member;

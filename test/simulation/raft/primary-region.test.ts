@@ -130,6 +130,22 @@ describe("switchover", () => {
     expect(await nodes.at("us3", (one) => one.promoteRegion())).toMatchObject({ was: "us" });
   });
 
+  it("RA-61 is refused if the target responds but lags, and writes continue", async () => {
+    const nodes = await Regions.start(["eu1", "us1"]);
+    nodes.network.setLink("eu1", "us1", { bytesPerMs: 50 });
+    const properties = { text: "x".repeat(10_000) };
+    for (let n = 0; n < 100; n += 1) {
+      const large = encodeOperations([{ op: "put_node", id: `${n}`, properties }]);
+      await nodes.at("eu1", (one) => one.apply(large));
+    }
+    const promote = () => nodes.at("eu1", (one) => one.order("promote region", { region: "us" }));
+    await expect(promote()).rejects.toMatchObject({ code: "LAGGING" });
+    await nodes.write("second");
+    await nodes.time.advance(40_000);
+    await promote();
+    expect(await nodes.has("us1", "second")).toBe(true);
+  });
+
   it("RA-61 is refused just after the link has failed, and the primary region continues", async () => {
     const nodes = await Regions.start(["eu1", "us1"]);
     await nodes.time.advance(500);

@@ -11,6 +11,7 @@ import { commandHeader, type PackedResult } from "../../../pkg/sqlite/command.js
 import { libraryVersion } from "../../../pkg/sqlite/connection.js";
 import { Sender } from "../../../pkg/sqlite/sender.js";
 import { ReplicatedConnection } from "../../../pkg/sqlite/session/connection.js";
+import type { ConnectionDeps } from "../../../pkg/sqlite/session/deps.js";
 import type { ConnectionOptions } from "../../../pkg/sqlite/session/types.js";
 import type { CommandOptions } from "../../../pkg/state-machine/replicated-state-machine.js";
 import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
@@ -66,20 +67,21 @@ export class SqliteMember extends SimNode {
     return this.#sender.send<PackedResult[]>(data, options);
   }
 
-  connect(options: ConnectionOptions = {}): ReplicatedConnection {
+  get connectionDeps(): ConnectionDeps {
     const { replicator, writer } = this;
-    return new ReplicatedConnection(
-      {
-        ...writer.system,
-        replicator,
-        sender: this.#sender,
-        commitTimeoutMs: 5_000,
-        applyingMs: () => writer.applyTimer.applyingMs,
-        withReaders: (level, read) => replicator.read(level).then(() => read(writer.readers)),
-        beforeWrite: async () => {},
-      },
-      options,
-    );
+    return {
+      ...writer.system,
+      replicator,
+      sender: this.#sender,
+      commitTimeoutMs: 5_000,
+      applyingMs: () => writer.applyTimer.applyingMs,
+      withReaders: (level, read) => replicator.read(level).then(() => read(writer.readers)),
+      beforeWrite: async () => {},
+    };
+  }
+
+  connect(options: ConnectionOptions = {}): ReplicatedConnection {
+    return new ReplicatedConnection(this.connectionDeps, options);
   }
 }
 
